@@ -5,6 +5,7 @@
 mod ascon;
 mod cipher;
 mod hello;
+mod mixed;
 mod peer;
 mod siphash;
 
@@ -27,6 +28,7 @@ pub use self::ascon::Ascon;
 use self::cipher::TAG;
 pub use self::cipher::{Cipher, SipMac, SipMac24};
 use self::hello::{HELLO, Hello, Key};
+pub use self::mixed::Mixed;
 use self::peer::{Context, HelloOutcome, SealedPeer, SealedSession, Window};
 use super::Transport;
 use crate::clock::Clock;
@@ -240,6 +242,43 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
         Some(hello.encode(&self.cipher, self.cluster, &key))
     }
 
+    /// Receives the next frame that opens, or that `passes` lets through as it is.
+    ///
+    /// Cancel-safe, as that of the link. A hello that was not sent yet is sent by the next call.
+    async fn receive_or_pass(&self, buffer: &mut [u8], passes: impl Fn(&[u8]) -> bool) -> Result<usize, T::Error>
+    where
+        T: Transport,
+    {
+        loop {
+            let len = {
+                let (mut receiving, mut sending) = (pin!(self.link.receive(buffer)), pin!(self.send_hellos()));
+                // The node goes on listening while it sends a hello: on a shared line, it must
+                // hear the others.
+                let received = poll_fn(|cx| {
+                    if self.has_hellos.load(Ordering::Relaxed) {
+                        let _ = sending.as_mut().poll(cx);
+                    }
+                    receiving.as_mut().poll(cx)
+                });
+                received.await?
+            };
+            let frame = buffer.get_mut(..len).unwrap_or_default();
+            if passes(frame) {
+                return Ok(len);
+            }
+            match self.open(frame) {
+                Ok(Some(len)) => return Ok(len),
+                Ok(None) => {}
+                Err(counter) => self.with(|state| {
+                    let count = counter(&mut state.counts);
+                    *count = count.wrapping_add(1);
+                }),
+            }
+            // A link that always has another frame must not starve the other tasks.
+            yield_now().await;
+        }
+    }
+
     /// Opens a frame in place and returns its length; `None` if it was for this transport itself.
     fn open(&self, frame: &mut [u8]) -> Result<Option<usize>, Counter> {
         if let Ok(hello) = <&[u8; HELLO]>::try_from(&*frame) {
@@ -404,32 +443,8 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
         self.link.pipelines()
     }
 
-    // Cancel-safe, as that of the link. A hello that was not sent yet is sent by the next call.
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, T::Error> {
-        loop {
-            let len = {
-                let (mut receiving, mut sending) = (pin!(self.link.receive(buffer)), pin!(self.send_hellos()));
-                // The node goes on listening while it sends a hello: on a shared line, it must
-                // hear the others.
-                let received = poll_fn(|cx| {
-                    if self.has_hellos.load(Ordering::Relaxed) {
-                        let _ = sending.as_mut().poll(cx);
-                    }
-                    receiving.as_mut().poll(cx)
-                });
-                received.await?
-            };
-            match self.open(buffer.get_mut(..len).unwrap_or_default()) {
-                Ok(Some(len)) => return Ok(len),
-                Ok(None) => {}
-                Err(counter) => self.with(|state| {
-                    let count = counter(&mut state.counts);
-                    *count = count.wrapping_add(1);
-                }),
-            }
-            // A link that always has another frame must not starve the other tasks.
-            yield_now().await;
-        }
+    fn receive(&self, buffer: &mut [u8]) -> impl Future<Output = Result<usize, T::Error>> {
+        self.receive_or_pass(buffer, |_| false)
     }
 }
 

@@ -1,0 +1,88 @@
+//! The steps between plain and sealed links, for a cluster that must keep running.
+
+use core::fmt;
+
+use embassy_sync::blocking_mutex::raw::RawMutex;
+use quoring_core::NodeId;
+use quoring_core::wire::Envelope;
+use quoring_ring::ALIGN;
+
+use super::hello::{HELLO, Hello};
+use super::{Cipher, SEAL, Sealed, SipMac};
+use crate::clock::Clock;
+use crate::transport::Transport;
+
+/// A transport that accepts both plain and sealed frames, so that a running cluster can change to
+/// [`Sealed`] node by node. **It protects against nothing.**
+///
+/// [The guide](crate::guide::security#sealing-a-running-cluster) has the steps.
+pub struct Mixed<M: RawMutex, T, C, const PEERS: usize, K = SipMac> {
+    sealed: Sealed<M, T, C, PEERS, K>,
+    sends_sealed: bool,
+}
+
+impl<M: RawMutex, T, C, const PEERS: usize, K> Mixed<M, T, C, PEERS, K> {
+    /// Creates the transport of the first step. Its peers may still have plain links.
+    pub const fn sending_plain(sealed: Sealed<M, T, C, PEERS, K>) -> Self {
+        Self { sealed, sends_sealed: false }
+    }
+
+    /// Creates the transport of the second step. Its peers may already have sealed links.
+    pub const fn sending_sealed(sealed: Sealed<M, T, C, PEERS, K>) -> Self {
+        Self { sealed, sends_sealed: true }
+    }
+
+    /// Returns the transport for sealed frames, with its counters and its link.
+    pub const fn sealed(&self) -> &Sealed<M, T, C, PEERS, K> {
+        &self.sealed
+    }
+
+    /// Returns whether a frame is neither sealed nor a hello. An attempt to open it would not tell:
+    /// a cipher that encrypts destroys a plain frame.
+    fn is_plain(&self, frame: &[u8]) -> bool {
+        if frame.len() <= HELLO {
+            return frame.first_chunk().and_then(Hello::decode).is_none();
+        }
+        // A seal makes a frame longer than its header says.
+        Envelope::for_receiver(self.sealed.cluster, self.sealed.crc, frame)
+            .is_some_and(|envelope| envelope.decode(frame).is_ok())
+    }
+}
+
+impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transport for Mixed<M, T, C, PEERS, K> {
+    type Error = T::Error;
+
+    // Buffers grow by a multiple of 16 bytes for the seal. Frames must not use the rest, because
+    // peers with plain links still have the smaller buffers.
+    const TRAILER: usize = T::TRAILER + SEAL.next_multiple_of(ALIGN);
+
+    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
+        if self.sends_sealed { self.sealed.seal(peer, buffer, len) } else { self.sealed.link.seal(peer, buffer, len) }
+    }
+
+    fn needs_incarnation(&self) -> bool {
+        self.sealed.needs_incarnation()
+    }
+
+    fn set_incarnation(&self, incarnation: u32) {
+        self.sealed.set_incarnation(incarnation);
+    }
+
+    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), T::Error>> {
+        self.sealed.send(peer, frame)
+    }
+
+    fn pipelines(&self) -> bool {
+        self.sealed.pipelines()
+    }
+
+    fn receive(&self, buffer: &mut [u8]) -> impl Future<Output = Result<usize, T::Error>> {
+        self.sealed.receive_or_pass(buffer, |frame| self.is_plain(frame))
+    }
+}
+
+impl<M: RawMutex, T, C, const PEERS: usize, K> fmt::Debug for Mixed<M, T, C, PEERS, K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Mixed").field("sealed", &self.sealed).field("sends_sealed", &self.sends_sealed).finish()
+    }
+}
