@@ -72,6 +72,28 @@ fn a_leader_that_counts_a_vote_for_a_lost_log_is_found() {
     vote_for_a_lost_log(Some(Planted::CountForgottenVote));
 }
 
+/// Two nodes with the id 1 and equal logs are candidates of one term. The other one asks first.
+///
+/// covers: N5
+#[test]
+fn two_nodes_with_one_id_do_not_share_a_vote() {
+    for has_twin in [false, true] {
+        let mut cluster = Cluster::with_leader(Settings::new(VOTERS));
+        let request = campaign(&mut cluster);
+        let mut first = request.clone();
+        if has_twin {
+            first[5] ^= 0x80; // the instance number
+            let checksum = quoring_ring::DEFAULT_CRC32C(0, &first[4..]);
+            first[..4].copy_from_slice(&checksum.to_le_bytes());
+        }
+        cluster.deliver_bytes(node(2), &first);
+        cluster.deliver_bytes(node(2), &request);
+        assert_eq!(cluster.of_kind("vote-granted").len(), 2);
+        cluster.settle(VOTERS.without(node(0)));
+        assert_eq!(cluster.nodes[&node(1)].is_leader(), !has_twin);
+    }
+}
+
 /// Both boards of a pair are replaced by blank ones. One of these has heard of the log of the other
 /// old board, so they found no new cluster beside it. Then that board comes back.
 fn replace_both_boards(planted: Option<Planted>) {

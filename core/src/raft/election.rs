@@ -154,7 +154,12 @@ impl Raft<'_> {
             && is_free
             && self.state.leader.is_none()
             && self.can_vote_for(request);
-        if granted && self.state.hard.vote != Some(from) {
+        let (is_new, instance) = (self.state.hard.vote != Some(from), self.state.candidate_instance);
+        // A repeated vote names the same instance: two nodes with one id must not both count it.
+        if let Some(peer) = self.peer(from).filter(|peer| is_new || peer.vote_instance == 0) {
+            peer.vote_instance = instance;
+        }
+        if granted && is_new {
             self.state.hard.vote = Some(from);
             // The voter gives the candidate time to win before it becomes a candidate itself.
             self.set_role(Role::Follower);
@@ -224,7 +229,6 @@ impl Raft<'_> {
 
     /// Schedules a response. It replaces an older one that was not sent yet.
     pub(super) fn schedule_vote_response(&mut self, to: NodeId, request: &VoteRequest, kind: Pending, granted: bool) {
-        let instance = self.state.candidate_instance;
         if let Some(peer) = self.peer(to).expected() {
             peer.pending.clear(Pending::VOTE_RESPONSE);
             peer.pending.clear(Pending::PRE_VOTE_RESPONSE);
@@ -233,7 +237,7 @@ impl Raft<'_> {
             if granted {
                 peer.pending.set(Pending::VOTE_GRANTED);
             }
-            (peer.vote_request, peer.vote_instance) = (*request, instance);
+            peer.vote_request = *request;
             self.state.changes.peers.insert(to);
         }
     }

@@ -187,9 +187,7 @@ impl Raft<'_> {
     /// Schedules the vote for `to` again, as if the candidate had repeated its request.
     pub fn repeat_vote(&mut self, to: NodeId) {
         let HardState { term, vote, is_voter, .. } = self.state.hard;
-        let (request, instance) =
-            self.peer(to).map_or((VoteRequest::NONE, 0), |peer| (peer.vote_request, peer.vote_instance));
-        self.state.candidate_instance = instance;
+        let request = self.peer(to).map_or(VoteRequest::NONE, |peer| peer.vote_request);
         if is_voter && vote == Some(to) && request.term == term && self.can_vote_for(&request) {
             self.schedule_vote_response(to, &request, Pending::VOTE_RESPONSE, true);
         }

@@ -34,7 +34,7 @@ pub struct Progress {
     pub(crate) instances: Instances,
     /// Whether another node with its id was heard when it sent its last recovery request.
     pub(crate) has_rival: bool,
-    /// The peer's instance number in the last vote request.
+    /// The peer's instance number in the request that got this node's vote; 0 after a restart.
     pub(crate) vote_instance: u8,
     /// The number of the peer's last recovery request; 0 for none.
     pub(crate) nonce: u32,
