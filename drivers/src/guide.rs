@@ -149,6 +149,7 @@ pub mod operations {
     //! What to do when a board dies, a configuration is wrong, or new firmware comes.
     //!
     //! [members]: super::members
+    //! [board]: super::board
     #![doc = ""]
     #![doc = include_str!("../guide/operations.md")]
 }

@@ -1,6 +1,7 @@
 //! Starting a node.
 
 use core::fmt;
+use core::num::NonZeroU32;
 
 use embassy_sync::mutex::Mutex as StoreMutex;
 #[cfg(not(feature = "recording"))]
@@ -85,6 +86,10 @@ where
         let ring = storage.split(recovered.origin(config.origin), checksum);
         let Devices { store, transport, clock } = devices.get();
         let store = store.get_mut();
+        if let Some(board) = NonZeroU32::new(clock.board()) {
+            // A copy of a log would vote and acknowledge in the name of its original.
+            store.claim(board).map_err(StartError::Store)?;
+        }
         // Boards without random numbers at least draw different ones.
         config.seed ^= clock.seed() ^ u64::from(clock.board());
         config.has_authentic_frames = P::Transport::AUTHENTICATES;

@@ -8,9 +8,9 @@
 //!
 //! Detection takes 64 heartbeat intervals. A node with a blank medium does no harm in the meantime:
 //! it must recover first, and the response of a peer that still hears the other node does not
-//! count. A copy of the other node's log can vote at once. Two nodes with logs have the same number
-//! in one case of 64, and always if they draw the same random numbers. They are then detected after
-//! one of them restarts with another number.
+//! count. A node with a log can vote at once, so stores refuse a copy from another board. Two nodes
+//! with logs have the same number in one case of 64, and always if they draw the same random
+//! numbers. They are then detected after one of them restarts with another number.
 
 use super::Raft;
 use crate::division::divide;

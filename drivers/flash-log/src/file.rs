@@ -10,6 +10,7 @@ mod tests;
 
 use std::fmt;
 use std::hash::{BuildHasher, Hasher, RandomState};
+use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -35,6 +36,7 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// ```text
 /// lock   is locked while the log is open; not empty once there is a log
 /// log    | file header | pages of the log | snapshot | snapshot |
+/// board  the number of the machine in 4 bytes, if its clock has one
 /// ```
 ///
 /// The pages have the same format as on flash: see [`PagedLog`].
@@ -61,7 +63,7 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 pub struct FileLog<const MAX_RECORD: usize = LARGEST> {
     log: Pages<FileMedium, MAX_RECORD>,
     path: Arc<Path>,
-    _folder: Folder,
+    folder: Folder,
 }
 
 type Pages<M, const MAX_RECORD: usize> = PagedLog<M, PAGES, { WORD as usize }, MAX_RECORD>;
@@ -136,7 +138,7 @@ impl<const MAX_RECORD: usize> FileLog<MAX_RECORD> {
         let medium = folder.log::<MAX_RECORD>(header)?;
         let path = medium.path();
         let salt = RandomState::new().build_hasher().finish() as u32;
-        Ok(Self { log: pages(medium, &header)?.with_salt(salt), path, _folder: folder })
+        Ok(Self { log: pages(medium, &header)?.with_salt(salt), path, folder })
     }
 }
 
@@ -154,6 +156,10 @@ impl<const MAX_RECORD: usize> LogStore for FileLog<MAX_RECORD> {
 
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
         self.log.recover(log).await.map_err(in_file(&self.path))
+    }
+
+    fn claim(&mut self, board: NonZeroU32) -> Result<(), Error> {
+        self.folder.claim(board.get())
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {

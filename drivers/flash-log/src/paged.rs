@@ -16,6 +16,8 @@ mod snapshots;
 mod wear;
 mod worn;
 
+use core::num::NonZeroU32;
+
 use quoring_core::{Capacity, EntryId, HardState, LogIndex, RecoveredRecord, Recovery, RecoveryError, Snapshot, Term};
 use quoring_ports::{LogStore, Medium, ReadError, SnapshotError};
 use quoring_ring::{Crc32c, DEFAULT_CRC32C, Record};
@@ -172,7 +174,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Mixes `salt` into the checksums of all pages that are written from now on.
     ///
     /// A file needs a random salt at each start: without one, a client could craft a command that
-    /// looks like a batch of the log after a loss of power. Flash and FRAM need none.
+    /// looks like a batch of the log after a loss of power. Flash and FRAM need none. A log with a
+    /// salt cannot [tell its board](LogStore::claim).
     #[must_use]
     pub const fn with_salt(mut self, salt: u32) -> Self {
         self.salt = salt;
@@ -355,6 +358,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         };
         self.phase = Phase::Running;
         Ok(())
+    }
+
+    fn claim(&mut self, board: NonZeroU32) -> Result<(), Self::Error> {
+        self.salt_with_board(board.get())
     }
 
     async fn append(&mut self, mut batch: &[u8]) -> Result<(), Self::Error> {

@@ -16,8 +16,8 @@ pub trait Clock {
     }
 
     /// Returns a number that this board has and others do not, the same at each start, for instance
-    /// a hash of its chip's unique id. It is mixed into
-    /// [`Config::seed`](quoring_core::Config::seed) too. Returns 0 if there is none.
+    /// a hash of its chip's unique id. It [marks the log](crate::LogStore::claim), and is mixed
+    /// into [`Config::seed`](quoring_core::Config::seed) too. Returns 0 if there is none.
     fn board(&self) -> u32 {
         0
     }

@@ -1,6 +1,7 @@
 //! The storage of the replicated log.
 
 use core::fmt::Debug;
+use core::num::NonZeroU32;
 
 use quoring_core::{Capacity, EntryId, LogIndex, Recovery, Snapshot};
 
@@ -49,6 +50,17 @@ pub trait LogStore {
     /// The medium cannot be read, or holds something other than a log with a torn tail. The node
     /// does not start; nothing was lost.
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error>;
+
+    /// Marks the log as that of this [board](crate::Clock::board), so that a copy of it does not
+    /// start on another one. Called after [`recover`](Self::recover) if the board has a number. A
+    /// store that wraps another one must pass the call on.
+    ///
+    /// # Errors
+    /// The log is that of another board. The node does not start; nothing was changed.
+    fn claim(&mut self, board: NonZeroU32) -> Result<(), Self::Error> {
+        let _ = board;
+        Ok(())
+    }
 
     /// Makes `batch`, one or more whole records, durable.
     ///

@@ -6,7 +6,8 @@ use quoring_ring::{DEFAULT_CRC32C, continue_crc32c};
 use super::Clock;
 
 /// The clock `C` of a board, with the unique id of its chip and a random number. They make the ids
-/// and timeouts of this board differ from those of other boards and of earlier starts.
+/// and timeouts of this board differ from those of other boards and of earlier starts. The unique
+/// id also marks the log, so that a copy of it does not start on another board.
 ///
 /// ```
 /// use quoring::clock::{OnBoard, embassy::EmbassyClock};

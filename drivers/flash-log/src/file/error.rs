@@ -67,6 +67,9 @@ pub enum Error {
         /// The error.
         error: paged::Error<IoError>,
     },
+    /// This file names another machine as the owner of the log. If the folder is a copy, start with
+    /// an empty one. If it was moved here, delete the file.
+    OtherBoard(Arc<Path>),
 }
 
 impl From<IoError> for Error {
@@ -108,6 +111,12 @@ impl fmt::Display for Error {
             Self::Length { path, found, expected } => {
                 write!(f, "{} has {found} bytes instead of {expected}: restore the file{OR_EMPTY}", path.display())
             }
+            Self::OtherBoard(path) => write!(
+                f,
+                "{} names another machine: if the folder is a copy, start the node with an empty one; \
+                 if it was moved here, delete this file",
+                path.display()
+            ),
             Self::Log { path, error } => write!(f, "{}: {error}", path.display()),
         }
     }

@@ -29,7 +29,7 @@ impl Folder {
         make(path).map_err(|cause| IoError { action: "create", path: path.into(), cause })?;
         let lock = NamedFile::open(path.join("lock"))?;
         let folder = Self { path: path.into(), lock };
-        folder.claim(&folder.lock)?;
+        folder.lock_file(&folder.lock)?;
         Ok(folder)
     }
 
@@ -52,7 +52,7 @@ impl Folder {
         // If someone deletes `lock`, another process could open the log a second time. Elsewhere
         // than on Unix, an open file cannot be deleted, and a locked log would be unreadable.
         if cfg!(unix) {
-            self.claim(&log)?;
+            self.lock_file(&log)?;
         }
         let found = FileHeader::read(&log)?;
         if found.owner != header.owner {
@@ -71,8 +71,27 @@ impl Folder {
         Ok(FileMedium::new(log, &header))
     }
 
+    /// Writes the number of the machine to the file `board`, unless that has another one.
+    pub(super) fn claim(&self, board: u32) -> Result<(), Error> {
+        let file = NamedFile::open(self.path.join("board"))?;
+        // After a loss of power, a new file may be empty or hold zeros.
+        let mut owner = [0; 4];
+        if file.length()? >= owner.len() as u64 {
+            file.read_at(0, &mut owner)?;
+        }
+        match u32::from_le_bytes(owner) {
+            0 => {
+                file.write_at(0, &board.to_le_bytes())?;
+                file.sync_all()?;
+                Ok(self.with_path("sync", sync(&self.path))?)
+            }
+            owner if owner == board => Ok(()),
+            _ => Err(Error::OtherBoard(file.path())),
+        }
+    }
+
     /// Locks a file of the folder.
-    fn claim(&self, file: &NamedFile) -> Result<(), Error> {
+    fn lock_file(&self, file: &NamedFile) -> Result<(), Error> {
         match file.file().try_lock() {
             Ok(()) => Ok(()),
             Err(TryLockError::WouldBlock) => Err(Error::Locked(Arc::clone(&self.path))),

@@ -53,6 +53,10 @@ pub enum Error<E> {
     Exhausted,
     /// So many pages no longer hold their bits that the log cannot go on. Replace the medium.
     WornOut,
+    /// Another board has written the log. If it is a copy, erase the medium: the node then recovers
+    /// from the others. If the medium was moved here, start the node with that board's unique id or
+    /// with none.
+    OtherBoard,
 }
 
 /// The kind of damage in a log.
@@ -142,6 +146,10 @@ impl<E: fmt::Display> fmt::Display for Error<E> {
             }
             Self::Exhausted => f.write_str("the log has used up its page numbers: start the node with an empty log"),
             Self::WornOut => f.write_str("too many pages are worn out: replace the medium"),
+            Self::OtherBoard => f.write_str(
+                "another board has written the log: if it is a copy, erase it; \
+                 if it was moved here, start the node without the unique id of this chip",
+            ),
         }
     }
 }

@@ -247,8 +247,8 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
         assert_eq!(self.first_entry(), begin, "the beginning of the log");
     }
 
-    /// Returns the first page in this state after the newest page. So the pages take turns, and wear
-    /// alike.
+    /// Returns the first page in this state after the newest page. So the pages take turns, and
+    /// wear alike.
     pub(super) fn find(&self, state: PageState) -> Option<usize> {
         if !self.has(state) {
             return None;

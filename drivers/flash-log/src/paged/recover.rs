@@ -83,6 +83,21 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         if same && header.layout == format.layout { Ok(header) } else { Err(Error::WrongGeometry) }
     }
 
+    /// Takes the number of the board as the salt of new pages, unless the newest page has that of
+    /// another board.
+    pub(super) fn salt_with_board(&mut self, board: u32) -> Result<(), Error<M::Error>> {
+        let is_own = |salt| salt == 0 || salt == board;
+        if !is_own(self.salt) {
+            // The program has chosen a salt, so those of the pages name no board.
+            return Ok(());
+        }
+        if self.pages.newest().is_some_and(|newest| !is_own(self.pages.get(newest).salt)) {
+            return Err(Error::OtherBoard);
+        }
+        self.salt = board;
+        Ok(())
+    }
+
     /// Drops merged pages that are not complete. Their sources still hold the records.
     fn drop_unfinished(&mut self) -> Result<(), Error<M::Error>> {
         for number in 0..self.pages.all().len() {
