@@ -86,16 +86,16 @@ where
         let ring = storage.split(recovered.origin(config.origin), checksum);
         let Devices { store, transport, clock } = devices.get();
         let store = store.get_mut();
-        if let Some(board) = NonZeroU32::new(clock.board()) {
-            // A copy of a log would vote and acknowledge in the name of its original.
-            store.claim(board).map_err(StartError::Store)?;
-        }
         // Boards without random numbers at least draw different ones.
         config.seed ^= clock.seed() ^ u64::from(clock.board());
         config.has_authentic_frames = P::Transport::AUTHENTICATES;
         #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
         let mut raft = Raft::new(raft, config, frame_limit::<P>(FRAME), recovered, ring.writer, peers, clock.now())
             .map_err(StartError::Config)?;
+        if let Some(board) = NonZeroU32::new(clock.board()) {
+            // A copy of a log would vote and acknowledge in the name of its original.
+            store.claim(board).map_err(StartError::Store)?;
+        }
         raft.check_store(&store.capacity(), store.record_limit()).map_err(StartError::Config)?;
         raft.handle_capacity(&store.capacity());
         raft.set_forward_buffer(&mut buffers.forwarder, transport.pipelines());

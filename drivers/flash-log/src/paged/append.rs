@@ -132,7 +132,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             self.give_up(number, PageState::Worn)?;
             return Ok(Operation::Sync);
         }
-        let before = self.pages.newest().map(|head| *self.pages.get(head));
+        let before = self.pages.newest().map(|head| self.pages.get(head));
         let rank = before.map_or(Some(0), |page| page.last_rank.checked_add(1)).ok_or(Error::Exhausted)?;
         let header = PageHeader { before: self.last, ..self.page_header(Origin::Opened, (rank, rank), before)? };
         self.io.write_header(number, &header)?;
@@ -151,7 +151,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         &self,
         origin: Origin,
         (first_rank, last_rank): (u32, u32),
-        before: Option<Page>,
+        before: Option<&Page>,
     ) -> Result<PageHeader, Error<M::Error>> {
         let format = &self.io.format;
         Ok(PageHeader {

@@ -16,14 +16,12 @@ const STAY: u32 = 8;
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
 {
-    /// Returns the page whose entries have stayed for long while the other pages were used again
+    /// Returns a page whose entries have stayed for long while the other pages were used again
     /// and again. When they move to another page, it wears like the others.
     pub(super) fn find_unworn(&self) -> Option<Run> {
-        let head = self.pages.newest();
-        let older = self.pages.in_order().filter(|number| Some(*number) != head);
-        let unworn = older.min_by_key(|number| self.pages.get(*number).sequence)?;
-        let age = self.sequence - self.pages.get(unworn).sequence;
-        (age > STAY * u32::from(self.io.format.layout.log_pages)).then_some((unworn, unworn))
+        let limit = STAY * u32::from(self.io.format.layout.log_pages);
+        let is_unworn = |page: &Page| page.is(PageState::Live) && self.sequence - page.sequence > limit;
+        self.pages.all().iter().position(is_unworn).map(|number| (number, number))
     }
 
     /// Returns the cheapest useful merge: two neighbours that fit on one page, or else the newest
@@ -31,13 +29,15 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     pub(super) fn find_merge(&self, need: u32) -> Option<Run> {
         let format = &self.io.format;
         let head = self.pages.newest()?;
-        let neighbours = self.pages.in_order().filter_map(|first| Some((first, self.pages.next(first)?)));
-        let size = |&(first, second): &Run| self.pages.get(first).live + self.pages.get(second).live;
-        let fits = |run: &Run| {
-            let more = if run.1 == head { need } else { 0 };
-            size(run) <= MAX_BATCH_BODY && format.extent(size(run)) + more <= format.usable()
-        };
-        let pair = neighbours.filter(fits).min_by_key(size);
+        let (mut first, mut pair, mut least) = (self.pages.oldest()?, None, MAX_BATCH_BODY + 1);
+        while let Some(second) = self.pages.next(first) {
+            let size = self.pages.get(first).live + self.pages.get(second).live;
+            let more = if second == head { need } else { 0 };
+            if size < least && format.extent(size) + more <= format.usable() {
+                (pair, least) = (Some((first, second)), size);
+            }
+            first = second;
+        }
         pair.or_else(|| {
             let merged = format.extent(self.pages.get(head).live);
             let gains = format.data() + merged < self.tail.at;
@@ -62,9 +62,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             self.recount_live()?;
             body += self.pages.get(page).live;
         }
-        let before = self.pages.previous(first).map(|page| *self.pages.get(page));
-        let ranks = (self.pages.get(first).first_rank, self.pages.get(last).last_rank);
         let restated = self.header(first)?.before;
+        let before = self.pages.previous(first).map(|page| self.pages.get(page));
+        let ranks = (self.pages.get(first).first_rank, self.pages.get(last).last_rank);
         let header = PageHeader { before: restated, ..self.page_header(Origin::Merged, ranks, before)? };
         let seed = format.page_seed(header.sequence, header.salt);
         let batch_seed = format.batch_seed(seed, format.data());
@@ -100,7 +100,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Returns the pages of a run.
     fn run(&self, (first, last): Run) -> impl Iterator<Item = usize> + use<M, MAX_PAGES, MAX_WORD, MAX_RECORD> {
-        core::iter::once(first).chain((first != last).then_some(last))
+        core::iter::successors(Some(first), move |page| (*page != last).then_some(last))
     }
 
     fn sum_run(&mut self, run: Run, mut sums: BatchChecksums) -> Result<BatchChecksums, Error<M::Error>> {

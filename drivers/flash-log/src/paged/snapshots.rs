@@ -137,7 +137,8 @@ impl Snapshots {
         snapshot: &Snapshot,
     ) -> Result<bool, M::Error> {
         let is_new = |slot: &Option<(u32, Snapshot)>| slot.is_some_and(|(_, new)| new == *snapshot);
-        if let Some(slot) = self.slots.iter().position(is_new).filter(|_| io.medium.wears_out())
+        if io.medium.wears_out()
+            && let Some(slot) = self.slots.iter().position(is_new)
             && io.snapshot_header(slot)?.is_none()
             && let Some(state) = self.slots.get_mut(slot)
         {
