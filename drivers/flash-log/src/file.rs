@@ -48,7 +48,7 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// | file system | a full disk |
 /// |---|---|
 /// | ext4, XFS | does no harm: they write to the place that the file already has |
-/// | btrfs | stops the node, unless you call `chattr +C` for the folder before the first start |
+/// | btrfs | does no harm: a new log turns copy on write off. It stops the node after a snapshot of the volume, or if version 0.1.0 created the log |
 /// | others that copy on write, such as ZFS | stops the node: give the log a partition of its own |
 ///
 /// # Blocking writes

@@ -107,6 +107,8 @@ impl Folder {
         // Check the layout before anything is written.
         let pages = super::pages::<_, MAX_RECORD>(FileMedium::new(NamedFile::begin(&*draft)?, &header), &header)?;
         let draft = NamedFile::begin(draft)?;
+        #[cfg(target_os = "linux")]
+        draft.avoid_copy_on_write();
         let end = header.size.file();
         let mut at = 0;
         while at < end {

@@ -73,6 +73,14 @@ impl NamedFile {
         self.with_path("write", write_at(&self.file, offset, bytes))
     }
 
+    /// Asks btrfs to overwrite this file in place, so that writes need no free space. The file must
+    /// be empty. Other file systems refuse the request, and most do not need it.
+    #[cfg(target_os = "linux")]
+    pub(super) fn avoid_copy_on_write(&self) {
+        use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
+        let _ = ioctl_getflags(&self.file).and_then(|flags| ioctl_setflags(&self.file, flags | IFlags::NOCOW));
+    }
+
     /// Makes the content durable.
     pub(super) fn sync_data(&self) -> Result<(), IoError> {
         self.with_path("sync", self.file.sync_data())
