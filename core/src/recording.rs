@@ -45,6 +45,8 @@ pub const MAGIC: [u8; 8] = *b"QUOREC1\0";
 pub const START: u8 = 0;
 /// The first byte of a part that contains a [`TimedInput`].
 pub const INPUT: u8 = 1;
+/// The first byte of a part that contains the index and the value of a [`StateDigest`].
+pub const DIGEST: u8 = 2;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -116,10 +118,6 @@ pub enum Input<'i> {
     Timer(Option<Timestamp>),
     Incarnation,
     Halt,
-    Digest {
-        index: LogIndex,
-        value: u32,
-    },
 }
 
 /// The state of a node, as far as a recording contains it.
@@ -190,6 +188,16 @@ impl<'a> RecordedRaft<'a> {
 
     /// Records an input, passes it to the core, and records the state if it has changed.
     fn input<R>(&mut self, now: Option<Instant>, input: Input<'_>, call: impl FnOnce(&mut Raft<'a>) -> R) -> R {
+        self.recorded(now, |this| this.record(now, input), call)
+    }
+
+    /// Does the same for any kind of part, which `record` writes.
+    fn recorded<R>(
+        &mut self,
+        now: Option<Instant>,
+        record: impl FnOnce(&mut Self),
+        call: impl FnOnce(&mut Raft<'a>) -> R,
+    ) -> R {
         if self.recorder.is_none() {
             return call(self.raft);
         }
@@ -198,7 +206,7 @@ impl<'a> RecordedRaft<'a> {
             (self.flushed, self.applied) = (flushed, applied);
             self.record(now, Input::Progress { flushed, applied });
         }
-        self.record(now, input);
+        record(self);
         let result = call(self.raft);
         let summary = Summary::of(self.raft);
         if summary != self.summary {
@@ -373,8 +381,12 @@ impl<'a> RecordedRaft<'a> {
     }
 
     pub fn handle_digest(&mut self, digest: StateDigest) {
-        let StateDigest { index, value } = digest;
-        self.input(None, Input::Digest { index, value }, |raft| raft.handle_digest(digest));
+        let record = |this: &mut Self| {
+            if let Some(recorder) = this.recorder {
+                write(recorder, DIGEST, &(digest.index, digest.value));
+            }
+        };
+        self.recorded(None, record, |raft| raft.handle_digest(digest));
     }
 
     // Snapshots.

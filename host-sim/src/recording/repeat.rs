@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use quoring_core::recording::{INPUT, Input, START, Start, Summary, TimedInput};
+use quoring_core::recording::{DIGEST, INPUT, Input, START, Start, Summary, TimedInput};
 use quoring_core::wire::StateDigest;
 use quoring_core::{ClusterId, Instant, Late, NodeId, Progress, Raft, Rejection, RequestId, Transmit};
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
@@ -66,6 +66,30 @@ pub(super) fn repeat(Parts { parts, lost }: &Parts) -> Result<Board> {
     board.context("it is empty")
 }
 
+/// A part of a recording after its start.
+#[derive(Clone, Copy)]
+enum RecordedItem<'i> {
+    Input(Input<'i>),
+    Digest(StateDigest),
+}
+
+impl<'i> RecordedItem<'i> {
+    /// Returns the microseconds since the item before, and the item.
+    fn decode(part: &'i [u8]) -> Option<(u64, Self)> {
+        match part.split_first()? {
+            (&INPUT, bytes) => {
+                let TimedInput { elapsed, input } = postcard::from_bytes(bytes).ok()?;
+                Some((elapsed, Self::Input(input)))
+            }
+            (&DIGEST, bytes) => {
+                let (index, value) = postcard::from_bytes(bytes).ok()?;
+                Some((0, Self::Digest(StateDigest { index, value })))
+            }
+            _ => None,
+        }
+    }
+}
+
 /// A core that repeats its inputs, and what moves on beside it.
 struct RepeatedCore<'a, 'r> {
     raft: &'r mut Raft<'a>,
@@ -81,13 +105,10 @@ impl Board {
     /// Repeats a run from the start of the node to its end.
     fn repeat_run(&mut self, start: &Start, items: &[Vec<u8>]) -> Result<()> {
         let config = start.config(admit);
-        let items = items.iter().map(|part| match part.split_first() {
-            Some((&INPUT, item)) => postcard::from_bytes(item).map_err(|_| anyhow!("a part of it is damaged")),
-            _ => Err(anyhow!("a part of it is damaged")),
-        });
-        let items: Vec<TimedInput<'_>> = items.collect::<Result<_>>()?;
-        let rejected = items.iter().filter_map(|item| match item.input {
-            Input::Rejected(crc, rejection) => Some((crc, rejection)),
+        let items: Option<Vec<_>> = items.iter().map(|part| RecordedItem::decode(part)).collect();
+        let items = items.context("a part of it is damaged")?;
+        let rejected = items.iter().filter_map(|(_, item)| match *item {
+            RecordedItem::Input(Input::Rejected(crc, rejection)) => Some((crc, rejection)),
             _ => None,
         });
         REJECTED.set(rejected.collect());
@@ -118,15 +139,17 @@ impl Board {
         let (mut now, node) = (start.now, usize::from(self.id.get()));
         self.add(now.0, Happening::State { node, state: NodeState::without_log(NodeRole::Starting, 0) });
         let (mut recorded, mut repeated) = (Summary::default(), Summary::default());
-        for item in items {
-            now.0 += item.elapsed;
-            match item.input {
-                Input::State(summary) => {
+        for (elapsed, item) in items {
+            now.0 += elapsed;
+            match item {
+                RecordedItem::Input(Input::State(summary)) => {
                     recorded = summary;
                     self.add(now.0, Happening::State { node, state: state(&summary) });
                 }
-                Input::Message(frame) => self.events.push((now.0, BoardEvent::Received(frame.to_vec()))),
-                Input::Propose(command) | Input::Request { command, .. } => {
+                RecordedItem::Input(Input::Message(frame)) => {
+                    self.events.push((now.0, BoardEvent::Received(frame.to_vec())))
+                }
+                RecordedItem::Input(Input::Propose(command) | Input::Request { command, .. }) => {
                     let text = format!("command of {} bytes", command.len());
                     self.add(now.0, Happening::Note { node: Some(node), name: "propose".into(), text });
                 }
@@ -141,16 +164,25 @@ impl Board {
                     now.0 as f64 / 1e6
                 ));
             }
-            if self.difference.is_some() || matches!(item.input, Input::State(_)) {
+            if self.difference.is_some() || matches!(item, RecordedItem::Input(Input::State(_))) {
                 continue;
             }
             self.inputs += 1;
-            let sent = core.take(now, &item.input);
+            let sent = match item {
+                RecordedItem::Input(input) => core.take(now, &input),
+                RecordedItem::Digest(digest) => {
+                    core.raft.handle_digest(digest);
+                    None
+                }
+            };
             self.events.extend(sent.map(|frame| (now.0, BoardEvent::Sent(frame))));
             while let Some(event) = core.raft.poll_event() {
                 self.add(now.0, Happening::Note { node: Some(node), name: "event".into(), text: event.to_string() });
             }
-            if !matches!(item.input, Input::Progress { .. } | Input::Request { .. } | Input::Rejected(..)) {
+            if !matches!(
+                item,
+                RecordedItem::Input(Input::Progress { .. } | Input::Request { .. } | Input::Rejected(..))
+            ) {
                 repeated = Summary::of(core.raft);
             }
         }
@@ -226,7 +258,6 @@ impl RepeatedCore<'_, '_> {
             Input::Timer(timer) => raft.set_timer(timer),
             Input::Incarnation => _ = raft.incarnation(),
             Input::Halt => raft.halt(),
-            Input::Digest { index, value } => raft.handle_digest(StateDigest { index, value }),
         }
         None
     }

@@ -3,6 +3,10 @@ use std::sync::mpsc;
 
 use allocation_counter::opt_out;
 use quoring::recording::Recorder;
+use quoring_core::recording::{RecordedRaft, Start};
+use quoring_core::wire::StateDigest;
+use quoring_core::{Config, Late, LogIndex, NodeId, Progress};
+use quoring_ring::{Checksum, HeapStorage};
 
 use super::join::join;
 use super::parts::Parts;
@@ -87,6 +91,24 @@ fn a_node_is_repeated_bit_for_bit_through_all_faults() {
         starts += parts.parts.iter().filter(|part| part[0] == quoring_core::recording::START).count();
     }
     assert!(runs > 10 && starts > 2 * runs, "{starts} starts in {runs} runs");
+}
+
+#[test]
+fn a_digest_is_recorded_and_repeated() {
+    let (Parts { parts, .. }, ..) = record(3, 1, FaultSet::None);
+    let start: Start = postcard::from_bytes(&parts[0][1..]).unwrap();
+    let recorder: &Unlimited = Box::leak(Box::default());
+    let config = Config { recorder: Some(recorder), ..start.config(|_| Ok(())) };
+    let mut storage = HeapStorage::new(start.ring.0 as usize, start.ring.1 as usize).unwrap();
+    let ring = storage.split(start.recovered.origin(config.origin), Checksum::new(config.cluster.0, config.crc));
+    let (mut memory, mut peers) = (Late::Empty, vec![Progress::EMPTY; NodeId::COUNT]);
+    let limit = start.frame_limit as usize;
+    let mut raft =
+        RecordedRaft::new(&mut memory, config, limit, start.recovered, ring.writer, &mut peers, start.now).unwrap();
+    raft.handle_digest(StateDigest { index: LogIndex(9), value: 7 });
+    let parts = recorder.0.lock().unwrap().clone();
+    assert_eq!(parts[1], [2, 9, 7]);
+    assert_eq!(repeated(&Parts { parts, lost: 0 }).inputs, 1);
 }
 
 #[test]
