@@ -19,4 +19,10 @@ pub struct Capacity {
 impl Capacity {
     /// The capacity of a log that never fills and keeps all entries.
     pub const UNLIMITED: Self = Self { total: u64::MAX, free: u64::MAX, start: LogIndex::ZERO };
+
+    /// Returns the capacity of a log that starts after `start`, with `free` of `total` bytes.
+    #[must_use]
+    pub const fn new(total: u64, free: u64, start: LogIndex) -> Self {
+        Self { total, free, start }
+    }
 }

@@ -9,7 +9,6 @@
 //!
 //! ```toml
 //! [dependencies]
-//! embassy-sync = "0.8"
 //! futures-lite = "2.6"
 //! quoring = { path = "...", features = ["std"] }
 //! ```
@@ -19,9 +18,9 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::thread;
 
-use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
+use quoring::mutex::CriticalSectionRawMutex;
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::udp::UdpTransport;
 use quoring::{

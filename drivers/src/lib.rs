@@ -24,8 +24,10 @@ extern crate std;
 mod app;
 mod client;
 pub mod clock;
+pub mod dependencies;
 pub mod guide;
 mod halt;
+pub mod mutex;
 mod node;
 mod output_lease;
 mod platform;
@@ -79,11 +81,11 @@ pub use quoring_core::Planted;
 pub use quoring_core::WitnessVote;
 pub use quoring_core::{
     Admit, Bootstrap, Capabilities, Capacity, ClientId, CloseReason, ClusterId, Config, ConfigError, Duration, EntryId,
-    Event, Instant, LogIndex, Lost, Members, MembersError, NodeId, NodeSet, PeerStatus, RESPONSE_LIMIT,
-    RecoveredRecord, Recovery, RecoveryError, Refusals, Refused, Rejection, RequestId, Response, Role, Snapshot,
-    Status, StepDownReason, Term, Timestamp, TransferError,
+    Event, HardState, Instant, LogIndex, Lost, Members, MembersError, NodeId, NodeSet, PeerStatus, RESPONSE_LIMIT,
+    Recovered, RecoveredRecord, Recovery, RecoveryError, Refusals, Refused, Rejection, RequestId, Response, Role,
+    Snapshot, Status, StepDownReason, Term, Timestamp, TransferError,
 };
-pub use quoring_ring::Position;
+pub use quoring_ring::{Crc32c, DEFAULT_CRC32C, Position, RecordError};
 
 /// The program in the README.
 #[cfg(doctest)]

@@ -82,6 +82,12 @@ pub struct FileSize {
 }
 
 impl FileSize {
+    /// Returns a size with pages of `page` bytes. The fields say which values are allowed.
+    #[must_use]
+    pub const fn new(page: u32, log_pages: u16, snapshot_pages: u16) -> Self {
+        Self { page, log_pages, snapshot_pages }
+    }
+
     /// Returns the number of pages of the log and both snapshots.
     const fn pages(&self) -> u32 {
         self.log_pages as u32 + 2 * self.snapshot_pages as u32

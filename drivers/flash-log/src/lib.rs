@@ -77,3 +77,6 @@ mod testing;
 
 pub use paged::{Layout, Owner, PagedLog};
 pub use quoring_ports::{Geometry, LogStore, Medium, ReadError, SnapshotError};
+
+#[cfg(feature = "nor")]
+pub use embedded_storage;

@@ -112,3 +112,17 @@ pub struct Geometry {
     /// part may be missing of the data written since the last sync.
     pub ordered: bool,
 }
+
+impl Geometry {
+    /// Returns the geometry of flash that is erased to `0xFF` and writes words in order.
+    #[must_use]
+    pub const fn flash(word: u32, page: u32, pages: u32) -> Self {
+        Self { word, page, pages, erased: Some(0xFF), ordered: true }
+    }
+
+    /// Returns the geometry of a medium that needs no erasing and writes words in order: FRAM.
+    #[must_use]
+    pub const fn overwritable(word: u32, page: u32, pages: u32) -> Self {
+        Self { word, page, pages, erased: None, ordered: true }
+    }
+}

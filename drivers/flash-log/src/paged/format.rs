@@ -46,6 +46,14 @@ pub struct Owner {
     pub node: NodeId,
 }
 
+impl Owner {
+    /// Returns this node of this cluster.
+    #[must_use]
+    pub const fn new(cluster: ClusterId, node: NodeId) -> Self {
+        Self { cluster, node }
+    }
+}
+
 /// The division of a medium: first the pages of the log, then those of two snapshots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -54,6 +62,14 @@ pub struct Layout {
     pub log_pages: u16,
     /// Pages of each of the two snapshots; 0 for a log without snapshots.
     pub snapshot_pages: u16,
+}
+
+impl Layout {
+    /// Returns a layout with this many pages for the log, and for each of the two snapshots.
+    #[must_use]
+    pub const fn new(log_pages: u16, snapshot_pages: u16) -> Self {
+        Self { log_pages, snapshot_pages }
+    }
 }
 
 /// The parameters of the format.

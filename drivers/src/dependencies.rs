@@ -1,0 +1,18 @@
+//! The crates whose traits and types appear in this API, in the versions that Quoring uses.
+//!
+//! If your HAL has moved on to another version of one, implement the trait from here for a wrapper
+//! around its driver.
+
+#[cfg(feature = "embassy-net")]
+pub use embassy_net;
+#[cfg(feature = "ethernet")]
+pub use embassy_net_driver;
+pub use embassy_sync;
+#[cfg(feature = "serial")]
+pub use embedded_hal;
+#[cfg(feature = "serial")]
+pub use embedded_io_async;
+pub use heapless;
+#[cfg(feature = "nor")]
+#[doc(no_inline)]
+pub use quoring_flash_log::embedded_storage;
