@@ -12,7 +12,7 @@ use quoring::store::LogStore;
 use quoring::store::medium::{Geometry, Medium as _};
 use quoring::store::mock::{MockFlash, Tear};
 use quoring::store::paged::{Error, Layout, Owner, PagedLog};
-use quoring_core::{ClusterId, EntryId, LogIndex, NodeId, NodeSet, Recovered, Recovery, Snapshot, Term};
+use quoring_core::{ClusterId, EntryId, LogIndex, Members, NodeId, NodeSet, Recovered, Recovery, Snapshot, Term};
 use quoring_ring::{Checksum, Crc32c, DEFAULT_CRC32C, Header, Kind, record_size};
 
 const CLUSTER: ClusterId = ClusterId(0xF1A5);
@@ -308,7 +308,7 @@ impl Writer {
             length: bytes.into(),
             checksum: crc(0, &state),
             bootstrap_id: std::num::NonZeroU32::MIN,
-            voters: NodeSet::first(3),
+            members: Members::voters(NodeSet::first(3)),
         };
         block_on(async {
             self.log.begin_snapshot(last).await.ok()?;
