@@ -5,5 +5,5 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-cargo build --quiet --release -p quoring-benches --no-default-features --bin instructions --bin whole-nodes --bin account
-"${CARGO_TARGET_DIR:-target}/release/account" "$@"
+cargo build --quiet --profile measure -p quoring-benches --no-default-features --bin instructions --bin whole-nodes --bin account
+"${CARGO_TARGET_DIR:-target}/measure/account" "$@"

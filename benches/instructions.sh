@@ -7,5 +7,5 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 programs=(--bin instructions --bin whole-nodes --bin tables)
-cargo build --quiet --release -p quoring-benches --no-default-features "${programs[@]}"
-"${CARGO_TARGET_DIR:-target}/release/tables" "$@"
+cargo build --quiet --profile measure -p quoring-benches --no-default-features "${programs[@]}"
+"${CARGO_TARGET_DIR:-target}/measure/tables" "$@"

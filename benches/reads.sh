@@ -5,8 +5,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-cargo build --quiet --release -p quoring-benches --no-default-features --bin reads
-reads=${CARGO_TARGET_DIR:-target}/release/reads
+cargo build --quiet --profile measure -p quoring-benches --no-default-features --bin reads
+reads=${CARGO_TARGET_DIR:-target}/measure/reads
 count() {
     valgrind --tool=callgrind --callgrind-out-file=/dev/null "$reads" "$@" 2>&1 | sed -n 's/.*Collected : //p'
 }

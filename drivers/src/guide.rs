@@ -1,201 +1,189 @@
 //! The user's guide.
-//!
-//! [concepts]: concepts
-//! [integration]: integration
-//! [board]: board
-//! [clients]: clients
-//! [snapshots]: snapshots
-//! [flash]: flash
-//! [links]: links
-//! [security]: security
-//! [tuning]: tuning
-//! [members]: members
-//! [control]: control
-//! [time]: time
-//! [operations]: operations
-//! [testing]: testing
-//! [pictures]: pictures
-//! [formats]: formats
 #![doc = ""]
+#![doc = include_str!("../guide/rustdoc/links.md")]
 #![doc = include_str!("../guide/README.md")]
 
-// The chapters link to each other by names. The definitions here, which come first and count, are
-// for rustdoc; those at the end of each chapter are for readers of the repository.
+// A package holds only the files below its crate. So `guide/rustdoc` has symbolic links to those of
+// other crates, and cargo copies them.
+//
+// The pages link to each other by names. The definitions in `links.md`, which come first and count,
+// are for rustdoc; those at the end of each page are for readers of the repository.
 
-pub mod concepts {
-    //! What a node is made of, and what its words mean.
-    //!
-    //! [clients]: super::clients
-    #![doc = ""]
-    #![doc = include_str!("../guide/concepts.md")]
+/// A source file as a block of code.
+macro_rules! listing {
+    ($path:literal) => {
+        concat!("\n\n````ignore\n", include_str!(concat!("../", $path)), "````")
+    };
 }
 
-pub mod integration {
-    //! How to add a node to firmware or to a program.
-    //!
-    //! [tuning]: super::tuning
-    //! [flash]: super::flash
-    //! [links]: super::links
-    //! [operations]: super::operations
-    //! [control]: super::control
-    //! [members]: super::members
-    //! [time]: super::time
-    //! [testing]: super::testing
-    //! [security]: super::security
-    //! [board]: super::board
-    #![doc = ""]
-    #![doc = include_str!("../guide/integration.md")]
-}
+/// What a node is made of, and what its words mean.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/concepts.md")]
+pub mod concepts {}
 
+/// How to add a node to firmware or to a program.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/integration.md")]
+pub mod integration {}
+
+/// What differs between chips: flash, timeouts, links, ids and watchdogs.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/board.md")]
 pub mod board {
-    //! What differs between chips: flash, timeouts, links, ids and watchdogs.
-    //!
-    //! [tuning]: super::tuning
-    //! [control]: super::control
-    //! [security]: super::security
-    //! [members]: super::members
-    #![doc = ""]
-    #![doc = include_str!("../guide/board.md")]
+    /// Programs for boards that you can buy.
+    ///
+    /// Each is a cargo project in the folder `drivers/examples/chips` of the repository.
+    pub mod programs {
+        /// A node on the Raspberry Pi Pico, with serial lines.
+        #[doc = listing!("guide/rustdoc/pico.rs")]
+        pub mod pico {}
+
+        /// A node on the Raspberry Pi Pico 2, with serial lines.
+        #[doc = listing!("guide/rustdoc/pico2.rs")]
+        pub mod pico2 {}
+
+        /// A node on the nRF52840, with its radio.
+        #[doc = listing!("guide/rustdoc/nrf52840.rs")]
+        pub mod nrf52840 {}
+
+        /// A node on the STM32G474, with CAN FD.
+        #[doc = listing!("guide/rustdoc/stm32g474.rs")]
+        pub mod stm32g474 {}
+
+        /// A node on the STM32H743, with Ethernet.
+        #[doc = listing!("guide/rustdoc/stm32h743.rs")]
+        pub mod stm32h743 {}
+
+        /// A node on the ESP32-C6, with RS-485.
+        #[doc = listing!("guide/rustdoc/esp32-c6.rs")]
+        pub mod esp32_c6 {}
+    }
 }
 
-pub mod clients {
-    //! How to send commands and to read the state, and what is guaranteed.
-    //!
-    //! [tuning]: super::tuning
-    #![doc = ""]
-    #![doc = include_str!("../guide/clients.md")]
-}
+/// How to send commands and to read the state, and what is guaranteed.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/clients.md")]
+pub mod clients {}
 
-pub mod snapshots {
-    //! How the log stays small.
-    //!
-    //! [operations]: super::operations
-    #![doc = ""]
-    #![doc = include_str!("../guide/snapshots.md")]
-}
+/// How the log stays small.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/snapshots.md")]
+pub mod snapshots {}
 
-pub mod flash {
-    //! Where the log goes, and how long the flash lasts.
-    //!
-    //! [operations]: super::operations
-    //! [pictures]: super::pictures
-    #![doc = ""]
-    #![doc = include_str!("../guide/flash.md")]
-}
+/// Where the log goes, and how long the flash lasts.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/flash.md")]
+pub mod flash {}
 
+/// Which transport fits which network.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/links.md")]
 pub mod links {
-    //! Which transport fits which network.
-    //!
-    //! [security]: super::security
-    #![doc = ""]
-    #![doc = include_str!("../guide/links.md")]
+    /// A loop that sends log entries once for all followers.
+    #[doc = listing!("examples/multicast/replicate.rs")]
+    pub mod multicast {}
 }
 
-pub mod security {
-    //! What authentication protects, and how to install and replace keys.
-    //!
-    //! [link-format]: super::formats::links
-    //! [operations]: super::operations
-    //! [board]: super::board
-    #![doc = ""]
-    #![doc = include_str!("../guide/security.md")]
-}
+/// What authentication protects, and how to install and replace keys.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/security.md")]
+pub mod security {}
 
-pub mod tuning {
-    //! Which sizes and timeouts to choose.
-    //!
-    //! [flash]: super::flash
-    //! [clients]: super::clients
-    //! [members]: super::members
-    #![doc = ""]
-    #![doc = include_str!("../guide/tuning.md")]
-}
+/// Which sizes and timeouts to choose.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/tuning.md")]
+pub mod tuning {}
 
-pub mod members {
-    //! How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
-    //!
-    //! [operations]: super::operations
-    //! [board]: super::board
-    #![doc = ""]
-    #![doc = include_str!("../guide/members.md")]
-}
+/// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/members.md")]
+pub mod members {}
 
+/// Which node may drive an output now, and how soon another one takes over.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/control.md")]
 pub mod control {
-    //! Which node may drive an output now, and how soon another one takes over.
-    //!
-    //! [tuning]: super::tuning
-    //! [firmware]: self::firmware
-    #![doc = ""]
-    #![doc = include_str!("../guide/control.md")]
-
-    pub mod firmware {
-        //! The firmware of the test boards that drives an output.
-        //!
-        //! ```ignore
-        #![doc = include_str!("../../tests/firmware/mps2/src/output.rs")]
-        //! ```
-    }
+    /// The firmware of the test boards that drives an output.
+    #[doc = listing!("guide/rustdoc/output.rs")]
+    pub mod firmware {}
 }
 
-pub mod time {
-    //! Time stamps in entries, and timers of the application.
-    //!
-    //! [operations]: super::operations
-    #![doc = ""]
-    #![doc = include_str!("../guide/time.md")]
-}
+/// Time stamps in entries, and timers of the application.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/time.md")]
+pub mod time {}
 
-pub mod operations {
-    //! What to do when a board dies, a configuration is wrong, or new firmware comes.
-    //!
-    //! [members]: super::members
-    //! [board]: super::board
-    #![doc = ""]
-    #![doc = include_str!("../guide/operations.md")]
-}
+/// What to do when a board dies, a configuration is wrong, or new firmware comes.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/operations.md")]
+pub mod operations {}
 
-pub mod testing {
-    //! How to test an application, a store, a transport or a clock.
-    #![doc = ""]
-    #![doc = include_str!("../guide/testing.md")]
-}
+/// How to test an application, a store, a transport or a clock.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/testing.md")]
+pub mod testing {}
 
-pub mod pictures {
-    //! Pages that show what a cluster did, and what a flash chip holds.
-    #![doc = ""]
-    #![doc = include_str!("../guide/pictures.md")]
-}
+/// Pages that show what a cluster did, and what a flash chip holds.
+///
+// rustdoc copies no pictures, so `.ci/docs.py --write` turns them into text.
+#[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/pictures.md")]
+pub mod pictures {}
 
+/// Where the bytes on the wire and on flash are described.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/formats.md")]
 pub mod formats {
-    //! Where the bytes on the wire and on flash are described.
-    //!
-    //! [wire]: self::wire
-    //! [link-format]: self::links
-    //! [store]: self::store
-    //! [snapshot]: self::snapshot
-    #![doc = ""]
-    #![doc = include_str!("../guide/formats.md")]
-
     /// The messages between nodes.
-    pub mod wire {
-        #![doc = include_str!("../../core/WIRE.md")]
-    }
+    #[doc = ""]
+    #[doc = include_str!("../guide/rustdoc/links.md")]
+    #[doc = include_str!("../guide/rustdoc/WIRE.md")]
+    pub mod wire {}
 
-    pub mod links {
-        //! Messages on UART, CAN, Ethernet and UDP.
-        //!
-        //! [links]: crate::guide::links
-        #![doc = ""]
-        #![doc = include_str!("../LINKS.md")]
-    }
+    /// Messages on UART, CAN, Ethernet and UDP.
+    #[doc = ""]
+    #[doc = include_str!("../guide/rustdoc/links.md")]
+    #[doc = include_str!("../LINKS.md")]
+    pub mod links {}
 
     /// The log and the snapshots on flash and in files.
-    pub mod store {
-        #![doc = include_str!("../flash-log/STORE.md")]
-    }
+    #[doc = ""]
+    #[doc = include_str!("../guide/rustdoc/links.md")]
+    #[doc = include_str!("../guide/rustdoc/STORE.md")]
+    pub mod store {}
 
     /// The content of a snapshot.
-    pub mod snapshot {
-        #![doc = include_str!("../SNAPSHOT.md")]
-    }
+    #[doc = ""]
+    #[doc = include_str!("../guide/rustdoc/links.md")]
+    #[doc = include_str!("../SNAPSHOT.md")]
+    pub mod snapshot {}
 }
+
+/// How to get the crates and the command line, with and without a network.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/packages.md")]
+pub mod packages {}
+
+/// What stays the same in later versions.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/stability.md")]
+pub mod stability {}

@@ -32,7 +32,7 @@ impl Source {
 }
 
 /// Reads all files below `folder`, a path from the root, whose names are wanted. Skips what builds
-/// and other tools leave.
+/// and other tools leave, symbolic links, and the releases in `tests/compat`, which never change.
 ///
 /// # Panics
 /// A file is not readable as text.
@@ -54,6 +54,8 @@ fn collect(folder: &Path, found: &mut Vec<PathBuf>) {
     for path in entries.map(|entry| entry.expect("an entry of a folder").path()) {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         match path.is_dir() {
+            _ if path.is_symlink() => {}
+            true if path.join("commit").is_file() => {}
             true if ["target", "node_modules"].contains(&name) || name.starts_with('.') && name != ".ci" => {}
             true => collect(&path, found),
             false => found.push(path),

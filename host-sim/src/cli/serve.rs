@@ -1,8 +1,9 @@
 //! `quoring serve` and `quoring client`: the key-value store of the example `key_value`.
 
 mod cluster;
-// The example is the part of this program that is made to be copied.
-#[path = "../../../drivers/examples/key_value/store/mod.rs"]
+// The example is the part of this program that is made to be copied. `store` is a symbolic link to
+// it, of which cargo puts a copy into the package.
+#[cfg_attr(no_symlinks, path = "../../../drivers/examples/key_value/store/mod.rs")]
 mod store;
 
 use std::error::Error;

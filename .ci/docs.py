@@ -1,0 +1,45 @@
+#!/usr/bin/env python3
+"""Checks that the pages in target/doc have no dead links and show the pictures of the guide.
+
+`.ci/docs.py --write` updates the copy of the pictures that rustdoc uses.
+"""
+import base64
+import re
+import sys
+from pathlib import Path
+from urllib.parse import unquote, urlsplit
+
+ROOT = Path(__file__).resolve().parent.parent
+PICTURES = ROOT / "drivers/guide/rustdoc/pictures.txt"
+
+
+def pictures():
+    """Returns a Markdown definition for each picture, with the picture itself as the address."""
+    return "".join(
+        f"[{path.stem}]: data:image/png;base64,{base64.b64encode(path.read_bytes()).decode()}\n"
+        for path in sorted(ROOT.glob("drivers/guide/images/*.png"))
+    )
+
+
+def dead_links(page):
+    # The texts of blanket implementations are those of other crates.
+    text = page.read_text().split('id="blanket-implementations"')[0]
+    for link in sorted(set(re.findall(r'<(?:a|img) [^>]*?(?:href|src)="([^"]+)"', text))):
+        parts = urlsplit(link)
+        if parts.scheme not in ("data", "http", "https") and parts.path:
+            if not (page.parent / unquote(parts.path)).exists():
+                yield f"{page.relative_to(ROOT)}: dead link {link}"
+
+
+if sys.argv[1:] == ["--write"]:
+    PICTURES.write_text(pictures())
+    sys.exit()
+pages = sorted(ROOT.glob("target/doc/quoring*/**/*.html"))
+problems = [problem for page in pages for problem in dead_links(page)]
+if ROOT / "target/doc/quoring/guide/index.html" not in pages:
+    problems.append("the guide is missing: run `cargo doc`")
+if PICTURES.read_text() != pictures():
+    problems.append("the pictures have changed: run `.ci/docs.py --write`")
+if problems:
+    sys.exit("\n".join(problems))
+print(f"{len(pages)} pages without a dead link")

@@ -1,0 +1,1 @@
+../../examples/chips/esp32-c6/src/main.rs

@@ -1,0 +1,1 @@
+../../examples/chips/nrf52840/src/main.rs

@@ -1,0 +1,1 @@
+../../../tests/firmware/mps2/src/output.rs

@@ -1,0 +1,1 @@
+../../examples/chips/pico/src/main.rs

@@ -1,0 +1,1 @@
+../../examples/chips/pico2/src/main.rs

@@ -1,0 +1,1 @@
+../../examples/chips/stm32h743/src/main.rs
