@@ -1,0 +1,63 @@
+"""Tests that `api.py` tells changes that break programs from those that do not."""
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import api
+
+BREAKING = [
+    ("pub fn f() {}", ""),
+    ("pub fn f(_: u8) {}", "pub fn f(_: u16) {}"),
+    ("pub fn f(_: &u8) {}", "pub fn f(_: &mut u8) {}"),
+    ("pub fn f() {}", "pub async fn f() {}"),
+    ("pub const fn f() {}", "pub fn f() {}"),
+    ("pub fn f<T>(_: T) {}", "pub fn f<T: Copy>(_: T) {}"),
+    ("pub enum E { A }", "pub enum E { A, B }"),
+    ("pub enum E { A }", "#[non_exhaustive] pub enum E { A }"),
+    ("#[non_exhaustive] pub enum E { A { a: u8 } }", "#[non_exhaustive] pub enum E { A { a: u8, b: u8 } }"),
+    ("pub struct S { pub a: u8 }", "pub struct S { pub a: u8, pub b: u8 }"),
+    ("pub struct S { pub a: u8 }", "pub struct S { pub a: u8, b: u8 }"),
+    ("pub struct S(pub u8);", "pub struct S(pub u16);"),
+    ("pub struct S(u8);", "pub struct S(*const u8);"),
+    ("#[derive(Clone)] pub struct S;", "pub struct S;"),
+    ("pub struct S; impl S { pub fn f() {} }", "pub struct S; impl S { fn f() {} }"),
+    ("pub trait T {}", "pub trait T { fn f(&self); }"),
+    ("pub trait T {}", "pub trait T: Send {}"),
+    ("pub trait T {}", "pub trait T { const N: u8 = 0; }"),
+]
+HARMLESS = [
+    ("pub fn f(a: u8) {}", "pub const fn f(b: u8) {} pub fn g() {}"),
+    ("#[non_exhaustive] pub enum E { A }", "#[non_exhaustive] pub enum E { A, B }"),
+    ("pub struct S { a: u8 }", "#[derive(Clone)] pub struct S { a: u16, pub b: u8 }"),
+    ("pub struct S; pub fn f(_: S) {}", "mod m { pub struct S; } pub use m::S; pub fn f(_: m::S) {}"),
+    ("pub trait T {}", "pub trait T { fn f(&self) {} }"),
+]
+
+
+def facts(sources):
+    """Returns the facts of a crate that has each source in a module."""
+    with tempfile.TemporaryDirectory() as folder:
+        crate = Path(folder, "cases.rs")
+        crate.write_text("\n".join(f"pub mod m{number} {{ {source} }}" for number, source in enumerate(sources)))
+        command = ["rustdoc", api.TOOLCHAIN, *api.JSON_FLAGS, "--edition=2024", "-o", folder, crate]
+        subprocess.run(command, env={**os.environ, "RUSTC_BOOTSTRAP": "1"}, check=True)
+        return api.read([crate.with_suffix(".json")])
+
+
+def reported(changes):
+    before, now = map(facts, zip(*changes))
+    modules = {path.split("::")[1] for path, _ in before - now}
+    return [change for number, change in enumerate(changes) if f"m{number}" in modules]
+
+
+class Changes(unittest.TestCase):
+    def test_each_breaking_change_is_reported(self):
+        self.assertEqual(reported(BREAKING), BREAKING)
+
+    def test_no_harmless_change_is_reported(self):
+        self.assertEqual(reported(HARMLESS), [])
+
+
+unittest.main()
