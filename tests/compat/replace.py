@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+"""replace.py RELEASE OLD NEW FOLDER PORT: replaces boards while a cluster is updated and taken back.
+
+RELEASE is the folder of a release. OLD and NEW are its `service`, built with either version.
+"""
+import shutil
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+release, old, new, folder, port = sys.argv[1:]
+sys.path.insert(0, release)
+from cluster import Cluster  # noqa: E402
+
+cluster, total = Cluster(folder, int(port)), 0
+
+
+def add(node):
+    """Adds 1. The sum in the response shows that no earlier command is lost or applied twice."""
+    global total
+    total += 1
+    cluster.ask(node, "add 1", f"sum {total}", tries=100)
+
+
+def restart(node, program, blank=False):
+    """Kills a node and starts it again, while a client of another node writes without a pause."""
+    is_back = threading.Event()
+
+    def write():
+        while not is_back.is_set():
+            add((node + 1) % 3)
+
+    with ThreadPoolExecutor() as pool:
+        client = pool.submit(write)
+        try:
+            cluster.nodes[node].kill()
+            if blank:
+                shutil.rmtree(f"{folder}/node-{node}")
+            cluster.start(program, node)
+            # A node opens a session only after it has recovered.
+            answer = cluster.ask(node, "add 0", tries=100)
+            assert answer.startswith("sum"), f"node {node} does not come back: {answer}"
+        finally:
+            is_back.set()
+        client.result()
+    for each in range(3):
+        add(each)
+
+
+try:
+    for node in range(3):
+        cluster.start(old, node)
+    for node in range(3):
+        add(node)
+    for node, program in [(0, new), (1, new), (2, new), (1, old)]:
+        restart(node, program)
+        other = (node + 2) % 3
+        restart(other, cluster.nodes[other].program, blank=True)
+    print(f"{total} commands, none lost")
+finally:
+    cluster.end()
