@@ -13,8 +13,8 @@ use libfuzzer_sys::arbitrary::{self, Arbitrary};
 use libfuzzer_sys::fuzz_target;
 use quoring_core::wire::{HEADER, VERSION};
 use quoring_core::{
-    Bootstrap, Capacity, ChunkResult, CloseReason, ClusterId, Config, EntryId, Fingerprint, Handled, HardState,
-    Instant, Late, LogIndex, NodeId, NodeSet, Progress, Raft, ReadRound, Recovered, RequestId, Status, Term, Transmit,
+    Capacity, ChunkResult, CloseReason, ClusterId, Config, EntryId, Fingerprint, Handled, HardState, Instant, Late,
+    LogIndex, NodeId, NodeSet, Progress, Raft, ReadRound, Recovered, RequestId, Status, Term, Transmit,
 };
 use quoring_ring::{Applier, Checksum, Flusher, Handles, Kind, Origin, Records, Storage, extend};
 
