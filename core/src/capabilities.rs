@@ -17,6 +17,9 @@ use crate::members::CAN_CHANGE;
 pub struct Capabilities(u32);
 
 const FEATURES: u32 = 0xFF;
+/// In a configuration: the command version is the highest one to report. The bit is never sent.
+#[cfg(feature = "versions")]
+const HELD: u32 = 0x80;
 
 impl Capabilities {
     /// No features.
@@ -70,6 +73,21 @@ impl Capabilities {
     #[must_use]
     pub const fn with_command_version(self, version: u8) -> Self {
         Self(self.0 & !0xFF00 | (version as u32) << 8)
+    }
+
+    /// Returns the same set for a node that reports no command version above this one.
+    #[cfg(feature = "versions")]
+    #[must_use]
+    pub(crate) const fn held_at(self, version: u8) -> Self {
+        Self(self.0 | HELD).with_command_version(version)
+    }
+
+    /// Returns what a node reports that is configured with this set and knows version `known`.
+    #[cfg(feature = "versions")]
+    #[must_use]
+    pub(crate) const fn reported(self, known: u8) -> Self {
+        let is_held = self.0 & HELD != 0 && self.command_version() < known;
+        Self(self.0 & !HELD).with_command_version(if is_held { self.command_version() } else { known })
     }
 
     /// Returns the features that both sets have, and the lower command version, without sessions.

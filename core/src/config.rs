@@ -60,11 +60,12 @@ pub struct Config {
     /// The drivers lower the number of sessions to what the node has memory for.
     pub capabilities: Capabilities,
     /// The highest version of the application's commands that this firmware knows. Increase it with
-    /// each new form of a command. The cluster uses a version only when all members know it.
+    /// each new form of a command. The cluster uses a version only when all members know it. From
+    /// then on, older firmware is refused: see [`Self::hold_command_version`].
     #[cfg(feature = "versions")]
     pub command_version: u8,
     /// Whether a leader stamps entries with the time of the cluster. Timers of the application need
-    /// it. The same on all nodes.
+    /// it. The same on all nodes. Once the stamps have begun, every leader continues them.
     #[cfg(feature = "time")]
     pub time_stamps: bool,
     /// The application's check of each command before it enters the log.
@@ -157,6 +158,17 @@ impl Config {
             #[cfg(feature = "planted-faults")]
             planted: None,
         }
+    }
+
+    /// Keeps the cluster from going above this version of the commands, so that firmware with this
+    /// version can be installed again. One member that holds the version is enough.
+    ///
+    /// The node still applies commands up to [`command_version`](Self::command_version) if the
+    /// cluster uses them already. The setting is a part of [`capabilities`](Self::capabilities), so
+    /// call this after you have set those.
+    #[cfg(feature = "versions")]
+    pub const fn hold_command_version(&mut self, version: u8) {
+        self.capabilities = self.capabilities.held_at(version);
     }
 
     /// Returns the longest time from the failure of the leader to the next commit, if nothing else

@@ -107,8 +107,7 @@ impl<'a> Raft<'a> {
     ) -> Result<&'p mut Self, ConfigError> {
         config.validate()?;
         #[cfg(feature = "versions")]
-        let config =
-            Config { capabilities: config.capabilities.with_command_version(config.command_version), ..config };
+        let config = Config { capabilities: config.capabilities.reported(config.command_version), ..config };
         let has_bootstrap_id = recovered.bootstrap_id > 0;
         let mut membership = recovered.membership;
         if membership.members().voters.is_empty() {

@@ -5,6 +5,8 @@ use core::fmt;
 
 use quoring_ring::{Checksum, Crc32c, Header, Kind, Origin, Position, Record, RecordError, extend};
 
+#[cfg(feature = "versions")]
+use crate::capabilities::Capabilities;
 use crate::hard_state::HardState;
 use crate::members::{CAN_CHANGE, Members};
 use crate::snapshot::Snapshot;
@@ -22,6 +24,9 @@ pub struct Recovery {
     state: Recovered,
     /// The log's term at the last entry of the snapshot, once the log has reached it.
     term_at_snapshot: Option<Term>,
+    /// The newest entry with the capabilities of all members, unless it was replaced.
+    #[cfg(feature = "versions")]
+    capabilities: Option<(LogIndex, Capabilities)>,
 }
 
 /// The state of a node that was durable when it stopped.
@@ -105,7 +110,13 @@ pub enum RecoveryError {
 impl Recovery {
     /// Returns an empty state.
     pub fn new(cluster: ClusterId, crc: Crc32c) -> Self {
-        Self { checksum: Checksum::new(cluster.0, crc), state: Recovered::default(), term_at_snapshot: None }
+        Self {
+            checksum: Checksum::new(cluster.0, crc),
+            state: Recovered::default(),
+            term_at_snapshot: None,
+            #[cfg(feature = "versions")]
+            capabilities: None,
+        }
     }
 
     /// Adds the newest durable snapshot.
@@ -144,6 +155,13 @@ impl Recovery {
     /// Returns the last entry so far.
     pub fn last(&self) -> LogIndex {
         self.state.last
+    }
+
+    /// Returns capabilities that a node needs to apply the entries so far. Earlier entries and the
+    /// snapshot may need more.
+    #[cfg(feature = "versions")]
+    pub fn needed_capabilities(&self) -> Capabilities {
+        self.capabilities.map_or(Capabilities::NONE, |(_, capabilities)| capabilities)
     }
 
     /// Returns the recovered state, to create a [`Raft`](crate::Raft) with.
@@ -187,6 +205,8 @@ impl Recovery {
     }
 
     fn begin_after(&mut self, before: EntryId) {
+        #[cfg(feature = "versions")]
+        self.capabilities.take();
         self.state.start = before;
         self.state.last = before.index;
         self.state.membership.truncate(before.index.next());
@@ -236,6 +256,13 @@ impl Recovery {
                 state.bootstrap_id = bootstrap_id;
                 state.membership.append(index, members);
             }
+        }
+        #[cfg(feature = "versions")]
+        match record.payload.first_chunk() {
+            Some(bits) if record.header.kind == Kind::Capabilities && index > covered => {
+                self.capabilities = Some((index, Capabilities::from_bits(u32::from_le_bytes(*bits))));
+            }
+            _ => self.capabilities = self.capabilities.filter(|(at, _)| *at < index),
         }
         // The log may start with an entry that replaces a removed one.
         if index <= state.start.index {
@@ -300,6 +327,26 @@ mod tests {
         recovery.start(EntryId::ZERO, &HardState::decode(Term(7), 0xC1, 0));
         let recovered = recovery.finish().unwrap();
         assert_eq!((recovered.hard.is_voter, recovered.hard.term, recovered.hard.vote), (true, Term(8), None));
+    }
+
+    #[cfg(feature = "versions")]
+    #[test]
+    fn the_capabilities_in_a_replaced_entry_are_not_needed() {
+        let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
+        let payload = Capabilities::NONE.with_command_version(2).bits().to_le_bytes();
+        for (term, index_low, kind, needed) in [
+            (1, 1, Kind::Capabilities, 2),
+            (1, 2, Kind::Command, 2),
+            (2, 2, Kind::Command, 2),
+            (3, 1, Kind::Command, 0),
+        ] {
+            let mut header = Header { checksum: 0, term, index_low, len: 4, kind, flags: 0 };
+            header.checksum = recovery.checksum.of(&header, 0, &payload);
+            let mut bytes = [&header.encode()[..], &payload].concat();
+            bytes.resize(header.size(), 0);
+            take(&mut recovery, &bytes).unwrap();
+            assert_eq!(recovery.needed_capabilities().command_version(), needed);
+        }
     }
 
     /// Returns a vote record with its checksum.

@@ -379,12 +379,10 @@ impl<'a, P: Platform> Committed<'a, P> {
     /// Tells the core what the log says about itself, and fails if this firmware is too old for it.
     #[cfg(feature = "versions")]
     fn check_capabilities(&self) -> Result<(), Halt> {
-        let needed = self.log.capabilities();
-        let is_supported = self.shared.step(|state| {
+        self.shared.step(|state| {
             state.raft.handle_log_state(&self.log);
-            state.raft.config().capabilities.has(needed)
-        });
-        if is_supported { Ok(()) } else { Err(Halt::Firmware { command_version: needed.command_version().into() }) }
+            crate::firmware::check_own_firmware(state.raft.config(), self.log.capabilities())
+        })
     }
 
     fn request_outcome(&mut self, request: &RequestId) -> Outcome {

@@ -39,7 +39,8 @@ pub enum Halt {
     /// this one again with a blank medium.
     DuplicateId,
     /// This firmware is too old: the cluster uses a newer version of the application's commands, or
-    /// time stamps. Install the firmware that the other nodes have. The medium is intact.
+    /// time stamps. The medium is intact. Take no other node back, and install the newer firmware
+    /// on this one. [Operations](crate::guide::operations) says when the old code can run again.
     Firmware {
         /// The version of commands that the cluster uses.
         command_version: u32,
@@ -79,10 +80,22 @@ impl fmt::Display for Halt {
             }
             Self::WornOut => f.write_str("the medium is worn out: start the node with a new one"),
             Self::DuplicateId => f.write_str("another node has the same id: give each node an id of its own"),
-            Self::Firmware { command_version } => write!(
-                f,
-                "this firmware is too old: the cluster uses version {command_version} of the commands, and maybe time \
-                 stamps; install the firmware of the other nodes"
+            #[cfg(feature = "versions")]
+            Self::Firmware { command_version } => {
+                f.write_str("this firmware is too old (the log is intact; take no other node back): ")?;
+                if *command_version == 0 {
+                    return crate::FirmwareError::TimeStamps.fmt(f);
+                }
+                crate::firmware::write_advice(f, *command_version)?;
+                if !cfg!(feature = "time") {
+                    f.write_str("; if the cluster uses time stamps, build with the feature `time`")?;
+                }
+                Ok(())
+            }
+            #[cfg(not(feature = "versions"))]
+            Self::Firmware { .. } => f.write_str(
+                "this firmware is too old: the log needs the feature `versions` or `time`; install the newer firmware \
+                 again",
             ),
             #[cfg(feature = "digests")]
             Self::StateDiffers(index) => write!(

@@ -25,6 +25,8 @@ mod app;
 mod client;
 pub mod clock;
 pub mod dependencies;
+#[cfg(feature = "versions")]
+mod firmware;
 pub mod guide;
 mod halt;
 pub mod mutex;
@@ -59,6 +61,8 @@ pub use client::{
     SessionId, Stream, StreamWatch,
 };
 pub use clock::Clock;
+#[cfg(feature = "versions")]
+pub use firmware::FirmwareError;
 pub use halt::Halt;
 pub use node::{Node, Proposal, ProposeError};
 pub use output_lease::OutputLease;

@@ -28,7 +28,7 @@ use crate::watermarks::Watermarks;
 
 /// The handle for clients of a running node. It is `Copy`: give one to every task that needs it.
 pub struct Node<'a, P: Platform> {
-    shared: &'a Shared<'a, P>,
+    pub(crate) shared: &'a Shared<'a, P>,
 }
 
 /// The reason why a command has no response.

@@ -4,6 +4,8 @@ use core::fmt;
 use core::num::NonZeroU32;
 
 use embassy_sync::mutex::Mutex as StoreMutex;
+#[cfg(feature = "versions")]
+use quoring_core::Capabilities;
 #[cfg(not(feature = "recording"))]
 use quoring_core::Raft;
 #[cfg(feature = "recording")]
@@ -16,6 +18,8 @@ use quoring_ring::{ALIGN, Checksum};
 use crate::app::Committed;
 use crate::client::waiter_table::WaiterTable;
 use crate::clock::Clock;
+#[cfg(feature = "versions")]
+use crate::firmware::check_own_firmware;
 use crate::node::Node;
 use crate::platform::Platform;
 use crate::resources::{Devices, InitGuard, Resources};
@@ -75,7 +79,16 @@ where
     let Resources { storage, raft, peers, buffers, waiters, sessions, wakers, devices, shared } = resources;
     let mut devices = InitGuard::new(devices, Devices { store: StoreMutex::new(store), transport, clock });
     async move {
-        let recovered = recover(devices.get().store.get_mut(), &config, frame_limit::<P>(FRAME)).await?;
+        #[cfg(feature = "versions")]
+        let mut needed = Capabilities::NONE;
+        let recovered = recover(
+            devices.get().store.get_mut(),
+            &config,
+            frame_limit::<P>(FRAME),
+            #[cfg(feature = "versions")]
+            &mut needed,
+        )
+        .await?;
         // Tell the peers for how many sessions this node has space.
         let session_limit = match config.capabilities.sessions() {
             0 => SESSIONS as u32,
@@ -112,6 +125,11 @@ where
             &wakers.waiters,
             SESSIONS as u32,
         ));
+        // Before the node votes or applies anything, and even if it never hears a leader.
+        #[cfg(feature = "versions")]
+        if let Err(halt) = check_own_firmware(&config, needed) {
+            shared.halt(halt);
+        }
         let committed = Committed::new(shared, ring.applier, &mut buffers.committed, SessionTable::new(sessions));
         let runner =
             Runner::new(shared, ring.flusher, &mut buffers.log_writer, &mut buffers.receiver, &mut buffers.replicators);
@@ -144,7 +162,14 @@ pub async fn continue_after_loss<S: LogStore>(
     if !bootstrap.voters.contains(config.id) {
         return Err(StartError::Config(ConfigError::UnknownId));
     }
-    let recovered = recover(store, config, usize::MAX).await?;
+    let recovered = recover(
+        store,
+        config,
+        usize::MAX,
+        #[cfg(feature = "versions")]
+        &mut Capabilities::default(),
+    )
+    .await?;
     if bootstrap.is_survivor(&recovered) {
         return Ok(true);
     }
@@ -155,13 +180,25 @@ pub async fn continue_after_loss<S: LogStore>(
 }
 
 /// Reads the log from the store, and lets the store purge what the newest snapshot covers.
-async fn recover<S: LogStore>(store: &mut S, config: &Config, frame: usize) -> Result<Recovered, StartError<S::Error>> {
+/// `needed` receives the capabilities that the log asks for.
+async fn recover<S: LogStore>(
+    store: &mut S,
+    config: &Config,
+    frame: usize,
+    #[cfg(feature = "versions")] needed: &mut Capabilities,
+) -> Result<Recovered, StartError<S::Error>> {
     if store.snapshot_limit() > 0 && frame < CHUNK_HEADER + ALIGN {
         return Err(StartError::Config(ConfigError::FrameTooSmall));
     }
     let mut recovery = Recovery::new(config.cluster, config.crc);
     store.recover(&mut recovery).await.map_err(StartError::Store)?;
+    #[cfg(feature = "versions")]
+    let capabilities = recovery.needed_capabilities();
     let recovered = recovery.finish().map_err(StartError::Recovery)?;
+    #[cfg(feature = "versions")]
+    if !recovered.needs_reset {
+        *needed = capabilities;
+    }
     store.purge(recovered.purgeable());
     Ok(recovered)
 }

@@ -5,6 +5,10 @@
 //! Without this rule, a leader with new firmware would append commands that an old follower cannot
 //! apply. And without an entry, a new leader would not know what its predecessor had found out: a
 //! member that is silent for long would hold up the others after each election.
+//!
+//! The entry cannot be undone, because a client may have built a command for the new version as
+//! soon as it is applied. So it rests only on recent reports: a member that had new firmware
+//! earlier in the term may have got the old one back.
 
 #[cfg(feature = "versions")]
 use quoring_ring::{Kind, record_size};
@@ -13,9 +17,13 @@ use super::Raft;
 use crate::capabilities::Capabilities;
 use crate::log_state::LogState;
 #[cfg(feature = "versions")]
+use crate::node_set::NodeSet;
+#[cfg(feature = "versions")]
 use crate::planted::Planted;
 #[cfg(feature = "versions")]
 use crate::state::Pending;
+#[cfg(feature = "versions")]
+use crate::types::{Instant, NodeId};
 
 impl Raft<'_> {
     /// Returns what the log up to the last applied entry says about itself.
@@ -37,10 +45,10 @@ impl Raft<'_> {
     const fn wanted_capabilities(&self) -> Capabilities {
         #[cfg(feature = "time")]
         if self.config.time_stamps {
-            return Capabilities::TIME.with_command_version(self.config.command_version);
+            return Capabilities::TIME.with_command_version(self.config.capabilities.command_version());
         }
         #[cfg(feature = "versions")]
-        return Capabilities::NONE.with_command_version(self.config.command_version);
+        return Capabilities::NONE.with_command_version(self.config.capabilities.command_version());
         #[cfg(not(feature = "versions"))]
         Capabilities::NONE
     }
@@ -48,7 +56,7 @@ impl Raft<'_> {
     /// Appends what all members support if the log does not say it yet, and asks the members that
     /// support less: they may have got new firmware.
     #[cfg(feature = "versions")]
-    pub(super) fn tick_capabilities(&mut self) {
+    pub(super) fn tick_capabilities(&mut self, now: Instant) {
         let (wanted, known) = (self.wanted_capabilities(), self.state.log.capabilities());
         if known.has(wanted)
             || self.applied() < self.state.leading.capabilities_index.max(self.state.leading.first_index)
@@ -67,12 +75,27 @@ impl Raft<'_> {
                 common = common.common(capabilities);
             }
         }
-        if !known.has(common)
+        if known.has(common) || now > self.state.leading.reports_expire_at {
+            self.state.leading.reporters = NodeSet::EMPTY;
+            self.state.leading.reports_expire_at = now + self.config.election_timeout;
+        }
+        if known.has(common) {
+            return;
+        }
+        let missing = members.without(self.config.id).difference(self.state.leading.reporters);
+        self.schedule_all(missing, Pending::CONFIRM_REQUEST);
+        if (missing.is_empty() || self.has_fault(Planted::AgreeEarly))
             && self.fits_client_space(record_size(4), 1)
             && let Ok(entry) = self.append_in_term(Kind::Capabilities, &common.bits().to_le_bytes())
         {
             self.state.leading.capabilities_index = entry.index;
         }
+    }
+
+    /// Returns whether the next entry with capabilities needs a more recent report of this peer.
+    #[cfg(feature = "versions")]
+    pub(super) fn must_report_again(&self, peer: NodeId) -> bool {
+        !self.state.log.capabilities().has(self.wanted_capabilities()) && !self.state.leading.reporters.contains(peer)
     }
 
     /// Returns whether a peer must tell its capabilities.

@@ -95,7 +95,7 @@ impl Raft<'_> {
         self.state.changes.peers = self.config.peers();
         self.tick_read_rounds(now);
         #[cfg(feature = "versions")]
-        self.tick_capabilities();
+        self.tick_capabilities(now);
         self.tick_transfer(now);
         if self.state.role != Role::Leader {
             return;

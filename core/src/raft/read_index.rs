@@ -220,6 +220,8 @@ impl Raft<'_> {
         let Some(peer) = self.peer(from).filter(|_| is_leader) else { return count(&mut self.refusals.stale_response) };
         peer.responded_at = now;
         peer.capabilities = Some(response.capabilities);
+        #[cfg(feature = "versions")]
+        self.state.leading.reporters.insert(from);
         if response.round != self.state.read_rounds.wire_number {
             return count(&mut self.refusals.stale_response);
         }
@@ -317,6 +319,8 @@ impl Raft<'_> {
     pub(super) fn confirm_request(&mut self, to: NodeId) -> Option<ConfirmLeadership> {
         let capabilities = self.peer(to).expected()?.capabilities;
         let must_report = self.must_report(capabilities);
+        #[cfg(feature = "versions")]
+        let must_report = must_report || self.must_report_again(to);
         let capabilities = self.config.capabilities;
         let confirm = ConfirmLeadership { round: self.state.read_rounds.wire_number, capabilities, promise: 0 };
         (self.state.read_rounds.in_progress || must_report).then_some(confirm)

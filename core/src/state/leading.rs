@@ -35,6 +35,12 @@ pub(crate) struct Leading {
     /// The entry with the capabilities of all members that this leader has appended.
     #[cfg(feature = "versions")]
     pub(crate) capabilities_index: LogIndex,
+    /// The peers whose reports of their capabilities are recent enough for such an entry.
+    #[cfg(feature = "versions")]
+    pub(crate) reporters: NodeSet,
+    /// When these reports become too old.
+    #[cfg(feature = "versions")]
+    pub(crate) reports_expire_at: Instant,
     /// The nodes that get entries: the members, and removed ones that do not know of it yet.
     pub(crate) receivers: NodeSet,
     /// The members that a client wants; see `raft/membership.rs`.
