@@ -129,6 +129,10 @@ pub enum Event {
     },
     /// The node stopped. It sends no more messages.
     Halted,
+    /// The application has set a timer, but the time of the cluster does not run. It begins when
+    /// [`Config::time_stamps`](crate::Config::time_stamps) is set and all members are on.
+    #[cfg(feature = "time")]
+    TimerWithoutTime,
 }
 
 /// The reason why a leader stepped down without having heard of a later term.
@@ -184,6 +188,10 @@ impl fmt::Display for Event {
                 write!(f, "finds that the state of node {node} after entry {index} differs from that of {same}")
             }
             Self::Halted => f.write_str("halts"),
+            #[cfg(feature = "time")]
+            Self::TimerWithoutTime => {
+                f.write_str("has a timer, but the time does not run: set Config::time_stamps, and start all members")
+            }
         }
     }
 }

@@ -1,10 +1,13 @@
 //! The handle for the application: committed entries to apply, and snapshots to save and restore.
 
 mod application;
+mod context;
 mod copied_records;
 #[cfg(feature = "digests")]
 mod digest;
 mod entry;
+#[cfg(feature = "time")]
+mod local_timer;
 mod restore;
 mod save;
 #[cfg(feature = "time")]
@@ -17,6 +20,7 @@ use quoring_core::{EntryId, LogIndex, LogState, Lost, Planted, RequestId, Respon
 use quoring_ring::{Applier, CopyError, Expected, Kind};
 
 pub use self::application::{Application, ByteState, StateReader, StateWriter, UpdateError};
+pub use self::context::CommandContext;
 use self::copied_records::CopiedRecords;
 #[cfg(feature = "digests")]
 pub use self::digest::{DigestWriter, OnDifference};
@@ -24,6 +28,8 @@ pub use self::entry::Entry;
 use self::restore::ReadProgress;
 pub use self::restore::{Restore, RestoreError};
 pub use self::save::{Save, SaveError};
+#[cfg(feature = "time")]
+pub use self::{local_timer::LocalTimer, time::TimeError};
 
 use crate::client::waiter_table::RequestKey;
 use crate::clock::Clock;
@@ -259,6 +265,8 @@ impl<'a, P: Platform> Committed<'a, P> {
         if committed < index.0 {
             return None;
         }
+        #[cfg(feature = "time")]
+        self.note_commit_time();
         // All nodes save their snapshots after the same entries, so the copy ends there.
         let (is_awaited, snapshot) = shared.with(|state| (state.awaits_application(), state.raft.next_snapshot().0));
         let last = if snapshot < index.0 { committed } else { committed.min(snapshot) };
@@ -429,7 +437,7 @@ impl<'a, P: Platform> Committed<'a, P> {
         self.applied = entry;
         #[cfg(feature = "time")]
         {
-            self.timer.reached = entry.index;
+            (self.timer.reached, self.timer.is_restoring) = (entry.index, false);
         }
         #[cfg(feature = "digests")]
         self.comparison.jump_to(entry.index);

@@ -51,11 +51,13 @@ mod watermarks;
 mod witness;
 
 pub use app::{
-    Application, ByteState, Committed, Entry, Restore, RestoreError, Save, SaveError, StateReader, StateWriter, Step,
-    UpdateError,
+    Application, ByteState, CommandContext, Committed, Entry, Restore, RestoreError, Save, SaveError, StateReader,
+    StateWriter, Step, UpdateError,
 };
 #[cfg(feature = "digests")]
 pub use app::{DigestWriter, OnDifference};
+#[cfg(feature = "time")]
+pub use app::{LocalTimer, TimeError};
 pub use client::{
     LeadershipTransfer, MembersChange, NodeWatch, ParseSessionIdError, ReadBarrier, SendError, Sent, Session,
     SessionId, Stream, StreamWatch,

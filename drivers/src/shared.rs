@@ -98,6 +98,9 @@ pub(crate) struct State<'a> {
     pub(crate) restores: u32,
     /// Whether a snapshot is being saved that is detached from the application's handle.
     pub(crate) is_saving: bool,
+    /// All entries that were committed before this time of the node's clock are applied.
+    #[cfg(feature = "time")]
+    pub(crate) up_to_date_at: Option<Instant>,
     halt: Option<Halt>,
 }
 
@@ -143,6 +146,8 @@ impl<'a, P: Platform> Shared<'a, P> {
                 session_awaits_space: false,
                 restores: 0,
                 is_saving: false,
+                #[cfg(feature = "time")]
+                up_to_date_at: None,
                 halt: None,
             })),
             ring,

@@ -20,7 +20,8 @@ const COMMANDS: usize = 200;
 
 /// Tests an application on simulated clusters, one for each seed. Nodes lose power, links and data
 /// at the worst moments, are replaced, and restore snapshots, while a client sends commands.
-/// `command` returns a command for a random number.
+/// `command` returns a command for a random number. The clusters have time stamps, and use version
+/// 0 of the commands.
 ///
 /// ```
 /// use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
@@ -50,8 +51,9 @@ const COMMANDS: usize = 200;
 /// ```
 ///
 /// # Panics
-/// - A command has different effects on two nodes, or another effect after a restart.
-/// - A restored state is not the one that was saved.
+/// - A command or a deadline has different effects on two nodes, or another effect after a restart.
+/// - A restored state is not the one that was saved, or has another deadline.
+/// - A deadline stays after it was handled.
 /// - The application panics, or a command is too long.
 ///
 /// The message names the seed, and a web page that shows the run. The same seed gives the same run.
@@ -59,17 +61,33 @@ pub fn check<A>(application: A, command: impl Fn(u64) -> Vec<u8>, seeds: impl In
 where
     A: Application + Clone + Send + Sync + 'static,
 {
+    check_update(application, 0, command, seeds);
+}
+
+/// Tests an application like [`check`], on clusters that begin with the version of commands before
+/// `version`. In some runs all nodes get new firmware, and later commands have `version`.
+///
+/// # Panics
+/// See [`check`].
+pub fn check_update<A>(
+    application: A,
+    version: u8,
+    command: impl Fn(u64) -> Vec<u8>,
+    seeds: impl IntoIterator<Item = u64>,
+) where
+    A: Application + Clone + Send + Sync + 'static,
+{
     for seed in seeds {
         let mut prng = Prng::new(seed, "commands");
         let commands: Vec<_> = (0..COMMANDS).map(|_| command(prng.next())).collect();
-        let subject = Subject::new(application.clone(), &commands);
+        let subject = Subject::with_version(application.clone(), &commands, version);
         let nodes = [3, 5][prng.below(2) as usize];
         let options = Options { subject: Some(subject), ..Options::new(seed, nodes, Workload::Lines(commands.into())) };
         check_lengths(&options);
         let outcome = run(&options, Outputs::default()).expect("the system can start a thread");
         if !outcome.is_clean() {
             let mut message = format!("seed {seed}, {nodes} nodes");
-            match draw(&options, seed) {
+            match draw(&options, version, seed) {
                 Ok(page) => _ = write!(message, "; {} shows the run", page.display()),
                 Err(error) => _ = write!(message, "; there is no picture of the run: {error}"),
             }
@@ -80,10 +98,13 @@ where
 }
 
 /// Repeats a run, and returns the path of a web page that shows it.
-fn draw(options: &Options, seed: u64) -> io::Result<PathBuf> {
+fn draw(options: &Options, version: u8, seed: u64) -> io::Result<PathBuf> {
     let (sender, events) = mpsc::channel();
     let outcome = run(options, Outputs { events: Some(sender), ..Outputs::default() })?;
-    let command = format!("quoring_sim::check(application, command, [{seed}])");
+    let command = match version {
+        0 => format!("quoring_sim::check(application, command, [{seed}])"),
+        _ => format!("quoring_sim::check_update(application, {version}, command, [{seed}])"),
+    };
     let picture = RunPicture { command, ..picture(options, &outcome, events.try_iter().collect()) };
     let page = env::temp_dir().join(format!("quoring-seed-{seed}.html"));
     fs::write(&page, picture.html())?;

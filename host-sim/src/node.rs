@@ -235,7 +235,9 @@ async fn apply<'a, const RECORD: usize>(
     let mut previous = [0; REPLY_SIZE];
     loop {
         if spec.config.time_stamps {
-            committed.set_timer(world.applications[id].borrow().alarm());
+            let mut deadline = None;
+            opt_out(|| deadline = world.next_deadline(id));
+            committed.set_timer(deadline);
         }
         let entry = match committed.next().await {
             Ok(Step::Apply(entry)) => entry,
@@ -251,7 +253,13 @@ async fn apply<'a, const RECORD: usize>(
             Ok(Step::Timer(now)) => {
                 world.count_action(Action::Timers);
                 world.trace(Source::Node(id), "timer", format_args!("at {} us", now.0));
-                world.applications[id].borrow_mut().raise_alarm(now);
+                let mut handled = Ok(());
+                opt_out(|| handled = world.handle_deadlines(id, now));
+                if let Err(difference) = handled {
+                    opt_out(|| world.checkers.borrow_mut().on_difference(world.now(), id, difference));
+                    // The run ends here. The same timer might fire for ever.
+                    return std::future::pending().await;
+                }
                 continue;
             }
             Err(halt) => return Some(halt),
@@ -301,7 +309,7 @@ impl World {
         let reply = application.apply(index, command);
         if let (Some(Effect::Applied(_)), Some(Op::Line(line))) =
             (reply.map(|reply| reply.effect), Command::decode(command).map(|command| command.op))
-            && let Err(difference) = self.apply_to_subject(node, index, line, &mut application.text)
+            && let Err(difference) = self.apply_to_subject(node, entry.context(), line, &mut application.text)
         {
             checkers.on_difference(self.now(), node, difference);
         }

@@ -1,10 +1,16 @@
 //! Tests of users' applications with `quoring_sim::check`.
 
+mod valve;
+
 use std::collections::HashMap;
 use std::panic::catch_unwind;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
-use quoring_sim::check;
+use quoring::{Application, CommandContext, Response, RestoreError, SaveError, StateReader, StateWriter, Timestamp};
+use quoring_sim::{check, check_update};
+
+use self::valve::Valve;
 
 /// Values by name. A command is the name and the value.
 #[derive(Clone, Default)]
@@ -92,4 +98,102 @@ fn an_application_with_a_mistake_is_found() {
     assert!(std::fs::read_to_string(page).unwrap().contains("responded to the command"));
     let found = message(Fault::Panic, |random| vec![1; 1 + random as usize % 2]);
     assert!(found.contains("unknown command"), "{found}");
+}
+
+fn open_or_close(random: u64) -> Vec<u8> {
+    if random.is_multiple_of(8) { b"close".into() } else { b"open".into() }
+}
+
+/// covers: K5, X1
+#[test]
+fn the_valve_of_the_guide_passes() {
+    check(Valve::default(), open_or_close, 1..=20);
+}
+
+/// The valve with other code for commands and deadlines.
+#[derive(Clone)]
+struct ChangedValve {
+    valve: Valve,
+    /// A number that is not part of the state.
+    calls: Arc<AtomicU64>,
+    before_command: fn(CommandContext),
+    at_deadline: fn(Timestamp, u64) -> Option<Timestamp>,
+    saves: bool,
+}
+
+impl ChangedValve {
+    fn new() -> Self {
+        Self {
+            valve: Valve::default(),
+            calls: Arc::default(),
+            before_command: |_| {},
+            at_deadline: |_, _| None,
+            saves: true,
+        }
+    }
+
+    /// Returns the message with which its test fails.
+    fn failure(self) -> String {
+        let panic = catch_unwind(|| check_update(self, 7, open_or_close, 1..=40)).expect_err("the fault is found");
+        *panic.downcast::<String>().expect("a message")
+    }
+}
+
+impl Application for ChangedValve {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        self.valve.apply(command)
+    }
+
+    fn apply_with_context(&mut self, command: &[u8], context: CommandContext) -> Response {
+        (self.before_command)(context);
+        self.valve.apply_with_context(command, context)
+    }
+
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.valve.next_deadline()
+    }
+
+    fn handle_deadline(&mut self, _: Timestamp) {
+        self.valve.open_until =
+            (self.at_deadline)(self.valve.open_until.expect("it is due"), self.calls.fetch_add(1, Relaxed));
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        Valve { open_until: self.valve.open_until.filter(|_| self.saves) }.save(snapshot).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        self.valve.restore(snapshot).await
+    }
+}
+
+#[test]
+fn mistakes_with_deadlines_are_found() {
+    let found = ChangedValve { saves: false, ..ChangedValve::new() }.failure();
+    assert!(found.contains("has the deadline"), "{found}");
+    let found = ChangedValve { at_deadline: |due, _| Some(due), ..ChangedValve::new() }.failure();
+    assert!(found.contains("must remove the deadline"), "{found}");
+    let at_deadline = |due: Timestamp, calls| Some(Timestamp(due.0 + 1_000_000 + calls));
+    let found = ChangedValve { at_deadline, ..ChangedValve::new() }.failure();
+    assert!(found.contains("after its deadline"), "{found}");
+}
+
+#[test]
+fn a_timer_that_runs_from_the_start_and_never_ends_passes() {
+    let valve = Valve { open_until: Some(Timestamp(0)) };
+    let at_deadline = |due: Timestamp, _| Some(Timestamp(due.0 + 50_000));
+    check(ChangedValve { valve, at_deadline, ..ChangedValve::new() }, |_| b"open".into(), 1..=10);
+}
+
+#[test]
+fn the_test_of_an_update_applies_commands_of_both_versions() {
+    static SEEN: AtomicU64 = AtomicU64::new(0);
+    let before_command = |context: CommandContext| {
+        // Only a simulated cluster has more entries than commands.
+        if context.index().0 > 200 {
+            SEEN.fetch_or(1 << context.command_version(), Relaxed);
+        }
+    };
+    check_update(ChangedValve { before_command, ..ChangedValve::new() }, 7, open_or_close, 1..=20);
+    assert_eq!(SEEN.load(Relaxed), 1 << 6 | 1 << 7);
 }

@@ -203,3 +203,14 @@ fn public_documentation_names_no_requirements() {
     }
     report(&wrong, "lines of documentation name requirements");
 }
+
+/// A crate cannot include the files of another one.
+#[test]
+fn the_valve_of_the_guide_is_the_one_that_is_tested() {
+    let read = |name| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name)).unwrap();
+    for name in ["drivers/examples/valve/valve.rs", "host-sim/tests/valve/mod.rs"] {
+        let source = read(name);
+        let (_, code) = source.split_once("\n\n").expect("a comment comes first");
+        assert!(read("drivers/guide/time.md").contains(code), "{name} differs from the guide");
+    }
+}

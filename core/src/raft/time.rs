@@ -12,13 +12,16 @@ use quoring_ring::{Kind, record_size};
 use super::Raft;
 use crate::capabilities::Capabilities;
 use crate::changes::Changes;
-use crate::event::Role;
+use crate::event::{Event, Role};
 use crate::types::{Duration, Instant, Timestamp};
 
 impl Raft<'_> {
     /// Sets the time at which the application wants to be called. If no entry comes by then, the
     /// leader appends one.
     pub fn set_timer(&mut self, timer: Option<Timestamp>) {
+        if timer.is_some() && self.state.clock.timer.is_none() && !self.uses_time() {
+            self.report(Event::TimerWithoutTime);
+        }
         self.state.clock.timer = timer;
         self.state.changes.add(Changes::DEADLINE);
     }
@@ -29,6 +32,9 @@ impl Raft<'_> {
     pub(super) const fn update_clock(&mut self) {
         if !matches!(self.state.role, Role::Leader) || !self.state.clock.has_stamped {
             (self.state.clock.time, self.state.clock.at) = (self.state.log.time, self.state.clock.heard_at);
+        } else if self.state.log.time.0 > self.state.clock.time.0 {
+            // This leader began to stamp before it had applied the entries of earlier terms.
+            self.state.clock.time = self.state.log.time;
         }
     }
 
@@ -79,8 +85,10 @@ impl Raft<'_> {
         }
     }
 
+    /// Returns whether entries get stamps. That depends on the log alone: an application that has
+    /// seen the time run relies on its timers under every leader.
     fn uses_time(&self) -> bool {
-        self.config.time_stamps && self.state.log.capabilities().has(Capabilities::TIME)
+        self.state.log.capabilities().has(Capabilities::TIME)
     }
 
     /// Appends an entry with the time. Returns whether it fitted.

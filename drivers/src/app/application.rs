@@ -3,10 +3,14 @@
 use core::fmt;
 
 use quoring_core::Response;
+#[cfg(feature = "time")]
+use quoring_core::Timestamp;
 
 #[cfg(feature = "digests")]
 use super::DigestWriter;
-use super::{Committed, NextStep, Restore, RestoreError, Save, SaveError};
+#[cfg(feature = "time")]
+use super::TimeError;
+use super::{CommandContext, Committed, NextStep, Restore, RestoreError, Save, SaveError};
 use crate::halt::Halt;
 use crate::platform::Platform;
 
@@ -16,7 +20,8 @@ use crate::platform::Platform;
 /// simulator test the same type on a host.
 ///
 /// The same commands must lead to the same state and to the same responses on every node. So do not
-/// read clocks, sensors or random numbers here: put such values into the commands.
+/// read clocks, sensors or random numbers here: put such values into the commands. For deadlines,
+/// use the [time of the cluster](crate::guide::time).
 ///
 /// ```
 /// use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
@@ -49,6 +54,31 @@ use crate::platform::Platform;
 pub trait Application {
     /// Applies a command, and returns the response to its client.
     fn apply(&mut self, command: &[u8]) -> Response;
+
+    /// Applies a command whose effect may depend on its index, time or version. A node calls this
+    /// for each command; by default, it calls [`apply`](Self::apply).
+    #[inline(always)]
+    fn apply_with_context(&mut self, command: &[u8], context: CommandContext) -> Response {
+        let _ = context;
+        self.apply(command)
+    }
+
+    /// Returns the earliest deadline in the state; by default, none. Snapshots must contain it.
+    #[cfg(feature = "time")]
+    fn next_deadline(&self) -> Option<Timestamp> {
+        None
+    }
+
+    /// Handles that the time of the cluster, `now`, has reached the
+    /// [`next_deadline`](Self::next_deadline). It must remove that deadline or move it to a later
+    /// time. All nodes call this before the same entry.
+    ///
+    /// **It is not called while the node has no majority.** To switch an output off in any case,
+    /// add a [`LocalTimer`](crate::LocalTimer).
+    #[cfg(feature = "time")]
+    fn handle_deadline(&mut self, now: Timestamp) {
+        let _ = now;
+    }
 
     /// Writes the whole state into a snapshot, in any number of pieces.
     ///
@@ -167,11 +197,18 @@ pub enum UpdateError {
     Save(SaveError),
     /// The state could not be restored. The next update tries again.
     Restore(RestoreError),
+    /// The application has a deadline that cannot come. The next update goes on.
+    #[cfg(feature = "time")]
+    Time(TimeError),
+    /// [`Application::handle_deadline`] has not removed the deadline or moved it to a later time.
+    /// The next update calls it again.
+    #[cfg(feature = "time")]
+    DeadlineKept,
 }
 
 impl<P: Platform> Committed<'_, P> {
     /// Waits for the next step and performs it: applies the commands that are ready to
-    /// `application` and responds to each, saves its state, or replaces it.
+    /// `application` and responds to each, handles its deadline, saves its state, or replaces it.
     ///
     /// ```
     /// use quoring::{Application, Committed, Platform, UpdateError};
@@ -199,12 +236,22 @@ impl<P: Platform> Committed<'_, P> {
     /// # Errors
     /// See [`UpdateError`].
     pub async fn update(&mut self, application: &mut impl Application) -> Result<(), UpdateError> {
+        #[cfg(feature = "time")]
+        self.follow_deadline(application)?;
         match self.find_step().await.map_err(UpdateError::Halted)? {
             NextStep::Apply => loop {
-                let response = application.apply(self.command());
+                let response = application.apply_with_context(self.command(), self.context());
                 self.finish(&response);
                 #[cfg(feature = "digests")]
                 self.compare_state(application).await.map_err(UpdateError::Save)?;
+                #[cfg(feature = "time")]
+                {
+                    self.follow_deadline(application)?;
+                    // Before the time moves on: other nodes may not have the next entry yet.
+                    if self.is_timer_due() {
+                        return Ok(());
+                    }
+                }
                 // Commands that were copied together need no wait between them.
                 if !self.next_copied().map_err(UpdateError::Halted)? {
                     return Ok(());
@@ -226,9 +273,8 @@ impl<P: Platform> Committed<'_, P> {
                 }
                 .or_else(RestoreError::or_superseded)
             }
-            // For timers, handle the steps yourself.
             #[cfg(feature = "time")]
-            NextStep::Timer(_) => Ok(()),
+            NextStep::Timer(now) => Self::fire_timer(application, now),
         }
     }
 }
@@ -298,6 +344,10 @@ impl fmt::Display for UpdateError {
             Self::Halted(halt) => write!(f, "the node has stopped: {halt}"),
             Self::Save(error) => write!(f, "the state was not saved: {error}"),
             Self::Restore(error) => write!(f, "the state was not restored: {error}"),
+            #[cfg(feature = "time")]
+            Self::Time(error) => write!(f, "the application has a deadline, but {error}"),
+            #[cfg(feature = "time")]
+            Self::DeadlineKept => f.write_str("handle_deadline must remove the deadline, or move it to a later time"),
         }
     }
 }

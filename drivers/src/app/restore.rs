@@ -149,6 +149,10 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
             self.fill(&mut log).await?;
         }
         self.committed.log = LogState::decode(&log);
+        #[cfg(feature = "time")]
+        {
+            self.committed.timer.is_restoring = true;
+        }
         self.committed.check_capabilities().map_err(|halt| self.halt(halt))
     }
 

@@ -64,6 +64,7 @@ pub struct Cluster<const NODES: usize, A = ()> {
     /// The nodes whose links are cut.
     isolated: Rc<Cell<NodeSet>>,
     application: A,
+    configure: Box<dyn Fn(&mut Config)>,
     members: [Member<A>; NODES],
     /// The session of [`Cluster::propose`], and the number of its next command.
     session: Cell<Option<(SessionId, u32)>>,
@@ -81,6 +82,15 @@ impl<const NODES: usize> Cluster<NODES> {
     /// Starts a cluster. Each node begins with a clone of `application`.
     #[allow(clippy::new_ret_no_self)] // So that `Cluster::<3>::new` needs no second parameter.
     pub fn new<A: Application + Clone + 'static>(application: A) -> Cluster<NODES, A> {
+        Self::with_config(application, |_| {})
+    }
+
+    /// Starts a cluster with your settings, such as time stamps or a command version. `configure`
+    /// is called at each start of a node. With time stamps, this returns when the time runs.
+    pub fn with_config<A: Application + Clone + 'static>(
+        application: A,
+        configure: impl Fn(&mut Config) + 'static,
+    ) -> Cluster<NODES, A> {
         const { assert!(NODES >= 1 && NODES <= MAX_NODES, "a test cluster has 1 to 7 nodes") };
         let member = |_| Member {
             flash: TestFlash::new(LOG_PAGES as u32 + 2 * u32::from(SNAPSHOT_PAGES)),
@@ -94,9 +104,12 @@ impl<const NODES: usize> Cluster<NODES> {
             isolated: Rc::new(Cell::new(NodeSet::EMPTY)),
             members: array::from_fn(member),
             application,
+            configure: Box::new(configure),
             session: Cell::default(),
         };
         (0..NODES).for_each(|node| cluster.restart(node));
+        #[cfg(feature = "time")]
+        cluster.run_until_time_runs();
         cluster
     }
 }
@@ -127,14 +140,19 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     /// The states differ: [`Application::apply`] is not deterministic, or a snapshot does not hold
     /// the whole state.
     pub fn state(&self) -> A {
-        let states = self.reachable().map(|node| {
-            self.run(async {
+        self.run(async {
+            for node in self.reachable() {
                 while self.node(node).read().await.is_err() {
                     self.executor.sleep(Duration::from_millis(10)).await;
                 }
-            });
-            (node, saved(&*self.members[node].state.borrow()))
+            }
+            // The leader may have appended an entry for a timer meanwhile.
+            let applied = || self.reachable().map(|node| self.node(node).status().applied);
+            while applied().min() != applied().max() {
+                self.executor.sleep(Duration::from_millis(1)).await;
+            }
         });
+        let states = self.reachable().map(|node| (node, saved(&*self.members[node].state.borrow())));
         let states: Vec<_> = states.collect();
         let (first, expected) = states.first().expect("a node runs");
         if let Some((other, state)) = states.iter().find(|(_, state)| state != expected) {
@@ -179,6 +197,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         let link = TestLink { id, endpoint, isolated: Rc::clone(&self.isolated) };
         let mut config = Config::new(id, CLUSTER, NodeSet::first(NODES as u32));
         (config.snapshot_after, config.seed) = (SNAPSHOT_AFTER, node as u64);
+        (self.configure)(&mut config);
         let memory = Box::leak(Box::new(Resources::<TestPlatform, 1024, 128, { MAX_NODES - 1 }, FRAME>::new()));
         let started = block_on(crate::new(config, store, link, self.executor.clock(), memory));
         let (handle, mut committed, runner) = started.unwrap_or_else(|error| panic!("node {node}: {error:?}"));
@@ -239,6 +258,19 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     /// Lets virtual time pass.
     pub fn sleep(&self, span: Duration) {
         self.run(self.executor.sleep(span));
+    }
+
+    /// Waits until the time of the cluster runs, if it is switched on for all nodes.
+    #[cfg(feature = "time")]
+    fn run_until_time_runs(&self) {
+        let any_has = |error| (0..NODES).any(|node| self.node(node).check_time() == Err(error));
+        if !any_has(crate::TimeError::SwitchedOff) {
+            self.run(async {
+                while any_has(crate::TimeError::NotRunning) {
+                    self.executor.sleep(Duration::from_millis(10)).await;
+                }
+            });
+        }
     }
 
     /// Returns the nodes that run and are not isolated.

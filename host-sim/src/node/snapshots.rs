@@ -140,7 +140,7 @@ impl World {
         self.saving_up_to[node].set(Some(index));
         let application = self.applications[node].borrow();
         let state = application.save();
-        if application.has_alarms {
+        if application.has_alarms || self.subjects.borrow().is_some() {
             // An alarm changes the state at an entry that is not for the application.
             self.checkers.borrow_mut().on_state(self.now(), node, index, application.digest());
         }

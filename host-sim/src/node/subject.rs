@@ -5,14 +5,20 @@ use std::fmt;
 use std::sync::Arc;
 
 use embassy_futures::block_on;
-use quoring::{Application, Response};
+use quoring::{Application, CommandContext, Duration, LogIndex, Response, Timestamp};
 
+use crate::faults::NEW;
 use crate::node::application;
 use crate::world::World;
 
 /// The application under test, on one node.
 trait Replica {
-    fn apply(&mut self, command: &[u8]) -> Response;
+    fn apply(&mut self, command: &[u8], context: CommandContext) -> Response;
+
+    fn deadline(&self) -> Option<Timestamp>;
+
+    /// Handles the deadlines up to `now`. Returns the reason if one of them stays.
+    fn pass_time(&mut self, now: Timestamp) -> Result<(), String>;
 
     /// Returns the saved state.
     fn save(&self) -> Vec<u8>;
@@ -22,8 +28,22 @@ trait Replica {
 }
 
 impl<A: Application> Replica for A {
-    fn apply(&mut self, command: &[u8]) -> Response {
-        Application::apply(self, command)
+    fn apply(&mut self, command: &[u8], context: CommandContext) -> Response {
+        self.apply_with_context(command, context)
+    }
+
+    fn deadline(&self) -> Option<Timestamp> {
+        self.next_deadline()
+    }
+
+    fn pass_time(&mut self, now: Timestamp) -> Result<(), String> {
+        while let Some(deadline) = self.next_deadline().filter(|deadline| *deadline <= now) {
+            self.handle_deadline(now);
+            if self.next_deadline().is_some_and(|next| next <= deadline) {
+                return Err(quoring::UpdateError::DeadlineKept.to_string());
+            }
+        }
+        Ok(())
     }
 
     fn save(&self) -> Vec<u8> {
@@ -44,20 +64,43 @@ pub struct Subject {
     create: Arc<dyn Fn() -> Box<dyn Replica> + Send + Sync>,
     /// Size in bytes of the largest state that it reaches.
     pub(crate) largest: usize,
+    /// The command version of its new firmware. The old one has the version before.
+    version: u8,
 }
 
 impl Subject {
     /// Prepares an application for a run with these commands. Applies them to a copy of it, to find
     /// out how large its state becomes.
     pub fn new(application: impl Application + Clone + Send + Sync + 'static, commands: &[Vec<u8>]) -> Self {
-        let mut copy = application.clone();
-        let sizes = commands.iter().map(|command| {
-            Application::apply(&mut copy, command);
-            Replica::save(&copy).len()
-        });
-        let largest = sizes.max().unwrap_or(0);
-        Self { create: Arc::new(move || Box::new(application.clone())), largest }
+        Self::with_version(application, commands, 0)
     }
+
+    /// Prepares an application that is updated to this version of its commands.
+    pub(crate) fn with_version(
+        application: impl Application + Clone + Send + Sync + 'static,
+        commands: &[Vec<u8>],
+        version: u8,
+    ) -> Self {
+        // The state may be largest if no deadline comes, or if all do.
+        let sizes = [version.saturating_sub(1), version].map(|version| {
+            [Duration(1), Duration::from_millis(1000)]
+                .map(|pause| largest_state(&mut application.clone(), commands, version, pause))
+        });
+        let largest = sizes.into_iter().flatten().max().unwrap_or(0);
+        Self { create: Arc::new(move || Box::new(application.clone())), largest, version }
+    }
+}
+
+/// Applies commands with a pause before each, and returns the size in bytes of the largest state.
+fn largest_state(replica: &mut dyn Replica, commands: &[Vec<u8>], version: u8, pause: Duration) -> usize {
+    let sizes = (1..).zip(commands).map(|(index, command)| {
+        let now = Timestamp(index * pause.0);
+        // The run reports a deadline that stays.
+        let _ = replica.pass_time(now);
+        replica.apply(command, CommandContext::new(LogIndex(index)).with_time(now).with_command_version(version));
+        replica.save().len()
+    });
+    sizes.max().unwrap_or(0)
 }
 
 impl fmt::Debug for Subject {
@@ -72,19 +115,24 @@ pub(crate) struct Subjects {
     each: Vec<Box<dyn Replica>>,
     /// The response and the state after each entry, as the first node had them.
     effects: BTreeMap<u64, (Response, Vec<u8>)>,
+    /// The state after each timer, by the number of commands before it and its time.
+    timers: BTreeMap<(u64, Timestamp), Vec<u8>>,
+    /// The deadline that belongs to each saved state.
+    deadlines: BTreeMap<Vec<u8>, Option<Timestamp>>,
 }
 
 impl Subjects {
     pub(crate) fn new(source: Subject, nodes: usize) -> Self {
         let each = (0..nodes).map(|_| (source.create)()).collect();
-        Self { source, each, effects: BTreeMap::new() }
+        Self { source, each, effects: BTreeMap::new(), timers: BTreeMap::new(), deadlines: BTreeMap::new() }
     }
 
-    /// Applies the command of entry `index`, and compares its effect with that on other nodes.
-    fn apply(&mut self, node: usize, index: u64, command: &[u8]) -> Result<&[u8], String> {
+    /// Applies a command, and compares its effect with that on other nodes.
+    fn apply(&mut self, node: usize, context: CommandContext, command: &[u8]) -> Result<Vec<u8>, String> {
+        let version = self.source.version.saturating_sub((context.command_version() < NEW).into());
         let subject = &mut self.each[node];
-        let effect = (subject.apply(command), subject.save());
-        let (response, state) = &*self.effects.entry(index).or_insert_with(|| effect.clone());
+        let effect = (subject.apply(command, context.with_command_version(version)), subject.save());
+        let (response, state) = &*self.effects.entry(context.index().0).or_insert_with(|| effect.clone());
         if *response != effect.0 {
             let (first, own) = (&response[..], &effect.0[..]);
             return Err(format!("responded to the command {command:?} with {own:?}, another time with {first:?}"));
@@ -93,6 +141,27 @@ impl Subjects {
             let own = &effect.1;
             return Err(format!("has the state {own:?} after the command {command:?}, another time {state:?}"));
         }
+        self.check_deadline(node, effect.1)
+    }
+
+    /// Handles the deadlines that have come, and compares the effect with that on other nodes.
+    fn pass_time(&mut self, node: usize, commands: u64, now: Timestamp) -> Result<Vec<u8>, String> {
+        self.each[node].pass_time(now)?;
+        let own = self.each[node].save();
+        let first = self.timers.entry((commands, now)).or_insert_with(|| own.clone());
+        if *first != own {
+            return Err(format!("has the state {own:?} after its deadline at {} us, another time {first:?}", now.0));
+        }
+        self.check_deadline(node, own)
+    }
+
+    /// Checks that the deadline depends on the saved state alone, and returns that state.
+    fn check_deadline(&mut self, node: usize, state: Vec<u8>) -> Result<Vec<u8>, String> {
+        let own = self.each[node].deadline();
+        let first = *self.deadlines.entry(state.clone()).or_insert(own);
+        if first != own {
+            return Err(format!("has the deadline {own:?} with the saved state {state:?}, another time {first:?}"));
+        }
         Ok(state)
     }
 
@@ -100,7 +169,10 @@ impl Subjects {
         let subject = &mut self.each[node];
         subject.restore(state).map_err(|error| format!("did not restore the state {state:?}: {error}"))?;
         let restored = subject.save();
-        if restored == state { Ok(()) } else { Err(format!("restored the state {state:?} as {restored:?}")) }
+        if restored != state {
+            return Err(format!("restored the state {state:?} as {restored:?}"));
+        }
+        self.check_deadline(node, restored).map(drop)
     }
 }
 
@@ -117,12 +189,33 @@ impl World {
     pub(crate) fn apply_to_subject(
         &self,
         node: usize,
-        index: u64,
+        context: CommandContext,
         line: &[u8],
         text: &mut Vec<u8>,
     ) -> Result<(), String> {
         if let Some(subjects) = &mut *self.subjects.borrow_mut() {
-            *text = subjects.apply(node, index, line)?.to_vec();
+            *text = subjects.apply(node, context, line)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the earliest deadline of a node: its alarm, or that of the application under test.
+    pub(crate) fn next_deadline(&self, node: usize) -> Option<Timestamp> {
+        let subject = self.subjects.borrow().as_ref().and_then(|subjects| subjects.each[node].deadline());
+        subject.into_iter().chain(self.applications[node].borrow().alarm()).min()
+    }
+
+    /// Handles the deadlines of a node that have come. Returns what is wrong with the application
+    /// under test.
+    pub(crate) fn handle_deadlines(&self, node: usize, now: Timestamp) -> Result<(), String> {
+        let application = &mut *self.applications[node].borrow_mut();
+        if application.alarm().is_some_and(|alarm| alarm <= now) {
+            application.raise_alarm(now);
+        }
+        if let Some(subjects) = &mut *self.subjects.borrow_mut()
+            && subjects.each[node].deadline().is_some_and(|deadline| deadline <= now)
+        {
+            application.text = subjects.pass_time(node, application.machine.command_count(), now)?;
         }
         Ok(())
     }
@@ -131,8 +224,10 @@ impl World {
     pub(crate) fn restore_subject(&self, node: usize, restored: &application::Application) -> Result<(), String> {
         self.reset_subject(node);
         match &mut *self.subjects.borrow_mut() {
-            // Before the first line, there is no state in the snapshot.
-            Some(subjects) if restored.machine.command_count() > 0 => subjects.restore(node, &restored.text),
+            // Before the first line or timer, there is no state in the snapshot.
+            Some(subjects) if restored.machine.command_count() > 0 || !restored.text.is_empty() => {
+                subjects.restore(node, &restored.text)
+            }
             _ => Ok(()),
         }
     }

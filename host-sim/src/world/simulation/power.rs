@@ -43,7 +43,7 @@ impl Simulation {
         let choice = config.seed;
         // A witness does not start without a random number.
         config.seed *= u64::from(!start_alike || config.witness == Some(config.id));
-        config.time_stamps = self.plan.firmware.has_time_stamps;
+        config.time_stamps = self.plan.firmware.has_time_stamps || self.options.subject.is_some();
         config.command_version = self.plan.firmware.command_version(world.node_id(node), now);
         if config.command_version > std::mem::replace(&mut self.slots[node].command_version, config.command_version)
             && self.slots[node].starts > 1

@@ -1,0 +1,91 @@
+//! What an application knows about a command, apart from its bytes.
+
+use quoring_core::LogIndex;
+#[cfg(feature = "time")]
+use quoring_core::Timestamp;
+
+#[cfg(feature = "time")]
+use super::TimeError;
+use super::{Committed, Entry};
+use crate::platform::Platform;
+
+/// The index, the time and the version of a command. They are the same on all nodes, so the state
+/// may depend on them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub struct CommandContext {
+    index: LogIndex,
+    #[cfg(feature = "versions")]
+    command_version: u8,
+    #[cfg(feature = "time")]
+    time: Timestamp,
+}
+
+impl CommandContext {
+    /// Creates a context for a unit test, with version 0 and without a time.
+    #[must_use]
+    pub const fn new(index: LogIndex) -> Self {
+        Self {
+            index,
+            #[cfg(feature = "versions")]
+            command_version: 0,
+            #[cfg(feature = "time")]
+            time: Timestamp(0),
+        }
+    }
+
+    /// Returns the same context with another version of commands.
+    #[cfg(feature = "versions")]
+    #[must_use]
+    pub const fn with_command_version(self, command_version: u8) -> Self {
+        Self { command_version, ..self }
+    }
+
+    /// Returns the same context with another time. At 0, the time has not begun to run.
+    #[cfg(feature = "time")]
+    #[must_use]
+    pub const fn with_time(self, time: Timestamp) -> Self {
+        Self { time, ..self }
+    }
+
+    /// Returns the index of the command's entry in the log.
+    pub const fn index(&self) -> LogIndex {
+        self.index
+    }
+
+    /// Returns the version of commands that the cluster used when the entry was appended.
+    #[cfg(feature = "versions")]
+    pub const fn command_version(&self) -> u8 {
+        self.command_version
+    }
+
+    /// Returns the time at which the leader appended the entry, to about a millisecond. It never
+    /// goes back.
+    ///
+    /// # Errors
+    /// [`TimeError::NotRunning`]. Refuse a command that needs a timer, because none would fire.
+    #[cfg(feature = "time")]
+    pub const fn time(&self) -> Result<Timestamp, TimeError> {
+        if self.time.0 > 0 { Ok(self.time) } else { Err(TimeError::NotRunning) }
+    }
+}
+
+impl<P: Platform> Committed<'_, P> {
+    /// Returns the context of the command in the buffer.
+    pub(super) const fn context(&self) -> CommandContext {
+        CommandContext {
+            index: self.entry.index,
+            #[cfg(feature = "versions")]
+            command_version: self.log.capabilities().command_version(),
+            #[cfg(feature = "time")]
+            time: self.log.time,
+        }
+    }
+}
+
+impl<P: Platform> Entry<'_, '_, P> {
+    /// Returns the index, the time and the version of the command.
+    pub const fn context(&self) -> CommandContext {
+        self.committed.context()
+    }
+}
