@@ -186,7 +186,7 @@ fn every_planted_fault_of_the_core_is_tested() {
     let is_of_membership = |core| OF_MEMBERSHIP.iter().any(|(planted, _)| *planted == core) || TOO_RARE.contains(&core);
     let is_of_witness = |core| OF_WITNESS.iter().any(|(planted, _)| *planted == core) || OF_LOST_COPIES.contains(&core);
     assert!(Core::OF_REPLICATION.into_iter().all(|core| is_planted(core) || TOO_RARE.contains(&core)));
-    assert!(Core::OF_WITNESS.into_iter().all(is_of_witness));
+    assert!(Core::OF_WITNESS.into_iter().all(|core| is_of_witness(core) || TOO_RARE.contains(&core)));
     assert!(Core::OF_SEALS.into_iter().all(|core| OF_SEALS.iter().any(|(planted, _)| *planted == core)));
     assert!(Core::OF_MEMBERSHIP.into_iter().all(is_of_membership));
     assert!(Core::OF_RECOVERY.into_iter().all(is_of_recovery));

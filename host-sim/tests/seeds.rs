@@ -167,7 +167,7 @@ fn nodes_with_bit_rot_are_replaced() {
 fn replaced_boards_recover_in_clusters_of_any_size() {
     for nodes in 3..=7 {
         let mut replaced = 0;
-        for seed in 1..=5 {
+        for seed in 1..=10 {
             let outcome = clean(&Options { ring: RingSize::Small, ..options(seed, nodes, 300) });
             replaced += outcome.counts.fault(Fault::ReplacedBoards) + outcome.counts.fault(Fault::RamLogsLost);
             let statuses = outcome.nodes.iter().filter_map(|node| node.status);
