@@ -126,7 +126,9 @@ class Crate:
             arguments = self.text(value["args"])
             return self.name(value) + (f"<{arguments}>" if arguments else "")
         if "where_predicates" in value:
-            value = {**value, "where_predicates": sorted(map(self.text, value["where_predicates"]))}
+            # `derive(Format)` adds a bound for each field. Without a parameter in it, it always holds.
+            bounds = [bound for bound in value["where_predicates"] if has_parameter(bound)]
+            value = {**value, "where_predicates": sorted(map(self.text, bounds))}
         words = []
         for key, part in value.items():
             if text := self.text(part):
@@ -145,6 +147,10 @@ def members_of(kind, inner):
     if shape == "tuple":
         return "tuple", [id for id in fields if id is not None], None not in fields
     return "fields", fields["fields"], not fields["has_stripped_fields"]
+
+
+def has_parameter(bound):
+    return any(mark in json.dumps(bound) for mark in ('"generic":', '"const":', "'"))
 
 
 def is_required(item):

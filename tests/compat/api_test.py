@@ -8,6 +8,7 @@ from pathlib import Path
 import api
 
 BREAKING = [
+    ("pub fn f<T>(_: T) {}", "pub fn f<T>(_: T) where Vec<T>: Clone {}"),
     ("pub fn f() {}", ""),
     ("pub fn f(_: u8) {}", "pub fn f(_: u16) {}"),
     ("pub fn f(_: &u8) {}", "pub fn f(_: &mut u8) {}"),
@@ -28,6 +29,7 @@ BREAKING = [
     ("pub trait T {}", "pub trait T { const N: u8 = 0; }"),
 ]
 HARMLESS = [
+    ("pub fn f() {}", "pub fn f() where u8: Copy {}"),
     ("pub fn f(a: u8) {}", "pub const fn f(b: u8) {} pub fn g() {}"),
     ("#[non_exhaustive] pub enum E { A }", "#[non_exhaustive] pub enum E { A, B }"),
     ("pub struct S { a: u8 }", "#[derive(Clone)] pub struct S { a: u16, pub b: u8 }"),

@@ -48,7 +48,8 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// | file system | a full disk |
 /// |---|---|
 /// | ext4, XFS | does no harm: they write to the place that the file already has |
-/// | btrfs | does no harm: a new log turns copy on write off. It stops the node after a snapshot of the volume, or if version 0.1.0 created the log |
+/// | btrfs | does no harm: a new log turns copy on write off |
+/// | btrfs after a snapshot of the volume, or with a log that 0.1.0 created | stops the node |
 /// | others that copy on write, such as ZFS | stops the node: give the log a partition of its own |
 ///
 /// # Blocking writes
