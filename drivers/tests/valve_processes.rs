@@ -57,7 +57,7 @@ fn kill(process: &mut Child) {
 
 /// Opens the valve, kills two nodes, and returns for how long the valve of the third one was open.
 /// Returns `None` if the machine was too slow to kill them while it was open.
-fn open_and_kill() -> Option<Duration> {
+fn open_and_kill(attempt: u64) -> Option<Duration> {
     let mut processes = Processes::start();
     let [last, others @ ..] = &mut processes.nodes;
     let (sender, lines) = channel();
@@ -67,7 +67,8 @@ fn open_and_kill() -> Option<Duration> {
 
     // The valve refuses until the time runs. Commands for a dead node do not open it again.
     let start = Instant::now();
-    thread::sleep(Duration::from_secs(2));
+    // How early the timer ends depends on the moment within a heartbeat interval.
+    thread::sleep(Duration::from_millis(2070 + 37 * attempt));
     let (opened, line) = loop {
         assert!(start.elapsed() < TIMEOUT, "the valve does not open");
         writeln!(others[0].stdin.as_ref().unwrap(), "open").unwrap();
@@ -94,6 +95,6 @@ fn the_last_process_closes_its_valve_within_two_seconds() {
         let Err(error) = node::run(NodeId::new(numbers[0] as u8).unwrap(), numbers[1..].try_into().unwrap());
         panic!("{error}");
     }
-    let mut spans = (0..20).filter_map(|_| open_and_kill()).inspect(|span| println!("open for {span:?}"));
+    let mut spans = (0..20).filter_map(open_and_kill).inspect(|span| println!("open for {span:?}"));
     assert!(spans.any(|span| span <= Duration::from_secs(2)));
 }
