@@ -42,14 +42,13 @@ const FAULTS: [(PlantedFault, Checker); 31] = [
 ];
 
 /// Faults of recovery, which affect only nodes with replaced boards.
-const OF_RECOVERY: [(Core, Checker); 9] = [
+const OF_RECOVERY: [(Core, Checker); 8] = [
     (Core::VoteWhileRecovering, Checker::SentIsDurable),
     (Core::RecoverByMajority, Checker::Recovery),
     (Core::ForgetTerms, Checker::Recovery),
     (Core::AcknowledgeWhileRecovering, Checker::SentIsDurable),
     (Core::RecoverBehind, Checker::Recovery),
     (Core::ForgetRecovery, Checker::Recovery),
-    (Core::RecoverByOldResponses, Checker::SentIsDurable),
     (Core::ConfirmWhileRecovering, Checker::SentIsDurable),
     (Core::RecoverWithDuplicateId, Checker::Recovery),
 ];
@@ -96,7 +95,7 @@ const OF_LOST_COPIES: [Core; 4] =
 /// Faults that are too rare for a few hundred seeds. Models and scenarios with denser schedules
 /// must find them: `output_lease.rs` and `lost_log.rs` in `tests/tests` have one for each fault of
 /// leases and recovery.
-const TOO_RARE: [Core; 9] = [
+const TOO_RARE: [Core; 10] = [
     Core::ConfirmUncommitted,
     Core::AnnounceEarly,
     Core::EndChangeEarly,
@@ -104,6 +103,7 @@ const TOO_RARE: [Core; 9] = [
     Core::ForgetOldLease,
     Core::ForgetWitnessLease,
     Core::CountForgottenVote,
+    Core::RecoverByOldResponses,
     Core::FoundBesideLog,
     Core::TakeEntriesEarly,
 ];

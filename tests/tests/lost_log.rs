@@ -94,6 +94,49 @@ fn two_nodes_with_one_id_do_not_share_a_vote() {
     }
 }
 
+/// The board of node 2 is replaced twice. In between, it commits an entry that node 1 lacks. Then
+/// the leader is cut off, and the second new board receives the responses to the first one.
+fn responses_for_an_earlier_board(planted: Option<Planted>) {
+    let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::new(VOTERS) });
+    let replace = |cluster: &mut Cluster| {
+        cluster.crash(node(2), 0, 0);
+        cluster.node(node(2)).disk = Disk::default();
+        cluster.start(node(2));
+        cluster.run(ms(3000));
+    };
+    replace(&mut cluster);
+    let is_response = |frame: &&InFlight| {
+        frame.decode(CLUSTER).is_some_and(|frame| matches!(frame.message, Message::RecoverResponse(_)))
+    };
+    let responses: Vec<_> = cluster.sent.iter().filter(is_response).map(|frame| frame.bytes.clone()).collect();
+    cluster.set_isolated(node(1), true);
+    let entry = cluster.propose(node(0), b"x").expect("the node leads");
+    cluster.run(ms(200));
+    assert_eq!(cluster.oracle.committed(), entry.index);
+
+    cluster.set_isolated(node(1), false);
+    cluster.set_isolated(node(0), true);
+    replace(&mut cluster);
+    responses.iter().for_each(|frame| cluster.deliver_bytes(node(2), frame));
+    cluster.run(ms(10_000));
+    cluster.set_isolated(node(0), false);
+    cluster.run(ms(20_000));
+    assert!(cluster.nodes.values().all(|node| node.status().is_some_and(|status| status.applied > entry.index)));
+}
+
+/// covers: N2, L4
+#[test]
+fn responses_for_an_earlier_board_do_not_count() {
+    responses_for_an_earlier_board(None);
+}
+
+/// covers: N2, L4
+#[test]
+#[should_panic(expected = "leader completeness")]
+fn a_board_that_counts_responses_for_an_earlier_one_is_found() {
+    responses_for_an_earlier_board(Some(Planted::RecoverByOldResponses));
+}
+
 /// Both boards of a pair are replaced by blank ones. One of these has heard of the log of the other
 /// old board, so they found no new cluster beside it. Then that board comes back.
 fn replace_both_boards(planted: Option<Planted>) {

@@ -131,8 +131,8 @@ impl Raft<'_> {
                 // With the final configuration, the new voters alone commit the entries before it,
                 // too. But a recovering node waits only for those that the outgoing ones have. So
                 // none may be left.
-                self.state.leading.is_ending_change =
-                    self.committed() < self.last() && !self.has_fault(Planted::EndChangeEarly);
+                let ends_early = self.has_fault(Planted::EndChangeEarly) || self.has_fault(Planted::ChangeTwice);
+                self.state.leading.is_ending_change = self.committed() < self.last() && !ends_early;
                 if !self.state.leading.is_ending_change {
                     self.append_members(now, joint(current.voters, NodeSet::EMPTY, current.learners()));
                 }
