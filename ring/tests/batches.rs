@@ -13,12 +13,11 @@ fn put(ring: &mut Handles<'_>, size: usize) -> Result<(), AppendError> {
 
 /// covers: P12
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn a_batch_fits_if_each_of_its_records_fits() {
     let mut outcomes = [0; 2];
-    // Miri takes a second for what otherwise takes a millisecond.
-    let most = if cfg!(miri) { 3 } else { 20 };
     for (filled, pending, count) in
-        (0..most).flat_map(|filled| (0..6).flat_map(move |pending| (1..=9).map(move |count| (filled, pending, count))))
+        (0..20).flat_map(|filled| (0..6).flat_map(move |pending| (1..=9).map(move |count| (filled, pending, count))))
     {
         for size in [16, 24, 48] {
             let mut storage = Storage::<32, 8>::new();
@@ -40,11 +39,12 @@ fn a_batch_fits_if_each_of_its_records_fits() {
             outcomes[usize::from(is_taken)] += 1;
         }
     }
-    assert!(outcomes.iter().all(|&count| count > 500 || cfg!(miri)), "{outcomes:?}");
+    assert!(outcomes.iter().all(|&count| count > 500), "{outcomes:?}");
 }
 
 /// Bug: a batch was compared with the limit for one record, so a large one never fitted.
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn a_batch_may_be_larger_than_the_largest_record() {
     let mut storage = Box::new(Storage::<32768, 128>::new());
     let mut ring = storage.split(Origin::default(), checksum());

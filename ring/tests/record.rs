@@ -38,6 +38,7 @@ fn crc32c_has_its_known_values_and_can_be_continued() {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn the_software_checksum_matches_the_default_one() {
     let mut random = Random(1);
     let bytes: Vec<u8> = (0..1700).map(|_| random.next() as u8).collect();
@@ -102,6 +103,7 @@ fn a_record_of_another_cluster_or_index_is_refused() {
 
 /// covers: T2
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn one_flipped_bit_is_detected() {
     let bytes = encoded(7, b"command");
     for bit in 0..bytes.len() * 8 {
