@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 use std::path::PathBuf;
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::{env, fs, io};
 
 use quoring::Application;
@@ -22,6 +22,8 @@ const COMMANDS: usize = 200;
 /// at the worst moments, are replaced, and restore snapshots, while a client sends commands.
 /// `command` returns a command for a random number. The clusters have time stamps, and use version
 /// 0 of the commands.
+///
+/// Each node gets a clone of `application`. If it contains a `HashMap`, use [`check_with`].
 ///
 /// ```
 /// use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
@@ -77,10 +79,28 @@ pub fn check_update<A>(
 ) where
     A: Application + Clone + Send + Sync + 'static,
 {
+    check_with(move || application.clone(), version, command, seeds);
+}
+
+/// Tests an application like [`check_update`], and calls `create` for each start of a node.
+///
+/// Clones of a `HashMap` share its random order, but new ones do not, as on real nodes. So this
+/// finds effects that depend on that order. Such a run differs each time, also with the same seed.
+///
+/// # Panics
+/// See [`check`].
+pub fn check_with<A: Application + 'static>(
+    create: impl Fn() -> A + Send + Sync + 'static,
+    version: u8,
+    command: impl Fn(u64) -> Vec<u8>,
+    seeds: impl IntoIterator<Item = u64>,
+) {
+    let create = Arc::new(create);
     for seed in seeds {
         let mut prng = Prng::new(seed, "commands");
         let commands: Vec<_> = (0..COMMANDS).map(|_| command(prng.next())).collect();
-        let subject = Subject::with_version(application.clone(), &commands, version);
+        let create = Arc::clone(&create);
+        let subject = Subject::with_version(move || create(), &commands, version);
         let nodes = [3, 5][prng.below(2) as usize];
         let options = Options { subject: Some(subject), ..Options::new(seed, nodes, Workload::Lines(commands.into())) };
         check_lengths(&options);

@@ -40,7 +40,7 @@ mod run;
 mod shared_buffer;
 mod world;
 
-pub use check::{check, check_update};
+pub use check::{check, check_update, check_with};
 pub use checker::{Checker, Violation};
 pub use client::workload::Workload;
 pub use faults::FaultSet;

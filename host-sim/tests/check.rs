@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use quoring::{Application, CommandContext, Response, RestoreError, SaveError, StateReader, StateWriter, Timestamp};
-use quoring_sim::{check, check_update};
+use quoring_sim::{check, check_update, check_with};
 
 use self::valve::Valve;
 
@@ -87,7 +87,8 @@ fn a_deterministic_application_passes() {
 #[test]
 fn an_application_with_a_mistake_is_found() {
     let message = |fault, command: fn(u64) -> Vec<u8>| {
-        let panic = catch_unwind(|| check(Values::with(fault), command, 1..=20)).expect_err("the fault is found");
+        let panic = catch_unwind(|| check_with(move || Values::with(fault), 0, command, 1..=20));
+        let panic = panic.expect_err("the fault is found");
         *panic.downcast::<String>().expect("a message")
     };
     let found = message(Fault::RespondWithAny, command);

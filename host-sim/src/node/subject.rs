@@ -72,22 +72,23 @@ impl Subject {
     /// Prepares an application for a run with these commands. Applies them to a copy of it, to find
     /// out how large its state becomes.
     pub fn new(application: impl Application + Clone + Send + Sync + 'static, commands: &[Vec<u8>]) -> Self {
-        Self::with_version(application, commands, 0)
+        Self::with_version(move || application.clone(), commands, 0)
     }
 
-    /// Prepares an application that is updated to this version of its commands.
-    pub(crate) fn with_version(
-        application: impl Application + Clone + Send + Sync + 'static,
+    /// Prepares an application that is updated to this version of its commands. `create` returns it
+    /// in its initial state.
+    pub(crate) fn with_version<A: Application + 'static>(
+        create: impl Fn() -> A + Send + Sync + 'static,
         commands: &[Vec<u8>],
         version: u8,
     ) -> Self {
         // The state may be largest if no deadline comes, or if all do.
         let sizes = [version.saturating_sub(1), version].map(|version| {
             [Duration(1), Duration::from_millis(1000)]
-                .map(|pause| largest_state(&mut application.clone(), commands, version, pause))
+                .map(|pause| largest_state(&mut create(), commands, version, pause))
         });
         let largest = sizes.into_iter().flatten().max().unwrap_or(0);
-        Self { create: Arc::new(move || Box::new(application.clone())), largest, version }
+        Self { create: Arc::new(move || Box::new(create())), largest, version }
     }
 }
 
