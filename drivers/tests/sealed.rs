@@ -257,3 +257,21 @@ fn frames_are_sealed_and_opened_without_a_heap() {
     assert!(received > 90, "{received}");
     assert_eq!(info.count_total, 0);
 }
+
+/// The leader still has a session with the node, and sends frames of it instead of hellos.
+#[test]
+fn a_node_that_restarts_with_the_old_key_counts_unknown_keys() {
+    let network = Network::new();
+    let cluster = network.sealed(SipMac);
+    cluster.run(async {
+        let (_, [follower, _]) = cluster.roles().await;
+        for (key, other) in [(OLD, Some(NEW)), (NEW, Some(OLD)), (NEW, None)] {
+            (0..3).for_each(|node| cluster.node(node).transport().link().set_keys(key, other).unwrap());
+            cluster.sleep(Duration::from_millis(1_000)).await;
+        }
+        cluster.reboot(follower);
+        cluster.sleep(Duration::from_millis(3_000)).await;
+        let counts = cluster.node(follower).transport().link().counts();
+        assert!(counts.unknown_key > 10, "{counts:?}");
+    });
+}

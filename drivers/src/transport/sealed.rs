@@ -329,7 +329,10 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
         if hello.to != self.own || self.with(|state| state.peer(hello.from).is_none()) {
             return Err(|counts| &mut counts.address);
         }
-        let key = self.with(|state| state.find_key(hello.key)).ok_or::<Counter>(|counts| &mut counts.unknown_key)?;
+        let Some(key) = self.with(|state| state.find_key(hello.key)) else {
+            self.with_peer(hello.from, |context, peer| peer.handle_unknown_key(context, self.own, hello.from));
+            return Err(|counts| &mut counts.unknown_key);
+        };
         if !Hello::is_authentic(bytes, &self.cipher, self.cluster, &key) {
             return Err(|counts| &mut counts.forged);
         }

@@ -254,6 +254,14 @@ impl SealedPeer {
         }
     }
 
+    /// Schedules a hello if the peer seems to have restarted with another key. It would otherwise
+    /// get only frames of the old session, and could not tell why they do not open.
+    pub(super) fn handle_unknown_key(&mut self, context: &Context, own: NodeId, peer: NodeId) {
+        if self.session.is_some() {
+            self.handle_closed_frame(context, own, peer);
+        }
+    }
+
     /// Schedules a hello, if the last one was sent long enough ago.
     pub(super) fn schedule_hello(&mut self, context: &Context, own: NodeId, peer: NodeId) {
         if self.hello.is_none() {
