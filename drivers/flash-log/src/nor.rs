@@ -58,6 +58,45 @@ impl<F: NorFlash, const LOG_PAGES: usize, const WORD: usize, const FRAME: usize>
     }
 }
 
+impl<F: NorFlash, const OFFSET: u32, const SIZE: u32, const LOG_PAGES: usize, const WORD: usize, const FRAME: usize>
+    NorLog<Partition<F, OFFSET, SIZE>, LOG_PAGES, WORD, FRAME>
+{
+    /// Opens the log of a node on a [`Partition`] of `flash`, like [`open`](Self::open). The size
+    /// of a partition is a constant, so a log that leaves no pages for snapshots does not compile:
+    ///
+    /// ```compile_fail,E0080
+    /// # use embedded_storage::nor_flash::*;
+    /// # use quoring_core::{ClusterId, NodeId};
+    /// # use quoring_flash_log::nor::{NorLog, Partition};
+    /// # struct Flash;
+    /// # impl ErrorType for Flash { type Error = NorFlashErrorKind; }
+    /// # impl ReadNorFlash for Flash {
+    /// #     const READ_SIZE: usize = 1;
+    /// #     fn read(&mut self, _: u32, _: &mut [u8]) -> Result<(), Self::Error> { Ok(()) }
+    /// #     fn capacity(&self) -> usize { 1 << 20 }
+    /// # }
+    /// # impl NorFlash for Flash {
+    /// #     const WRITE_SIZE: usize = 4;
+    /// #     const ERASE_SIZE: usize = 4096;
+    /// #     fn erase(&mut self, _: u32, _: u32) -> Result<(), Self::Error> { Ok(()) }
+    /// #     fn write(&mut self, _: u32, _: &[u8]) -> Result<(), Self::Error> { Ok(()) }
+    /// # }
+    /// // 16 pages of 4 KiB, all of them for the log.
+    /// type Log = NorLog<Partition<Flash, 0, { 64 << 10 }>, 16, 4, 256>;
+    /// let log = Log::open_partition(Flash, ClusterId(7), NodeId::default());
+    /// ```
+    ///
+    /// # Errors
+    /// See [`LayoutError`].
+    pub fn open_partition(flash: F, cluster: ClusterId, node: NodeId) -> Result<Self, LayoutError> {
+        const {
+            let pages = SIZE as usize / F::ERASE_SIZE;
+            assert!(LOG_PAGES + 2 <= pages, "LOG_PAGES is too large: snapshots need two more pages of the partition");
+        };
+        Self::open(Partition::new(flash), cluster, node)
+    }
+}
+
 /// A part of the flash `F`: `SIZE` bytes from the byte `OFFSET` on.
 ///
 /// Keep the linker from using these bytes for the program.

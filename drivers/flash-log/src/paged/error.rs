@@ -190,7 +190,7 @@ impl fmt::Display for LayoutError {
                 write!(f, "log and snapshots need {pages} pages, more than the medium or the page table has")
             }
             Self::NoSnapshots { pages } => {
-                write!(f, "there are no pages left for snapshots: the flash needs {pages} pages or more")
+                write!(f, "there are no pages left for snapshots: use fewer `LOG_PAGES`, or {pages} pages of flash")
             }
             Self::PageTooSmall(least) => write!(f, "the largest record needs pages of {least} bytes or more"),
             Self::RecordSize(size) => {
