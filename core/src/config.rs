@@ -35,7 +35,7 @@ pub struct Config {
     #[cfg(feature = "witness")]
     pub witness: Option<NodeId>,
     /// The minimum election timeout. A random time of up to a quarter of it is added each time.
-    /// Set it to at least ten round trips plus the longest stall of the store.
+    /// Set it to at least ten round trips plus the longest stall of the store, and at most a day.
     pub election_timeout: Duration,
     /// The interval between heartbeats. A peer that received other messages in an interval gets no
     /// heartbeat in it. At most a third of the election timeout.
@@ -125,7 +125,13 @@ pub enum ConfigError {
     /// The frame or the ring is too small for one record. If the store holds snapshots, a frame
     /// needs at least 96 bytes.
     FrameTooSmall,
+    /// The election timeout is longer than a day. Check its unit: a [`Duration`] counts
+    /// microseconds.
+    TimeoutTooLong,
 }
+
+/// The longest election timeout. A blank node waits for several of them before it votes.
+const LONGEST_TIMEOUT: Duration = Duration::from_millis(24 * 60 * 60 * 1000);
 
 impl Config {
     /// Returns a configuration with an election timeout of one second, which fits most networks.
@@ -248,6 +254,9 @@ impl Config {
         if interval == Duration::ZERO || interval.times(3) > self.election_timeout {
             return Err(ConfigError::Timeouts);
         }
+        if self.election_timeout > LONGEST_TIMEOUT {
+            return Err(ConfigError::TimeoutTooLong);
+        }
         if self.max_in_flight == 0 || self.max_in_flight > IN_FLIGHT || self.max_in_flight_bytes == 0 {
             return Err(ConfigError::InFlight);
         }
@@ -275,6 +284,7 @@ impl fmt::Display for ConfigError {
             Self::Witness => "a witness runs as `Witness`, and needs two other voters",
             Self::UnknownId => "the node is neither one of the voters nor one of the spares",
             Self::Timeouts => "the heartbeat interval must be above zero and at most a third of the election timeout",
+            Self::TimeoutTooLong => "the election timeout is longer than a day: check its unit; one second is usual",
             Self::InFlight => "1 to 16 appends, and at least 1 byte, must be allowed in flight",
             Self::SnapshotAfter => "`snapshot_after` must be at least 1",
             Self::LeaseDrift => "leases need a clock drift below 100000 parts per million",

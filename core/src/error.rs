@@ -41,12 +41,16 @@ pub enum Refused {
     TermEnded,
     /// The node has stopped.
     Halted,
+    /// The node is not a member of the cluster: it was removed, or was not added yet. Send the
+    /// request to a member.
+    NotMember,
 }
 
 impl fmt::Display for Refused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NotLeader { leader } => return write!(f, "this node does not lead; ask node {leader}"),
+            Self::TooLarge { limit: 0 } => "no command fits; build the node with a larger `RING`, `FRAME` or `FORWARD`",
             Self::TooLarge { limit } => return write!(f, "the command is too large; at most {limit} bytes fit"),
             Self::Rejected(Rejection(code)) => {
                 return write!(f, "the application rejects the command with code {code}");
@@ -62,6 +66,7 @@ impl fmt::Display for Refused {
             }
             Self::TermEnded => "another term has begun; decide again with the current state",
             Self::Halted => "the node has stopped",
+            Self::NotMember => "this node is not a member of the cluster, it was removed or not added; ask a member",
         })
     }
 }

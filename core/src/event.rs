@@ -133,6 +133,9 @@ pub enum Event {
     /// [`Config::time_stamps`](crate::Config::time_stamps) is set and all members are on.
     #[cfg(feature = "time")]
     TimerWithoutTime,
+    /// The ring or the frame is so small that no command of a session or a stream fits. Enlarge
+    /// them, or build the node without sessions.
+    NoSpaceForSessions,
 }
 
 /// The reason why a leader stepped down without having heard of a later term.
@@ -188,6 +191,9 @@ impl fmt::Display for Event {
                 write!(f, "finds that the state of node {node} after entry {index} differs from that of {same}")
             }
             Self::Halted => f.write_str("halts"),
+            Self::NoSpaceForSessions => {
+                f.write_str("can take no command of a session: use a larger `RING` and `FRAME`, or set `SESSIONS` to 0")
+            }
             #[cfg(feature = "time")]
             Self::TimerWithoutTime => {
                 f.write_str("has a timer, but the time does not run: set Config::time_stamps, and start all members")
@@ -272,7 +278,8 @@ pub struct Refusals {
     pub damaged: u32,
     /// Frames of another protocol version.
     pub version: u32,
-    /// Frames of another cluster, or of an earlier cluster with the same id.
+    /// Frames of another cluster, or of an earlier cluster with the same id. A blank node counts
+    /// only recovery messages: it cannot tell of which cluster the others are.
     pub cluster: u32,
     /// Frames for another node or from this node itself. This is normal on links that send each
     /// frame to all nodes. On others, addresses may be swapped.

@@ -87,6 +87,7 @@ pub mod sessions;
 mod snapshot;
 mod state;
 mod types;
+mod wait;
 pub mod wire;
 #[cfg(feature = "witness")]
 mod witness;
@@ -116,5 +117,6 @@ pub use state::{
     State, TermCache, command_limit,
 };
 pub use types::{ClusterId, Duration, EntryId, Fingerprint, Instant, LogIndex, NodeId, Rejection, Term, Timestamp};
+pub use wait::Wait;
 #[cfg(feature = "witness")]
 pub use witness::{Witness, WitnessAction, WitnessVote};

@@ -31,6 +31,7 @@ mod time;
 mod timers;
 mod transfer;
 mod transmit;
+mod wait;
 mod witness;
 
 use core::fmt;
@@ -204,6 +205,10 @@ impl<'a> Raft<'a> {
         raft.reset_election_timer(now);
         if CAN_CHANGE && has_bootstrap_id && raft.state.envelope.bootstrap_id.is_multiple_of(2) {
             raft.report(Event::ContinuesAfterLoss);
+        }
+        // Not an error, because other commands still work.
+        if raft.request_limit() == 0 && raft.config.capabilities.sessions() > 0 {
+            raft.report(Event::NoSpaceForSessions);
         }
         if has_bootstrap_id && raft.has_fault(Planted::ForgetRecovery) {
             raft.state.hard.is_voter = true;

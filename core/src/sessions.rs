@@ -116,6 +116,11 @@ impl<'a> SessionTable<'a> {
         }
     }
 
+    /// Returns the client of each session, and the entry that used it last.
+    pub fn last_uses(&self) -> impl Iterator<Item = (ClientId, LogIndex)> {
+        self.sessions().iter().map(|session| (session.client, session.last_used))
+    }
+
     /// Returns the outcome of a request: `None` if there is no such session, `Some(None)` if the
     /// request is new.
     fn lookup(&self, request: &RequestId) -> Option<Option<Result<Response, Lost>>> {

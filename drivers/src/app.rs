@@ -10,6 +10,7 @@ mod entry;
 mod local_timer;
 mod restore;
 mod save;
+mod sessions;
 #[cfg(feature = "time")]
 mod time;
 
@@ -37,7 +38,7 @@ use crate::halt::Halt;
 use crate::platform::Platform;
 use crate::shared::{Shared, State};
 use crate::store::{LogStore, ReadError};
-use quoring_core::sessions::{RequestAction, SessionTable};
+use quoring_core::sessions::SessionTable;
 
 /// The handle for the application. It yields the committed commands, and snapshots to save and to
 /// restore.
@@ -52,6 +53,8 @@ pub struct Committed<'a, P: Platform> {
     applied: EntryId,
     /// The sessions after that entry. While a snapshot is being restored, they are incomplete.
     sessions: SessionTable<'a>,
+    #[cfg(feature = "session-guard")]
+    protects_sessions: bool,
     /// What the log up to that entry says about itself. The time may be that of the next entry.
     log: LogState,
     #[cfg(feature = "time")]
@@ -136,6 +139,8 @@ impl<'a, P: Platform> Committed<'a, P> {
             buffer,
             applied: EntryId::ZERO,
             sessions,
+            #[cfg(feature = "session-guard")]
+            protects_sessions: false,
             log: LogState::EMPTY,
             #[cfg(feature = "time")]
             timer: time::Timer::NONE,
@@ -393,17 +398,6 @@ impl<'a, P: Platform> Committed<'a, P> {
         })
     }
 
-    fn request_outcome(&mut self, request: &RequestId) -> Outcome {
-        match self.sessions.process(self.entry.index, request) {
-            RequestAction::Apply => Outcome::Apply,
-            RequestAction::Respond(Ok(_)) if request.sequence > 0 && self.shared.has_fault(Planted::ApplyTwice) => {
-                Outcome::Apply
-            }
-            RequestAction::Respond(outcome) => Outcome::Done(outcome),
-            RequestAction::TooManySessions(needed) => Outcome::Halt(Halt::Sessions { needed }),
-        }
-    }
-
     /// Returns the command in the buffer.
     fn command(&self) -> &[u8] {
         let start = if self.request.is_some() { RequestId::SIZE } else { 0 };
@@ -412,9 +406,7 @@ impl<'a, P: Platform> Committed<'a, P> {
 
     /// Completes the entry, which the application has applied.
     fn finish(&mut self, response: &Response) {
-        if let Some(RequestKey { kind: Kind::Session, request }) = &self.request {
-            self.sessions.record_response(self.entry.index, request, response);
-        }
+        self.record_response(response);
         self.complete(Ok(response));
         #[cfg(feature = "digests")]
         self.comparison.handle_command(self.applied.index);
@@ -441,6 +433,8 @@ impl<'a, P: Platform> Committed<'a, P> {
         }
         #[cfg(feature = "digests")]
         self.comparison.jump_to(entry.index);
+        #[cfg(feature = "session-guard")]
+        self.note_restored_sessions();
         self.shared.step(|state| state.raft.handle_snapshot_restored(entry.index));
         self.applier.publish(entry.index.0);
         self.shared.handle_restored(entry.index, &self.sessions);

@@ -55,6 +55,9 @@ pub enum Halt {
         /// The number of sessions that the cluster keeps.
         needed: u32,
     },
+    /// The [`Clock`](crate::Clock) went back, for instance because a counter of 32 bits wrapped
+    /// around. Start the node again; its medium is intact. Then correct the clock.
+    Clock,
 }
 
 impl fmt::Display for Halt {
@@ -78,6 +81,9 @@ impl fmt::Display for Halt {
                      node again"
                 )
             }
+            Self::Clock => f.write_str(
+                "the clock went back: start the node again (the log is intact), and use a monotonic clock of 64 bits",
+            ),
             Self::WornOut => f.write_str("the medium is worn out: start the node with a new one"),
             Self::DuplicateId => f.write_str("another node has the same id: give each node an id of its own"),
             #[cfg(feature = "versions")]

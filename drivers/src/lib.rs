@@ -60,7 +60,7 @@ pub use app::{DigestWriter, OnDifference};
 pub use app::{LocalTimer, TimeError};
 pub use client::{
     LeadershipTransfer, MembersChange, NodeWatch, ParseSessionIdError, ReadBarrier, SendError, Sent, Session,
-    SessionId, Stream, StreamWatch,
+    SessionId, Stream, StreamWatch, WaitReport, WaitWatch,
 };
 pub use clock::Clock;
 #[cfg(feature = "versions")]
@@ -89,7 +89,7 @@ pub use quoring_core::{
     Admit, Bootstrap, Capabilities, Capacity, ClientId, CloseReason, ClusterId, Config, ConfigError, Duration, EntryId,
     Event, HardState, Instant, LogIndex, Lost, Members, MembersError, NodeId, NodeSet, PeerStatus, RESPONSE_LIMIT,
     Recovered, RecoveredRecord, Recovery, RecoveryError, Refusals, Refused, Rejection, RequestId, Response, Role,
-    Snapshot, Status, StepDownReason, Term, Timestamp, TransferError,
+    Snapshot, Status, StepDownReason, Term, Timestamp, TransferError, Wait,
 };
 pub use quoring_ring::{Crc32c, DEFAULT_CRC32C, Position, RecordError};
 

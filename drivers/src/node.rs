@@ -126,7 +126,7 @@ impl<'a, P: Platform> Node<'a, P> {
     }
 
     /// Opens a session, whose commands take effect exactly once, from any node. Waits while there
-    /// is no leader.
+    /// is no leader, and while it would end a protected session.
     ///
     /// # Errors
     /// See [`ProposeError`].

@@ -7,6 +7,8 @@ use quoring_core::sessions::Session;
 use quoring_core::{Late, Progress, Raft};
 use quoring_ring::Storage;
 
+#[cfg(feature = "session-guard")]
+use crate::client::session_guard::SessionUse;
 use crate::client::waiter_table::WaiterState;
 use crate::platform::Platform;
 use crate::shared::Shared;
@@ -105,6 +107,8 @@ pub struct Resources<
     pub(crate) buffers: FrameBuffers<PEERS, FRAME, FORWARD, BATCH>,
     pub(crate) waiters: [WaiterState; CLIENTS],
     pub(crate) sessions: [Session; SESSIONS],
+    #[cfg(feature = "session-guard")]
+    pub(crate) session_uses: [SessionUse; SESSIONS],
     pub(crate) wakers: WakerArrays<P, PEERS, CLIENTS>,
     pub(crate) devices: Late<Devices<P>>,
     pub(crate) shared: Late<Shared<'a, P>>,
@@ -176,6 +180,8 @@ impl<
             },
             waiters: [WaiterState::Free; CLIENTS],
             sessions: [Session::FREE; SESSIONS],
+            #[cfg(feature = "session-guard")]
+            session_uses: [SessionUse::NONE; SESSIONS],
             wakers: WakerArrays {
                 replicators: [const { Doorbell::new() }; PEERS],
                 waiters: [const { TaskWaker::new() }; CLIENTS],

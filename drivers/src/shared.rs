@@ -15,6 +15,8 @@ use quoring_ring::{Checksum, Crc32c, Flusher, Position, Reader};
 #[cfg(not(feature = "recording"))]
 use self::PlainCore as Core;
 use crate::client::read::ReadTarget;
+#[cfg(feature = "session-guard")]
+use crate::client::session_guard::SessionGuard;
 use crate::client::stream::StreamState;
 use crate::client::waiter_list::{DeferredWake, WaiterList};
 use crate::client::waiter_table::{RequestKey, WaiterTable, WakeSet};
@@ -94,6 +96,8 @@ pub(crate) struct State<'a> {
     pub(crate) stream: StreamState,
     /// Whether a request of a session waits for space in the log.
     pub(crate) session_awaits_space: bool,
+    #[cfg(feature = "session-guard")]
+    pub(crate) session_guard: SessionGuard<'a>,
     /// How many snapshots the application has restored.
     pub(crate) restores: u32,
     /// Whether a snapshot is being saved that is detached from the application's handle.
@@ -144,6 +148,8 @@ impl<'a, P: Platform> Shared<'a, P> {
                 read_target: ReadTarget::default(),
                 stream: StreamState::default(),
                 session_awaits_space: false,
+                #[cfg(feature = "session-guard")]
+                session_guard: SessionGuard::default(),
                 restores: 0,
                 is_saving: false,
                 #[cfg(feature = "time")]
@@ -211,8 +217,13 @@ impl<'a, P: Platform> Shared<'a, P> {
     ///
     /// Must be called before the store is released: another task could otherwise look there for an
     /// entry that was purged, and take the store for a damaged one.
-    pub(crate) fn handle_stored(&self, store: &P::Store, written: Option<(&mut Flusher<'_>, Position)>) -> LogIndex {
-        let (now, capacity) = (self.clock.now(), store.capacity());
+    pub(crate) fn handle_stored(
+        &self,
+        now: Instant,
+        store: &P::Store,
+        written: Option<(&mut Flusher<'_>, Position)>,
+    ) -> LogIndex {
+        let capacity = store.capacity();
         self.worn_pages.store(u8::try_from(store.worn_pages()).unwrap_or(u8::MAX), Ordering::Relaxed);
         let (waiters, purgeable, can_apply) = self.step(|state| {
             // Together: entries that are not flushed yet count against the free space.

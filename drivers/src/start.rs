@@ -16,6 +16,8 @@ use quoring_core::{Bootstrap, Config, ConfigError, Recovered, Recovery, Recovery
 use quoring_ring::{ALIGN, Checksum};
 
 use crate::app::Committed;
+#[cfg(feature = "session-guard")]
+use crate::client::session_guard::SessionGuard;
 use crate::client::waiter_table::WaiterTable;
 use crate::clock::Clock;
 #[cfg(feature = "versions")]
@@ -76,7 +78,19 @@ pub fn new<
 where
     P: Platform,
 {
-    let Resources { storage, raft, peers, buffers, waiters, sessions, wakers, devices, shared } = resources;
+    let Resources {
+        storage,
+        raft,
+        peers,
+        buffers,
+        waiters,
+        sessions,
+        #[cfg(feature = "session-guard")]
+        session_uses,
+        wakers,
+        devices,
+        shared,
+    } = resources;
     let mut devices = InitGuard::new(devices, Devices { store: StoreMutex::new(store), transport, clock });
     async move {
         #[cfg(feature = "versions")]
@@ -125,6 +139,8 @@ where
             &wakers.waiters,
             SESSIONS as u32,
         ));
+        #[cfg(feature = "session-guard")]
+        shared.with(|state| state.session_guard = SessionGuard::new(session_uses));
         // Before the node votes or applies anything, and even if it never hears a leader.
         #[cfg(feature = "versions")]
         if let Err(halt) = check_own_firmware(&config, needed) {

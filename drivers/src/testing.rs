@@ -33,7 +33,7 @@
 //! | an application, with thousands of random faults | `quoring_sim::check` |
 //! | a [`LogStore`](crate::LogStore) | [`check_store`] |
 //! | a [`Transport`](crate::Transport) | [`check_transport`] |
-//! | a [`Clock`](crate::Clock) | [`check_clock`] |
+//! | a [`Clock`](crate::Clock) | [`check_clock`], [`check_clock_over_time`] |
 //!
 //! Time is virtual: a test that waits for an election takes no longer than one that does not.
 
@@ -45,7 +45,7 @@ mod cluster;
 mod executor;
 mod flash;
 
-pub use check_clock::check_clock;
+pub use check_clock::{check_clock, check_clock_over_time};
 pub use check_store::check_store;
 pub use check_transport::check_transport;
 pub use client::Client;

@@ -1,6 +1,7 @@
 //! `quoring::testing` accepts the project's own stores, transports and clocks, and finds mistakes
 //! in others.
 
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -10,7 +11,7 @@ use embedded_io_async::{ErrorType, Write};
 use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
 use quoring::store::{LogStore, ReadError};
-use quoring::testing::{check_clock, check_store, check_transport};
+use quoring::testing::{check_clock, check_clock_over_time, check_store, check_transport};
 use quoring::transport::memory::MemoryNetwork;
 use quoring::transport::serial::Serial;
 use quoring::{Clock, Instant, LogIndex, NodeId, Transport};
@@ -149,4 +150,51 @@ fn a_clock_is_tested_against_its_contract() {
     block_on(check_clock(&SystemClock::new()));
     let found = message(|| block_on(check_clock(&Units(SystemClock::new(), 1))));
     assert!(found.contains("microseconds"), "{found}");
+}
+
+/// A clock that counts microseconds in 32 bits, from an offset.
+struct Wrapping(SystemClock, u64);
+
+impl Clock for Wrapping {
+    fn now(&self) -> Instant {
+        Instant((self.0.now().0.wrapping_add(self.1) as u32).into())
+    }
+
+    async fn sleep_until(&self, deadline: Instant) {
+        let left = (deadline.0 as u32).saturating_sub(self.now().0 as u32);
+        self.0.sleep_until(Instant(self.0.now().0 + u64::from(left))).await;
+    }
+}
+
+#[test]
+fn a_clock_of_32_bits_is_found() {
+    let clock = |start: u64| {
+        let clock = SystemClock::new();
+        Wrapping(clock, start.wrapping_sub(clock.now().0))
+    };
+    for start in [0, u64::from(u32::MAX) - 20_000] {
+        let found = message(|| block_on(check_clock(&clock(start))));
+        assert!(["32 bits", "went back", "before the deadline"].iter().any(|cause| found.contains(cause)), "{found}");
+    }
+}
+
+/// A clock on a counter of milliseconds that the test controls. It keeps only the bits of a mask.
+struct Millis(Cell<u64>, u64);
+
+impl Clock for Millis {
+    fn now(&self) -> Instant {
+        Instant((self.0.get() & self.1) * 1000)
+    }
+
+    async fn sleep_until(&self, _: Instant) {
+        std::future::pending().await
+    }
+}
+
+#[test]
+fn a_counter_that_wraps_after_weeks_is_found() {
+    let check = |clock: Millis| check_clock_over_time(&clock, |time| clock.0.set(clock.0.get() + time.0 / 1000));
+    check(Millis(Cell::new(0), u64::MAX));
+    let found = message(|| check(Millis(Cell::new(0), u32::MAX.into())));
+    assert!(found.contains("went back"), "{found}");
 }

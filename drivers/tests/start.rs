@@ -6,7 +6,10 @@ use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use futures_lite::future::block_on;
 use quoring::clock::OnBoard;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{Clock, ClusterId, Config, Instant, NodeId, NodeSet, Platform, Resources, Transport};
+use quoring::{
+    Clock, ClusterId, Config, ConfigError, Duration, Event, Instant, NodeId, NodeSet, Platform, Resources, StartError,
+    Transport,
+};
 use quoring_kit::{Executor, Log, VirtualClock, log};
 
 struct Board;
@@ -56,6 +59,33 @@ fn a_cancelled_start_drops_the_devices() {
     let device = Device::default();
     drop(start(config(), device.clone()));
     assert_eq!(Rc::strong_count(&device.0), 1);
+}
+
+/// Starts a node with a ring of this size, and returns its first event.
+fn first_event<const RING: usize, const SESSIONS: usize>(config: Config) -> Result<Option<Event>, ConfigError> {
+    let network: &'static MemoryNetwork<NoopRawMutex, 1, 256, 16> = Box::leak(Box::default());
+    let memory = Box::leak(Box::new(Resources::<Board, RING, 4, 2, 256, 1, SESSIONS>::new()));
+    let transport = network.endpoint(config.id).expect("node 0");
+    match block_on(quoring::new(config, log(64 * 1024, 0), transport, Device::default(), memory)) {
+        Ok((node, ..)) => Ok(node.poll_event()),
+        Err(StartError::Config(error)) => Err(error),
+        Err(error) => panic!("{error:?}"),
+    }
+}
+
+#[test]
+fn an_election_timeout_of_more_than_a_day_is_refused() {
+    let start = |millis| first_event::<256, 8>(Config { election_timeout: Duration::from_millis(millis), ..config() });
+    assert!(start(86_400_000).is_ok());
+    assert_eq!([86_400_001, 1_000_000_000_000, u64::MAX].map(start), [Err(ConfigError::TimeoutTooLong); 3]);
+}
+
+#[test]
+fn a_ring_that_is_too_small_for_sessions_is_reported_at_the_start() {
+    let reported = Ok(Some(Event::NoSpaceForSessions));
+    assert_eq!(first_event::<8, 8>(config()), reported);
+    assert_ne!(first_event::<8, 0>(config()), reported);
+    assert_ne!(first_event::<16, 8>(config()), reported);
 }
 
 struct Chip;

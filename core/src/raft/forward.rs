@@ -55,7 +55,7 @@ impl<'a> Raft<'a> {
         let leader = match (self.state.role, self.state.leader) {
             (Role::Halted, _) => return Err(Refused::Halted),
             (Role::Leader, _) => return Err(Refused::NoLeader),
-            (_, None) => return Err(Refused::NoLeader),
+            (_, None) => return Err(self.refusal(Refused::NoLeader)),
             // A node that lost its log may have used the same client id before.
             _ if !self.state.hard.is_voter => return Err(Refused::NoLeader),
             (_, Some(leader)) => leader,

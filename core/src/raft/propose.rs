@@ -249,12 +249,12 @@ impl Raft<'_> {
     /// Checks whether this node leads and accepts proposals.
     ///
     /// # Errors
-    /// [`Refused::NotLeader`], [`Refused::NoLeader`] or [`Refused::Halted`].
+    /// [`Refused::NotLeader`], [`Refused::NoLeader`], [`Refused::NotMember`], [`Refused::Halted`].
     pub fn check_leader(&self) -> Result<(), Refused> {
         match self.state.role {
             Role::Leader => Ok(()),
             Role::Halted => Err(Refused::Halted),
-            _ => Err(self.state.leader.map_or(Refused::NoLeader, |leader| Refused::NotLeader { leader })),
+            _ => Err(self.refusal(self.state.leader.map_or(Refused::NoLeader, |leader| Refused::NotLeader { leader }))),
         }
     }
 

@@ -42,12 +42,12 @@ impl Raft<'_> {
     /// Starts a read. Returns the round to wait for with [`poll_read`](Self::poll_read).
     ///
     /// # Errors
-    /// [`Refused::NoLeader`], [`Refused::Recovering`] or [`Refused::Halted`].
+    /// [`Refused::NoLeader`], [`Refused::Recovering`], [`Refused::NotMember`], [`Refused::Halted`].
     pub fn begin_read(&mut self, now: Instant) -> Result<ReadRound, Refused> {
         match self.state.leader {
             _ if self.state.role == Role::Halted => Err(Refused::Halted),
-            _ if !self.state.hard.is_voter => Err(Refused::Recovering),
-            None => Err(Refused::NoLeader),
+            _ if !self.state.hard.is_voter => Err(self.refusal(Refused::Recovering)),
+            None => Err(self.refusal(Refused::NoLeader)),
             Some(_) => Ok(ReadRound(self.join_read_round(now))),
         }
     }

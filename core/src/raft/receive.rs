@@ -75,7 +75,7 @@ impl Raft<'_> {
     /// Returns the sender and its term, or `None` if the sender is not a member of the cluster.
     pub(super) fn sender(&mut self, now: Instant, bytes: &[u8]) -> Result<Option<(NodeId, Term)>, FrameError> {
         let Sender { node, instance, term } =
-            self.state.envelope.sender(bytes).inspect_err(|error| self.refusals.refuse(error))?;
+            self.state.envelope.sender(bytes).inspect_err(|error| self.refuse_address(bytes, error))?;
         match self.peer(node) {
             Some(peer) => {
                 peer.received_at = now;
@@ -89,6 +89,15 @@ impl Raft<'_> {
             }
         }
         Ok(Some((node, term)))
+    }
+
+    /// Counts a frame for another cluster or node. A blank node cannot tell the frames of its own
+    /// cluster from those of another one if they contain the bootstrap id, so these do not count.
+    #[cold]
+    fn refuse_address(&mut self, bytes: &[u8], error: &FrameError) {
+        if self.state.envelope.bootstrap_id > 0 || !wire::has_bootstrap_id(wire::kind(bytes)) {
+            self.refusals.refuse(error);
+        }
     }
 
     /// Handles a frame that is not an append or its response.

@@ -273,7 +273,7 @@ impl Raft<'_> {
     }
 
     /// Returns the members whose responses count: the newest ones that this node knows of.
-    fn recovery_members(&self) -> &Members {
+    pub(super) fn recovery_members(&self) -> &Members {
         if self.is_behind_responses() { &self.state.recovering.members } else { self.members() }
     }
 
@@ -301,7 +301,7 @@ impl Raft<'_> {
     }
 
     /// Returns whether any node is known to have an entry. If not, the cluster seems to be new.
-    fn knows_entry(&self) -> bool {
+    pub(super) fn knows_entry(&self) -> bool {
         self.last().max(self.state.recovering.newest.index) > LogIndex::ZERO
             || self.state.recovering.witness_term > Term::ZERO
     }

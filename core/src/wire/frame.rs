@@ -235,7 +235,7 @@ impl Envelope {
 /// Returns whether the cluster field of frames of this kind contains the bootstrap id. That of
 /// recovery messages does not.
 #[inline(always)]
-const fn has_bootstrap_id(kind: u8) -> bool {
+pub(crate) const fn has_bootstrap_id(kind: u8) -> bool {
     kind < RECOVER || kind >= VOTE_FOR_LOG
 }
 

@@ -5,7 +5,8 @@ use quoring_core::Instant;
 /// The monotonic clock of one node. The clocks of different nodes need not agree.
 #[allow(async_fn_in_trait)] // As for `LogStore`.
 pub trait Clock {
-    /// Returns the time in microseconds since any origin. It never decreases.
+    /// Returns the time in microseconds since any origin. It never decreases: a node stops if it
+    /// does. Extend a counter that wraps around to 64 bits.
     fn now(&self) -> Instant;
 
     /// Returns a random number that differs at each start, for instance from a hardware generator.

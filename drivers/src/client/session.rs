@@ -12,6 +12,8 @@ use quoring_core::{
 use quoring_ring::Kind;
 
 use crate::client::read::ReadBarrier;
+#[cfg(feature = "session-guard")]
+use crate::client::session_guard::OpenTurn;
 use crate::client::waiter_table::RequestKey;
 use crate::clock::Clock;
 use crate::node::{ProposeError, Waiter};
@@ -79,6 +81,8 @@ impl<'a, P: Platform> Session<'a, P> {
         // A node gets a new incarnation when it has recovered. A client id from before could be one
         // that was used already.
         ReadBarrier::recovered(shared).await?;
+        #[cfg(feature = "session-guard")]
+        let _turn = OpenTurn::take(shared).await?;
         let client = shared.step(|state| state.raft.new_client_id());
         let response = submit(shared, RequestId { client, sequence: 0, session: session_limit }, &[]).await?;
         let opened = response.first_chunk().map_or(0, |low| u32::from_le_bytes(*low));
@@ -99,6 +103,18 @@ impl<'a, P: Platform> Session<'a, P> {
     /// Returns the number of the next command.
     pub const fn next_sequence(&self) -> u32 {
         self.next
+    }
+
+    /// Tells this node that the client has all its responses, so that a new session need not wait
+    /// for this one: see [`Committed::protect_sessions`](crate::Committed::protect_sessions). The
+    /// session can be resumed until it expires.
+    #[cfg(feature = "session-guard")]
+    pub fn release(self) {
+        let waiters = self.shared.with(|state| {
+            state.session_guard.release(self.id.client);
+            state.waiter_list.wake_all()
+        });
+        waiters.wake();
     }
 
     /// Sends a command, again after each change of leader, until it is applied, and returns the
@@ -172,7 +188,8 @@ impl Submission<'_> {
         }
         let client = match state.open_forwarder(now) {
             Ok(client) => client,
-            Err(Refused::NoLeader) => return Ok(()),
+            // A node that is not a member may be added later.
+            Err(Refused::NoLeader | Refused::NotMember) => return Ok(()),
             Err(refused) => return Err(refused),
         };
         state.raft.check_command(command, RequestId::SIZE)?;

@@ -4,7 +4,7 @@ use core::fmt;
 use core::sync::atomic::Ordering;
 
 use embassy_futures::yield_now;
-use quoring_core::LogIndex;
+use quoring_core::{Instant, LogIndex};
 use quoring_ring::{Expected, Flusher};
 
 use crate::halt::Halt;
@@ -28,6 +28,8 @@ pub struct LogWriter<'a, P: Platform> {
     buffer: &'a mut [u8],
     /// The index up to which the store may purge, as it was last told.
     purgeable: LogIndex,
+    /// The latest time that this task has read.
+    latest: Instant,
 }
 
 impl<P: Platform> fmt::Debug for LogWriter<'_, P> {
@@ -38,7 +40,7 @@ impl<P: Platform> fmt::Debug for LogWriter<'_, P> {
 
 impl<'a, P: Platform> LogWriter<'a, P> {
     pub(crate) const fn new(shared: &'a Shared<'a, P>, flusher: Flusher<'a>, buffer: &'a mut [u8]) -> Self {
-        Self { shared, flusher, buffer, purgeable: LogIndex::ZERO }
+        Self { shared, flusher, buffer, purgeable: LogIndex::ZERO, latest: Instant(0) }
     }
 
     /// Runs until the node halts, and returns the reason. Not cancel-safe: if you drop this future,
@@ -90,7 +92,8 @@ impl<'a, P: Platform> LogWriter<'a, P> {
                 let appended = store.append(records).await;
                 appended.map_err(|_| halt_reason(&*store, Halt::Append))?;
             }
-            (shared.handle_stored(&store, Some((&mut self.flusher, batch.end))), store.needs_maintenance())
+            let now = shared.checked_now(&mut self.latest);
+            (shared.handle_stored(now, &store, Some((&mut self.flusher, batch.end))), store.needs_maintenance())
         };
         shared.provide_incarnation();
         Ok(purgeable != self.purgeable || needs_maintenance)
@@ -109,7 +112,7 @@ impl<'a, P: Platform> LogWriter<'a, P> {
             let maintained = store.maintain().await;
             let more = maintained.map_err(|_| halt_reason(&*store, Halt::Maintenance))?;
             // Proposals may have waited for the space that is free now.
-            shared.handle_stored(&store, None);
+            shared.handle_stored(shared.checked_now(&mut self.latest), &store, None);
             more
         };
         self.purgeable = purgeable;

@@ -5,7 +5,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 
 use embassy_futures::select::{Either, select};
 use embassy_futures::yield_now;
-use quoring_core::{Chunk, ChunkResult, Handled, LogIndex};
+use quoring_core::{Chunk, ChunkResult, Handled, Instant, LogIndex};
 use quoring_ring::Expected;
 
 use super::replicator::{LookupError, read_fingerprint};
@@ -45,7 +45,7 @@ impl<'a, P: Platform> Receiver<'a, P> {
     /// be unfinished. If you drop this future, drop the whole node.
     pub async fn run(self) -> Halt {
         let shared = self.shared;
-        let mut burst = 0;
+        let (mut burst, mut latest) = (0, shared.clock.now());
         loop {
             // Set if there was no frame to receive at once. Atomic, because some executors move
             // tasks between threads.
@@ -66,7 +66,8 @@ impl<'a, P: Platform> Receiver<'a, P> {
                         burst = 0;
                         yield_now().await;
                     }
-                    if let Err(halt) = handle(shared, self.buffer.get(..len).unwrap_or_default()).await {
+                    let frame = self.buffer.get(..len).unwrap_or_default();
+                    if let Err(halt) = handle(shared, frame, &mut latest).await {
                         return halt;
                     }
                 }
@@ -81,9 +82,9 @@ impl<'a, P: Platform> Receiver<'a, P> {
 }
 
 /// Passes a frame to the core, and looks up the log entries that the core must compare with it.
-async fn handle<P: Platform>(shared: &Shared<'_, P>, frame: &[u8]) -> Result<(), Halt> {
+async fn handle<P: Platform>(shared: &Shared<'_, P>, frame: &[u8], latest: &mut Instant) -> Result<(), Halt> {
     loop {
-        let now = shared.clock.now();
+        let now = shared.checked_now(latest);
         // Ends after a while: with each entry the core gets past one entry of the frame.
         match shared.step(|state| state.raft.handle_message(now, frame)) {
             Ok(Handled::NeedsFingerprint(index)) => look_up_fingerprint(shared, index).await?,

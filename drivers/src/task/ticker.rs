@@ -29,6 +29,7 @@ impl<'a, P: Platform> Ticker<'a, P> {
     /// Runs until the node halts, and returns the reason. Cancel-safe.
     pub async fn run(self) -> Halt {
         let shared = self.shared;
+        let mut latest = shared.clock.now();
         loop {
             if let Some(halt) = shared.halted() {
                 return halt;
@@ -45,7 +46,7 @@ impl<'a, P: Platform> Ticker<'a, P> {
                 Some(deadline) => _ = select(shared.clock.sleep_until(deadline), earlier).await,
                 None => earlier.await,
             }
-            let now = shared.clock.now();
+            let now = shared.checked_now(&mut latest);
             shared.step(|state| state.raft.handle_timeout(now));
         }
     }

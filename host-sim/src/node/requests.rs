@@ -219,6 +219,7 @@ async fn read<const RECORD: usize>(
             world.serve_read(id, request.key.client, wanted, which)
         }
         Err(Refused::NoLeader) => RequestOutcome::NotLeader(None),
+        Err(Refused::NotMember) if !node.status().is_recovering => RequestOutcome::NotLeader(None),
         Err(_) => RequestOutcome::Disconnected,
     }
 }
@@ -267,7 +268,7 @@ impl World {
     pub(crate) fn refuse(&self, id: usize, error: Refused) -> RequestOutcome {
         match error {
             Refused::NotLeader { leader } => RequestOutcome::NotLeader(Some(leader.get().into())),
-            Refused::NoLeader => RequestOutcome::NotLeader(None),
+            Refused::NoLeader | Refused::NotMember => RequestOutcome::NotLeader(None),
             Refused::TooLarge { .. } => RequestOutcome::Refused,
             Refused::Rejected(_) => self.reject(id),
             Refused::Halted => RequestOutcome::Disconnected,

@@ -22,6 +22,7 @@ impl From<Refused> for Reason {
             Refused::InUse => "in-use",
             Refused::Recovering => "recovering",
             Refused::Halted => "halted",
+            Refused::NotMember => "not-member",
             _ => "refused",
         };
         Self(word, None)
@@ -54,6 +55,7 @@ impl From<Halt> for Reason {
             Halt::Snapshot => "snapshot",
             Halt::Maintenance => "maintenance",
             Halt::DuplicateId => "duplicate-id",
+            Halt::Clock => "clock",
             _ => "halted",
         };
         Self(word, None)

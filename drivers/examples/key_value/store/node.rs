@@ -23,6 +23,7 @@ use super::key::ClusterKey;
 use super::map::Map;
 use super::options::{NodeOptions, parse_address, parse_id};
 use super::service::Service;
+use super::status;
 
 /// The platform of a node: a host with a file system and UDP.
 pub(crate) struct Host;
@@ -75,7 +76,9 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     let udp = UdpTransport::bind(address, &peers)?;
     let transport = Sealed::new(udp, SystemClock::new(), &config, SipMac, secret)?;
     let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static
-    let (node, committed, runner) = block_on(quoring::new(config, store, transport, SystemClock::new(), memory))?;
+    let (node, mut committed, runner) = block_on(quoring::new(config, store, transport, SystemClock::new(), memory))?;
+    // Long enough for an election, and for a client to come back after its pause.
+    committed.protect_sessions(quoring::Duration(2 * timeout.0 + 2_000_000));
     eprintln!("node {id} started at {address}, last log entry: {}", node.status().durable);
     if node.status().is_recovering {
         eprintln!("the log may lack entries; the node recovers from all other nodes before it votes");
@@ -92,7 +95,8 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     });
     thread::spawn(move || Service::new(node).accept(&clients));
     thread::spawn(move || read_operator_commands(node));
-    thread::spawn(move || print_events(node));
+    thread::spawn(move || status::print_events(node));
+    thread::spawn(move || status::print_waits(node));
     block_on(apply(committed))
 }
 
@@ -143,15 +147,6 @@ async fn restore_map(mut restore: Restore<'_, 'static, Host>) -> Result<(), Box<
 pub(crate) fn map() -> MutexGuard<'static, Map> {
     static MAP: Mutex<Map> = Mutex::new(Map::new());
     MAP.lock().expect("no thread has panicked")
-}
-
-/// Prints what happens in the node, such as an election.
-fn print_events(node: Node<'static, Host>) {
-    let id = node.status().id;
-    loop {
-        let event = block_on(node.next_event());
-        eprintln!("node {id} {event}");
-    }
 }
 
 /// Executes the operator's commands, one per line of standard input.

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `open` | `ok SESSION`: a new session |
 //! | `in SESSION NUMBER COMMAND` | `ok RESPONSE`; the first command of a session is number 1 |
+//! | `close SESSION` | `ok closed`; a new session may take its place at once |
 //! | `get KEY` | `ok value VALUE` or `ok not found`; the read is linearizable |
 //! | `members IDS` | `ok IDS`: these nodes are now the voters |
 //! | `status` | `ok STATUS`: the state of this node |
@@ -23,15 +24,12 @@ use std::time::Duration;
 use async_io::Timer;
 use embassy_futures::select::{Either, select};
 use futures_lite::future::block_on;
-use quoring::transport::sealed::SealCounts;
-use quoring::{
-    LogIndex, Lost, Members, MembersError, Node, NodeSet, PeerStatus, ProposeError, Refusals, Refused, Role, SessionId,
-    Status,
-};
+use quoring::{Lost, Members, MembersError, Node, NodeSet, ProposeError, Refused, SessionId};
 
 use super::command::{Command, check_key};
 use super::node::{Host, map};
 use super::options::parse_id;
+use super::status;
 
 /// Size in bytes of the longest line.
 const LINE_LIMIT: u64 = 2048;
@@ -51,6 +49,7 @@ pub(crate) struct Service {
 enum Request<'l> {
     Open,
     Execute { session: SessionId, number: u32, command: &'l str },
+    Close { session: SessionId },
     Get { key: &'l str },
     Members { voters: NodeSet },
     Status,
@@ -107,92 +106,60 @@ impl Service {
 
     fn reply(self, line: &[u8]) -> Result<String, Failure> {
         let line = str::from_utf8(line).map_err(|_| Failure::Refused("the line is not valid UTF-8".into()))?;
-        match Request::parse(line.trim()).map_err(Failure::Refused)? {
+        // Editors on Windows begin a file with a byte order mark.
+        match Request::parse(line.trim_start_matches('\u{FEFF}').trim()).map_err(Failure::Refused)? {
             Request::Open => self.open(),
             Request::Execute { session, number, command } => self.execute(session, number, command),
+            Request::Close { session } => Ok(self.close(session)),
             Request::Get { key } => self.get(key),
             Request::Members { voters } => self.set_members(voters),
-            Request::Status => Ok(self.status()),
+            Request::Status => Ok(status::line(self.node)),
         }
     }
 
     fn open(self) -> Result<String, Failure> {
-        let session = with_timeout(self.node.session())?;
+        let session = self.with_timeout(self.node.session())?;
         Ok(session.id().to_string())
     }
 
     /// Executes a command in a session. After a timeout it may still take effect. The client can
     /// safely send it again, to any node.
     fn execute(self, session: SessionId, number: u32, command: &str) -> Result<String, Failure> {
-        let response = with_timeout(self.node.resume_session(session, number).propose(command.as_bytes()))?;
+        let response = self.with_timeout(self.node.resume_session(session, number).propose(command.as_bytes()))?;
         Ok(String::from_utf8_lossy(&response).into())
+    }
+
+    fn close(self, session: SessionId) -> String {
+        self.node.resume_session(session, 1).release();
+        "closed".into()
     }
 
     /// Reads a value. Waits first until the map of this node is up to date.
     fn get(self, key: &str) -> Result<String, Failure> {
-        with_timeout(self.node.read())?;
+        self.with_timeout(self.node.read())?;
         Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
     }
 
     /// Changes the voters. The leader of the cluster can do this; the client asks all nodes for it.
     fn set_members(self, voters: NodeSet) -> Result<String, Failure> {
-        with_timeout(self.node.set_members(Members::voters(voters)))?;
+        self.with_timeout(self.node.set_members(Members::voters(voters)))?;
         Ok(voters.to_string())
     }
 
-    fn status(self) -> String {
-        let status = self.node.status();
-        let role = match (status.role, status.leader) {
-            (Role::Leader, _) => "leader".into(),
-            (_, Some(leader)) => format!("follower of node {leader}"),
-            (_, None) => "no leader".into(),
+    /// Waits for an outcome for a limited time. If there is none, or the node cannot take the
+    /// request now, the reason says what the node waits for.
+    fn with_timeout<T, E: Into<Failure>>(self, outcome: impl Future<Output = Result<T, E>>) -> Result<T, Failure> {
+        let reason = match block_on(select(outcome, Timer::after(TIMEOUT))) {
+            Either::First(outcome) => match outcome.map_err(Into::into) {
+                Err(Failure::Retry(reason)) => reason,
+                outcome => return outcome,
+            },
+            Either::Second(_) => "the cluster did not respond in time".into(),
         };
-        let Status { id, term, applied, snapshot, unanswered, recovering, members, .. } = status;
-        let recovery = match status.is_recovering {
-            false if unanswered.is_empty() => String::new(),
-            false => format!("; new cluster, waiting for nodes: {unanswered}"),
-            true if !unanswered.is_empty() => format!("; recovering, waiting for nodes: {unanswered}"),
-            true if recovering.is_empty() => "; recovering, receiving the log".into(),
-            true => format!("; cannot recover: nodes {recovering} have lost their logs too"),
-        };
-        let (peers, refusals) = (self.peers(), self.refusals());
-        format!(
-            "node {id}: {role}, term {term}, applied {applied}, snapshot {snapshot}; {members}{recovery}{peers}{refusals}"
-        )
-    }
-
-    /// Returns when each peer was last heard. A leader adds how many entries are durable there.
-    fn peers(self) -> String {
-        let describe = |PeerStatus { id, silence, matched, send_failures, .. }| {
-            let heard = silence
-                .map_or_else(|| "never heard".into(), |silence| format!("heard {:.1} s ago", silence.0 as f64 / 1e6));
-            let durable = if matched > LogIndex::ZERO { format!(", durable {matched}") } else { String::new() };
-            let failures =
-                if send_failures > 0 { format!(", {send_failures} messages not sent") } else { String::new() };
-            format!("; node {id}: {heard}{durable}{failures}")
-        };
-        let Status { id, leader, .. } = self.node.status();
-        // A follower receives messages only from its leader.
-        let heard =
-            leader.filter(|leader| *leader != id).map_or(NodeSet::first(32), |leader| NodeSet::EMPTY.with(leader));
-        heard.iter().filter_map(|id| self.node.peer_status(id)).map(describe).collect()
-    }
-
-    /// Returns the counters of refused messages that point to a wrong configuration or an attacker.
-    fn refusals(self) -> String {
-        let Refusals { cluster, receiver, version, .. } = self.node.refusals();
-        let SealCounts { unsealed, forged, replayed, unknown_key, .. } = self.node.transport().counts();
-        let reasons = [
-            (unsealed, "without a seal"),
-            (forged, "with a wrong seal (a few after a restart are normal)"),
-            (replayed, "that were sent again"),
-            (unknown_key, "with another key (copy the key file to all machines)"),
-            (cluster, "from another cluster"),
-            (receiver, "for another node (are addresses swapped?)"),
-            (version, "of another version"),
-        ];
-        let reasons = reasons.into_iter().filter(|(count, _)| *count > 0);
-        reasons.map(|(count, reason)| format!("; refused {count} messages {reason}")).collect()
+        Err(Failure::Retry(match status::wait(self.node) {
+            Some(wait) => format!("{reason}; node {} {wait}", self.node.status().id),
+            None => reason,
+        }))
     }
 }
 
@@ -204,6 +171,7 @@ impl<'l> Request<'l> {
             "open" if rest.is_empty() => Ok(Self::Open),
             "status" if rest.is_empty() => Ok(Self::Status),
             "open" | "status" => Err(format!("usage: {word}")),
+            "close" => Ok(Self::Close { session: rest.parse().map_err(|_| "usage: close SESSION")? }),
             "get" if !rest.is_empty() && !rest.contains(' ') => Ok(Self::Get { key: check_key(rest)? }),
             "get" => Err("usage: get KEY".into()),
             "members" => {
@@ -225,14 +193,6 @@ impl<'l> Request<'l> {
                 Err(reason) => Err(reason),
             },
         }
-    }
-}
-
-/// Waits for an outcome for a limited time.
-fn with_timeout<T, E: Into<Failure>>(outcome: impl Future<Output = Result<T, E>>) -> Result<T, Failure> {
-    match block_on(select(outcome, Timer::after(TIMEOUT))) {
-        Either::First(outcome) => outcome.map_err(Into::into),
-        Either::Second(_) => Err(Failure::Retry("the cluster did not respond in time".into())),
     }
 }
 

@@ -268,7 +268,7 @@ impl From<Refused> for SendFailure {
             Refused::TooLarge { .. } => CloseReason::TooLarge,
             Refused::Rejected(rejection) => CloseReason::Rejected(rejection),
             Refused::Unsupported => CloseReason::Unsupported,
-            Refused::NotLeader { .. } | Refused::NoLeader => CloseReason::LeaderLost,
+            Refused::NotLeader { .. } | Refused::NoLeader | Refused::NotMember => CloseReason::LeaderLost,
             Refused::Halted => CloseReason::Halted,
             // Every other refusal is temporary.
             _ => return Self::NotReady,

@@ -1,0 +1,107 @@
+//! What a node waits for. It follows from the state of the protocol, so it takes no memory, and no
+//! code in programs that do not ask.
+
+use super::Raft;
+use crate::error::Refused;
+use crate::event::Role;
+use crate::members::CAN_CHANGE;
+use crate::node_set::NodeSet;
+use crate::state::{Progress, ReplicationMode};
+use crate::types::{Instant, LogIndex};
+use crate::wait::Wait;
+
+impl Raft<'_> {
+    /// Returns what this node waits for, or `None` if there is nothing. Only a leader knows of the
+    /// state of other nodes.
+    pub fn waits_for(&self, now: Instant) -> Option<Wait> {
+        match self.state.role {
+            Role::Halted => Some(Wait::Restart),
+            _ if self.is_outside() => Some(Wait::Membership),
+            _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
+            _ if self.state.store.client_space() < self.state.store.largest => Some(Wait::Snapshot),
+            Role::Leader => self.leader_wait(now),
+            _ if self.state.leader.is_some() => None,
+            _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),
+        }
+    }
+
+    /// Returns whether this node leads, and the cluster would continue without any one of its
+    /// voters.
+    pub fn tolerates_failure(&self, now: Instant) -> bool {
+        let voters = self.members().electorate();
+        let ready = voters.difference(self.silent(now, voters)).difference(self.behind());
+        let ready = if self.can_witness_stand_in() { ready } else { self.config.without_witness(ready) };
+        self.state.role == Role::Leader && voters.iter().all(|voter| self.members().is_quorum(ready.without(voter)))
+    }
+
+    /// Returns whether this node has no leader, and the newest log that it knows of does not name
+    /// it as a member.
+    fn is_outside(&self) -> bool {
+        CAN_CHANGE
+            && self.state.leader.is_none()
+            && (self.knows_entry() || self.state.recovering.is_second && self.unanswered().is_empty())
+            && !self.recovery_members().all().contains(self.config.id)
+    }
+
+    /// Returns the refusal for a client. A node that is not a member says so instead of `usual`,
+    /// because trying again would not help.
+    pub(super) fn refusal(&self, usual: Refused) -> Refused {
+        if self.is_outside() { Refused::NotMember } else { usual }
+    }
+
+    fn recovery_wait(&self) -> Wait {
+        let (unanswered, others) = (self.unanswered(), self.state.recovering.others);
+        if !self.knows_entry() && !self.has_heard_log() {
+            Wait::NewCluster { unanswered }
+        } else if !unanswered.is_empty() {
+            Wait::Responses { unanswered }
+        } else if self.state.recovering.is_second && !self.knows_what_is_lost() && !others.is_empty() {
+            Wait::LostLogs { recovering: others.with(self.config.id) }
+        } else {
+            Wait::Log
+        }
+    }
+
+    fn leader_wait(&self, now: Instant) -> Option<Wait> {
+        let members = self.members();
+        let joining = self.state.leading.target.map_or(NodeSet::EMPTY, |to| to.voters.difference(members.voters));
+        let (absent, silent, behind) = (self.silent(now, joining), self.silent(now, members.all()), self.behind());
+        // These peers take entries, but acknowledge none. In a new cluster, all do so at first.
+        let is_recovering = |peer: &Progress| peer.mode == ReplicationMode::Replicate && !peer.follows();
+        let recovering = self.nodes_that(is_recovering, false);
+        if self.committed() > LogIndex::ZERO && recovering.is_quorum_of(members.voters) {
+            Some(Wait::LostLogs { recovering })
+        } else if !absent.is_empty() {
+            Some(Wait::NewVoters { silent: absent })
+        } else if !silent.is_empty() {
+            Some(Wait::Members { silent })
+        } else if !behind.is_empty() {
+            Some(Wait::Followers { behind })
+        } else {
+            let witness = self.config.witness().filter(|witness| members.voters.contains(*witness))?;
+            (!self.can_witness_stand_in()).then_some(Wait::Witness { witness })
+        }
+    }
+
+    /// Returns the peers among `nodes` that were not heard within an election timeout.
+    fn silent(&self, now: Instant, nodes: NodeSet) -> NodeSet {
+        let is_heard = |at: Instant| at > Instant(0) && now - at <= self.config.election_timeout;
+        let silent = self.peers.iter().filter(|peer| !is_heard(peer.received_at));
+        nodes.intersection(silent.map(|peer| peer.node).collect())
+    }
+
+    /// Returns the members with a log that lack entries which this leader has committed.
+    fn behind(&self) -> NodeSet {
+        let behind = self.peers.iter().filter(|peer| !peer.has_caught_up(self.committed()));
+        self.config.without_witness(self.members().all()).intersection(behind.map(|peer| peer.node).collect())
+    }
+
+    /// Returns whether the witness would vote for any node that has the committed entries: it is
+    /// not blank, and one of these entries is of a later term than its vote.
+    fn can_witness_stand_in(&self) -> bool {
+        let witness = self.peers.iter().find(|peer| self.config.witness() == Some(peer.node));
+        witness.is_some_and(|peer| peer.mode == ReplicationMode::Replicate)
+            && !self.has_witness_vote()
+            && self.committed() >= self.state.leading.first_index
+    }
+}

@@ -1,0 +1,128 @@
+//! What a node waits for, and what an operator can do about it.
+
+use core::fmt;
+
+use crate::node_set::NodeSet;
+use crate::types::NodeId;
+
+/// What a node waits for. Each wait is normal for a few election timeouts. If it lasts longer, an
+/// operator must act: the text of `Display` says how.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum Wait {
+    /// The log of this node is empty, and no node that it hears has one. A new cluster begins when
+    /// all its nodes have responded.
+    NewCluster {
+        /// The nodes that have not responded.
+        unanswered: NodeSet,
+    },
+    /// The node is recovering, and needs a response from all other voters.
+    Responses {
+        /// The nodes that have not responded.
+        unanswered: NodeSet,
+    },
+    /// The node is recovering, and needs the log from a leader.
+    Log,
+    /// A majority has lost its logs. The cluster does not continue by itself.
+    LostLogs {
+        /// The nodes without a log.
+        recovering: NodeSet,
+    },
+    /// The node is not a member of the cluster: it was removed, or was not added yet.
+    Membership,
+    /// No leader is known.
+    Leader {
+        /// The voters that this node does not hear.
+        silent: NodeSet,
+    },
+    /// The log is full. The application must apply its entries and save a snapshot.
+    Snapshot,
+    /// The leader cannot complete a change of the members.
+    NewVoters {
+        /// The new voters that do not respond.
+        silent: NodeSet,
+    },
+    /// The cluster works without some of its members.
+    Members {
+        /// The members that do not respond to the leader.
+        silent: NodeSet,
+    },
+    /// The leader sends the log or a snapshot to members that lack committed entries.
+    Followers {
+        /// These members.
+        behind: NodeSet,
+    },
+    /// The witness cannot take the place of each node yet: it is blank, or the leader relies on its
+    /// vote.
+    Witness {
+        /// The witness.
+        witness: NodeId,
+    },
+    /// The node has stopped.
+    Restart,
+}
+
+/// Writes the wait as the end of a sentence whose subject is the node, with the way out.
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const CHECK: &str = "check power, link, address and key";
+        match *self {
+            Self::NewCluster { unanswered } if unanswered.is_empty() => f.write_str("begins a new cluster"),
+            Self::NewCluster { unanswered } => write!(
+                f,
+                "has an empty log and waits for {}, to recover or to begin a new cluster: {CHECK}",
+                Nodes(unanswered)
+            ),
+            Self::Responses { unanswered } => write!(
+                f,
+                "is recovering and waits for a response from {}: {CHECK}, or replace a dead board",
+                Nodes(unanswered)
+            ),
+            Self::Log => f.write_str("is recovering and waits for the log from a leader: leave all nodes running"),
+            Self::LostLogs { recovering } => write!(
+                f,
+                "cannot recover the cluster, because {} have lost their logs: bring one of these logs back, or let \
+                 one other node continue with `quoring recover`",
+                Nodes(recovering)
+            ),
+            Self::Membership => {
+                f.write_str("is not a member (removed, or not added yet): ask the leader to add it, or switch it off")
+            }
+            Self::Leader { silent } if silent.is_empty() => f.write_str(
+                "waits for a leader and hears all voters: ask them what they wait for; if they have a leader, \
+                 this node was removed",
+            ),
+            Self::Leader { silent } => write!(f, "waits for a leader and does not hear {}: {CHECK}", Nodes(silent)),
+            Self::Snapshot => f.write_str(
+                "has a full log and waits for a snapshot: check that the application runs and saves its state, and \
+                 that the store has space for it",
+            ),
+            Self::NewVoters { silent } => write!(
+                f,
+                "waits for {} to change the members: {CHECK}, or ask for the old members to cancel the change",
+                Nodes(silent)
+            ),
+            Self::Members { silent } => {
+                write!(f, "works without {}: {CHECK}, or replace a dead board", Nodes(silent))
+            }
+            Self::Followers { behind } => {
+                write!(f, "waits for {} to catch up: stop no other node until then", Nodes(behind))
+            }
+            Self::Witness { witness } => write!(
+                f,
+                "waits until the witness, node {witness}, can take the place of each node: stop no node until then"
+            ),
+            Self::Restart => f.write_str("has stopped: remove the cause, and start it again"),
+        }
+    }
+}
+
+/// Nodes in a sentence, as in `node 3` and `nodes 1, 2`.
+struct Nodes(NodeSet);
+
+impl fmt::Display for Nodes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "node{} {}", if self.0.len() > 1 { "s" } else { "" }, self.0)
+    }
+}

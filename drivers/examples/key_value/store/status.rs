@@ -1,0 +1,88 @@
+//! What a node tells its operator: its status, its events, and what it waits for.
+
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use futures_lite::future::block_on;
+use quoring::transport::sealed::SealCounts;
+use quoring::{LogIndex, Node, NodeSet, PeerStatus, Refusals, Role, Status, WaitReport};
+
+use super::node::Host;
+
+/// The last report of a long wait, and when it was made.
+static LAST_REPORT: Mutex<Option<(WaitReport, Instant)>> = Mutex::new(None);
+
+/// Prints what happens in the node, such as an election.
+pub(crate) fn print_events(node: Node<'static, Host>) {
+    let id = node.status().id;
+    loop {
+        let event = block_on(node.next_event());
+        eprintln!("node {id} {event}");
+    }
+}
+
+/// Prints each wait that lasts longer than usual, and its end.
+pub(crate) fn print_waits(node: Node<'static, Host>) {
+    let (id, mut watch) = (node.status().id, node.watch_waits());
+    while let Some(report) = block_on(watch.next()) {
+        *LAST_REPORT.lock().expect("no thread has panicked") = Some((report, Instant::now()));
+        eprintln!("node {id} {report}");
+    }
+}
+
+/// Returns the status of the node in one line.
+pub(crate) fn line(node: Node<'static, Host>) -> String {
+    let Status { id, role, leader, term, applied, snapshot, members, .. } = node.status();
+    let role = match (role, leader) {
+        (Role::Leader, _) => "leader".into(),
+        (_, Some(leader)) => format!("follower of node {leader}"),
+        (_, None) => "no leader".into(),
+    };
+    let wait = wait(node).map(|wait| format!("; {wait}")).unwrap_or_default();
+    let (peers, refusals) = (peers(node), refusals(node));
+    format!("node {id}: {role}, term {term}, applied {applied}, snapshot {snapshot}; {members}{wait}{peers}{refusals}")
+}
+
+/// Returns what the node waits for, and for how long if that is longer than usual.
+pub(crate) fn wait(node: Node<'static, Host>) -> Option<String> {
+    let wait = node.waits_for()?;
+    let last = *LAST_REPORT.lock().expect("no thread has panicked");
+    Some(match last.filter(|(report, _)| report.wait == Some(wait)) {
+        Some((report, at)) => {
+            format!("{wait} (for {} s)", (Duration::from_micros(report.duration.0) + at.elapsed()).as_secs())
+        }
+        None => wait.to_string(),
+    })
+}
+
+/// Returns when each peer was last heard. A leader adds how many entries are durable there.
+fn peers(node: Node<'static, Host>) -> String {
+    let describe = |PeerStatus { id, silence, matched, send_failures, .. }| {
+        let heard = silence
+            .map_or_else(|| "never heard".into(), |silence| format!("heard {:.1} s ago", silence.0 as f64 / 1e6));
+        let durable = if matched > LogIndex::ZERO { format!(", durable {matched}") } else { String::new() };
+        let failures = if send_failures > 0 { format!(", {send_failures} messages not sent") } else { String::new() };
+        format!("; node {id}: {heard}{durable}{failures}")
+    };
+    let Status { id, leader, .. } = node.status();
+    // A follower receives messages only from its leader.
+    let heard = leader.filter(|leader| *leader != id).map_or(NodeSet::first(32), |leader| NodeSet::EMPTY.with(leader));
+    heard.iter().filter_map(|id| node.peer_status(id)).map(describe).collect()
+}
+
+/// Returns the counters of refused messages that point to a wrong configuration or an attacker.
+fn refusals(node: Node<'static, Host>) -> String {
+    let Refusals { cluster, receiver, version, .. } = node.refusals();
+    let SealCounts { unsealed, forged, replayed, unknown_key, .. } = node.transport().counts();
+    let reasons = [
+        (unsealed, "without a seal"),
+        (forged, "with a wrong seal (a few after a restart are normal)"),
+        (replayed, "that were sent again"),
+        (unknown_key, "with another key (copy the key file to all machines)"),
+        (cluster, "from another cluster"),
+        (receiver, "for another node (are addresses swapped?)"),
+        (version, "of another version"),
+    ];
+    let reasons = reasons.into_iter().filter(|(count, _)| *count > 0);
+    reasons.map(|(count, reason)| format!("; refused {count} messages {reason}")).collect()
+}
