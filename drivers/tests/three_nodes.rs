@@ -241,10 +241,9 @@ fn a_client_learns_that_its_session_has_expired() {
     assert_eq!(cluster.ask(2, "get color"), "ok value green");
     let go_on = ["--client", "--session", &format!("{session}:2"), "put", "color", "red"];
     let ended = command(&cluster.arguments(&go_on)).output().unwrap();
-    assert_eq!(
-        (ended.status.code(), &ended.stderr[..]),
-        (Some(1), &b"the session has expired; open another one\n"[..])
-    );
+    let messages = String::from_utf8_lossy(&ended.stderr);
+    assert_eq!(ended.status.code(), Some(1));
+    assert!(messages.starts_with("the session has expired") && messages.contains("is unknown"), "{messages}");
 }
 
 /// Without the transfer, commands would wait for an election timeout of at least one second.

@@ -48,3 +48,19 @@ fn a_cluster_in_one_terminal_survives_a_killed_node() {
     // The nodes have ended, so their addresses are free.
     assert!(peers.split(',').all(|address| UdpSocket::bind(address).is_ok()));
 }
+
+#[test]
+fn a_cluster_in_one_terminal_reads_commands_from_windows_and_gets_a_new_key() {
+    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("serve-windows");
+    let _ = fs::remove_dir_all(&folder);
+    let mut cluster = quoring();
+    cluster.args(["serve", "--dev", "--peers", &addresses(), "--dir"]).arg(&folder);
+    let mut cluster = cluster.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let input = b"\xEF\xBB\xBFadd a 3\r\nput b gr\xFCn\r\n\r\nadd\ta\t4\r\nget\ta";
+    cluster.stdin.take().unwrap().write_all(input).unwrap();
+    let output = String::from_utf8(cluster.wait_with_output().unwrap().stdout).unwrap();
+    assert!(output.contains("UTF-8 (line 2)\n") && output.contains("\nvalue 7\n"), "{output}");
+
+    let begun = quoring().args(["serve", "--new-key"]).arg(folder.join("cluster.key")).output().unwrap();
+    assert!(begun.status.success() && folder.join("cluster.key.new").exists(), "{begun:?}");
+}

@@ -1,17 +1,21 @@
 //! The command line.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use quoring::Duration;
 
-use crate::store::options::{ClientOptions, NodeOptions, parse_addresses, parse_id, parse_timeout};
+use crate::store::addresses::parse_addresses;
+use crate::store::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
 
 pub(crate) const USAGE: &str = "\
 usage: key_value --peers LIST --id ID --dir FOLDER [--key FILE] [--existing] [--timeout MS]  run a node
        key_value --peers LIST --client [--at ID] [--session SESSION:NUMBER] [COMMAND]    run a client
+       key_value --new-key FILE    begin to replace the key in FILE: create FILE.new, and print the next steps
        key_value --help
 
   --peers LIST              the addresses of all nodes, for instance 127.0.0.1:7100,127.0.0.1:7101,127.0.0.1:7102
+                            or [fe80::1%eth0]:7100; host names are resolved once, at the start
 
 options of a node:
   --id ID                   the id of this node: the position of its address in the list, from 0
@@ -19,13 +23,13 @@ options of a node:
   --key FILE                the secret key of the cluster: copy this file to all machines of the cluster first. If it
                             is missing, it is created. If left out: cluster.key beside the folder for the log
   --existing                fail if the folder has no log, for instance because its disk is not mounted
-  --timeout MS              the election timeout in milliseconds, the same on all nodes; 1000 if left out
+  --timeout MS              the election timeout in milliseconds, from 10, the same on all nodes; 1000 if left out
 
 options of a client:
   --at ID                   the node to connect to first
   --session SESSION:NUMBER  resume a session at this command number, which may have been sent before
 
-commands of a client, as arguments or one per line of standard input:
+commands of a client, as arguments or one per line of standard input (UTF-8 or UTF-16, up to 8 KiB a line):
   put KEY VALUE             set the value of a key
   get KEY                   print the value of a key
   delete KEY                remove a key
@@ -36,17 +40,21 @@ commands of a client, as arguments or one per line of standard input:
 
 commands of a node, one per line of standard input:
   stop                      transfer leadership if this node is the leader, then exit
+  keys                      read the key files again, to replace the key
   peer ID ADDRESS           set the new address of another node";
 
 /// The parsed command line.
 pub(crate) enum Arguments {
     Help,
+    NewKey(PathBuf),
     Node(NodeOptions),
     Client(ClientOptions),
 }
 
 impl Arguments {
-    pub(crate) fn parse(mut words: impl Iterator<Item = String>) -> Result<Self, String> {
+    pub(crate) fn parse(words: impl Iterator<Item = OsString>) -> Result<Self, String> {
+        let words: Result<Vec<_>, _> = words.map(OsString::into_string).collect();
+        let mut words = words.map_err(|word| format!("{} is not valid UTF-8", word.display()))?.into_iter();
         let (mut id, mut addresses, mut folder, mut key) = (None, None, None, None);
         let (mut existing, mut timeout, mut client) = (false, None, false);
         let (mut first, mut session, mut command) = (None, None, Vec::new());
@@ -54,6 +62,7 @@ impl Arguments {
             let mut value = || words.next().ok_or_else(|| format!("{option} needs a value"));
             match option.as_str() {
                 "--help" | "-h" => return Ok(Self::Help),
+                "--new-key" => return Ok(Self::NewKey(value()?.into())),
                 "--id" => id = Some(parse_id(&value()?)?),
                 "--peers" => addresses = Some(parse_addresses(&value()?)?),
                 "--dir" => folder = Some(PathBuf::from(value()?)),
@@ -67,6 +76,7 @@ impl Arguments {
                 _ => command.extend(option.split_whitespace().map(String::from)),
             }
         }
+        let command = parse_command(&command)?;
         let addresses = addresses.ok_or("--peers is missing")?;
         if let Some(id) = id.or(first).filter(|id| usize::from(id.get()) >= addresses.len()) {
             return Err(format!("there is no node {id}: --peers has {} addresses", addresses.len()));
@@ -78,10 +88,9 @@ impl Arguments {
                 );
             }
             let first = first.map_or(0, |node| usize::from(node.get()));
-            let command = (!command.is_empty()).then(|| command.join(" "));
             return Ok(Self::Client(ClientOptions { addresses, first, session, command }));
         }
-        if first.is_some() || session.is_some() || !command.is_empty() {
+        if first.is_some() || session.is_some() || command.is_some() {
             return Err("--at, --session and commands need --client".into());
         }
         let id = id.ok_or("--id is missing")?;

@@ -15,6 +15,7 @@
 //!
 //! The first node creates a secret key in `/var/tmp/cluster.key`. Nodes believe only messages of
 //! nodes with this key, so copy the file if they run on several machines. Clients need no key.
+//! `--new-key /var/tmp/cluster.key` prints the steps that replace the key while the cluster runs.
 //!
 //! Clients can use any node. A write takes effect exactly once, and a read is never stale.
 //!
@@ -27,10 +28,14 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     use arguments::{Arguments, USAGE};
-    let result = match Arguments::parse(std::env::args().skip(1)) {
+    use store::key::ClusterKey;
+    let result = match Arguments::parse(std::env::args_os().skip(1)) {
         Ok(Arguments::Help) => {
             println!("{USAGE}");
             return ExitCode::SUCCESS;
+        }
+        Ok(Arguments::NewKey(path)) => {
+            ClusterKey::create_next(&path).map(|steps| println!("{steps}")).map_err(Into::into)
         }
         Ok(Arguments::Node(options)) => store::node::run(options),
         Ok(Arguments::Client(options)) => store::client::run(options),

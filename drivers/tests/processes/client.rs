@@ -17,7 +17,11 @@ pub(crate) struct Client {
 impl Client {
     /// Starts a client that connects to this node first.
     pub(crate) fn start(cluster: &Cluster, node: usize) -> Self {
-        let mut command = command(&cluster.arguments(&["--client", "--at", &node.to_string()]));
+        Self::with_arguments(&cluster.arguments(&["--client", "--at", &node.to_string()]))
+    }
+
+    pub(crate) fn with_arguments(arguments: &[String]) -> Self {
+        let mut command = command(arguments);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = command.spawn().unwrap();
         let responses = lines_of(process.stdout.take().unwrap());

@@ -97,8 +97,17 @@ impl Cluster {
 
     /// Tells a node another address of one of its peers.
     pub(crate) fn redirect(&mut self, node: usize, peer: usize, address: &str) {
-        let process = self.nodes[node].as_mut().unwrap();
-        writeln!(process.stdin.as_mut().unwrap(), "peer {peer} {address}").unwrap();
+        self.tell(node, format!("peer {peer} {address}\n").as_bytes());
+    }
+
+    /// Writes to the standard input of a node.
+    pub(crate) fn tell(&mut self, node: usize, input: &[u8]) {
+        self.nodes[node].as_mut().unwrap().stdin.as_mut().unwrap().write_all(input).unwrap();
+    }
+
+    /// Waits until the node has written a message with this text since its last start.
+    pub(crate) fn await_message(&self, node: usize, text: &str) {
+        await_some(text, || self.messages(node).iter().any(|message| message.contains(text)).then_some(()));
     }
 
     /// Kills a node. Unlike after a loss of power, the file cache survives.
@@ -193,7 +202,7 @@ impl Cluster {
 }
 
 /// Calls `ask` until it returns a value.
-fn await_some<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
+pub(super) fn await_some<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = ask() {
@@ -215,7 +224,7 @@ impl Drop for Cluster {
 
 /// Returns four free ports. They are below the range for outgoing connections, so that they stay
 /// free while a node is stopped.
-fn free_ports() -> [u16; 4] {
+pub(super) fn free_ports() -> [u16; 4] {
     static NEXT: Mutex<Option<u16>> = Mutex::new(None);
     let mut next = NEXT.lock().unwrap();
     let start = next.unwrap_or(10_000 + (std::process::id() % 20_000) as u16);

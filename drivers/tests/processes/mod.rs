@@ -1,12 +1,17 @@
 //! The example `key_value` as processes: nodes and clients.
 
+mod addresses;
 mod attack;
 mod client;
 mod cluster;
+mod commands;
 mod failover;
+mod keys;
 mod link;
 mod load;
 mod members;
+mod mock;
+mod outage;
 mod replacement;
 
 use std::process::{Command, Stdio};

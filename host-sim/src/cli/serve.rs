@@ -4,7 +4,7 @@ mod cluster;
 // The example is the part of this program that is made to be copied. `store` is a symbolic link to
 // it, of which cargo puts a copy into the package.
 #[cfg_attr(no_symlinks, path = "../../../drivers/examples/key_value/store/mod.rs")]
-mod store;
+pub(super) mod store;
 
 use std::error::Error;
 use std::fs;
@@ -15,12 +15,16 @@ use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use quoring::{Duration, NodeId};
 
-use self::store::options::{ClientOptions, NodeOptions, parse_addresses, parse_id, parse_timeout};
+use self::store::addresses::parse_addresses;
+use self::store::key::ClusterKey;
+use self::store::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
+use super::print;
 
 /// The addresses of the nodes.
 #[derive(Clone, Debug, Args)]
 struct Peers {
     /// The addresses of all nodes, separated by commas. Nodes use them with UDP, clients with TCP.
+    /// Host names are resolved once, at the start.
     #[arg(long, value_name = "LIST", default_value = "127.0.0.1:7100,127.0.0.1:7101,127.0.0.1:7102")]
     peers: String,
 }
@@ -29,12 +33,16 @@ struct Peers {
 #[derive(Clone, Debug, Args)]
 pub(super) struct Serve {
     /// The id of this node: the position of its address in the list, from 0.
-    #[arg(value_name = "ID", value_parser = parse_id, required_unless_present = "dev", conflicts_with = "dev")]
+    #[arg(value_name = "ID", value_parser = parse_id, required_unless_present_any = ["dev", "new_key"], conflicts_with = "dev")]
     id: Option<NodeId>,
     /// Run all nodes, and show them in a table. Commands of clients, `kill ID` and `start ID` are
     /// read from standard input.
     #[arg(long)]
     dev: bool,
+    /// Begin to replace the key of the cluster, such as quoring-data/cluster.key: create FILE.new,
+    /// and print the next steps.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "dev"])]
+    new_key: Option<PathBuf>,
     #[command(flatten)]
     peers: Peers,
     /// The folder for the logs. Node 0 keeps its log in the folder `node-0` there.
@@ -43,7 +51,7 @@ pub(super) struct Serve {
     /// Fail if there is no log, for instance because its disk is not mounted.
     #[arg(long)]
     existing: bool,
-    /// The election timeout in milliseconds, the same on all nodes.
+    /// The election timeout in milliseconds, from 10 to a day, the same on all nodes.
     #[arg(long, value_name = "MS", default_value = "1000", value_parser = parse_timeout)]
     timeout: Duration,
 }
@@ -65,7 +73,12 @@ pub(super) struct ClientCommand {
 impl Serve {
     /// Runs until the node stops, or until the user ends the cluster.
     pub(super) fn execute(self) -> Result<bool> {
+        if let Some(path) = &self.new_key {
+            print(ClusterKey::create_next(path).map_err(|reason| anyhow!(reason))?);
+            return Ok(true);
+        }
         let addresses = self.peers.addresses()?;
+        store::start::check_size(&addresses).map_err(|reason| anyhow!(reason))?;
         fs::create_dir_all(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
         let Some(id) = self.id else {
             let Self { dir, existing, timeout, .. } = self;
@@ -82,9 +95,9 @@ impl Serve {
 impl ClientCommand {
     /// Runs the commands. Fails if one was refused.
     pub(super) fn execute(self) -> Result<bool> {
+        let command = parse_command(&self.command).map_err(|reason| anyhow!(reason))?;
         let addresses = self.peers.addresses()?;
         self.peers.check(self.at, &addresses)?;
-        let command = (!self.command.is_empty()).then(|| self.command.join(" "));
         completed(store::client::run(ClientOptions { addresses, first: self.at.get().into(), session: None, command }))
     }
 }

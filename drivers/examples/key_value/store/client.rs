@@ -1,39 +1,52 @@
 //! A client: repeats each command until it has a response, on one node after the other.
 
 use std::error::Error;
-use std::io::{self, BufRead, BufReader, Write};
-use std::net::{SocketAddr, TcpStream};
-use std::thread;
-use std::time::Duration;
+use std::io::{self, Write};
+use std::mem;
+use std::net::SocketAddr;
 
+use quoring::Lost;
+
+use super::addresses::check_zone;
 use super::command::Command;
+use super::connection::Connection;
+use super::input;
 use super::options::ClientOptions;
-
-/// The time after which a node that does not reply counts as dead.
-const TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The pause before a command is repeated.
-const PAUSE: Duration = Duration::from_millis(20);
+use super::text::TextLine;
+use super::waiting::Waiting;
 
 /// Runs the command, or all lines of standard input, and prints the responses. Continues after a
 /// refused command, but fails at the end.
 pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
     let ClientOptions { addresses, first, session, command } = options;
+    addresses.iter().copied().try_for_each(check_zone)?;
     let mut client = Client::new(addresses, first, session);
-    let commands: Box<dyn Iterator<Item = io::Result<String>>> = match command {
-        Some(command) => Box::new([Ok(command)].into_iter()),
-        None => Box::new(io::stdin().lock().lines()),
-    };
     let mut refused = 0;
-    for command in commands {
-        match client.execute(&command?)? {
+    let mut execute = |command: Result<String, String>, place: &str| -> Result<(), Box<dyn Error>> {
+        let outcome = match command {
+            Ok(command) => client.execute(&command).map_err(|error| format!("{error}{place}"))?,
+            Err(reason) => Err(reason),
+        };
+        match outcome {
             Ok(response) => writeln!(io::stdout(), "{response}")?,
             Err(reason) => {
-                eprintln!("refused: {reason}");
+                eprintln!("refused: {reason}{place}");
                 refused += 1;
             }
         }
+        Ok(())
+    };
+    match command {
+        Some(command) => execute(Ok(command), "")?,
+        None => {
+            for line in input::commands() {
+                let TextLine { number, text } = line?;
+                execute(text, &format!(" (line {number})"))
+                    .map_err(|error| format!("{error}\nlater lines were not executed"))?;
+            }
+        }
     }
+    client.close();
     if refused == 0 { Ok(()) } else { Err(format!("number of refused commands: {refused}").into()) }
 }
 
@@ -42,6 +55,10 @@ pub(crate) struct Client {
     cluster: Cluster,
     /// The id of the session and the number of its next command. Store both to resume the session.
     session: Option<(String, u32)>,
+    /// Whether this client has opened the session.
+    owns_session: bool,
+    /// Whether another client may have sent the next command of the session.
+    resumes: bool,
 }
 
 /// The cluster, with a connection to one node at a time.
@@ -49,71 +66,124 @@ struct Cluster {
     addresses: Vec<SocketAddr>,
     /// The index of the current node.
     node: usize,
-    connection: Option<BufReader<TcpStream>>,
+    connection: Option<Connection>,
 }
 
 /// The response to a command, or the reason why it was refused.
 pub(crate) type Outcome = Result<String, String>;
 
+/// The reply `lost`: the session cannot tell the outcome of a command.
+struct LostReply {
+    reason: String,
+    /// Whether an earlier attempt may have reached a node.
+    was_repeated: bool,
+}
+
 impl Client {
     /// Returns a client that connects to the node at index `first` first.
     pub(crate) const fn new(addresses: Vec<SocketAddr>, first: usize, session: Option<(String, u32)>) -> Self {
-        Self { cluster: Cluster { addresses, node: first, connection: None }, session }
+        let cluster = Cluster { addresses, node: first, connection: None };
+        Self { cluster, resumes: session.is_some(), session, owns_session: false }
     }
 
-    /// Executes a command. Waits until a node responds.
-    pub(crate) fn execute(&mut self, command: &str) -> Result<Outcome, Box<dyn Error>> {
-        match command.split_whitespace().next() {
-            Some("status") => Ok(Ok(self.cluster.status())),
-            Some("get" | "members") => self.cluster.request(command),
-            _ => self.write(command),
+    /// Executes a command. Waits until a node responds. An error means that the outcome is unknown.
+    pub(crate) fn execute(&mut self, command: &str) -> Result<Outcome, String> {
+        // Nodes expect one line, with spaces between its words.
+        let words: Vec<_> = command.split_whitespace().collect();
+        let command = words.join(" ");
+        match words[..] {
+            ["status", ..] => Ok(Ok(self.cluster.status())),
+            ["get" | "members", ..] => self.cluster.request(&command, &mut Waiting::new()).map_err(|lost| lost.reason),
+            _ => self.write(&command),
+        }
+    }
+
+    /// Tells the cluster that the session of this client may be replaced. It is only a hint, so a
+    /// failure does not matter.
+    pub(crate) fn close(mut self) {
+        if let Some((session, _)) = self.session.filter(|_| self.owns_session) {
+            let _ = self.cluster.connect().and_then(|connection| connection.send(&format!("close {session}")));
         }
     }
 
     /// Runs a command in a session. It can therefore be repeated safely after a lost response.
-    fn write(&mut self, command: &str) -> Result<Outcome, Box<dyn Error>> {
+    fn write(&mut self, command: &str) -> Result<Outcome, String> {
         if let Err(reason) = Command::parse(command) {
             return Ok(Err(reason)); // Before a session is opened for it.
         }
-        let (session, number) = match &mut self.session {
-            Some(session) => session,
-            None => {
-                let id = self.cluster.request("open")??;
-                eprintln!("session {id}");
-                self.session.insert((id, 1))
+        let (mut waiting, resumes) = (Waiting::new(), mem::take(&mut self.resumes));
+        loop {
+            let (session, number) = match self.session.take() {
+                Some(session) => session,
+                None => {
+                    let opened = self.cluster.request("open", &mut waiting).unwrap_or_else(|lost| Err(lost.reason));
+                    let Ok(id) = opened else { return Ok(opened) };
+                    eprintln!("session {id}");
+                    self.owns_session = true;
+                    (id, 1)
+                }
+            };
+            let line = format!("in {session} {number} {command}");
+            let LostReply { reason, was_repeated } = match self.cluster.request(&line, &mut waiting) {
+                Ok(outcome) => {
+                    // A refused command did not use its number.
+                    self.session = Some((session, number + u32::from(outcome.is_ok())));
+                    return Ok(outcome);
+                }
+                Err(lost) => lost,
+            };
+            // Only an attempt that meets an expired session is known to have had no effect.
+            if was_repeated || resumes || reason != Lost::SessionExpired.to_string() {
+                let key = command.split(' ').nth(1).unwrap_or_default();
+                return Err(format!(
+                    "{reason}\nthe outcome of `{command}` is unknown: see with `get {key}` whether it took effect, \
+                     before you send it again"
+                ));
             }
-        };
-        let outcome = self.cluster.request(&format!("in {session} {number} {command}"))?;
-        // A refused command did not use its number.
-        *number += u32::from(outcome.is_ok());
-        Ok(outcome)
+            waiting.pause();
+        }
     }
 }
 
 impl Cluster {
     /// Sends a line to one node after the other until it is executed or refused.
-    fn request(&mut self, line: &str) -> Result<Outcome, Box<dyn Error>> {
+    fn request(&mut self, line: &str, waiting: &mut Waiting) -> Result<Outcome, LostReply> {
+        let mut sent = 0_u64;
         loop {
-            let reply = self.try_request(line).unwrap_or_default();
-            match reply.trim_end().split_once(' ') {
-                Some(("ok", response)) => return Ok(Ok(response.into())),
-                Some(("refused", reason)) => return Ok(Err(reason.into())),
-                Some(("lost", reason)) => return Err(reason.into()),
-                _ => self.switch_to(self.node + 1),
+            let (node, address) = (self.node, self.addresses[self.node]);
+            let reply = self.connect().and_then(|connection| {
+                sent += 1;
+                connection.send(line)?;
+                connection.receive(|| waiting.report(node))
+            });
+            match reply.as_ref().map(|reply| reply.split_once(' ')) {
+                Ok(Some(("ok", response))) => return Ok(Ok(response.into())),
+                Ok(Some(("refused", reason))) => return Ok(Err(reason.into())),
+                Ok(Some(("lost", reason))) => return Err(LostReply { reason: reason.into(), was_repeated: sent > 1 }),
+                Ok(Some(("retry", reason))) => waiting.note_retry(node, reason),
+                Ok(_) => waiting.note_retry(node, &format!("the program at {address} is not a node: check --peers")),
+                Err(error) => waiting.note_failure(node, address, error),
             }
-            thread::sleep(PAUSE);
+            waiting.report(node);
+            self.switch_to(node + 1);
+            waiting.pause();
         }
     }
 
     /// Returns the status of all nodes, one per line.
     fn status(&mut self) -> String {
-        let nodes = 0..self.addresses.len();
+        let (nodes, current) = (0..self.addresses.len(), self.node);
         let lines = nodes.map(|node| {
             self.switch_to(node);
-            let reply = self.try_request("status").unwrap_or_default();
-            reply.trim_end().strip_prefix("ok ").map_or(format!("node {node}: no reply"), String::from)
+            let reply = self.connect().and_then(|connection| {
+                connection.send("status")?;
+                connection.receive(|| ())
+            });
+            reply.unwrap_or_default().strip_prefix("ok ").map_or(format!("node {node}: no reply"), String::from)
         });
-        lines.collect::<Vec<_>>().join("\n")
+        let status = lines.collect::<Vec<_>>().join("\n");
+        self.switch_to(current);
+        status
     }
 
     fn switch_to(&mut self, node: usize) {
@@ -121,22 +191,13 @@ impl Cluster {
         self.connection = None;
     }
 
-    /// Sends one line to the current node and returns its reply.
-    fn try_request(&mut self, line: &str) -> io::Result<String> {
-        let connection = match &mut self.connection {
+    /// Returns the connection to the current node. One that has ended is replaced: a command that
+    /// is sent into it would count as one that may have arrived.
+    fn connect(&mut self) -> io::Result<&mut Connection> {
+        let connection = match self.connection.take().filter(Connection::is_open) {
             Some(connection) => connection,
-            None => self.connection.insert(connect(self.addresses[self.node])?),
+            None => Connection::open(self.addresses[self.node])?,
         };
-        connection.get_mut().write_all(format!("{line}\n").as_bytes())?;
-        let mut reply = String::new();
-        connection.read_line(&mut reply)?;
-        Ok(reply)
+        Ok(self.connection.insert(connection))
     }
-}
-
-fn connect(address: SocketAddr) -> io::Result<BufReader<TcpStream>> {
-    let stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
-    stream.set_nodelay(true)?;
-    Ok(BufReader::new(stream))
 }

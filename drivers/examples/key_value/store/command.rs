@@ -43,7 +43,10 @@ impl<'t> Command<'t> {
             ["delete", ..] => Err("usage: delete KEY".into()),
             ["cas", ..] => Err("usage: cas KEY OLD NEW, with - as OLD if there is no such key".into()),
             ["add", ..] => Err("usage: add KEY NUMBER".into()),
-            [word, ..] => Err(format!("unknown command {word}: use put, get, delete, cas, add, members or status")),
+            [word, ..] => Err(format!(
+                "unknown command {}: use put, get, delete, cas, add, members or status",
+                word.escape_debug()
+            )),
             [] => Err("the command is missing".into()),
         }
     }

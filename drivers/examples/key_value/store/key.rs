@@ -1,54 +1,158 @@
 //! The secret key of the cluster, in a file that all machines of the cluster have.
+//!
+//! The file has 32 bytes: 16 of the secret, then 16 from which the id of the cluster is derived.
+//! They can also be written as hex or base64.
+//!
+//! While the key in `FILE` is replaced, nodes also accept the one in `FILE.new` or `FILE.old`. The
+//! files alone say which step a node is in, so it can restart at any time.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::path::Path;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
 
 use quoring::ClusterId;
+
+use super::text::{MARK, TextLines};
+
+/// Size in bytes of the largest key file.
+const FILE_LIMIT: usize = 1024;
+
+/// The content of a key file: the secret, and the name of the cluster.
+type KeyBytes = [[u8; 16]; 2];
 
 /// What the nodes of a cluster have in common, and no other cluster has.
 pub(crate) struct ClusterKey {
     /// The id of the cluster. It stays the same when the key is replaced.
     pub(crate) cluster: ClusterId,
     pub(crate) secret: [u8; 16],
+    /// The file and the secret of the new or the old key, while the key is replaced.
+    pub(crate) other: Option<(PathBuf, [u8; 16])>,
 }
 
 impl ClusterKey {
-    /// Reads the file, or creates it with random bytes if there is none.
-    pub(crate) fn read_or_create(path: &Path) -> io::Result<Self> {
-        if !path.exists() {
-            create(path)?;
+    /// Reads the file, and the new or old key beside it.
+    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        let [secret, name] = read_file(path)?;
+        let mut key = Self { cluster: ClusterId::derive(&name), secret, other: None };
+        for other in ["new", "old"].map(|end| path.with_added_extension(end)).into_iter().filter(|path| path.exists()) {
+            match (read_file(&other), &key.other) {
+                (Ok([secret, other_name]), None) if other_name == name => key.other = Some((other, secret)),
+                // Such a file may be a leftover, which must not keep the node from starting.
+                (Err(reason), _) => eprintln!("warning: not used: {reason}"),
+                (Ok(_), None) => eprintln!("warning: not used: {} is the key of another cluster", other.display()),
+                (Ok(_), Some(_)) => eprintln!("warning: not used: {}, because there is a new key", other.display()),
+            }
         }
-        let bytes = fs::read(path)?;
-        let Ok(bytes) = <[u8; 32]>::try_from(bytes) else {
-            let wrong = format!("{} is no key: it must have 32 bytes", path.display());
-            return Err(io::Error::new(io::ErrorKind::InvalidData, wrong));
-        };
-        let [secret, name] = *bytes.as_chunks().0 else { unreachable!("32 bytes are two chunks of 16") };
-        Ok(Self { cluster: ClusterId::derive(&name), secret })
+        Ok(key)
+    }
+
+    /// Creates the file for a new cluster, with random bytes.
+    pub(crate) fn create(path: &Path) -> Result<(), String> {
+        if create_file(path, [random()?, random()?])? {
+            eprintln!("created {}: nodes on other machines need a copy before their first start", path.display());
+        }
+        Ok(())
+    }
+
+    /// Creates `FILE.new` with another secret for the same cluster, and returns the next steps.
+    pub(crate) fn create_next(path: &Path) -> Result<String, String> {
+        let [_, name] = read_file(path)?;
+        let [new, old] = ["new", "old"].map(|end| path.with_added_extension(end));
+        if old.exists() || !create_file(&new, [random()?, name])? {
+            let found = if old.exists() { old } else { new };
+            return Err(format!("{} exists: finish that replacement of the key first", found.display()));
+        }
+        let (path, new, old) = (path.display(), new.display(), old.display());
+        Ok(format!(
+            "created {new}\n\
+             Finish each step on all machines before the next one. After each step, give each node the command\n\
+             `keys`, or restart the nodes one by one.\n\
+             1. Copy {new} to all machines, beside the key.\n\
+             2. Rename {path} to {old}, then {new} to {path}.\n\
+             3. Delete {old}."
+        ))
     }
 }
 
-/// Creates the file as a whole. If another node creates it at the same time, the first one counts.
-fn create(path: &Path) -> io::Result<()> {
-    let mut bytes = [0; 32];
-    getrandom::fill(&mut bytes).map_err(io::Error::other)?;
-    if let Some(folder) = path.parent() {
-        fs::create_dir_all(folder)?;
+fn read_file(path: &Path) -> Result<KeyBytes, String> {
+    const WAY_OUT: &str = "copy the key file of another node of the cluster again";
+    let (name, mut bytes) = (path.display(), Vec::new());
+    if path.is_dir() {
+        return Err(format!("{name} is a folder, not a key: the key file itself must have this path"));
     }
-    let draft = path.with_extension(std::process::id().to_string());
+    let read = File::open(path).and_then(|file| file.take(FILE_LIMIT as u64 + 1).read_to_end(&mut bytes));
+    read.map_err(|error| {
+        format!("cannot read the key {name}: {error}; check the path, its owner and its permissions")
+    })?;
+    let key = match (decode(&bytes), bytes.len()) {
+        (_, 0) => Err("it is empty".into()),
+        (_, size) if size > FILE_LIMIT => Err(format!("it has more than {FILE_LIMIT} bytes")),
+        (Some([secret, _]), _) if secret == [secret[0]; 16] => Err("its secret is blank".into()),
+        (Some(key), _) => Ok(key),
+        (None, size) => Err(format!("it has {size} bytes")),
+    };
+    key.map_err(|reason: String| {
+        format!("{name} is no key: {reason}; a key has 32 random bytes, as they are or as hex or base64: {WAY_OUT}")
+    })
+}
+
+/// Returns the key in the content of a file. An editor may have added a line break.
+fn decode(content: &[u8]) -> Option<KeyBytes> {
+    const BASE64: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    let bytes = match content.split_at_checked(32)? {
+        (bytes, rest) if rest.trim_ascii().is_empty() => bytes.to_vec(),
+        _ => {
+            let lines = TextLines::new(content, FILE_LIMIT).map(|line| line.ok()?.text.ok());
+            let mut text: String = lines.collect::<Option<_>>()?;
+            text.retain(|c| !c.is_whitespace() && ![MARK, ':', '='].contains(&c));
+            match text.len() {
+                43 => join_digits(&text.replace('-', "+").replace('_', "/"), BASE64)?,
+                _ => join_digits(text.to_lowercase().trim_start_matches("0x"), "0123456789abcdef")?,
+            }
+        }
+    };
+    let (&[secret, name], []) = bytes.as_chunks() else { return None };
+    Some([secret, name])
+}
+
+/// Returns the bytes that a text of these digits stands for; `None` if it has other characters, or
+/// a digit too many.
+fn join_digits(text: &str, digits: &str) -> Option<Vec<u8>> {
+    let (width, mut bytes) = (digits.len().ilog2(), Vec::new());
+    let (mut bits, mut count) = (0, 0);
+    for digit in text.chars() {
+        (bits, count) = (bits << width | digits.find(digit)?, count + width);
+        if count >= 8 {
+            count -= 8;
+            bytes.push((bits >> count) as u8);
+        }
+    }
+    (count < width).then_some(bytes)
+}
+
+fn random() -> Result<[u8; 16], String> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|error| format!("cannot get random bytes for a key: {error}"))?;
+    Ok(bytes)
+}
+
+/// Creates the file as a whole. Returns `false` if it exists: another node may have been faster.
+fn create_file(path: &Path, key: KeyBytes) -> Result<bool, String> {
+    let failed = |error| format!("cannot create the key {}: {error}; use a writable folder", path.display());
+    path.parent().map_or(Ok(()), fs::create_dir_all).map_err(failed)?;
+    let draft = path.with_added_extension(std::process::id().to_string());
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600); // for this user only
-    let written = options.open(&draft).and_then(|mut file| {
-        file.write_all(&bytes)?;
-        file.sync_all()?;
-        fs::hard_link(&draft, path)
-    });
-    fs::remove_file(&draft)?;
-    match written {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        _ => Ok(()),
+    let mut file = options.open(&draft).map_err(failed)?;
+    let written = file.write_all(key.as_flattened()).and_then(|()| file.sync_all());
+    let linked = written.and_then(|()| fs::hard_link(&draft, path));
+    drop(file);
+    fs::remove_file(&draft).map_err(failed)?;
+    match linked {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
+        Err(error) => Err(failed(error)),
     }
 }

@@ -7,12 +7,24 @@
 //! | `status.rs` | what an operator reads: the status line, events, and what the node waits for |
 //! | `map.rs` | the application and its snapshots |
 //! | `client.rs` | a client that repeats a command until it has a response |
+//! | `waiting.rs` | its growing, random pauses, and what it tells the user meanwhile |
+//! | `operator.rs` | commands for a running node: stop it, move a peer, replace the key |
+//!
+//! The other files read what people bring: commands, addresses, keys and folders.
 
+pub(crate) mod addresses;
 pub(crate) mod client;
 mod command;
-mod key;
+mod connection;
+pub(crate) mod input;
+pub(crate) mod key;
+mod link;
 mod map;
 pub(crate) mod node;
+mod operator;
 pub(crate) mod options;
 mod service;
+pub(crate) mod start;
 mod status;
+pub(crate) mod text;
+mod waiting;

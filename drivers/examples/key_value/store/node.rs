@@ -1,10 +1,8 @@
 //! A node. This is the part to copy into your own program.
 
 use std::error::Error;
-use std::io;
-use std::net::TcpListener;
 use std::sync::{Mutex, MutexGuard};
-use std::{process, thread};
+use std::thread;
 
 use embassy_futures::select::{select_array, select3};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
@@ -12,17 +10,19 @@ use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::transport::udp::UdpTransport;
 use quoring::{
-    Committed, Config, Node, NodeId, NodeSet, Platform, Refused, Replicator, Resources, Restore, RestoreError, Save,
-    SaveError, Step, Tasks, TransferError,
+    Committed, Config, Node, NodeSet, Platform, Replicator, Resources, Restore, RestoreError, Save, SaveError, Step,
+    Tasks,
 };
 
 use super::command::Command;
 use super::key::ClusterKey;
+use super::link::{FRAME, UdpLink};
 use super::map::Map;
-use super::options::{NodeOptions, parse_address, parse_id};
+use super::operator::Console;
+use super::options::NodeOptions;
 use super::service::Service;
+use super::start::{open_key, open_log, open_sockets};
 use super::status;
 
 /// The platform of a node: a host with a file system and UDP.
@@ -31,12 +31,9 @@ pub(crate) struct Host;
 impl Platform for Host {
     type Mutex = CriticalSectionRawMutex; // because the tasks run on several threads
     type Store = FileLog<FRAME>;
-    type Transport = Sealed<CriticalSectionRawMutex, UdpTransport, SystemClock, PEERS>;
+    type Transport = Sealed<CriticalSectionRawMutex, UdpLink, SystemClock, PEERS>;
     type Clock = SystemClock;
 }
-
-/// The largest UDP payload in one Ethernet packet.
-const FRAME: usize = 1472;
 
 /// The largest number of clients that wait on one node, and of sessions in the cluster. A new
 /// session replaces the one that was used the longest time ago.
@@ -44,42 +41,41 @@ const CLIENTS: usize = 32;
 const SESSIONS: usize = 64;
 
 /// The largest number of other nodes.
-const PEERS: usize = 4;
+pub(crate) const PEERS: usize = 4;
 
 /// A log buffer of 16 KiB for up to 256 entries.
 type Memory = Resources<'static, Host, 2048, 256, PEERS, FRAME, CLIENTS, SESSIONS>;
 
 /// 64 KiB of log, and two snapshots with the map and the sessions. The log can be this small
 /// because the map is saved after every few hundred commands.
-const SIZE: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_pages: (Map::LIMIT / 8192 + 2) as u16 };
+pub(crate) const SIZE: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_pages: (Map::LIMIT / 8192 + 2) as u16 };
 
 /// Runs a node until its disk fails or an operator stops it.
 pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
-    let NodeOptions { id, addresses, folder, key, existing, timeout } = options;
-    let peers: Vec<_> = (0..).filter_map(NodeId::new).zip(addresses.iter().copied()).collect();
-    let address = addresses[usize::from(id.get())];
-    let clients = TcpListener::bind(address)?;
-
-    if !key.exists() && folder.join("log").exists() {
-        return Err(format!("{} is missing: copy it from another node of the cluster", key.display()).into());
-    }
-    let ClusterKey { cluster, secret } = ClusterKey::read_or_create(&key)?;
-    let open = if existing { FileLog::open_existing } else { FileLog::open };
-    let store = open(folder, cluster, id, SIZE)?;
-    let voters = peers.iter().fold(NodeSet::EMPTY, |voters, &(peer, _)| voters.with(peer));
+    let NodeOptions { id, timeout, .. } = options;
+    let (clients, udp) = open_sockets(&options)?;
+    let ClusterKey { cluster, secret, other } = open_key(&options)?;
+    let store = open_log(&options, cluster)?;
+    let voters = NodeSet::first(options.addresses.len() as u32);
     let config = Config {
         election_timeout: timeout,
         heartbeat_interval: quoring::Duration(timeout.0 / 10),
         snapshot_after: 400,
         ..Config::new(id, cluster, voters)
     };
-    let udp = UdpTransport::bind(address, &peers)?;
-    let transport = Sealed::new(udp, SystemClock::new(), &config, SipMac, secret)?;
+    let transport = Sealed::new(UdpLink(udp), SystemClock::new(), &config, SipMac, secret)?;
+    transport.set_keys(secret, other.as_ref().map(|(_, secret)| *secret))?;
     let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static
-    let (node, mut committed, runner) = block_on(quoring::new(config, store, transport, SystemClock::new(), memory))?;
+    let (node, mut committed, runner) = block_on(quoring::new(config, store, transport, SystemClock::new(), memory))
+        .map_err(|error| {
+            format!("node {id} cannot start with {} and these --peers: {error}", options.folder.display())
+        })?;
     // Long enough for an election, and for a client to come back after its pause.
     committed.protect_sessions(quoring::Duration(2 * timeout.0 + 2_000_000));
-    eprintln!("node {id} started at {address}, last log entry: {}", node.status().durable);
+    eprintln!("node {id} started at {}, last log entry: {}", options.address(), node.status().durable);
+    if let Some((path, _)) = other {
+        eprintln!("the node also accepts the key {}", path.display());
+    }
     if node.status().is_recovering {
         eprintln!("the log may lack entries; the node recovers from all other nodes before it votes");
     }
@@ -94,7 +90,7 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
         async_io::block_on(select3(receiver.run(), select_array(replicators.map(Replicator::run)), ticker.run()))
     });
     thread::spawn(move || Service::new(node).accept(&clients));
-    thread::spawn(move || read_operator_commands(node));
+    thread::spawn(move || Console { node, cluster, options }.run());
     thread::spawn(move || status::print_events(node));
     thread::spawn(move || status::print_waits(node));
     block_on(apply(committed))
@@ -147,31 +143,4 @@ async fn restore_map(mut restore: Restore<'_, 'static, Host>) -> Result<(), Box<
 pub(crate) fn map() -> MutexGuard<'static, Map> {
     static MAP: Mutex<Map> = Mutex::new(Map::new());
     MAP.lock().expect("no thread has panicked")
-}
-
-/// Executes the operator's commands, one per line of standard input.
-fn read_operator_commands(node: Node<'static, Host>) {
-    for line in io::stdin().lines().map_while(Result::ok) {
-        match line.split_whitespace().collect::<Vec<_>>()[..] {
-            [] => {}
-            ["stop"] => stop(node),
-            ["peer", id, address] => match (parse_id(id), parse_address(address)) {
-                (Ok(id), Ok(address)) => node.transport().link().set_peer(id, address),
-                (Err(reason), _) | (_, Err(reason)) => eprintln!("{reason}"),
-            },
-            _ => eprintln!("unknown command {line}: use stop, or peer ID ADDRESS"),
-        }
-    }
-}
-
-/// Exits the process. A leader transfers leadership first, so that clients need not wait for an
-/// election.
-fn stop(node: Node<'static, Host>) {
-    match block_on(node.transfer(None)) {
-        Ok(successor) => eprintln!("transferred leadership to node {successor}"),
-        Err(TransferError::Refused(Refused::NotLeader { .. } | Refused::NoLeader)) => {}
-        Err(error) => eprintln!("leadership was not transferred: {error}"),
-    }
-    // Nothing must be closed or flushed: acknowledged entries are always durable.
-    process::exit(0);
 }

@@ -1,9 +1,13 @@
 //! The options of nodes and clients.
 
 use std::net::SocketAddr;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use quoring::{Duration, NodeId};
+
+/// The election timeouts in milliseconds. With less, no heartbeat and no vote arrives in time.
+const TIMEOUTS: RangeInclusive<u64> = 10..=24 * 60 * 60 * 1000;
 
 /// The options of a node.
 pub(crate) struct NodeOptions {
@@ -21,6 +25,11 @@ impl NodeOptions {
     pub(crate) fn usual_key(folder: &Path) -> PathBuf {
         folder.with_file_name("cluster.key")
     }
+
+    /// Returns the address of this node.
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.addresses[usize::from(self.id.get())]
+    }
 }
 
 /// The options of a client.
@@ -35,19 +44,23 @@ pub(crate) struct ClientOptions {
 }
 
 pub(crate) fn parse_id(word: &str) -> Result<NodeId, String> {
-    word.parse().ok().and_then(NodeId::new).ok_or_else(|| format!("{word} is not a node id: use 0 to 31"))
-}
-
-pub(crate) fn parse_addresses(list: &str) -> Result<Vec<SocketAddr>, String> {
-    list.split(',').map(parse_address).collect()
-}
-
-pub(crate) fn parse_address(word: &str) -> Result<SocketAddr, String> {
-    word.parse().map_err(|_| format!("{word} is not an address: use for instance 127.0.0.1:7100"))
+    word.trim().parse().ok().and_then(NodeId::new).ok_or_else(|| format!("{word} is not a node id: use 0 to 31"))
 }
 
 pub(crate) fn parse_timeout(word: &str) -> Result<Duration, String> {
-    let milliseconds = word.parse().ok().filter(|&milliseconds: &u32| milliseconds > 0);
-    let milliseconds = milliseconds.ok_or_else(|| format!("{word} is not a timeout: use for instance 1000"))?;
-    Ok(Duration::from_millis(milliseconds.into()))
+    let milliseconds = word.trim().parse().ok().filter(|milliseconds| TIMEOUTS.contains(milliseconds));
+    milliseconds.map(Duration::from_millis).ok_or_else(|| {
+        let (least, most) = TIMEOUTS.into_inner();
+        format!("{word} is not a timeout: use a number of milliseconds from {least} to {most} (a day), such as 1000")
+    })
+}
+
+/// Joins the arguments that are no options to a command; `None` if there are none.
+pub(crate) fn parse_command(words: &[String]) -> Result<Option<String>, String> {
+    match words.first() {
+        Some(word) if word.contains(':') && !word.contains(char::is_whitespace) => {
+            Err(format!("{word} is not a command: if it belongs to --peers, put the list in quotes"))
+        }
+        first => Ok(first.map(|_| words.join(" "))),
+    }
 }

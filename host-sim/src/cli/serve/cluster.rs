@@ -9,10 +9,12 @@ use std::sync::mpsc;
 use std::thread;
 use std::time;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use quoring::Duration;
 
 use super::store::client::Client;
+use super::store::input;
+use super::store::text::TextLine;
 
 /// The time between two updates of the table.
 const UPDATE: time::Duration = time::Duration::from_millis(250);
@@ -48,22 +50,25 @@ pub(super) fn run(addresses: Vec<SocketAddr>, folder: &Path, existing: bool, tim
         });
     }
     // Without a majority, a command waits. The user must still be able to start nodes.
-    let (commands, queue) = mpsc::channel::<String>();
+    let (commands, queue) = mpsc::channel::<(usize, String)>();
     let mut client = Client::new(addresses.clone(), 0, None);
     let worker = thread::spawn(move || {
-        for command in queue {
+        for (number, command) in queue {
             screen.print(&match client.execute(&command) {
                 Ok(Ok(response)) => response,
-                Ok(Err(reason)) => format!("refused: {reason}"),
+                Ok(Err(reason)) => format!("refused: {reason} (line {number})"),
                 Err(error) => format!("error: {error}"),
             });
         }
+        client.close();
     });
     screen.print(HELP);
-    for line in io::stdin().lines() {
-        let line = line?;
+    for line in input::commands() {
+        let TextLine { number, text } = line.map_err(|error| anyhow!(error))?;
+        let Ok(line) = text.inspect_err(|reason| screen.print(&format!("refused: {reason} (line {number})"))) else {
+            continue;
+        };
         match line.split_whitespace().collect::<Vec<_>>()[..] {
-            [] => {}
             ["quit" | "exit"] => break,
             ["help"] => screen.print(HELP),
             [action @ ("kill" | "start"), id] => match id.parse() {
@@ -71,7 +76,7 @@ pub(super) fn run(addresses: Vec<SocketAddr>, folder: &Path, existing: bool, tim
                 Ok(id) if id < addresses.len() => nodes.start(id, screen)?,
                 _ => screen.print(&format!("there is no node {id}")),
             },
-            _ => drop(commands.send(line)),
+            _ => drop(commands.send((number, line))),
         }
     }
     drop(commands);

@@ -1,0 +1,116 @@
+//! What a node opens at its start: its sockets, its key and its log. Each error names what it
+//! concerns, and the way out.
+
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, TcpListener};
+use std::path::Path;
+
+use futures_lite::future::block_on;
+use quoring::store::file::{Error, FileLog};
+use quoring::store::paged::Owner;
+use quoring::transport::udp::UdpTransport;
+use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, NodeId, Recovery, Term};
+
+use super::addresses::{check_route, check_zone};
+use super::key::ClusterKey;
+use super::link::FRAME;
+use super::node::{PEERS, SIZE};
+use super::options::NodeOptions;
+
+/// Checks that this program has memory for a cluster with these addresses.
+pub(crate) fn check_size(addresses: &[SocketAddr]) -> Result<(), String> {
+    let (count, limit) = (addresses.len(), PEERS + 1);
+    if count > limit {
+        return Err(format!(
+            "--peers has {count} addresses, but this program supports {limit} nodes: use fewer, or build it with a \
+             larger PEERS"
+        ));
+    }
+    Ok(())
+}
+
+/// Opens the sockets for clients and for the other nodes.
+pub(crate) fn open_sockets(options: &NodeOptions) -> Result<(TcpListener, UdpTransport), String> {
+    let (id, own) = (options.id, options.address());
+    check_size(&options.addresses)?;
+    check_zone(own)?;
+    let peers: Vec<_> = (0..).filter_map(NodeId::new).zip(options.addresses.iter().copied()).collect();
+    peers.iter().filter(|(peer, _)| *peer != id).try_for_each(|&(_, address)| check_route(own, address))?;
+    let failed = |protocol: &str, error: io::Error| {
+        let way_out = match error.kind() {
+            ErrorKind::AddrInUse => "stop the program that uses the port (does this node run already?), or use another",
+            ErrorKind::PermissionDenied => "use a port above 1023",
+            _ => "check the id of this node: its address in --peers, counted from 0, must be one of this machine",
+        };
+        format!("node {id} cannot listen at {own} ({protocol}): {error}; {way_out}")
+    };
+    let clients = TcpListener::bind(own).map_err(|error| failed("TCP", error))?;
+    Ok((clients, UdpTransport::bind(own, &peers).map_err(|error| failed("UDP", error))?))
+}
+
+/// Reads the key. Only a node that begins a new log creates a missing one.
+pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, String> {
+    let NodeOptions { key, folder, existing, .. } = options;
+    if matches!(key.try_exists(), Ok(false)) {
+        if *existing || folder.join("log").exists() {
+            return Err(format!(
+                "{} is missing: check the path and that its disk is mounted, or copy it from another node of the cluster",
+                key.display()
+            ));
+        }
+        ClusterKey::create(key)?;
+    }
+    ClusterKey::read(key)
+}
+
+/// Opens the log, or creates it.
+pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<FileLog<FRAME>, String> {
+    let open = if options.existing { FileLog::open_existing } else { FileLog::open };
+    open(&options.folder, cluster, options.id, SIZE).map_err(|error| match error {
+        Error::WrongOwner { owner, .. } => explain_owner(options, cluster, owner),
+        Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space"),
+        Error::Locked(_) => format!("{error}: stop that node, or give each node its own --dir"),
+        _ => error.to_string(),
+    })
+}
+
+/// Returns the message for a log of another node or cluster. The likely cause comes first, because
+/// the log is usually right, and an option is wrong.
+fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> String {
+    let (id, node, key) = (options.id, owner.node, options.key.display());
+    let [log, lock] = ["log", "lock"].map(|name| options.folder.join(name));
+    let (log, lock) = (log.display(), lock.display());
+    let cause = if owner.cluster == cluster {
+        format!("{log} belongs to node {node}, not to node {id}. Probably the id or --dir is wrong: check both")
+    } else {
+        format!(
+            "{log} belongs to node {node} of a cluster with another key than {key}. Probably the key file or --dir is \
+             wrong: check both"
+        )
+    };
+    if is_unused(&options.folder, owner) {
+        let start = if options.existing { "start the node once without --existing" } else { "start the node again" };
+        return format!(
+            "{cause}. The log is empty and never took part in a cluster, so if both are right, for instance because \
+             the key was copied after the first start, it is safe to delete {log} and {lock}, and to {start}"
+        );
+    }
+    let hint = match owner.cluster == cluster {
+        true => "",
+        false => ", and bring back the key file that it was written with (only --new-key makes another that fits)",
+    };
+    format!(
+        "{cause}. The log has been used in a cluster and may hold data, so keep it{hint}. Only if this node is to \
+         begin anew without that data, use an empty folder as --dir: the node then recovers from the other nodes"
+    )
+}
+
+/// Returns whether a log is readable, and has neither entries nor a snapshot nor a term.
+fn is_unused(folder: &Path, owner: Owner) -> bool {
+    let Ok(mut log) = FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, SIZE) else { return false };
+    let mut recovery = Recovery::new(owner.cluster, DEFAULT_CRC32C);
+    block_on(log.recover(&mut recovery)).is_ok()
+        && recovery
+            .finish()
+            .is_ok_and(|log| log.last == LogIndex::ZERO && log.snapshot.is_none() && log.hard.term == Term::ZERO)
+}

@@ -1,0 +1,127 @@
+//! Address lists as people write them, errors at the start of a node, and the size of its frames.
+
+use std::fs;
+use std::net::{TcpListener, UdpSocket};
+use std::path::Path;
+use std::thread;
+
+use super::cluster::{await_some, free_ports};
+use super::mock::{Ended, MockNode, run};
+use super::{Client, Cluster, TIMEOUT};
+
+/// Starts node 0 and stops it at once.
+fn start_and_stop(peers: &str, name: &str) -> Ended {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let _ = fs::remove_dir_all(&folder);
+    run(&["--peers", peers, "--id", "0", "--dir", folder.join("node").to_str().unwrap()], b"stop\n")
+}
+
+#[test]
+fn a_list_has_the_same_nodes_however_it_is_written() {
+    let nodes = [&["ok first"; 4], &["ok second"; 4]].map(|replies| MockNode::with_replies(replies));
+    let [a, b] = nodes.each_ref().map(|node| &node.address);
+    let by_name = b.replace("127.0.0.1", "localhost");
+    for list in
+        [format!(" {a} , {b}, "), format!("{a};{b};"), format!("\u{feff}{a}\r\n{b}\r\n"), format!("{a} {by_name}")]
+    {
+        assert_eq!(run(&["--client", "--peers", &list, "status"], b"").output, "first\nsecond\n", "{list:?}");
+    }
+}
+
+#[test]
+fn lists_and_timeouts_that_cannot_work_are_refused_with_the_way_out() {
+    for (arguments, reason) in [
+        (&["--peers", ""][..], "no address for node 0"),
+        (&["--peers", "127.0.0.1:7100,,127.0.0.1:7102"], "no address for node 1"),
+        (&["--peers", "127.0.0.1:7100,[::ffff:127.0.0.1]:7100"], "nodes 0 and 1 both have the address"),
+        (&["--peers", "127.0.0.1:0"], "with port 0"),
+        (&["--peers", "127.0.0.1:71000"], "from 1 to 65535"),
+        (&["--peers", "127.0.0.1"], "use HOST:PORT"),
+        (&["--peers", "[::1]"], "use HOST:PORT"),
+        (&["--peers", "::1:7100"], "use HOST:PORT"),
+        (&["--peers", "127.0.1:7100"], "use HOST:PORT"),
+        (&["--peers", "224.0.0.1:7100"], "many machines"),
+        (&["--peers", "[fe80::1%missing0]:7100"], "use the number of the interface"),
+        (&["--peers", "127.0.0.1:7100,", "127.0.0.1:7101"], "put the list in quotes"),
+        (&["--timeout", "9"], "from 10 to 86400000"),
+        (&["--timeout", "86400001"], "from 10 to 86400000"),
+        (&["--timeout", "1000000000000"], "from 10 to 86400000"),
+    ] {
+        let Ended { code, messages, .. } = run(arguments, b"");
+        assert!(code == Some(2) && messages.lines().next().unwrap().contains(reason), "{arguments:?}: {messages}");
+    }
+}
+
+#[test]
+fn an_error_at_the_start_names_what_it_concerns() {
+    let ports = free_ports();
+    let [tcp, udp, free, _] = ports.map(|port| format!("127.0.0.1:{port}"));
+    let _taken = (TcpListener::bind(&tcp).unwrap(), UdpSocket::bind(&udp).unwrap());
+    let six: Vec<_> = (1..=6).map(|host| format!("127.0.0.{host}:{}", ports[2])).collect();
+    let mut cases = vec![
+        (tcp.clone(), format!("cannot listen at {tcp} (TCP)")),
+        (udp.clone(), format!("cannot listen at {udp} (UDP)")),
+        ("203.0.113.1:7100".into(), "must be one of this machine".into()),
+        (format!("{free},[::1]:{}", ports[3]), "give all nodes IPv4 addresses, or all IPv6".into()),
+        ("[fe80::1]:7100".into(), "needs a zone".into()),
+        (six.join(","), "supports 5 nodes".into()),
+    ];
+    if cfg!(target_os = "linux") {
+        // The loopback interface has the number 1, but not this address.
+        cases.extend(["lo", "1"].map(|zone| (format!("[fe80::7%{zone}]:7100"), "at [fe80::7%1]:7100".into())));
+    }
+    for (peers, reason) in cases {
+        let Ended { code, messages, .. } = start_and_stop(&peers, "key-value-no-start");
+        assert!(code == Some(1) && messages.contains(&reason), "{peers}: {messages}");
+    }
+
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("key-value-file");
+    fs::write(&file, (0..32).collect::<Vec<u8>>()).unwrap();
+    let file = file.to_str().unwrap();
+    let Ended { messages, .. } = run(&["--peers", &free, "--id", "0", "--dir", file, "--key", file], b"stop\n");
+    assert!(messages.contains(file) && messages.contains("--dir must be a folder"), "{messages}");
+}
+
+#[test]
+fn an_unspecified_address_of_a_peer_gets_a_warning() {
+    let [own, peer, ..] = free_ports();
+    let ended = start_and_stop(&format!("127.0.0.1:{own},0.0.0.0:{peer}"), "key-value-unspecified");
+    let warning = format!("warning: 0.0.0.0:{peer} stands for this machine");
+    assert!(ended.code == Some(0) && ended.messages.contains(&warning), "{ended:?}");
+}
+
+/// The parts of a snapshot fill their frames.
+#[test]
+fn frames_fit_into_an_ethernet_packet_with_ipv6() {
+    let mut cluster = Cluster::start();
+    let mut client = Client::start(&cluster, 0);
+    assert_eq!(client.execute("put color green"), "created");
+    (0..3).for_each(|node| drop(cluster.ask(node, "get color")));
+    cluster.kill(2);
+    (0..200).for_each(|key| assert_eq!(client.execute(&format!("put {key} {}", "v".repeat(512))), "created"));
+    let (tap, address) = (UdpSocket::bind("127.0.0.1:0").unwrap(), cluster.address(2).to_string());
+    tap.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let tap_address = tap.local_addr().unwrap().to_string();
+    for node in 0..2 {
+        cluster.redirect(node, 2, &tap_address);
+        cluster.await_message(node, "now go to");
+    }
+    let longest = thread::spawn(move || {
+        let (mut frame, mut longest) = ([0; 2048], 0);
+        while let Ok(size @ 1..) = tap.recv(&mut frame) {
+            longest = size.max(longest);
+            tap.send_to(&frame[..size], &address).unwrap();
+        }
+        longest
+    });
+    cluster.start_node(2);
+    assert!(cluster.ask(2, "get 199").starts_with("ok value v"));
+    // An empty datagram ends the tap.
+    let stopper = UdpSocket::bind("127.0.0.1:0").unwrap();
+    await_some("the tap", || {
+        stopper.send_to(&[], &tap_address).unwrap();
+        longest.is_finished().then_some(())
+    });
+    let longest = longest.join().unwrap();
+    assert!((1400..=1452).contains(&longest), "{longest}");
+}

@@ -1,0 +1,92 @@
+//! What a client does and says while it has no response, and when its session is gone.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use quoring::Lost;
+
+use super::Client;
+use super::mock::{MockNode, run};
+
+#[test]
+fn pauses_grow() {
+    let node = MockNode::with_replies(&["retry a", "retry a", "retry a", "retry a", "retry a", "retry a", "ok done"]);
+    let began = Instant::now();
+    assert_eq!(run(&["--client", "--peers", &node.address, "get", "a"], b"").output, "done\n");
+    assert!(began.elapsed() >= Duration::from_millis(10 + 20 + 40 + 80 + 160 + 250));
+}
+
+#[test]
+fn a_client_tells_each_reason_of_the_leader_once_and_names_dead_nodes() {
+    let missing = Arc::new(AtomicUsize::new(3));
+    let (node, mut seconds) = (Arc::clone(&missing), 0);
+    let leader = MockNode::start(move |_| {
+        seconds += 1;
+        Some(format!("retry the change waits for node {}, silent for {seconds} s", node.load(Ordering::Relaxed)))
+    });
+    let follower = MockNode::start(|_| Some("retry this node does not lead; ask node 1".into()));
+    let dead = MockNode::start(|_| None);
+    let peers = [&dead, &leader, &follower].map(|node| &*node.address).join(",");
+    let mut client = Client::with_arguments(&["--client", "--peers", &peers].map(String::from));
+    client.send("members 0,1,3");
+    // On a very slow machine, the first message can come before the first reply.
+    let first = std::iter::repeat_with(|| client.message()).find(|message| message.contains("waits for")).unwrap();
+    assert!(
+        first.contains("node 3,") && first.contains(&format!("cannot reach node 0 at {}", dead.address)),
+        "{first}"
+    );
+    // These take longer than the shortest time between two messages.
+    leader.requests(8);
+    missing.store(4, Ordering::Relaxed);
+    let second = client.message();
+    assert!(second.contains("waits for node 4,"), "{second}");
+}
+
+/// Starts a node that gives these replies to commands; `lost` stands for an expired session.
+fn with_sessions(replies: &'static [&'static str]) -> MockNode {
+    let (mut replies, mut sessions) = (replies.iter(), 0);
+    MockNode::start(move |request| match request {
+        "open" => {
+            sessions += 1;
+            Some(format!("ok S{sessions}"))
+        }
+        _ => match *replies.next()? {
+            "" => None,
+            "lost" => Some(format!("lost {}", Lost::SessionExpired)),
+            reply => Some(reply.into()),
+        },
+    })
+}
+
+#[test]
+fn a_command_that_was_sent_once_goes_on_in_another_session_which_is_closed_at_the_end() {
+    let node = with_sessions(&["ok 1", "lost", "ok 3"]);
+    let ended = run(&["--client", "--peers", &node.address], b"add a 1\nadd a 2\n");
+    assert_eq!((ended.code, &*ended.output), (Some(0), "1\n3\n"));
+    assert_eq!(node.requests(6), ["open", "in S1 1 add a 1", "in S1 2 add a 2", "open", "in S2 1 add a 2", "close S2"]);
+}
+
+#[test]
+fn a_command_that_may_have_been_applied_is_not_sent_in_another_session() {
+    let cases: [(&[_], &[_]); 4] = [
+        (&["", "lost"], &[]),
+        (&["retry the cluster did not respond in time", "lost"], &[]),
+        (&["lost a snapshot came before the response"], &[]),
+        (&["lost"], &["--session", "S9:5"]),
+    ];
+    for (replies, options) in cases {
+        let node = with_sessions(replies);
+        let ended = run(&[&["--client", "--peers", &node.address], options].concat(), b"add a 1\nadd a 2\n");
+        assert_eq!((ended.code, &*ended.output), (Some(1), ""), "{replies:?}");
+        assert!(ended.messages.contains("the outcome of `add a 1` is unknown: see with `get a`"), "{ended:?}");
+    }
+}
+
+#[test]
+fn a_resumed_session_is_not_closed() {
+    let node = with_sessions(&["ok 1", "ok not found"]);
+    run(&["--client", "--peers", &node.address, "--session", "S9:5", "add", "a", "1"], b"");
+    run(&["--client", "--peers", &node.address, "get", "b"], b"");
+    assert_eq!(node.requests(2), ["in S9 5 add a 1", "get b"]);
+}
