@@ -31,7 +31,8 @@ pub enum Error {
         /// Its format version.
         found: u16,
     },
-    /// The log belongs to another node. Use the folder of this node.
+    /// The log belongs to another node or cluster. Check the folder, the id of the node and that of
+    /// the cluster: one of them is more likely wrong than the log.
     WrongOwner {
         /// The path of the log.
         path: Arc<Path>,
@@ -100,7 +101,13 @@ impl fmt::Display for Error {
                 write!(f, "{} has format version {found}, which is not supported", path.display())
             }
             Self::WrongOwner { path, owner: Owner { cluster, node } } => {
-                write!(f, "{} belongs to node {node} of cluster {:#010x}", path.display(), cluster.0)
+                write!(
+                    f,
+                    "{} belongs to node {node} of cluster {:#010x}: keep the log, and check the folder, the id of \
+                     this node and that of its cluster",
+                    path.display(),
+                    cluster.0
+                )
             }
             Self::WrongSize { path, found } => write!(f, "{} has another size: open it with {found}", path.display()),
             Self::Layout(error) => error.fmt(f),

@@ -305,7 +305,7 @@ fn the_log_of_another_node_cluster_or_size_is_refused() {
     drop(scratch.start().unwrap());
     let other_node = Log::open(&scratch.0, CLUSTER, node(2), SIZE).unwrap_err();
     assert!(matches!(other_node, Error::WrongOwner { owner, .. } if owner == HEADER.owner));
-    assert!(other_node.to_string().ends_with("belongs to node 1 of cluster 0xc1a57e12"));
+    assert!(other_node.to_string().contains("belongs to node 1 of cluster 0xc1a57e12: keep the log, and check"));
     let other_cluster = Log::open(&scratch.0, ClusterId(1), node(1), SIZE).unwrap_err();
     assert!(matches!(other_cluster, Error::WrongOwner { owner, .. } if owner == HEADER.owner));
     let other_size = Log::open(&scratch.0, CLUSTER, node(1), FileSize::default()).unwrap_err();
