@@ -34,9 +34,12 @@ struct PacketQueue<const FRAME: usize, const DEPTH: usize> {
 /// A transport over UDP to `PEERS` peers. It must run on the executor that runs the stack. It works
 /// together with nodes that use `transport::udp`.
 ///
-/// Each frame is one datagram, so frames must be smaller than the MTU of the path: up to 1472 bytes
-/// on Ethernet. Frames from unknown addresses are received too. The node checks the cluster, sender
-/// and checksum in the frame itself.
+/// Each frame is one datagram, so frames must be smaller than the MTU of the path: on Ethernet up
+/// to 1472 bytes with IPv4, and 1452 with IPv6. The stack drops longer ones. So with IPv6, give all
+/// nodes frames of 1440 bytes at most, also those on hosts.
+///
+/// Frames from unknown addresses are received too. The node checks the cluster, sender and checksum
+/// in the frame itself.
 ///
 /// A frame that finds the queue to its peer full waits for 20 ms at most; then it is dropped.
 ///
@@ -63,7 +66,8 @@ pub enum Error {
     /// This node is not one of the peers.
     UnknownPeer(NodeId),
     /// The frame has this many bytes and does not fit into a queue. Increase `FRAME` of the
-    /// [`Buffers`].
+    /// [`Buffers`]. Or it is for an IPv6 address and has more than 1452 bytes, which only a link
+    /// with larger packets than Ethernet carries: reduce the frame size of the node.
     TooLarge(usize),
     /// The address or the port of the peer is zero. Set it with [`EmbassyUdp::set_peer`].
     NoRoute,
@@ -169,7 +173,7 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::UnknownPeer(peer) => write!(f, "node {peer} is not one of the peers"),
-            Self::TooLarge(size) => write!(f, "a frame of {size} bytes is too large for the queue to its peer"),
+            Self::TooLarge(size) => write!(f, "a frame of {size} bytes is too large for its queue or for IPv6"),
             Self::NoRoute => f.write_str("the address or the port of the peer is zero"),
             Self::Busy => f.write_str("the queue to the peer was full for too long"),
         }

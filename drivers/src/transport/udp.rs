@@ -11,7 +11,10 @@ use quoring_core::NodeId;
 use super::Transport;
 
 /// A transport over UDP. Each frame is one datagram, so frames must be smaller than the MTU of the
-/// path: up to 1472 bytes on Ethernet.
+/// path: on Ethernet up to 1472 bytes with IPv4, and 1452 with IPv6. The system splits a longer one
+/// into fragments, which many networks drop, and which `embassy-net` cannot join with IPv6.
+///
+/// The peers must have the IP version of this node's address.
 ///
 /// One socket receives, and one socket for each peer sends. The operating system chooses the ports
 /// that frames come from. A firewall must allow all of them to the receiving port.

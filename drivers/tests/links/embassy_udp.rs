@@ -13,7 +13,10 @@ use embassy_futures::select::{Either3, select, select_slice, select3};
 use embassy_futures::yield_now;
 use embassy_net::driver::HardwareAddress;
 use embassy_net::udp::{PacketMetadata, UdpSocket};
-use embassy_net::{Config, IpEndpoint, Ipv4Address, Ipv4Cidr, Runner, Stack, StackResources, StaticConfigV4};
+use embassy_net::{
+    Config, ConfigV6, IpEndpoint, Ipv4Address, Ipv4Cidr, Ipv6Address, Ipv6Cidr, Runner, Stack, StackResources,
+    StaticConfigV4, StaticConfigV6,
+};
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_time::{Duration, Timer, with_timeout};
 use futures_lite::future::block_on;
@@ -110,6 +113,25 @@ fn frames_of_every_size_arrive() {
             assert_eq!(a.send(node_id(0), b"me").await, Err(Error::UnknownPeer(node_id(0))));
         });
     }
+}
+
+/// The stack drops it without an error. The node must be able to count it as a failure.
+#[test]
+fn a_frame_that_is_too_long_for_ipv6_is_an_error() {
+    let boards = [0, 1].map(ethernet);
+    let address = |id: usize| Ipv6Address::new(0xFD00, 0, 0, 0, 0, 0, 0, 1 + id as u16);
+    let [a, b] = [0, 1].map(|id| {
+        let own = Ipv6Cidr::new(address(id), 64);
+        let config = StaticConfigV6 { address: own, gateway: None, dns_servers: Default::default() };
+        boards[id].stack.set_config_v6(ConfigV6::Static(config));
+        let peers = [(node_id(1 - id), (address(1 - id), PORT).into())];
+        EmbassyUdp::new(boards[id].stack, PORT, peers, Box::leak(Box::new(Buffers::<FRAME, DEPTH, 1>::new()))).unwrap()
+    });
+    wired(boards, async || {
+        assert_eq!(a.send(node_id(1), &[7; 1453]).await, Err(Error::TooLarge(1453)));
+        a.send(node_id(1), &[7; 1452]).await.unwrap();
+        assert_eq!(with_timeout(Duration::from_secs(60), b.receive(&mut [0; FRAME])).await, Ok(Ok(1452)));
+    });
 }
 
 /// covers: T1

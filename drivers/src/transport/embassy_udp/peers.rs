@@ -38,6 +38,9 @@ const TURN_LIMIT: Duration = Duration::from_millis(2250);
 /// for hosts of the firmware's other sockets.
 const PAUSE: Duration = Duration::from_secs(2);
 
+/// Size in bytes of the longest frame that an Ethernet packet carries with IPv6.
+const IPV6_FRAME_LIMIT: usize = 1452;
+
 pub(super) struct Peers<'d, const PEERS: usize> {
     addresses: [(NodeId, Cell<IpEndpoint>); PEERS],
     /// In the order of the addresses.
@@ -87,6 +90,13 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
             if self.next_at.get().is_none() {
                 self.next_at.set(Some(now + TURNS_AFTER));
             }
+        }
+        // Without IPv6 in the stack, this is never true and needs no code.
+        if !matches!(address.get().addr, IpAddress::Ipv4(_)) && frame.len() > IPV6_FRAME_LIMIT {
+            // The stack drops such a frame without an error, and does not tell the size of its
+            // packets. It still gets the frame, because the link may have larger ones.
+            let _ = poll_once(queue.put(address.get(), frame));
+            return Err(Error::TooLarge(frame.len()));
         }
         match poll_once(queue.put(address.get(), frame)) {
             Poll::Ready(sent) => sent,
