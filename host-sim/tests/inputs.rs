@@ -70,7 +70,8 @@ fn merge_refuses_a_file_that_would_make_the_sum_wrong() {
         (runs("1e30"), "not a count"),
         (runs("\"3\""), "\"runs\" is \"3\""),
         (runs(&u64::MAX.to_string()), "too large to be true"),
-        (whole.replace(": 9", ": null"), "\"crashes\" is a count in one result"),
+        (whole.replace(": 9", ": null"), "\"crashes\" is null"),
+        (whole.replace(": 9", ": {}"), "\"crashes\" is a count in one result"),
         (whole.replace(": 5", ": 2"), "larger than \"last_seed\""),
     ] {
         let (code, output, messages) =

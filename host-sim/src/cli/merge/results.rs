@@ -5,6 +5,20 @@ use serde_json::{Deserializer, Value};
 
 use crate::cli::serve::store::text::{MARK, TextLines};
 
+/// The fields of a result that are counts, or objects of counts.
+const COUNTS: [&str; 10] = [
+    "first_seed",
+    "last_seed",
+    "runs",
+    "committed",
+    "elections",
+    "witness_commits",
+    "virtual_ms",
+    "allocations",
+    "clients",
+    "faults",
+];
+
 /// What a file holds.
 #[derive(Debug, Default)]
 pub(super) struct SweepResults {
@@ -62,7 +76,7 @@ impl SweepResults {
         let (Some(runs), Some(failed)) = (value.get("runs"), value["failed"].as_array()) else {
             bail!("it contains something other than results of sweeps: use the whole output of `quoring sweep --json`");
         };
-        check_counts("", &value)?;
+        COUNTS.iter().try_for_each(|name| value.get(name).map_or(Ok(()), |count| check_count(name, count)))?;
         let has_enough_runs = runs.as_u64().is_some_and(|runs| runs >= failed.len() as u64);
         ensure!(has_enough_runs, "\"runs\" is {runs}, with {} that failed: repeat the job", failed.len());
         let is_ordered = value["first_seed"].as_u64() <= value["last_seed"].as_u64();
@@ -72,14 +86,12 @@ impl SweepResults {
     }
 }
 
-/// Checks that all numbers outside of lists are counts.
-fn check_counts(name: &str, value: &Value) -> Result<()> {
+/// Checks that a field is a count, or an object of counts.
+fn check_count(name: &str, value: &Value) -> Result<()> {
     match value {
-        Value::Object(fields) => fields.iter().try_for_each(|(name, value)| check_counts(name, value)),
-        Value::Number(number) if !number.is_u64() => {
-            bail!("\"{name}\" is {number}, which is not a count: use the file as `quoring sweep --json` wrote it")
-        }
-        _ => Ok(()),
+        Value::Object(fields) => fields.iter().try_for_each(|(name, value)| check_count(name, value)),
+        _ if value.is_u64() => Ok(()),
+        _ => bail!("\"{name}\" is {value}, which is not a count: use the file as `quoring sweep --json` wrote it"),
     }
 }
 
