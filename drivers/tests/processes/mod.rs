@@ -5,6 +5,7 @@ mod attack;
 mod client;
 mod cluster;
 mod commands;
+mod crowd;
 mod failover;
 mod keys;
 mod link;
@@ -13,6 +14,7 @@ mod members;
 mod mock;
 mod outage;
 mod replacement;
+mod waits;
 
 use std::process::{Command, Stdio};
 use std::time::Duration;

@@ -71,7 +71,7 @@ fn a_command_that_was_sent_once_goes_on_in_another_session_which_is_closed_at_th
 fn a_command_that_may_have_been_applied_is_not_sent_in_another_session() {
     let cases: [(&[_], &[_]); 4] = [
         (&["", "lost"], &[]),
-        (&["retry the cluster did not respond in time", "lost"], &[]),
+        (&["retry the request is not complete yet", "lost"], &[]),
         (&["lost a snapshot came before the response"], &[]),
         (&["lost"], &["--session", "S9:5"]),
     ];

@@ -11,8 +11,7 @@ use quoring::clock::system::SystemClock;
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::sealed::{Sealed, SipMac};
 use quoring::{
-    Committed, Config, Node, NodeSet, Platform, Replicator, Resources, Restore, RestoreError, Save, SaveError, Step,
-    Tasks,
+    Committed, Config, NodeSet, Platform, Replicator, Resources, Restore, RestoreError, Save, SaveError, Step, Tasks,
 };
 
 use super::command::Command;

@@ -47,7 +47,7 @@ impl Console {
     fn stop(&self) -> ! {
         match block_on(self.node.transfer(None)) {
             Ok(successor) => eprintln!("transferred leadership to node {successor}"),
-            Err(TransferError::Refused(Refused::NotLeader { .. } | Refused::NoLeader)) => {}
+            Err(TransferError::Refused(Refused::NotLeader { .. } | Refused::NoLeader | Refused::NotMember)) => {}
             Err(error) => eprintln!("leadership was not transferred: {error}"),
         }
         // Nothing must be closed or flushed: acknowledged entries are always durable.

@@ -125,7 +125,17 @@ impl Service {
     /// Executes a command in a session. After a timeout it may still take effect. The client can
     /// safely send it again, to any node.
     fn execute(self, session: SessionId, number: u32, command: &str) -> Result<String, Failure> {
-        let response = self.with_timeout(self.node.resume_session(session, number).propose(command.as_bytes()))?;
+        let response = self.with_timeout(async {
+            let snapshot = self.node.status().snapshot;
+            match self.node.resume_session(session, number).propose(command.as_bytes()).await {
+                // Clients rely on it that an attempt which finds its session expired had no effect.
+                // But a snapshot from the leader may cover both the command and the expiry.
+                Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
+                    Err(ProposeError::Lost(Lost::Superseded))
+                }
+                outcome => outcome,
+            }
+        })?;
         Ok(String::from_utf8_lossy(&response).into())
     }
 
@@ -154,7 +164,7 @@ impl Service {
                 Err(Failure::Retry(reason)) => reason,
                 outcome => return outcome,
             },
-            Either::Second(_) => "the cluster did not respond in time".into(),
+            Either::Second(_) => "the request is not complete yet".into(),
         };
         Err(Failure::Retry(match status::wait(self.node) {
             Some(wait) => format!("{reason}; node {} {wait}", self.node.status().id),
