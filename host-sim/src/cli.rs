@@ -3,6 +3,7 @@
 
 mod bound;
 mod demo;
+pub(crate) mod dump;
 mod inspect;
 mod merge;
 mod recover;
@@ -345,17 +346,31 @@ impl FromStr for Shard {
     }
 }
 
-/// Parses a size in bytes. The units k and M, KiB and MiB stand for powers of 1024.
+/// Parses a size in bytes.
 fn size(text: &str) -> Result<u32, String> {
-    let digits = text.trim_end_matches(|c: char| !c.is_ascii_digit());
-    let shift = match text[digits.len()..].trim_start().to_ascii_lowercase().as_str() {
-        "" | "b" => 0,
-        "k" | "kb" | "kib" => 10,
-        "m" | "mb" | "mib" => 20,
-        unit => return Err(format!("'{unit}' is not a unit; use bytes, KiB or MiB")),
+    address(text)?.try_into().map_err(|_| "write a size below 4 GiB".into())
+}
+
+/// Parses an address or an offset: a hexadecimal number after `0x`, or a decimal one with a unit.
+/// The units k and M, KiB and MiB stand for powers of 1024.
+fn address(text: &str) -> Result<i64, String> {
+    let text = text.trim().replace('_', "").to_ascii_lowercase();
+    let bytes = if let Some(digits) = text.strip_prefix("0x") {
+        u64::from_str_radix(digits, 16).ok()
+    } else {
+        let digits = text.trim_end_matches(|c: char| !c.is_ascii_digit());
+        let shift = match text[digits.len()..].trim_start() {
+            "" | "b" => 0,
+            "k" | "kb" | "kib" => 10,
+            "m" | "mb" | "mib" => 20,
+            unit => {
+                return Err(format!("'{unit}' is not a unit; use bytes, KiB or MiB, or 0x before hexadecimal digits"));
+            }
+        };
+        digits.parse().ok().and_then(|number: u64| number.checked_mul(1 << shift))
     };
-    let bytes = digits.parse().ok().and_then(|number: u32| number.checked_mul(1 << shift));
-    bytes.ok_or_else(|| "write a size in bytes, such as 2048, 2k or 4KiB".into())
+    let bytes = bytes.filter(|bytes| *bytes < dump::ADDRESS_LIMIT).map(|bytes| bytes as i64);
+    bytes.ok_or_else(|| "write a number of bytes, such as 2048, 0x800, 2k or 4KiB".into())
 }
 
 /// Parses the size of a flash page.
@@ -407,7 +422,8 @@ mod tests {
         for (text, bytes) in [("2048", 2048), ("2k", 2048), ("4KiB", 4096), ("4 kB", 4096), ("1M", 1 << 20), ("0", 0)] {
             assert_eq!(size(text), Ok(bytes), "{text}");
         }
-        for wrong in ["", "k", "-1", "2x", "1.5k", "5000M", "2k2"] {
+        assert_eq!([size("0x4000"), size("0X0800_C0fb")], [Ok(0x4000), Ok(0x0800_C0FB)]);
+        for wrong in ["", "k", "-1", "0x", "0x4k", "0x100000000", "2x", "1.5k", "5000M", "2k2"] {
             assert!(size(wrong).is_err(), "{wrong}");
         }
         assert!(page_size("32").is_err() && page_size("2M").is_err() && page_size("1M").is_ok());

@@ -122,7 +122,7 @@ fn a_log_is_shown_with_all_its_entries() {
     let (code, report) = inspect(&path, &["--entries"]);
     assert_eq!(code, 0, "{report}");
     let state = "a node can start from this log: term 3, vote for node 1, snapshot up to entry 20, entries 1 to 40";
-    assert_eq!(result(&report), format!("{state}; it may vote; cluster 0x00000001 with voters 0, 1, 2"));
+    assert_eq!(result(&report), format!("{state}; it may vote; a cluster with voters 0, 1, 2"));
     let medium = &report["medium"];
     for (key, value) in [
         ("node", 2),
@@ -201,10 +201,12 @@ fn a_recovering_node_and_the_voters_of_its_cluster_are_shown() {
     });
     let path = file("recovering", log.into_medium().image());
     let shown = text(&quoring(&["inspect", path.to_str().unwrap(), "--entries"]).stdout);
-    let cluster = "cluster 0x0000b1a7 with voters 0, 1, 2";
+    let cluster = "a cluster with voters 0, 1, 2";
+    assert_eq!(shown.matches("cluster 0x").count(), 1, "a cluster has one id: {shown}");
     for line in [
         "vote of term 3, recovering\n".into(),
-        format!("entry 1 of term 3, configuration, 8 bytes: {cluster}\n"),
+        "\nbootstrap id: 0x0000b1a7, drawn when the cluster began".into(),
+        format!("entry 1 of term 3, configuration, 8 bytes: bootstrap id 0x0000b1a7, {cluster}\n"),
         format!("entries 1 to 1; it must recover from the other nodes before it votes; {cluster}"),
     ] {
         assert!(shown.contains(&line), "{line} {shown}");
@@ -339,7 +341,8 @@ fn the_existing_pages_of_a_truncated_image_are_shown() {
         let image = file(&format!("truncated-{length}"), &whole[..length]);
         let (code, report) = inspect(&image, &["--erased", erased]);
         assert_eq!(code, 1, "{length}: {report}");
-        assert_eq!(result(&report), format!("a node refuses to start: the image ends at byte {length} of 6240"));
+        let expected = format!("a part of the log is missing: the image ends at byte {length} of 6240; ");
+        assert!(result(&report).starts_with(&expected), "{report}");
         let missing = report["pages"].as_array().unwrap().iter().filter(|page| page["state"] == "missing").count();
         assert_eq!(missing, 4_usize.saturating_sub(length / 1040), "{length}: {report}");
         assert_eq!((total(&report, "torn"), total(&report, "damaged")), (0, 0), "{length}: {report}");
@@ -375,8 +378,7 @@ fn pages_in_sectors_of_different_sizes_are_found() {
 fn a_log_inside_a_larger_image_is_found_with_or_without_its_offset() {
     let image = [vec![0x11; 100], flash(None).image().to_vec(), vec![0x22; 3000]].concat();
     let path = file("within", &image);
-    // The page alignment can be detected, but not the first page if there is space for another one
-    // before it.
+    assert_eq!(inspect(&path, &[]).1["state"]["last"], 40);
     assert_eq!(inspect(&path, &["--offset", "100"]).1["state"]["last"], 40);
     let aligned = [vec![0x11; 32], flash(None).image().to_vec()].concat();
     assert_eq!(inspect(&file("aligned", &aligned), &[]).1["state"]["last"], 40);

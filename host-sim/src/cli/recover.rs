@@ -1,5 +1,8 @@
 //! `quoring recover`: lets the last node of a cluster go on after a majority was lost.
 
+mod flashable;
+mod own_pages;
+
 use std::collections::hash_map::RandomState;
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -16,10 +19,13 @@ use quoring::store::mock::MockFlash;
 use quoring::store::paged::{LayoutError, Owner, PagedLog};
 use quoring_core::{Bootstrap, Config, NodeId, NodeSet, Recovered};
 
+use self::flashable::Flashable;
+use self::own_pages::check_change;
 use super::inspect::LogImage;
 use super::inspect::contents::{Contents, PAGES, StartOutcome, WORD};
 use super::inspect::image::LogLocation;
-use super::inspect::output::{describe_outcome, describe_state};
+use super::inspect::output::{describe_notes, describe_outcome, describe_state};
+use super::inspect::reading::Reading;
 use super::inspect::record_limit::{LogAction, with_record_limit};
 use super::print;
 
@@ -33,6 +39,10 @@ pub(super) struct Recover {
     #[arg(long, value_name = "IDS", required = true, value_delimiter = ',')]
     voters: Vec<u8>,
     /// The new file for the changed flash image. The log in a folder is changed there.
+    ///
+    /// For a raw dump, it is a copy with the changed log. For a dump with addresses, it holds only
+    /// the log: as Intel HEX, S-records or UF2 if its name ends in .hex, .srec or .uf2, and as raw
+    /// bytes otherwise.
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
     /// Write. Without this option, the command only shows what it would do.
@@ -48,7 +58,8 @@ struct Survivor<'a> {
 }
 
 enum Target<'a> {
-    Image(&'a mut MockFlash),
+    /// A copy of the pages, and the salt for a new one.
+    Image(&'a mut MockFlash, u32),
     Folder(&'a Path),
 }
 
@@ -57,36 +68,48 @@ impl Recover {
     pub(super) fn execute(self) -> Result<bool> {
         let is_folder = self.image.path.is_dir();
         ensure!(!is_folder || self.output.is_none(), "the log in a folder is changed there: leave out --output");
-        let (mut bytes, before) = self.image.read()?;
-        let (Some(location), StartOutcome::Continues(log)) = (&before.location, &before.outcome) else {
-            let is_guess = before.location.is_some_and(|location| !location.is_erased_known);
-            let hint = if is_guess { "; for an image of FRAM or MRAM, add --erased none" } else { "" };
-            bail!("there is no log to continue: {}{hint}", describe_outcome(&before.outcome))
+        let Reading { contents: before, log: placed } = self.image.read()?;
+        let (Some(placed), Some(location), StartOutcome::Continues(log)) = (&placed, &before.location, &before.outcome)
+        else {
+            let is_absent = matches!(before.outcome, StartOutcome::NoLog(_) | StartOutcome::BeginsEmpty(_));
+            let what = if is_absent { "there is no log to continue" } else { "nothing was changed" };
+            bail!("{what}: {}", describe_outcome(&before.outcome))
         };
+        if let Some(gaps) = placed.gaps.as_ref().filter(|_| !self.image.gaps_erased) {
+            bail!("a part of the log may be missing: {}", gaps.explain(&placed.dump));
+        }
         let node = location.owner.node;
         ensure!(!log.needs_reset, "the log must be reset first: start node {node} once, and stop it");
         let bootstrap = Bootstrap { id: random(), voters: self.voters(node, log)? };
 
         // A log that cannot be continued, for instance because it is full, must stay as it is.
-        let pages = location.start..location.end() as usize;
-        let mut flash = MockFlash::from_image(location.geometry, &bytes[pages.clone()]);
-        Survivor { location, bootstrap, target: Target::Image(&mut flash) }.write()?;
-        bytes[pages].copy_from_slice(flash.image());
-        let after = Contents::read(&bytes, LogLocation { is_erased_known: true, ..*location })?;
+        let pages = placed.bytes(location.geometry.erased);
+        let mut flash = MockFlash::from_image(location.geometry, &pages);
+        // On flash, a node takes any other salt for the number of another board.
+        let salt = if placed.placement.is_file { random() } else { before.newest_salt() };
+        Survivor { location, bootstrap, target: Target::Image(&mut flash, salt) }.write()?;
+        let after = Contents::read(flash.image(), *location)?;
         let StartOutcome::Continues(continued) = &after.outcome else {
             bail!("the changed log would be invalid, so nothing was written: {}", describe_outcome(&after.outcome))
         };
-        print(plan(location.owner, log, continued));
+        print(describe_notes(&before) + &plan(location.owner, log, continued));
+        check_change(placed, &before, &pages, flash.image())?;
 
         match &self.output {
             _ if !self.force => print("\nNothing was written. Add --force to write."),
             Some(output) => {
+                let Flashable { bytes, advice } = Flashable::new(placed, flash.image(), output)?;
                 write_new(output, &bytes).with_context(|| format!("cannot write {}", output.display()))?;
-                print(format_args!("\nWritten to {}. Start node {node} with it.", output.display()));
+                print(format_args!("\nWritten to {}. {advice} Then start node {node}.", output.display()));
             }
             None if is_folder => {
                 Survivor { location, bootstrap, target: Target::Folder(&self.image.path) }.write()?;
                 print(format_args!("\nWritten. Start node {node}."));
+            }
+            None if placed.placement.is_file => {
+                bail!(
+                    "name the folder of the log to change it there, or name a new file for the changed image: --output FILE"
+                )
             }
             None => bail!("name a new file for the changed image: --output FILE"),
         }
@@ -117,6 +140,7 @@ impl Recover {
 fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
     let (node, old, new) = (owner.node, before.members().all(), after.members().voters);
     let mut text = format!("log of node {node} of cluster {:#010x}\n", owner.cluster.0);
+    let _ = writeln!(text, "bootstrap id: {:#010x}; the change draws a new one", before.bootstrap_id);
     let _ = writeln!(text, "last entry: {} of term {}", before.last, before.terms.last_term());
     let _ = writeln!(text, "before: {}", describe_state(before));
     let _ = writeln!(text, "after:  {}\n", describe_state(after));
@@ -150,12 +174,12 @@ impl LogAction for Survivor<'_> {
         let LogLocation { owner, layout, geometry, .. } = *self.location;
         let bootstrap = &self.bootstrap;
         match &mut self.target {
-            Target::Image(flash) => {
+            Target::Image(flash, salt) => {
                 let log = PagedLog::<_, PAGES, WORD, RECORD>::new(&mut **flash, owner, layout);
                 if let Err(LayoutError::PageTooSmall(_)) = log {
                     return Ok(None);
                 }
-                append(&mut log?.with_salt(random()), owner, bootstrap)?;
+                append(&mut log?.with_salt(*salt), owner, bootstrap)?;
             }
             Target::Folder(folder) => {
                 let size = FileSize {

@@ -3,12 +3,12 @@
 use anyhow::{Result, bail};
 use embassy_futures::block_on;
 use quoring::store::LogStore;
-use quoring::store::medium::Geometry;
 use quoring::store::paged::{Error, Finding, LayoutError, Origin, PageHeader, PagedLog, SnapshotHeader};
 use quoring_core::{Recovered, Recovery, RequestId};
 use quoring_ring::{DEFAULT_CRC32C, HEADER, Header, Kind, extend};
 
 use super::image::{Image, LogLocation};
+use super::no_log::other_version;
 use super::record_limit::{LogAction, with_record_limit};
 
 /// The largest number of pages of a log.
@@ -26,6 +26,8 @@ pub(crate) struct Contents {
     /// The finished snapshots, each with the number of its slot.
     pub(super) snapshots: Vec<(u8, SnapshotHeader)>,
     pub(crate) outcome: StartOutcome,
+    /// Remarks about the file.
+    pub(crate) notes: Vec<String>,
 }
 
 /// What a node would do if it started from the image.
@@ -39,6 +41,10 @@ pub(crate) enum StartOutcome {
     Refuses(String),
     /// It refuses to start, because the image contains no log.
     NoLog(String),
+    /// It is unknown, because the file lacks this part of the log.
+    Incomplete(String),
+    /// It is unknown, because the log cannot be read for this reason.
+    Unreadable(String),
 }
 
 /// A page of the log.
@@ -57,7 +63,7 @@ pub(super) enum PageState {
     Free { is_erased: bool },
     /// The page header has another version.
     OtherVersion,
-    /// The image ends before the end of this page.
+    /// The file lacks bytes of this page.
     Missing,
 }
 
@@ -130,38 +136,19 @@ pub(super) struct EntryRange {
 impl Contents {
     /// Returns the contents of an image in which no log was found.
     pub(super) const fn without_log(outcome: StartOutcome) -> Self {
-        Self { location: None, pages: Vec::new(), snapshots: Vec::new(), outcome }
+        Self { location: None, pages: Vec::new(), snapshots: Vec::new(), outcome, notes: Vec::new() }
     }
 
-    /// Reads the log. If the value of erased bytes is not known, both values are tried: with the
-    /// right one, more batches are found.
+    /// Reads the log whose pages are these bytes.
     pub(crate) fn read(bytes: &[u8], location: LogLocation) -> Result<Self> {
-        let contents = Self::read_as(bytes, location)?;
-        if location.is_erased_known {
-            return Ok(contents);
-        }
-        let geometry = Geometry { erased: Some(0x00), ..location.geometry };
-        let other = Self::read_as(bytes, LogLocation { geometry, ..location })?;
-        Ok(if other.batches() > contents.batches() { other } else { contents })
-    }
-
-    fn read_as(bytes: &[u8], location: LogLocation) -> Result<Self> {
-        let mut reader = Reader { image: Image::new(bytes, &location), location };
+        let mut reader = Reader { image: Image { bytes, geometry: location.geometry }, location };
         let mut contents = with_record_limit(location.geometry.page, &mut reader)?;
-        let pages = bytes.get(location.start..).unwrap_or_default().chunks(location.geometry.page as usize);
+        let pages = bytes.chunks(location.geometry.page as usize);
         for (page, bytes) in contents.pages.iter_mut().zip(pages) {
             if let (PageState::Free { is_erased }, Some(erased)) = (&mut page.state, location.geometry.erased) {
                 *is_erased = bytes.iter().all(|&byte| byte == erased);
             }
             page.add_previews(bytes);
-        }
-        if location.end() > bytes.len() as u64 {
-            let reason = format!("the image ends at byte {} of {}", bytes.len(), location.end());
-            contents.outcome = StartOutcome::Refuses(reason);
-            let present = ((bytes.len() - location.start) as u64 / u64::from(location.geometry.page)) as u32;
-            for page in contents.pages.iter_mut().filter(|page| page.number >= present) {
-                (page.state, page.items) = (PageState::Missing, Vec::new());
-            }
         }
         Ok(contents)
     }
@@ -174,7 +161,18 @@ impl Contents {
         Some(newest.div_ceil(location.layout.log_pages.into()))
     }
 
-    fn batches(&self) -> usize {
+    /// Whether the page with this number has a header of the log.
+    pub(crate) fn has_header(&self, number: usize) -> bool {
+        self.pages.get(number).and_then(Page::header).is_some()
+    }
+
+    /// Returns the salt of the newest page. On flash, it names the board.
+    pub(crate) fn newest_salt(&self) -> u32 {
+        let headers = self.pages.iter().filter_map(Page::header);
+        headers.max_by_key(|header| (header.last_rank, header.sequence)).map_or(0, |header| header.salt)
+    }
+
+    pub(super) fn batches(&self) -> usize {
         self.pages.iter().map(Page::batches).sum()
     }
 
@@ -295,6 +293,12 @@ impl LogAction for Reader<'_> {
                 Err(error) => StartOutcome::Refuses(error.to_string()),
             },
             Err(Error::TooLarge(size)) => bail!("a record of {size} bytes is too large for pages of this size"),
+            Err(Error::Version(version)) => other_version("a page", version.into()),
+            // The store would advise to begin anew, but only this copy of the log may be damaged.
+            Err(Error::Corrupt { page, offset, damage }) => StartOutcome::Refuses(format!(
+                "page {page} is damaged at byte {offset}: {damage}; read or copy the log again, \
+                 and if the damage is still there, see \"Operations\" in the guide"
+            )),
             Err(error) => StartOutcome::Refuses(error.to_string()),
         };
         contents.find_roles();

@@ -18,6 +18,12 @@ pub(super) fn text(contents: &Contents, entries: bool) -> String {
     let mut text = String::new();
     if let Some(location) = &contents.location {
         text += &heading(location);
+        if let StartOutcome::Continues(recovered) = &contents.outcome
+            && recovered.bootstrap_id > 0
+        {
+            let id = recovered.bootstrap_id;
+            let _ = writeln!(text, "bootstrap id: {id:#010x}, drawn when the cluster began; equal in all its logs");
+        }
         if let Some(erases) = contents.erases_per_page() {
             let _ = writeln!(text, "wear: about {} per page", count(erases as usize, "erase", "erases"));
         }
@@ -38,7 +44,15 @@ pub(super) fn text(contents: &Contents, entries: bool) -> String {
             snapshot.length, last.index, last.term
         );
     }
-    text + "\n" + &describe_outcome(&contents.outcome)
+    if !text.is_empty() {
+        text.push('\n');
+    }
+    text + &describe_notes(contents) + &describe_outcome(&contents.outcome)
+}
+
+/// Returns a line for each remark about the file.
+pub(crate) fn describe_notes(contents: &Contents) -> String {
+    contents.notes.iter().map(|note| format!("note: {note}\n")).collect()
 }
 
 /// Returns the contents as a JSON object, with all records if `entries` is true.
@@ -56,6 +70,7 @@ pub(super) fn value(contents: &Contents, entries: bool) -> Value {
         "snapshots": snapshots.collect::<Vec<Value>>(),
         "can_start": contents.outcome.can_start(),
         "result": describe_outcome(&contents.outcome),
+        "notes": contents.notes,
         "state": match &contents.outcome {
             StartOutcome::Continues(recovered) => state_value(recovered),
             _ => Value::Null,
@@ -64,7 +79,8 @@ pub(super) fn value(contents: &Contents, entries: bool) -> Value {
 }
 
 fn heading(location: &LogLocation) -> String {
-    let LogLocation { start, geometry, owner, layout, .. } = location;
+    let LogLocation { format, start, geometry, owner, layout } = location;
+    let start = format.place(*start);
     let Geometry { word, page, erased, .. } = geometry;
     let erased = erased.map_or_else(|| "no erasing".into(), |byte| format!("erased to {byte:#04x}"));
     let snapshots = match layout.snapshot_pages {
@@ -72,7 +88,7 @@ fn heading(location: &LogLocation) -> String {
         pages => format!("2 snapshots of {}", count(pages.into(), "page", "pages")),
     };
     format!(
-        "log of node {} of cluster {:#010x}\n{} pages of {page} bytes from byte {start} on, {snapshots}; words of {word} bytes, {erased}\n",
+        "log of node {} of cluster {:#010x}\n{} pages of {page} bytes from {start} on, {snapshots}; words of {word} bytes, {erased}\n",
         owner.node, owner.cluster.0, layout.log_pages
     )
 }
@@ -81,7 +97,7 @@ fn summary(page: &Page) -> String {
     let (header, role) = match &page.state {
         PageState::InUse { header, role } => (header, role),
         PageState::OtherVersion => return "a page header of another version".into(),
-        PageState::Missing => return "missing: the image is too short".into(),
+        PageState::Missing => return "missing: the file lacks all or a part of it".into(),
         PageState::Free { is_erased: false } => return "free, to be erased before use".into(),
         PageState::Free { is_erased: true } => return "free".into(),
     };
@@ -142,10 +158,11 @@ fn describe_record(record: &FoundRecord) -> String {
     let (header, name) = (&record.header, name(record.header.kind));
     if let Some(index) = record.index {
         let content = match &record.preview {
-            Some(bytes) if header.kind == Kind::Configuration => Members::decode(bytes)
-                .map_or_else(String::new, |(bootstrap_id, members)| {
-                    format!(": {}", describe_cluster(bootstrap_id, &members))
-                }),
+            Some(bytes) if header.kind == Kind::Configuration => {
+                Members::decode(bytes).map_or_else(String::new, |(bootstrap_id, members)| {
+                    format!(": bootstrap id {bootstrap_id:#010x}, {}", describe_cluster(bootstrap_id, &members))
+                })
+            }
             Some(bytes) if !bytes.is_empty() => {
                 // In these entries a request id precedes the command.
                 let id = if matches!(header.kind, Kind::Session | Kind::Stream) { RequestId::SIZE } else { 0 };
@@ -209,7 +226,7 @@ const fn name(kind: Kind) -> &'static str {
 
 fn describe_cluster(bootstrap_id: u32, members: &Members) -> String {
     let loss = if continues_after_loss(bootstrap_id) { ", which continues after the loss of a majority" } else { "" };
-    format!("cluster {bootstrap_id:#010x} with {members}{loss}")
+    format!("a cluster with {members}{loss}")
 }
 
 /// Returns whether the cluster continues the log of one that had lost its majority.
@@ -223,6 +240,8 @@ pub(crate) fn describe_outcome(outcome: &StartOutcome) -> String {
         StartOutcome::BeginsEmpty(reason) => format!("a node begins an empty log: {reason}"),
         StartOutcome::Refuses(reason) => format!("a node refuses to start: {reason}"),
         StartOutcome::NoLog(reason) => format!("this is not a log: {reason}"),
+        StartOutcome::Incomplete(reason) => format!("a part of the log is missing: {reason}"),
+        StartOutcome::Unreadable(reason) => format!("the log cannot be read: {reason}"),
     }
 }
 
@@ -247,11 +266,11 @@ pub(crate) fn describe_state(recovered: &Recovered) -> String {
 }
 
 fn location_value(location: &LogLocation, erases_per_page: Option<u32>) -> Value {
-    let LogLocation { start, geometry, owner, layout, .. } = location;
+    let LogLocation { format, start, geometry, owner, layout } = location;
     json!({
         "cluster": owner.cluster.0, "node": owner.node.get(), "offset": start, "word": geometry.word, "page": geometry.page,
         "erased": geometry.erased, "log_pages": layout.log_pages, "snapshot_pages": layout.snapshot_pages,
-        "erases_per_page": erases_per_page,
+        "erases_per_page": erases_per_page, "format": format.name(),
     })
 }
 
