@@ -4,19 +4,21 @@
 //! |---|---|
 //! | `parts` | finds a recording in a dump of the RAM or in the log of a debug probe |
 //! | `repeat` | gives the recorded inputs to a core, and compares the states |
+//! | `guard` | turns a failed assertion of that core into an error |
 //! | `join` | the common time of several boards, and the frames between them |
 
+mod guard;
 mod join;
 mod parts;
 mod repeat;
 #[cfg(test)]
 mod tests;
 
-use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 
+use crate::cli::dump::{FILE_LIMIT, read_file};
 use crate::pictures::events::RunEvent;
 
 /// What boards have recorded, repeated on this computer.
@@ -36,12 +38,11 @@ pub struct Repetition {
 /// them.
 ///
 /// # Errors
-/// A file cannot be read, or contains no usable recording.
+/// A file cannot be read, has more than 256 MiB, or contains no usable recording.
 pub fn repeat(files: &[PathBuf]) -> Result<Repetition> {
     let mut boards = Vec::new();
     for file in files {
-        let bytes = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-        let board = parts::find(&bytes).and_then(|parts| repeat::repeat(&parts));
+        let board = parts::find(read_file(file, FILE_LIMIT)?).and_then(|parts| repeat::repeat(&parts));
         boards.push(board.with_context(|| format!("cannot use {}", file.display()))?);
     }
     Ok(Repetition {

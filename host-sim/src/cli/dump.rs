@@ -7,7 +7,7 @@
 //! | `kind` | names for files that are no dumps |
 
 mod elf;
-pub(super) mod intel_hex;
+pub(crate) mod intel_hex;
 pub(crate) mod kind;
 pub(super) mod srec;
 pub(crate) mod text;
@@ -84,12 +84,12 @@ impl Dump {
             Some(uf2::read(&file))
         } else if elf::is_elf(&file) {
             elf::read(&file).transpose()
+        } else if text::has_records(&file, ':') {
+            Some(intel_hex::read(&text::decode(&file)))
+        } else if text::has_records(&file, 'S') {
+            Some(srec::read(&text::decode(&file)))
         } else {
-            match text::first_record(&file) {
-                Some(b':') => Some(intel_hex::read(&text::decode(&file))),
-                Some(b'S') => Some(srec::read(&text::decode(&file))),
-                _ => None,
-            }
+            None
         };
         match decoded {
             Some(dump) => dump?.sorted(),

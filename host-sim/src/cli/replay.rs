@@ -19,7 +19,8 @@ use crate::run::{Outputs, run};
 #[derive(Clone, Debug, Args)]
 pub(super) struct Replay {
     /// Repeat what boards have recorded instead of a simulation. Each file is from one board: a
-    /// dump of its RAM with a `RamRecorder`, or the output of a `DefmtRecorder`.
+    /// dump of its RAM with a `RamRecorder`, or the output of a `DefmtRecorder`. A dump can be
+    /// raw, Intel HEX, S-records, UF2 or ELF. A file has at most 256 MiB.
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["trace", "images", "file"])]
     recording: Vec<PathBuf>,
     #[command(flatten)]

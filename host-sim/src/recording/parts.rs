@@ -1,7 +1,16 @@
 //! Finds the parts of a recording in a file.
 
-use anyhow::{Context, Result, bail};
-use quoring_core::recording::MAGIC;
+use anyhow::{Context, Result, bail, ensure};
+use memchr::memmem;
+use quoring_core::recording::{MAGIC, START};
+
+use super::repeat::{READ_AGAIN, RecordedItem};
+use crate::cli::dump::{Dump, DumpFormat, kind, text};
+
+/// Size in bytes of the length before each part in RAM.
+const LENGTH: usize = 4;
+/// Size in bytes of the smallest `RamRecorder`.
+const SMALLEST: usize = 1024;
 
 /// A recording.
 #[derive(PartialEq, Eq, Debug)]
@@ -12,48 +21,139 @@ pub(super) struct Parts {
     pub(super) lost: usize,
 }
 
+/// The memory of a `RamRecorder`, whose documentation describes it.
+struct RecorderMemory<'d> {
+    lost: usize,
+    /// The start of the node, with its length.
+    start: &'d [u8],
+    ring: &'d [u8],
+    oldest: usize,
+    used: usize,
+}
+
 /// Returns the recording in this file: a dump of the RAM, or the log of a debug probe.
-pub(super) fn find(file: &[u8]) -> Result<Parts> {
-    match file.windows(MAGIC.len()).position(|bytes| bytes == MAGIC) {
-        Some(start) => in_ram(&file[start + MAGIC.len()..]),
-        None => Ok(Parts { parts: in_text(&String::from_utf8_lossy(file))?, lost: 0 }),
+pub(super) fn find(file: Vec<u8>) -> Result<Parts> {
+    let packed = kind::describe_packed(&file);
+    let dump = Dump::decode(file)?;
+    let found = in_dump(&dump);
+    match (packed, &dump.defect) {
+        (Some(packed), _) if found.is_err() => bail!(packed),
+        (_, Some(defect)) => found.with_context(|| defect.clone()),
+        _ => found,
     }
 }
 
-/// Reads the memory of a `RamRecorder`, whose documentation describes it.
-fn in_ram(dump: &[u8]) -> Result<Parts> {
-    let (numbers, memory) = dump.split_first_chunk::<20>().context("the dump ends too early")?;
-    let [size, lost, pinned, oldest, used] =
-        [0, 4, 8, 12, 16].map(|at| numbers[at..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes) as usize));
-    let memory = memory.get(..size).context("the dump ends before the memory of the recorder does")?;
-    let (start, ring) = memory.split_at_checked(pinned).context("the recorder is damaged")?;
-    let ring = ring.iter().cycle().skip(oldest).take(used);
-    let bytes: Vec<u8> = start.iter().chain(ring).copied().collect();
-    let (mut rest, mut parts) = (&bytes[..], Vec::new());
-    while let Some((length, next)) = rest.split_first_chunk() {
-        // The newest part may be incomplete.
-        let Some((part, next)) = next.split_at_checked(u32::from_le_bytes(*length) as usize) else { break };
-        parts.push(part.to_vec());
-        rest = next;
+fn in_dump(dump: &Dump) -> Result<Parts> {
+    // The program and its stack have copies of the first bytes of a recorder.
+    let mut first_error = None;
+    for (_, bytes) in dump.segments() {
+        for at in memmem::find_iter(bytes, &MAGIC) {
+            match RecorderMemory::new(&bytes[at + MAGIC.len()..]) {
+                Ok(memory) => return memory.parts(),
+                Err(error) => _ = first_error.get_or_insert(error),
+            }
+        }
     }
-    Ok(Parts { parts, lost })
+    if let Some(error) = first_error {
+        bail!(error);
+    }
+    let text = if dump.format == DumpFormat::Raw { text::decode(dump.bytes()) } else { "".into() };
+    let parts = in_text(&text)?;
+    ensure!(!parts.is_empty(), describe_without_recording(dump));
+    Ok(Parts { parts, lost: 0 })
+}
+
+/// Says what a dump without a recording is.
+fn describe_without_recording(dump: &Dump) -> String {
+    let name = &MAGIC[..MAGIC.len() - 2];
+    if dump.bytes().is_empty() {
+        "it is empty; read the RAM again".into()
+    } else if dump.find(name).next().is_some() {
+        "its recorder is damaged, cut off, or of another version of Quoring".into()
+    } else if dump.find(b"QPL").nth(1).is_some() && dump.format != DumpFormat::Elf {
+        "it contains no recording, but seems to contain a log, which `quoring inspect` shows".into()
+    } else {
+        let kind = kind::describe(dump.bytes()).map_or_else(String::new, |kind| format!(" ({kind})"));
+        format!("it contains no recording{kind}; is the recorder in the `Config` of the node, and in the dump?")
+    }
+}
+
+impl<'d> RecorderMemory<'d> {
+    /// Reads and checks what follows the magic number.
+    fn new(dump: &'d [u8]) -> Result<Self, String> {
+        let (numbers, memory) = dump
+            .split_first_chunk::<20>()
+            .ok_or("the dump ends in the header of the recorder; read more of the RAM")?;
+        let [size, lost, pinned, oldest, used] =
+            [0, 1, 2, 3, 4].map(|field| u32::from_le_bytes(numbers.as_chunks().0[field]) as usize);
+        let ring = size.saturating_sub(pinned);
+        // The oldest part moves only when one is lost.
+        let is_ring = oldest < ring && used <= ring && (lost > 0 || oldest == 0);
+        if size < SMALLEST || !is_ring || pinned + used == 0 {
+            return Err(format!(
+                "the header of the recorder is damaged: size {size}, lost {lost}, pinned {pinned}, oldest {oldest} \
+                 and used {used} do not fit together; {READ_AGAIN}"
+            ));
+        }
+        let Some(memory) = memory.get(..size) else {
+            return Err(format!(
+                "the dump has only {} of the {size} bytes of the recorder; read more of the RAM, unless this size \
+                 is damaged",
+                memory.len()
+            ));
+        };
+        let (start, ring) = memory.split_at(pinned);
+        Ok(Self { lost, start, ring, oldest, used })
+    }
+
+    fn parts(&self) -> Result<Parts> {
+        let ring = self.ring.iter().cycle().skip(self.oldest).take(self.used);
+        let bytes: Vec<u8> = self.start.iter().chain(ring).copied().collect();
+        let (mut rest, mut parts) = (&bytes[..], Vec::new());
+        while let Some((length, next)) = rest.split_first_chunk::<LENGTH>() {
+            let length = u32::from_le_bytes(*length) as usize;
+            let damaged = || format!("the length of part {} is damaged; {READ_AGAIN}", parts.len() + 1);
+            let is_pinned = parts.is_empty() && !self.start.is_empty();
+            ensure!(length > 0 && (!is_pinned || LENGTH + length == self.start.len()), damaged());
+            let Some((part, next)) = next.split_at_checked(length) else {
+                // The newest part may be incomplete, but then it is not a whole item.
+                ensure!(RecordedItem::take(next).is_none(), damaged());
+                break;
+            };
+            parts.push(part.to_vec());
+            rest = next;
+        }
+        Ok(Parts { parts, lost: self.lost })
+    }
 }
 
 /// Reads the lines that a `DefmtRecorder` has written, among others.
 fn in_text(text: &str) -> Result<Vec<Vec<u8>>> {
     let mut parts: Vec<Vec<u8>> = Vec::new();
-    for line in text.lines() {
-        if line.contains("quoring part") {
+    // The announced length of the newest part, and the first line of an incomplete part before it.
+    let (mut length, mut begun_at, mut incomplete) = (None, 0, None);
+    let mut lines = (1..).zip(text.lines()).peekable();
+    while let Some((number, line)) = lines.next() {
+        if let Some((_, announced)) = line.split_once("quoring part") {
+            incomplete = parts.pop_if(|part| length.is_some_and(|length| part.len() < length)).map(|_| begun_at);
+            let mut numbers = announced.trim_start().split(|c: char| !c.is_ascii_digit());
+            (length, begun_at) = (numbers.next().and_then(|digits| digits.parse().ok()), number);
             parts.push(Vec::new());
         } else if let (Some((_, bytes)), Some(part)) = (line.split_once("quoring bytes ["), parts.last_mut()) {
-            let bytes = bytes.split(']').next().unwrap_or_default().split(',');
-            let bytes: Option<Vec<u8>> = bytes.map(|byte| byte.trim().parse().ok()).collect();
-            part.extend(bytes.with_context(|| format!("this line is damaged: {line}"))?);
+            let bytes = bytes.split_once(']').map(|(bytes, _)| bytes.split(',').map(|byte| byte.trim().parse().ok()));
+            match bytes.and_then(Iterator::collect::<Option<Vec<u8>>>) {
+                Some(bytes) => part.extend(bytes),
+                // The file was cut off here.
+                None if lines.peek().is_none() => {}
+                None => bail!("line {number} is damaged; the lines before it can be repeated on their own"),
+            }
+            // Only a restart of the board interrupts a part.
+            if let Some(line) = incomplete.take().filter(|_| part.first() != Some(&START)) {
+                bail!("the part in line {line} lacks bytes; the lines before it can be repeated on their own");
+            }
         }
     }
-    if parts.is_empty() {
-        bail!("it contains no recording; is the recorder in the `Config` of the node?");
-    }
+    parts.pop_if(|part| part.len() < length.unwrap_or(1));
     Ok(parts)
 }
 
@@ -82,8 +182,8 @@ mod tests {
                 let lost = number.saturating_sub(9);
                 let newest = (lost + 1..=number).map(|number| vec![first + number; 90]);
                 let parts = [vec![first; 100]].into_iter().chain(newest).collect();
-                assert_eq!(find(&ram).unwrap(), Parts { parts, lost: lost.into() });
-                assert!(find(&ram[..1100]).is_err());
+                assert_eq!(find(ram.clone()).unwrap(), Parts { parts, lost: lost.into() });
+                assert!(find(ram[..1100].into()).is_err());
             }
         }
     }
@@ -92,7 +192,23 @@ mod tests {
     fn the_lines_of_a_debug_probe_are_found_among_others() {
         let log = "0.1 INFO hello\n0.2 quoring part 3\n0.2 quoring bytes [1, 2]\nother\n0.2 quoring bytes [255]\n\
                    quoring part 1\nquoring bytes [7] (main.rs:3)\n";
-        assert_eq!(find(log.as_bytes()).unwrap().parts, [vec![1, 2, 255], vec![7]]);
-        assert!(find(b"nothing").is_err() && find(b"quoring part 1\nquoring bytes [x]").is_err());
+        assert_eq!(find(log.into()).unwrap().parts, [vec![1, 2, 255], vec![7]]);
+        assert!(find("nothing".into()).is_err() && find("quoring part 1\nquoring bytes [x]".into()).is_err());
+        let utf16 = format!("\u{FEFF}{}", log.replace('\n', "\r\n"));
+        let utf16 = utf16.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(find(utf16).unwrap(), find(log.into()).unwrap());
+    }
+
+    #[test]
+    fn only_the_end_of_the_file_or_a_restart_may_interrupt_a_part() {
+        let first = "quoring part 1\nquoring bytes [0]\n";
+        let second = "quoring part 2\nquoring bytes [1, 25]";
+        for length in 0..second.len() {
+            assert_eq!(find([first, &second[..length]].concat().into()).unwrap().parts, [[0]], "{length}");
+        }
+        let interrupted = format!("{first}quoring part 9\nquoring bytes [1]\n");
+        assert_eq!(find([&interrupted, first].concat().into()).unwrap().parts, [[0], [0]]);
+        let error = find([&interrupted, second].concat().into()).unwrap_err().to_string();
+        assert!(error.starts_with("the part in line 3 lacks bytes"), "{error}");
     }
 }

@@ -9,8 +9,22 @@ use quoring_core::wire::StateDigest;
 use quoring_core::{ClusterId, Instant, Late, NodeId, Progress, Raft, Rejection, RequestId, Transmit};
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
+use super::guard::guarded;
 use super::parts::Parts;
 use crate::pictures::events::{Happening, NodeRole, NodeState};
+
+/// Size in bytes of the largest ring of a node whose recording is repeated.
+const RING_LIMIT: u32 = 64 << 20;
+/// The largest number of entries that this ring can find.
+const SLOT_LIMIT: u32 = 1 << 22;
+/// Size in bytes of the largest frame.
+const FRAME_LIMIT: u32 = 1 << 20;
+/// The sum in bytes of the rings and frames of all starts, each of which must be cleared.
+const TOTAL_LIMIT: u64 = 4 << 30;
+
+/// The advice for a damaged recording.
+pub(super) const READ_AGAIN: &str =
+    "read the RAM again while the board is halted, or take the recording of another board";
 
 /// What happened on a board.
 #[derive(Debug)]
@@ -48,42 +62,73 @@ fn admit(command: &[u8]) -> Result<(), Rejection> {
 /// Repeats the recording of one board. It can contain several starts of the node.
 pub(super) fn repeat(Parts { parts, lost }: &Parts) -> Result<Board> {
     let is_start = |part: &Vec<u8>| part.first() == Some(&START);
-    ensure!(parts.first().is_some_and(is_start), "it does not contain the start of the node");
-    let mut board: Option<Board> = None;
+    ensure!(
+        parts.first().is_some_and(is_start),
+        "it does not contain the start of the node: it is damaged, or its beginning was not saved"
+    );
+    let (mut board, mut number, mut total): (Option<Board>, _, _) = (None, 1, 0);
     for run in parts.chunk_by(|_, next| !is_start(next)) {
         let start: Start = postcard::from_bytes(run[0].get(1..).unwrap_or_default())
-            .map_err(|_| anyhow!("it was made by another version of Quoring"))?;
+            .map_err(|_| anyhow!("the start of the node is damaged, or was recorded by another version of Quoring"))?;
+        total += check_start(&start)?;
+        ensure!(
+            total <= TOTAL_LIMIT,
+            "the rings of all its starts exceed the limit of {} GiB; divide it at a start of the node",
+            TOTAL_LIMIT >> 30
+        );
         let config = start.config(admit);
-        let (id, cluster, nodes) = (config.id, config.cluster, config.nodes());
+        let (id, cluster, nodes) = (config.id, config.cluster, config.nodes().with(config.id));
         let nodes = nodes.iter().map(|node| usize::from(node.get()) + 1).max().unwrap_or(0);
         let difference = (*lost > 0).then(|| {
             format!("The recorder of node {id} has overwritten {lost} parts: its run cannot be repeated, only shown")
         });
         let board = board.get_or_insert(Board { id, nodes, cluster, events: Vec::new(), inputs: 0, difference });
         ensure!(board.id == id, "it contains two nodes, {} and {id}", board.id);
-        board.repeat_run(&start, &run[1..])?;
+        let repeated = guarded(|| board.repeat_run(&start, &run[1..], &mut number));
+        let repeated = repeated.unwrap_or_else(|cause| Err(anyhow!("no node can get such an input ({cause})")));
+        repeated.map_err(|cause| anyhow!("it is damaged in or before part {number}: {cause}; {READ_AGAIN}"))?;
+        number += 1;
     }
     board.context("it is empty")
 }
 
+/// Checks a start before its sizes decide about memory. Returns the bytes that it needs.
+fn check_start(start: &Start) -> Result<u64> {
+    let ((ring, slots), frame, id) = (start.ring, start.frame_limit, start.config(admit).id.get());
+    ensure!(
+        ring <= RING_LIMIT && slots <= SLOT_LIMIT && frame <= FRAME_LIMIT,
+        "the start of the node is damaged, or too large: its ring has {ring} bytes and {slots} entries, and its \
+         frames {frame} bytes; the limits are {} MiB, {SLOT_LIMIT} entries and {} MiB",
+        RING_LIMIT >> 20,
+        FRAME_LIMIT >> 20
+    );
+    ensure!(NodeId::new(id).is_some(), "the start of the node is damaged: there is no node {id}; {READ_AGAIN}");
+    Ok(u64::from(ring) + u64::from(slots) * 4 + u64::from(frame))
+}
+
 /// A part of a recording after its start.
 #[derive(Clone, Copy)]
-enum RecordedItem<'i> {
+pub(super) enum RecordedItem<'i> {
     Input(Input<'i>),
     Digest(StateDigest),
 }
 
 impl<'i> RecordedItem<'i> {
-    /// Returns the microseconds since the item before, and the item.
+    /// Decodes a whole part. Returns the microseconds since the item before, and the item.
     fn decode(part: &'i [u8]) -> Option<(u64, Self)> {
-        match part.split_first()? {
+        Self::take(part).and_then(|(elapsed, item, rest)| rest.is_empty().then_some((elapsed, item)))
+    }
+
+    /// Decodes the item at the beginning of some bytes, and also returns the rest of them.
+    pub(super) fn take(bytes: &'i [u8]) -> Option<(u64, Self, &'i [u8])> {
+        match bytes.split_first()? {
             (&INPUT, bytes) => {
-                let TimedInput { elapsed, input } = postcard::from_bytes(bytes).ok()?;
-                Some((elapsed, Self::Input(input)))
+                let (TimedInput { elapsed, input }, rest) = postcard::take_from_bytes(bytes).ok()?;
+                Some((elapsed, Self::Input(input), rest))
             }
             (&DIGEST, bytes) => {
-                let (index, value) = postcard::from_bytes(bytes).ok()?;
-                Some((0, Self::Digest(StateDigest { index, value })))
+                let ((index, value), rest) = postcard::take_from_bytes(bytes).ok()?;
+                Some((0, Self::Digest(StateDigest { index, value }), rest))
             }
             _ => None,
         }
@@ -102,19 +147,22 @@ struct RepeatedCore<'a, 'r> {
 }
 
 impl Board {
-    /// Repeats a run from the start of the node to its end.
-    fn repeat_run(&mut self, start: &Start, items: &[Vec<u8>]) -> Result<()> {
+    /// Repeats a run from the start of the node to its end. `number` is that of the start among all
+    /// parts, and follows the part that is repeated.
+    fn repeat_run(&mut self, start: &Start, parts: &[Vec<u8>], number: &mut usize) -> Result<()> {
         let config = start.config(admit);
-        let items: Option<Vec<_>> = items.iter().map(|part| RecordedItem::decode(part)).collect();
-        let items = items.context("a part of it is damaged")?;
+        let items: Vec<_> = parts.iter().map_while(|part| RecordedItem::decode(part)).collect();
+        if items.len() < parts.len() {
+            *number += items.len() + 1;
+            bail!("this part is no input that this version of Quoring knows");
+        }
         let rejected = items.iter().filter_map(|(_, item)| match *item {
             RecordedItem::Input(Input::Rejected(crc, rejection)) => Some((crc, rejection)),
             _ => None,
         });
         REJECTED.set(rejected.collect());
         let (bytes, slots) = start.ring;
-        let mut storage =
-            HeapStorage::new(bytes as usize, slots as usize).context("the sizes of its ring are damaged")?;
+        let mut storage = HeapStorage::new(bytes as usize, slots as usize).context("no ring has these sizes")?;
         let ring = storage.split(start.recovered.origin(config.origin), Checksum::new(config.cluster.0, config.crc));
         let mut peers = vec![Progress::EMPTY; NodeId::COUNT];
         let (mut memory, mut forward_buffer) = (Late::Empty, vec![0; 1 << 16]);
@@ -125,7 +173,7 @@ impl Board {
             Ok(raft) => raft,
             // The board refused its configuration, too.
             Err(_) if items.is_empty() => return Ok(()),
-            Err(error) => bail!("its configuration is damaged: {error}"),
+            Err(error) => bail!("no node starts with this configuration: {error}"),
         };
         let mut core = RepeatedCore {
             raft,
@@ -140,7 +188,8 @@ impl Board {
         self.add(now.0, Happening::State { node, state: NodeState::without_log(NodeRole::Starting, 0) });
         let (mut recorded, mut repeated) = (Summary::default(), Summary::default());
         for (elapsed, item) in items {
-            now.0 += elapsed;
+            *number += 1;
+            now.0 = now.0.checked_add(elapsed).context("its time is impossible")?;
             match item {
                 RecordedItem::Input(Input::State(summary)) => {
                     recorded = summary;
@@ -159,7 +208,7 @@ impl Board {
             if self.difference.is_none() && recorded != repeated {
                 self.difference = Some(format!(
                     "Node {} differs from its repetition at {:.6} s: it was {recorded:?}, not {repeated:?}. \
-                     Another version of Quoring may have recorded it",
+                     The recording may be damaged, or of another version of Quoring",
                     self.id,
                     now.0 as f64 / 1e6
                 ));

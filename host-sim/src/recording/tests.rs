@@ -2,21 +2,24 @@ use std::sync::Mutex;
 use std::sync::mpsc;
 
 use allocation_counter::opt_out;
-use quoring::recording::Recorder;
+use quoring::recording::{RamRecorder, Recorder};
 use quoring_core::recording::{RecordedRaft, Start};
 use quoring_core::wire::StateDigest;
 use quoring_core::{Config, Late, LogIndex, NodeId, Progress};
 use quoring_ring::{Checksum, HeapStorage};
 
 use super::join::join;
-use super::parts::Parts;
+use super::parts::{Parts, find};
 use super::repeat::{Board, BoardEvent, repeat};
+use crate::cli::dump::intel_hex;
 use crate::client::workload::Workload;
 use crate::faults::FaultSet;
 use crate::faults::counts::Fault;
 use crate::options::{Options, WitnessRuns};
 use crate::outcome::Outcome;
 use crate::pictures::events::{Happening, RunEvent};
+use crate::pictures::timeline::RunPicture;
+use crate::prng::Prng;
 use crate::run::{Outputs, run};
 use crate::world::CLUSTER;
 use crate::world::trace::describe_frame;
@@ -154,4 +157,78 @@ fn the_recordings_of_three_boards_get_one_time() {
     });
     let (lost, arrived): (Vec<_>, Vec<_>) = frames.partition(Option::is_some);
     assert!(arrived.len() > 500 && lost.len() < arrived.len() / 100, "{} of {} are lost", lost.len(), arrived.len());
+}
+
+/// Returns the RAM of a recorder with the first 400 parts of a node, and the size of its header and
+/// the start of the node.
+fn ram() -> (Vec<u8>, usize) {
+    let (Parts { parts, .. }, ..) = record(3, 1, FaultSet::None);
+    let recorder = RamRecorder::<16384>::new();
+    for (number, part) in parts[..400].iter().enumerate() {
+        recorder.begin(part.len(), number == 0);
+        recorder.write(part);
+    }
+    let mut ram = Vec::new();
+    recorder.dump(|bytes| ram.extend_from_slice(bytes));
+    (ram, 28 + 4 + parts[0].len())
+}
+
+/// Repeats the recording in a file. Returns the board, or the message.
+fn replay(file: Vec<u8>) -> Result<Board, String> {
+    find(file).and_then(|parts| repeat(&parts)).map_err(|error| format!("{error:#}"))
+}
+
+#[test]
+fn a_flipped_bit_costs_little_memory_and_is_named_if_it_stops_the_repetition() {
+    let ((ram, header), mut random) = (ram(), Prng::new(1, "flips"));
+    assert_eq!(replay(ram.clone()).unwrap().difference, None);
+    let others = (0..500).map(|_| random.below(8 * ram.len() as u64) as usize);
+    let mut refused = 0;
+    for bit in (0..8 * header).chain(others) {
+        let mut flipped = ram.clone();
+        flipped[bit / 8] ^= 1 << (bit % 8);
+        let memory = allocation_counter::measure(|| match replay(flipped) {
+            Ok(board) if bit % 16 == 0 => {
+                let (nodes, events) = (board.nodes, join(&[board]));
+                let picture =
+                    RunPicture { command: String::new(), result: String::new(), is_clean: true, nodes, events };
+                assert!(!picture.html().is_empty() && !picture.perfetto().is_empty());
+            }
+            Ok(board) => assert!(board.inputs < 400, "bit {bit}"),
+            Err(message) => {
+                refused += 1;
+                assert!(
+                    message.contains("damaged") || bit < 64 && message.contains("no recording"),
+                    "{bit}: {message}"
+                );
+            }
+        });
+        assert!(memory.bytes_max < 100 << 20, "bit {bit}: {memory:?}");
+    }
+    assert!(refused > 200, "{refused}");
+}
+
+#[test]
+fn a_recording_that_is_cut_off_or_too_large_is_refused_with_the_cause() {
+    let (ram, _) = ram();
+    for length in (8..40).chain([1000, ram.len() - 1]) {
+        let message = replay(ram[..length].into()).unwrap_err();
+        assert!(message.contains("read more of the RAM"), "{length}: {message}");
+    }
+    let start: Start = postcard::from_bytes(&find(ram).unwrap().parts[0][1..]).unwrap();
+    for (ring, frame_limit) in [((1 << 31, 64), 256), ((4096, 1 << 29), 256), ((4096, 64), u32::MAX)] {
+        let mut start = start.clone();
+        (start.ring, start.frame_limit) = (ring, frame_limit);
+        let part = postcard::to_slice(&(quoring_core::recording::START, start), &mut [0; 1024]).unwrap().to_vec();
+        let message = repeat(&Parts { parts: vec![part], lost: 0 }).unwrap_err().to_string();
+        assert!(message.ends_with("the limits are 64 MiB, 4194304 entries and 1 MiB"), "{message}");
+    }
+}
+
+#[test]
+fn a_recorder_is_found_in_a_file_with_addresses_and_after_a_copy_of_its_magic_number() {
+    let (ram, _) = ram();
+    let program = [&ram[..8], &[0x5A; 100]].concat();
+    let file = intel_hex::write(&[(0x0800_0000, &program), (0x2000_0004, &ram)]);
+    assert_eq!(find(file.into()).unwrap(), find(ram).unwrap());
 }

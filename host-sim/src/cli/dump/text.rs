@@ -37,12 +37,15 @@ pub(super) fn sample(file: &[u8]) -> Option<String> {
     (!whole.is_empty() && !whole.contains(is_binary)).then(|| whole.into())
 }
 
-/// Returns `:` if the file begins with a record of Intel HEX, and `S` for an S-record.
-pub(super) fn first_record(file: &[u8]) -> Option<u8> {
-    let text = sample(file)?;
-    let (_, line) = lines(&text).next()?;
-    let (mark, digits) = line.as_bytes().split_first()?;
-    (digits.len() >= 9 && digits[..9].iter().all(u8::is_ascii_hexdigit)).then(|| mark.to_ascii_uppercase())
+/// Whether the beginning of a file consists mostly of lines with this mark and hexadecimal digits.
+pub(super) fn has_records(file: &[u8], mark: char) -> bool {
+    let text = decode(&file[..file.len().min(SAMPLE)]);
+    let is_record = |line: &&str| {
+        let digits = line.strip_prefix([mark, mark.to_ascii_lowercase()]).unwrap_or_default();
+        digits.len() >= 9 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
+    };
+    let lines = || lines(&text).map(|(_, line)| line);
+    2 * lines().filter(is_record).map(str::len).sum::<usize>() > lines().map(str::len).sum()
 }
 
 /// Returns the lines with their numbers, except for empty ones and comments.

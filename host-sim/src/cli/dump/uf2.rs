@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
+use memchr::memmem;
 
 use super::{Dump, DumpFormat};
 
@@ -25,10 +26,10 @@ const NOT_FLASH: u32 = 0x0001 | 0x1000;
 /// The flag of blocks that name a family of chips.
 const HAS_FAMILY: u32 = 0x2000;
 
-/// Whether this is UF2. Blocks that are followed by a lot of other data are a part of a raw dump.
+/// Whether a file has blocks near both ends. A raw dump may have them only at its beginning.
 pub(super) fn is_uf2(file: &[u8]) -> bool {
-    let mut last_blocks = file.chunks(BLOCK).rev().take(3);
-    file.starts_with(START) && last_blocks.any(|block| block.starts_with(START))
+    let near = file.len().min(3 * BLOCK);
+    [&file[..near], &file[file.len() - near..]].iter().all(|end| memmem::find(end, START).is_some())
 }
 
 /// Reads a file, or several that were joined.

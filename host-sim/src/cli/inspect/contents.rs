@@ -297,7 +297,7 @@ impl LogAction for Reader<'_> {
             // The store would advise to begin anew, but only this copy of the log may be damaged.
             Err(Error::Corrupt { page, offset, damage }) => StartOutcome::Refuses(format!(
                 "page {page} is damaged at byte {offset}: {damage}; read or copy the log again, \
-                 and if the damage is still there, see \"Operations\" in the guide"
+                 and if the damage is still there, see \"A node has stopped\" in the guide to operations"
             )),
             Err(error) => StartOutcome::Refuses(error.to_string()),
         };

@@ -1,0 +1,510 @@
+//! Tests of `quoring inspect` and `quoring recover` with dumps as people and their tools make them.
+
+use std::fs::{self, File};
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use embassy_futures::block_on;
+use quoring::store::LogStore;
+use quoring::store::file::{FileLog, FileSize};
+use quoring::store::medium::Geometry;
+use quoring::store::mock::MockFlash;
+use quoring::store::paged::{Layout, Owner, PagedLog};
+use quoring_core::{
+    Bootstrap, ClusterId, EntryId, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot, Term, WitnessVote,
+};
+use quoring_kit::node_id;
+use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
+use serde_json::Value;
+
+const CLUSTER: ClusterId = ClusterId(0xF1A5);
+const FIRST: Bootstrap = Bootstrap { id: 7, voters: NodeSet::first(3) };
+const PAGE: usize = 1024;
+const LAYOUT: Layout = Layout { log_pages: 6, snapshot_pages: 1 };
+const FLASH: Geometry = Geometry { word: 4, page: PAGE as u32, pages: 8, erased: Some(0xFF), ordered: true };
+const SIZE: usize = 8 * PAGE;
+/// The unique id of the chip.
+const BOARD: NonZeroU32 = NonZeroU32::new(0xB0A2D).unwrap();
+/// The address of the flash in files with addresses.
+const BASE: u32 = 0x9000_F000;
+/// The number of entries after which the log has wrapped around twice.
+const WRAPPED: u64 = 200;
+
+type Log = PagedLog<MockFlash, 8, 4, 128>;
+/// The address and the bytes of a record of a file.
+type Piece<'b> = (u32, &'b [u8]);
+
+/// Reads the log in a store, as a node does at its start.
+fn start(store: &mut impl LogStore) -> Recovered {
+    let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
+    block_on(store.recover(&mut recovery)).unwrap();
+    store.claim(BOARD).unwrap();
+    recovery.finish().unwrap()
+}
+
+/// Writes the entries up to `last`, with a snapshot after every 50.
+fn fill(store: &mut impl LogStore, last: u64) {
+    start(store);
+    block_on(async {
+        store.append(&FIRST.records(CLUSTER, DEFAULT_CRC32C)).await.unwrap();
+        for index in 2..=last {
+            let (payload, index_low) = ([index as u8; 32], index as u32);
+            let header = Header { checksum: 0, term: 3, index_low, len: 32, kind: Kind::Command, flags: 0 };
+            let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, &payload);
+            store.append(&[&Header { checksum, ..header }.encode()[..], &payload].concat()).await.unwrap();
+            if index % 50 == 0 {
+                let (last, state) = (EntryId { term: Term(3), index: LogIndex(index) }, b"state");
+                let (bootstrap_id, members) = (FIRST.id.try_into().unwrap(), Members::voters(FIRST.voters));
+                let snapshot = Snapshot { last, length: 5, checksum: DEFAULT_CRC32C(0, state), bootstrap_id, members };
+                store.begin_snapshot(last).await.unwrap();
+                store.write_snapshot(last, 0, state).await.unwrap();
+                store.finish_snapshot(&snapshot).await.unwrap();
+                store.purge(last.index);
+            }
+            while store.maintain().await.unwrap() {}
+        }
+    });
+}
+
+fn open(node: u8, flash: MockFlash) -> Log {
+    Log::new(flash, Owner { cluster: CLUSTER, node: node_id(node.into()) }, LAYOUT).unwrap()
+}
+
+/// Returns the flash of a node with the entries up to `last`.
+fn flash_of(node: u8, last: u64) -> Vec<u8> {
+    let mut log = open(node, MockFlash::new(FLASH));
+    fill(&mut log, last);
+    log.medium().image().to_vec()
+}
+
+/// Returns the flash of node 2.
+fn flash(last: u64) -> Vec<u8> {
+    flash_of(2, last)
+}
+
+/// Checks that node 2 starts from this flash as the only voter, with one more entry after `last`.
+fn check_continues(image: &[u8], last: u64) {
+    let recovered = start(&mut open(2, MockFlash::from_image(FLASH, image)));
+    assert_eq!((recovered.last, recovered.members().voters), (LogIndex(last + 1), NodeSet::from_bits(0b100)));
+}
+
+fn firmware(length: usize) -> Vec<u8> {
+    (0..length as u32).map(|at| (at.wrapping_mul(0x9E37_79B1) >> 24) as u8).collect()
+}
+
+/// Returns one short setting, followed by erased bytes.
+fn settings(length: usize) -> Vec<u8> {
+    [&b"wifi=plant7"[..], &vec![0xFF; length - 11]].concat()
+}
+
+fn pieces(bytes: &[u8], size: usize) -> Vec<Piece<'_>> {
+    (BASE..).step_by(size).zip(bytes.chunks(size)).collect()
+}
+
+fn line(mark: &str, bytes: &[u8], checksum: fn(u8) -> u8) -> String {
+    let sum = checksum(bytes.iter().fold(0, |sum, byte| sum.wrapping_add(*byte)));
+    format!("{mark}{}{sum:02X}\n", bytes.iter().map(|byte| format!("{byte:02X}")).collect::<String>())
+}
+
+fn intel_hex(pieces: &[Piece<'_>]) -> String {
+    let lines = pieces.iter().map(|(address, data)| {
+        let [a, b, c, d] = address.to_be_bytes();
+        line(":", &[2, 0, 0, 4, a, b], u8::wrapping_neg)
+            + &line(":", &[&[data.len() as u8, c, d, 0], *data].concat(), u8::wrapping_neg)
+    });
+    lines.collect::<String>() + ":00000001FF\n"
+}
+
+fn srec(pieces: &[Piece<'_>]) -> String {
+    let bytes = |(address, data): &Piece<'_>| [&[data.len() as u8 + 5][..], &address.to_be_bytes(), data].concat();
+    pieces.iter().map(|piece| line("S3", &bytes(piece), |sum| !sum)).collect::<String>() + "S70500000000FA\n"
+}
+
+fn words(numbers: &[u32]) -> Vec<u8> {
+    numbers.iter().flat_map(|number| number.to_le_bytes()).collect()
+}
+
+fn uf2(pieces: &[Piece<'_>]) -> Vec<u8> {
+    let blocks = (0..).zip(pieces).flat_map(|(number, (address, data))| {
+        let (size, count) = (data.len() as u32, pieces.len() as u32);
+        let header = words(&[0x0A32_4655, 0x9E5D_5157, 0x2000, *address, size, number, count, 0xE48B_FF56]);
+        [header, data.to_vec(), vec![0; 476 - data.len()], words(&[0x0AB1_6F30])].concat()
+    });
+    blocks.collect()
+}
+
+/// Returns an ELF file of 32 bits with one segment, whose virtual address is another one.
+fn elf(bytes: &[u8]) -> Vec<u8> {
+    let header = words(&[0x464C_457F, 0x0001_0101, 0, 0, 0x0028_0002, 1, 0, 52, 0, 0, 0x0020_0034, 1, 0]);
+    let segment = words(&[1, 84, 0x2000_0000, BASE, bytes.len() as u32, bytes.len() as u32, 4, 4]);
+    [&header, &segment, bytes].concat()
+}
+
+/// Returns a path in the folder of this test, at which there is nothing.
+fn path(name: &str) -> PathBuf {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("dumps").join(std::thread::current().name().unwrap());
+    fs::create_dir_all(&folder).unwrap();
+    let path = folder.join(name);
+    let _ = (fs::remove_file(&path), fs::remove_dir_all(&path));
+    path
+}
+
+fn file(bytes: impl AsRef<[u8]>) -> PathBuf {
+    let path = path("dump");
+    fs::write(&path, bytes).unwrap();
+    path
+}
+
+/// Runs a command for a file. Returns the exit code and both outputs.
+fn quoring(command: &str, path: &Path, options: &[&str]) -> (i32, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_quoring")).arg(command).arg(path).args(options).output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+fn inspect(path: &Path, options: &[&str]) -> Value {
+    let (_, text) = quoring("inspect", path, &[&["--json", "--entries"], options].concat());
+    serde_json::from_str(&text).expect(&text)
+}
+
+/// Continues the log of node 2 in a file with this name. Returns its bytes and the output.
+fn recover(dump: &Path, name: &str, options: &[&str]) -> Result<(Vec<u8>, String), String> {
+    let output = path(name);
+    let arguments = [&["--voters", "2", "--force", "--output", output.to_str().unwrap()], options].concat();
+    let (code, text) = quoring("recover", dump, &arguments);
+    assert_eq!((code, output.exists()), if code == 0 { (0, true) } else { (2, false) }, "{text}");
+    if code == 0 { Ok((fs::read(output).unwrap(), text)) } else { Err(text) }
+}
+
+/// Checks that a dump has the same records and state as this flash. Returns the report.
+#[track_caller]
+fn check_same(flash: &[u8], dump: impl AsRef<[u8]>, options: &[&str]) -> Value {
+    let (expected, report) = (inspect(&file(flash), &[]), inspect(&file(dump), options));
+    assert_eq!(expected["can_start"], true, "{}", expected["result"]);
+    for key in ["result", "state", "pages", "snapshots"] {
+        assert_eq!(report[key], expected[key], "{key}");
+    }
+    report
+}
+
+/// Checks that both commands refuse a dump with these words, and do not advise to erase anything.
+#[track_caller]
+fn check_refused(dump: impl AsRef<[u8]>, options: &[&str], words: &str) {
+    let path = file(dump);
+    let (code, shown) = quoring("inspect", &path, options);
+    assert_eq!(code, 1, "{shown}");
+    for text in [shown.lines().last().unwrap(), &recover(&path, "new", options).unwrap_err()] {
+        assert!(text.contains(words), "{words}: {text}");
+        assert!(["erase ", "empty log", "empty folder"].iter().all(|advice| !text.contains(advice)), "{text}");
+    }
+}
+
+#[test]
+fn one_log_dumped_in_ten_ways_has_the_same_entries_or_names_what_is_missing() {
+    for last in [40, WRAPPED] {
+        let log = flash(last);
+        let chip = [firmware(4096), log.clone()].concat();
+        let address = i64::from(BASE) + 4096;
+        for (dump, offset) in [
+            (log.clone(), 0),
+            ([settings(16 << 10), log.clone()].concat(), 16 << 10),
+            ([vec![0xFF; 1 << 20], log.clone()].concat(), 1 << 20),
+            ([firmware(30_001), log.clone(), firmware(5000)].concat(), 30_001),
+            (uf2(&pieces(&chip, 256)), address),
+            (intel_hex(&pieces(&chip, 16)).into(), address),
+            (srec(&pieces(&chip, 32)).into(), address),
+            (elf(&chip), address),
+            (log.repeat(2), 0),
+        ] {
+            let report = check_same(&log, dump, &[]);
+            assert_eq!((&report["state"]["last"], &report["medium"]["offset"]), (&last.into(), &offset.into()));
+        }
+        check_refused(&log[..SIZE / 2], &[], "a part of the log is missing: the image ends at byte 4096 of ");
+    }
+}
+
+/// Among these logs are some whose first or last page is erased, and some whose newest page is
+/// full.
+#[test]
+fn recover_changes_only_pages_of_the_log_and_the_node_starts_from_them() {
+    let (mut refusals, mut erased_first) = (0, 0);
+    for last in (11..16).chain(62..110) {
+        let log = flash(last);
+        let before = [settings(4 * PAGE), settings(PAGE + 24), firmware(3000)][last as usize % 3].clone();
+        let chip = [&before[..], &log, &settings(2 * PAGE)].concat();
+        let (path, offset) = (file(&chip), format!("{:#x}", before.len()));
+        let (changed, _) = recover(&path, "new", &[]).unwrap_or_else(|text| {
+            refusals += 1;
+            assert!(text.contains("needs the free page") && text.contains(&format!("--offset {offset}.")), "{text}");
+            recover(&path, "new", &["--offset", &offset]).unwrap()
+        });
+        let (start, end) = (before.len(), before.len() + SIZE);
+        assert!(changed[..start] == chip[..start] && changed[end..] == chip[end..], "{last}");
+        check_continues(&changed[start..end], last);
+        erased_first += usize::from(log[..PAGE] == [0xFF; PAGE]);
+    }
+    assert!(refusals > 0 && erased_first > 0, "{refusals} refusals, {erased_first} erased first pages");
+}
+
+#[test]
+fn a_wrong_offset_is_refused_with_the_right_one() {
+    for last in [20, WRAPPED] {
+        let chip = [settings(4 * PAGE), flash(last), settings(8 * PAGE)].concat();
+        for offset in ["0", "3k", "0x1001", "0x1400", "0x4000"] {
+            check_refused(&chip, &["--offset", offset], "try --offset 0x1000");
+        }
+    }
+}
+
+#[test]
+fn a_log_whose_beginning_is_not_certain_is_read_but_written_only_in_a_copy_of_the_dump() {
+    // Restarts fill the pages without entries, so the log wraps around without a snapshot.
+    let mut log = open(2, MockFlash::new(FLASH));
+    fill(&mut log, 5);
+    let header = Header { checksum: 0, term: 3, index_low: 0, len: 0, kind: Kind::Vote, flags: 0x40 };
+    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, &[]);
+    let mut uncertain = 0;
+    for _ in 0..30 {
+        for _ in 0..61 {
+            block_on(log.append(&Header { checksum, ..header }.encode())).unwrap();
+            while block_on(log.maintain()).unwrap() {}
+        }
+        let chip = [&[0xFF; 2 * PAGE], log.medium().image(), &[0xFF; 2 * PAGE]].concat();
+        let path = file(&chip);
+        assert_eq!(inspect(&path, &[])["state"]["last"], 5);
+        let (changed, _) = recover(&path, "new", &[]).or_else(|_| recover(&path, "new", &["--offset", "2k"])).unwrap();
+        check_continues(&changed[2 * PAGE..][..SIZE], 5);
+        let refusal = recover(&file(elf(&chip)), "new", &[]).err();
+        uncertain += usize::from(refusal.is_some_and(|text| text.contains("does not prove where the log begins")));
+    }
+    assert!(uncertain > 0);
+}
+
+#[test]
+fn a_page_is_found_by_either_copy_of_its_header() {
+    for (last, damaged) in [(5, 20), (5, 84), (WRAPPED, 20), (WRAPPED, PAGE + 84)] {
+        let mut log = flash(last);
+        log[damaged] ^= 4;
+        assert_eq!(check_same(&log, [firmware(77), log.clone()].concat(), &[])["medium"]["offset"], 77);
+    }
+}
+
+#[test]
+fn a_dump_that_begins_within_the_log_says_so() {
+    let log = flash(WRAPPED);
+    check_refused(&log[SIZE / 2..], &[], "the log begins 4096 bytes before the image");
+    check_refused(&log[6 * PAGE..], &[], "there is a snapshot of node 2");
+    check_refused([&flash(40)[PAGE..], &[0xFF; PAGE]].concat(), &[], "the log begins 1024 bytes before the image");
+}
+
+#[test]
+fn one_of_several_logs_is_chosen_with_its_offset() {
+    let log = flash(WRAPPED);
+    for (node, other) in [(1, flash_of(1, 30)), (2, flash(30)), (2, flash(WRAPPED - 1))] {
+        let chip = [other.clone(), log.clone()].concat();
+        let choices = format!("--offset 0x0 for node {node} of cluster 0x0000f1a5, --offset 0x2000 for node 2");
+        check_refused(&chip, &[], &choices);
+        check_same(&other, &chip, &["--offset", "0"]);
+        let (changed, _) = recover(&file(&chip), "new", &["--offset", "0x2000"]).unwrap();
+        assert!(changed[..SIZE] == other);
+        check_continues(&changed[SIZE..], WRAPPED);
+    }
+    assert!(recover(&file(log.repeat(2)), "new", &[]).unwrap_err().contains("--offset 0x0 or --offset 0x2000"));
+}
+
+#[test]
+fn pages_in_sectors_of_different_sizes_are_changed_in_their_places() {
+    let log = flash(WRAPPED);
+    // In the second chip, only the sector before the last snapshot is larger.
+    for sectors in [[1, 2, 3, 4, 8, 16, 24, 32], [1, 2, 3, 4, 5, 6, 7, 11]] {
+        let chip_with = |log: &[u8]| {
+            let mut chip = settings(40 * PAGE);
+            for (sector, page) in sectors.iter().zip(log.chunks(PAGE)) {
+                chip[sector * PAGE..][..PAGE].copy_from_slice(page);
+            }
+            chip
+        };
+        let chip = chip_with(&log);
+        check_refused(&chip, &[], "name all 8 pages with --page 1024 --sectors");
+        check_refused(&chip, &["--offset", "1k"], "name all 8 pages with --page 1024 --sectors");
+        check_refused(&chip, &["--page", "1k", "--sectors", "1k,2k,3k"], "but --sectors names 3");
+        let list = sectors.map(|sector| format!("{:#x}", sector * PAGE)).join(",");
+        let options = ["--page", "0x400", "--sectors", &list];
+        check_same(&log, &chip, &options);
+        let (changed, _) = recover(&file(&chip), "new", &options).unwrap();
+        let pages = sectors.map(|sector| &changed[sector * PAGE..][..PAGE]).concat();
+        assert!(changed == chip_with(&pages));
+        check_continues(&pages, WRAPPED);
+        assert!(recover(&file(elf(&chip)), "new.bin", &options).unwrap_err().contains("name a .hex or .srec file"));
+    }
+}
+
+#[test]
+fn a_folder_with_small_pages_is_read_and_continued_as_a_folder_or_as_its_file() {
+    for page in [1024, 1040, 2048, 4096] {
+        let (folder, size) = (path("node"), FileSize { page, log_pages: 6, snapshot_pages: 1 });
+        let open = || FileLog::<128>::open(&folder, CLUSTER, node_id(2), size).unwrap();
+        fill(&mut open(), 420);
+        let (log, report) = (folder.join("log"), inspect(&folder, &[]));
+        assert_eq!((&report["state"]["last"], &report["state"]["snapshot"]), (&420.into(), &400.into()), "{page}");
+        assert_eq!(inspect(&log, &[]), report);
+        let bytes = fs::read(&log).unwrap();
+        check_refused(&bytes[..5000], &[], "the file ends at byte 5000");
+        check_refused([&bytes[..8], &[3], &bytes[9..]].concat(), &[], "format version 3, which a newer release");
+        let (changed, _) = recover(&log, "new", &[]).unwrap();
+        assert_eq!(quoring("recover", &folder, &["--voters", "2", "--force"]).0, 0);
+        assert_eq!(start(&mut open()).last, LogIndex(421));
+        fs::write(&log, changed).unwrap();
+        assert_eq!(start(&mut open()).last, LogIndex(421));
+    }
+}
+
+#[test]
+fn the_kind_of_memory_is_detected() {
+    for (erased, ordered) in [(Some(0xFF), false), (Some(0x00), true), (None, true), (None, false)] {
+        let mut log = open(2, MockFlash::new(Geometry { erased, ordered, ..FLASH }));
+        fill(&mut log, WRAPPED);
+        let report = inspect(&file([&firmware(2048), log.medium().image()].concat()), &[]);
+        assert_eq!((&report["medium"]["erased"], &report["state"]["last"]), (&erased.into(), &WRAPPED.into()));
+    }
+}
+
+#[test]
+fn records_are_read_in_any_order_and_as_any_editor_saves_them() {
+    let log = flash(WRAPPED);
+    let mut records = pieces(&log, 32);
+    records.extend([(0, &[1, 2][..]), (0xFFFF_FFF0, &[3])]);
+    records.reverse();
+    for text in [intel_hex(&records), srec(&records)] {
+        let windows = format!("\u{FEFF}{}\r\n\u{1A}", text.replace('\n', " \r\n"));
+        let utf16 = |bytes: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
+        let (little, big) = (utf16(u16::to_le_bytes), utf16(u16::to_be_bytes));
+        for dump in [text.to_lowercase().into(), text.repeat(2).into(), windows.into(), little[2..].into(), little, big]
+        {
+            check_same(&log, dump, &[]);
+        }
+        for offset in ["0x9000F000", "2415980544"] {
+            check_same(&log, &text, &["--offset", offset]);
+        }
+    }
+    check_same(&log, uf2(&records), &[]);
+    // These raw dumps only begin like a file with addresses.
+    check_same(&log, [elf(&firmware(999)), log.clone()].concat(), &[]);
+    check_same(&log, [uf2(&records[..2]), log.clone()].concat(), &[]);
+}
+
+#[test]
+fn a_damaged_or_incomplete_file_with_addresses_is_named_as_such() {
+    let log = flash(WRAPPED);
+    let (records, blocks) = (pieces(&log, 16), uf2(&pieces(&log, 256)));
+    let (hex, srec) = (intel_hex(&records), srec(&records));
+    check_refused(hex.replacen("51504C", "51504D", 1), &[], "line 2 of the Intel HEX file is damaged: its checksum");
+    check_refused(srec.replacen("51504C", "51504D", 1), &[], "line 1 of the S-record file is damaged: its checksum");
+    for file in [hex.as_bytes(), srec.as_bytes(), &elf(&log)] {
+        check_refused(&file[..file.len() / 2], &[], "file is cut off");
+        check_refused(&file[..file.len() / 2], &["--gaps-erased"], "file is cut off");
+    }
+    check_refused([b"\xFF", hex.as_bytes()].concat(), &[], "line 1 of the Intel HEX file is damaged");
+    check_refused(&blocks[1..], &[], "the block at byte 0 of the UF2 file is damaged");
+    check_refused(&elf(&log)[..60], &[], "the ELF file is cut off or damaged");
+    check_refused(&blocks[..5000], &[], "the UF2 file has only 9 of its 32 blocks");
+    check_refused([&blocks[..700], &blocks[701..]].concat(), &[], "the block at byte 512 of the UF2 file is damaged");
+    check_refused(intel_hex(&records[..256]), &[], "the file has no data from address 0x90010000 to ");
+    let without_one = [&records[..20], &records[21..]].concat();
+    check_refused(intel_hex(&without_one), &[], "the file has no data from address 0x9000f140 to 0x9000f150");
+    check_refused(hex + &intel_hex(&pieces(&flash(30), 16)), &[], "two different contents");
+}
+
+#[test]
+fn erased_bytes_that_a_tool_has_left_out_are_noted_and_must_be_confirmed_for_a_change() {
+    let log = flash(WRAPPED);
+    let mut records = pieces(&log, 16);
+    records.retain(|(_, bytes)| *bytes != [0xFF; 16]);
+    let report = check_same(&log, intel_hex(&records), &[]);
+    assert!(
+        report["notes"][0].as_str().unwrap().ends_with("these bytes are taken to be erased"),
+        "{}",
+        report["notes"]
+    );
+    let path = file(intel_hex(&records));
+    assert!(recover(&path, "new.bin", &[]).unwrap_err().contains("add --gaps-erased"));
+    check_continues(&recover(&path, "new.bin", &["--gaps-erased"]).unwrap().0, WRAPPED);
+}
+
+#[test]
+fn the_changed_log_of_a_file_with_addresses_is_written_alone_and_with_its_address() {
+    let chip = [firmware(2048), flash(WRAPPED), settings(2048)].concat();
+    let dump = file(uf2(&pieces(&chip, 256)));
+    let (raw, text) = recover(&dump, "new.bin", &[]).unwrap();
+    assert!(text.contains("as raw bytes: write it to the flash at address 0x9000f800"), "{text}");
+    check_continues(&raw, WRAPPED);
+    assert!(recover(&dump, "new.elf", &[]).unwrap_err().contains("name a .bin, .hex or .srec file"));
+    let files = [("new.HEX", "Intel HEX"), ("new.s37", "S-record"), ("new.uf2", "UF2")];
+    let files = files.map(|(name, format)| (recover(&dump, name, &[]).unwrap(), format));
+    for ((bytes, text), format) in files {
+        assert!(text.contains(&format!("in the {format} format, from address 0x9000f800 on")), "{text}");
+        let report = inspect(&file(&bytes), &[]);
+        assert_eq!(
+            (&report["medium"]["format"], &report["medium"]["offset"]),
+            (&format.into(), &0x9000_F800_u32.into())
+        );
+        assert_eq!((&report["state"]["continues_after_loss"], &report["notes"][0]), (&true.into(), &Value::Null));
+        assert!(format != "UF2" || bytes.len() == 2 * SIZE && bytes[28..32] == words(&[0xE48B_FF56]));
+    }
+}
+
+#[test]
+fn a_file_that_is_no_log_is_named_as_what_it_is() {
+    let log = flash(40);
+    let rows = log.chunks(16).enumerate().map(|(row, bytes)| format!("{:08x}: {bytes:02x?}\n", 16 * row));
+    let vote = WitnessVote { bootstrap_id: 7, term: Term(3), node: node_id(1) }.encode(CLUSTER, DEFAULT_CRC32C);
+    let vote_page = [&vote[..], &[0xFF; PAGE - 16]].concat();
+    for (dump, words) in [
+        ([b"\x1F\x8B\x08\0", &log[..]].concat(), "compressed with gzip; unpack it"),
+        ([b"PK\x03\x04", &log[..]].concat(), "a zip archive; unpack it"),
+        ([b"\xFD7zXZ\0", &firmware(99)[..]].concat(), "compressed with xz; unpack it"),
+        ("Reading flash\r\nDone, 8192 bytes\r\n".into(), "the file is a text"),
+        (rows.collect::<String>().into(), "the file is a hex dump"),
+        (Vec::new(), "the image is empty"),
+        (vote.repeat(2), "the vote of a witness, for node 1 in term 3"),
+        ([firmware(4096), vote_page.repeat(2)].concat(), "the vote of a witness, for node 1 in term 3"),
+        ([&firmware(99)[..], b"QUOREC1\0"].concat(), "quoring replay --recording"),
+        (elf(&firmware(256)), "in this ELF file with data from address 0x9000f000 to 0x9000f100"),
+    ] {
+        check_refused(dump, &[], words);
+    }
+    check_same(&log, [b"PK\x03\x04", &log[..]].concat(), &["--offset", "4"]);
+}
+
+#[test]
+fn a_log_of_a_newer_format_or_with_damage_is_named_as_such() {
+    // Newer firmware has written all pages, or the newest one.
+    for pages in [0..3, 2..3] {
+        let mut log = flash(35);
+        for at in pages.flat_map(|page| [page * PAGE, page * PAGE + 64]) {
+            log[at + 3] = 3;
+            let checksum = DEFAULT_CRC32C(0, &log[at..at + 60]);
+            log[at + 60..at + 64].copy_from_slice(&checksum.to_le_bytes());
+        }
+        for options in [&[][..], &["--offset", "2k"]] {
+            check_refused([settings(2048), log.clone()].concat(), options, "format version 3, which a newer release");
+        }
+    }
+    let mut log = flash(35);
+    log[PAGE + 200] ^= 1;
+    check_refused(log, &[], "page 1 is damaged at byte 144");
+}
+
+#[test]
+fn a_huge_file_or_an_endless_device_is_refused_with_the_limit() {
+    let huge = path("huge");
+    File::create(&huge).unwrap().set_len((256 << 20) + 1).unwrap();
+    let endless = cfg!(unix).then_some((Path::new("/dev/zero"), "more than 64 MiB, the limit for a device"));
+    for (path, words) in [(&*huge, "more than 256 MiB, the limit for a file")].into_iter().chain(endless) {
+        let (code, text) = quoring("inspect", path, &[]);
+        assert!(code == 2 && text.contains(words), "{text}");
+        let (code, text) = quoring("replay", Path::new("--recording"), &[path.to_str().unwrap()]);
+        assert!(code == 2 && text.contains(words), "{text}");
+    }
+    fs::remove_file(huge).unwrap();
+}
