@@ -141,6 +141,13 @@ fn elf(bytes: &[u8]) -> Vec<u8> {
     [&header, &segment, bytes].concat()
 }
 
+/// Returns an ELF object of 32 bits with one section and no segment.
+fn elf_object(bytes: &[u8]) -> Vec<u8> {
+    let size = bytes.len() as u32;
+    let header = words(&[0x464C_457F, 0x0001_0101, 0, 0, 1, 1, 0, 0, 52 + size, 0, 52, 0x0028_0000, 2]);
+    [&header, bytes, &[0; 40], &words(&[0, 1, 3, BASE, 52, size, 0, 0, 1, 0])].concat()
+}
+
 /// Returns a path in the folder of this test, at which there is nothing.
 fn path(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("dumps").join(std::thread::current().name().unwrap());
@@ -388,6 +395,7 @@ fn records_are_read_in_any_order_and_as_any_editor_saves_them() {
         }
     }
     check_same(&log, uf2(&records), &[]);
+    assert_eq!(check_same(&log, elf_object(&log), &[])["medium"]["offset"], BASE);
     // These raw dumps only begin like a file with addresses.
     check_same(&log, [elf(&firmware(999)), log.clone()].concat(), &[]);
     check_same(&log, [uf2(&records[..2]), log.clone()].concat(), &[]);
@@ -466,6 +474,7 @@ fn a_file_that_is_no_log_is_named_as_what_it_is() {
         ("Reading flash\r\nDone, 8192 bytes\r\n".into(), "the file is a text"),
         (rows.collect::<String>().into(), "the file is a hex dump"),
         (Vec::new(), "the image is empty"),
+        ([&b"wifi=plant7"[..], &[0; 99]].concat(), "no page of a log was found"),
         (vote.repeat(2), "the vote of a witness, for node 1 in term 3"),
         ([firmware(4096), vote_page.repeat(2)].concat(), "the vote of a witness, for node 1 in term 3"),
         ([&firmware(99)[..], b"QUOREC1\0"].concat(), "quoring replay --recording"),

@@ -17,6 +17,12 @@ struct Loaded {
     size: u64,
 }
 
+impl Loaded {
+    fn contains(&self, offset: u64) -> bool {
+        offset.checked_sub(self.offset).is_some_and(|inside| inside < self.size)
+    }
+}
+
 pub(super) fn is_elf(file: &[u8]) -> bool {
     file.starts_with(&ELFMAG)
 }
@@ -34,7 +40,7 @@ fn read_as<H: FileHeader<Endian = Endianness>>(header: &H, file: &[u8]) -> Resul
     let damaged = "the ELF file is cut off or damaged, so its addresses are unknown; copy or make it again";
     let endian = header.endian().ok().context(damaged)?;
     let segments = header.program_headers(endian, file).ok().context(damaged)?;
-    // The table of sections is at the end, and only files without segments need it.
+    // The table of sections is at the end, so it is the first part that a cut removes.
     let sections = header.section_headers(endian, file).unwrap_or_default();
     let table_size = u64::from(header.e_shnum(endian)) * u64::from(header.e_shentsize(endian));
     let ranges = segments.iter().map(|segment| segment.file_range(endian));
@@ -46,10 +52,11 @@ fn read_as<H: FileHeader<Endian = Endianness>>(header: &H, file: &[u8]) -> Resul
     }
     let is_cut = end > file.len() as u64;
     let mut loaded = loaded_segments(segments, endian);
-    if loaded.is_empty() {
-        ensure!(!is_cut, damaged);
-        loaded = loaded_sections(sections, endian);
-    }
+    ensure!(!loaded.is_empty() || !is_cut, damaged);
+    // Objects have no segments, and a section that was added to a program may lie in none.
+    let mut others = loaded_sections(sections, endian);
+    others.retain(|section| !loaded.iter().any(|segment| segment.contains(section.offset)));
+    loaded.append(&mut others);
     let mut dump = Dump::empty(DumpFormat::Elf);
     dump.defect = is_cut.then(|| format!("the ELF file is cut off: it has {} of {end} bytes", file.len()));
     for Loaded { address, offset, size } in loaded {

@@ -72,7 +72,9 @@ fn witness_vote(bytes: &[u8]) -> Option<String> {
     let describe = |block: &Block| {
         let [checksum, bootstrap_id, term, node] = [0, 1, 2, 3].map(|at| u32::from_le_bytes(block.as_chunks().0[at]));
         let node = NodeId::new(node.try_into().ok()?)?;
-        (checksum != 0 && bootstrap_id != 0).then(|| format!("the vote of a witness, for node {node} in term {term}"))
+        let is_text = block[..8].iter().all(|byte| (b' '..=b'~').contains(byte));
+        (checksum != 0 && bootstrap_id != 0 && !is_text)
+            .then(|| format!("the vote of a witness, for node {node} in term {term}"))
     };
     let is_written = |(_, block): &(usize, &Block)| **block != [0x00; _] && **block != [0xFF; _];
     let written = || bytes.as_chunks().0.iter().enumerate().filter(is_written);
