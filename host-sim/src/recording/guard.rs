@@ -31,3 +31,15 @@ pub(super) fn guarded<T>(action: impl FnOnce() -> T) -> Result<T, String> {
         text.unwrap_or_default().replace('\n', " ")
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_assertion_becomes_its_message() {
+        let check = |node: u8| guarded(|| assert!(node < 32, "there is no\nnode {node}"));
+        assert_eq!([check(200), check(2)], [Err("there is no node 200".into()), Ok(())]);
+        assert!(!IS_GUARDED.get());
+    }
+}
