@@ -53,7 +53,7 @@ pub enum Wait {
         /// These members.
         behind: NodeSet,
     },
-    /// The witness cannot take the place of each node yet: it is blank, or the leader relies on its
+    /// The witness cannot yet stand in for every node: it is blank, or the leader relies on its
     /// vote.
     Witness {
         /// The witness.
@@ -67,6 +67,7 @@ pub enum Wait {
 impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const CHECK: &str = "check power, link, address and key";
+        const REPLACE: &str = "replace a node only if it is dead";
         match *self {
             Self::NewCluster { unanswered } if unanswered.is_empty() => f.write_str("begins a new cluster"),
             Self::NewCluster { unanswered } => write!(
@@ -74,24 +75,22 @@ impl fmt::Display for Wait {
                 "has an empty log and waits for {}, to recover or to begin a new cluster: {CHECK}",
                 Nodes(unanswered)
             ),
-            Self::Responses { unanswered } => write!(
-                f,
-                "is recovering and waits for a response from {}: {CHECK}, or replace a dead board",
-                Nodes(unanswered)
-            ),
+            Self::Responses { unanswered } => {
+                write!(f, "is recovering and waits for a response from {}: {CHECK}; {REPLACE}", Nodes(unanswered))
+            }
             Self::Log => f.write_str("is recovering and waits for the log from a leader: leave all nodes running"),
             Self::LostLogs { recovering } => write!(
                 f,
-                "cannot recover the cluster, because {} have lost their logs: bring one of these logs back, or let \
-                 one other node continue with `quoring recover`",
+                "cannot recover the cluster, because {} have lost their logs: bring one of these logs back, or run \
+                 `quoring recover` on a node that still has its log",
                 Nodes(recovering)
             ),
-            Self::Membership => {
-                f.write_str("is not a member (removed, or not added yet): ask the leader to add it, or switch it off")
-            }
+            Self::Membership => f.write_str(
+                "is not a member (removed, or not added yet): change the members to add it, or switch it off",
+            ),
             Self::Leader { silent } if silent.is_empty() => f.write_str(
-                "waits for a leader and hears all voters: ask them what they wait for; if they have a leader, \
-                 this node was removed",
+                "waits for a leader and hears all voters: check their status, and keep this log; only if they have a \
+                 leader, this node was removed",
             ),
             Self::Leader { silent } => write!(f, "waits for a leader and does not hear {}: {CHECK}", Nodes(silent)),
             Self::Snapshot => f.write_str(
@@ -100,18 +99,18 @@ impl fmt::Display for Wait {
             ),
             Self::NewVoters { silent } => write!(
                 f,
-                "waits for {} to change the members: {CHECK}, or ask for the old members to cancel the change",
+                "cannot change the members without {}: {CHECK}, or set the previous members to cancel the change",
                 Nodes(silent)
             ),
             Self::Members { silent } => {
-                write!(f, "works without {}: {CHECK}, or replace a dead board", Nodes(silent))
+                write!(f, "works without {}: {CHECK}; {REPLACE}", Nodes(silent))
             }
             Self::Followers { behind } => {
                 write!(f, "waits for {} to catch up: stop no other node until then", Nodes(behind))
             }
             Self::Witness { witness } => write!(
                 f,
-                "waits until the witness, node {witness}, can take the place of each node: stop no node until then"
+                "waits until the witness, node {witness}, can stand in for every node: stop no node until then"
             ),
             Self::Restart => f.write_str("has stopped: remove the cause, and start it again"),
         }

@@ -224,6 +224,6 @@ fn a_long_wait_is_reported_with_growing_pauses_until_it_ends() {
         cluster.sleep(LONG).await;
         let wait = Wait::Members { silent: set(&[dead]) };
         let [first, second, third] = [3, 6, 12].map(|seconds| format!("{wait} (for {seconds} s)"));
-        assert_eq!(*reports.borrow(), [&first, &second, &third, "waits for nothing any more"]);
+        assert_eq!(*reports.borrow(), [&first, &second, &third, "is no longer waiting"]);
     });
 }

@@ -114,7 +114,7 @@ impl fmt::Display for WaitReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.wait {
             Some(wait) => write!(f, "{wait} (for {} s)", self.duration.0 / 1_000_000),
-            None => f.write_str("waits for nothing any more"),
+            None => f.write_str("is no longer waiting"),
         }
     }
 }

@@ -29,6 +29,9 @@ use super::inspect::reading::Reading;
 use super::inspect::record_limit::{LogAction, with_record_limit};
 use super::print;
 
+/// How to add members to the cluster.
+const ADD: &str = "with `Node::set_members`, or with `quoring client members`";
+
 /// The arguments of `quoring recover`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct Recover {
@@ -79,6 +82,10 @@ impl Recover {
             bail!("a part of the log may be missing: {}", gaps.explain(&placed.dump));
         }
         let node = location.owner.node;
+        ensure!(
+            !log.members().voters.is_empty(),
+            "there is no log to continue: that of node {node} is empty; choose a node that still has its log"
+        );
         ensure!(!log.needs_reset, "the log must be reset first: start node {node} once, and stop it");
         let bootstrap = Bootstrap { id: random(), voters: self.voters(node, log)? };
 
@@ -95,16 +102,17 @@ impl Recover {
         print(describe_notes(&before) + &plan(location.owner, log, continued));
         check_change(placed, &before, &pages, flash.image())?;
 
+        let others = format!("Start the others without their old logs, and add them {ADD}.");
         match &self.output {
             _ if !self.force => print("\nNothing was written. Add --force to write."),
             Some(output) => {
                 let Flashable { bytes, advice } = Flashable::new(placed, flash.image(), output)?;
                 write_new(output, &bytes).with_context(|| format!("cannot write {}", output.display()))?;
-                print(format_args!("\nWritten to {}. {advice} Then start node {node}.", output.display()));
+                print(format_args!("\nWritten to {}. {advice} Then start node {node}. {others}", output.display()));
             }
             None if is_folder => {
                 Survivor { location, bootstrap, target: Target::Folder(&self.image.path) }.write()?;
-                print(format_args!("\nWritten. Start node {node}."));
+                print(format_args!("\nWritten. Start node {node}. {others}"));
             }
             None if placed.placement.is_file => {
                 bail!(
@@ -123,14 +131,14 @@ impl Recover {
             let members = log.members().all();
             let voter = NodeId::new(id).filter(|&voter| members.contains(voter));
             voters.insert(voter.with_context(|| {
-                format!("node {id} is not a member; the members are {members}. Add new ones later with `set_members`")
+                format!("node {id} is not a member; the members are {members}. Add new ones later {ADD}")
             })?);
         }
         ensure!(voters.contains(node), "this is the log of node {node}, which must be one of the new voters");
         ensure!(
             voters.len() <= 2,
             "name node {node} and at most one other voter: a blank majority cannot recover. \
-             Add the others later with `set_members`"
+             Add the others later {ADD}"
         );
         Ok(voters)
     }
@@ -140,7 +148,7 @@ impl Recover {
 fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
     let (node, old, new) = (owner.node, before.members().all(), after.members().voters);
     let mut text = format!("log of node {node} of cluster {:#010x}\n", owner.cluster.0);
-    let _ = writeln!(text, "bootstrap id: {:#010x}; the change draws a new one", before.bootstrap_id);
+    let _ = writeln!(text, "bootstrap id: {:#010x}; the change generates a new one", before.bootstrap_id);
     let _ = writeln!(text, "last entry: {} of term {}", before.last, before.terms.last_term());
     let _ = writeln!(text, "before: {}", describe_state(before));
     let _ = writeln!(text, "after:  {}\n", describe_state(after));
@@ -190,6 +198,9 @@ impl LogAction for Survivor<'_> {
                 let log = FileLog::<RECORD>::open_existing(&**folder, owner.cluster, owner.node, size);
                 if let Err(file::Error::Layout(LayoutError::PageTooSmall(_))) = log {
                     return Ok(None);
+                }
+                if let Err(error @ file::Error::Locked(_)) = &log {
+                    bail!("{error}: stop node {} first; nothing was written", owner.node);
                 }
                 append(&mut log?, owner, bootstrap)?;
             }

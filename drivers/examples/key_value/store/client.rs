@@ -183,6 +183,12 @@ impl Cluster {
         });
         let status = lines.collect::<Vec<_>>().join("\n");
         self.switch_to(current);
+        if status.matches(": leader,").count() > 1 {
+            eprintln!(
+                "warning: several nodes lead. If this lasts, they are separate clusters: after `quoring recover`, \
+                 keep the log that it has changed, stop the other nodes, and delete their logs"
+            );
+        }
         status
     }
 

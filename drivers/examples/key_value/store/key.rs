@@ -49,7 +49,11 @@ impl ClusterKey {
     /// Creates the file for a new cluster, with random bytes.
     pub(crate) fn create(path: &Path) -> Result<(), String> {
         if create_file(path, [random()?, random()?])? {
-            eprintln!("created {}: nodes on other machines need a copy before their first start", path.display());
+            eprintln!(
+                "created {} for a new cluster: nodes on other machines need a copy before their first start. To \
+                 join an existing cluster instead, stop this node, and replace the file by the key of that cluster",
+                path.display()
+            );
         }
         Ok(())
     }

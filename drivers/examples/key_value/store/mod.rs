@@ -23,6 +23,7 @@ mod map;
 pub(crate) mod node;
 mod operator;
 pub(crate) mod options;
+mod refusals;
 mod service;
 pub(crate) mod start;
 mod status;

@@ -22,7 +22,7 @@ use super::operator::Console;
 use super::options::NodeOptions;
 use super::service::Service;
 use super::start::{open_key, open_log, open_sockets};
-use super::status;
+use super::{refusals, status};
 
 /// The platform of a node: a host with a file system and UDP.
 pub(crate) struct Host;
@@ -92,6 +92,7 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     thread::spawn(move || Console { node, cluster, options }.run());
     thread::spawn(move || status::print_events(node));
     thread::spawn(move || status::print_waits(node));
+    thread::spawn(move || refusals::watch(node));
     block_on(apply(committed))
 }
 

@@ -4,10 +4,10 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use futures_lite::future::block_on;
-use quoring::transport::sealed::SealCounts;
-use quoring::{LogIndex, Node, NodeSet, PeerStatus, Refusals, Role, Status, WaitReport};
+use quoring::{LogIndex, Node, NodeSet, PeerStatus, Role, Status, WaitReport};
 
 use super::node::Host;
+use super::refusals;
 
 /// The last report of a long wait, and when it was made.
 static LAST_REPORT: Mutex<Option<(WaitReport, Instant)>> = Mutex::new(None);
@@ -33,13 +33,15 @@ pub(crate) fn print_waits(node: Node<'static, Host>) {
 /// Returns the status of the node in one line.
 pub(crate) fn line(node: Node<'static, Host>) -> String {
     let Status { id, role, leader, term, applied, snapshot, members, .. } = node.status();
+    // Only a leader knows the state of the other nodes.
+    let wait = wait(node).or_else(|| (role == Role::Leader).then(|| "all is well".into()));
     let role = match (role, leader) {
         (Role::Leader, _) => "leader".into(),
         (_, Some(leader)) => format!("follower of node {leader}"),
         (_, None) => "no leader".into(),
     };
-    let wait = wait(node).map(|wait| format!("; {wait}")).unwrap_or_default();
-    let (peers, refusals) = (peers(node), refusals(node));
+    let wait = wait.map(|wait| format!("; {wait}")).unwrap_or_default();
+    let (peers, refusals) = (peers(node), refusals::describe(node));
     format!("node {id}: {role}, term {term}, applied {applied}, snapshot {snapshot}; {members}{wait}{peers}{refusals}")
 }
 
@@ -68,21 +70,4 @@ fn peers(node: Node<'static, Host>) -> String {
     // A follower receives messages only from its leader.
     let heard = leader.filter(|leader| *leader != id).map_or(NodeSet::first(32), |leader| NodeSet::EMPTY.with(leader));
     heard.iter().filter_map(|id| node.peer_status(id)).map(describe).collect()
-}
-
-/// Returns the counters of refused messages that point to a wrong configuration or an attacker.
-fn refusals(node: Node<'static, Host>) -> String {
-    let Refusals { cluster, receiver, version, .. } = node.refusals();
-    let SealCounts { unsealed, forged, replayed, unknown_key, .. } = node.transport().counts();
-    let reasons = [
-        (unsealed, "without a seal"),
-        (forged, "with a wrong seal (a few after a restart are normal)"),
-        (replayed, "that were sent again"),
-        (unknown_key, "with another key (copy the key file to all machines)"),
-        (cluster, "from another cluster"),
-        (receiver, "for another node (are addresses swapped?)"),
-        (version, "of another version"),
-    ];
-    let reasons = reasons.into_iter().filter(|(count, _)| *count > 0);
-    reasons.map(|(count, reason)| format!("; refused {count} messages {reason}")).collect()
 }

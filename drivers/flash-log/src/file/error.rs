@@ -20,9 +20,9 @@ pub enum Error {
     /// Another process, or another log of this one, has the folder open. Stop it, or use another
     /// folder.
     Locked(Arc<Path>),
-    /// The log file is missing. Mount its disk or restore it, or start with an empty folder.
+    /// The log file is missing. Mount its disk, or start with an empty folder.
     Missing(Arc<Path>),
-    /// The file is not a log. Use another folder or restore it, or start with an empty folder.
+    /// The file is not a log. Use another folder, or start with an empty folder.
     NotALog(Arc<Path>),
     /// The log has a format version that is not supported.
     Version {
@@ -48,11 +48,11 @@ pub enum Error {
     },
     /// The size is invalid: see [`FileSize`].
     Layout(LayoutError),
-    /// The file header is damaged. Restore the file, or start with an empty folder.
+    /// The file header is damaged. Check the disk, or start with an empty folder.
     Header(Arc<Path>),
-    /// All pages are zero: the disk has lost them. Restore the file, or start with an empty folder.
+    /// All pages are zero: the disk has lost them. Check the disk, or start with an empty folder.
     Zeros(Arc<Path>),
-    /// The file has a wrong length. Restore it, or start with an empty folder.
+    /// The file has a wrong length. Check the disk, or start with an empty folder.
     Length {
         /// The path of the log.
         path: Arc<Path>,
@@ -86,7 +86,7 @@ impl From<LayoutError> for Error {
 }
 
 /// The alternative to restoring a lost log.
-const OR_EMPTY: &str = ", or start the node with an empty folder, and it recovers from the other nodes";
+const OR_EMPTY: &str = "; if the log is lost, start the node with an empty folder, never with a backup, and it recovers from the other nodes";
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -94,9 +94,9 @@ impl fmt::Display for Error {
             Self::Io(error) => error.fmt(f),
             Self::Locked(path) => write!(f, "{} is in use by another process", path.display()),
             Self::Missing(path) => {
-                write!(f, "{} is missing: mount its disk or restore the file{OR_EMPTY}", path.display())
+                write!(f, "{} is missing: check the path, and mount its disk{OR_EMPTY}", path.display())
             }
-            Self::NotALog(path) => write!(f, "{} is not a log: restore the file{OR_EMPTY}", path.display()),
+            Self::NotALog(path) => write!(f, "{} is not a log: check the path{OR_EMPTY}", path.display()),
             Self::Version { path, found } => {
                 write!(f, "{} has format version {found}, which is not supported", path.display())
             }
@@ -112,11 +112,11 @@ impl fmt::Display for Error {
             Self::WrongSize { path, found } => write!(f, "{} has another size: open it with {found}", path.display()),
             Self::Layout(error) => error.fmt(f),
             Self::Header(path) => {
-                write!(f, "the header of {} is damaged: restore the file{OR_EMPTY}", path.display())
+                write!(f, "the header of {} is damaged: check its disk{OR_EMPTY}", path.display())
             }
-            Self::Zeros(path) => write!(f, "{} contains only zeros: restore the file{OR_EMPTY}", path.display()),
+            Self::Zeros(path) => write!(f, "{} contains only zeros: check its disk{OR_EMPTY}", path.display()),
             Self::Length { path, found, expected } => {
-                write!(f, "{} has {found} bytes instead of {expected}: restore the file{OR_EMPTY}", path.display())
+                write!(f, "{} has {found} bytes instead of {expected}: check its disk{OR_EMPTY}", path.display())
             }
             Self::OtherBoard(path) => write!(
                 f,

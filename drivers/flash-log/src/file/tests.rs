@@ -293,7 +293,7 @@ fn a_file_of_zeros_is_refused_and_unchanged() {
     let error = scratch.start().unwrap_err();
     assert!(matches!(&error, Error::Zeros(path) if **path == *scratch.log()), "{error}");
     assert!(
-        error.to_string().contains("contains only zeros: restore the file, or start the node with an empty folder"),
+        error.to_string().contains("contains only zeros: check its disk; if the log is lost, start the node"),
         "{error}"
     );
     assert_eq!(scratch.bytes(), bytes);

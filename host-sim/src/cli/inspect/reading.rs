@@ -215,13 +215,13 @@ fn file_outcome(error: &file::Error) -> StartOutcome {
         file::Error::NotALog(_) | file::Error::Header(_) => "the header of the file is cut off or damaged".into(),
         error => error.to_string(),
     };
-    StartOutcome::Refuses(format!("{cause}; copy the file again, or restore it"))
+    StartOutcome::Refuses(format!("{cause}; if this is a copy, copy the file again"))
 }
 
 /// Returns the outcome for a log file without a page header.
 fn file_without_pages(pages: &[u8]) -> StartOutcome {
     if pages.iter().all(|byte| *byte == 0) {
-        StartOutcome::Refuses("the pages of the file contain only zeros; copy the file again, or restore it".into())
+        StartOutcome::Refuses("the pages of the file contain only zeros; if this is a copy, copy the file again".into())
     } else {
         StartOutcome::BeginsEmpty("the file has no pages yet".into())
     }
