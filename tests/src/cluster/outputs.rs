@@ -55,6 +55,7 @@ impl Cluster {
                     | Event::PreVoteStarted { .. }
                     | Event::ElectionStarted { .. }
                     | Event::VoteGranted { .. }
+                    | Event::NoSpaceForSessions
             );
             if self.shows_details || is_major {
                 self.lines.push(format!("{id} {event}"));
