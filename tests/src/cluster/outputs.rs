@@ -48,14 +48,14 @@ impl Cluster {
 
     fn take_events(&mut self, id: NodeId) {
         let Some(running) = &mut self.node(id).running else { return };
-        for event in running.events() {
+        // Some tests use the smallest frames on purpose.
+        for event in running.events().into_iter().filter(|event| *event != Event::NoSpaceForSessions) {
             let is_major = !matches!(
                 event,
                 Event::BecameFollower { .. }
                     | Event::PreVoteStarted { .. }
                     | Event::ElectionStarted { .. }
                     | Event::VoteGranted { .. }
-                    | Event::NoSpaceForSessions
             );
             if self.shows_details || is_major {
                 self.lines.push(format!("{id} {event}"));
