@@ -23,8 +23,8 @@
 //! The rules here allow more than the proofs where the cores do:
 //! - A recovering node needs the answers of the voters in the log that it recovers, and while they
 //!   change, the logs of the outgoing ones. In the proof, it needs those of all nodes.
-//! - Nodes recover in a cluster with a witness. The witness answers for the node that it voted for,
-//!   unless another log is newer than that vote.
+//! - Nodes recover in a cluster with a witness. The witness answers for the node of the vote in its
+//!   latest answer, unless another log is newer than that vote.
 //! - A witness loses its vote. A leader may adopt it, but not if the lost vote was of a later term.
 //! - A witness has a vote before the first term. In the proof, it joins a leader first.
 //! - The voters change to or from two.

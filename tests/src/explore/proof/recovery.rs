@@ -74,6 +74,12 @@ impl ProofState {
         let recovery = &mut self.recovery[change.place()];
         let answers = if before.asks_again { &mut recovery.second } else { &mut recovery.first };
         let is_new = *answers & bit(from) == 0;
+        let is_vote = before.asks_again && change.witness == Some(from) && !sender.is_recovering;
+        let vote = (sender.term.0 as u8, sender.vote.map_or(0, |node| node.get()));
+        // The witness may answer again after it has voted again. Its latest vote counts.
+        if is_vote && !is_new {
+            recovery.witness_vote = vote;
+        }
         if !is_new || !is_last && !after.answered.contains(node(from)) {
             return;
         }
@@ -83,8 +89,8 @@ impl ProofState {
             self.acknowledged[usize::from(from)][change.place()] = 0;
         } else if !sender.is_recovering {
             *answers |= bit(from);
-            if change.witness == Some(from) {
-                recovery.witness_vote = (sender.term.0 as u8, sender.vote.map_or(0, |node| node.get()));
+            if is_vote {
+                recovery.witness_vote = vote;
             }
             let (term, index) = change.logs.last_entry(sender.durable_log);
             recovery.last_entries[usize::from(from)] = (term as u8, index as u8);
