@@ -32,6 +32,8 @@ mod halt;
 pub mod mutex;
 mod node;
 mod output_lease;
+#[doc(hidden)]
+pub mod parts;
 mod platform;
 #[cfg(feature = "recording")]
 pub mod recording;

@@ -6,11 +6,9 @@ use core::pin::pin;
 use core::task::Poll;
 
 use embassy_futures::select::select_array;
-use quoring_ring::Flusher;
 
 use crate::halt::Halt;
 use crate::platform::Platform;
-use crate::shared::Shared;
 use crate::task::{LogWriter, Receiver, Replicator, Ticker};
 
 /// The handle for the executor: all tasks of a node. Nothing happens before they run.
@@ -33,22 +31,8 @@ pub struct Tasks<'a, P: Platform, const PEERS: usize> {
 }
 
 impl<'a, P: Platform, const PEERS: usize> Runner<'a, P, PEERS> {
-    pub(crate) fn new<const FRAME: usize>(
-        shared: &'a Shared<'a, P>,
-        flusher: Flusher<'a>,
-        log_writer: &'a mut [u8],
-        receiver: &'a mut [u8],
-        replicators: &'a mut [[u8; FRAME]; PEERS],
-    ) -> Self {
-        let mut peers = shared.peers.iter();
-        Self {
-            tasks: Tasks {
-                log_writer: LogWriter::new(shared, flusher, log_writer),
-                replicators: replicators.each_mut().map(|frame| Replicator::new(shared, peers.next(), frame)),
-                receiver: Receiver::new(shared, receiver),
-                ticker: Ticker::new(shared),
-            },
-        }
+    pub(crate) const fn new(tasks: Tasks<'a, P, PEERS>) -> Self {
+        Self { tasks }
     }
 
     /// Runs all tasks in one future, until the node halts. Returns the reason.

@@ -123,7 +123,7 @@ struct Effects {
 }
 
 impl<'a, P: Platform> Shared<'a, P> {
-    #[allow(clippy::too_many_arguments)] // Called once, by `start::new`.
+    #[allow(clippy::too_many_arguments)] // Called once, by `start::assemble`.
     pub(crate) fn new(
         raft: Core<'a>,
         waiter_table: WaiterTable<'a>,

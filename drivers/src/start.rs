@@ -23,11 +23,13 @@ use crate::clock::Clock;
 #[cfg(feature = "versions")]
 use crate::firmware::check_own_firmware;
 use crate::node::Node;
+use crate::parts::{Assembled, Parts};
 use crate::platform::Platform;
 use crate::resources::{Devices, InitGuard, Resources};
-use crate::runner::Runner;
+use crate::runner::{Runner, Tasks};
 use crate::shared::Shared;
 use crate::store::LogStore;
+use crate::task::{LogWriter, Receiver, Replicator, Ticker};
 use crate::transport::Transport;
 
 /// The reason why a node did not start. The node has written nothing, except for repairs that the
@@ -69,7 +71,7 @@ pub fn new<
     const FORWARD: usize,
     const BATCH: usize,
 >(
-    mut config: Config,
+    config: Config,
     store: P::Store,
     transport: P::Transport,
     clock: P::Clock,
@@ -93,64 +95,91 @@ where
     } = resources;
     let mut devices = InitGuard::new(devices, Devices { store: StoreMutex::new(store), transport, clock });
     async move {
-        #[cfg(feature = "versions")]
-        let mut needed = Capabilities::NONE;
-        let recovered = recover(
-            devices.get().store.get_mut(),
-            &config,
-            frame_limit::<P>(FRAME),
-            #[cfg(feature = "versions")]
-            &mut needed,
-        )
-        .await?;
-        // Tell the peers for how many sessions this node has space.
-        let session_limit = match config.capabilities.sessions() {
-            0 => SESSIONS as u32,
-            fewer => fewer.min(SESSIONS as u32),
-        };
-        config.capabilities = config.capabilities.with_sessions(session_limit as u16);
-        let checksum = Checksum::new(config.cluster.0, config.crc);
-        let ring = storage.split(recovered.origin(config.origin), checksum);
-        let Devices { store, transport, clock } = devices.get();
-        let store = store.get_mut();
-        // Boards without random numbers at least draw different ones.
-        config.seed ^= clock.seed() ^ u64::from(clock.board());
-        config.has_authentic_frames = P::Transport::AUTHENTICATES;
-        #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
-        let mut raft = Raft::new(raft, config, frame_limit::<P>(FRAME), recovered, ring.writer, peers, clock.now())
-            .map_err(StartError::Config)?;
-        if let Some(board) = NonZeroU32::new(clock.board()) {
-            // A copy of a log would vote and acknowledge in the name of its original.
-            store.claim(board).map_err(StartError::Store)?;
-        }
-        raft.check_store(&store.capacity(), store.record_limit()).map_err(StartError::Config)?;
-        raft.handle_capacity(&store.capacity());
-        raft.set_forward_buffer(&mut buffers.forwarder, transport.pipelines());
-        let waiters = WaiterTable::new(waiters);
-        let limit = store.snapshot_limit();
-        let shared = shared.fill(Shared::new(
+        let found = recover(devices.get().store.get_mut(), &config, frame_limit::<P>(FRAME)).await?;
+        let parts = Parts {
+            storage: storage.borrowed(),
             raft,
+            shared,
+            peers,
+            receiver: &mut buffers.receiver,
+            log_writer: &mut buffers.log_writer,
+            committed: &mut buffers.committed,
+            forwarder: &mut buffers.forwarder,
             waiters,
-            ring.reader,
-            checksum,
-            limit,
-            devices.keep(),
-            &wakers.replicators,
-            &wakers.waiters,
-            SESSIONS as u32,
-        ));
-        #[cfg(feature = "session-guard")]
-        shared.with(|state| state.session_guard = SessionGuard::new(session_uses));
-        // Before the node votes or applies anything, and even if it never hears a leader.
-        #[cfg(feature = "versions")]
-        if let Err(halt) = check_own_firmware(&config, needed) {
-            shared.halt(halt);
-        }
-        let committed = Committed::new(shared, ring.applier, &mut buffers.committed, SessionTable::new(sessions));
-        let runner =
-            Runner::new(shared, ring.flusher, &mut buffers.log_writer, &mut buffers.receiver, &mut buffers.replicators);
-        Ok((Node::new(shared), committed, runner))
+            sessions,
+            #[cfg(feature = "session-guard")]
+            session_uses,
+            doorbells: &wakers.replicators,
+            wakers: &wakers.waiters,
+        };
+        let Assembled { node, committed, log_writer, receiver, ticker } = assemble(config, found, devices, parts)?;
+        let mut peers = node.shared.peers.iter();
+        let replicators = buffers.replicators.each_mut().map(|frame| Replicator::new(node.shared, peers.next(), frame));
+        Ok((node, committed, Runner::new(Tasks { log_writer, replicators, receiver, ticker })))
     }
+}
+
+/// Builds a node in its memory, from the log that was found in its store.
+// Inlined, so that the sizes of `Resources` stay constants.
+#[inline(always)]
+pub(crate) fn assemble<'a, P: Platform>(
+    mut config: Config,
+    found: FoundLog,
+    mut devices: InitGuard<'a, Devices<P>>,
+    parts: Parts<'a, P>,
+) -> Result<Assembled<'a, P>, StartError<<P::Store as LogStore>::Error>> {
+    // Tell the peers for how many sessions this node has space.
+    let sessions = parts.sessions.len() as u32;
+    let session_limit = match config.capabilities.sessions() {
+        0 => sessions,
+        fewer => fewer.min(sessions),
+    };
+    config.capabilities = config.capabilities.with_sessions(session_limit as u16);
+    let checksum = Checksum::new(config.cluster.0, config.crc);
+    let ring = parts.storage.split(found.recovered.origin(config.origin), checksum);
+    let Devices { store, transport, clock } = devices.get();
+    let store = store.get_mut();
+    // Boards without random numbers at least draw different ones.
+    config.seed ^= clock.seed() ^ u64::from(clock.board());
+    config.has_authentic_frames = P::Transport::AUTHENTICATES;
+    let frame = frame_limit::<P>(parts.receiver.len());
+    #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
+    let mut raft = Raft::new(parts.raft, config, frame, found.recovered, ring.writer, parts.peers, clock.now())
+        .map_err(StartError::Config)?;
+    if let Some(board) = NonZeroU32::new(clock.board()) {
+        // A copy of a log would vote and acknowledge in the name of its original.
+        store.claim(board).map_err(StartError::Store)?;
+    }
+    raft.check_store(&store.capacity(), store.record_limit()).map_err(StartError::Config)?;
+    raft.handle_capacity(&store.capacity());
+    raft.set_forward_buffer(parts.forwarder, transport.pipelines());
+    let waiters = WaiterTable::new(parts.waiters);
+    let limit = store.snapshot_limit();
+    let shared = parts.shared.fill(Shared::new(
+        raft,
+        waiters,
+        ring.reader,
+        checksum,
+        limit,
+        devices.keep(),
+        parts.doorbells,
+        parts.wakers,
+        sessions,
+    ));
+    #[cfg(feature = "session-guard")]
+    shared.with(|state| state.session_guard = SessionGuard::new(parts.session_uses));
+    // Before the node votes or applies anything, and even if it never hears a leader.
+    #[cfg(feature = "versions")]
+    if let Err(halt) = check_own_firmware(&config, found.needed) {
+        shared.halt(halt);
+    }
+    Ok(Assembled {
+        node: Node::new(shared),
+        committed: Committed::new(shared, ring.applier, parts.committed, SessionTable::new(parts.sessions)),
+        log_writer: LogWriter::new(shared, ring.flusher, parts.log_writer),
+        receiver: Receiver::new(shared, parts.receiver),
+        ticker: Ticker::new(shared),
+    })
 }
 
 /// Returns the size of the largest frame of the core, which leaves space for what the transport
@@ -178,14 +207,7 @@ pub async fn continue_after_loss<S: LogStore>(
     if !bootstrap.voters.contains(config.id) {
         return Err(StartError::Config(ConfigError::UnknownId));
     }
-    let recovered = recover(
-        store,
-        config,
-        usize::MAX,
-        #[cfg(feature = "versions")]
-        &mut Capabilities::default(),
-    )
-    .await?;
+    let recovered = recover(store, config, usize::MAX).await?.recovered;
     if bootstrap.is_survivor(&recovered) {
         return Ok(true);
     }
@@ -195,14 +217,20 @@ pub async fn continue_after_loss<S: LogStore>(
     Ok(true)
 }
 
+/// The log that a store holds.
+pub(crate) struct FoundLog {
+    recovered: Recovered,
+    /// The capabilities that the log asks for.
+    #[cfg(feature = "versions")]
+    needed: Capabilities,
+}
+
 /// Reads the log from the store, and lets the store purge what the newest snapshot covers.
-/// `needed` receives the capabilities that the log asks for.
-async fn recover<S: LogStore>(
+pub(crate) async fn recover<S: LogStore>(
     store: &mut S,
     config: &Config,
     frame: usize,
-    #[cfg(feature = "versions")] needed: &mut Capabilities,
-) -> Result<Recovered, StartError<S::Error>> {
+) -> Result<FoundLog, StartError<S::Error>> {
     if store.snapshot_limit() > 0 && frame < CHUNK_HEADER + ALIGN {
         return Err(StartError::Config(ConfigError::FrameTooSmall));
     }
@@ -211,12 +239,12 @@ async fn recover<S: LogStore>(
     #[cfg(feature = "versions")]
     let capabilities = recovery.needed_capabilities();
     let recovered = recovery.finish().map_err(StartError::Recovery)?;
-    #[cfg(feature = "versions")]
-    if !recovered.needs_reset {
-        *needed = capabilities;
-    }
     store.purge(recovered.purgeable());
-    Ok(recovered)
+    Ok(FoundLog {
+        #[cfg(feature = "versions")]
+        needed: if recovered.needs_reset { Capabilities::NONE } else { capabilities },
+        recovered,
+    })
 }
 
 impl<E: fmt::Display> fmt::Display for StartError<E> {

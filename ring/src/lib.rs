@@ -41,6 +41,7 @@ mod checksum;
 mod expected;
 mod flusher;
 mod lease;
+mod memory;
 mod position;
 mod reader;
 mod record;
@@ -57,9 +58,13 @@ pub use checksum::host_crc32c;
 pub use checksum::{Checksum, Crc32c, DEFAULT_CRC32C, continue_crc32c, software_crc32c};
 pub use expected::Expected;
 pub use flusher::{Batch, Flusher};
+#[doc(hidden)]
+pub use memory::Memory;
 pub use position::{ALIGN, Position, UNIT};
 pub use reader::{Copied, CopyError, Reader};
 pub use record::{HEADER, Header, Kind, Record, RecordError, Records, record_size};
+#[doc(hidden)]
+pub use storage::BorrowedStorage;
 #[cfg(all(feature = "std", not(loom)))]
 pub use storage::HeapStorage;
 pub use storage::{Handles, Origin, Storage};

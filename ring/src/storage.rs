@@ -1,8 +1,10 @@
 //! The memory of a ring, and the handles for its tasks.
 
+mod borrowed;
 #[cfg(all(feature = "std", not(loom)))]
 mod heap;
 
+pub use self::borrowed::BorrowedStorage;
 #[cfg(all(feature = "std", not(loom)))]
 pub use self::heap::HeapStorage;
 use crate::applier::Applier;
@@ -11,8 +13,8 @@ use crate::checksum::Checksum;
 use crate::flusher::Flusher;
 use crate::position::Position;
 use crate::reader::Reader;
-use crate::ring::{EMPTY, Ring};
-use crate::sync::{AtomicU32, AtomicUsize, Ordering::Relaxed};
+use crate::ring::Ring;
+use crate::sync::{AtomicU32, AtomicUsize};
 use crate::watermark::Watermarks;
 use crate::writer::Writer;
 
@@ -104,35 +106,31 @@ impl<const UNITS: usize, const SLOTS: usize> Storage<UNITS, SLOTS> {
 
     /// Empties the ring, sets it to `origin`, and returns its handles.
     pub fn split(&mut self, origin: Origin, checksum: Checksum) -> Handles<'_> {
-        self.share(origin, checksum)
+        self.borrowed().split(origin, checksum)
+    }
+
+    /// Returns the memory without its sizes in the type.
+    #[doc(hidden)]
+    pub fn borrowed(&mut self) -> BorrowedStorage<'_> {
+        BorrowedStorage(self.ring())
     }
 
     /// Like [`split`](Self::split), but with a shared reference: the threads of loom have no scope
     /// to borrow from.
     #[cfg(loom)]
     pub fn split_shared(&self, origin: Origin, checksum: Checksum) -> Handles<'_> {
-        self.share(origin, checksum)
+        BorrowedStorage(self.ring()).split(origin, checksum)
     }
 
     /// Returns the handles again without changing the memory, so that each thread of a model can
     /// take its own.
     #[cfg(loom)]
     pub fn rejoin(&self, origin: Origin, checksum: Checksum) -> Handles<'_> {
-        self.handles(origin.sanitized(), checksum)
+        Handles::new(self.ring(), &origin.sanitized(), checksum)
     }
 
-    fn share(&self, origin: Origin, checksum: Checksum) -> Handles<'_> {
-        let origin = origin.sanitized();
-        for slot in &self.slots {
-            slot.store(EMPTY, Relaxed);
-        }
-        self.marks.reset(&origin);
-        self.handles(origin, checksum)
-    }
-
-    fn handles(&self, origin: Origin, checksum: Checksum) -> Handles<'_> {
-        let ring = Ring { arena: Arena::new(&self.arena), slots: &self.slots, marks: &self.marks };
-        Handles::new(ring, &origin, checksum)
+    fn ring(&self) -> Ring<'_> {
+        Ring { arena: Arena::new(&self.arena), slots: &self.slots, marks: &self.marks }
     }
 }
 
@@ -180,6 +178,7 @@ impl Origin {
 #[cfg(all(test, not(loom)))]
 mod tests {
     use super::*;
+    use crate::sync::Ordering::Relaxed;
 
     // covers: F4
     #[test]

@@ -2,6 +2,8 @@
 
 mod append;
 mod blank;
+mod buffers;
+mod create;
 mod error;
 mod format;
 mod inspect;
@@ -20,11 +22,12 @@ use core::num::NonZeroU32;
 
 use quoring_core::{Capacity, EntryId, HardState, LogIndex, RecoveredRecord, Recovery, RecoveryError, Snapshot, Term};
 use quoring_ports::{LogStore, Medium, ReadError, SnapshotError};
-use quoring_ring::{Crc32c, DEFAULT_CRC32C, Record};
+use quoring_ring::{Crc32c, Record};
 
 use self::append::{classify, next_entry};
+#[doc(hidden)]
+pub use self::buffers::{Arrays, Buffers, Slices};
 pub use self::error::{Damage, Error, LayoutError};
-use self::format::Format;
 pub use self::format::{Layout, Origin, Owner, PageHeader, SnapshotHeader};
 pub use self::inspect::{Finding, find_page_header};
 use self::io::{Io, Operation};
@@ -41,6 +44,8 @@ pub use self::wear::WearEstimate;
 /// | `MAX_PAGES` | length of the page table | [`Layout::log_pages`] |
 /// | `MAX_WORD` | bytes of the write buffer | the bytes that the device programs at once |
 /// | `MAX_RECORD` | bytes of the largest record, a multiple of 16 | the frame size of the node |
+///
+/// Leave out `B`. The C library sets it, to choose the sizes at run time.
 ///
 /// ```text
 ///  medium:  | page 0 | page 1 | ... | page log_pages - 1 | snapshot A | snapshot B |
@@ -64,10 +69,16 @@ pub use self::wear::WearEstimate;
 /// # Cancellation
 /// [`read`](LogStore::read) may be cancelled at any time. If a future that writes fails or is
 /// dropped, the log refuses further writes until it is recovered.
-#[derive(Clone, Debug)]
-pub struct PagedLog<M, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize> {
-    io: Io<M, MAX_WORD, MAX_RECORD>,
-    pages: Pages<MAX_PAGES>,
+#[derive(Debug)]
+pub struct PagedLog<
+    M,
+    const MAX_PAGES: usize,
+    const MAX_WORD: usize,
+    const MAX_RECORD: usize,
+    B: Buffers = Arrays<MAX_PAGES, MAX_RECORD>,
+> {
+    io: Io<M, MAX_WORD, B>,
+    pages: Pages<B>,
     /// Bytes of records that are guaranteed to fit on an empty page.
     page_capacity: u32,
     /// The same for the last page, which keeps space for votes.
@@ -124,46 +135,9 @@ struct Tail {
     seed: u32,
 }
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
-    /// Creates the log of `owner` on `medium`. Call [`recover`](LogStore::recover) before anything
-    /// else.
-    ///
-    /// # Errors
-    /// See [`LayoutError`].
-    pub fn new(medium: M, owner: Owner, layout: Layout) -> Result<Self, LayoutError> {
-        let geometry = medium.geometry();
-        let largest = MAX_RECORD as u32;
-        if geometry.word as usize > MAX_WORD {
-            return Err(LayoutError::WordSize(geometry.word));
-        }
-        if usize::from(layout.log_pages) > MAX_PAGES {
-            return Err(LayoutError::TooManyPages(u32::from(layout.log_pages)));
-        }
-        if !MAX_RECORD.is_multiple_of(16) || io::max_read(&medium, MAX_RECORD) < 64 || MAX_RECORD > 1 << 17 {
-            return Err(LayoutError::RecordSize(largest));
-        }
-        let format = Format::new(owner, layout, geometry, DEFAULT_CRC32C, largest)?;
-        Ok(Self {
-            page_capacity: format.guaranteed(format.usable(), largest),
-            last_page_capacity: format.guaranteed(format.usable().saturating_sub(format.vote_reserve()), largest),
-            io: Io::new(medium, format),
-            pages: Pages::new(usize::from(layout.log_pages)),
-            snapshots: Snapshots::NONE,
-            phase: Phase::Opened,
-            tail: Tail { at: 0, seed: 0 },
-            erase_from: EraseFrom::NEVER,
-            has_new_page: false,
-            sequence: 0,
-            salt: 0,
-            last: EntryId::ZERO,
-            hard_state: HardState::BLANK,
-            vote_sequence: 0,
-            read_positions: ReadPositions::NONE,
-        })
-    }
-
     /// Replaces the CRC-32C implementation, for example by a hardware unit.
     #[must_use]
     pub const fn with_crc(mut self, crc: Crc32c) -> Self {
@@ -303,7 +277,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         }
         let format = &self.io.format;
         let run = self.find_unworn().or_else(|| {
-            let run = self.find_merge(format.reserve() + format.extent(MAX_RECORD as u32));
+            let run = self.find_merge(format.reserve() + format.extent(self.io.largest_record()));
             run.filter(|run| run.0 != run.1 || self.merge_gains() >= format.usable() / 4)
         });
         run.map(|run| self.merge(run)).transpose()
@@ -322,8 +296,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Returns the bytes of records that are guaranteed to fit into `rest` bytes of the newest page
     /// and `pages` empty ones. The last page keeps space for votes.
-    const fn guaranteed(&self, pages: usize, rest: u32) -> u64 {
-        let (format, largest) = (&self.io.format, MAX_RECORD as u32);
+    fn guaranteed(&self, pages: usize, rest: u32) -> u64 {
+        let (format, largest) = (&self.io.format, self.io.largest_record());
         match pages.checked_sub(1) {
             Some(full) => {
                 full as u64 * self.page_capacity as u64
@@ -334,8 +308,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 }
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize> LogStore
-    for PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers> LogStore
+    for PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     type Error = Error<M::Error>;
 
@@ -480,8 +454,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 }
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Continues after a refused snapshot write, which changed nothing. After a failure of the
     /// medium the log stays halted.

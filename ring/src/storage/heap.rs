@@ -2,6 +2,7 @@
 
 use std::vec::Vec;
 
+use super::borrowed::{BorrowedStorage, are_valid};
 use super::{Handles, Origin};
 use crate::arena::{Arena, Unit, WORDS};
 use crate::checksum::Checksum;
@@ -24,8 +25,7 @@ impl HeapStorage {
     #[must_use]
     pub fn new(bytes: usize, slots: usize) -> Option<Self> {
         let units = bytes / UNIT;
-        let is_valid = units.is_power_of_two() && slots.is_power_of_two() && (4..=1 << 29).contains(&units);
-        (is_valid && slots <= 1 << 29).then(|| Self {
+        are_valid(units, slots).then(|| Self {
             arena: (0..units).map(|_| [const { AtomicUsize::new(0) }; WORDS]).collect(),
             slots: (0..slots).map(|_| AtomicU32::new(EMPTY)).collect(),
             marks: Watermarks::new(),
@@ -34,10 +34,8 @@ impl HeapStorage {
 
     /// Sets the new ring to `origin`, and returns its handles.
     pub fn split(&mut self, origin: Origin, checksum: Checksum) -> Handles<'_> {
-        let origin = origin.sanitized();
-        self.marks.reset(&origin);
         let ring = Ring { arena: Arena::new(&self.arena), slots: &self.slots, marks: &self.marks };
-        Handles::new(ring, &origin, checksum)
+        BorrowedStorage(ring).split(origin, checksum)
     }
 }
 

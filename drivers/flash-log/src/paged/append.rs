@@ -3,6 +3,7 @@
 use quoring_core::{EntryId, LogIndex, RecoveredRecord, Term};
 use quoring_ring::{Header, Kind, Record, Records, extend};
 
+use super::buffers::Buffers;
 use super::error::Error;
 use super::format::{MAX_BATCH_BODY, Origin, PageHeader};
 use super::io::Operation;
@@ -12,8 +13,8 @@ use super::scan::{LiveRecords, PageScan, RecordCursor};
 use super::{Damage, EraseFrom, PagedLog, Tail};
 use quoring_ports::Medium;
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Writes the first records of `batch`, as many as fit now, or makes space for them. Returns
     /// the number of bytes written. After the returned operation, call

@@ -2,13 +2,14 @@
 
 use core::mem;
 
+use super::buffers::Buffers;
 use super::error::Error;
 use super::io::Operation;
 use super::{PagedLog, Phase};
 use quoring_ports::Medium;
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Erases all pages of the log and its snapshots, whatever they hold. On media without erase,
     /// it writes zeros. Call [`recover`](quoring_ports::LogStore::recover) afterwards.

@@ -3,9 +3,9 @@
 use quoring_ring::{Crc32c, Header};
 
 use super::PagedLog;
+use super::buffers::{Aligned, Buffers};
 use super::error::{Damage, Error};
 use super::format::{HEADER, PageHeader, SnapshotHeader};
-use super::io::Aligned;
 use super::scan::{PageScan, RecordCursor, Scanned};
 use quoring_ports::Medium;
 
@@ -106,8 +106,8 @@ impl SnapshotHeader {
     }
 }
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Passes everything on the medium to `visit`, page by page. It may be called at any time, also
     /// for a log that cannot be recovered.

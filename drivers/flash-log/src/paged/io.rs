@@ -2,21 +2,16 @@
 
 use core::ops::Range;
 
+use super::buffers::{Aligned, Buffers};
 use super::format::{BATCH_HEADER, BatchHeader, Format, HEADER, LENGTH_UNIT, PageHeader, TRAILER};
 use quoring_ports::Medium;
 
-/// A buffer that begins at a multiple of 4 in memory. Some drivers need it, such as that for the
-/// QSPI of the nRF52840.
-#[derive(Clone, Debug)]
-#[repr(align(4))]
-pub(super) struct Aligned<const N: usize>(pub(super) [u8; N]);
-
 /// A medium with a read buffer and with write buffers for words that are not complete yet.
 #[derive(Clone, Debug)]
-pub(super) struct Io<M, const MAX_WORD: usize, const MAX_RECORD: usize> {
+pub(super) struct Io<M, const MAX_WORD: usize, B: Buffers> {
     pub(super) medium: M,
     pub(super) format: Format,
-    buffer: Aligned<MAX_RECORD>,
+    buffer: B::Record,
     /// The range of the medium that `buffer` holds.
     held: Range<u32>,
     word: Aligned<MAX_WORD>,
@@ -92,10 +87,10 @@ impl BatchChecksums {
     }
 }
 
-impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, MAX_RECORD> {
-    pub(super) const fn new(medium: M, format: Format) -> Self {
+impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
+    pub(super) const fn new(medium: M, format: Format, buffer: B::Record) -> Self {
         let (word, snapshot_word) = (Aligned([0; MAX_WORD]), Aligned([0; MAX_WORD]));
-        Self { medium, format, buffer: Aligned([0; MAX_RECORD]), held: 0..0, word, snapshot_word }
+        Self { medium, format, buffer, held: 0..0, word, snapshot_word }
     }
 
     /// Waits until the medium has done the operation.
@@ -106,6 +101,11 @@ impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, 
         }
     }
 
+    /// Returns the size in bytes of the largest record, which is that of the read buffer.
+    pub(super) fn largest_record(&self) -> u32 {
+        self.buffer.as_ref().len() as u32
+    }
+
     /// Discards the read buffer.
     pub(super) const fn forget(&mut self) {
         self.held = 0..0;
@@ -113,13 +113,13 @@ impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, 
 
     /// Returns the number of bytes that one read can return.
     pub(super) fn max_read(&self) -> u32 {
-        max_read(&self.medium, MAX_RECORD)
+        max_read(&self.medium, self.largest_record() as usize)
     }
 
     /// Reads `length` bytes, at most as many as [one read](Self::max_read) can return.
     pub(super) fn get(&mut self, at: u32, length: u32) -> Result<&[u8], M::Error> {
         let range = self.load(at, length)?;
-        Ok(self.buffer.0.get(range).unwrap_or_default())
+        Ok(self.buffer.as_ref().get(range).unwrap_or_default())
     }
 
     /// Extends a range to the medium's read alignment.
@@ -128,16 +128,17 @@ impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, 
         (at & !below)..((at + length + below) & !below)
     }
 
-    /// Loads a range of the medium and returns its batch_seed in the buffer.
+    /// Loads a range of the medium and returns its position in the buffer.
     fn load(&mut self, at: u32, length: u32) -> Result<Range<usize>, M::Error> {
         if at < self.held.start || at + length > self.held.end {
             let page = self.format.page();
             let Range { start, end } = self.around(at, length);
             let into_page = start.checked_rem(page).unwrap_or_default();
-            let ahead = (page - into_page).min(self.around(MAX_RECORD as u32, 0).start).max(end - start);
+            let ahead = (page - into_page).min(self.around(self.largest_record(), 0).start).max(end - start);
             self.forget();
-            let mut fill = |count| self.medium.read(start, self.buffer.0.get_mut(..count as usize).unwrap_or_default());
-            // WritePosition further on may be unreadable: try the requested ones alone.
+            let mut fill =
+                |count| self.medium.read(start, self.buffer.as_mut().get_mut(..count as usize).unwrap_or_default());
+            // Words further on may be unreadable: try the requested ones alone.
             self.held = match fill(ahead) {
                 Ok(()) => start..start + ahead,
                 Err(_) => fill(end - start).map(|()| start..end)?,
@@ -237,7 +238,7 @@ impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, 
     pub(super) fn push_snapshot(&mut self, words: &mut WritePosition, bytes: &[u8]) -> Result<(), M::Error> {
         self.forget();
         let word = self.format.geometry.word;
-        push_copy(&mut self.medium, &mut self.buffer.0, &mut self.snapshot_word.0, word, words, bytes)
+        push_copy(&mut self.medium, self.buffer.as_mut(), &mut self.snapshot_word.0, word, words, bytes)
     }
 
     /// Pads and writes the last word of a snapshot.
@@ -260,7 +261,7 @@ impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, 
     /// read](Self::max_read) can return.
     pub(super) fn copy(&mut self, words: &mut WritePosition, at: u32, length: u32) -> Result<(), M::Error> {
         let range = self.load(at, length)?;
-        let bytes = self.buffer.0.get(range).unwrap_or_default();
+        let bytes = self.buffer.as_ref().get(range).unwrap_or_default();
         push(&mut self.medium, &mut self.word.0, self.format.geometry.word, words, bytes)
     }
 
@@ -268,7 +269,7 @@ impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, 
     pub(super) fn write_batch(&mut self, at: u32, number: u16, batch_seed: u32, body: &[u8]) -> Result<(), M::Error> {
         let length = body.len() as u32;
         let format = self.format;
-        if let Some(batch) = self.buffer.0.get_mut(..format.extent(length) as usize) {
+        if let Some(batch) = self.buffer.as_mut().get_mut(..format.extent(length) as usize) {
             self.held = 0..0;
             format.encode_batch(batch, number, batch_seed, body);
             return self.medium.write(at, batch);
@@ -279,7 +280,7 @@ impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, 
         let header = BatchHeader { number, length: (length / LENGTH_UNIT) as u16, prefix: sums.prefix() };
         let mut words = WritePosition::at(at);
         self.begin_batch(&mut words, &header, batch_seed)?;
-        push_copy(&mut self.medium, &mut self.buffer.0, &mut self.word.0, format.geometry.word, &mut words, body)?;
+        push_copy(&mut self.medium, self.buffer.as_mut(), &mut self.word.0, format.geometry.word, &mut words, body)?;
         self.end_batch(&mut words, length, sums.sum())
     }
 
@@ -330,12 +331,12 @@ impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, 
             return Ok(Operation::Erase(base));
         }
         // Write as much at once as the buffer holds: a write may take as long as that of one word.
-        let (mut words, mut left) = (WritePosition::at(base), head as usize);
-        self.buffer.0.iter_mut().take(left).for_each(|byte| *byte = 0);
+        let (mut words, mut left, size) = (WritePosition::at(base), head as usize, self.largest_record() as usize);
+        self.buffer.as_mut().iter_mut().take(left).for_each(|byte| *byte = 0);
         while left > 0 {
-            let zeros = self.buffer.0.get(..left.min(MAX_RECORD)).unwrap_or_default();
+            let zeros = self.buffer.as_ref().get(..left.min(size)).unwrap_or_default();
             push(&mut self.medium, &mut self.word.0, self.format.geometry.word, &mut words, zeros)?;
-            left = left.saturating_sub(MAX_RECORD.max(1));
+            left = left.saturating_sub(size.max(1));
         }
         Ok(Operation::Sync)
     }

@@ -1,5 +1,6 @@
 //! Merging pages, so that dead records never fill the log.
 
+use super::buffers::Buffers;
 use super::error::Error;
 use super::format::{BatchHeader, MAX_BATCH_BODY, Origin, PageHeader};
 use super::io::{BatchChecksums, Operation, WritePosition, padding};
@@ -13,8 +14,8 @@ pub(super) type Run = (usize, usize);
 /// The number of times that all pages are begun anew before one with lasting entries is, too.
 const STAY: u32 = 8;
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Returns a page whose entries have stayed for long while the other pages were used again
     /// and again. When they move to another page, it wears like the others.
@@ -99,7 +100,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Returns the pages of a run.
-    fn run(&self, (first, last): Run) -> impl Iterator<Item = usize> + use<M, MAX_PAGES, MAX_WORD, MAX_RECORD> {
+    fn run(&self, (first, last): Run) -> impl Iterator<Item = usize> + use<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B> {
         core::iter::successors(Some(first), move |page| (*page != last).then_some(last))
     }
 

@@ -1,13 +1,13 @@
 //! The page table: the state of each log page, in RAM.
 
-use heapless::Vec;
 use quoring_core::LogIndex;
 
+use super::buffers::Buffers;
 use super::format::PageHeader;
 
 /// An entry of the page table.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Page {
+pub struct Page {
     pub(super) state: PageState,
     pub(super) sequence: u32,
     pub(super) salt: u32,
@@ -117,11 +117,11 @@ impl Page {
 
 /// The page table.
 #[derive(Clone, Debug)]
-pub(super) struct Pages<const MAX_PAGES: usize> {
-    table: [Page; MAX_PAGES],
+pub(super) struct Pages<B: Buffers> {
+    table: B::Table,
     count: usize,
-    /// The numbers of the live pages in the order of their ranks.
-    order: Vec<u16, MAX_PAGES, u16>,
+    /// The numbers of the live pages in the order of their ranks, then unused numbers.
+    order: B::Order,
     /// The number of pages in each state.
     states: [u16; PageState::COUNT],
     /// Entries up to this one may be removed.
@@ -136,14 +136,15 @@ pub(super) struct Pages<const MAX_PAGES: usize> {
     pub(super) has_worn_snapshot: bool,
 }
 
-impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
-    pub(super) const fn new(count: usize) -> Self {
+impl<B: Buffers> Pages<B> {
+    /// Creates a table of `count` unused pages. `table` consists of [`Page::NONE`].
+    pub(super) const fn new(table: B::Table, order: B::Order, count: usize) -> Self {
         let mut states = [0; PageState::COUNT];
         states[PageState::Dirty as usize] = count as u16;
         Self {
-            table: [Page::NONE; MAX_PAGES],
+            table,
             count,
-            order: Vec::new(),
+            order,
             states,
             purge_limit: LogIndex::ZERO,
             droppable: 0,
@@ -155,7 +156,14 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
 
     /// Marks all pages as unused.
     pub(super) fn clear(&mut self) {
-        *self = Self::new(self.count);
+        // Names all fields, so that none is forgotten.
+        let Self { table, count, order: _, states, purge_limit, droppable, empty, recount_needed, has_worn_snapshot } =
+            self;
+        table.as_mut().fill(Page::NONE);
+        *states = [0; PageState::COUNT];
+        states[PageState::Dirty as usize] = *count as u16;
+        (*purge_limit, *droppable, *empty) = (LogIndex::ZERO, 0, 0);
+        (*recount_needed, *has_worn_snapshot) = (false, false);
     }
 
     #[inline(never)]
@@ -164,26 +172,30 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
     }
 
     pub(super) fn set(&mut self, number: usize, page: Page) {
-        let Some(entry) = self.table.get_mut(..self.count).and_then(|pages| pages.get_mut(number)) else { return };
+        let Some(entry) = self.table.as_mut().get_mut(..self.count).and_then(|pages| pages.get_mut(number)) else {
+            return;
+        };
         let before = core::mem::replace(entry, page);
         self.recount_needed |= page.needs_recount;
+        if before.is(PageState::Live) {
+            // Moves the later pages down. The count of live pages then drops the last number.
+            let position = self.order().iter().take_while(|other| usize::from(**other) != number).count();
+            let live = self.order().len();
+            shift(self.order.as_mut().iter_mut().take(live).skip(position).rev(), 0);
+        }
         if let Some(count) = self.states.get_mut(before.state as usize) {
             *count -= 1;
-        }
-        if let Some(count) = self.states.get_mut(page.state as usize) {
-            *count += 1;
-        }
-        if before.is(PageState::Live) {
-            self.order.retain(|other| usize::from(*other) != number);
         }
         if page.is(PageState::Live) {
             let before = |other: &&u16| {
                 let other = usize::from(**other);
                 (self.get(other).first_rank, other) < (page.first_rank, number)
             };
-            let position = self.order.iter().take_while(before).count();
-            // `order` has space for all pages.
-            let _ = self.order.insert(position, number as u16);
+            let position = self.order().iter().take_while(before).count();
+            shift(self.order.as_mut().iter_mut().skip(position), number as u16);
+        }
+        if let Some(count) = self.states.get_mut(page.state as usize) {
+            *count += 1;
         }
         self.count_oldest();
     }
@@ -195,7 +207,7 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
     /// Changes the content of a page, but neither its state nor its ranks. If `change` alters the
     /// entries of an older page, call [`count_oldest`](Self::count_oldest) afterwards.
     pub(super) fn update(&mut self, number: usize, change: impl FnOnce(&mut Page)) {
-        if let Some(page) = self.table.get_mut(number) {
+        if let Some(page) = self.table.as_mut().get_mut(number) {
             change(page);
             self.recount_needed |= page.needs_recount;
         }
@@ -203,8 +215,8 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
 
     /// Changes the content of all live pages, but neither their states nor their ranks.
     pub(super) fn update_live(&mut self, mut change: impl FnMut(&mut Page)) {
-        for number in &self.order {
-            if let Some(page) = self.table.get_mut(usize::from(*number)) {
+        for number in self.order.as_ref().iter().take(self.order().len()) {
+            if let Some(page) = self.table.as_mut().get_mut(usize::from(*number)) {
                 change(page);
                 self.recount_needed |= page.needs_recount;
             }
@@ -213,18 +225,23 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
     }
 
     pub(super) fn all(&self) -> &[Page] {
-        self.table.get(..self.count).unwrap_or_default()
+        self.table.as_ref().get(..self.count).unwrap_or_default()
+    }
+
+    /// Returns the numbers of the live pages in the order of their ranks.
+    fn order(&self) -> &[u16] {
+        self.order.as_ref().get(..usize::from(self.states[PageState::Live as usize])).unwrap_or_default()
     }
 
     /// Panics if the table contradicts itself. For tests.
     pub(super) fn assert_invariants(&self) {
         let rank = |number: &u16| (self.get(usize::from(*number)).first_rank, *number);
         assert!(
-            self.order.is_sorted_by(|before, next| rank(before) < rank(next)),
+            self.order().is_sorted_by(|before, next| rank(before) < rank(next)),
             "pages are in the order of their ranks"
         );
         assert!(
-            self.order.iter().all(|number| self.get(usize::from(*number)).is(PageState::Live)),
+            self.order().iter().all(|number| self.get(usize::from(*number)).is(PageState::Live)),
             "the order has live pages only"
         );
         for state in [PageState::Dirty, PageState::Stale, PageState::Clean, PageState::Live, PageState::Worn] {
@@ -265,7 +282,7 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
     /// Returns a live page that must be recounted.
     pub(super) fn page_to_recount(&mut self) -> Option<usize> {
         if self.recount_needed {
-            let mut live = self.order.iter().map(|number| usize::from(*number));
+            let mut live = self.order().iter().map(|number| usize::from(*number));
             let found = live.find(|number| self.get(*number).needs_recount);
             self.recount_needed = found.is_some();
             return found;
@@ -275,7 +292,7 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
 
     /// Returns the number of pages that can be used and are not part of the log.
     pub(super) fn free(&self) -> usize {
-        self.usable() - self.order.len()
+        self.usable() - self.order().len()
     }
 
     /// Returns the number of pages that were not given up.
@@ -285,13 +302,13 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
 
     /// Returns the oldest live page.
     pub(super) fn oldest(&self) -> Option<usize> {
-        self.order.first().map(|number| usize::from(*number))
+        self.order().first().map(|number| usize::from(*number))
     }
 
     /// Returns the live pages from the oldest to the newest.
     pub(super) fn in_order(&self) -> impl Iterator<Item = usize> {
         let mut end = None;
-        let numbers = self.order.iter().map(|number| usize::from(*number));
+        let numbers = self.order().iter().map(|number| usize::from(*number));
         // Skip the sources of a merged page.
         numbers.filter(move |number| {
             let Page { first_rank, last_rank, .. } = *self.get(*number);
@@ -306,18 +323,18 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
     /// Returns the live page after this one.
     pub(super) fn next(&self, number: usize) -> Option<usize> {
         let last = self.get(number).last_rank;
-        self.order.iter().map(|number| usize::from(*number)).find(|number| self.get(*number).first_rank > last)
+        self.order().iter().map(|number| usize::from(*number)).find(|number| self.get(*number).first_rank > last)
     }
 
     /// Returns the live page before this one.
     pub(super) fn previous(&self, number: usize) -> Option<usize> {
         let first = self.get(number).first_rank;
-        self.order.iter().rev().map(|number| usize::from(*number)).find(|number| self.get(*number).last_rank < first)
+        self.order().iter().rev().map(|number| usize::from(*number)).find(|number| self.get(*number).last_rank < first)
     }
 
     /// Returns the newest page, on which batches are written.
     pub(super) fn newest(&self) -> Option<usize> {
-        self.order.last().map(|number| usize::from(*number))
+        self.order().last().map(|number| usize::from(*number))
     }
 
     /// Returns the last entry that may be removed.
@@ -343,7 +360,7 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
 
     /// Returns the index of the first live entry.
     pub(super) fn first_entry(&self) -> Option<LogIndex> {
-        let page = self.get(usize::from(*self.order.get(usize::from(self.empty))?));
+        let page = self.get(usize::from(*self.order().get(usize::from(self.empty))?));
         (!page.is_empty()).then_some(page.begin)
     }
 
@@ -360,8 +377,13 @@ impl<const MAX_PAGES: usize> Pages<MAX_PAGES> {
     }
 
     fn count_more(&self, known: u16, counts: impl Fn(&Page) -> bool) -> u16 {
-        let older = self.order.iter().take(self.order.len().saturating_sub(1)).skip(usize::from(known));
+        let older = self.order().iter().take(self.order().len().saturating_sub(1)).skip(usize::from(known));
         let more = older.take_while(|number| counts(self.get(usize::from(**number)))).count();
         known + more as u16
     }
+}
+
+/// Puts `number` into the first place, and moves each number to the next one.
+fn shift<'a>(places: impl Iterator<Item = &'a mut u16>, mut number: u16) {
+    places.for_each(|place| core::mem::swap(place, &mut number));
 }

@@ -5,11 +5,12 @@ use quoring_ports::{Medium, ReadError};
 use quoring_ring::Checksum;
 
 use super::PagedLog;
+use super::buffers::Buffers;
 use super::error::Error;
 use super::scan::LiveRecords;
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Copies the record of entry `index` into `buffer`, and returns its size.
     pub(super) fn read_entry(

@@ -2,6 +2,7 @@
 
 use quoring_core::LogIndex;
 
+use super::buffers::Buffers;
 use super::pages::{PageState, Pages};
 use super::scan::ReadPosition;
 
@@ -23,11 +24,7 @@ impl ReadPositions {
     }
 
     /// Returns the nearest position before entry `index` on its page.
-    pub(super) fn find<const MAX_PAGES: usize>(
-        &self,
-        index: LogIndex,
-        pages: &Pages<MAX_PAGES>,
-    ) -> Option<ReadPosition> {
+    pub(super) fn find<B: Buffers>(&self, index: LogIndex, pages: &Pages<B>) -> Option<ReadPosition> {
         let mut nearest: Option<&ReadPosition> = None;
         for position in self.positions.iter().filter(|position| position.next <= index) {
             let page = pages.get(usize::from(position.page));

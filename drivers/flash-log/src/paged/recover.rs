@@ -4,6 +4,7 @@ use quoring_core::{EntryId, HardState, LogIndex, RecoveredRecord, Recovery, Reco
 use quoring_ring::{HEADER, Header, Kind, Record};
 
 use super::append::entry_index;
+use super::buffers::Buffers;
 use super::error::{Damage, Error};
 use super::format::{Origin, PageHeader};
 use super::pages::{Page, PageState};
@@ -14,8 +15,8 @@ use quoring_ports::{Geometry, Medium};
 /// A page number, an offset in that page, and the damage there.
 type Fault = (usize, u32, Damage);
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Reads the pages that [`find_pages`](Self::find_pages) found, and passes their content to
     /// `log`.

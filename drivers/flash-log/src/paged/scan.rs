@@ -5,6 +5,7 @@ use core::mem;
 use quoring_core::LogIndex;
 use quoring_ring::{HEADER, Header, Kind, extend};
 
+use super::buffers::Buffers;
 use super::error::{Damage, Error};
 use super::format::{BATCH_HEADER, BatchHeader, Format, TRAILER};
 use super::io::Io;
@@ -109,7 +110,7 @@ impl PageScan {
     }
 }
 
-impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, MAX_RECORD> {
+impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Returns the next batch or damage of a page.
     ///
     /// An interrupted write leaves whole words, one torn word, and erased words after it. So on
@@ -211,7 +212,7 @@ impl RecordCursor {
     }
 }
 
-impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, MAX_RECORD> {
+impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Reads the next record header; `None` after the last one.
     pub(super) fn next_record(&mut self, cursor: &mut RecordCursor) -> Result<Option<FoundRecord>, Error<M::Error>> {
         while cursor.at >= cursor.end {
@@ -333,7 +334,7 @@ impl LiveRecords {
     }
 }
 
-impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, MAX_RECORD> {
+impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Finds the last reset record.
     pub(super) fn find_reset(&mut self, live: &mut LiveRecords) -> Result<(), Error<M::Error>> {
         let mut cursor = live.cursor;

@@ -2,6 +2,7 @@
 
 use quoring_core::{EntryId, Snapshot};
 
+use super::buffers::Buffers;
 use super::format::{HEADER, SnapshotHeader};
 use super::io::{Io, Operation, WritePosition};
 use quoring_ports::{Medium, SnapshotError};
@@ -47,10 +48,7 @@ impl Snapshots {
     }
 
     /// Finds the finished snapshots whose checksums are right.
-    pub(super) fn find<M: Medium, const W: usize, const R: usize>(
-        &mut self,
-        io: &mut Io<M, W, R>,
-    ) -> Result<(), M::Error> {
+    pub(super) fn find<M: Medium, const W: usize, B: Buffers>(&mut self, io: &mut Io<M, W, B>) -> Result<(), M::Error> {
         *self = Self::NONE;
         for (slot, state) in self.slots.iter_mut().enumerate() {
             *state = io.snapshot_header(slot)?.map(|header| (header.sequence, header.snapshot));
@@ -59,9 +57,9 @@ impl Snapshots {
     }
 
     /// Begins a snapshot that covers the log up to `last`, in the slot of the older one.
-    pub(super) fn begin<M: Medium, const W: usize, const R: usize>(
+    pub(super) fn begin<M: Medium, const W: usize, B: Buffers>(
         &mut self,
-        io: &mut Io<M, W, R>,
+        io: &mut Io<M, W, B>,
         last: EntryId,
     ) -> Result<Option<Operation>, M::Error> {
         self.writing = None;
@@ -81,9 +79,9 @@ impl Snapshots {
 
     /// Writes the next bytes of the snapshot. If it returns an operation, it first needs an erased
     /// page: call it again with the same bytes.
-    pub(super) fn write<M: Medium, const W: usize, const R: usize>(
+    pub(super) fn write<M: Medium, const W: usize, B: Buffers>(
         &mut self,
-        io: &mut Io<M, W, R>,
+        io: &mut Io<M, W, B>,
         (last, offset): (EntryId, u64),
         bytes: &[u8],
     ) -> Result<Option<Operation>, SnapshotError<M::Error>> {
@@ -108,9 +106,9 @@ impl Snapshots {
     }
 
     /// Writes the header, which makes the snapshot valid.
-    pub(super) fn finish<M: Medium, const W: usize, const R: usize>(
+    pub(super) fn finish<M: Medium, const W: usize, B: Buffers>(
         &mut self,
-        io: &mut Io<M, W, R>,
+        io: &mut Io<M, W, B>,
         snapshot: &Snapshot,
     ) -> Result<Operation, SnapshotError<M::Error>> {
         let is_newer = self.newest().is_none_or(|newest| newest.last.index < snapshot.last.index);
@@ -131,9 +129,9 @@ impl Snapshots {
     }
 
     /// Returns whether a new snapshot can be read back. If not, it does not count.
-    pub(super) fn check<M: Medium, const W: usize, const R: usize>(
+    pub(super) fn check<M: Medium, const W: usize, B: Buffers>(
         &mut self,
-        io: &mut Io<M, W, R>,
+        io: &mut Io<M, W, B>,
         snapshot: &Snapshot,
     ) -> Result<bool, M::Error> {
         let is_new = |slot: &Option<(u32, Snapshot)>| slot.is_some_and(|(_, new)| new == *snapshot);
@@ -148,9 +146,9 @@ impl Snapshots {
         Ok(true)
     }
 
-    pub(super) fn read<M: Medium, const W: usize, const R: usize>(
+    pub(super) fn read<M: Medium, const W: usize, B: Buffers>(
         &self,
-        io: &mut Io<M, W, R>,
+        io: &mut Io<M, W, B>,
         (snapshot, offset): (&Snapshot, u64),
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<M::Error>> {
@@ -165,7 +163,7 @@ impl Snapshots {
     }
 }
 
-impl<M: Medium, const MAX_WORD: usize, const MAX_RECORD: usize> Io<M, MAX_WORD, MAX_RECORD> {
+impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Reads the header of a slot; `None` unless it and the checksum of the snapshot are right.
     pub(super) fn snapshot_header(&mut self, slot: usize) -> Result<Option<SnapshotHeader>, M::Error> {
         if self.format.layout.snapshot_pages == 0 {

@@ -8,6 +8,7 @@ use core::mem;
 
 use quoring_ports::Medium;
 
+use super::buffers::Buffers;
 use super::error::Error;
 use super::pages::{Page, PageState};
 use super::scan::{PageScan, Scanned};
@@ -16,8 +17,8 @@ use super::{PagedLog, Tail};
 /// The smallest number of pages with which the log goes on.
 const LEAST: usize = 3;
 
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Returns whether an erased page has no bits left from before.
     pub(super) fn is_erased(&mut self, number: usize) -> Result<bool, M::Error> {

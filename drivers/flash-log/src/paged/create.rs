@@ -1,0 +1,88 @@
+//! Creating and copying a log.
+
+use quoring_core::{EntryId, HardState};
+use quoring_ports::Medium;
+use quoring_ring::DEFAULT_CRC32C;
+
+use super::buffers::{Aligned, Buffers};
+use super::format::Format;
+use super::io::{self, Io};
+use super::pages::{Page, Pages};
+use super::read_positions::ReadPositions;
+use super::snapshots::Snapshots;
+use super::{EraseFrom, Layout, LayoutError, Owner, PagedLog, Phase, Tail};
+
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+{
+    /// Creates the log of `owner` on `medium`. Call [`recover`](LogStore::recover) before anything
+    /// else.
+    ///
+    /// # Errors
+    /// See [`LayoutError`].
+    pub fn new(medium: M, owner: Owner, layout: Layout) -> Result<Self, LayoutError> {
+        let buffers = || ([Page::NONE; MAX_PAGES], [0; MAX_PAGES], Aligned([0; MAX_RECORD]));
+        Self::with_buffers(medium, owner, layout, (MAX_PAGES, MAX_RECORD), buffers)
+    }
+}
+
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
+{
+    /// Creates a log whose `buffers` have space for this many `pages`, and for a `record` of this
+    /// many bytes.
+    // The buffers come from a function: as arguments, arrays would be on the stack once more.
+    #[inline(always)]
+    pub(super) fn with_buffers(
+        medium: M,
+        owner: Owner,
+        layout: Layout,
+        (pages, record): (usize, usize),
+        buffers: impl FnOnce() -> (B::Table, B::Order, B::Record),
+    ) -> Result<Self, LayoutError> {
+        let geometry = medium.geometry();
+        let largest = record as u32;
+        if geometry.word as usize > MAX_WORD {
+            return Err(LayoutError::WordSize(geometry.word));
+        }
+        if usize::from(layout.log_pages) > pages {
+            return Err(LayoutError::TooManyPages(u32::from(layout.log_pages)));
+        }
+        if !record.is_multiple_of(16) || io::max_read(&medium, record) < 64 || record > 1 << 17 {
+            return Err(LayoutError::RecordSize(largest));
+        }
+        let format = Format::new(owner, layout, geometry, DEFAULT_CRC32C, largest)?;
+        let (table, order, buffer) = buffers();
+        Ok(Self {
+            page_capacity: format.guaranteed(format.usable(), largest),
+            last_page_capacity: format.guaranteed(format.usable().saturating_sub(format.vote_reserve()), largest),
+            io: Io::new(medium, format, buffer),
+            pages: Pages::new(table, order, usize::from(layout.log_pages)),
+            snapshots: Snapshots::NONE,
+            phase: Phase::Opened,
+            tail: Tail { at: 0, seed: 0 },
+            erase_from: EraseFrom::NEVER,
+            has_new_page: false,
+            sequence: 0,
+            salt: 0,
+            last: EntryId::ZERO,
+            hard_state: HardState::BLANK,
+            vote_sequence: 0,
+            read_positions: ReadPositions::NONE,
+        })
+    }
+}
+
+impl<M: Clone, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize> Clone
+    for PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
+{
+    fn clone(&self) -> Self {
+        Self {
+            io: self.io.clone(),
+            pages: self.pages.clone(),
+            snapshots: self.snapshots.clone(),
+            read_positions: self.read_positions.clone(),
+            ..*self
+        }
+    }
+}
