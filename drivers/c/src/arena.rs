@@ -1,0 +1,73 @@
+//! The caller's memory, handed out piece by piece, and the wakers that point into it.
+
+use core::mem::MaybeUninit;
+use core::task::{RawWaker, RawWakerVTable, Waker};
+
+use quoring::parts::Memory;
+
+use crate::scheduler::Signal;
+
+/// The alignment of the memory in bytes.
+pub const ALIGN: usize = 8;
+
+/// Memory that is handed out once and never taken back.
+pub struct Arena {
+    free: &'static mut [MaybeUninit<u8>],
+    /// The bytes that were asked for, also those that did not fit.
+    needed: usize,
+}
+
+impl Arena {
+    /// Creates an arena. An empty one only counts. One that is not aligned hands out nothing.
+    pub fn new(memory: &'static mut [MaybeUninit<u8>]) -> Self {
+        Self { free: if memory.as_ptr().addr().is_multiple_of(ALIGN) { memory } else { &mut [] }, needed: 0 }
+    }
+
+    /// Returns the size of an arena in which all that was asked for would fit.
+    pub const fn needed(&self) -> usize {
+        self.needed.next_multiple_of(ALIGN)
+    }
+
+    /// Takes the next bytes, at a multiple of `align`. After one failure, nothing fits any more.
+    fn split_off(&mut self, size: usize, align: usize) -> Option<&'static mut [MaybeUninit<u8>]> {
+        let padding = self.needed.wrapping_neg() & (align - 1);
+        self.needed += padding + size;
+        let (piece, rest) = core::mem::take(&mut self.free).get_mut(padding..)?.split_at_mut_checked(size)?;
+        self.free = rest;
+        // The empty slice that is left after a failure may have any address.
+        (piece.as_ptr().addr() & (align - 1) == 0).then_some(piece)
+    }
+
+    /// Takes space for `count` values without filling it.
+    pub fn reserve<T>(&mut self, count: usize) -> Option<&'static mut [MaybeUninit<T>]> {
+        const { assert!(align_of::<T>() <= ALIGN) };
+        let bytes = self.split_off(size_of::<T>().checked_mul(count)?, align_of::<T>())?;
+        // SAFETY: the bytes are aligned for `T`, suffice for `count` values, and are borrowed for
+        // good. Any bytes are a valid `MaybeUninit`.
+        Some(unsafe { core::slice::from_raw_parts_mut(bytes.as_mut_ptr().cast(), count) })
+    }
+}
+
+impl Memory<'static> for Arena {
+    fn take<T: 'static>(&mut self, count: usize, mut new: impl FnMut() -> T) -> Option<&'static mut [T]> {
+        let values = self.reserve::<T>(count)?;
+        for value in &mut *values {
+            value.write(new());
+        }
+        // SAFETY: all values were written.
+        Some(unsafe { &mut *(core::ptr::from_mut(values) as *mut [T]) })
+    }
+}
+
+/// Returns a waker that raises `signal`.
+pub fn waker(signal: &'static Signal) -> Waker {
+    static TABLE: RawWakerVTable = RawWakerVTable::new(|signal| RawWaker::new(signal, &TABLE), wake, wake, |_| {});
+
+    fn wake(signal: *const ()) {
+        // SAFETY: only `waker` uses `TABLE`, so this is a `&'static Signal`.
+        unsafe { &*signal.cast::<Signal>() }.raise();
+    }
+
+    // SAFETY: the waker owns nothing, and a `Signal` may be used from any thread.
+    unsafe { Waker::new(core::ptr::from_ref(signal).cast(), &TABLE) }
+}

@@ -1,0 +1,190 @@
+//! The results of `quoring.h`, their texts, and the errors of `quoring` that they stand for.
+
+use core::ffi::CStr;
+
+use quoring::store::paged::Error as LogError;
+use quoring::{ConfigError, Halt, MembersError, Refused, StartError, TransferError};
+
+/// A result of a function or of a callback, or the number of a request.
+#[repr(transparent)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Code(pub i32);
+
+/// Defines each result with its name in the header, its number and its text.
+macro_rules! codes {
+    ($($name:ident = $number:literal: $text:literal,)*) => {
+        impl Code {
+            $(pub const $name: Self = Self($number);)*
+
+            /// All results with their names, to compare them with the header.
+            #[cfg(test)]
+            pub const ALL: &[(&str, Self)] = &[$((stringify!($name), Self::$name),)*];
+
+            /// Returns the cause and the way out.
+            pub const fn text(self) -> &'static CStr {
+                match self {
+                    $(Self::$name => $text,)*
+                    _ => c"this is not a result of Quoring",
+                }
+            }
+        }
+    };
+}
+
+codes! {
+    OK = 0: c"done",
+    BUSY = 1: c"not done yet: call again",
+
+    E_ARGUMENT = -1: c"a pointer is NULL or not aligned, or an id is out of range",
+    E_CONTEXT = -2: c"called from a callback, or during another call: call from one task at a time",
+    E_REQUEST = -3: c"there is no such request: each result can be fetched only once",
+
+    E_FULL = -10: c"too many requests wait: fetch or forget their results, or raise `requests`",
+    E_TOO_LARGE = -11: c"the command is larger than quoring_command_limit(): raise `frame` on all nodes",
+    E_UNKNOWN = -12: c"the request may or may not have taken effect: read the state to find out",
+    E_NOT_LEADER = -13: c"this node does not lead: ask the leader, which quoring_status() names",
+    E_NOT_MEMBER = -14: c"this node is not a member: add it with quoring_set_members() on the leader",
+    E_TRY_AGAIN = -15: c"a node does not respond, or a change is under way: try again later",
+    E_REFUSED = -16: c"refused: name at least one voter, only ids below `nodes`, and use firmware that has the feature",
+    E_HALTED = -17: c"the node has stopped: `halt` in its status says why",
+
+    E_VERSION = -20: c"set `size` to sizeof(quoring_config_t), and use the header that came with the library",
+    E_MEMORY = -21: c"the memory must be aligned to 8 bytes, and as large as quoring_memory() says",
+    E_CALLBACK = -22:
+        c"set now_us; read, write, erase; send, receive; apply; and either state and state_size, or save and restore",
+    E_NODES = -23:
+        c"`nodes` must be 1 to 8, and above `id` and all `first_voters`; other nodes need a library with `members`",
+    E_SIZES = -24:
+        c"`frame` must be a multiple of 16 from 128 to 4096, `requests` at most 32, `parallel` at most 8 and \
+          `requests`, `frames_in_flight` at most 16, and `sessions` from `parallel` + `nodes` - 1 to 1000",
+    E_TIMEOUTS = -25:
+        c"`heartbeat_us` must be at most a third of `election_timeout_us`, and `lease_drift_ppm` below 100000",
+    E_KEY = -26: c"`key` must be 16 random bytes, and needs a library with the feature `key`",
+    E_GEOMETRY = -27:
+        c"the flash needs words of a power of two up to 32 bytes, pages of a multiple of that and of 16 with space \
+          for two frames, 3 or more `log_pages`, 1 or more `snapshot_pages`, and less than 4 GiB",
+    E_SNAPSHOT_SPACE = -28:
+        c"the state and 57 bytes for each session do not fit into a snapshot: raise `snapshot_pages`",
+
+    E_FLASH = -40: c"the flash failed, or does not return what was written: check it, and start again",
+    E_NOT_BLANK = -41: c"the flash holds other data: give the log an area of its own, or call quoring_format()",
+    E_OTHER_NODE = -42: c"the log belongs to another `id` or `cluster`: use those, or call quoring_format()",
+    E_OTHER_BOARD = -43:
+        c"another board wrote the log: if it is a copy, call quoring_format(); if it was moved, set no `chip_id`",
+    E_OTHER_CONFIG = -44:
+        c"the log was written with other `nodes`, voters or settings of the flash: use those, or call quoring_format()",
+    E_CORRUPT = -45: c"the log is damaged: call quoring_format() on this node, which then recovers from the others",
+    E_WORN_OUT = -46: c"the flash is worn out: replace it or the board",
+    E_FIRMWARE = -47: c"the log or the snapshot needs newer firmware: install it; the log is intact",
+    E_CONFLICT = -48:
+        c"the leader has another committed entry: one of the two runs from an old copy; call quoring_format() there",
+    E_DUPLICATE_ID = -49: c"another node has the same `id`: give this one its own, and call quoring_format()",
+    E_SESSIONS = -50: c"the cluster keeps more sessions: set `sessions` as on the other nodes; the log is intact",
+    E_CLOCK = -51: c"the clock went back: extend `now_us` to 64 bits, and start again; the log is intact",
+    E_RESTORE = -52:
+        c"the snapshot is larger than `state_size`, or `restore` refused it: install the firmware of the other nodes",
+    E_NO_LOG = -53: c"this node has no log to continue: choose another one, or start this one once first",
+}
+
+impl Code {
+    /// Returns the outcome of a callback.
+    pub const fn check(self) -> Result<(), Self> {
+        if self.0 == 0 { Ok(()) } else { Err(self) }
+    }
+}
+
+impl From<Result<(), Self>> for Code {
+    fn from(result: Result<(), Self>) -> Self {
+        result.err().unwrap_or(Self::OK)
+    }
+}
+
+/// The number of a request, or an error.
+impl From<Result<i32, Self>> for Code {
+    fn from(result: Result<i32, Self>) -> Self {
+        result.map_or_else(|error| error, Self)
+    }
+}
+
+impl From<Refused> for Code {
+    fn from(refused: Refused) -> Self {
+        match refused {
+            Refused::NotLeader { .. } | Refused::NoLeader | Refused::TermEnded | Refused::Recovering => {
+                Self::E_NOT_LEADER
+            }
+            Refused::NoResponse | Refused::Busy | Refused::TooManyPending => Self::E_TRY_AGAIN,
+            Refused::TooLarge { .. } => Self::E_TOO_LARGE,
+            Refused::NotMember => Self::E_NOT_MEMBER,
+            Refused::Halted => Self::E_HALTED,
+            _ => Self::E_REFUSED,
+        }
+    }
+}
+
+impl From<TransferError> for Code {
+    fn from(error: TransferError) -> Self {
+        if let TransferError::Refused(refused) = error { refused.into() } else { Self::E_TRY_AGAIN }
+    }
+}
+
+impl From<MembersError> for Code {
+    fn from(error: MembersError) -> Self {
+        match error {
+            MembersError::Refused(refused) => refused.into(),
+            MembersError::UnknownNodes(_) | MembersError::NoVoters => Self::E_REFUSED,
+            _ => Self::E_TRY_AGAIN,
+        }
+    }
+}
+
+impl From<Halt> for Code {
+    fn from(halt: Halt) -> Self {
+        match halt {
+            Halt::SnapshotContent(_) | Halt::Firmware { .. } => Self::E_FIRMWARE,
+            Halt::Corrupt(_) => Self::E_CORRUPT,
+            Halt::CommittedConflict(_) => Self::E_CONFLICT,
+            Halt::WornOut => Self::E_WORN_OUT,
+            Halt::DuplicateId => Self::E_DUPLICATE_ID,
+            Halt::Sessions { .. } => Self::E_SESSIONS,
+            Halt::Clock => Self::E_CLOCK,
+            _ => Self::E_FLASH,
+        }
+    }
+}
+
+impl From<ConfigError> for Code {
+    fn from(error: ConfigError) -> Self {
+        match error {
+            ConfigError::UnknownId | ConfigError::Peers => Self::E_NODES,
+            ConfigError::Timeouts | ConfigError::TimeoutTooLong | ConfigError::LeaseDrift => Self::E_TIMEOUTS,
+            ConfigError::Members { .. } => Self::E_OTHER_CONFIG,
+            ConfigError::LogTooSmall | ConfigError::RecordTooSmall => Self::E_GEOMETRY,
+            _ => Self::E_SIZES,
+        }
+    }
+}
+
+impl From<LogError<Self>> for Code {
+    fn from(error: LogError<Self>) -> Self {
+        match error {
+            LogError::NotBlank(_) => Self::E_NOT_BLANK,
+            LogError::WrongOwner(_) => Self::E_OTHER_NODE,
+            LogError::OtherBoard => Self::E_OTHER_BOARD,
+            LogError::WrongGeometry | LogError::TooLarge(_) => Self::E_OTHER_CONFIG,
+            LogError::Corrupt { .. } | LogError::Record(_) => Self::E_CORRUPT,
+            LogError::WornOut | LogError::Exhausted => Self::E_WORN_OUT,
+            LogError::Version(_) => Self::E_FIRMWARE,
+            _ => Self::E_FLASH,
+        }
+    }
+}
+
+impl From<StartError<LogError<Self>>> for Code {
+    fn from(error: StartError<LogError<Self>>) -> Self {
+        match error {
+            StartError::Config(error) => error.into(),
+            StartError::Store(error) => error.into(),
+            _ => Self::E_CORRUPT,
+        }
+    }
+}

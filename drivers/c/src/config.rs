@@ -1,0 +1,72 @@
+//! The structures of the configuration, as `quoring.h` declares them.
+
+use core::ffi::c_void;
+
+use crate::border::{AppFunctions, ClockFunction, FlashFunctions, In, LinkFunctions};
+
+/// `quoring_config_t`
+#[repr(C)]
+pub struct RawConfig {
+    pub size: usize,
+    pub cluster: u32,
+    pub first_voters: u32,
+    pub election_timeout_us: u32,
+    pub heartbeat_us: u32,
+    pub lease_drift_ppm: u32,
+    pub frame: u16,
+    pub sessions: u16,
+    pub key: In<u8>,
+    pub nodes: u8,
+    pub id: u8,
+    pub requests: u8,
+    pub parallel: u8,
+    pub frames_in_flight: u8,
+    pub snapshot_after: u32,
+    pub chip_id: In<u8>,
+    pub chip_id_size: usize,
+    pub random: u64,
+    pub clock: RawClock,
+    pub flash: RawFlash,
+    pub link: RawLink,
+    pub app: RawApp,
+}
+
+/// The fields `now_us` and `clock_context`.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct RawClock {
+    pub now: ClockFunction,
+    pub context: *mut c_void,
+}
+
+/// `quoring_flash_t`. Its flags are bytes, because C does not guarantee a valid `bool`.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct RawFlash {
+    pub context: *mut c_void,
+    pub page_size: u32,
+    pub word_size: u32,
+    pub log_pages: u16,
+    pub snapshot_pages: u16,
+    pub overwrites: u8,
+    pub erases_to_zero: u8,
+    pub writes_in_order: u8,
+    pub reads_back: u8,
+    pub functions: FlashFunctions,
+}
+
+/// `quoring_link_t`
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct RawLink {
+    pub context: *mut c_void,
+    pub functions: LinkFunctions,
+}
+
+/// `quoring_app_t`
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct RawApp {
+    pub context: *mut c_void,
+    pub functions: AppFunctions,
+}

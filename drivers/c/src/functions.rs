@@ -1,0 +1,203 @@
+//! The functions of `quoring.h`, which describes each of them.
+
+use core::ffi::c_char;
+use core::fmt::{self, Write as _};
+
+use embassy_futures::block_on;
+use quoring::{Bootstrap, DEFAULT_CRC32C, Instant, NodeId, NodeSet};
+
+use crate::arena::Arena;
+use crate::border::{Given, Handle, In, Out};
+use crate::code::Code;
+use crate::config::RawConfig;
+use crate::reports::{EVENT_TEXTS, NO_NODE, RawCounter, RawEvent, RawPeer, RawStatus};
+use crate::requests::Request;
+use crate::settings::Settings;
+use crate::start::{self, open_store};
+
+/// `QUORING_VERSION`
+pub const VERSION: u32 = 100;
+
+pub const fn text(result: Code) -> *const c_char {
+    result.text().as_ptr()
+}
+
+pub fn memory(config: In<RawConfig>) -> usize {
+    config.get().and_then(Settings::new).map_or(0, |settings| {
+        let mut arena = Arena::new(&mut []);
+        let _ = start::start(&settings, &mut arena);
+        arena.needed()
+    })
+}
+
+pub fn command_limit(config: In<RawConfig>) -> usize {
+    config.get().and_then(Settings::new).map_or(0, |settings| settings.command_limit())
+}
+
+pub fn start(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
+    // From now on, interrupts do not see an earlier node in this memory.
+    node.write(Handle::NONE)?;
+    let started = start::start(&Settings::new(config.get()?)?, &mut Arena::new(memory.bytes(size)?))?;
+    node.write(Handle::new(started))
+}
+
+pub fn poll(node: Handle) -> u64 {
+    match node.get().and_then(|node| node.enter(|node| node.poll())) {
+        Ok(next) => next,
+        Err(Code::E_CONTEXT) => 0,
+        Err(_) => u64::MAX,
+    }
+}
+
+pub fn format(memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
+    let mut store = open_store(&Settings::new(config.get()?)?, &mut Arena::new(memory.bytes(size)?))?;
+    Ok(block_on(store.format())?)
+}
+
+pub fn continue_after_loss(
+    memory: Given,
+    size: usize,
+    config: In<RawConfig>,
+    voters: u32,
+    id: u32,
+) -> Result<(), Code> {
+    let (settings, voters) = (Settings::new(config.get()?)?, NodeSet::from_bits(voters));
+    let are_known = voters.difference(settings.config.nodes()).is_empty() && voters.contains(settings.config.id);
+    if !cfg!(feature = "members") || !are_known || voters.len() > 2 {
+        return Err(Code::E_REFUSED);
+    }
+    let mut store = open_store(&settings, &mut Arena::new(memory.bytes(size)?))?;
+    let continues = block_on(quoring::continue_after_loss(&mut store, &settings.config, &Bootstrap { id, voters }))?;
+    if continues { Ok(()) } else { Err(Code::E_NO_LOG) }
+}
+
+pub fn submit(node: Handle, command: In<u8>, size: usize) -> Result<i32, Code> {
+    node.get()?.enter(|node| {
+        // Before the bytes are looked at: the size may be nonsense.
+        if size > node.command_limit {
+            return Err(Code::E_TOO_LARGE);
+        }
+        node.request(Request::Command, command.bytes(size)?)
+    })
+}
+
+pub fn read(node: Handle) -> Result<i32, Code> {
+    node.get()?.enter(|node| node.request(Request::Read, &[]))
+}
+
+pub fn transfer(node: Handle, to: u8) -> Result<i32, Code> {
+    let to = if to == NO_NODE { None } else { Some(NodeId::new(to).ok_or(Code::E_ARGUMENT)?) };
+    node.get()?.enter(|node| node.request(Request::Transfer(to), &[]))
+}
+
+pub fn set_members(node: Handle, voters: u32, learners: u32) -> Result<i32, Code> {
+    let (Ok(voters), Ok(learners)) = (voters.try_into(), learners.try_into()) else { return Err(Code::E_ARGUMENT) };
+    node.get()?.enter(|node| node.request(Request::Members(voters, learners), &[]))
+}
+
+pub fn result(node: Handle, request: i32, response: Out<u8>, size: Out<usize>) -> Result<(), Code> {
+    if !size.is_null() {
+        size.write(0)?;
+    }
+    if request < 0 {
+        return Err(Code(request));
+    }
+    node.get()?.enter(|node| {
+        let slot = node.requests.find(request)?;
+        // The caller looks at the state when a request is done.
+        if node.is_restoring.get() && node.check_running().is_ok() {
+            return Err(Code::BUSY);
+        }
+        // Both pointers may be null.
+        slot.take_result(|bytes| _ = (response.write_at(0, bytes), size.write(bytes.len()))).check()
+    })
+}
+
+pub fn forget(node: Handle, request: i32) -> Result<(), Code> {
+    if request < 0 {
+        return Err(Code(request));
+    }
+    node.get()?.enter(|node| node.requests.find(request).map(|slot| slot.forget()))
+}
+
+pub fn may_drive(node: Handle, now: u64) -> bool {
+    node.get().is_ok_and(|node| node.lease.holds(Instant(now)))
+}
+
+pub fn drive_end(node: Handle) -> u64 {
+    node.get().map_or(0, |node| node.lease.end().0)
+}
+
+pub fn drive_token(node: Handle, now: u64) -> u32 {
+    node.get().ok().and_then(|node| node.lease.token(Instant(now))).map_or(0, |term| term.0)
+}
+
+pub fn status(node: Handle, status: Out<RawStatus>) -> Result<(), Code> {
+    node.get()?.enter(|node| status.write(node.into()))
+}
+
+pub fn peer(node: Handle, id: u8, peer: Out<RawPeer>) -> Result<(), Code> {
+    let id = NodeId::new(id).ok_or(Code::E_ARGUMENT)?;
+    node.get()?.enter(|node| peer.write(node.raft.peer_status(id).ok_or(Code::E_ARGUMENT)?.into()))
+}
+
+pub fn waits_for(node: Handle, text: Out<u8>, size: usize) -> Result<(), Code> {
+    let mut text = Text { limit: size.checked_sub(1).ok_or(Code::E_ARGUMENT)?, bytes: text, len: 0 };
+    text.append(b"")?;
+    node.get()?.enter(|node| {
+        if node.check_running().is_err() {
+            text.append(b"has stopped: ")?;
+            return text.append(node.halt.get().text().to_bytes());
+        }
+        node.raft.waits_for().map_or(Ok(()), |wait| write!(text, "{wait}")).map_err(|_| Code::E_ARGUMENT)
+    })
+}
+
+pub fn event(node: Handle, event: Out<RawEvent>) -> Result<(), Code> {
+    // First, so that no event is lost.
+    event.check()?;
+    node.get()?.enter(|node| event.write(node.raft.poll_event().ok_or(Code::BUSY)?.into()))
+}
+
+pub fn event_text(kind: u8) -> *const c_char {
+    EVENT_TEXTS.get(usize::from(kind)).unwrap_or(&EVENT_TEXTS[0]).as_ptr()
+}
+
+pub fn counter(node: Handle, number: u32, counter: Out<RawCounter>) -> Result<(), Code> {
+    node.get()?.enter(|node| counter.write(RawCounter::of(node, number as usize).ok_or(Code::E_ARGUMENT)?))
+}
+
+pub fn suspect_leader(node: Handle) -> Result<(), Code> {
+    node.get()?.enter(|node| node.check_running().map(|()| node.raft.suspect_leader()))
+}
+
+pub const fn version() -> u32 {
+    VERSION
+}
+
+pub fn crc32c(crc: u32, bytes: In<u8>, size: usize) -> u32 {
+    bytes.bytes(size).map_or(crc, |bytes| DEFAULT_CRC32C(crc, bytes))
+}
+
+/// A C string in the caller's buffer. What does not fit is left out.
+struct Text {
+    bytes: Out<u8>,
+    len: usize,
+    /// The most bytes before the final zero.
+    limit: usize,
+}
+
+impl Text {
+    fn append(&mut self, more: &[u8]) -> Result<(), Code> {
+        let more = more.get(..self.limit - self.len).unwrap_or(more);
+        self.bytes.write_at(self.len, more)?;
+        self.len += more.len();
+        self.bytes.write_at(self.len, &[0])
+    }
+}
+
+impl fmt::Write for Text {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        self.append(text.as_bytes()).map_err(|_| fmt::Error)
+    }
+}

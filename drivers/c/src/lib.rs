@@ -1,0 +1,31 @@
+//! Quoring for C and C++. `include/quoring.h` describes the interface.
+//!
+//! ```text
+//! C program --> border --> functions --> node --> scheduler --> tasks of `quoring`, clients
+//!     ^            |                                                     |
+//!     '- callbacks '<----------------- devices, application <-----------'
+//! ```
+//!
+//! All `unsafe` is in `arena`, which hands out the caller's memory, and in `border`, which uses the
+//! caller's pointers and functions.
+#![cfg_attr(not(test), no_std)]
+
+mod application;
+#[allow(unsafe_code)]
+mod arena;
+#[allow(unsafe_code)]
+mod border;
+mod clients;
+mod code;
+mod config;
+mod devices;
+mod functions;
+mod link;
+mod node;
+mod reports;
+mod requests;
+mod scheduler;
+mod settings;
+mod start;
+#[cfg(test)]
+mod tests;

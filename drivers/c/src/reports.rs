@@ -1,0 +1,165 @@
+//! The status, the events and the counters of a node, as `quoring.h` declares them.
+
+use core::ffi::CStr;
+
+use quoring::{Event, NodeId, NodeSet, PeerStatus, Role};
+
+use crate::code::Code;
+use crate::node::CNode;
+
+/// `QUORING_NO_NODE`
+pub const NO_NODE: u8 = 255;
+
+/// `quoring_status_t`
+#[repr(C)]
+pub struct RawStatus {
+    pub last: u64,
+    pub committed: u64,
+    pub applied: u64,
+    pub snapshot: u64,
+    pub term: u32,
+    pub voters: u32,
+    pub learners: u32,
+    pub unanswered: u32,
+    pub halt: Code,
+    pub worn_pages: u16,
+    pub role: u8,
+    pub leader: u8,
+    pub is_recovering: bool,
+    pub is_restoring: bool,
+    pub tolerates_failure: bool,
+    pub reserved: [u8; 21],
+}
+
+impl From<&CNode> for RawStatus {
+    fn from(node: &CNode) -> Self {
+        let (status, runs) = (node.raft.status(), node.check_running().is_ok());
+        let [voters, _, learners] = status.members.bits();
+        Self {
+            last: status.last.0,
+            committed: status.committed.0,
+            applied: status.applied.0,
+            snapshot: status.snapshot.0,
+            term: status.term.0,
+            voters,
+            learners,
+            unanswered: status.unanswered.bits(),
+            halt: node.halt.get(),
+            worn_pages: node.raft.worn_pages(),
+            role: match if runs { status.role } else { Role::Halted } {
+                Role::Follower => 0,
+                Role::PreCandidate => 1,
+                Role::Candidate => 2,
+                Role::Leader => 3,
+                Role::Halted => 4,
+            },
+            leader: status.leader.filter(|_| runs).map_or(NO_NODE, NodeId::get),
+            is_recovering: status.is_recovering,
+            is_restoring: node.is_restoring.get(),
+            tolerates_failure: runs && node.raft.tolerates_failure(),
+            reserved: [0; _],
+        }
+    }
+}
+
+/// `quoring_peer_t`
+#[repr(C)]
+pub struct RawPeer {
+    pub silence_us: u64,
+    pub matched: u64,
+    pub send_failures: u32,
+    pub is_recovering: bool,
+    pub reserved: [u8; 11],
+}
+
+impl From<PeerStatus> for RawPeer {
+    fn from(peer: PeerStatus) -> Self {
+        Self {
+            silence_us: peer.silence.map_or(u64::MAX, |silence| silence.0),
+            matched: peer.matched.0,
+            send_failures: peer.send_failures,
+            is_recovering: peer.is_recovering,
+            reserved: [0; _],
+        }
+    }
+}
+
+/// `quoring_event_t`
+#[repr(C)]
+pub struct RawEvent {
+    pub number: u64,
+    pub nodes: u32,
+    pub kind: u8,
+    pub node: u8,
+    pub reserved: [u8; 2],
+}
+
+/// The text of each type of event, in the order of the header.
+pub const EVENT_TEXTS: [&CStr; 16] = [
+    c"other",
+    c"follower",
+    c"pre-vote",
+    c"election",
+    c"voted",
+    c"leader",
+    c"stepped down",
+    c"truncated",
+    c"saved",
+    c"installed",
+    c"members",
+    c"recovering",
+    c"recovered",
+    c"duplicate id",
+    c"after loss",
+    c"halted",
+];
+
+impl From<Event> for RawEvent {
+    fn from(event: Event) -> Self {
+        let none = NodeSet::EMPTY;
+        let (kind, number, node, nodes) = match event {
+            Event::BecameFollower { term, leader } => (1, term.0.into(), leader, none),
+            Event::PreVoteStarted { term } => (2, term.0.into(), None, none),
+            Event::ElectionStarted { term } => (3, term.0.into(), None, none),
+            Event::VoteGranted { term, candidate } => (4, term.0.into(), Some(candidate), none),
+            Event::BecameLeader { term } => (5, term.0.into(), None, none),
+            Event::SteppedDown { term, .. } => (6, term.0.into(), None, none),
+            Event::LogTruncated { from } => (7, from.0, None, none),
+            Event::SnapshotSaved { last } => (8, last.0, None, none),
+            Event::SnapshotInstalled { last } => (9, last.0, None, none),
+            Event::MembersChanged { members } => (10, 0, None, members.voters),
+            Event::Recovering { unanswered, .. } => (11, 0, None, unanswered),
+            Event::Recovered => (12, 0, None, none),
+            Event::DuplicateId { node } => (13, 0, Some(node), none),
+            Event::ContinuesAfterLoss => (14, 0, None, none),
+            Event::Halted => (15, 0, None, none),
+            _ => (0, 0, None, none),
+        };
+        Self { number, nodes: nodes.bits(), kind, node: node.map_or(NO_NODE, NodeId::get), reserved: [0; _] }
+    }
+}
+
+/// `quoring_counter_t`
+#[repr(C)]
+pub struct RawCounter {
+    pub count: u32,
+    pub name: [u8; 28],
+}
+
+impl RawCounter {
+    /// Returns a counter of the node, or after those one of its authenticated link.
+    pub fn of(node: &CNode, number: usize) -> Option<Self> {
+        let refusals = node.raft.refusals();
+        let counters = refusals.iter().map(|counter| ("", counter));
+        #[cfg(feature = "key")]
+        let seals = node.raft.transport().counts();
+        #[cfg(feature = "key")]
+        let counters = counters.chain(seals.iter().flat_map(|seals| seals.iter()).map(|counter| ("key_", counter)));
+        let (prefix, (name, count)) = { counters }.nth(number)?;
+        let mut counter = Self { count, name: [0; _] };
+        // The last byte stays zero.
+        let places = counter.name.iter_mut().rev().skip(1).rev();
+        places.zip(prefix.bytes().chain(name.bytes())).for_each(|(to, from)| *to = from);
+        Some(counter)
+    }
+}

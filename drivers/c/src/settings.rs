@@ -1,0 +1,101 @@
+//! The caller's configuration, checked and with its defaults.
+
+use quoring::parts::Sizes;
+use quoring::{ClusterId, Config, Duration, NodeId, NodeSet, Transport};
+
+use crate::code::Code;
+use crate::config::RawConfig;
+use crate::devices::Board;
+use crate::link::Link;
+
+/// The most nodes of a cluster.
+pub const MAX_NODES: usize = 8;
+/// The most commands on their way. Each takes a task.
+pub const MAX_PARALLEL: usize = 8;
+/// The size in bytes of the largest word of a flash.
+pub const MAX_WORD: usize = 32;
+
+/// A valid configuration.
+pub struct Settings<'c> {
+    pub raw: &'c RawConfig,
+    pub config: Config,
+    pub sizes: Sizes,
+    /// The size in bytes of the largest frame on the link.
+    pub frame: usize,
+    pub requests: usize,
+}
+
+impl<'c> Settings<'c> {
+    /// Checks all that decides how much memory a node takes. The start checks the rest.
+    pub fn new(raw: &'c RawConfig) -> Result<Self, Code> {
+        if !raw.has_callbacks() {
+            return Err(Code::E_CALLBACK);
+        }
+        if !raw.key.is_null() && !cfg!(feature = "key") {
+            return Err(Code::E_KEY);
+        }
+        let config = config(raw)?;
+        let (frame, sessions) = (or(raw.frame, 256), or(raw.sessions, 8));
+        let (requests, parallel, peers) = (or(raw.requests, 4), or(raw.parallel, 1), usize::from(raw.nodes) - 1);
+        let fits_frame = (128..=4096).contains(&frame) && frame.is_multiple_of(16);
+        // With fewer sessions, the nodes would end each other's sessions all the time.
+        let fits_sessions = (peers + parallel..=1000).contains(&sessions);
+        if !fits_frame || !fits_sessions || requests > 32 || parallel > requests.min(MAX_PARALLEL) {
+            return Err(Code::E_SIZES);
+        }
+        // The node leaves space for a seal in each frame. Without a key, it gets this space on top,
+        // so that its frames and commands are as large as those of a node in Rust.
+        let unused_seal = if raw.key.is_null() { Link::TRAILER } else { 0 };
+        let ring = frame.next_power_of_two();
+        let sizes = Sizes {
+            ring,
+            entries: ring / 8,
+            peers,
+            frame: frame + unused_seal,
+            clients: parallel,
+            sessions,
+            forward: frame,
+            batch: frame,
+        };
+        Ok(Self { raw, config, sizes, frame, requests })
+    }
+
+    /// Returns the size in bytes of the largest command.
+    pub const fn command_limit(&self) -> usize {
+        self.sizes.command_limit::<Board>()
+    }
+}
+
+/// Returns the configuration of the Raft core.
+fn config(raw: &RawConfig) -> Result<Config, Code> {
+    let is_valid = raw.id < raw.nodes && usize::from(raw.nodes) <= MAX_NODES;
+    let id = NodeId::new(raw.id).filter(|_| is_valid).ok_or(Code::E_NODES)?;
+    let all = NodeSet::first(raw.nodes.into());
+    let voters = if raw.first_voters == 0 { all } else { NodeSet::from_bits(raw.first_voters) };
+    if !voters.difference(all).is_empty() || voters != all && !cfg!(feature = "members") {
+        return Err(Code::E_NODES);
+    }
+    let mut config = Config::new(id, ClusterId(raw.cluster), voters);
+    config.spares = all.difference(voters);
+    if raw.election_timeout_us != 0 {
+        config.election_timeout = Duration(raw.election_timeout_us.into());
+        config.heartbeat_interval = Duration((raw.election_timeout_us / 10).into());
+    }
+    if raw.heartbeat_us != 0 {
+        config.heartbeat_interval = Duration(raw.heartbeat_us.into());
+    }
+    if raw.snapshot_after != 0 {
+        config.snapshot_after = raw.snapshot_after;
+    }
+    config.max_in_flight = or(raw.frames_in_flight, config.max_in_flight);
+    config.lease_drift = (raw.lease_drift_ppm != 0).then_some(raw.lease_drift_ppm);
+    Ok(config)
+}
+
+/// Returns a number of the caller, or the default if it is 0.
+fn or(value: impl Into<usize>, default: usize) -> usize {
+    match value.into() {
+        0 => default,
+        value => value,
+    }
+}
