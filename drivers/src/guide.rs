@@ -146,6 +146,12 @@ pub mod testing {}
 #[doc = include_str!("../guide/pictures.md")]
 pub mod pictures {}
 
+/// How a program in another language uses the key-value store of `quoring serve`.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/protocol.md")]
+pub mod protocol {}
+
 /// Where the bytes on the wire and on flash are described.
 #[doc = ""]
 #[doc = include_str!("../guide/rustdoc/links.md")]

@@ -1,20 +1,8 @@
 //! The server for clients: one line of text for each request and each reply, over TCP. Every node
 //! serves clients.
 //!
-//! | request | reply |
-//! |---|---|
-//! | `open` | `ok SESSION`: a new session |
-//! | `in SESSION NUMBER COMMAND` | `ok RESPONSE`; the first command of a session is number 1 |
-//! | `close SESSION` | `ok closed`; a new session may take its place at once |
-//! | `get KEY` | `ok value VALUE` or `ok not found`; the read is linearizable |
-//! | `members IDS` | `ok IDS`: these nodes are now the voters |
-//! | `status` | `ok STATUS`: the state of this node |
-//!
-//! | other reply | what the client should do |
-//! |---|---|
-//! | `refused REASON` | correct the request; it had no effect |
-//! | `retry REASON`, or none | send the same request again, to any node |
-//! | `lost REASON` | open another session; the outcome of the command is unknown |
+//! The guide describes the protocol, and how it may change: `drivers/guide/protocol.md` in the
+//! repository, or `quoring::guide::protocol`.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -30,6 +18,9 @@ use super::command::{Command, check_key};
 use super::node::{Host, map};
 use super::options::parse_id;
 use super::status;
+
+/// The version of the protocol.
+const VERSION: u32 = 2;
 
 /// Size in bytes of the longest line.
 const LINE_LIMIT: u64 = 2048;
@@ -47,6 +38,7 @@ pub(crate) struct Service {
 
 /// A request of a client.
 enum Request<'l> {
+    Version,
     Open,
     Execute { session: SessionId, number: u32, command: &'l str },
     Close { session: SessionId },
@@ -108,6 +100,7 @@ impl Service {
         let line = str::from_utf8(line).map_err(|_| Failure::Refused("the line is not valid UTF-8".into()))?;
         // Editors on Windows begin a file with a byte order mark.
         match Request::parse(line.trim_start_matches('\u{FEFF}').trim()).map_err(Failure::Refused)? {
+            Request::Version => Ok(VERSION.to_string()),
             Request::Open => self.open(),
             Request::Execute { session, number, command } => self.execute(session, number, command),
             Request::Close { session } => Ok(self.close(session)),
@@ -178,9 +171,10 @@ impl<'l> Request<'l> {
         let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
         let rest = rest.trim();
         match word {
+            "version" if rest.is_empty() => Ok(Self::Version),
             "open" if rest.is_empty() => Ok(Self::Open),
             "status" if rest.is_empty() => Ok(Self::Status),
-            "open" | "status" => Err(format!("usage: {word}")),
+            "version" | "open" | "status" => Err(format!("usage: {word}")),
             "close" => Ok(Self::Close { session: rest.parse().map_err(|_| "usage: close SESSION")? }),
             "get" if !rest.is_empty() && !rest.contains(' ') => Ok(Self::Get { key: check_key(rest)? }),
             "get" => Err("usage: get KEY".into()),
