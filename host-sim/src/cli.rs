@@ -4,6 +4,7 @@
 mod bound;
 mod demo;
 pub(crate) mod dump;
+pub(crate) mod input;
 mod inspect;
 mod merge;
 mod recover;

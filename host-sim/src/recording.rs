@@ -18,7 +18,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 
-use crate::cli::dump::{FILE_LIMIT, read_file};
+use crate::cli::dump::{FILE_LIMIT, SIZE_ADVICE};
+use crate::cli::input::read_file;
 use crate::pictures::events::RunEvent;
 
 /// What boards have recorded, repeated on this computer.
@@ -42,7 +43,7 @@ pub struct Repetition {
 pub fn repeat(files: &[PathBuf]) -> Result<Repetition> {
     let mut boards = Vec::new();
     for file in files {
-        let board = parts::find(read_file(file, FILE_LIMIT)?).and_then(|parts| repeat::repeat(&parts));
+        let board = parts::find(read_file(file, FILE_LIMIT, SIZE_ADVICE)?).and_then(|parts| repeat::repeat(&parts));
         boards.push(board.with_context(|| format!("cannot use {}", file.display()))?);
     }
     Ok(Repetition {

@@ -13,18 +13,15 @@ pub(super) mod srec;
 pub(crate) mod text;
 pub(super) mod uf2;
 
-use std::fs::File;
-use std::io::Read;
 use std::ops::Range;
-use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use memchr::memmem;
 
 /// Size in bytes of the largest dump.
 pub(crate) const FILE_LIMIT: u64 = 256 << 20;
-/// The number of bytes that are read from a device or a pipe, whose size is unknown.
-const STREAM_LIMIT: u64 = 64 << 20;
+/// What to do with a larger one.
+pub(crate) const SIZE_ADVICE: &str = "copy the part that you need to a file, for instance with dd";
 /// The end of the addresses. Sums of addresses and sizes cannot overflow.
 pub(super) const ADDRESS_LIMIT: u64 = 1 << 60;
 
@@ -57,21 +54,6 @@ struct Segment {
     address: i64,
     /// Their place in the bytes of the dump.
     place: Range<usize>,
-}
-
-/// Reads a file of at most `limit` bytes, or a device or a pipe.
-pub(crate) fn read_file(path: &Path, limit: u64) -> Result<Vec<u8>> {
-    let (name, advice) = (path.display(), "copy the part that you need to a file, for instance with dd");
-    let cannot_read = || format!("cannot read {name}");
-    let file = File::open(path).with_context(cannot_read)?;
-    let metadata = file.metadata().with_context(cannot_read)?;
-    let (limit, what) = if metadata.is_file() { (limit, "a file") } else { (STREAM_LIMIT, "a device or a pipe") };
-    let too_large = || format!("{name} has more than {} MiB, the limit for {what}: {advice}", limit >> 20);
-    ensure!(metadata.len() <= limit, too_large());
-    let mut bytes = Vec::with_capacity(metadata.len() as usize);
-    file.take(limit + 1).read_to_end(&mut bytes).with_context(cannot_read)?;
-    ensure!(bytes.len() as u64 <= limit, too_large());
-    Ok(bytes)
 }
 
 impl Dump {

@@ -3,8 +3,7 @@
 mod results;
 
 use std::collections::HashMap;
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -12,6 +11,7 @@ use clap::Args;
 use serde_json::Value;
 
 use self::results::SweepResults;
+use super::input::{read_all, read_file};
 use super::print;
 
 /// Size in bytes of all files together. That is enough for some 30,000 failed runs.
@@ -39,10 +39,19 @@ struct MergedSweeps<'f> {
 impl Merge {
     /// Prints the sum. Returns whether no run failed.
     pub(super) fn execute(self) -> Result<bool> {
-        let (mut merged, mut space) = (MergedSweeps::default(), INPUT_LIMIT);
+        const ADVICE: &str = "name only results of `quoring sweep --json`, or fewer of them";
+        let (mut merged, mut size) = (MergedSweeps::default(), 0);
         for file in &self.files {
-            let content = read(file, space).with_context(|| format!("cannot read {}", file.display()))?;
-            space -= content.len() as u64;
+            let content = if file.as_os_str() == "-" {
+                read_all(io::stdin(), None, INPUT_LIMIT, ADVICE).context("cannot read standard input")?
+            } else if file.is_dir() {
+                let (folder, files) = (file.display(), file.join("*.json"));
+                bail!("cannot read {folder}: it is a folder: name its files, as in {}", files.display());
+            } else {
+                read_file(file, INPUT_LIMIT, ADVICE)?
+            };
+            size += content.len() as u64;
+            ensure!(size <= INPUT_LIMIT, "the files have more than {} MiB in all: {ADVICE}", INPUT_LIMIT >> 20);
             merged.add_file(file, &content).with_context(|| format!("cannot merge {}", file.display()))?;
         }
         merged.warn_of_gaps_and_overlaps();
@@ -96,23 +105,6 @@ impl<'f> MergedSweeps<'f> {
             }
         }
     }
-}
-
-/// Reads a file of up to `limit` bytes. It may be a pipe, or a device that never ends.
-fn read(file: &Path, limit: u64) -> Result<Vec<u8>> {
-    let input: Box<dyn Read> = match file {
-        _ if file.as_os_str() == "-" => Box::new(io::stdin()),
-        _ if file.is_dir() => bail!("it is a folder: name its files, as in {}", file.join("*.json").display()),
-        _ => Box::new(File::open(file)?),
-    };
-    let mut content = Vec::new();
-    input.take(limit + 1).read_to_end(&mut content)?;
-    ensure!(
-        content.len() as u64 <= limit,
-        "the files have more than {} MiB: name only results of `quoring sweep --json`, or fewer of them",
-        INPUT_LIMIT >> 20
-    );
-    Ok(content)
 }
 
 /// Adds the field `name` of a result to the total: numbers are added, and lists joined.

@@ -1,11 +1,11 @@
 //! `quoring replicate`: replicates the lines of a file and writes what each node received.
 
-use std::fs::{self, File};
-use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 
+use super::input::read_file;
 use super::{Replicate, print, progress_bar, report};
 use crate::client::workload::{Workload, line_limit};
 use crate::options::{Options, RingSize};
@@ -58,22 +58,16 @@ impl Replicate {
 
 /// Returns these options with the lines of a file as the workload.
 pub(super) fn with_lines(options: Options, file: PathBuf) -> Result<Options> {
-    let text = read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+    const ADVICE: &str = "each simulated node holds it in memory, so use a part of it";
+    let text = read_file(&file, FILE_LIMIT, ADVICE)?;
+    ensure!(
+        text.split_inclusive(|&byte| byte == b'\n').nth(LINE_COUNT_LIMIT).is_none(),
+        "cannot read {}: it has more than {LINE_COUNT_LIMIT} lines: {ADVICE}",
+        file.display()
+    );
     let options = Options { workload: Workload::lines(&text), ..options };
     check_lines(&options).with_context(|| format!("cannot replicate {}", file.display()))?;
     Ok(Options { file: Some(file), ..options })
-}
-
-/// Reads a file within the limits. It may be a pipe, or a device that never ends.
-fn read(file: &Path) -> Result<Vec<u8>> {
-    const WAY_OUT: &str = "each simulated node holds it in memory, so use a part of it";
-    ensure!(!file.is_dir(), "it is a folder: name a file");
-    let mut text = Vec::new();
-    File::open(file)?.take(FILE_LIMIT + 1).read_to_end(&mut text)?;
-    ensure!(text.len() as u64 <= FILE_LIMIT, "it has more than {} MiB: {WAY_OUT}", FILE_LIMIT >> 20);
-    let mut lines = text.split_inclusive(|&byte| byte == b'\n');
-    ensure!(lines.nth(LINE_COUNT_LIMIT).is_none(), "it has more than {LINE_COUNT_LIMIT} lines: {WAY_OUT}");
-    Ok(text)
 }
 
 /// Checks that the nodes accept every line, before anything is sent.

@@ -15,7 +15,8 @@ use super::no_log::{other_version, outcome_without_pages};
 use super::placement::{Certainty, LogSearch, Placement};
 use super::start::{FILE_HEADER, FILE_MAGIC};
 use super::{Erased, LogImage};
-use crate::cli::dump::{self, Dump, DumpFormat, FILE_LIMIT, kind};
+use crate::cli::dump::{Dump, DumpFormat, FILE_LIMIT, SIZE_ADVICE, kind};
+use crate::cli::input::read_file;
 
 /// What a file contains.
 #[derive(Debug)]
@@ -39,7 +40,8 @@ impl LogImage {
         let path = log_file(&self.path)?;
         // A node may have created a log file of any size. A pipe can be opened only once.
         let opened = path.is_file().then(|| FileMedium::open_read_only(&path));
-        let bytes = dump::read_file(&path, if matches!(opened, Some(Ok(_))) { 4 << 30 } else { FILE_LIMIT })?;
+        let limit = if matches!(opened, Some(Ok(_))) { 4 << 30 } else { FILE_LIMIT };
+        let bytes = read_file(&path, limit, SIZE_ADVICE)?;
         let is_file = bytes.starts_with(FILE_MAGIC);
         let refusal = opened.and_then(Result::err).filter(|_| is_file || self.path.is_dir());
         if let Some(error @ file::Error::Version { .. }) = refusal {
