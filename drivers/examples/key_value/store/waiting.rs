@@ -91,6 +91,30 @@ fn without_counters(text: &str) -> String {
         let has_unit = words.peek().is_some_and(|next| ["s", "ms"].contains(&next.trim_matches([',', ';', ':', ')'])));
         essence.extend(word.chars().filter(|c| !c.is_ascii_digit() || is_id && !has_unit));
         is_id = ["node", "nodes"].contains(&word) || is_id && word.ends_with(',');
+        essence.push(' ');
     }
-    essence
+    // A node adds "(for 3 s)" to a reason only after a while. The reason is still the same.
+    essence.replace(" (for  s)", "")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_is_not_told_again_when_the_node_adds_how_long_it_has_waited() {
+        let mut waiting = Waiting::new();
+        waiting.note_failure(0, SocketAddr::from(([127, 0, 0, 1], 7100)), &io::ErrorKind::TimedOut.into());
+        let mut is_told = |reason| {
+            let long_ago = Instant::now().checked_sub(QUIET).unwrap();
+            waiting.last_message = long_ago;
+            waiting.note_retry(1, reason);
+            waiting.report(1);
+            waiting.last_message != long_ago
+        };
+        assert!(is_told("node 1 waits for node 2"));
+        assert!(!is_told("node 1 waits for node 2 (for 3 s)"));
+        assert!(!is_told("node 1 waits for node 2 (for 12 s)"));
+        assert!(is_told("node 1 waits for node 3 (for 12 s)"));
+    }
 }
