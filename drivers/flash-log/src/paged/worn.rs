@@ -23,7 +23,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Returns whether an erased page has no bits left from before.
     pub(super) fn is_erased(&mut self, number: usize) -> Result<bool, M::Error> {
         let base = self.io.format.base(number);
-        Ok(!self.io.medium.wears_out() || self.io.is_blank(base, base + self.io.format.page())?)
+        // A medium without erasing, such as an EEPROM, keeps all but the beginning of a page.
+        let must_be_blank = self.io.medium.wears_out() && self.io.format.geometry.erased.is_some();
+        Ok(!must_be_blank || self.io.is_blank(base, base + self.io.format.page())?)
     }
 
     /// Returns whether batch `number` at offset `at` of a page can be read back.
