@@ -197,11 +197,11 @@ typedef struct quoring_config {
      17 * QUORING_POWER_OF_TWO(frame) / 2 + 50 * (log_pages) + (requests) * ((frame) - 32))
 
 #if UINTPTR_MAX > 0xFFFFFFFF
-#define QUORING_BASE_BYTES 9000
-#define QUORING_PEER_BYTES 1000
-#define QUORING_KEY_BYTES 1800     /* to add if there is a key */
+#define QUORING_BASE_BYTES 7000
+#define QUORING_PEER_BYTES 1020
+#define QUORING_KEY_BYTES 1500     /* to add if there is a key */
 #define QUORING_SESSION_BYTES 64   /* to add for each session above 8 */
-#define QUORING_PARALLEL_BYTES 800 /* to add for each `parallel` above 1 */
+#define QUORING_PARALLEL_BYTES 540 /* to add for each `parallel` above 1 */
 #else
 #define QUORING_BASE_BYTES 6200
 #define QUORING_PEER_BYTES 720

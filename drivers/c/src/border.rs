@@ -3,6 +3,9 @@
 //! Only C creates values of the pointer types here, so each keeps what `quoring.h` says about it.
 //! Null and wrong alignment are checked. Sizes and lifetimes cannot be.
 
+#[cfg(test)]
+mod tests;
+
 use core::ffi::{c_char, c_void};
 use core::mem::MaybeUninit;
 use core::{ptr, slice};

@@ -58,7 +58,8 @@ codes! {
         c"`frame` must be a multiple of 16 from 128 to 4096, `requests` at most 32, `parallel` at most 8 and \
           `requests`, `frames_in_flight` at most 16, and `sessions` from `parallel` + `nodes` - 1 to 1000",
     E_TIMEOUTS = -25:
-        c"`heartbeat_us` must be at most a third of `election_timeout_us`, and `lease_drift_ppm` below 100000",
+        c"`election_timeout_us` must be above 5000 microseconds, `heartbeat_us` at most a third of it, and \
+          `lease_drift_ppm` below 100000",
     E_KEY = -26: c"`key` must be 16 random bytes, and needs a library with the feature `key`",
     E_GEOMETRY = -27:
         c"the flash needs words of a power of two up to 32 bytes, pages of a multiple of that and of 16 with space \

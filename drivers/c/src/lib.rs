@@ -27,5 +27,3 @@ mod requests;
 mod scheduler;
 mod settings;
 mod start;
-#[cfg(test)]
-mod tests;

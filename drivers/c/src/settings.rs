@@ -77,6 +77,10 @@ fn config(raw: &RawConfig) -> Result<Config, Code> {
     }
     let mut config = Config::new(id, ClusterId(raw.cluster), voters);
     config.spares = all.difference(voters);
+    // Such a number is in milliseconds. No cluster would keep a leader with it.
+    if (1..=5000).contains(&raw.election_timeout_us) {
+        return Err(Code::E_TIMEOUTS);
+    }
     if raw.election_timeout_us != 0 {
         config.election_timeout = Duration(raw.election_timeout_us.into());
         config.heartbeat_interval = Duration((raw.election_timeout_us / 10).into());

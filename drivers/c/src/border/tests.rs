@@ -1,0 +1,4 @@
+//! Tests that need the private parts of the border. All others are in `tests/c`.
+
+mod header;
+mod miri;

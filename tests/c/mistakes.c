@@ -1,0 +1,207 @@
+/* Mistakes of programs and of operators: each gets the error that names it. */
+#include <string.h>
+
+#include "world.h"
+
+static board_t *const boards = world.boards;
+static QUORING_MEMORY(memory, 3, 256, 8, 4);
+
+/* Checks the result of a start after one change of a configuration that works. */
+#define REFUSES(change, error)                                                     \
+    do {                                                                           \
+        quoring_config_t config = boards[0].config;                                \
+        quoring_t *node = (quoring_t *)memory;                                     \
+        config.change;                                                             \
+        EXPECT(quoring_start(&node, memory, sizeof memory, &config), error);       \
+        CHECK(node == NULL);                                                       \
+    } while (0)
+
+static void a_wrong_configuration_is_named(void)
+{
+    static const uint8_t blank_key[16];
+    static QUORING_MEMORY_OF(more, QUORING_BYTES(3, 256, 8, 4) + QUORING_KEY_BYTES);
+    quoring_t *started;
+    new_world(1, 3);
+    REFUSES(size = 0, QUORING_E_VERSION);
+    REFUSES(size += 8, QUORING_E_VERSION);
+    REFUSES(now_us = NULL, QUORING_E_CALLBACK);
+    REFUSES(flash.erase = NULL, QUORING_E_CALLBACK);
+    REFUSES(link.receive = NULL, QUORING_E_CALLBACK);
+    REFUSES(app.state = NULL, QUORING_E_CALLBACK);
+    REFUSES(app.state_size = 0, QUORING_E_CALLBACK);
+    REFUSES(chip_id = NULL, QUORING_E_ARGUMENT);
+    REFUSES(id = 3, QUORING_E_NODES);
+    REFUSES(nodes = 0, QUORING_E_NODES);
+    REFUSES(nodes = 9, QUORING_E_NODES);
+    REFUSES(first_voters = 9, QUORING_E_NODES);
+    REFUSES(frame = 250, QUORING_E_SIZES);
+    REFUSES(parallel = 5, QUORING_E_SIZES);
+    REFUSES(sessions = 2, QUORING_E_SIZES);
+    REFUSES(frames_in_flight = 17, QUORING_E_SIZES);
+    REFUSES(heartbeat_us = SECOND, QUORING_E_TIMEOUTS);
+    REFUSES(lease_drift_ppm = 100000, QUORING_E_TIMEOUTS);
+    /* Milliseconds in place of microseconds: no cluster would ever keep a leader. */
+    REFUSES(election_timeout_us = 500, QUORING_E_TIMEOUTS);
+    REFUSES(flash.word_size = 0, QUORING_E_GEOMETRY);
+    REFUSES(flash.word_size = 64, QUORING_E_GEOMETRY);
+    REFUSES(flash.page_size = 0, QUORING_E_GEOMETRY);
+    REFUSES(flash.page_size = 256, QUORING_E_GEOMETRY);
+    REFUSES(flash.log_pages = 2, QUORING_E_GEOMETRY);
+    REFUSES(flash.snapshot_pages = 0, QUORING_E_GEOMETRY);
+    REFUSES(app.state_size = 2000, QUORING_E_SNAPSHOT_SPACE);
+    REFUSES(frame = 512, QUORING_E_MEMORY);
+    EXPECT(quoring_start(&started, (char *)more + 4, sizeof more - 4, &boards[0].config), QUORING_E_MEMORY);
+    EXPECT(quoring_start(&started, more, quoring_memory(&boards[0].config) - 8, &boards[0].config), QUORING_E_MEMORY);
+    boards[0].config.key = blank_key;
+    EXPECT(quoring_start(&started, more, sizeof more, &boards[0].config), QUORING_E_KEY);
+}
+
+static void a_wrong_flash_is_named_and_left_as_it_is(void)
+{
+    static uint8_t before[FLASH_BYTES];
+    run_commands(new_cluster(2), 3);
+    agreed_state();
+    power_off(&boards[0]);
+    memcpy(before, boards[0].flash, FLASH_BYTES);
+    REFUSES(id = 1, QUORING_E_OTHER_NODE);
+    REFUSES(cluster = 8, QUORING_E_OTHER_NODE);
+    REFUSES(chip_id = boards[1].chip_id, QUORING_E_OTHER_BOARD);
+    REFUSES(flash.log_pages = 7, QUORING_E_OTHER_CONFIG);
+    REFUSES(flash.writes_in_order = false, QUORING_E_OTHER_CONFIG);
+    REFUSES(nodes = 2, QUORING_E_OTHER_CONFIG);
+    CHECK(memcmp(before, boards[0].flash, FLASH_BYTES) == 0);
+
+    memset(boards[0].flash, 0x5A, FLASH_BYTES);
+    EXPECT(power_on(&boards[0]), QUORING_E_NOT_BLANK);
+    EXPECT(quoring_format(memory, sizeof memory, &boards[0].config), QUORING_OK);
+    EXPECT(power_on(&boards[0]), QUORING_OK);
+    CHECK(agreed_state().applied == 3);
+}
+
+/* Checks that a board stops for this reason, and says so everywhere. */
+static void expect_halt(board_t *board, int reason)
+{
+    char text[256];
+    run(20 * SECOND);
+    EXPECT(status_of(board).halt, reason);
+    CHECK(status_of(board).role == QUORING_HALTED && quoring_poll(board->node) == UINT64_MAX);
+    CHECK(!quoring_may_drive(board->node, clock_of(board)));
+    EXPECT(submit(board), QUORING_E_HALTED);
+    EXPECT(quoring_waits_for(board->node, text, sizeof text), QUORING_OK);
+    CHECK(strstr(text, quoring_text(reason)));
+}
+
+static void a_failed_flash_ends_all_requests(void)
+{
+    board_t *leader = new_cluster(3);
+    quoring_request_t sent, queued;
+    run_commands(leader, 1);
+    leader->flash_fails = true;
+    sent = submit(leader);
+    queued = submit(leader);
+    expect_halt(leader, QUORING_E_FLASH);
+    EXPECT(quoring_result(leader->node, sent, NULL, NULL), QUORING_E_UNKNOWN);
+    EXPECT(quoring_result(leader->node, queued, NULL, NULL), QUORING_E_HALTED);
+}
+
+static void a_clock_that_wraps_stops_the_node(void)
+{
+    board_t *follower = other_than(new_cluster(4));
+    run(5 * SECOND);
+    follower->clock_offset -= 4 * SECOND;
+    expect_halt(follower, QUORING_E_CLOCK);
+}
+
+static void a_second_board_with_the_same_id_stops(void)
+{
+    board_t *follower = other_than(new_cluster(5));
+    run(5 * SECOND);
+    boards[3].config.id = follower->config.id;
+    EXPECT(power_on(&boards[3]), QUORING_OK);
+    expect_halt(&boards[3], QUORING_E_DUPLICATE_ID);
+}
+
+static void later_firmware_appends_a_field_to_the_state(void)
+{
+    board_t *leader, *updated;
+    new_world(6, 3);
+    CONFIGURE(app.state_size, offsetof(state_t, added));
+    CONFIGURE(snapshot_after, 10);
+    power_on_all();
+    run_commands(leader = await_leader(), 30);
+    updated = other_than(leader);
+    updated->config.app.state_size = sizeof(state_t);
+    EXPECT(power_on(updated), QUORING_OK);
+    updated->state.added = 9;
+    run_commands(updated, 30);
+    CHECK(agreed_state().applied == 60 && updated->state.added == 0);
+    /* The earlier firmware would lose that field. */
+    updated->config.app.state_size = offsetof(state_t, added);
+    EXPECT(power_on(updated), QUORING_OK);
+    expect_halt(updated, QUORING_E_RESTORE);
+}
+
+static void call_back(board_t *board)
+{
+    quoring_status_t status;
+    if (!board->node) return;
+    EXPECT(quoring_submit(board->node, "x", 1), QUORING_E_CONTEXT);
+    EXPECT(quoring_status(board->node, &status), QUORING_E_CONTEXT);
+    CHECK(quoring_poll(board->node) == 0);
+    CHECK(!quoring_may_drive(board->node, 0));
+}
+
+static void calls_from_callbacks_change_nothing(void)
+{
+    board_t *leader = new_cluster(7);
+    leader->hook = call_back;
+    run_commands(leader, 100);
+    CHECK(agreed_state().applied == 100);
+}
+
+static void a_missing_node_is_an_error(void)
+{
+    quoring_status_t status;
+    CHECK(quoring_poll(NULL) == UINT64_MAX && quoring_memory(NULL) == 0 && quoring_command_limit(NULL) == 0);
+    CHECK(!quoring_may_drive(NULL, 0) && quoring_drive_end(NULL) == 0 && quoring_drive_token(NULL, 0) == 0);
+    EXPECT(quoring_result(NULL, quoring_submit(NULL, "x", 1), NULL, NULL), QUORING_E_ARGUMENT);
+    EXPECT(quoring_status(NULL, &status), QUORING_E_ARGUMENT);
+    CHECK(quoring_version() == QUORING_VERSION);
+}
+
+static void the_macros_declare_enough_memory_and_little_more(void)
+{
+    quoring_config_t config;
+    int choice;
+    new_world(8, 3);
+    config = boards[0].config;
+    for (choice = 0; choice < 20000; choice++) {
+        size_t declared, needed;
+        config.nodes = (uint8_t)(1 + random_below(8));
+        config.frame = (uint16_t)(128 + 16 * random_below(random_below(2) ? 16 : 249));
+        config.flash.log_pages = (uint16_t)(3 + random_below(random_below(2) ? 10 : 1000));
+        config.requests = (uint8_t)(1 + random_below(32));
+        config.parallel = (uint8_t)(1 + random_below(config.requests < 8 ? config.requests : 8));
+        config.sessions = (uint16_t)(config.nodes + config.parallel + 7 + random_below(random_below(2) ? 1 : 900));
+        config.key = random_below(2) ? KEY : NULL;
+        declared = QUORING_BYTES(config.nodes, config.frame, config.flash.log_pages, config.requests) +
+                   (config.key ? QUORING_KEY_BYTES : 0) + (config.sessions - 8u) * QUORING_SESSION_BYTES +
+                   (config.parallel - 1u) * QUORING_PARALLEL_BYTES;
+        needed = quoring_memory(&config);
+        CHECK(needed <= declared && declared <= needed + needed / 6);
+    }
+}
+
+int main(void)
+{
+    a_wrong_configuration_is_named();
+    a_wrong_flash_is_named_and_left_as_it_is();
+    a_failed_flash_ends_all_requests();
+    a_clock_that_wraps_stops_the_node();
+    a_second_board_with_the_same_id_stops();
+    later_firmware_appends_a_field_to_the_state();
+    calls_from_callbacks_change_nothing();
+    a_missing_node_is_an_error();
+    the_macros_declare_enough_memory_and_little_more();
+    return 0;
+}
