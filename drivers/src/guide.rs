@@ -28,6 +28,12 @@ pub mod concepts {}
 #[doc = include_str!("../guide/integration.md")]
 pub mod integration {}
 
+/// How to use Quoring from C and C++.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/c.md")]
+pub mod c {}
+
 /// What differs between chips: flash, timeouts, links, ids and watchdogs.
 #[doc = ""]
 #[doc = include_str!("../guide/rustdoc/links.md")]

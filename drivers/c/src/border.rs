@@ -135,8 +135,8 @@ impl Given {
     pub fn bytes(self, size: usize) -> Result<&'static mut [MaybeUninit<u8>], Code> {
         check(self.0)?;
         isize::try_from(size).map_err(|_| Code::E_MEMORY)?;
-        // SAFETY: the caller leaves the memory alone for as long as it uses the node. All references
-        // into it are stored in it, so none is used after that.
+        // SAFETY: the caller leaves the memory alone for as long as it uses the node. All
+        // references into it are stored in it, so none is used after that.
         Ok(unsafe { slice::from_raw_parts_mut(self.0, size) })
     }
 }

@@ -37,11 +37,13 @@ impl Transport for PlainLink {
     }
 }
 
+/// The link with a key.
 #[cfg(feature = "key")]
 pub type SealedLink =
     Sealed<quoring::mutex::NoopRawMutex, PlainLink, OnBoard<Timer>, { crate::settings::MAX_NODES - 1 }, SipMac>;
+/// Without the feature, no node has one.
 #[cfg(not(feature = "key"))]
-pub type SealedLink = PlainLink;
+pub use PlainLink as SealedLink;
 
 /// The transport of a node.
 pub struct Link {
