@@ -5,6 +5,9 @@
 //! Usage: `whole-nodes LOAD ENTRIES [NODES] [BYTES]`. LOAD is `closed` (one client, which waits for
 //! the response to each command), `pipe` (64 such clients) or `batch` (a stream with 64 commands in
 //! flight, sent in batches). NODES is 3, 5 or 7.
+//!
+//! `whole-nodes sessions ENTRIES SESSIONS` opens 8, 64 or 640 sessions on the leader of three
+//! nodes, and sends one command at a time, in each session in turn.
 
 use std::cell::Cell;
 use std::env::args;
@@ -17,7 +20,7 @@ use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::store::ram::Ram;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{ByteState, ClusterId, Committed, Config, Node, NodeSet, Platform, Resources, Response, Role};
+use quoring::{ByteState, ClusterId, Committed, Config, Duration, Node, NodeSet, Platform, Resources, Response, Role};
 use quoring_benches::cluster::{FRAME, Load, batch_size, fold};
 use quoring_benches::executor::{Executor, ManualClock};
 
@@ -69,6 +72,15 @@ fn main() -> ExitCode {
 
 fn run(arguments: &[String]) -> Result<()> {
     let number = |at: usize, default: u64| arguments.get(at).map_or(Some(default), |text| text.parse().ok());
+    if arguments.first().is_some_and(|name| name == "sessions") {
+        let entries = number(1, 10_240).context("usage: whole-nodes sessions ENTRIES SESSIONS")?;
+        return match number(2, 8) {
+            Some(8) => WholeNodes::use_sessions::<8>(entries),
+            Some(64) => WholeNodes::use_sessions::<64>(entries),
+            Some(640) => WholeNodes::use_sessions::<640>(entries),
+            _ => bail!("choose 8, 64 or 640 sessions"),
+        };
+    }
     let load = arguments.first().and_then(|name| Load::from_name(name));
     let (Some(load), Some(entries), Some(nodes), Some(bytes)) = (load, number(1, 10_240), number(2, 3), number(3, 32))
     else {
@@ -76,9 +88,9 @@ fn run(arguments: &[String]) -> Result<()> {
     };
     ensure!(entries.is_multiple_of(load.in_flight()), "the number of entries must be a multiple of 64");
     let mut cluster = match nodes {
-        3 => WholeNodes::start::<3, 2>(),
-        5 => WholeNodes::start::<5, 4>(),
-        7 => WholeNodes::start::<7, 6>(),
+        3 => WholeNodes::start::<3, 2, 8>(Duration::ZERO),
+        5 => WholeNodes::start::<5, 4, 8>(Duration::ZERO),
+        7 => WholeNodes::start::<7, 6, 8>(Duration::ZERO),
         _ => bail!("{nodes} nodes: choose 3, 5 or 7"),
     }?;
     cluster.replicate(load, entries, vec![0x5A; bytes as usize].leak())?;
@@ -87,8 +99,8 @@ fn run(arguments: &[String]) -> Result<()> {
 }
 
 impl WholeNodes {
-    /// Starts the nodes, and waits until all follow a leader.
-    fn start<const NODES: usize, const PEERS: usize>() -> Result<Self> {
+    /// Starts the nodes, and waits until all follow a leader. They protect sessions for `grace`.
+    fn start<const NODES: usize, const PEERS: usize, const SESSIONS: usize>(grace: Duration) -> Result<Self> {
         let network: &'static MemoryNetwork<NoopRawMutex, NODES, FRAME, DEPTH> = Box::leak(Box::default());
         let mut cluster = Self::default();
         for id in NodeSet::first(NODES as u32).iter() {
@@ -98,9 +110,10 @@ impl WholeNodes {
             let layout = Layout { log_pages: LOG_PAGES as u16, snapshot_pages: SNAPSHOT_PAGES };
             let store = PagedLog::new(Box::leak(Box::default()), owner, layout).context("the log has too few pages")?;
             let endpoint = network.endpoint(id).context("the network has no such node")?;
-            let resources = Box::leak(Box::new(Resources::<Host, RING, ENTRIES, PEERS, FRAME, 64>::new()));
+            let resources = Box::leak(Box::new(Resources::<Host, RING, ENTRIES, PEERS, FRAME, 64, SESSIONS>::new()));
             let started = block_on(quoring::new(config, store, endpoint, cluster.clock.clone(), resources));
-            let (node, committed, runner) = started.map_err(|error| anyhow::anyhow!("{error:?}"))?;
+            let (node, mut committed, runner) = started.map_err(|error| anyhow::anyhow!("{error:?}"))?;
+            committed.protect_sessions(grace);
             let applied = Rc::new(Cell::new(State::default()));
             cluster.executor.spawn(async move { _ = runner.run().await });
             cluster.executor.spawn(update(committed, Rc::clone(&applied)));
@@ -112,8 +125,7 @@ impl WholeNodes {
 
     /// Lets clients on the leader propose commands, until all nodes have applied them.
     fn replicate(&mut self, load: Load, entries: u64, command: &'static [u8]) -> Result<()> {
-        let leader = self.nodes.iter().find(|(node, _)| node.status().role == Role::Leader);
-        let (leader, _) = *leader.context("the cluster has no leader")?;
+        let leader = self.leader()?;
         match load {
             Load::Closed | Load::Pipe => {
                 let each = entries / load.in_flight();
@@ -121,6 +133,33 @@ impl WholeNodes {
             }
             Load::Batch => self.executor.spawn(stream(leader, entries, command)),
         }
+        self.wait_until_applied(entries)
+    }
+
+    /// Sends commands in all sessions of a new cluster, until all nodes have applied them.
+    fn use_sessions<const SESSIONS: usize>(entries: u64) -> Result<()> {
+        let mut cluster = Self::start::<3, 2, SESSIONS>(Duration::from_millis(1))?;
+        let leader = cluster.leader()?;
+        cluster.executor.spawn(async move {
+            let mut sessions = Vec::new();
+            for _ in 0..SESSIONS {
+                sessions.push(leader.session().await.expect("the leader stays"));
+            }
+            for number in 0..entries as usize {
+                sessions[number % SESSIONS].propose(&[0x5A; 32]).await.expect("the session stays");
+            }
+        });
+        cluster.wait_until_applied(entries)?;
+        println!("sessions: {entries} entries of {SESSIONS} sessions committed and applied on 3 whole nodes");
+        Ok(())
+    }
+
+    fn leader(&self) -> Result<Node<'static, Host>> {
+        let mut nodes = self.nodes.iter().map(|(node, _)| *node);
+        nodes.find(|node| node.status().role == Role::Leader).context("the cluster has no leader")
+    }
+
+    fn wait_until_applied(&mut self, entries: u64) -> Result<()> {
         self.wait(|nodes| {
             let [(_, first), others @ ..] = nodes else { return false };
             first.get()[..8] == entries.to_le_bytes() && others.iter().all(|(_, applied)| applied == first)

@@ -6,6 +6,7 @@
 //! node.
 
 mod image;
+mod index;
 #[cfg(test)]
 mod tests;
 
@@ -13,6 +14,7 @@ use core::cmp::Ordering;
 
 use quoring_ring::Expected;
 
+use self::index::Links;
 use crate::error::Lost;
 use crate::request::{ClientId, RequestId};
 use crate::response::Response;
@@ -36,6 +38,7 @@ pub struct Session {
     sequence: u32,
     /// The application's response to that request.
     response: Response,
+    links: Links,
 }
 
 /// The sessions of the cluster, in the order in which they were opened. The first `len` elements of
@@ -67,6 +70,7 @@ impl Session {
         opened_at: 0,
         sequence: 0,
         response: Response::EMPTY,
+        links: Links::NONE,
     };
 
     /// Returns the response to the request that opens a session: `opened_at`, little-endian.
@@ -124,7 +128,7 @@ impl<'a> SessionTable<'a> {
     /// Returns the outcome of a request: `None` if there is no such session, `Some(None)` if the
     /// request is new.
     fn lookup(&self, request: &RequestId) -> Option<Option<Result<Response, Lost>>> {
-        let session = self.sessions().iter().find(|session| session.client == request.client)?;
+        let session = self.sessions().get(self.position(request.client)?)?;
         if request.sequence == 0 {
             return Some(Some(Ok(session.open_response())));
         }
@@ -168,6 +172,7 @@ impl<'a> SessionTable<'a> {
             let from_oldest = self.sessions_mut().iter_mut().skip(least_recently_used);
             from_oldest.rev().for_each(|session| core::mem::swap(session, &mut moved));
             self.len -= 1;
+            self.rebuild_index();
         }
     }
 
@@ -177,19 +182,13 @@ impl<'a> SessionTable<'a> {
         ages.min().map(|(_, slot)| slot)
     }
 
-    /// Adds a session. Returns `false` if the table is full.
-    fn push(&mut self, session: Session) -> bool {
-        let slot = self.slots.get_mut(self.len).map(|slot| *slot = session);
-        self.len += usize::from(slot.is_some());
-        slot.is_some()
-    }
-
     fn sessions(&self) -> &[Session] {
         self.slots.get(..self.len).expected().unwrap_or_default()
     }
 
     fn session_mut(&mut self, client: ClientId) -> Option<&mut Session> {
-        self.sessions_mut().iter_mut().find(|session| session.client == client)
+        let position = self.position(client)?;
+        self.slots.get_mut(position)
     }
 
     fn sessions_mut(&mut self) -> &mut [Session] {

@@ -54,7 +54,7 @@ impl SessionTable<'_> {
             let head = head.chain(log.encode());
             return Some(put(buffer, head));
         };
-        let Session { client, last_used, opened_at, sequence, response } = self.sessions().get(slot)?;
+        let Session { client, last_used, opened_at, sequence, response, .. } = self.sessions().get(slot)?;
         let name = client.0.to_le_bytes().into_iter().chain(opened_at.to_le_bytes());
         let numbers = name.chain(sequence.to_le_bytes()).chain(last_used.0.to_le_bytes());
         Some(put(buffer, numbers.chain([response.len() as u8]).chain(response.iter().copied())))
@@ -99,6 +99,7 @@ impl Session {
             opened_at: u32::from_le_bytes(*opened_at),
             sequence: u32::from_le_bytes(*sequence),
             response: Response::new(response)?,
+            ..Self::FREE
         })
     }
 }

@@ -256,7 +256,11 @@ fn the_table_and_its_image_match_the_model() {
             assert_eq!((&known, table.len), (&expected, expected.len()), "seed {seed}, {index}: {request:?}");
             let bytes = image(&table);
             assert_eq!(read(&mut other, index, &[&bytes[..], b"state"].concat()), Some(&b"state"[..]));
-            assert_eq!((other.sessions(), image(&other)), (table.sessions(), bytes));
+            assert_eq!(image(&other), bytes);
+            for client in (1..10).map(ClientId) {
+                let position = table.sessions().iter().position(|session| session.client == client);
+                assert_eq!((table.position(client), other.position(client)), (position, position));
+            }
         }
     }
 }

@@ -57,7 +57,8 @@ impl<P: Platform> Committed<'_, P> {
     fn note_session_use(&self, request: &RequestId) {
         if self.protects_sessions {
             let now = self.shared.clock.now();
-            self.shared.with(|state| state.session_guard.note_request(now, self.entry.index, request));
+            let position = self.sessions.position(request.client).unwrap_or(0);
+            self.shared.with(|state| state.session_guard.note_request(now, self.entry.index, request, position));
         }
     }
 

@@ -51,14 +51,21 @@ impl<'a> SessionGuard<'a> {
         Self { limit: uses.len(), uses, ..Self::default() }
     }
 
-    /// Notes that the request in entry `index` has opened or used its session.
-    pub(crate) fn note_request(&mut self, now: Instant, index: LogIndex, request: &RequestId) {
+    /// Notes that the request in entry `index` has opened or used its session, which has this
+    /// `position` in the table of sessions.
+    pub(crate) fn note_request(&mut self, now: Instant, index: LogIndex, request: &RequestId, position: usize) {
         if request.sequence == 0 {
             self.limit = request.session as usize;
         }
-        // The slot of this session, or else that of the one which expires first.
         let client = request.client;
-        if let Some(slot) = self.uses.iter_mut().min_by_key(|slot| (slot.client != client, slot.index)) {
+        if self.uses.get(position).is_some_and(|slot| slot.client != client) {
+            // The slot of this session, or else that of the one which expires first. It moves to
+            // `position`, so that the next request needs no search.
+            let slots = self.uses.iter().enumerate();
+            let found = slots.min_by_key(|(_, slot)| (slot.client != client, slot.index));
+            self.uses.swap(position, found.map_or(position, |(found, _)| found));
+        }
+        if let Some(slot) = self.uses.get_mut(position) {
             *slot = SessionUse { client, index, until: now + self.grace };
         }
     }
