@@ -1,0 +1,50 @@
+# Builds Quoring for C and C++ from its source, as the target `quoring::quoring`. It needs Rust.
+# `packages/README.md` says how to use it, and describes the packages that need no Rust.
+cmake_minimum_required(VERSION 3.16)
+project(quoring C)
+
+option(QUORING_KEY "Authenticated links" ON)
+option(QUORING_MEMBERS "Changes of the members" ON)
+set(QUORING_TARGET "" CACHE STRING "The Rust target; empty to ask the C compiler")
+set(QUORING_CARGO_DIR "${PROJECT_BINARY_DIR}/cargo" CACHE PATH "The folder in which cargo builds")
+
+include(packages/cmake/processor.cmake)
+quoring_choose_target(target "${PROJECT_SOURCE_DIR}/packages/processor.h")
+if(target STREQUAL "one_file")
+  message(FATAL_ERROR "Quoring has no Rust target for this processor. Use its CMake package, "
+    "which compiles Quoring as one C file: see ${PROJECT_SOURCE_DIR}/packages/README.md.")
+endif()
+message(STATUS "Quoring: building for ${target}")
+
+set(features "")
+if(QUORING_KEY)
+  list(APPEND features key)
+endif()
+if(QUORING_MEMBERS)
+  list(APPEND features members)
+endif()
+list(JOIN features "," features)
+
+# This runs in each build, because only cargo knows which sources there are. The copy keeps its
+# date if nothing has changed, so programs are not linked again.
+set(library "${PROJECT_BINARY_DIR}/libquoring.a")
+set(fresh "${PROJECT_BINARY_DIR}/fresh/libquoring.a")
+add_custom_target(quoring_cargo ALL
+  COMMAND "${CMAKE_COMMAND}" "-DRUST_TARGET=${target}" "-DFEATURES=${features}" "-DAR=${CMAKE_AR}"
+    "-DTARGET_DIR=${QUORING_CARGO_DIR}" "-DOUTPUT=${fresh}"
+    -P "${PROJECT_SOURCE_DIR}/packages/library.cmake"
+  COMMAND "${CMAKE_COMMAND}" -E copy_if_different "${fresh}" "${library}"
+  BYPRODUCTS "${library}"
+  USES_TERMINAL VERBATIM)
+
+add_library(quoring::quoring STATIC IMPORTED GLOBAL)
+set_target_properties(quoring::quoring PROPERTIES
+  IMPORTED_LOCATION "${library}"
+  INTERFACE_INCLUDE_DIRECTORIES "${PROJECT_SOURCE_DIR}/include")
+add_dependencies(quoring::quoring quoring_cargo)
+
+if(CMAKE_SOURCE_DIR STREQUAL PROJECT_SOURCE_DIR AND NOT CMAKE_CROSSCOMPILING
+    AND EXISTS "${PROJECT_SOURCE_DIR}/examples/relays/CMakeLists.txt")
+  set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+  add_subdirectory(examples/relays)
+endif()
