@@ -1,0 +1,25 @@
+"""Tells PlatformIO to link the library that fits the board, or else to compile `src/quoring.c`.
+
+That file refuses a processor that it does not support, and says why. This script must not stop the
+build, because PlatformIO runs it also for environments that do not use Quoring.
+"""
+
+import os
+import re
+import subprocess
+
+Import("env")
+
+root = env.Dir(".").srcnode().abspath
+command = [str(word) for word in env.subst_list("$CC $CFLAGS $CCFLAGS")[0]]
+command[0] = env.WhereIs(command[0]) or command[0]
+command += ["-E", "-P", os.path.join(root, "processor.h")]
+chosen = re.search(r'quoring_target "(.+)"', subprocess.run(command, stdout=subprocess.PIPE, text=True).stdout)
+folder = os.path.join(root, "lib", chosen[1] if chosen else "none")
+
+if os.path.isdir(folder):
+    env.Append(LIBPATH=[folder], LIBS=["quoring"])
+    env.Replace(SRC_FILTER=["-<*>"])
+else:
+    # Also in a debug build, which would need much more flash and stack.
+    env.Append(CCFLAGS=["-Os"])
