@@ -3,10 +3,11 @@
 
 use core::fmt;
 
+use embassy_futures::block_on;
 use embassy_sync::mutex::Mutex as StoreMutex;
 use quoring_core::sessions::{IMAGE_HEADER, SESSION_HEADER, Session};
 use quoring_core::wire::APPEND_HEADER;
-use quoring_core::{Config, Late, LogState, NodeId, Progress, RESPONSE_LIMIT, Raft, RequestId};
+use quoring_core::{Config, Late, LogState, NodeId, Progress, RESPONSE_LIMIT, Raft, Recovery, RequestId};
 pub use quoring_ring::Memory;
 use quoring_ring::{ALIGN, BorrowedStorage, HEADER};
 
@@ -15,7 +16,7 @@ use crate::client::session_guard::SessionUse;
 use crate::client::waiter_table::WaiterState;
 use crate::resources::{Devices, InitGuard};
 use crate::shared::Shared;
-use crate::start::{assemble, frame_limit, recover};
+use crate::start::{assemble, finish_recovery, frame_limit};
 use crate::wake::{Doorbell, TaskWaker};
 use crate::{Committed, LogStore, LogWriter, Node, Platform, Receiver, Replicator, StartError, Ticker};
 
@@ -120,16 +121,20 @@ impl<'a, P: Platform> PlacedDevices<'a, P> {
         self.0.get().store.get_mut()
     }
 
-    /// Starts a node, like [`new`](crate::new).
+    /// Starts a node, like [`new`](crate::new). It blocks, and asks a busy store again at once: as
+    /// a future, it would need several more copies of the log's state on the stack. A frame must
+    /// have space for a chunk of a snapshot.
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn start(
+    pub fn start(
         mut self,
         config: &Config,
         parts: Parts<'a, P>,
     ) -> Result<Assembled<'a, P>, StartError<<P::Store as LogStore>::Error>> {
-        let found = recover(self.store(), config, frame_limit::<P>(parts.receiver.len())).await?;
+        let mut recovery = Recovery::new(config.cluster, config.crc);
+        block_on(self.store().recover(&mut recovery)).map_err(StartError::Store)?;
+        let found = finish_recovery(self.store(), recovery)?;
         assemble(*config, found, self.0, parts)
     }
 }

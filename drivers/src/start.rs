@@ -236,6 +236,15 @@ pub(crate) async fn recover<S: LogStore>(
     }
     let mut recovery = Recovery::new(config.cluster, config.crc);
     store.recover(&mut recovery).await.map_err(StartError::Store)?;
+    finish_recovery(store, recovery)
+}
+
+/// The part of [`recover`] after the store has read its log.
+#[inline(always)]
+pub(crate) fn finish_recovery<S: LogStore>(
+    store: &mut S,
+    recovery: Recovery,
+) -> Result<FoundLog, StartError<S::Error>> {
     #[cfg(feature = "versions")]
     let capabilities = recovery.needed_capabilities();
     let recovered = recovery.finish().map_err(StartError::Recovery)?;

@@ -5,7 +5,6 @@ use core::mem::MaybeUninit;
 use core::pin::Pin;
 use core::sync::atomic::AtomicBool;
 
-use embassy_futures::block_on;
 use quoring::clock::OnBoard;
 use quoring::parts::{self, Assembled, DevicePlace, Memory, Parts, PlacedDevices};
 use quoring::store::paged::Slices;
@@ -57,7 +56,9 @@ pub fn start(settings: &Settings<'_>, arena: &mut Arena) -> Result<&'static CNod
         return Err(Code::E_MEMORY);
     };
 
-    let devices = place_devices(settings, scheduler, devices, buffers, sealed.first_mut())?;
+    let clock = OnBoard::new(Timer(scheduler), raw.chip_id.bytes(raw.chip_id_size)?, raw.random);
+    let link = Link::new(settings, scheduler, clock, sealed.first_mut())?;
+    let devices = place_devices(settings, scheduler, devices, buffers, link, clock)?;
     let Assembled { node: raft, committed, log_writer, receiver, ticker } = recover(settings, devices, parts)?;
     let node = &*place.write(CNode {
         lease: raft.output_lease(),
@@ -112,19 +113,18 @@ fn take_request_slots(arena: &mut Arena, settings: &Settings<'_>) -> Option<&'st
     arena.take(settings.requests, || Slot::new(buffers.next().unwrap_or_default())).map(|slots| &*slots)
 }
 
-/// Creates store, transport and clock in their place.
-// Not inlined, like `recover`: the two then use the same space on the stack.
+/// Creates the store, and moves it to its place with transport and clock.
+// Not inlined, like `Link::new` and `recover`: the three then use the same space on the stack.
 #[inline(never)]
 fn place_devices(
     settings: &Settings<'_>,
     scheduler: &'static Scheduler,
     place: DevicePlace<'static, Board>,
     buffers: Slices<'static>,
-    sealed: Option<&'static mut MaybeUninit<SealedLink>>,
+    link: Link,
+    clock: OnBoard<Timer>,
 ) -> Result<PlacedDevices<'static, Board>, Code> {
     let raw = settings.raw;
-    let clock = OnBoard::new(Timer(scheduler), raw.chip_id.bytes(raw.chip_id_size)?, raw.random);
-    let link = Link::new(settings, scheduler, clock, sealed)?;
     let store = devices::store(settings, scheduler, buffers)?;
     // Otherwise the cluster would work until its log is full.
     if store.snapshot_limit() < raw.app.state_size().saturating_add(settings.sizes.snapshot_overhead()) as u64 {
@@ -140,7 +140,7 @@ fn recover(
     devices: PlacedDevices<'static, Board>,
     parts: Parts<'static, Board>,
 ) -> Result<Assembled<'static, Board>, Code> {
-    Ok(block_on(devices.start(&settings.config, parts))?)
+    Ok(devices.start(&settings.config, parts)?)
 }
 
 /// Space for the futures that one function returns.
