@@ -11,7 +11,7 @@ enum {
     BOARD_RELAYS = 4,        /* with one button each */
     BOARD_CHIP_ID = 12,      /* bytes of the unique id */
     BOARD_FLASH_WORD = 8,    /* bytes that are written at once */
-    BOARD_FLASH_PAGE = 2048, /* bytes that are erased at once */
+    BOARD_FLASH_PAGE = 1024, /* bytes that are erased at once */
     BOARD_FLASH_PAGES = 10   /* that are set aside for Quoring */
 };
 
