@@ -203,11 +203,11 @@ typedef struct quoring_config {
 #define QUORING_SESSION_BYTES 64   /* to add for each session above 8 */
 #define QUORING_PARALLEL_BYTES 540 /* to add for each `parallel` above 1 */
 #else
-#define QUORING_BASE_BYTES 6200
-#define QUORING_PEER_BYTES 720
-#define QUORING_KEY_BYTES 1400
-#define QUORING_SESSION_BYTES 64
-#define QUORING_PARALLEL_BYTES 600
+#define QUORING_BASE_BYTES 5490
+#define QUORING_PEER_BYTES 776
+#define QUORING_KEY_BYTES 1376
+#define QUORING_SESSION_BYTES 66
+#define QUORING_PARALLEL_BYTES 372
 #endif
 
 #define QUORING_POWER_OF_TWO(n) \
