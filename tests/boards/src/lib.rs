@@ -13,12 +13,14 @@
 
 pub mod answer;
 pub mod board;
+pub mod c;
 pub mod cluster;
 pub mod firmware;
 pub mod flash;
 pub mod history;
 pub mod image;
 pub mod line;
+pub mod lockstep;
 pub mod microbit;
 pub mod output;
 pub mod panics;
