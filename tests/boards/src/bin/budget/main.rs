@@ -10,8 +10,10 @@
 //!                      the longest steps, the largest stack frames
 //! budget --calls       prints the tree of calls on the leader and on a follower, with the
 //!                      instructions per entry
+//! budget c             measures a node in C, which has its own table; also with --check or --write
 //! ```
 
+mod c;
 mod code;
 mod ethernet;
 mod functions;
@@ -67,7 +69,7 @@ enum Mode {
 }
 
 fn main() -> ExitCode {
-    match mode().and_then(budget) {
+    match run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("budget: {error:#}");
@@ -76,16 +78,25 @@ fn main() -> ExitCode {
     }
 }
 
-fn mode() -> Result<Mode> {
+fn run() -> Result<()> {
     let arguments: Vec<_> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        [] => Ok(Mode::Print),
-        ["--check"] => Ok(Mode::Check),
-        ["--write"] => Ok(Mode::Write),
-        ["--functions"] => Ok(Mode::Functions),
-        ["--calls"] => Ok(Mode::Calls),
-        _ => bail!("usage: budget [--check | --write | --functions | --calls]"),
+        [] => budget(Mode::Print),
+        ["--check"] => budget(Mode::Check),
+        ["--write"] => budget(Mode::Write),
+        ["--functions"] => budget(Mode::Functions),
+        ["--calls"] => budget(Mode::Calls),
+        ["c"] => budget_of_c(Mode::Print),
+        ["c", "--check"] => budget_of_c(Mode::Check),
+        ["c", "--write"] => budget_of_c(Mode::Write),
+        _ => bail!("usage: budget [--check | --write | --functions | --calls], or budget c [--check | --write]"),
     }
+}
+
+fn budget_of_c(mode: Mode) -> Result<()> {
+    let table = Table::new(c::rows()?);
+    println!("{table}");
+    check_or_write(mode, &table, "budget c")
 }
 
 fn budget(mode: Mode) -> Result<()> {
@@ -135,11 +146,14 @@ fn budget(mode: Mode) -> Result<()> {
     rows.extend(sealed_rows(&run)?);
     let table = Table::new(rows);
     println!("{table}\n{run}");
+    check_or_write(mode, &table, "budget")
+}
 
+fn check_or_write(mode: Mode, table: &Table, command: &str) -> Result<()> {
     let results = fs::read_to_string(RESULTS).context("benches/RESULTS.md")?;
     match mode {
-        Mode::Write => fs::write(RESULTS, table.put_into(&results)?).context("benches/RESULTS.md"),
-        Mode::Check => table.check(&Table::of(&results)?),
+        Mode::Write => fs::write(RESULTS, table.put_into(&results, command)?).context("benches/RESULTS.md"),
+        Mode::Check => table.check(&Table::of(&results, command)?),
         _ => Ok(()),
     }
 }

@@ -115,8 +115,10 @@ impl fmt::Display for Run {
 
 impl Intervals {
     fn of(report: &Report) -> Self {
-        let mut intervals: Vec<_> =
-            report.per_entry().into_iter().skip(WARM_UP as usize).take(ENTRIES as usize).collect();
+        Self::new(report.per_entry().into_iter().skip(WARM_UP as usize).take(ENTRIES as usize).collect())
+    }
+
+    pub(crate) fn new(mut intervals: Vec<u64>) -> Self {
         intervals.sort_unstable();
         Self(intervals)
     }

@@ -4,9 +4,6 @@ use std::fmt;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-const BEGIN: &str = "<!-- budget -->\n";
-const END: &str = "<!-- /budget -->";
-
 /// A measured number. Smaller is better.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Row {
@@ -36,15 +33,15 @@ impl Table {
         Self(rows)
     }
 
-    /// Parses the table of a page, which is between two comments.
-    pub(crate) fn of(page: &str) -> Result<Self> {
-        let (_, table, _) = split(page)?;
+    /// Parses the table of a page, which is between two comments with the command that writes it.
+    pub(crate) fn of(page: &str, command: &str) -> Result<Self> {
+        let (_, table, _) = split(page, command)?;
         table.lines().skip(2).map(row).collect::<Result<_>>().map(Self)
     }
 
     /// Returns the page with this table instead of its own.
-    pub(crate) fn put_into(&self, page: &str) -> Result<String> {
-        let (before, _, after) = split(page)?;
+    pub(crate) fn put_into(&self, page: &str, command: &str) -> Result<String> {
+        let (before, _, after) = split(page, command)?;
         Ok(format!("{before}{self}{after}"))
     }
 
@@ -71,7 +68,7 @@ impl Table {
         faults.extend(expected.0.iter().filter(gone).map(|row| format!("{}: in RESULTS.md only", row.name)));
         ensure!(
             faults.is_empty(),
-            "{}\nUpdate the table with `budget --write`, and give the reason in the commit message.",
+            "{}\nUpdate the table with `--write`, and give the reason in the commit message.",
             faults.join("\n")
         );
         Ok(())
@@ -90,9 +87,10 @@ impl fmt::Display for Table {
 }
 
 /// Splits a page into the text before the table, the table, and the text after it.
-fn split(page: &str) -> Result<(&str, &str, &str)> {
-    let begin = page.find(BEGIN).context("no `<!-- budget -->` in the page")? + BEGIN.len();
-    let length = page[begin..].find(END).context("no `<!-- /budget -->` in the page")?;
+fn split<'p>(page: &'p str, command: &str) -> Result<(&'p str, &'p str, &'p str)> {
+    let (opening, closing) = (format!("<!-- {command} -->\n"), format!("<!-- /{command} -->"));
+    let begin = page.find(&opening).with_context(|| format!("no table of `{command}` in the page"))? + opening.len();
+    let length = page[begin..].find(&closing).with_context(|| format!("no `{closing}` in the page"))?;
     Ok((&page[..begin], &page[begin..begin + length], &page[begin + length..]))
 }
 
@@ -131,11 +129,11 @@ mod tests {
     fn a_table_is_written_into_a_page_and_read_back() {
         let table = Table::new(vec![Row::new("code", 1_234_567), Row::new("stack", 0).limit(8_192)]);
         let page = "Before\n<!-- budget -->\nold\n<!-- /budget -->\nBehind\n";
-        let page = table.put_into(page).unwrap();
-        assert_eq!(Table::of(&page).unwrap(), table);
+        let page = table.put_into(page, "budget").unwrap();
+        assert_eq!(Table::of(&page, "budget").unwrap(), table);
         assert!(page.starts_with("Before\n<!-- budget -->\n| | | goal |\n"), "{page}");
         assert!(page.ends_with("| code | 1,234,567 |  |\n| stack | 0 | 8,192 |\n<!-- /budget -->\nBehind\n"), "{page}");
-        assert!(Table::of("no table").is_err());
+        assert!(Table::of("no table", "budget").is_err());
     }
 
     #[test]

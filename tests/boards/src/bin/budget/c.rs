@@ -1,0 +1,76 @@
+//! The costs of a node in C: the image `count`, and the flash of the example `relays`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+use quoring_boards::c::{self, Features};
+use quoring_boards::image::Image;
+use quoring_boards::probe::{APPLIED, Probe, Report};
+
+use crate::run::{ENTRIES, Intervals};
+use crate::table::Row;
+
+/// The limits for the instructions per command of 64 bytes, one at a time and without a key.
+const LEADER_LIMIT: u64 = 20_000;
+const FOLLOWER_LIMIT: u64 = 12_000;
+/// The limits in bytes for the memory of a node without a key, and for the stack.
+const MEMORY_LIMIT: u64 = 11_000;
+const STACK_LIMIT: u64 = 5000;
+
+/// The markers of `count.c` at which the work of each node begins, and a poll without work.
+const LEADER: u8 = 0x52;
+const FOLLOWERS: [u8; 2] = [0x53, 0x54];
+const IDLE: u8 = 0x55;
+
+/// Returns the rows of the table.
+pub(crate) fn rows() -> Result<Vec<Row>> {
+    let image = c::build("count", Features::Both)?;
+    let mut rows = Vec::new();
+    for (with, key) in [("", [0, 0]), ("with a key: ", [0x0123_4567_89AB_CDEF, 0x0F1E_2D3C_4B5A_6978])] {
+        let (values, report) = run(&image, &key)?;
+        let value = |name: &str| values.get(name).copied().with_context(|| format!("the image printed no `{name}`"));
+        let row = |name: &str, value| Row::new(format!("{with}{name}"), value);
+        let limit_if_open = |row: Row, limit| if key == [0, 0] { row.limit(limit) } else { row };
+        let (leader, [one, other]) = (per_command(&report, LEADER)?, FOLLOWERS.map(|hint| per_command(&report, hint)));
+        let follower = std::cmp::max_by_key(one?, other?, Intervals::mean);
+        for (role, counts, limit) in [("leader", leader, LEADER_LIMIT), ("follower", follower, FOLLOWER_LIMIT)] {
+            for (kind, count) in [("median", counts.median()), ("average", counts.mean())] {
+                rows.push(limit_if_open(row(&format!("instructions per command, {role}: {kind}"), count), limit));
+            }
+        }
+        let idle = spans(&report).find(|(hint, _)| *hint == IDLE).context("no poll without work")?;
+        rows.push(row("instructions of a poll without work", idle.1));
+        rows.push(limit_if_open(row("`quoring_memory`", value("memory")?), MEMORY_LIMIT));
+        for (name, during) in [("start", "`quoring_start`"), ("running", "later calls"), ("format", "`quoring_format`")]
+        {
+            rows.push(row(&format!("deepest stack of {during}"), value(name)?).limit(STACK_LIMIT));
+        }
+    }
+    for (with, features) in [("with", Features::Both), ("without", Features::Neither)] {
+        let flash = Image::open(&c::build("relays", features)?)?.sizes().flash();
+        rows.push(Row::new(format!("`relays` {with} keys and changes of members: all flash"), flash));
+    }
+    Ok(rows)
+}
+
+fn run(image: &Path, key: &[u64]) -> Result<(BTreeMap<String, u64>, Report)> {
+    let report = tempfile::NamedTempFile::new()?;
+    let values = c::measure(image, &[c::load(key), Probe::reporting(report.path()).arguments()?.into()].concat())?;
+    Ok((values, Report::read(report.path())?))
+}
+
+/// Returns each marker with the instructions from it to the next one.
+fn spans(report: &Report) -> impl Iterator<Item = (u8, u64)> {
+    report.markers.windows(2).map(|pair| (pair[0].0, pair[1].1 - pair[0].1))
+}
+
+/// Returns the instructions of a node for each measured command.
+fn per_command(report: &Report, node: u8) -> Result<Intervals> {
+    let spans: Vec<_> = spans(report).collect();
+    let of_node = |spans: &[(u8, u64)]| spans.iter().filter(|(hint, _)| *hint == node).map(|(_, count)| count).sum();
+    let sums: Vec<u64> = spans.split(|(hint, _)| *hint == APPLIED).map(of_node).collect();
+    ensure!(sums.len() as u64 == ENTRIES + 2, "the image has marked another number of commands");
+    // The first and the last are the work before and after the measured commands.
+    Ok(Intervals::new(sums[1..sums.len() - 1].to_vec()))
+}
