@@ -46,7 +46,8 @@ impl<'c> Settings<'c> {
         // The node leaves space for a seal in each frame. Without a key, it gets this space on top,
         // so that its frames and commands are as large as those of a node in Rust.
         let unused_seal = if raw.key.is_null() { Link::TRAILER } else { 0 };
-        let ring = frame.next_power_of_two();
+        // Four frames or more, in units of 8 bytes. Slow followers get older entries from flash.
+        let ring = frame.next_power_of_two() / 2;
         let sizes = Sizes {
             ring,
             entries: ring / 8,
