@@ -194,7 +194,7 @@ typedef struct quoring_config {
 
 #define QUORING_BYTES(nodes, frame, log_pages, requests)                                      \
     (QUORING_BASE_BYTES + ((nodes) - 1) * (QUORING_PEER_BYTES + (frame)) + 5 * (frame) +      \
-     17 * QUORING_POWER_OF_TWO(frame) / 2 + 50 * (log_pages) + (requests) * ((frame) - 32))
+     17 * QUORING_POWER_OF_TWO(frame) / 4 + 50 * (log_pages) + (requests) * ((frame) - 32))
 
 #if UINTPTR_MAX > 0xFFFFFFFF
 #define QUORING_BASE_BYTES 7000
