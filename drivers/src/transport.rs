@@ -2,9 +2,10 @@
 //!
 //! | module | feature | link |
 //! |---|---|---|
+//! | `can` | `can` | CAN and CAN FD |
 //! | `embassy_udp` | `embassy-net` | UDP sockets of `embassy-net` |
 //! | `ethernet` | `ethernet` | Ethernet without IP, on drivers of `embassy-net-driver` |
-//! | [`fragment`] | | links with small datagrams: CAN, CAN FD, radio |
+//! | [`fragment`] | | links with small datagrams, such as radios |
 //! | `half_duplex` | `serial` | medium access for `serial` on a shared line: RS-485 |
 //! | [`memory`] | | nodes in one process or firmware |
 //! | [`radio`] | | packet radios, which cannot send and receive at the same time |
@@ -15,6 +16,8 @@
 //! The [guide](crate::guide::links) says which link needs what, and
 //! [`LINKS.md`](crate::guide::formats::links) draws the bytes.
 
+#[cfg(feature = "can")]
+pub mod can;
 #[cfg(feature = "embassy-net")]
 pub mod embassy_udp;
 #[cfg(feature = "ethernet")]

@@ -1,5 +1,5 @@
-//! Fragmentation: a transport for links with small datagrams, such as CAN and CAN FD. `LINKS.md`
-//! draws the bytes.
+//! Fragmentation: a transport for links with small datagrams, such as radios. `LINKS.md` draws the
+//! bytes. It works on CAN too, but `transport::can` needs far fewer frames there.
 
 mod assembly;
 
@@ -163,6 +163,13 @@ impl<'b, M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, c
             messages.set(numbers);
             Some(message)
         })
+    }
+
+    /// Handles a fragment that did not come from the link's `receive`. Returns as `take`.
+    #[cfg(feature = "can")]
+    pub(super) fn handle(&self, fragment: &[u8], buffer: &mut [u8]) -> Option<usize> {
+        let mut assemblies = self.assemblies.try_lock().ok()?;
+        self.take(&mut assemblies, fragment, buffer)
     }
 
     /// Adds a fragment to its message. If the message is complete, copies its frame into `buffer`

@@ -3,6 +3,8 @@
 
 #[cfg(feature = "ascon")]
 mod ascon;
+#[cfg(feature = "can")]
+pub(super) mod can;
 mod cipher;
 mod hello;
 mod mixed;

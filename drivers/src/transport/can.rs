@@ -1,0 +1,232 @@
+//! A transport for CAN and CAN FD, for up to 8 nodes. [The guide](crate::guide::can) says how to
+//! use it, and [`LINKS.md`](crate::guide::formats::links) draws the bytes.
+//!
+//! The frequent messages take a single frame of 8 bytes, once for all followers. The receiver
+//! rebuilds each message from the one before it, so the node gets the bytes that were sent:
+//!
+//! ```text
+//! send ----> outbox of each peer --> short form, or in full --> frames --.
+//!                                        ^ history                       | CanPort
+//! receive <-- checksum or tag <------ rebuilt message <------- frames <--'
+//! ```
+
+mod buffers;
+mod changes;
+mod config;
+mod cursor;
+mod duplicate_id;
+mod fault;
+mod format;
+mod history;
+mod layout;
+mod link;
+mod outbox;
+mod peer;
+mod polled;
+mod port;
+mod pump;
+mod receive;
+mod records;
+mod segments;
+mod shorten;
+#[cfg(all(feature = "socketcan", target_os = "linux"))]
+mod socket;
+mod status;
+mod tags;
+mod transmit;
+mod update;
+
+use core::cell::RefCell;
+use core::fmt;
+use core::future::poll_fn;
+use core::task::Poll;
+
+use embassy_futures::select::{Either, select};
+use embassy_futures::yield_now;
+use embassy_sync::blocking_mutex::Mutex;
+use embassy_sync::blocking_mutex::raw::RawMutex;
+#[doc(no_inline)]
+pub use embedded_can::{ExtendedId, Id, StandardId};
+use quoring_core::{Config, Instant, NodeId};
+
+pub use self::buffers::CanBuffers;
+pub use self::config::CanConfig;
+#[cfg(feature = "testing")]
+#[doc(hidden)]
+pub use self::fault::CanFault;
+use self::link::CanLink;
+use self::outbox::Payload;
+pub use self::polled::PolledPort;
+pub use self::port::{BusState, CanFrame, CanPort};
+use self::pump::{OtherFrames, Pump, PumpResult};
+use self::receive::Delivery;
+#[cfg(all(feature = "socketcan", target_os = "linux"))]
+pub use self::socket::SocketCan;
+pub use self::status::CanStatus;
+use self::status::count;
+use self::tags::TagOf;
+pub use self::update::CanWithFragments;
+use super::Transport;
+#[cfg(feature = "sealed")]
+pub use super::sealed::can::{Mac, SealedCan};
+use crate::clock::Clock;
+
+/// A transport over the CAN controller `P`. `C` is the clock of the node.
+///
+/// Frames leave only while [`receive`](Transport::receive) runs, which it does in every node and
+/// witness. Neither `send` nor `receive` fails because of the bus: see [`status`](Self::status).
+///
+/// `M` guards the state and the port. Use `NoopRawMutex` on one executor,
+/// `CriticalSectionRawMutex` between threads or interrupts.
+pub struct Can<'b, M: RawMutex, P, C> {
+    clock: C,
+    pump: Mutex<M, RefCell<Pump<'b, P>>>,
+}
+
+/// The reason why a transport was not created, or a message not sent.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum CanError {
+    /// The first identifier is too large or not a multiple of 32, or the bit rate is 0.
+    Config,
+    /// This node has an id above 7, or is not a peer.
+    NodeId(NodeId),
+    /// The cluster has more than `PEERS` other nodes.
+    Peers,
+    /// The message has this many bytes, more than `FRAME`. Use the same size for the node.
+    TooLarge(usize),
+}
+
+impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
+    /// Creates the transport of a node with this configuration. Set its timeouts before.
+    ///
+    /// # Errors
+    /// See [`CanError`].
+    pub fn new<const FRAME: usize, const PEERS: usize>(
+        port: P,
+        clock: C,
+        node: &Config,
+        bus: CanConfig,
+        buffers: &'b mut CanBuffers<FRAME, PEERS>,
+    ) -> Result<Self, CanError> {
+        let link = CanLink::new(node, bus, buffers, P::KEEPS_ORDER)?;
+        Ok(Self { clock, pump: Mutex::new(RefCell::new(Pump::new(port, link))) })
+    }
+
+    /// Returns the state of the bus, and the counters.
+    pub fn status(&self) -> CanStatus {
+        self.with(|pump, now| CanStatus { bus: pump.port.state(), ..pump.link.status(now) })
+    }
+
+    /// Leaves out a rule, for the project's own tests.
+    #[cfg(feature = "testing")]
+    #[doc(hidden)]
+    pub fn plant(&self, fault: CanFault) {
+        self.with(|pump, _| pump.link.fault = Some(fault));
+    }
+
+    /// Makes short forms carry the tags of sealed messages.
+    #[cfg(feature = "sealed")]
+    pub(super) fn use_tags(&self) {
+        self.with(|pump, _| pump.link.uses_tags = true);
+    }
+
+    /// Receives the next sealed message. Cancel-safe.
+    #[cfg(feature = "sealed")]
+    pub(super) fn receive_sealed(
+        &self,
+        buffer: &mut [u8],
+        tag_of: impl Fn(&mut [u8]) -> Option<[u8; 8]>,
+    ) -> impl Future<Output = usize> {
+        self.run(buffer, tag_of, |_, _, _| None)
+    }
+
+    /// Sends and receives frames until a message has arrived. Cancel-safe.
+    async fn run(
+        &self,
+        buffer: &mut [u8],
+        tag_of: impl Fn(&mut [u8]) -> Option<[u8; 8]>,
+        other: impl Fn(&mut CanLink<'_>, &CanFrame, &mut Delivery<'_>) -> Option<usize>,
+    ) -> usize {
+        let mut deadline = Instant(u64::MAX);
+        loop {
+            let pumped = poll_fn(|cx| {
+                let (tag_of, other): (TagOf<'_>, OtherFrames<'_>) = (&tag_of, &other);
+                match self.with(|pump, now| pump.poll(cx, &mut Delivery { now, buffer, tag_of }, other)) {
+                    PumpResult::WaitUntil(next) if next >= deadline => Poll::Pending,
+                    result => Poll::Ready(result),
+                }
+            });
+            let timer = async {
+                if deadline.0 == u64::MAX {
+                    core::future::pending().await
+                } else {
+                    self.clock.sleep_until(deadline).await
+                }
+            };
+            let result = select(pumped, timer).await;
+            match result {
+                Either::First(PumpResult::Message(len)) => return len,
+                Either::First(PumpResult::WaitUntil(next)) => deadline = next,
+                Either::First(PumpResult::Yield) => yield_now().await,
+                Either::Second(()) => deadline = Instant(u64::MAX),
+            }
+        }
+    }
+
+    /// Puts bytes into the outbox of a peer. Drops them if there is no space within an election
+    /// timeout. Cancel-safe.
+    async fn push(&self, peer: NodeId, payload: Payload, bytes: &[u8]) -> Result<(), CanError> {
+        let (index, end) = self.with(|Pump { link, .. }, now| {
+            if bytes.len() > link.bytes.longest() {
+                return Err(CanError::TooLarge(bytes.len()));
+            }
+            Ok((link.index(peer.get()).ok_or(CanError::NodeId(peer))?, now + link.election_timeout))
+        })?;
+        let pushed = poll_fn(|cx| self.with(|pump, now| pump.poll_push(cx, now, index, payload, bytes)));
+        if let Either::Second(()) = select(pushed, self.clock.sleep_until(end)).await {
+            self.with(|pump, _| count(&mut pump.link.status.unsent));
+        }
+        Ok(())
+    }
+
+    fn with<R>(&self, access: impl FnOnce(&mut Pump<'b, P>, Instant) -> R) -> R {
+        let now = self.clock.now();
+        self.pump.lock(|pump| access(&mut pump.borrow_mut(), now))
+    }
+}
+
+impl<M: RawMutex, P: CanPort, C: Clock> Transport for Can<'_, M, P, C> {
+    type Error = CanError;
+
+    // Not an `async fn`, which would be one more state machine.
+    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), CanError>> {
+        self.push(peer, Payload::Message, frame)
+    }
+
+    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, CanError> {
+        Ok(self.run(buffer, |_| None, |_, _, _| None).await)
+    }
+}
+
+impl<M: RawMutex, P, C> fmt::Debug for Can<'_, M, P, C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Can").finish_non_exhaustive()
+    }
+}
+
+impl fmt::Display for CanError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Config => {
+                f.write_str("the first identifier must be a valid multiple of 32, and the bit rate above 0")
+            }
+            Self::NodeId(node) => write!(f, "node {node} is not on this bus: use the ids 0 to 7"),
+            Self::Peers => f.write_str("the cluster has more nodes than `PEERS` allows: use larger `CanBuffers`"),
+            Self::TooLarge(size) => write!(f, "a message of {size} bytes is too large: use larger `CanBuffers`"),
+        }
+    }
+}
+
+impl core::error::Error for CanError {}

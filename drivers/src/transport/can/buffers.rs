@@ -1,0 +1,93 @@
+//! The memory of a transport on CAN.
+
+use core::fmt;
+
+use super::config::NODES;
+use super::peer::CanPeer;
+
+/// How much longer than `FRAME` a message may be, for its seal.
+const TRAILER: usize = 16;
+
+/// How much longer than a message its segments are: the length, the first byte, the checksum.
+const OVERHEAD: usize = 8;
+
+/// The memory of a [`Can`](super::Can) for `PEERS` other nodes and messages of `FRAME` bytes, as in
+/// the node's [`Resources`](crate::Resources). There is space for a seal, too.
+///
+/// It takes `2 * FRAME` bytes, and up to `3 * FRAME + 640` for each peer. Its initial image is all
+/// zero.
+pub struct CanBuffers<const FRAME: usize, const PEERS: usize> {
+    peers: [CanPeer; PEERS],
+    bytes: [[[u8; FRAME]; 3]; PEERS],
+    outgoing: [[u8; FRAME]; 2],
+}
+
+/// The bytes of all peers: for each one the message that arrives, then its outbox.
+pub(super) struct PeerBytes<'b> {
+    bytes: &'b mut [u8],
+    frame: usize,
+}
+
+impl<const FRAME: usize, const PEERS: usize> CanBuffers<FRAME, PEERS> {
+    /// Creates empty memory.
+    #[must_use]
+    pub const fn new() -> Self {
+        const {
+            assert!(FRAME >= 96 && FRAME <= 16_384, "FRAME must be from 96 to 16,384");
+            assert!(PEERS < NODES as usize, "PEERS must be 7 or less");
+            assert!(size_of::<CanPeer>() <= 640, "the size is as documented");
+        };
+        Self { peers: [const { CanPeer::new(0) }; PEERS], bytes: [[[0; FRAME]; 3]; PEERS], outgoing: [[0; FRAME]; 2] }
+    }
+
+    /// Returns the peers, their bytes, and the buffer for the message that leaves.
+    pub(super) fn split(&mut self) -> (&mut [CanPeer], PeerBytes<'_>, &mut [u8]) {
+        let bytes = PeerBytes { bytes: self.bytes.as_flattened_mut().as_flattened_mut(), frame: FRAME };
+        (&mut self.peers, bytes, self.outgoing.as_flattened_mut())
+    }
+}
+
+impl PeerBytes<'_> {
+    /// Returns the size in bytes of the longest message.
+    pub(super) const fn longest(&self) -> usize {
+        self.frame + TRAILER
+    }
+
+    pub(super) fn incoming(&self, peer: usize) -> &[u8] {
+        self.bytes.get(self.start(peer)..self.middle(peer)).unwrap_or_default()
+    }
+
+    pub(super) fn incoming_mut(&mut self, peer: usize) -> &mut [u8] {
+        let range = self.start(peer)..self.middle(peer);
+        self.bytes.get_mut(range).unwrap_or_default()
+    }
+
+    pub(super) fn outbox(&self, peer: usize) -> &[u8] {
+        self.bytes.get(self.middle(peer)..self.start(peer + 1)).unwrap_or_default()
+    }
+
+    pub(super) fn outbox_mut(&mut self, peer: usize) -> &mut [u8] {
+        let range = self.middle(peer)..self.start(peer + 1);
+        self.bytes.get_mut(range).unwrap_or_default()
+    }
+
+    const fn start(&self, peer: usize) -> usize {
+        3 * self.frame * peer
+    }
+
+    const fn middle(&self, peer: usize) -> usize {
+        self.start(peer) + self.longest() + OVERHEAD
+    }
+}
+
+impl<const FRAME: usize, const PEERS: usize> Default for CanBuffers<FRAME, PEERS> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<const FRAME: usize, const PEERS: usize> fmt::Debug for CanBuffers<FRAME, PEERS> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CanBuffers")
+    }
+}

@@ -1,0 +1,104 @@
+//! The settings of a bus: identifiers, bit rate and frame format.
+
+use embedded_can::{ExtendedId, Id, StandardId};
+use quoring_core::Duration;
+
+/// The number of nodes that the identifiers tell apart.
+pub(super) const NODES: u8 = 8;
+
+/// The number of identifiers of a cluster.
+const IDENTIFIERS: u32 = 32;
+
+/// The bits of a classic frame with 8 bytes, with typical stuff bits and the pause after it.
+const FRAME_BITS: u32 = 130;
+
+/// The settings of a bus. All nodes of a cluster use the same.
+///
+/// A cluster takes 32 identifiers in a row. The first one is a multiple of 32, so that one filter
+/// with [`MASK`](Self::MASK) accepts them all.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub struct CanConfig {
+    first: u32,
+    is_extended: bool,
+    is_fd: bool,
+    bit_rate: u32,
+}
+
+/// The priority of a frame on the bus. The first one wins.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Priority {
+    Election,
+    Heartbeat,
+    Entries,
+    Snapshot,
+}
+
+impl CanConfig {
+    /// The bits that all identifiers of a cluster have in common. For identifiers of 11 bits, use
+    /// its low 11 bits.
+    pub const MASK: u32 = (1 << 29) - IDENTIFIERS;
+
+    /// Returns the settings for classic CAN with identifiers of 11 bits, from `first` on.
+    /// `bit_rate` is the nominal one, in bit/s.
+    #[must_use]
+    pub const fn standard(first: u16, bit_rate: u32) -> Self {
+        Self { first: first as u32, is_extended: false, is_fd: false, bit_rate }
+    }
+
+    /// Returns the same for identifiers of 29 bits.
+    #[must_use]
+    pub const fn extended(first: u32, bit_rate: u32) -> Self {
+        Self { first, is_extended: true, is_fd: false, bit_rate }
+    }
+
+    /// Uses the frames of CAN FD, with up to 64 bytes.
+    #[must_use]
+    pub const fn with_fd(self) -> Self {
+        Self { is_fd: true, ..self }
+    }
+
+    pub(super) fn is_valid(&self) -> bool {
+        self.first.is_multiple_of(IDENTIFIERS) && id(self.first, self.is_extended).is_some() && self.bit_rate > 0
+    }
+
+    /// Returns the first identifier, and whether it has 29 bits.
+    #[cfg(all(feature = "socketcan", target_os = "linux"))]
+    pub(super) const fn first(&self) -> (u32, bool) {
+        (self.first, self.is_extended)
+    }
+
+    /// Returns the largest number of bytes in a frame.
+    pub(super) const fn frame_size(&self) -> usize {
+        if self.is_fd { 64 } else { 8 }
+    }
+
+    /// Returns about the time that a frame takes.
+    pub(super) fn frame_time(&self) -> Duration {
+        Duration((FRAME_BITS * 1_000_000).checked_div(self.bit_rate).unwrap_or(0).max(2).into())
+    }
+
+    /// Returns the identifier for frames of a node.
+    pub(super) fn id(&self, priority: Priority, sender: u8) -> Option<Id> {
+        id(self.first | u32::from(priority as u8 * NODES + sender), self.is_extended)
+    }
+
+    /// Returns the node that sends with this identifier; `None` if it is not one of the cluster.
+    pub(super) fn sender(&self, id: Id) -> Option<u8> {
+        let (raw, is_extended) = raw(id);
+        (raw & Self::MASK == self.first && is_extended == self.is_extended).then_some(raw as u8 % NODES)
+    }
+}
+
+/// Returns the identifier with this number; `None` if it is too large.
+pub(super) fn id(raw: u32, is_extended: bool) -> Option<Id> {
+    if is_extended { ExtendedId::new(raw).map(Id::from) } else { StandardId::new(raw.try_into().ok()?).map(Id::from) }
+}
+
+/// Returns the number of an identifier, and whether it has 29 bits.
+pub(super) fn raw(id: Id) -> (u32, bool) {
+    match id {
+        Id::Standard(id) => (id.as_raw().into(), false),
+        Id::Extended(id) => (id.as_raw(), true),
+    }
+}

@@ -1,0 +1,192 @@
+//! The last messages from one node to another. Both keep them, and rebuild the next ones from them.
+
+use quoring_core::wire::APPEND_HEADER;
+use quoring_ring::{ALIGN, Checksum, Crc32c};
+
+use super::changes;
+use super::cursor::Cursor;
+use super::layout::{self, COMMIT, CREDIT, Field, MATCHED, MessageKind, PIPELINE, RECEIVED, ROUND, TERM};
+use super::records::LogEnd;
+use super::tags::Unsealed;
+use crate::transport::fill;
+
+// The number of low bits that the short forms have of each number.
+pub(super) const COMMIT_BITS: u32 = 8;
+pub(super) const INDEX_BITS: u32 = 6;
+pub(super) const ROUND_BITS: u32 = 4;
+pub(super) const NUMBER_BITS: u32 = 4;
+pub(super) const CREDIT_UNIT_BITS: u32 = 10;
+pub(super) const CREDIT_BITS: u32 = 16;
+
+/// What is sent in place of a message. Numbers count with their low bits only.
+#[derive(Clone, Copy)]
+pub(super) enum ShortForm<'m> {
+    /// An append that continues the last one. The records are in short form.
+    Append { flags: u8, commit: u32, records: &'m [u8] },
+    /// The response to an append. Its credit is unchanged, or given in units of 16 bytes.
+    Response { matched: u32, received: u32, credit_units: Option<u32> },
+    /// The response of a follower whose entries are all durable.
+    Durable { matched: u32, credit: u32 },
+    /// A request to confirm the leadership, or the response.
+    Round(u32),
+    /// The changes from the last message of a group.
+    Changes { group: Group, changes: &'m [u8] },
+}
+
+/// The messages that replace each other in the history.
+#[derive(Clone, Copy)]
+pub(super) enum Group {
+    Replication,
+    Confirmation,
+    Other,
+}
+
+/// Up to 64 bytes of a message.
+#[derive(Clone, Copy)]
+pub(super) struct Excerpt {
+    pub(super) len: u8,
+    pub(super) bytes: [u8; 64],
+}
+
+/// The last messages in one direction.
+pub(super) struct History {
+    last: [Excerpt; 3],
+    end: LogEnd,
+    /// The number of the last sealed message.
+    pub(super) number: u32,
+}
+
+/// The checksums of a cluster: that of messages, and that of records.
+#[derive(Clone, Copy)]
+pub(super) struct Checksums {
+    pub(super) crc: Crc32c,
+    pub(super) records: Checksum,
+}
+
+/// Returns the number near `last` that has the same low `bits` as `low`. A quarter of the possible
+/// results is below `last`.
+pub(super) const fn extend(last: u64, low: u32, bits: u32) -> u64 {
+    let lowest = last.wrapping_sub((1_u32 << (bits - 2)) as u64);
+    lowest.wrapping_add((low.wrapping_sub(lowest as u32) & ((1 << bits) - 1)) as u64)
+}
+
+impl Group {
+    /// Returns the group of a message. Chunks of snapshots have none.
+    pub(super) const fn of(kind: MessageKind) -> Option<Self> {
+        match kind {
+            MessageKind::EmptyAppend | MessageKind::Entries | MessageKind::AppendResponse => Some(Self::Replication),
+            MessageKind::Confirm | MessageKind::ConfirmResponse => Some(Self::Confirmation),
+            MessageKind::Election | MessageKind::Forward | MessageKind::Other => Some(Self::Other),
+            MessageKind::Snapshot => None,
+        }
+    }
+}
+
+impl Excerpt {
+    pub(super) const EMPTY: Self = Self { len: 0, bytes: [0; 64] };
+
+    pub(super) fn of(message: &[u8]) -> Self {
+        let mut bytes = [0; 64];
+        Self { len: fill(&mut bytes, &mut message.iter().copied()) as u8, bytes }
+    }
+
+    pub(super) fn get(&self) -> &[u8] {
+        self.bytes.get(..self.len.into()).unwrap_or_default()
+    }
+}
+
+impl History {
+    pub(super) const EMPTY: Self = Self { last: [Excerpt::EMPTY; 3], end: LogEnd::ZERO, number: 0 };
+
+    /// Adds a message, unless it is empty.
+    #[inline(never)]
+    pub(super) fn add(&mut self, Unsealed { message, number, .. }: Unsealed<'_>) {
+        if message.is_empty() {
+            return;
+        }
+        self.number = number;
+        let kind = MessageKind::of(message);
+        let mut excerpt = message;
+        if let Some((header, records)) = message.split_at_checked(APPEND_HEADER).filter(|_| kind.is_append()) {
+            if self.last_append().is_some_and(|last| is_earlier(header, last)) {
+                // It was overtaken. No checksum of a short form would reveal its pipeline.
+                return;
+            }
+            (self.end.index, self.end.term) = (layout::PREV.get(header), layout::PREV_TERM.get(header) as u32);
+            self.end.advance(records);
+            excerpt = header;
+        }
+        if let Some(last) = Group::of(kind).and_then(|group| self.last.get_mut(group as usize)) {
+            *last = Excerpt::of(excerpt);
+        }
+    }
+
+    /// Returns the beginning of the last message of a group.
+    pub(super) fn last(&self, group: Group) -> Option<&[u8]> {
+        self.last.get(group as usize).map(Excerpt::get).filter(|last| !last.is_empty())
+    }
+
+    /// Returns the header of the last append.
+    pub(super) fn last_append(&self) -> Option<&[u8]> {
+        self.last(Group::Replication).filter(|last| last.len() == APPEND_HEADER)
+    }
+
+    /// Returns the end of the entries so far.
+    pub(super) const fn end(&self) -> LogEnd {
+        self.end
+    }
+
+    /// Writes the message that a short form stands for, and returns its length. It is the one that
+    /// was sent if the sender has the same history.
+    pub(super) fn rebuild(&self, form: &ShortForm<'_>, sums: &Checksums, buffer: &mut [u8]) -> Option<usize> {
+        let mut out = Cursor::new(buffer);
+        let advance = |message: &mut [u8], field: Field, low, bits| {
+            let value = extend(field.get(message), low, bits);
+            field.set(message, value);
+            value
+        };
+        match *form {
+            ShortForm::Append { flags, commit, records } => {
+                let last = self.last_append()?;
+                out.push(last)?;
+                self.end.rebuild(records, TERM.get(last) as u32, &sums.records, &mut out)?;
+                let message = out.written(0);
+                advance(message, COMMIT, commit, COMMIT_BITS);
+                layout::PREV.set(message, self.end.index);
+                layout::PREV_TERM.set(message, self.end.term.into());
+                layout::PREV_CHECKSUM.set(message, 0);
+                layout::FLAGS.set(message, flags.into());
+                layout::RECORD_BYTES.set(message, message.len().wrapping_sub(APPEND_HEADER) as u64);
+            }
+            ShortForm::Response { matched, received, credit_units } => {
+                out.push(self.last(Group::Replication)?)?;
+                let message = out.written(0);
+                advance(message, MATCHED, matched, INDEX_BITS);
+                advance(message, RECEIVED, received, INDEX_BITS);
+                if let Some(units) = credit_units {
+                    let low = units << ALIGN.ilog2() | (CREDIT.get(message) as u32 % ALIGN as u32);
+                    advance(message, CREDIT, low, CREDIT_UNIT_BITS + ALIGN.ilog2());
+                }
+            }
+            ShortForm::Durable { matched, credit } => {
+                out.push(self.last(Group::Replication)?)?;
+                let message = out.written(0);
+                let matched = advance(message, MATCHED, matched, INDEX_BITS);
+                RECEIVED.set(message, matched);
+                advance(message, CREDIT, credit, CREDIT_BITS);
+            }
+            ShortForm::Round(round) => {
+                out.push(self.last(Group::Confirmation)?)?;
+                advance(out.written(0), ROUND, round, ROUND_BITS);
+            }
+            ShortForm::Changes { group, changes } => changes::apply(self.last(group)?, changes, &mut out)?,
+        }
+        layout::finish(sums.crc, out.written(0));
+        Some(out.len())
+    }
+}
+
+/// Returns whether an append is of an earlier pipeline than `last`, in the same term.
+fn is_earlier(append: &[u8], last: &[u8]) -> bool {
+    TERM.get(append) == TERM.get(last) && (PIPELINE.get(append).wrapping_sub(PIPELINE.get(last)) as i32) < 0
+}

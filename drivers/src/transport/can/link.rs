@@ -1,0 +1,257 @@
+//! The state of a node's link, without I/O: frames and the time go in, frames come out.
+//! `transmit.rs` and `receive.rs` have the two directions.
+
+use quoring_core::{ClusterId, Config, Duration, Instant, NodeId, NodeSet};
+use quoring_ring::Checksum;
+
+use super::buffers::{CanBuffers, PeerBytes};
+use super::config::{CanConfig, NODES};
+use super::duplicate_id::IdWatch;
+use super::fault::CanFault;
+use super::history::{Checksums, Excerpt};
+use super::layout::{MessageKind, is_commit_only};
+use super::outbox::{Outbox, Payload};
+use super::peer::CanPeer;
+use super::segments::Segmenter;
+use super::status::count;
+use super::tags::{TagLimit, Unsealed};
+use super::{BusState, CanError, CanFrame, CanStatus};
+
+/// After how many heartbeat intervals a node with messages for absent peers repeats its hello.
+const HELLO_INTERVAL: u64 = 5;
+
+/// After how many election timeouts without a response a peer counts as absent.
+const SILENCE: u64 = 2;
+
+/// How often the other tasks run before a message leaves, so that others can leave with it.
+const GATHERING_ROUNDS: u8 = 8;
+
+/// The state of one node.
+pub(super) struct CanLink<'b> {
+    pub(super) own: NodeId,
+    pub(super) cluster: ClusterId,
+    pub(super) config: CanConfig,
+    pub(super) sums: Checksums,
+    pub(super) heartbeat: Duration,
+    pub(super) election_timeout: Duration,
+    /// Whether the controller keeps the order of frames with different identifiers.
+    pub(super) uses_priorities: bool,
+    /// Whether messages are sealed, and short forms have tags.
+    pub(super) uses_tags: bool,
+    pub(super) fault: Option<CanFault>,
+
+    pub(super) peers: &'b mut [CanPeer],
+    pub(super) bytes: PeerBytes<'b>,
+    pub(super) status: CanStatus,
+    pub(super) tag_limit: TagLimit,
+    pub(super) id_watch: IdWatch,
+
+    /// The frame that the controller has not taken yet.
+    pub(super) ready: Option<CanFrame>,
+    /// The message whose segments are being sent.
+    pub(super) outgoing: &'b mut [u8],
+    pub(super) segmenter: Segmenter,
+    /// The peer whose outbox comes first.
+    pub(super) turn: usize,
+    /// How often the other tasks still run before the next message leaves.
+    pub(super) gathering: u8,
+    /// The followers that have got entries since the last commit index.
+    pub(super) await_commit: u8,
+    /// The next hello: the nodes whose messages are forgotten, and those that shall respond.
+    pub(super) hello: Option<(u8, u8)>,
+    pub(super) asked_at: Instant,
+    /// The second message of a frame, until the node takes it.
+    pub(super) second: Excerpt,
+}
+
+impl<'b> CanLink<'b> {
+    pub(super) fn new<const FRAME: usize, const PEERS: usize>(
+        node: &Config,
+        config: CanConfig,
+        buffers: &'b mut CanBuffers<FRAME, PEERS>,
+        uses_priorities: bool,
+    ) -> Result<Self, CanError> {
+        if !config.is_valid() {
+            return Err(CanError::Config);
+        }
+        if let Some(id) = node.peers().iter().chain([node.id]).find(|id| id.get() >= NODES) {
+            return Err(CanError::NodeId(id));
+        }
+        let (peers, bytes, outgoing) = buffers.split();
+        let peers = peers.get_mut(..node.peers().len() as usize).ok_or(CanError::Peers)?;
+        peers.iter_mut().zip(node.peers().iter()).for_each(|(peer, id)| *peer = CanPeer::new(id.get()));
+        Ok(Self {
+            own: node.id,
+            cluster: node.cluster,
+            config,
+            sums: Checksums { crc: node.crc, records: Checksum::new(node.cluster.0, node.crc) },
+            heartbeat: node.heartbeat_interval,
+            election_timeout: node.election_timeout,
+            uses_priorities,
+            uses_tags: false,
+            fault: None,
+            peers,
+            bytes,
+            status: CanStatus::default(),
+            tag_limit: TagLimit::NONE,
+            id_watch: IdWatch::NEW,
+            ready: None,
+            outgoing,
+            segmenter: Segmenter::IDLE,
+            turn: 0,
+            gathering: 0,
+            await_commit: 0,
+            hello: None,
+            asked_at: Instant(0),
+            second: Excerpt::EMPTY,
+        })
+    }
+
+    /// Handles the passage of time and the state of the controller. Returns when to call it again,
+    /// if the node may not send until then.
+    pub(super) fn update(&mut self, now: Instant, bus: BusState) -> Option<Instant> {
+        let was_off = core::mem::replace(&mut self.status.bus, bus) == BusState::Off;
+        if bus == BusState::Off {
+            if !was_off {
+                count(&mut self.status.bus_offs);
+                self.drop_messages();
+                self.id_watch.interrupt();
+            }
+            return Some(now + self.heartbeat);
+        }
+        if was_off {
+            self.greet_all(now);
+        }
+        self.listens_until(now)
+    }
+
+    /// Tells all peers that this node has none of their messages, and asks for their hellos.
+    pub(super) fn greet_all(&mut self, now: Instant) {
+        self.asked_at = now;
+        self.schedule_hello(u8::MAX, u8::MAX);
+    }
+
+    /// Takes a message for a peer, or drops it. Returns `None` if its outbox is full.
+    pub(super) fn push(&mut self, now: Instant, index: usize, payload: Payload, frame: &[u8]) -> Option<()> {
+        if payload == Payload::Message {
+            self.id_watch.observe(frame);
+        }
+        if self.status.bus == BusState::Off {
+            count(&mut self.status.unsent);
+            return Some(());
+        }
+        if self.id_watch.is_listening() || payload == Payload::Message && !self.reaches(now, index) {
+            return Some(());
+        }
+        if payload == Payload::Message && self.is_redundant(index, frame) {
+            return Some(());
+        }
+        let (is_first, silence) = (self.is_empty(), Duration(self.election_timeout.0.saturating_mul(SILENCE)));
+        let peer = self.peers.get_mut(index)?;
+        peer.outbox.push(self.bytes.outbox_mut(index), payload, frame)?;
+        peer.queued_at = now;
+        if payload == Payload::Message {
+            peer.absent_at.get_or_insert(now + silence);
+            self.gathering = if is_first { GATHERING_ROUNDS } else { self.gathering };
+        }
+        Some(())
+    }
+
+    /// Returns whether a peer gets messages. If not, asks for it now and then.
+    pub(super) fn reaches(&mut self, now: Instant, index: usize) -> bool {
+        let is_present = self.peers.get(index).is_some_and(|peer| peer.is_present(now));
+        if !is_present {
+            self.ask_absent_peers(now, HELLO_INTERVAL);
+        }
+        is_present
+    }
+
+    /// Returns whether the peer has got this message already, as an early heartbeat. If it is
+    /// another append, drops the commit index that it replaces.
+    fn is_redundant(&mut self, index: usize, frame: &[u8]) -> bool {
+        let message = self.unseal(frame).message;
+        let last = self.peers.get(index).and_then(|peer| self.waiting(index, peer.outbox.len().checked_sub(1)?));
+        let replaces = last.is_some_and(|last| is_commit_only(last.message));
+        let Some(peer) = self.peers.get_mut(index).filter(|_| MessageKind::of(message).is_append()) else {
+            return false;
+        };
+        if replaces {
+            peer.outbox.pop_last();
+        }
+        core::mem::take(&mut peer.has_early_heartbeat) && peer.sent.last_append() == Some(message)
+    }
+
+    /// Asks the absent peers for a hello, if it has not done so for some heartbeat intervals.
+    pub(super) fn ask_absent_peers(&mut self, now: Instant, intervals: u64) {
+        if now >= self.asked_at + self.heartbeats(intervals) {
+            self.asked_at = now;
+            let absent = self.peers.iter().filter(|peer| !peer.is_present(now));
+            self.schedule_hello(0, absent.fold(0, |set, peer| set | peer.bit()));
+        }
+    }
+
+    pub(super) fn schedule_hello(&mut self, forgotten: u8, asked: u8) {
+        let before = self.hello.unwrap_or_default();
+        self.hello = Some((before.0 | forgotten, before.1 | asked));
+    }
+
+    /// Drops all messages that wait. They would be late when the node can send again.
+    pub(super) fn drop_messages(&mut self) {
+        self.ready = None;
+        self.segmenter.cancel();
+        for peer in self.peers.iter_mut() {
+            self.status.unsent = self.status.unsent.wrapping_add(peer.outbox.len() as u32);
+            peer.outbox = Outbox::EMPTY;
+            peer.forget_sent();
+            peer.senders.wake();
+        }
+    }
+
+    pub(super) fn status(&self, now: Instant) -> CanStatus {
+        let present = self.peers.iter().filter(|peer| peer.is_present(now));
+        CanStatus {
+            peers: present.filter_map(|peer| NodeId::new(peer.id)).collect::<NodeSet>(),
+            is_listening: self.id_watch.is_listening(),
+            refuses_short_tags: self.refuses_short_tags(now),
+            ..self.status
+        }
+    }
+
+    pub(super) fn refuses_short_tags(&self, now: Instant) -> bool {
+        self.tag_limit.is_reached(now) && !self.has_fault(CanFault::NoTagLimit)
+    }
+
+    /// Returns the place of a node among the peers.
+    pub(super) fn index(&self, id: u8) -> Option<usize> {
+        self.peers.iter().position(|peer| peer.id == id)
+    }
+
+    /// Returns the message in a peer's outbox that has `position` others before it.
+    #[inline(never)]
+    pub(super) fn waiting(&self, index: usize, position: usize) -> Option<Unsealed<'_>> {
+        let (payload, frame) = self.peers.get(index)?.outbox.get(self.bytes.outbox(index), position)?;
+        (payload == Payload::Message).then(|| self.unseal(frame))
+    }
+
+    pub(super) fn unseal<'m>(&self, frame: &'m [u8]) -> Unsealed<'m> {
+        Unsealed::of(frame, self.uses_tags)
+    }
+
+    pub(super) fn has_peers(&self, now: Instant) -> bool {
+        self.peers.iter().any(|peer| peer.is_present(now))
+    }
+
+    fn is_empty(&self) -> bool {
+        self.peers.iter().all(|peer| peer.outbox.len() == 0)
+    }
+
+    pub(super) const fn heartbeats(&self, intervals: u64) -> Duration {
+        Duration(self.heartbeat.0.saturating_mul(intervals))
+    }
+
+    /// Returns whether a test has left out this rule. Normal builds have all rules.
+    #[inline(always)]
+    pub(super) fn has_fault(&self, fault: CanFault) -> bool {
+        cfg!(feature = "testing") && self.fault == Some(fault)
+    }
+}

@@ -1,0 +1,69 @@
+//! What a node knows about another one on the bus.
+
+use embassy_sync::waitqueue::MultiWakerRegistration;
+use quoring_core::Instant;
+
+use super::history::History;
+use super::outbox::Outbox;
+use super::segments::Reassembly;
+
+/// Another node of the cluster. Its initial image is all zero.
+pub(super) struct CanPeer {
+    pub(super) id: u8,
+    /// Whether it has sent a hello, and has not been silent since. Only then it gets messages.
+    pub(super) is_present: bool,
+    /// When it counts as absent, unless it sends a frame.
+    pub(super) absent_at: Option<Instant>,
+    /// From when on it accepts short forms.
+    pub(super) short_from: Instant,
+    /// The term and the pipeline of its last response to an append.
+    pub(super) responded: Option<(u32, u32)>,
+    /// Whether it has got its next heartbeat early, together with another follower.
+    pub(super) has_early_heartbeat: bool,
+    /// The number of its short messages in a row that could not be rebuilt.
+    pub(super) not_rebuilt: u8,
+    pub(super) sent: History,
+    pub(super) received: History,
+    pub(super) reassembly: Reassembly,
+    pub(super) outbox: Outbox,
+    /// When the last message entered the outbox.
+    pub(super) queued_at: Instant,
+    /// The tasks that wait for space in the outbox: the replicator, and the receiver with a hello
+    /// of `transport::sealed`.
+    pub(super) senders: MultiWakerRegistration<2>,
+}
+
+impl CanPeer {
+    pub(super) const fn new(id: u8) -> Self {
+        Self {
+            id,
+            is_present: false,
+            absent_at: None,
+            short_from: Instant(0),
+            responded: None,
+            has_early_heartbeat: false,
+            not_rebuilt: 0,
+            sent: History::EMPTY,
+            received: History::EMPTY,
+            reassembly: Reassembly::EMPTY,
+            outbox: Outbox::EMPTY,
+            queued_at: Instant(0),
+            senders: MultiWakerRegistration::new(),
+        }
+    }
+
+    /// Forgets what was sent, so that the next message of each group is sent in full.
+    pub(super) const fn forget_sent(&mut self) {
+        (self.sent, self.responded, self.has_early_heartbeat) = (History::EMPTY, None, false);
+    }
+
+    /// Returns its bit in a set of nodes.
+    pub(super) const fn bit(&self) -> u8 {
+        1 << (self.id % 8)
+    }
+
+    /// Returns whether it gets messages.
+    pub(super) fn is_present(&self, now: Instant) -> bool {
+        self.is_present && self.absent_at.is_none_or(|absent_at| now < absent_at)
+    }
+}

@@ -1,0 +1,94 @@
+//! The interface to the driver of a CAN controller.
+
+use core::task::{Context, Poll};
+
+use embedded_can::Id;
+
+use crate::transport::fill;
+
+/// The driver of a CAN controller. [The guide](crate::guide::can#drivers) has adapters for common
+/// ones.
+///
+/// # Contract
+/// 1. **In order**: frames with the same identifier leave in the order in which they were taken.
+///    See also [`KEEPS_ORDER`](Self::KEEPS_ORDER).
+/// 2. **No echo**: frames that this port has sent are not received.
+/// 3. **No errors**: the controller repeats a frame after a bus error. Frames may be lost or arrive
+///    twice. After bus-off, the port or its controller starts the recovery.
+/// 4. **Never blocks**: the transport calls it while it holds its mutex.
+pub trait CanPort {
+    /// Whether frames with different identifiers leave in order, too. Set it to `false` if the
+    /// controller sends the lowest identifier first. The node then uses only one identifier.
+    const KEEPS_ORDER: bool = true;
+
+    /// Whether [`poll_receive`](Self::poll_receive) wakes the task when a frame arrives. If not,
+    /// the transport calls it twice in the time of a frame.
+    const WAKES: bool = true;
+
+    /// Takes a frame to send, or returns `Pending` if the controller is full. The port should then
+    /// wake the task when there is space. If it cannot, the transport tries again by its clock.
+    fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()>;
+
+    /// Returns the next data frame. The transport ignores frames of other devices.
+    fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<CanFrame>;
+
+    /// Returns the error state of the controller.
+    fn state(&mut self) -> BusState;
+}
+
+/// The error state of a CAN controller.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum BusState {
+    /// Error-active: the normal state.
+    #[default]
+    Active,
+    /// Error-passive: there were many errors, or no other device acknowledges frames. The
+    /// controller still sends and receives.
+    Passive,
+    /// Bus-off: the controller neither sends nor receives until it has recovered.
+    Off,
+}
+
+/// A data frame of CAN or CAN FD.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CanFrame {
+    id: Id,
+    len: u8,
+    data: [u8; 64],
+}
+
+impl CanFrame {
+    /// Creates a frame. More than 8 bytes are padded with zeros to the next length of CAN FD, and
+    /// more than 64 are cut.
+    #[must_use]
+    pub fn new(id: Id, bytes: &[u8]) -> Self {
+        let mut data = [0; 64];
+        let len = match fill(&mut data, &mut bytes.iter().copied()) {
+            len @ ..=8 => len,
+            len @ ..=24 => len.next_multiple_of(4),
+            len => len.next_multiple_of(16),
+        };
+        Self { id, len: len as u8, data }
+    }
+
+    /// Returns the identifier.
+    #[must_use]
+    pub const fn id(&self) -> Id {
+        self.id
+    }
+
+    /// Returns the data: up to 8 bytes, or 12, 16, 20, 24, 32, 48 or 64.
+    #[must_use]
+    pub fn data(&self) -> &[u8] {
+        self.data.get(..self.len.into()).unwrap_or_default()
+    }
+}
+
+#[cfg(feature = "defmt")]
+impl defmt::Format for CanFrame {
+    fn format(&self, f: defmt::Formatter<'_>) {
+        defmt::write!(f, "{=u32:x}: {=[u8]:02x}", super::config::raw(self.id).0, self.data());
+    }
+}

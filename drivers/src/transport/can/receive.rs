@@ -1,0 +1,238 @@
+//! Reception: hellos, messages in full, and the check of each rebuilt message.
+
+use core::ops::Range;
+
+use quoring_core::Instant;
+
+use super::CanFrame;
+use super::cursor::Cursor;
+use super::fault::CanFault;
+use super::format::{Content, Greeting, MessageHead, Single};
+use super::history::{Excerpt, History, NUMBER_BITS, ShortForm, extend};
+use super::layout::{self, ACKNOWLEDGED, CommonPart, MessageKind};
+use super::link::CanLink;
+use super::status::count;
+use super::tags::{self, PERIOD, TagOf, Unsealed};
+use crate::transport::fill;
+
+/// A node repeats its hello after so many messages of a peer that it could not rebuild.
+const REPEAT_HELLO: u8 = 4;
+
+/// The size in bytes of a number and a tag at the end of a message in segments.
+const TRAILER: usize = 5;
+
+/// The time, and where a received message goes.
+pub(super) struct Delivery<'d> {
+    pub(super) now: Instant,
+    pub(super) buffer: &'d mut [u8],
+    pub(super) tag_of: TagOf<'d>,
+}
+
+/// One or two messages in short form.
+struct Shortened<'m> {
+    first: ShortForm<'m>,
+    second: Option<ShortForm<'m>>,
+    /// The bytes with which the checksum begins.
+    head: &'m [u8],
+    /// The low bits of the number of the first message.
+    number: u32,
+    /// The checksum or the tag.
+    check: u32,
+}
+
+/// The reason why a short form gives no message.
+enum NotRebuilt {
+    /// It has arrived before.
+    Repeated,
+    /// The history does not fit, or no tags are checked now.
+    Unknown,
+    WrongTag,
+}
+
+/// The length of a message in the buffer, and the message that follows it.
+type Rebuilt = Result<(usize, Excerpt), NotRebuilt>;
+
+impl CanLink<'_> {
+    /// Handles a frame of the node `sender`. Returns the length of the message that it completes.
+    pub(super) fn handle_frame(&mut self, sender: u8, frame: &CanFrame, to: &mut Delivery<'_>) -> Option<usize> {
+        if sender == self.own.get() {
+            return self.handle_own_identifier(to.now, to.buffer);
+        }
+        let (index, content) = (self.index(sender)?, Content::decode(frame.data())?);
+        let peer = self.peers.get_mut(index)?;
+        (peer.is_present, peer.absent_at) = (peer.is_present(to.now), None);
+        if !peer.is_present && !matches!(content, Content::Hello(_)) {
+            self.ask_absent_peers(to.now, 1);
+        }
+        match content {
+            Content::Hello(hello) => self.handle_hello(to.now, index, hello).and(None),
+            Content::Single(head, check) => {
+                let Single { receivers, round, replication, number, .. } = Single::decode(head);
+                let mut forms = [round.map(ShortForm::Round), replication].into_iter().flatten();
+                let first = forms.next().filter(|_| receivers & self.bit() != 0)?;
+                let rebuilt =
+                    self.rebuild(index, &Shortened { first, second: forms.next(), head: &head, number, check }, to);
+                self.deliver(index, rebuilt, to)
+            }
+            Content::Segment(head, bytes) => {
+                let progress = self.peers.get_mut(index)?.reassembly.add(self.bytes.incoming_mut(index), head, bytes);
+                if progress.is_lost {
+                    count(&mut self.status.incomplete);
+                }
+                self.handle_message(index, progress.message?, to)
+            }
+        }
+    }
+
+    /// Returns the second message of the last frame, if the node has not taken it yet.
+    pub(super) fn take_second(&mut self, buffer: &mut [u8]) -> Option<usize> {
+        let len = Some(fill(buffer, &mut self.second.get().iter().copied())).filter(|len| *len > 0)?;
+        self.second = Excerpt::EMPTY;
+        Some(len)
+    }
+
+    fn handle_hello(&mut self, now: Instant, index: usize, hello: Greeting) -> Option<()> {
+        let own = self.bit();
+        if !self.has_peers(now) {
+            self.id_watch.joined_at = now;
+        }
+        let peer = self.peers.get_mut(index)?;
+        peer.is_present = true;
+        peer.reassembly.restart();
+        peer.short_from = match hello {
+            Greeting { uses_tags, .. } if uses_tags != self.uses_tags => Instant(u64::MAX),
+            Greeting { wants_full: true, .. } => now + PERIOD,
+            _ => now,
+        };
+        if hello.forgotten & own != 0 {
+            peer.forget_sent();
+        }
+        if hello.asked & own != 0 {
+            self.schedule_hello(0, 0);
+        }
+        Some(())
+    }
+
+    /// Handles the message whose segments have all arrived.
+    fn handle_message(&mut self, index: usize, place: Range<usize>, to: &mut Delivery<'_>) -> Option<usize> {
+        let message = self.bytes.incoming(index).get(place)?;
+        let rebuilt = match MessageHead::decode(*message.first()?)? {
+            MessageHead::Full { receiver } | MessageHead::Changes { receiver, .. } if receiver != self.own.get() => {
+                return None;
+            }
+            MessageHead::Full { .. } => {
+                let (counted, sum) = message.split_last_chunk()?;
+                if (self.sums.crc)(0, counted) != u32::from_le_bytes(*sum) {
+                    count(&mut self.status.incomplete);
+                    return None;
+                }
+                let mut out = Cursor::new(to.buffer);
+                out.push(counted.get(1..)?)?;
+                Ok((out.len(), Excerpt::EMPTY))
+            }
+            MessageHead::Changes { group, .. } => {
+                let (head, rest) = message.split_first_chunk::<1>()?;
+                let (changes, number, check) = self.split_check(rest, self.bit())?;
+                let first = ShortForm::Changes { group, changes };
+                self.rebuild(index, &Shortened { first, second: None, head, number, check }, to)
+            }
+            MessageHead::Entries { respond } => {
+                let (head @ &[_, receivers, acknowledged, commit], rest) = message.split_first_chunk()?;
+                let (records, number, check) = self.split_check(rest, receivers)?;
+                let flags = u8::from(respond) | if acknowledged & self.bit() != 0 { ACKNOWLEDGED } else { 0 };
+                let first = ShortForm::Append { flags, commit: commit.into(), records };
+                self.rebuild(index, &Shortened { first, second: None, head, number, check }, to)
+            }
+        };
+        self.deliver(index, rebuilt, to)
+    }
+
+    /// Splits bytes that end with a checksum, or with a number and a tag for each receiver. Returns
+    /// the bytes before that, and number and check for this node; `None` if it is no receiver.
+    fn split_check<'m>(&self, bytes: &'m [u8], receivers: u8) -> Option<(&'m [u8], u32, u32)> {
+        if receivers & self.bit() == 0 {
+            return None;
+        }
+        if !self.uses_tags {
+            return bytes.split_last_chunk().map(|(content, sum)| (content, 0, u32::from_le_bytes(*sum)));
+        }
+        let (content, trailers) =
+            bytes.split_at_checked(bytes.len().checked_sub(TRAILER * receivers.count_ones() as usize)?)?;
+        let before = (receivers & (self.bit() - 1)).count_ones() as usize;
+        let &[number, a, b, c, d] = trailers.as_chunks::<TRAILER>().0.get(before)?;
+        Some((content, number.into(), u32::from_le_bytes([a, b, c, d])))
+    }
+
+    /// Rebuilds messages, and verifies their checksum or tag. Sealed ones get their whole seal.
+    fn rebuild(&self, index: usize, short: &Shortened<'_>, to: &mut Delivery<'_>) -> Rebuilt {
+        let history = &self.peers.get(index).ok_or(NotRebuilt::Unknown)?.received;
+        let number = extend(history.number.into(), short.number, NUMBER_BITS) as u32;
+        if self.uses_tags && self.refuses_short_tags(to.now) {
+            return Err(NotRebuilt::Unknown);
+        }
+        if self.uses_tags && number <= history.number && !self.has_fault(CanFault::OldNumbers) {
+            return Err(NotRebuilt::Repeated);
+        }
+        let (mut check, tag_of) = (if self.uses_tags { 0 } else { (self.sums.crc)(0, short.head) }, to.tag_of);
+        let rebuild = |form, number: u32, buffer: &mut [u8], check: &mut u32| {
+            let len = history.rebuild(form, &self.sums, buffer)?;
+            if !self.uses_tags {
+                *check = CommonPart::of(buffer.get(..len)?).checksum(self.sums.crc, *check);
+                return Some(len);
+            }
+            let (len, tag) = tags::seal(buffer, len, number, tag_of)?;
+            *check ^= tag;
+            Some(len)
+        };
+        let len = rebuild(&short.first, number, to.buffer, &mut check).ok_or(NotRebuilt::Unknown)?;
+        let (first_check, mut second) = (check, Excerpt::EMPTY);
+        if let Some(form) = &short.second {
+            let len = rebuild(form, number.wrapping_add(1), &mut second.bytes, &mut check);
+            second.len = len.ok_or(NotRebuilt::Unknown)? as u8;
+        }
+        let check = if self.has_fault(CanFault::FirstTagOnly) { first_check } else { check };
+        match check == short.check || self.has_fault(CanFault::NoCheck) {
+            true => Ok((len, second)),
+            false if self.uses_tags => Err(NotRebuilt::WrongTag),
+            false => Err(NotRebuilt::Unknown),
+        }
+    }
+
+    /// Adds messages to the history, and returns the length of the first. If they could not be
+    /// rebuilt, asks the peer for messages in full.
+    fn deliver(&mut self, index: usize, rebuilt: Rebuilt, to: &Delivery<'_>) -> Option<usize> {
+        let peer = self.peers.get_mut(index)?;
+        let (len, second) = match rebuilt {
+            Ok(messages) => messages,
+            Err(NotRebuilt::Repeated) => return None,
+            Err(reason) => {
+                count(&mut self.status.not_rebuilt);
+                if matches!(reason, NotRebuilt::WrongTag) {
+                    count(&mut self.status.wrong_tags);
+                    self.tag_limit.add(to.now);
+                }
+                let (asks, bit) = (peer.not_rebuilt.is_multiple_of(REPEAT_HELLO), peer.bit());
+                (peer.received, peer.not_rebuilt) = (History::EMPTY, peer.not_rebuilt.wrapping_add(1));
+                if asks {
+                    self.schedule_hello(bit, 0);
+                }
+                return None;
+            }
+        };
+        (peer.not_rebuilt, self.second) = (0, second);
+        for frame in [to.buffer.get(..len)?, second.get()] {
+            let unsealed @ Unsealed { message, .. } = Unsealed::of(frame, self.uses_tags);
+            peer.received.add(unsealed);
+            if MessageKind::of(message) == MessageKind::AppendResponse {
+                peer.responded =
+                    Some((layout::TERM.get(message) as u32, layout::RESPONSE_PIPELINE.get(message) as u32));
+            }
+        }
+        Some(len)
+    }
+
+    /// Returns the bit of this node in a set of nodes.
+    const fn bit(&self) -> u8 {
+        1 << (self.own.get() % 8)
+    }
+}

@@ -1,0 +1,146 @@
+//! Transmission: which message leaves next, and the frames that it becomes. `shorten.rs` chooses
+//! its form.
+
+use quoring_core::{Duration, Instant};
+
+use super::CanFrame;
+use super::config::{self, Priority};
+use super::cursor::Cursor;
+use super::format::{Greeting, MessageHead};
+use super::layout::{CommonPart, MessageKind, is_commit_only};
+use super::link::CanLink;
+use super::outbox::Payload;
+use super::segments::MESSAGE_OFFSET;
+use super::status::count;
+use super::tags::Unsealed;
+
+/// For how many frame times a new commit index waits for the responses of other followers.
+const COMMIT_DELAY: u64 = 3;
+
+/// The reason why there is no frame to send.
+pub(super) enum NoFrame {
+    Empty,
+    /// The other tasks should run first.
+    Gathering,
+    /// A message waits until then.
+    Until(Instant),
+}
+
+impl CanLink<'_> {
+    /// Returns the frame to send next. It stays the same until [`ready`](Self::ready) is cleared.
+    /// `scratch` has space for a message.
+    pub(super) fn next_frame(&mut self, now: Instant, scratch: &mut [u8]) -> Result<&CanFrame, NoFrame> {
+        while self.ready.is_none() {
+            let mut segment = [0; 64];
+            let segment = segment.get_mut(..self.config.frame_size()).unwrap_or_default();
+            if let Some(len) = self.segmenter.next(self.outgoing, segment) {
+                self.put_frame(self.segmenter.priority, segment.get(..len).unwrap_or_default());
+            } else if let Some((forgotten, asked)) = self.hello.take() {
+                let (uses_tags, wants_full) = (self.uses_tags, self.refuses_short_tags(now));
+                self.put_frame(Priority::Election, &Greeting { uses_tags, wants_full, forgotten, asked }.encode());
+            } else {
+                let index = self.next_peer(now)?;
+                self.turn = index + 1;
+                if self.shorten(now, index, scratch).is_none() {
+                    self.send_unchanged(index);
+                }
+            }
+        }
+        self.ready.as_ref().ok_or(NoFrame::Empty)
+    }
+
+    /// Returns the peer whose first message leaves next. The peers take turns.
+    fn next_peer(&mut self, now: Instant) -> Result<usize, NoFrame> {
+        if self.gathering > 0 {
+            self.gathering -= 1;
+            return Err(NoFrame::Gathering);
+        }
+        let mut reason = NoFrame::Empty;
+        let waits = |index: &usize| self.peers.get(*index).is_some_and(|peer| peer.outbox.len() > 0);
+        for index in (self.turn..self.peers.len()).chain(0..self.turn).filter(waits) {
+            match self.delayed_until(index).filter(|end| now < *end) {
+                Some(end) => reason = NoFrame::Until(end),
+                None => return Ok(self.peer_behind(index).unwrap_or(index)),
+            }
+        }
+        Err(reason)
+    }
+
+    /// Returns until when the only message for a peer can wait: it is a commit index, and another
+    /// follower will get the same one after its response.
+    fn delayed_until(&self, index: usize) -> Option<Instant> {
+        let peer = self.peers.get(index).filter(|peer| peer.outbox.len() == 1)?;
+        let is_awaited = self.peers.iter().any(|other| self.await_commit & other.bit() != 0 && other.outbox.len() == 0);
+        let end = peer.queued_at + Duration(COMMIT_DELAY * self.config.frame_time().0);
+        (is_awaited && is_commit_only(self.waiting(index, 0)?.message)).then_some(end)
+    }
+
+    /// Returns another peer that will get the first message of this one too, but after others.
+    fn peer_behind(&self, index: usize) -> Option<usize> {
+        let first = self.waiting(index, 0)?.message;
+        let kind = MessageKind::of(first);
+        let common = (kind.is_append() || kind == MessageKind::Confirm).then(|| CommonPart::of(first))?;
+        (0..self.peers.len()).find(|other| {
+            let mut messages = (0..).map_while(|position| self.waiting(*other, position));
+            messages.position(|waiting| CommonPart::of(waiting.message) == common).is_some_and(|position| position > 0)
+        })
+    }
+
+    /// Sends the first message for a peer in full, or its first fragment.
+    fn send_unchanged(&mut self, index: usize) -> Option<()> {
+        let peer = self.peers.get(index)?;
+        let (payload, frame) = peer.outbox.get(self.bytes.outbox(index), 0)?;
+        if payload == Payload::Fragment {
+            if let Some((&[a, b, c, d, is_extended], data)) = frame.split_first_chunk() {
+                self.ready =
+                    config::id(u32::from_le_bytes([a, b, c, d]), is_extended != 0).map(|id| CanFrame::new(id, data));
+            }
+            return self.remove_first(index);
+        }
+        let kind = MessageKind::of(self.unseal(frame).message);
+        let mut out = Cursor::new(self.outgoing.get_mut(MESSAGE_OFFSET..).unwrap_or_default());
+        // It fits, because longer messages do not enter an outbox.
+        out.push(&[MessageHead::Full { receiver: peer.id }.encode()]);
+        out.push(frame);
+        let sum = (self.sums.crc)(0, out.written(0));
+        out.push(&sum.to_le_bytes());
+        let len = out.len();
+        self.put_message(kind, len);
+        count(&mut self.status.sent_full);
+        self.remove_first(index)
+    }
+
+    /// Moves the first message for a peer from its outbox to its history.
+    #[inline(never)]
+    pub(super) fn remove_first(&mut self, index: usize) -> Option<()> {
+        let peer = self.peers.get_mut(index)?;
+        if let (Payload::Message, frame) = peer.outbox.get(self.bytes.outbox(index), 0)? {
+            let unsealed = Unsealed::of(frame, self.uses_tags);
+            peer.sent.add(unsealed);
+            match MessageKind::of(unsealed.message) {
+                MessageKind::Entries => self.await_commit |= peer.bit(),
+                MessageKind::EmptyAppend => self.await_commit &= !peer.bit(),
+                _ => {}
+            }
+        }
+        peer.outbox.pop_first(self.bytes.outbox_mut(index));
+        peer.senders.wake();
+        Some(())
+    }
+
+    /// Begins to send the message of `len` bytes in [`outgoing`](Self::outgoing).
+    pub(super) fn put_message(&mut self, kind: MessageKind, len: usize) {
+        let priority = match kind {
+            MessageKind::Election => Priority::Election,
+            MessageKind::Snapshot => Priority::Snapshot,
+            _ => Priority::Entries,
+        };
+        self.segmenter.begin(self.outgoing, len, priority);
+    }
+
+    #[inline(never)]
+    pub(super) fn put_frame(&mut self, priority: Priority, data: &[u8]) {
+        let priority = if self.uses_priorities { priority } else { Priority::Entries };
+        self.ready = self.config.id(priority, self.own.get()).map(|id| CanFrame::new(id, data));
+    }
+}

@@ -1,0 +1,119 @@
+//! Sealed messages on CAN, with short tags. `LINKS.md` has the argument why they are safe.
+
+use core::fmt;
+use core::future::poll_fn;
+use core::pin::pin;
+use core::sync::atomic::Ordering;
+
+use embassy_futures::yield_now;
+use embassy_sync::blocking_mutex::raw::RawMutex;
+use quoring_core::{Config, NodeId};
+
+use super::{Cipher, SEAL, SealError, Sealed, SipMac, SipMac24};
+use crate::clock::Clock;
+use crate::transport::Transport;
+use crate::transport::can::{Can, CanError, CanPort};
+
+/// A cipher that leaves the message as it is: a message authentication code. Any four bytes of its
+/// tag must be as hard to guess as four random ones.
+pub trait Mac: Cipher {}
+
+impl Mac for SipMac {}
+
+impl Mac for SipMac24 {}
+
+/// [`Sealed`] on [`Can`], with the short forms of CAN. Those carry four bytes of the tag in place
+/// of their checksum. Messages in full keep all eight.
+///
+/// A guess of a short tag is right once in 2^32 times, and a running node checks about 16 wrong
+/// ones a minute at most. After those it accepts only messages in full for a minute. If that is not
+/// enough, or to encrypt, use `Sealed` on `Can`: it sends everything in full.
+pub struct SealedCan<'b, M: RawMutex, P, C, const PEERS: usize, K = SipMac> {
+    sealed: Sealed<M, Can<'b, M, P, C>, C, PEERS, K>,
+}
+
+impl<'b, M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> SealedCan<'b, M, P, C, PEERS, K> {
+    /// Creates the transport, as [`Sealed::new`] does.
+    ///
+    /// # Errors
+    /// See [`SealError`].
+    pub fn new(can: Can<'b, M, P, C>, clock: C, config: &Config, mac: K, key: [u8; 16]) -> Result<Self, SealError> {
+        can.use_tags();
+        Ok(Self { sealed: Sealed::new(can, clock, config, mac, key)? })
+    }
+
+    /// Returns the transport with the keys and their counters. Do not receive with it.
+    pub const fn sealed(&self) -> &Sealed<M, Can<'b, M, P, C>, C, PEERS, K> {
+        &self.sealed
+    }
+
+    /// Returns the transport with the status of the bus. Do not receive with it.
+    pub const fn can(&self) -> &Can<'b, M, P, C> {
+        &self.sealed.link
+    }
+
+    /// Returns the tag that a message and its number must have in the session with its sender.
+    fn tag_of(&self, message: &mut [u8]) -> Option<[u8; 8]> {
+        let &[.., from, _] = message.first_chunk::<8>()?;
+        let key = self.sealed.with(|state| Some(state.peer(NodeId::new(from)?)?.session.as_ref()?.open_key))?;
+        Some(self.sealed.cipher.seal(&key.0, message))
+    }
+}
+
+impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport for SealedCan<'_, M, P, C, PEERS, K> {
+    type Error = CanError;
+
+    const TRAILER: usize = SEAL;
+
+    const AUTHENTICATES: bool = true;
+
+    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
+        self.sealed.seal(peer, buffer, len)
+    }
+
+    fn needs_incarnation(&self) -> bool {
+        self.sealed.needs_incarnation()
+    }
+
+    fn set_incarnation(&self, incarnation: u32) {
+        self.sealed.set_incarnation(incarnation);
+    }
+
+    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), CanError>> {
+        self.sealed.send(peer, frame)
+    }
+
+    // Cancel-safe. A hello that was not sent yet is sent by the next call.
+    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, CanError> {
+        let sealed = &self.sealed;
+        loop {
+            let len = {
+                let mut receiving = pin!(sealed.link.receive_sealed(buffer, |message| self.tag_of(message)));
+                let mut sending = pin!(sealed.send_hellos());
+                let received = poll_fn(|cx| {
+                    if sealed.has_hellos.load(Ordering::Relaxed) {
+                        let _ = sending.as_mut().poll(cx);
+                    }
+                    receiving.as_mut().poll(cx)
+                });
+                received.await
+            };
+            // A rebuilt message has its whole seal again, and passes the same checks as any other.
+            match sealed.open(buffer.get_mut(..len).unwrap_or_default()) {
+                Ok(Some(len)) => return Ok(len),
+                Ok(None) => {}
+                Err(counter) => sealed.with(|state| {
+                    let count = counter(&mut state.counts);
+                    *count = count.wrapping_add(1);
+                }),
+            }
+            yield_now().await;
+        }
+    }
+}
+
+impl<M: RawMutex, P, C, const PEERS: usize, K> fmt::Debug for SealedCan<'_, M, P, C, PEERS, K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SealedCan").field(&self.sealed).finish()
+    }
+}
