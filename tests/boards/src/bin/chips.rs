@@ -16,13 +16,14 @@ use object::{Object, ObjectSection, SectionFlags, SectionKind, elf};
 use quoring_boards::setup::{self, Core};
 
 /// The examples: folder, target, board and link.
-const EXAMPLES: [[&str; 4]; 6] = [
+const EXAMPLES: [[&str; 4]; 7] = [
     ["pico", "thumbv6m-none-eabi", "Raspberry Pi Pico", "a serial line to each other board"],
     ["pico2", "thumbv8m.main-none-eabihf", "Raspberry Pi Pico 2", "a serial line to each other board"],
     ["nrf52840", "thumbv7em-none-eabihf", "nRF52840 DK", "IEEE 802.15.4 radio"],
     ["stm32g474", "thumbv7em-none-eabihf", "Nucleo-G474RE", "CAN FD"],
     ["stm32h743", "thumbv7em-none-eabihf", "Nucleo-H743ZI", "Ethernet"],
     ["esp32-c6", "riscv32imac-unknown-none-elf", "ESP32-C6 DevKit", "RS-485"],
+    ["esp32-c6-can", "riscv32imac-unknown-none-elf", "ESP32-C6 DevKit", "classic CAN"],
 ];
 
 const BEGIN: &str = "<!-- sizes -->\n";
