@@ -1,0 +1,1 @@
+../../examples/chips/esp32-c6-can/src/main.rs

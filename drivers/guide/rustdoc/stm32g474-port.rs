@@ -1,0 +1,1 @@
+../../examples/chips/stm32g474/src/can.rs

@@ -1,0 +1,26 @@
+//! The transport for CAN on a model of the bus, in virtual time.
+//!
+//! `cargo test -p quoring --test can -- --nocapture` prints the tables of the guide.
+
+#![allow(missing_docs, unreachable_pub)]
+
+// The port of the example for the STM32G474 finds a model of its driver under this name.
+extern crate self as embassy_stm32;
+
+mod bench;
+mod bus;
+#[path = "fdcan.rs"]
+pub mod can;
+mod faults;
+mod format;
+mod link;
+mod numbers;
+mod pair;
+mod ports;
+mod rules;
+mod same_id;
+#[path = "../../examples/chips/stm32g474/src/can.rs"]
+mod stm32g474;
+mod tags;
+mod timing;
+mod update;

@@ -1,0 +1,181 @@
+//! The frames that a cluster needs, its speed and its failover. Each test prints a table, and fails
+//! if a number gets worse.
+
+use quoring::Role;
+
+use crate::bench::{Bench, CLASSIC, FD, Setup, ms};
+
+/// Returns the rows of a table, from their names and cells.
+fn table(head: &str, rows: impl IntoIterator<Item = (String, Vec<String>)>) -> String {
+    let line = "|--:".repeat(head.matches('|').count() - 2);
+    let rows = rows.into_iter().map(|(name, cells)| format!("| {name} | {} |\n", cells.join(" | ")));
+    format!("{head}\n|---{line}|\n{}", rows.collect::<String>())
+}
+
+/// Prints a table, and checks that the guide has it.
+fn publish(table: &str) {
+    println!("\n{table}");
+    assert!(include_str!("../../guide/can.md").contains(table), "put this table into guide/can.md:\n{table}");
+}
+
+const RATES: [(&str, Setup); 4] = [
+    ("125 kbit/s", Setup { bit_rate: 125_000, ..CLASSIC }),
+    ("250 kbit/s", Setup { bit_rate: 250_000, ..CLASSIC }),
+    ("500 kbit/s", CLASSIC),
+    ("CAN FD, 500 kbit/s and 2 Mbit/s", FD),
+];
+
+#[test]
+fn three_nodes_need_few_frames() {
+    type Measure = fn(Setup, bool) -> f64;
+    fn plain(setup: Setup, is_new: bool) -> Bench<0> {
+        if is_new { setup.plain() } else { setup.fragments() }
+    }
+    fn sealed(setup: Setup, is_new: bool) -> Bench<12> {
+        if is_new { setup.sealed() } else { setup.sealed_fragments() }
+    }
+    // The most frames on CAN and on CAN FD.
+    let rows: [(&str, Measure, [f64; 2]); 8] = [
+        ("idle, a second", |s, new| plain(s, new).idle().0, [15.0, 15.0]),
+        ("idle with output lease", |s, new| plain(s.with_lease(), new).idle().0, [30.0, 30.0]),
+        ("idle with authentication", |s, new| sealed(s, new).idle().0, [20.0, 20.0]),
+        ("idle with authentication and lease", |s, new| sealed(s.with_lease(), new).idle().0, [40.0, 40.0]),
+        ("16 bytes from the leader", |s, new| plain(s, new).frames_of_command(16, Role::Leader), [7.0, 4.0]),
+        ("16 bytes from a follower", |s, new| plain(s, new).frames_of_command(16, Role::Follower), [14.0, 6.0]),
+        ("64 bytes from the leader", |s, new| plain(s, new).frames_of_command(64, Role::Leader), [14.0, 5.0]),
+        (
+            "16 bytes from the leader, authenticated",
+            |s, new| sealed(s, new).frames_of_command(16, Role::Leader),
+            [9.0, 5.0],
+        ),
+    ];
+    let measured = rows.map(|(name, measure, most)| {
+        (name, [(CLASSIC, false), (CLASSIC, true), (FD, false), (FD, true)].map(|(s, new)| measure(s, new)), most)
+    });
+    let cells = measured.map(|(name, frames, _)| (name.into(), frames.map(|frames| format!("{frames:.0}")).into()));
+    let table =
+        table("| frames of three nodes | CAN, `fragment` | CAN, `can` | CAN FD, `fragment` | CAN FD, `can` |", cells);
+    for (name, [_, classic, _, fd], most) in measured {
+        assert!(classic <= most[0] && fd <= most[1], "{name}: at most {most:?}\n{table}");
+    }
+    publish(&table);
+}
+
+#[test]
+fn an_idle_cluster_takes_little_of_the_bus() {
+    let rows = RATES.map(|(name, setup)| {
+        let lease = setup.with_lease();
+        let benches = [setup, lease, Setup { is_extended: true, ..lease }, Setup { nodes: 5, ..lease }];
+        let shares = benches.map(|setup| setup.plain().idle().1).into_iter().chain([lease.sealed().idle().1]);
+        let shares: Vec<_> = shares.collect();
+        assert!(shares.iter().all(|share| *share < 5.0), "{shares:?}");
+        (name.into(), shares.iter().map(|share| format!("{share:.1}")).collect())
+    });
+    publish(&table(
+        "| % of the bus, idle | three nodes | with lease | lease, 29 bits | lease, five nodes | lease, authenticated |",
+        rows,
+    ));
+}
+
+#[test]
+fn commands_are_fast_beside_other_traffic() {
+    let least = [[175.0, 110.0], [355.0, 220.0], [710.0, 450.0], [2200.0, 1150.0]];
+    let rows = RATES.into_iter().zip(least).map(|((name, quiet), least)| {
+        let busy = Setup { foreign: 60, ..quiet };
+        let speeds = [quiet.plain().speed::<1>(), busy.plain().speed::<1>()];
+        assert!(speeds[0] >= least[0] && speeds[1] >= least[1], "{name}: {speeds:?}");
+        let others = [busy.plain().speed::<8>(), busy.sealed().speed::<1>(), busy.fragments().speed::<1>()];
+        (name.into(), speeds.iter().chain(&others).map(|speed| format!("{speed:.0}")).collect())
+    });
+    let head =
+        "| commands a second | free bus | 60 % in use | 60 %, 8 at once | 60 %, authenticated | 60 %, `fragment` |";
+    publish(&table(head, rows));
+}
+
+/// Returns the worst failover of ten, after the cluster has kept its leader for 50 commands.
+fn worst_failover(setup: Setup) -> u64 {
+    let timeout = setup.timeout.unwrap();
+    let failover = |seed| {
+        let bench = Setup { seed, ..setup }.plain();
+        bench.run(async {
+            let leader = bench.leader().await;
+            let term = bench.status(leader).term;
+            for number in 0..50_u64 {
+                bench.node(leader).propose(&number.to_le_bytes()).await.expect("it leads on");
+                bench.sleep(ms(timeout / 5 + seed)).await;
+            }
+            assert!((0..3).all(|node| bench.status(node).term == term), "{setup:?}");
+            bench.failover().await
+        })
+    };
+    (1..=10).map(failover).max().unwrap()
+}
+
+#[test]
+fn short_timeouts_give_a_fast_failover() {
+    let rows = RATES.into_iter().zip([200, 100, 50, 25]).map(|((name, setup), timeout)| {
+        let quiet = Setup { timeout: Some(timeout), ..setup.with_lease() };
+        let times = [quiet, Setup { foreign: 60, ..quiet }].map(worst_failover);
+        assert!(times.iter().all(|time| *time <= 2 * timeout), "{name}: {times:?}");
+        let share = format!("{:.0}", quiet.plain().idle().1);
+        (name.into(), vec![timeout.to_string(), share, times[0].to_string(), times[1].to_string()])
+    });
+    publish(&table(
+        "| with lease | election timeout, ms | % of the bus, idle | failover, ms | with 60 % in use |",
+        rows,
+    ));
+}
+
+#[test]
+fn larger_clusters_need_one_heartbeat_and_a_response_of_each_follower() {
+    for nodes in [5, 7] {
+        let setup = Setup { nodes, ..CLASSIC };
+        assert_eq!(setup.with_lease().plain().idle().0, 10.0 * nodes as f64);
+        assert_eq!(setup.plain().frames_of_command(16, Role::Leader), 4.0 + nodes as f64);
+    }
+}
+
+/// Most programs run a node as one future. Its tasks then take turns in another order.
+#[test]
+fn nodes_of_one_future_are_as_quiet() {
+    let (plain, sealed) = (CLASSIC.with_lease().plain(), CLASSIC.with_lease().sealed());
+    plain.reboot_in_one_future();
+    sealed.reboot_in_one_future();
+    assert_eq!((plain.idle().0, sealed.idle().0), (30.0, 40.0));
+    let bench = CLASSIC.plain();
+    bench.reboot_in_one_future();
+    assert_eq!([Role::Leader, Role::Follower].map(|from| bench.frames_of_command(16, from)), [7.0, 14.0]);
+}
+
+/// After a restart, the heartbeats of a follower may fall into other ticks than those of the rest.
+#[test]
+fn a_cluster_is_as_quiet_after_a_restart() {
+    for (setup, frames) in [(CLASSIC, 15.0), (CLASSIC.with_lease(), 30.0)] {
+        let bench = setup.plain();
+        bench.run(async {
+            let (_, [follower, _]) = bench.roles().await;
+            for pause in [0, 100, 250, 350, 3000] {
+                bench.power_off(follower);
+                bench.sleep(ms(pause)).await;
+                bench.reboot(follower);
+                assert_eq!(bench.idle_traffic().await.0, frames, "after {pause} ms");
+            }
+        });
+    }
+}
+
+#[test]
+fn nodes_that_are_off_cause_little_traffic() {
+    let bench = CLASSIC.plain();
+    bench.power_off(2);
+    bench.run(async {
+        let (frames, _) = bench.idle_traffic().await;
+        assert!(frames <= 10.0, "a new cluster that waits for a node: {frames}");
+        bench.reboot(2);
+        let (leader, [follower, _]) = bench.roles().await;
+        bench.power_off(follower);
+        bench.propose(leader, 0..3).await;
+        let (frames, _) = bench.idle_traffic().await;
+        assert!(frames <= 14.0, "without a follower: {frames}");
+    });
+}

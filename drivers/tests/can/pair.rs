@@ -1,0 +1,224 @@
+//! Transports without nodes and without a bus: a test writes the messages, and carries each frame.
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::task::{Context, Poll};
+
+use embassy_futures::poll_once;
+use quoring::mutex::NoopRawMutex;
+use quoring::transport::can::{BusState, Can, CanBuffers, CanFault, CanFrame, CanPort, CanStatus, SealedCan};
+use quoring::transport::sealed::SipMac;
+use quoring::{Clock, DEFAULT_CRC32C, Duration, Instant, Transport};
+use quoring_kit::{CLUSTER, node_id};
+use quoring_ring::{Checksum, Header, Kind};
+
+use crate::bench::{CLASSIC, KEY, Setup, ms};
+use crate::link::Link;
+
+/// A clock that only the test advances.
+#[derive(Clone, Default)]
+pub struct Time(Rc<Cell<Instant>>);
+
+impl Time {
+    pub fn pass(&self, span: Duration) {
+        self.0.set(self.0.get() + span);
+    }
+}
+
+impl Clock for Time {
+    fn now(&self) -> Instant {
+        self.0.get()
+    }
+
+    async fn sleep_until(&self, _: Instant) {
+        std::future::pending().await
+    }
+}
+
+/// The frames that a transport has sent, and those that it will receive.
+#[derive(Clone, Default)]
+pub struct Queues(Rc<RefCell<(Vec<CanFrame>, VecDeque<CanFrame>)>>);
+
+impl CanPort for Queues {
+    fn poll_send(&mut self, _: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
+        self.0.borrow_mut().0.push(*frame);
+        Poll::Ready(())
+    }
+
+    fn poll_receive(&mut self, _: &mut Context<'_>) -> Poll<CanFrame> {
+        self.0.borrow_mut().1.pop_front().map_or(Poll::Pending, Poll::Ready)
+    }
+
+    fn state(&mut self) -> BusState {
+        BusState::Active
+    }
+}
+
+/// The transport of one node.
+pub struct End<const SEAL: usize> {
+    pub link: Link<SEAL>,
+    queues: Queues,
+}
+
+impl<const SEAL: usize> End<SEAL> {
+    /// Creates a transport, with short tags if it has a seal. It has finished listening.
+    pub fn new(setup: Setup, node: usize, time: &Time, fault: Option<CanFault>, incarnation: u32) -> Self {
+        let (queues, config) = (Queues::default(), setup.config(node));
+        #[cfg(feature = "planted-faults")]
+        let config = {
+            let planted = (fault == Some(CanFault::OldNumbers)).then_some(quoring::Planted::NoWindow);
+            quoring::Config { planted, ..config }
+        };
+        let buffers = Box::leak(Box::new(CanBuffers::<256, 7>::new()));
+        let can = Can::<NoopRawMutex, _, _>::new(queues.clone(), time.clone(), &config, setup.can_config(), buffers);
+        let can = can.unwrap();
+        fault.into_iter().for_each(|fault| can.plant(fault));
+        let link = match SEAL {
+            0 => Link::new(can, Can::status),
+            _ => {
+                let sealed = SealedCan::<_, _, _, 7>::new(can, time.clone(), &config, SipMac, KEY).unwrap();
+                Link::new(sealed, |sealed| sealed.can().status())
+            }
+        };
+        link.set_incarnation(incarnation);
+        let end = Self { link, queues };
+        end.receive(&[]);
+        time.pass(ms(300));
+        end
+    }
+
+    /// Sends messages, and returns their frames and those that were sent before.
+    pub fn send(&self, messages: &[Vec<u8>]) -> Vec<CanFrame> {
+        for message in messages {
+            let (mut buffer, to) = ([message, &[0; 32][..]].concat(), node_id(message[7].into()));
+            if let Some(len) = self.link.seal(to, &mut buffer, message.len()) {
+                assert!(poll_once(self.link.send(to, &buffer[..len])).is_ready());
+            }
+        }
+        assert_eq!(self.receive(&[]), Vec::<Vec<u8>>::new());
+        std::mem::take(&mut self.queues.0.borrow_mut().0)
+    }
+
+    /// Returns the messages that these frames give.
+    pub fn receive(&self, frames: &[CanFrame]) -> Vec<Vec<u8>> {
+        self.queues.0.borrow_mut().1.extend(frames);
+        let receive = |_| {
+            let mut buffer = [0; 272];
+            let Poll::Ready(len) = poll_once(self.link.receive(&mut buffer)) else { return None };
+            Some(buffer[..len.unwrap()].to_vec())
+        };
+        (0..16 + frames.len()).filter_map(receive).collect()
+    }
+
+    pub fn status(&self) -> CanStatus {
+        self.link.status()
+    }
+}
+
+/// The transports of a leader, node 0, and its followers.
+pub struct Ends<const SEAL: usize> {
+    pub ends: Vec<End<SEAL>>,
+    pub time: Time,
+    /// All frames that were carried, each with its sender.
+    pub carried: RefCell<Vec<(usize, CanFrame)>>,
+}
+
+impl<const SEAL: usize> Ends<SEAL> {
+    pub fn new(nodes: usize, fault: Option<CanFault>) -> Self {
+        let time = Time::default();
+        let ends = (0..nodes).map(|node| End::new(Setup { nodes, ..CLASSIC }, node, &time, fault, 2)).collect();
+        let ends = Self { ends, time, carried: RefCell::default() };
+        ends.settle();
+        for to in (1..nodes as u8).filter(|_| SEAL > 0) {
+            // A hello of the seal takes the place of this message.
+            assert!(ends.carry(0, &[confirm(to, 0)]).iter().all(Vec::is_empty));
+        }
+        ends
+    }
+
+    /// The same after the messages of a first heartbeat, so that the next ones can be short.
+    pub fn running(nodes: usize, fault: Option<CanFault>) -> Self {
+        let ends = Self::new(nodes, fault);
+        for to in 1..nodes as u8 {
+            ends.check(0, &[confirm(to, 4), append(to, 1, 9, 9, &[])]);
+            ends.check(to.into(), &[confirm_response(to, 4), response(to, 1, 9, 4096)]);
+        }
+        ends
+    }
+
+    /// Sends messages, carries all frames, and returns what each node has received.
+    pub fn carry(&self, from: usize, messages: &[Vec<u8>]) -> Vec<Vec<Vec<u8>>> {
+        let received = self.broadcast(from, &self.ends[from].send(messages));
+        self.settle();
+        received
+    }
+
+    /// Sends messages, and checks that each node receives its own. Returns their frames.
+    pub fn check(&self, from: usize, messages: &[Vec<u8>]) -> Vec<CanFrame> {
+        let frames = self.ends[from].send(messages);
+        for (node, received) in self.broadcast(from, &frames).into_iter().enumerate() {
+            let own: Vec<_> = messages.iter().filter(|message| usize::from(message[7]) == node).cloned().collect();
+            assert_eq!(received, own, "node {node}");
+        }
+        self.settle();
+        frames
+    }
+
+    /// Carries the hellos.
+    pub fn settle(&self) {
+        for from in (0..4).flat_map(|_| 0..self.ends.len()) {
+            self.broadcast(from, &self.ends[from].send(&[]));
+        }
+    }
+
+    fn broadcast(&self, from: usize, frames: &[CanFrame]) -> Vec<Vec<Vec<u8>>> {
+        self.carried.borrow_mut().extend(frames.iter().map(|frame| (from, *frame)));
+        self.ends
+            .iter()
+            .enumerate()
+            .map(|(node, end)| if node == from { Vec::new() } else { end.receive(frames) })
+            .collect()
+    }
+}
+
+/// Returns a message of term 7 that consists of these words.
+pub fn message(kind: u8, [from, to]: [u8; 2], words: &[u32]) -> Vec<u8> {
+    let words = [CLUSTER.0, 7].iter().chain(words).flat_map(|word| word.to_le_bytes()).collect::<Vec<_>>();
+    let counted = [&[0x40 | kind, 0, from, to][..], &words].concat();
+    [&DEFAULT_CRC32C(0, &counted).to_le_bytes(), &counted[..]].concat()
+}
+
+/// Returns an append of node 0 after the acknowledged entry `prev`. Without commands it is a
+/// heartbeat.
+pub fn append(to: u8, pipeline: u32, prev: u32, commit: u32, commands: &[&[u8]]) -> Vec<u8> {
+    let mut records = Vec::new();
+    for (index_low, command) in (prev + 1..).zip(commands) {
+        let mut header =
+            Header { checksum: 0, term: 7, index_low, len: command.len() as u16, kind: Kind::Command, flags: 0 };
+        header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, command);
+        records.extend(header.encode().iter().chain(*command));
+        records.resize(records.len().next_multiple_of(16), 0);
+    }
+    let flags = if commands.is_empty() { 3 } else { 2 };
+    [message(5, [0, to], &[prev, 0, commit, 0, 7, pipeline, records.len() as u32 | flags << 16, 0]), records].concat()
+}
+
+pub fn response(from: u8, pipeline: u32, matched: u32, credit: u32) -> Vec<u8> {
+    message(6, [from, 0], &[matched, 0, matched, 0, pipeline, credit])
+}
+
+pub fn confirm(to: u8, round: u32) -> Vec<u8> {
+    message(10, [0, to], &[round, 1, 0])
+}
+
+pub fn confirm_response(from: u8, round: u32) -> Vec<u8> {
+    message(11, [from, 0], &[round, 1, 1_000_000])
+}
+
+/// Returns a frame with some bits of one byte flipped.
+pub fn flipped(frame: &CanFrame, at: usize, bits: u8) -> CanFrame {
+    let mut data = frame.data().to_vec();
+    data[at] ^= bits;
+    CanFrame::new(frame.id(), &data)
+}

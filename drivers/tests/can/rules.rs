@@ -1,0 +1,137 @@
+//! The rules of the short forms, each also left out, and input that is wrong.
+
+use quoring::mutex::NoopRawMutex;
+use quoring::transport::can::{Can, CanBuffers, CanConfig, CanError, CanFault, CanFrame};
+use quoring::{Config, NodeSet, Transport};
+use quoring_kit::{CLUSTER, Random, node_id};
+
+use crate::bench::{CLASSIC, ms};
+use crate::bus::standard;
+use crate::pair::{Ends, Queues, Time, append, confirm, confirm_response, flipped, message, response};
+
+/// The follower must see the wrong checksum. A short form would give the entry a new, right one.
+#[test]
+fn an_entry_that_was_damaged_in_the_leader_arrives_damaged() {
+    let mut damaged = append(1, 1, 9, 9, &[b"on"]);
+    damaged[64] ^= 1;
+    let messages = [damaged];
+    assert_eq!(Ends::<0>::running(2, None).carry(0, &messages)[1], messages);
+    assert_ne!(Ends::<0>::running(2, Some(CanFault::NoComparison)).carry(0, &messages)[1], messages);
+}
+
+#[test]
+fn the_first_append_that_arrives_of_a_pipeline_is_in_full() {
+    for (fault, pipeline) in [(None, 2), (Some(CanFault::AnyPipeline), 1)] {
+        let ends = Ends::<0>::running(2, fault);
+        let _lost = ends.ends[0].send(&[append(1, 2, 9, 9, &[])]);
+        assert_eq!(ends.carry(0, &[append(1, 2, 9, 9, &[])])[1], [append(1, pipeline, 9, 9, &[])]);
+    }
+}
+
+#[test]
+fn an_overtaken_append_does_not_bring_its_pipeline_back() {
+    let ends = Ends::<0>::running(2, None);
+    let late = ends.ends[0].send(&[append(1, 2, 9, 9, &[])]);
+    ends.check(0, &[append(1, 3, 9, 9, &[])]);
+    ends.check(1, &[response(1, 3, 9, 4096)]);
+    assert_eq!(ends.ends[1].receive(&late), [append(1, 2, 9, 9, &[])]);
+    assert_eq!(ends.check(0, &[append(1, 3, 9, 9, &[])]).len(), 1);
+}
+
+#[test]
+fn after_a_lost_message_the_next_but_one_is_in_full() {
+    let ends = Ends::<0>::running(2, None);
+    let _lost = ends.ends[0].send(&[append(1, 1, 9, 9, &[b"on"])]);
+    assert!(ends.carry(0, &[append(1, 1, 10, 9, &[])])[1].is_empty());
+    assert_eq!(ends.check(0, &[append(1, 1, 10, 9, &[])]).len(), 8);
+    assert_eq!(ends.ends[1].status().not_rebuilt, 1);
+}
+
+#[test]
+fn one_frame_is_for_seven_followers() {
+    let ends = Ends::<0>::running(8, None);
+    let heartbeats: Vec<_> = (1..8).flat_map(|to| [confirm(to, 5), append(to, 1, 9, 9, &[])]).collect();
+    assert_eq!(ends.check(0, &heartbeats).len(), 1);
+    let entries: Vec<_> = (1..8).map(|to| append(to, 1, 9, 9, &[&[7; 16]])).collect();
+    assert_eq!(ends.check(0, &entries).len(), 4);
+    assert_eq!(Ends::<12>::running(8, None).check(0, &entries).len(), 9);
+    assert_eq!(ends.check(7, &[confirm_response(7, 5), response(7, 1, 10, 4096)]).len(), 1);
+}
+
+#[test]
+fn any_bytes_arrive_unchanged() {
+    fn check<const SEAL: usize>() {
+        let (ends, mut random) = (Ends::<SEAL>::running(2, None), Random::new(3));
+        for len in (24..=256).chain(24..=64) {
+            // Of each kind, with a header that may be right.
+            let mut bytes = message(random.below(25) as u8, [0, 1], &[]);
+            bytes.extend(random.frame(len - 16));
+            ends.check(0, &[bytes]);
+        }
+        // Numbers that jump, and that wrap in their low bits.
+        let (mut matched, mut credit) = (9, 4096);
+        for _ in 0..300 {
+            matched += [0, 1, 40, 300][random.below(4)];
+            credit = [credit, credit ^ 48, credit ^ 5, random.below(100_000) as u32][random.below(4)];
+            ends.check(1, &[response(1, 1, matched, credit)]);
+        }
+    }
+    check::<0>();
+    check::<12>();
+}
+
+#[test]
+fn no_flipped_bit_gives_another_message() {
+    let messages =
+        [vec![confirm(1, 5), append(1, 1, 9, 8, &[])], vec![append(1, 1, 9, 9, &[b"on"])], vec![confirm(1, 99)]];
+    for sent in messages {
+        let frames = Ends::<0>::running(2, None).check(0, &sent);
+        for (frame, at, bit) in (0..frames.len()).flat_map(|frame| (0..64).map(move |bit| (frame, bit / 8, bit % 8))) {
+            let (ends, mut frames) = (Ends::<0>::running(2, None), frames.clone());
+            if at < frames[frame].data().len() {
+                frames[frame] = flipped(&frames[frame], at, 1 << bit);
+                assert!(ends.ends[1].receive(&frames).iter().all(|message| sent.contains(message)));
+            }
+        }
+    }
+}
+
+#[test]
+fn random_frames_give_no_message_and_the_link_recovers() {
+    fn check<const SEAL: usize>() {
+        let (ends, mut random) = (Ends::<SEAL>::running(2, None), Random::new(7));
+        for _ in 0..100 {
+            let frame = |_| {
+                let len = [8, 8, 4, random.below(65)][random.below(4)];
+                CanFrame::new(standard(0x680 + 8 * random.below(4) as u16), &random.frame(len))
+            };
+            assert!(ends.ends[1].receive(&(0..30).map(frame).collect::<Vec<_>>()).is_empty());
+            ends.settle();
+            // Each message that is not rebuilt may be the one after which the receiver asks again.
+            assert!((0..6).any(|_| !ends.carry(0, &[append(1, 1, 9, 9, &[])])[1].is_empty()));
+            ends.carry(1, &[response(1, 1, 9, 4096)]);
+            ends.time.pass(ms(100));
+        }
+    }
+    check::<0>();
+    check::<12>();
+}
+
+#[test]
+fn wrong_settings_are_refused() {
+    let create = |config: &Config, bus| {
+        let buffers = Box::leak(Box::new(CanBuffers::<128, 2>::new()));
+        Can::<NoopRawMutex, _, _>::new(Queues::default(), Time::default(), config, bus, buffers)
+    };
+    let (config, bus) = (CLASSIC.config(0), CLASSIC.can_config());
+    let wrong = [(0x681, 1), (0x800, 1), (0x680, 0)].map(|(first, rate)| CanConfig::standard(first, rate));
+    for bus in wrong.into_iter().chain([CanConfig::extended(1 << 29, 1)]) {
+        assert_eq!(create(&config, bus).err(), Some(CanError::Config));
+    }
+    let of = |ids: &[usize]| Config::new(node_id(0), CLUSTER, ids.iter().copied().map(node_id).collect::<NodeSet>());
+    assert_eq!(create(&of(&[0, 1, 8]), bus).err(), Some(CanError::NodeId(node_id(8))));
+    assert_eq!(create(&of(&[0, 1, 2, 3]), bus).err(), Some(CanError::Peers));
+    let can = create(&config, bus).unwrap();
+    assert_eq!(embassy_futures::block_on(can.send(node_id(1), &[0; 145])), Err(CanError::TooLarge(145)));
+    assert_eq!(embassy_futures::block_on(can.send(node_id(5), &[0; 20])), Err(CanError::NodeId(node_id(5))));
+}

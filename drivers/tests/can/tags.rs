@@ -1,0 +1,123 @@
+//! The argument for short tags in `LINKS.md`. Each test runs with its rule, and without it.
+
+use quoring::transport::can::{CanFault, CanFrame};
+
+use crate::bench::{CLASSIC, Setup, ms};
+use crate::pair::{End, Ends, append, confirm, flipped};
+
+type Sealed = Ends<12>;
+
+/// The byte of a leader's single frame that has the commit index.
+const COMMIT: usize = 2;
+
+#[test]
+fn a_changed_short_message_is_refused() {
+    for (fault, accepted) in [(None, 0), (Some(CanFault::NoCheck), 1)] {
+        let ends = Sealed::running(2, fault);
+        let [frame] = ends.ends[0].send(&[append(1, 1, 9, 9, &[])])[..] else { panic!("one frame") };
+        assert_eq!(ends.ends[1].receive(&[flipped(&frame, COMMIT, 1)]).len(), accepted);
+    }
+}
+
+#[test]
+fn no_flipped_bit_gives_another_message() {
+    for sent in [vec![confirm(1, 5), append(1, 1, 9, 8, &[])], vec![append(1, 1, 9, 9, &[b"on"])], vec![confirm(1, 99)]]
+    {
+        let frames = Sealed::running(2, None).check(0, &sent);
+        for (frame, at, bit) in (0..frames.len()).flat_map(|frame| (0..64).map(move |bit| (frame, bit / 8, bit % 8))) {
+            let (ends, mut frames) = (Sealed::running(2, None), frames.clone());
+            if at < frames[frame].data().len() {
+                frames[frame] = flipped(&frames[frame], at, 1 << bit);
+                assert!(ends.ends[1].receive(&frames).iter().all(|message| sent.contains(message)));
+            }
+        }
+    }
+}
+
+#[test]
+fn the_tag_of_a_frame_covers_both_of_its_messages() {
+    for (fault, accepted) in [(None, 0), (Some(CanFault::FirstTagOnly), 2)] {
+        let ends = Sealed::running(2, fault);
+        let [frame] = ends.ends[0].send(&[confirm(1, 5), append(1, 1, 9, 9, &[])])[..] else { panic!("one frame") };
+        assert_eq!(ends.ends[1].receive(&[flipped(&frame, COMMIT, 1)]).len(), accepted);
+    }
+}
+
+#[test]
+fn a_frame_for_one_follower_is_refused_by_another() {
+    let ends = Sealed::running(3, None);
+    let [frame] = ends.ends[0].send(&[append(1, 1, 9, 9, &[])])[..] else { panic!("one frame") };
+    assert!(ends.ends[2].receive(&[flipped(&frame, 1, 0b110)]).is_empty());
+    assert_eq!(ends.ends[2].status().wrong_tags, 1);
+}
+
+/// After 16 messages the low bits of a number fit again, but the tag covers all of its bits.
+#[test]
+fn a_short_message_is_accepted_once() {
+    for fault in [None, Some(CanFault::OldNumbers)] {
+        for later in 0..24 {
+            let (ends, heartbeat) = (Sealed::running(2, fault), [append(1, 1, 9, 9, &[])]);
+            let frames = ends.check(0, &heartbeat);
+            (0..later).for_each(|_| assert_eq!(ends.check(0, &heartbeat).len(), 1));
+            // The window of `Sealed` refuses an old number, too. Only that feature can remove it.
+            let is_unprotected = fault.is_some() && cfg!(feature = "planted-faults");
+            assert_eq!(ends.ends[1].receive(&frames).len(), usize::from(is_unprotected && later <= 4));
+            let is_checked = later % 16 > 4 || fault.is_some() && later > 4;
+            assert_eq!(ends.ends[1].status().wrong_tags, u32::from(is_checked), "after {later}");
+        }
+    }
+}
+
+#[test]
+fn a_recording_is_refused_after_a_restart() {
+    // A node takes a new incarnation at each start. With the old one, the recording works.
+    for (incarnation, accepted) in [(3, 0), (2, 3)] {
+        let ends = Sealed::running(2, None);
+        assert_eq!(ends.check(0, &[append(1, 1, 9, 9, &[])]).len(), 1);
+        let restarted = End::<12>::new(Setup { nodes: 2, ..CLASSIC }, 1, &ends.time, None, incarnation);
+        let recording = ends.carried.take().into_iter().filter(|(from, _)| *from == 0);
+        assert_eq!(recording.flat_map(|(_, frame)| restarted.receive(&[frame])).count(), accepted);
+    }
+}
+
+/// Sends a wrong tag every 100 ms for three minutes. Before each one, an earlier message in full
+/// restores the history. Returns how many tags were checked.
+fn wrong_tags(ends: &Sealed) -> u32 {
+    let full: Vec<CanFrame> = ends.check(0, &[append(1, 2, 9, 9, &[])]);
+    ends.check(1, &[crate::pair::response(1, 2, 9, 4096)]);
+    let [short] = ends.check(0, &[append(1, 2, 9, 9, &[])])[..] else { panic!("one frame") };
+    for round in 0..1800 {
+        assert!(ends.ends[1].receive(&[&full[..], &[flipped(&short, 4, round as u8 | 1)]].concat()).is_empty());
+        ends.time.pass(ms(100));
+    }
+    ends.ends[1].status().wrong_tags
+}
+
+#[test]
+fn a_node_checks_16_wrong_tags_a_minute() {
+    assert_eq!(wrong_tags(&Sealed::running(2, None)), 3 * 16);
+    assert_eq!(wrong_tags(&Sealed::running(2, Some(CanFault::NoTagLimit))), 1800);
+}
+
+#[test]
+fn a_cluster_goes_on_in_full_while_short_tags_are_refused() {
+    let bench = CLASSIC.with_lease().sealed();
+    bench.run(async {
+        let (leader, [follower, _]) = bench.roles().await;
+        let term = bench.status(leader).term;
+        // Heartbeats with each number in turn, and a wrong tag.
+        for number in (0..16).cycle() {
+            let data = [0x36, 1 << follower, 0, number << 4, 1, 2, 3, 4];
+            bench.bus.inject(CanFrame::new(crate::bus::standard(0x688 + leader as u16), &data));
+            bench.sleep(ms(250)).await;
+            if bench.can_status(follower).refuses_short_tags {
+                break;
+            }
+        }
+        assert!(bench.idle_traffic().await.0 > 100.0);
+        bench.propose(leader, 0..5).await;
+        bench.agree(5).await;
+        bench.sleep(ms(53_000)).await;
+        assert_eq!((bench.idle_traffic().await.0, bench.status(leader).term), (40.0, term));
+    });
+}
