@@ -35,6 +35,8 @@ pub struct Setup {
     /// The election timeout in milliseconds, if it is not the default. It has five heartbeats.
     pub timeout: Option<u64>,
     pub snapshot_after: Option<u32>,
+    /// Whether node 2 is a witness.
+    pub has_witness: bool,
     pub seed: u64,
 }
 
@@ -47,6 +49,7 @@ pub const CLASSIC: Setup = Setup {
     lease: false,
     timeout: None,
     snapshot_after: None,
+    has_witness: false,
     seed: 1,
 };
 
@@ -63,6 +66,7 @@ impl Setup {
         let mut config = Config::new(node_id(node), CLUSTER, NodeSet::first(self.nodes as u32));
         config.lease_drift = self.lease.then_some(1000);
         config.seed = self.seed * 8 + node as u64;
+        config.witness = self.has_witness.then_some(node_id(2));
         if let Some(timeout) = self.timeout {
             (config.election_timeout, config.heartbeat_interval) = (ms(timeout), ms(timeout / 5));
         }
@@ -151,7 +155,11 @@ impl Setup {
             link.sent = Some(Rc::clone(&all));
             link
         };
-        let tune = move |config: &mut Config| *config = self.config(config.id.get().into());
+        // A test replaces the node in the place of a witness.
+        let tune = move |config: &mut Config| {
+            let node = config.id.get().into();
+            *config = Setup { has_witness: self.has_witness && node != 2, ..self }.config(node);
+        };
         Bench { setup: self, cluster: Cluster::over(executor, self.nodes, connect, tune), bus, sent }
     }
 }

@@ -1,11 +1,12 @@
 //! Clusters on a bus with faults: lost frames, restarts, broken transmitters.
 
-use quoring::NodeSet;
+use quoring::store::ram::Ram;
 use quoring::transport::can::{BusState, Can, CanFault};
+use quoring::{NodeSet, Witness};
 use quoring_kit::{Random, node_id};
 
 use crate::bench::{Bench, CLASSIC, FD, Setup, ms};
-use crate::bus::{Noise, Order};
+use crate::bus::{Bus, Noise, Order};
 use crate::link::Link;
 
 /// Disturbs the bus and restarts nodes while clients send commands. Each link checks that it
@@ -33,12 +34,14 @@ fn disturb<const SEAL: usize>(bench: &Bench<SEAL>) -> (usize, u32) {
     (commands, not_rebuilt + (0..3).map(|node| bench.can_status(node).not_rebuilt).sum::<u32>())
 }
 
+/// `SEEDS=1000` runs more.
 #[test]
 fn a_node_receives_only_what_was_sent() {
     let (mut commands, mut not_rebuilt) = (0, 0);
     for seed in 1..=std::env::var("SEEDS").map_or(18, |seeds| seeds.parse().unwrap()) {
         let setup = if seed % 4 == 0 { FD } else { Setup { bit_rate: 250_000, ..CLASSIC } };
         let setup = Setup { seed, foreign: 10, lease: seed % 2 == 0, is_extended: seed % 5 == 0, ..setup };
+        let setup = Setup { snapshot_after: (seed % 7 < 2).then_some(60), ..setup };
         let counts = if seed % 3 == 0 { disturb(&setup.sealed()) } else { disturb(&setup.plain()) };
         (commands, not_rebuilt) = (commands + counts.0, not_rebuilt + counts.1);
     }
@@ -126,6 +129,31 @@ fn a_node_alone_on_the_bus_is_error_passive_until_another_one_starts() {
         bench.agree(5).await;
         assert_eq!(bench.can_status(leader).bus, BusState::Active);
     });
+}
+
+/// A witness is silent until it is asked, and sends only between two calls of `receive`.
+#[test]
+fn a_witness_votes_for_the_second_node() {
+    fn check<const SEAL: usize>(link: fn(Setup, usize, &Bus) -> Link<SEAL>) {
+        let setup = Setup { has_witness: true, ..CLASSIC };
+        let bench = setup.start(move |node, bus| link(setup, node, bus));
+        bench.kill(2);
+        let mut transport = link(setup, 2, &bench.bus);
+        transport.sent = Some(bench.sent.clone());
+        bench.spawn(async move {
+            let mut witness = Witness::new(&setup.config(2), transport, Ram::<64, 2>::new()).await.unwrap();
+            loop {
+                witness.step().await.unwrap();
+            }
+        });
+        bench.run(async {
+            bench.propose(bench.leader().await, 0..5).await;
+            bench.sleep(ms(10_000)).await;
+            assert!(bench.failover().await < 2000);
+        });
+    }
+    check(|setup, node, bus| setup.plain_link(node, setup.port(node, bus)));
+    check(|setup, node, bus| setup.sealed_link(node, bus, setup.port(node, bus)));
 }
 
 #[test]

@@ -186,6 +186,16 @@ mod socket {
     }
 
     #[test]
+    fn the_futures_can_move_between_threads() {
+        fn is_send(_: impl Send) {}
+        let port = SocketCan::from_socket(UnixDatagram::unbound().unwrap().into(), FD.can_config()).unwrap();
+        let mut buffers = CanBuffers::<256, 2>::new();
+        let can = Can::new(port, SystemClock::new(), &FD.config(0), FD.can_config(), &mut buffers);
+        let can: Can<quoring::mutex::CriticalSectionRawMutex, _, _> = can.unwrap();
+        is_send(join(can.send(node_id(1), &[]), can.receive(&mut [])));
+    }
+
+    #[test]
     fn the_port_writes_frames_of_linux_and_reads_its_error_frames() {
         let (own, kernel) = UnixDatagram::pair().unwrap();
         let mut port = SocketCan::from_socket(own.into(), FD.can_config()).unwrap();

@@ -29,6 +29,15 @@ fn the_first_append_that_arrives_of_a_pipeline_is_in_full() {
 }
 
 #[test]
+fn the_response_to_a_snapshot_does_not_count_as_one_to_an_append() {
+    let ends = Ends::<0>::running(2, None);
+    let _lost = ends.ends[0].send(&[append(1, 2, 9, 9, &[])]);
+    ends.check(0, &[message(8, [0, 1], &[0; 16])]);
+    ends.check(1, &[response(1, 2, 9, 4096)]);
+    ends.check(0, &[append(1, 2, 9, 9, &[])]);
+}
+
+#[test]
 fn an_overtaken_append_does_not_bring_its_pipeline_back() {
     let ends = Ends::<0>::running(2, None);
     let late = ends.ends[0].send(&[append(1, 2, 9, 9, &[])]);

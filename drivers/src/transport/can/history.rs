@@ -116,6 +116,11 @@ impl History {
             self.end.advance(records);
             excerpt = header;
         }
+        if kind == MessageKind::Snapshot {
+            // The response to the last chunk has a pipeline of which no append may have arrived.
+            let [replication, ..] = &mut self.last;
+            replication.len = 0;
+        }
         if let Some(last) = Group::of(kind).and_then(|group| self.last.get_mut(group as usize)) {
             *last = Excerpt::of(excerpt);
         }

@@ -203,7 +203,7 @@ impl<'b> CanLink<'b> {
             self.status.unsent = self.status.unsent.wrapping_add(peer.outbox.len() as u32);
             peer.outbox = Outbox::EMPTY;
             peer.forget_sent();
-            peer.senders.wake();
+            peer.wake_senders();
         }
     }
 

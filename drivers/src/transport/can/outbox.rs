@@ -1,5 +1,7 @@
 //! The messages that wait for the bus, in the order in which they were sent to one peer.
 
+use core::cell::Cell;
+
 use crate::transport::fill;
 
 /// How many messages may wait. While the node waits for space, it gathers entries for the next one.
@@ -37,9 +39,9 @@ impl Outbox {
     /// Removes the first message.
     pub(super) fn pop_first(&mut self, buffer: &mut [u8]) {
         let ([first, second, third], end) = (self.lengths, self.offset(self.count));
-        if let Some(bytes) = buffer.get_mut(..end).filter(|bytes| bytes.len() >= first.into()) {
-            bytes.copy_within(usize::from(first).., 0);
-        }
+        // Not `copy_within`, whose code takes 1.5 kB on a Cortex-M.
+        let bytes = Cell::from_mut(buffer.get_mut(..end).unwrap_or_default()).as_slice_of_cells();
+        bytes.iter().zip(bytes.iter().skip(first.into())).for_each(|(place, byte)| place.set(byte.get()));
         *self =
             Self { lengths: [second, third, 0], count: self.count.saturating_sub(1), fragments: self.fragments >> 1 };
     }

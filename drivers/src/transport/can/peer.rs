@@ -1,6 +1,7 @@
 //! What a node knows about another one on the bus.
 
-use embassy_sync::waitqueue::MultiWakerRegistration;
+use core::task::Waker;
+
 use quoring_core::Instant;
 
 use super::history::History;
@@ -30,7 +31,7 @@ pub(super) struct CanPeer {
     pub(super) queued_at: Instant,
     /// The tasks that wait for space in the outbox: the replicator, and the receiver with a hello
     /// of `transport::sealed`.
-    pub(super) senders: MultiWakerRegistration<2>,
+    senders: [Option<Waker>; 2],
 }
 
 impl CanPeer {
@@ -48,8 +49,20 @@ impl CanPeer {
             reassembly: Reassembly::EMPTY,
             outbox: Outbox::EMPTY,
             queued_at: Instant(0),
-            senders: MultiWakerRegistration::new(),
+            senders: [None, None],
         }
+    }
+
+    /// Leaves the waker of a task that waits for space. A third task wakes the first one.
+    pub(super) fn register_sender(&mut self, waker: &Waker) {
+        if !self.senders.iter().flatten().any(|other| other.will_wake(waker)) {
+            let [first, second] = &mut self.senders;
+            core::mem::replace(first, second.replace(waker.clone())).into_iter().for_each(Waker::wake);
+        }
+    }
+
+    pub(super) fn wake_senders(&mut self) {
+        self.senders.iter_mut().filter_map(Option::take).for_each(Waker::wake);
     }
 
     /// Forgets what was sent, so that the next message of each group is sent in full.

@@ -56,7 +56,7 @@ impl<'b, P: CanPort> Pump<'b, P> {
             return Poll::Ready(());
         }
         if let Some(peer) = self.link.peers.get_mut(index) {
-            peer.senders.register(cx.waker());
+            peer.register_sender(cx.waker());
         }
         Poll::Pending
     }

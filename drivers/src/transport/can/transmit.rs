@@ -124,7 +124,7 @@ impl CanLink<'_> {
             }
         }
         peer.outbox.pop_first(self.bytes.outbox_mut(index));
-        peer.senders.wake();
+        peer.wake_senders();
         Some(())
     }
 
