@@ -8,11 +8,15 @@ pub use embassy_net;
 #[cfg(feature = "ethernet")]
 pub use embassy_net_driver;
 pub use embassy_sync;
+#[cfg(feature = "can")]
+pub use embedded_can;
 #[cfg(feature = "serial")]
 pub use embedded_hal;
 #[cfg(feature = "serial")]
 pub use embedded_io_async;
 pub use heapless;
+#[cfg(feature = "can")]
+pub use nb;
 #[cfg(feature = "nor")]
 #[doc(no_inline)]
 pub use quoring_flash_log::embedded_storage;

@@ -60,7 +60,7 @@ fn without_the_checksum_a_node_receives_what_was_never_sent() {
     }));
 }
 
-/// Such a controller breaks the contract of a port. It must cost only speed, and show in the status.
+/// Such a controller breaks the contract of a port. It must show in the status.
 #[test]
 fn a_controller_that_changes_the_order_causes_no_wrong_message() {
     let setup = FD;

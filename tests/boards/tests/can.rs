@@ -1,0 +1,59 @@
+//! The code of the transport for CAN on a Cortex-M3: its size, and that no input makes it panic.
+
+use anyhow::{Result, ensure};
+use quoring_boards::firmware::{self, Firmware};
+use quoring_boards::image::Image;
+use quoring_boards::panics::{Code, UNMERGED};
+use quoring_boards::setup::{QEMU_ARM, ready};
+
+const fn with(features: &'static str) -> Firmware {
+    Firmware { package: "quoring-can", target: "thumbv7m-none-eabi", features }
+}
+
+/// What remains is as in all drivers: a future that is polled after its end, and a lock that is
+/// taken twice. Each of them is a mistake of the program, whatever the bus does.
+#[test]
+fn the_transport_has_no_allocator_and_no_panic_for_any_input() -> Result<()> {
+    let firmware = with("can,sealed");
+    if !ready(QEMU_ARM, firmware.target)? {
+        return Ok(());
+    }
+    let code = Code::open(&firmware::build_as(&firmware, "unmerged", &UNMERGED)?)?;
+    ensure!(code.allocator().is_empty(), "an allocator: {:?}", code.allocator());
+    ensure!(code.functions_of("drivers")? >= 20, "there is too little code of the transport");
+    let mut calls = code.panicking_calls()?;
+    calls.retain(|call| !["async_fn_resumed", "already_borrowed"].iter().any(|name| call.target.contains(name)));
+    let calls: Vec<_> = calls.iter().filter(|call| call.folder == "drivers").map(ToString::to_string).collect();
+    ensure!(calls.is_empty(), "{} calls:\n{}", calls.len(), calls.join("\n"));
+    Ok(())
+}
+
+/// Prints the table of `drivers/guide/can.md`, and fails if a size has grown.
+#[test]
+#[ignore = "links six images"]
+fn the_sizes_are_those_of_the_guide() -> Result<()> {
+    let measure = |features| {
+        let sizes = Image::open(&firmware::build(&with(features))?)?.sizes();
+        anyhow::Ok((sizes.flash(), sizes.data + sizes.bss))
+    };
+    let rows = [
+        ("`Fragments`", "fragment"),
+        ("`Can`", "can"),
+        ("`CanWithFragments`", "can,fragment"),
+        ("`Sealed` on `Fragments`", "fragment,sealed"),
+        ("`SealedCan`", "can,sealed"),
+    ];
+    let (page, without) = (include_str!("../../../drivers/guide/can.md"), measure("")?);
+    let mut grown = Vec::new();
+    for (name, features) in rows {
+        let (flash, ram) = measure(features).map(|(flash, ram)| (flash - without.0, ram - without.1))?;
+        println!("| {name} | {flash} | {ram} |");
+        let row = page.lines().find_map(|line| line.strip_prefix(&format!("| {name} |"))).unwrap_or_default();
+        let stated: Vec<u64> = row.split('|').filter_map(|cell| cell.trim().parse().ok()).collect();
+        if stated.len() != 2 || flash * 100 > stated[0] * 102 || ram * 100 > stated[1] * 102 {
+            grown.push(name);
+        }
+    }
+    ensure!(grown.is_empty(), "more than 2 % above the guide: {grown:?}");
+    Ok(())
+}
