@@ -39,8 +39,9 @@ const RESULTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../benches/RESULT
 /// features that were added later, such as recovery of lost logs, leases and client sessions, 800
 /// for nodes that are replaced one after the other and for entries that are applied together,
 /// 1400 for boards that are replaced while another one loses power, or that have no random numbers,
-/// and 150 for settings that cannot work.
-const CODE_LIMIT: u64 = 32 * 1024 + 8750;
+/// 150 for settings that cannot work, and 150 for memory in slices and for the positions of
+/// sessions.
+const CODE_LIMIT: u64 = 32 * 1024 + 8900;
 /// The limit for the flash of the whole image, in bytes: 100 kB, 1 kB for the repair of faults that
 /// stopped a cluster after the loss of a log or of several frames, 1 kB for elections without split
 /// votes, for the output lease and for tasks that wait for events, and 1 kB for responses that are
