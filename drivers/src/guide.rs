@@ -55,7 +55,7 @@ pub mod board {
         #[doc = listing!("guide/rustdoc/nrf52840.rs")]
         pub mod nrf52840 {}
 
-        /// A node on the STM32G474, with CAN FD and [this port](crate::guide::can::embassy_stm32).
+        /// A node on the STM32G474, with CAN FD.
         #[doc = listing!("guide/rustdoc/stm32g474.rs")]
         pub mod stm32g474 {}
 
@@ -67,7 +67,7 @@ pub mod board {
         #[doc = listing!("guide/rustdoc/esp32-c6.rs")]
         pub mod esp32_c6 {}
 
-        /// A node on the ESP32-C6, with classic CAN and [this port](crate::guide::can::esp_hal).
+        /// A node on the ESP32-C6, with classic CAN.
         #[doc = listing!("guide/rustdoc/esp32-c6-can.rs")]
         pub mod esp32_c6_can {}
     }
@@ -105,15 +105,7 @@ pub mod links {
 #[doc = ""]
 #[doc = include_str!("../guide/rustdoc/links.md")]
 #[doc = include_str!("../guide/can.md")]
-pub mod can {
-    /// The port on an FDCAN controller of `embassy-stm32`.
-    #[doc = listing!("guide/rustdoc/stm32g474-port.rs")]
-    pub mod embassy_stm32 {}
-
-    /// The port on a TWAI controller of `esp-hal`.
-    #[doc = listing!("guide/rustdoc/esp32-c6-can-port.rs")]
-    pub mod esp_hal {}
-}
+pub mod can {}
 
 /// What authentication protects, and how to install and replace keys.
 #[doc = ""]

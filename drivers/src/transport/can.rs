@@ -16,6 +16,7 @@ mod config;
 mod cursor;
 mod duplicate_id;
 mod fault;
+mod fdcan;
 mod format;
 mod history;
 mod layout;
@@ -34,6 +35,7 @@ mod socket;
 mod status;
 mod tags;
 mod transmit;
+mod twai;
 mod update;
 
 use core::cell::RefCell;
@@ -70,6 +72,8 @@ use super::Transport;
 #[cfg(feature = "sealed")]
 pub use super::sealed::can::{Mac, SealedCan};
 use crate::clock::Clock;
+#[doc(inline)]
+pub use crate::{__fdcan_port as fdcan_port, __twai_port as twai_port};
 
 /// A transport over the CAN controller `P`. `C` is the clock of the node.
 ///

@@ -1,4 +1,4 @@
-//! A model of the FDCAN driver of `embassy-stm32` 0.6, as far as the example uses it. Its defaults
+//! A model of the FDCAN driver of `embassy-stm32` 0.6, as far as the port uses it. Its defaults
 //! and its behaviour are those in the driver's source.
 
 use std::cell::RefCell;
@@ -8,7 +8,7 @@ use quoring::transport::can::{BusState, CanFrame, Id};
 
 use self::config::{FdCanConfig, GlobalFilter, TxBufferMode};
 use self::enums::BusErrorMode;
-use self::filter::{Filter, FilterType, StandardFilterSlot};
+use self::filter::{ExtendedFilterSlot, Filter, FilterType, StandardFilterSlot};
 use self::frame::FdFrame;
 use crate::bus::{Bus, Controller, Order, Port};
 use crate::timing::Format;
@@ -67,13 +67,17 @@ pub mod filter {
         StoreInFifo0,
     }
 
-    pub enum FilterType {
-        BitMask { filter: u16, mask: u16 },
+    pub enum FilterType<T> {
+        BitMask { filter: T, mask: T },
     }
 
-    pub struct Filter {
-        pub filter: FilterType,
+    pub struct Filter<T> {
+        pub filter: FilterType<T>,
         pub action: Action,
+    }
+
+    pub enum ExtendedFilterSlot {
+        _0,
     }
 
     pub enum StandardFilterSlot {
@@ -87,13 +91,18 @@ pub mod frame {
     #[derive(Clone, Copy)]
     pub struct Header {
         id: Id,
+        pub(super) is_fd: bool,
         pub(super) switches_rate: bool,
     }
 
     impl Header {
         pub fn new_fd(id: Id, _len: u8, is_remote: bool, switches_rate: bool) -> Self {
             assert!(!is_remote);
-            Self { id, switches_rate }
+            Self { id, is_fd: true, switches_rate }
+        }
+
+        pub fn new(id: Id, len: u8, is_remote: bool) -> Self {
+            Self { is_fd: len > 8, ..Self::new_fd(id, len, is_remote, false) }
         }
     }
 
@@ -124,11 +133,24 @@ pub struct TxFdBuf<const SIZE: usize>;
 
 pub struct RxFdBuf<const SIZE: usize>;
 
+impl<const SIZE: usize> TxFdBuf<SIZE> {
+    pub(crate) const fn new() -> Self {
+        Self
+    }
+}
+
+impl<const SIZE: usize> RxFdBuf<SIZE> {
+    pub(crate) const fn new() -> Self {
+        Self
+    }
+}
+
 pub struct CanConfigurator<'d> {
     bus: &'d Bus,
     place: usize,
     config: FdCanConfig,
-    filter: RefCell<Option<(u16, u16)>>,
+    /// Whether it is for 29 bits, its identifier and its mask.
+    filter: RefCell<Option<(bool, u32, u32)>>,
 }
 
 impl<'d> CanConfigurator<'d> {
@@ -148,9 +170,14 @@ impl<'d> CanConfigurator<'d> {
         self
     }
 
-    pub fn set_standard_filter(&self, _: StandardFilterSlot, filter: Filter) {
+    pub fn set_standard_filter(&self, _: StandardFilterSlot, filter: Filter<u16>) {
         let Filter { filter: FilterType::BitMask { filter, mask }, action: filter::Action::StoreInFifo0 } = filter;
-        self.filter.replace(Some((filter, mask)));
+        self.filter.replace(Some((false, filter.into(), mask.into())));
+    }
+
+    pub fn set_extended_filter(&self, _: ExtendedFilterSlot, filter: Filter<u32>) {
+        let FilterType::BitMask { filter, mask } = filter.filter;
+        self.filter.replace(Some((true, filter, mask)));
     }
 
     pub fn set_bitrate(&mut self, bit_rate: u32) {
@@ -173,13 +200,17 @@ impl<'d> CanConfigurator<'d> {
         let FdCanConfig { mode, global: GlobalFilter { rejects }, bit_rate, data_rate } = self.config;
         assert_eq!(bit_rate, self.bus.bit_rate);
         let (mut controller, filter) = (Controller::default(), self.filter.take());
-        let matches = move |id| matches!((id, filter), (Id::Standard(id), Some((first, mask))) if id.as_raw() & mask == first & mask);
+        let matches = move |id| match (id, filter) {
+            (Id::Standard(id), Some((false, first, mask))) => u32::from(id.as_raw()) & mask == first & mask,
+            (Id::Extended(id), Some((true, first, mask))) => id.as_raw() & mask == first & mask,
+            _ => false,
+        };
         controller.accepts = Box::new(move |id| matches(id) || !rejects);
         // The chip has three mailboxes. Frames in the driver's queue follow them in order.
         (controller.order, controller.mailboxes) =
             if mode == TxBufferMode::Fifo { (Order::Fifo, 3 + TX) } else { (Order::IdThenMailbox, 3) };
         controller.depth = RX;
-        let format = Format::Fd(data_rate.expect("the controller sends only classic frames by default"));
+        let format = data_rate.map_or(Format::Classic, Format::Fd);
         BufferedCanFd { bus: self.bus, port: self.bus.attach(self.place, controller, format) }
     }
 }
@@ -203,7 +234,11 @@ impl<const TX: usize, const RX: usize> BufferedCanFd<'_, TX, RX> {
     }
 
     pub fn try_write(&self, FdFrame(header, frame): FdFrame) -> Result<(), &'static str> {
-        let format = if header.switches_rate { self.port.format } else { Format::Fd(self.bus.bit_rate) };
+        let format = match self.port.format {
+            Format::Fd(_) if header.is_fd && !header.switches_rate => Format::Fd(self.bus.bit_rate),
+            format if header.is_fd => format,
+            _ => Format::Classic,
+        };
         self.port.poll_write(&Context::from_waker(Waker::noop()), &frame, format).is_ready().then_some(()).ok_or("full")
     }
 

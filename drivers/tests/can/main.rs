@@ -4,7 +4,7 @@
 
 #![allow(missing_docs, unreachable_pub)]
 
-// The port of the example for the STM32G474 finds a model of its driver under this name.
+// The port for FDCAN finds a model of its driver under this name.
 extern crate self as embassy_stm32;
 
 mod bench;
@@ -19,8 +19,6 @@ mod pair;
 mod ports;
 mod rules;
 mod same_id;
-#[path = "../../examples/chips/stm32g474/src/can.rs"]
-mod stm32g474;
 mod tags;
 mod timing;
 mod update;

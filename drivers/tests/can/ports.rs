@@ -4,22 +4,35 @@
 use std::task::{Context, Poll, Waker};
 
 use quoring::Role;
-use quoring::transport::can::{Can, CanFrame, CanPort, Id, PolledPort};
+use quoring::transport::can::{Can, CanConfig, CanFrame, CanPort, Id, PolledPort};
 
 use crate::bench::{CLASSIC, FD, Setup, ms};
-use crate::bus::{Noise, Order, Port};
-use crate::can::{CanConfigurator, RxFdBuf, TxFdBuf};
+use crate::bus::{Bus, Noise, Order, Port};
+use crate::can::CanConfigurator;
 use crate::link::Link;
-use crate::stm32g474;
+
+quoring::transport::can::fdcan_port!(fdcan);
+
+fn fdcan_port(setup: Setup, node: usize, bus: &Bus) -> fdcan::Port {
+    let driver = CanConfigurator::new(Box::leak(Box::new(bus.clone())), node);
+    fdcan::Port::start(driver, Box::leak(Box::new(fdcan::queues())), setup.can_config(), 2_000_000)
+}
+
+#[test]
+fn the_port_for_fdcan_works_on_classic_can_and_with_29_bits() {
+    let setup = Setup { is_extended: true, ..CLASSIC };
+    let bench =
+        setup.start::<0>(move |node, bus| Link::new(setup.can(node, bus, fdcan_port(setup, node, bus)), Can::status));
+    assert_eq!(bench.frames_of_command(16, Role::Leader), 7.0);
+}
 
 #[test]
 fn the_port_of_the_stm32g474_runs_on_a_model_of_its_driver() {
     let setup = Setup { foreign: 30, ..FD };
-    assert_eq!(stm32g474::BUS, setup.can_config());
-    let bench = setup.start(move |node, bus| {
-        let driver = CanConfigurator::new(Box::leak(Box::new(bus.clone())), node);
-        setup.sealed_link(node, bus, stm32g474::Port::start(driver, Box::leak(Box::new((TxFdBuf, RxFdBuf)))))
-    });
+    let example = include_str!("../../examples/chips/stm32g474/src/main.rs");
+    assert_eq!(setup.can_config(), CanConfig::standard(0x680, 500_000).with_fd());
+    assert!(example.contains("CanConfig::standard(0x680, 500_000).with_fd()") && example.contains("BUS, 2_000_000)"));
+    let bench = setup.start(move |node, bus| setup.sealed_link(node, bus, fdcan_port(setup, node, bus)));
     bench.reboot_in_one_future();
     // As short as on the port of the model, so the frames switch to the faster bit rate.
     let (frames, share) = bench.idle();

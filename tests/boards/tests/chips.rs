@@ -16,7 +16,7 @@ fn examples() -> Vec<PathBuf> {
 /// covers: F1
 #[test]
 fn an_example_is_one_short_file_and_needs_no_private_crate() {
-    assert_eq!(examples().len(), 6);
+    assert_eq!(examples().len(), 7);
     for example in examples() {
         let name = example.display();
         assert_eq!(fs::read_dir(example.join("src")).unwrap().count(), 1, "{name} is one file");

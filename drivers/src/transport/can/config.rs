@@ -58,14 +58,32 @@ impl CanConfig {
         Self { is_fd: true, ..self }
     }
 
-    pub(super) fn is_valid(&self) -> bool {
-        self.first.is_multiple_of(IDENTIFIERS) && id(self.first, self.is_extended).is_some() && self.bit_rate > 0
+    /// Returns the first identifier of the cluster.
+    #[must_use]
+    pub const fn first_id(&self) -> u32 {
+        self.first
     }
 
-    /// Returns the first identifier, and whether it has 29 bits.
-    #[cfg(all(feature = "socketcan", target_os = "linux"))]
-    pub(super) const fn first(&self) -> (u32, bool) {
-        (self.first, self.is_extended)
+    /// Returns whether the identifiers have 29 bits.
+    #[must_use]
+    pub const fn is_extended(&self) -> bool {
+        self.is_extended
+    }
+
+    /// Returns whether the frames are those of CAN FD.
+    #[must_use]
+    pub const fn is_fd(&self) -> bool {
+        self.is_fd
+    }
+
+    /// Returns the nominal bit rate in bit/s.
+    #[must_use]
+    pub const fn bit_rate(&self) -> u32 {
+        self.bit_rate
+    }
+
+    pub(super) fn is_valid(&self) -> bool {
+        self.first.is_multiple_of(IDENTIFIERS) && id(self.first, self.is_extended).is_some() && self.bit_rate > 0
     }
 
     /// Returns the largest number of bytes in a frame.

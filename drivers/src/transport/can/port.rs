@@ -6,8 +6,8 @@ use embedded_can::Id;
 
 use crate::transport::fill;
 
-/// The driver of a CAN controller. [The guide](crate::guide::can#drivers) has adapters for common
-/// ones.
+/// The driver of a CAN controller. [The guide](crate::guide::can#drivers) names the ports for
+/// common ones.
 ///
 /// # Contract
 /// 1. **In order**: frames with the same identifier leave in the order in which they were taken.

@@ -36,8 +36,7 @@ impl SocketCan {
     /// There is no such interface, or the system has no SocketCAN.
     pub fn open(interface: &str, bus: CanConfig) -> io::Result<Self> {
         let socket = CanFdSocket::open(interface)?;
-        let (first, is_extended) = bus.first();
-        let id = if is_extended { first | CAN_EFF_FLAG } else { first };
+        let id = bus.first_id() | if bus.is_extended() { CAN_EFF_FLAG } else { 0 };
         socket.set_filters(&[(id, CanConfig::MASK | CAN_EFF_FLAG | CAN_RTR_FLAG)])?;
         socket.set_error_filter(STATE_CHANGES)?;
         Self::new(socket, bus)
@@ -52,7 +51,7 @@ impl SocketCan {
     }
 
     fn new(socket: CanFdSocket, bus: CanConfig) -> io::Result<Self> {
-        Ok(Self { socket: Async::new(socket)?, is_fd: bus.frame_size() > 8, state: BusState::Active })
+        Ok(Self { socket: Async::new(socket)?, is_fd: bus.is_fd(), state: BusState::Active })
     }
 
     fn handle_error(&mut self, error: &socketcan::CanError) {

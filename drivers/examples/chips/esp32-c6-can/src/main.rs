@@ -8,19 +8,17 @@
 #![no_std]
 #![no_main]
 
-mod can;
-
 use embassy_executor::Spawner;
 use embassy_futures::join::{join, join4};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex as Mutex;
 use esp_backtrace as _;
 use esp_hal::gpio::{Input, InputConfig, Level, Output, Pull};
-use esp_hal::twai::{TwaiConfiguration, TwaiMode};
+use esp_hal::twai::{BaudRate, TwaiConfiguration, TwaiMode, filter::SingleStandardFilter};
 use esp_hal::{efuse, rng::Rng, timer::timg::TimerGroup};
 use esp_storage::FlashStorage;
 use quoring::clock::{OnBoard, embassy::EmbassyClock};
 use quoring::store::nor::{NorLog, Partition};
-use quoring::transport::can::{Can, CanBuffers, SealedCan};
+use quoring::transport::can::{Can, CanBuffers, CanConfig, SealedCan};
 use quoring::transport::sealed::SipMac;
 use quoring::{ByteState, ClusterId, Config, NodeId, NodeSet, Platform, Resources, Response, resources};
 use static_cell::StaticCell;
@@ -29,13 +27,16 @@ const NODES: usize = 3;
 const FRAME: usize = 256; // bytes of the largest message between nodes
 const KEY: [u8; 16] = *include_bytes!("../cluster.key"); // `build.rs` has created it
 const CLUSTER: ClusterId = ClusterId::derive(include_bytes!("../cluster.id"));
+const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
+
+quoring::transport::can::twai_port!(twai);
 
 struct Board;
 impl Platform for Board {
     type Mutex = Mutex;
     // The last 16 of 1024 pages: 12 for the log, 4 for snapshots: 2.3 years at 1 command/s.
     type Store = NorLog<Partition<FlashStorage<'static>, 0x3F_0000, 0x1_0000>, 12, 4, FRAME>;
-    type Transport = SealedCan<'static, Mutex, can::Port, Self::Clock, { NODES - 1 }>;
+    type Transport = SealedCan<'static, Mutex, twai::Port, Self::Clock, { NODES - 1 }>;
     type Clock = OnBoard<EmbassyClock>;
 }
 
@@ -55,14 +56,17 @@ async fn main(_spawner: Spawner) {
     let pull_up = InputConfig::default().with_pull(Pull::Up);
     let straps = [Input::new(p.GPIO2, pull_up).is_low(), Input::new(p.GPIO3, pull_up).is_low()];
     let id = NodeId::new(u8::from(straps[0]) + 2 * u8::from(straps[1])).unwrap();
-    let port = can::Port::start(TwaiConfiguration::new(p.TWAI0, p.GPIO4, p.GPIO5, can::BIT_RATE, TwaiMode::Normal));
+    let mut can = TwaiConfiguration::new(p.TWAI0, p.GPIO4, p.GPIO5, BaudRate::B250K, TwaiMode::Normal);
+    // The data frames from 0x680 to 0x69F.
+    can.set_filter(const { SingleStandardFilter::new(b"110100xxxxx", b"0", [b"xxxxxxxx"; 2]) });
+    let port = twai::Port::start(can);
     let uid = efuse::base_mac_address();
     let clock = OnBoard::new(EmbassyClock, uid.as_bytes(), Rng::new().random().into());
     let store = NorLog::open_partition(FlashStorage::new(p.FLASH), CLUSTER, id).unwrap();
     static MEMORY: StaticCell<resources!(Board, nodes: NODES, frame: FRAME)> = StaticCell::new();
     let config = Config::new(id, CLUSTER, NodeSet::first(NODES as u32));
     static BUFFERS: StaticCell<CanBuffers<FRAME, { NODES - 1 }>> = StaticCell::new();
-    let link = Can::new(port, clock, &config, can::BUS, BUFFERS.init_with(CanBuffers::new)).unwrap();
+    let link = Can::new(port, clock, &config, BUS, BUFFERS.init_with(CanBuffers::new)).unwrap();
     let link = SealedCan::new(link, clock, &config, SipMac, KEY).unwrap();
     let started = quoring::new(config, store, link, clock, MEMORY.init_with(Resources::new)).await;
     let (node, mut committed, runner) = started.unwrap();

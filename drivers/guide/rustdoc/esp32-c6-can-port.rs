@@ -1,1 +1,0 @@
-../../examples/chips/esp32-c6-can/src/can.rs

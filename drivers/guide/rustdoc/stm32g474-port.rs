@@ -1,1 +1,0 @@
-../../examples/chips/stm32g474/src/can.rs

@@ -1,0 +1,105 @@
+//! A port on the FDCAN controllers of STM32 chips. It is a macro, because only a program can depend
+//! on the driver of its chip.
+
+/// Defines a module with a [`CanPort`](crate::transport::can::CanPort) on an FDCAN controller of
+/// `embassy-stm32` 0.6, for CAN and CAN FD.
+///
+/// ```ignore
+/// quoring::transport::can::fdcan_port!(fdcan);
+///
+/// static QUEUES: StaticCell<fdcan::Queues> = StaticCell::new();
+/// let can = CanConfigurator::new(p.FDCAN1, p.PA11, p.PA12, Irqs);
+/// let port = fdcan::Port::start(can, QUEUES.init_with(fdcan::queues), BUS, 2_000_000);
+/// ```
+///
+/// `start` sets the order of frames, the filter and the bit rates. Its last argument is the bit
+/// rate for the data of CAN FD. The program must give the controller a clock from which the driver
+/// can derive these rates, or the driver panics.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __fdcan_port {
+    ($module:ident) => {
+        mod $module {
+            use ::core::task::{Context, Poll, ready};
+
+            use ::embassy_stm32::can::config::{GlobalFilter, TxBufferMode};
+            use ::embassy_stm32::can::enums::BusErrorMode;
+            use ::embassy_stm32::can::filter::{Action, ExtendedFilterSlot, Filter, FilterType, StandardFilterSlot};
+            use ::embassy_stm32::can::frame::{FdFrame, Header};
+            use ::embassy_stm32::can::{BufferedCanFd, CanConfigurator, RxFdBuf, TxFdBuf};
+            use $crate::transport::can::{BusState, CanConfig, CanFrame, CanPort};
+
+            /// The driver's queues of frames.
+            pub type Queues = (TxFdBuf<2>, RxFdBuf<16>);
+
+            /// Returns empty queues.
+            pub fn queues() -> Queues {
+                (TxFdBuf::new(), RxFdBuf::new())
+            }
+
+            /// The port on an FDCAN controller.
+            pub struct Port {
+                can: BufferedCanFd<'static, 2, 16>,
+                is_fd: bool,
+            }
+
+            impl Port {
+                /// Configures the controller for a bus, and starts it.
+                pub fn start(
+                    mut can: CanConfigurator<'static>,
+                    (tx, rx): &'static mut Queues,
+                    bus: CanConfig,
+                    data_bit_rate: u32,
+                ) -> Self {
+                    // By default, frames overtake each other, and those of all devices arrive.
+                    let config = can.config().set_tx_buffer_mode(TxBufferMode::Fifo);
+                    can.set_config(config.set_global_filter(GlobalFilter::reject_all()));
+                    let (first, mask, action) = (bus.first_id(), CanConfig::MASK, Action::StoreInFifo0);
+                    if bus.is_extended() {
+                        let filter = FilterType::BitMask { filter: first, mask };
+                        can.properties().set_extended_filter(ExtendedFilterSlot::_0, Filter { filter, action });
+                    } else {
+                        let filter = FilterType::BitMask { filter: first as u16, mask: mask as u16 & 0x7FF };
+                        can.properties().set_standard_filter(StandardFilterSlot::_0, Filter { filter, action });
+                    }
+                    can.set_bitrate(bus.bit_rate());
+                    if bus.is_fd() {
+                        can.set_fd_data_bitrate(data_bit_rate, true);
+                    }
+                    Self { can: can.into_normal_mode().buffered_fd(tx, rx), is_fd: bus.is_fd() }
+                }
+            }
+
+            impl CanPort for Port {
+                fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
+                    let (id, len) = (frame.id(), frame.data().len() as u8);
+                    // Only the first header switches to the bit rate for data.
+                    let header =
+                        if self.is_fd { Header::new_fd(id, len, false, true) } else { Header::new(id, len, false) };
+                    let Ok(frame) = FdFrame::new(header, frame.data()) else { return Poll::Ready(()) };
+                    while self.can.writer().try_write(frame).is_err() {
+                        ready!(self.can.writer().poll_ready_to_send(cx));
+                    }
+                    Poll::Ready(())
+                }
+
+                fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<CanFrame> {
+                    loop {
+                        // The controllers repeat a frame after a bus error.
+                        if let Ok(envelope) = ready!(self.can.reader().poll_receive(cx)) {
+                            return Poll::Ready(CanFrame::new(*envelope.frame.id(), envelope.frame.data()));
+                        }
+                    }
+                }
+
+                fn state(&mut self) -> BusState {
+                    match self.can.properties().bus_error_mode() {
+                        BusErrorMode::ErrorActive => BusState::Active,
+                        BusErrorMode::ErrorPassive => BusState::Passive,
+                        BusErrorMode::BusOff => BusState::Off, // the driver recovers
+                    }
+                }
+            }
+        }
+    };
+}
