@@ -70,14 +70,12 @@ fn a_pair_with_a_witness_is_safe_in_all_schedules() {
     explore("two nodes that get a witness, and a command", Bounds { commands: 1, changes: 1, ..pair });
 }
 
-/// 1.8 million states and 8.6 million transitions, in about a minute.
 #[test]
 #[ignore = "takes minutes; for changes of recovery and of the witness"]
 fn a_pair_with_a_replaced_node_and_a_command_is_safe_in_all_schedules() {
     explore("three elections, a command and a replaced node", Bounds { last_term: 4, ..REPLACED_IN_PAIR });
 }
 
-/// 4.1 million states and 29 million transitions, in about 3 minutes.
 #[test]
 #[ignore = "takes minutes and 1 GB; for changes of members with a witness"]
 fn a_membership_change_of_a_pair_with_a_witness_is_safe_in_all_schedules() {
@@ -92,12 +90,10 @@ fn a_pair_with_a_witness_never_stops_for_good() {
     find_no_dead_end("a replaced node, which may be the witness", Bounds { replacements: 1, ..PAIR });
 }
 
-/// 442 thousand states and 2.1 million transitions, in half a minute.
-///
 /// Bug: a replaced node had the log of a later leader, which lost its last entry in a power cut. It
 /// did not conclude from its own log that nothing was lost with the witness's last vote.
 #[test]
-#[ignore = "takes a minute; for changes of recovery and of the witness"]
+#[ignore = "takes minutes; for changes of recovery and of the witness"]
 fn a_pair_with_a_witness_does_not_stop_after_a_power_cut() {
     find_no_dead_end("a replaced node and a power cut", Bounds { replacements: 1, crashes: 1, ..PAIR });
 }
@@ -109,9 +105,9 @@ fn find_no_dead_end(name: &str, bounds: Bounds) {
     assert!(coverage.is_complete && coverage.states > 10_000, "{name}: {coverage}");
 }
 
-/// 67 million states and 304 million transitions, in about 8 minutes.
+/// 105 million states and 467 million transitions.
 #[test]
-#[ignore = "takes minutes and 3 GB; for changes of elections and replication"]
+#[ignore = "takes 45 minutes and 8 GB; for changes of elections and replication"]
 fn a_delayed_frame_and_a_power_cut_are_safe_in_all_schedules() {
     explore(
         "two commands, a delayed frame and a power cut",
@@ -119,9 +115,8 @@ fn a_delayed_frame_and_a_power_cut_are_safe_in_all_schedules() {
     );
 }
 
-/// 3.6 million states and 18 million transitions, in about half a minute.
 #[test]
-#[ignore = "takes a minute; for changes of recovery"]
+#[ignore = "takes minutes; for changes of recovery"]
 fn a_replaced_node_and_a_command_are_safe_in_all_schedules() {
     explore("a command and a replaced node", Bounds { commands: 1, replacements: 1, ..TWO_TERMS });
 }
