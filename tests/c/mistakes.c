@@ -27,27 +27,27 @@ static void a_wrong_configuration_is_named(void)
     REFUSES(now_us = NULL, QUORING_E_CALLBACK);
     REFUSES(flash.erase = NULL, QUORING_E_CALLBACK);
     REFUSES(link.receive = NULL, QUORING_E_CALLBACK);
-    REFUSES(app.state = NULL, QUORING_E_CALLBACK);
-    REFUSES(app.state_size = 0, QUORING_E_CALLBACK);
+    REFUSES(app.state = NULL, QUORING_E_STATE);
+    REFUSES(app.state_size = 0, QUORING_E_STATE);
     REFUSES(chip_id = NULL, QUORING_E_ARGUMENT);
     REFUSES(id = 3, QUORING_E_NODES);
     REFUSES(nodes = 0, QUORING_E_NODES);
     REFUSES(nodes = 9, QUORING_E_NODES);
     REFUSES(first_voters = 9, QUORING_E_NODES);
-    REFUSES(frame = 250, QUORING_E_SIZES);
-    REFUSES(parallel = 5, QUORING_E_SIZES);
-    REFUSES(sessions = 2, QUORING_E_SIZES);
-    REFUSES(frames_in_flight = 17, QUORING_E_SIZES);
+    REFUSES(frame = 250, QUORING_E_FRAME);
+    REFUSES(parallel = 5, QUORING_E_PARALLEL);
+    REFUSES(sessions = 2, QUORING_E_SESSIONS);
+    REFUSES(frames_in_flight = 17, QUORING_E_FRAME);
     REFUSES(heartbeat_us = SECOND, QUORING_E_TIMEOUTS);
     REFUSES(lease_drift_ppm = 100000, QUORING_E_TIMEOUTS);
     /* Milliseconds in place of microseconds: no cluster would ever keep a leader. */
     REFUSES(election_timeout_us = 500, QUORING_E_TIMEOUTS);
-    REFUSES(flash.word_size = 0, QUORING_E_GEOMETRY);
-    REFUSES(flash.word_size = 64, QUORING_E_GEOMETRY);
-    REFUSES(flash.page_size = 0, QUORING_E_GEOMETRY);
-    REFUSES(flash.page_size = 256, QUORING_E_GEOMETRY);
-    REFUSES(flash.log_pages = 2, QUORING_E_GEOMETRY);
-    REFUSES(flash.snapshot_pages = 0, QUORING_E_GEOMETRY);
+    REFUSES(flash.word_size = 0, QUORING_E_WORD);
+    REFUSES(flash.word_size = 64, QUORING_E_WORD);
+    REFUSES(flash.page_size = 0, QUORING_E_PAGE);
+    REFUSES(flash.page_size = 256, QUORING_E_PAGE);
+    REFUSES(flash.log_pages = 2, QUORING_E_LOG_SPACE);
+    REFUSES(flash.snapshot_pages = 0, QUORING_E_SNAPSHOT_SPACE);
     REFUSES(app.state_size = 2000, QUORING_E_SNAPSHOT_SPACE);
     REFUSES(frame = 512, QUORING_E_MEMORY);
     EXPECT(quoring_start(&started, (char *)more + 4, sizeof more - 4, &boards[0].config), QUORING_E_MEMORY);
@@ -76,6 +76,42 @@ static void a_wrong_flash_is_named_and_left_as_it_is(void)
     EXPECT(quoring_format(memory, sizeof memory, &boards[0].config), QUORING_OK);
     EXPECT(power_on(&boards[0]), QUORING_OK);
     CHECK(agreed_state().applied == 3);
+}
+
+static void expect_cause(board_t *board, const char *cause)
+{
+    char text[256];
+    run(10 * SECOND);
+    EXPECT(quoring_waits_for(board->node, text, sizeof text), QUORING_OK);
+    if (!strstr(text, cause)) fail(__FILE__, __LINE__, text);
+}
+
+static void a_setting_that_differs_between_nodes_is_named(void)
+{
+    static const uint8_t other_key[16] = {9, 9, 1}, command[170];
+    board_t *leader, *follower;
+    new_world(9, 3);
+    CONFIGURE(key, KEY);
+    boards[2].config.key = other_key;
+    power_on_all();
+    expect_cause(&boards[0], "another key");
+
+    new_world(9, 3);
+    boards[2].config.cluster = 8;
+    power_on_all();
+    expect_cause(&boards[0], "another `cluster`");
+
+    new_world(9, 3);
+    boards[2].config.nodes = 4;
+    power_on_all();
+    expect_cause(&boards[0], "other `nodes`");
+
+    follower = other_than(leader = new_cluster(9));
+    follower->config.frame = 128;
+    EXPECT(power_on(follower), QUORING_OK);
+    EXPECT(await_result(leader, quoring_submit(leader->node, command, sizeof command)), QUORING_OK);
+    run_commands(leader, 1);
+    expect_cause(leader, "the same `frame`");
 }
 
 /* Checks that a board stops for this reason, and says so everywhere. */
@@ -196,6 +232,7 @@ int main(void)
 {
     a_wrong_configuration_is_named();
     a_wrong_flash_is_named_and_left_as_it_is();
+    a_setting_that_differs_between_nodes_is_named();
     a_failed_flash_ends_all_requests();
     a_clock_that_wraps_stops_the_node();
     a_second_board_with_the_same_id_stops();

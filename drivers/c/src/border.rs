@@ -205,13 +205,8 @@ impl RawConfig {
         let (flash, link, app) = (&self.flash.functions, &self.link.functions, &self.app.functions);
         let has_flash = flash.read.is_some() && flash.write.is_some();
         let can_erase = flash.erase.is_some() || self.flash.overwrites != 0;
-        let has_state = match (app.save, app.restore) {
-            (Some(_), Some(_)) => app.state.is_null(),
-            (None, None) => !app.state.is_null() && app.state_size > 0,
-            _ => false,
-        };
         let has_link = link.send.is_some() && link.receive.is_some();
-        has_flash && can_erase && has_link && app.apply.is_some() && has_state && self.clock.now.0.is_some()
+        has_flash && can_erase && has_link && app.apply.is_some() && self.clock.now.0.is_some()
     }
 }
 
@@ -250,6 +245,15 @@ impl RawLink {
 }
 
 impl RawApp {
+    /// Returns whether there is exactly one way to copy the state.
+    pub const fn has_state(&self) -> bool {
+        match (self.functions.save, self.functions.restore) {
+            (Some(_), Some(_)) => self.functions.state.is_null(),
+            (None, None) => self.state_size() > 0,
+            _ => false,
+        }
+    }
+
     /// Returns the size of a state in one piece; 0 if the caller copies it.
     pub const fn state_size(&self) -> usize {
         if self.functions.state.is_null() { 0 } else { self.functions.state_size }

@@ -2,7 +2,7 @@
 
 use core::ffi::CStr;
 
-use quoring::store::paged::Error as LogError;
+use quoring::store::paged::{Error as LogError, LayoutError};
 use quoring::{ConfigError, Halt, MembersError, Refused, StartError, TransferError};
 
 /// A result of a function or of a callback, or the number of a request.
@@ -50,24 +50,26 @@ codes! {
 
     E_VERSION = -20: c"set `size` to sizeof(quoring_config_t), and use the header that came with the library",
     E_MEMORY = -21: c"the memory must be aligned to 8 bytes, and as large as quoring_memory() says",
-    E_CALLBACK = -22:
-        c"set now_us; read, write, erase; send, receive; apply; and either state and state_size, or save and restore",
-    E_NODES = -23:
-        c"`nodes` must be 1 to 8, and above `id` and all `first_voters`; other nodes need a library with `members`",
-    E_SIZES = -24:
-        c"`frame` must be a multiple of 16 from 128 to 4096, `requests` at most 32, `parallel` at most 8 and \
-          `requests`, `frames_in_flight` at most 16, and `sessions` from `parallel` + `nodes` - 1 to 1000",
-    E_TIMEOUTS = -25:
+    E_CALLBACK = -22: c"set `now_us`, `read`, `write`, `send`, `receive` and `apply`, and `erase` or `overwrites`",
+    E_STATE = -23: c"in `app`, set either `state` and `state_size`, or `save` and `restore`",
+    E_NODES = -24:
+        c"`nodes` must be 1 to 8, and `id` and `first_voters` below it; `first_voters` needs the option QUORING_MEMBERS",
+    E_FRAME = -25: c"`frame` must be a multiple of 16 from 128 to 4096, and `frames_in_flight` at most 16",
+    E_PARALLEL = -26: c"`requests` must be at most 32, and `parallel` at most 8 and at most `requests`",
+    E_SESSIONS = -27: c"`sessions` must be the same on all nodes, at least the sum of their `parallel`, and at most 1000",
+    E_TIMEOUTS = -28:
         c"`election_timeout_us` must be above 5000 microseconds, `heartbeat_us` at most a third of it, and \
           `lease_drift_ppm` below 100000",
-    E_KEY = -26: c"`key` must be 16 random bytes, and needs a library with the feature `key`",
-    E_GEOMETRY = -27:
-        c"the flash needs words of a power of two up to 32 bytes, pages of a multiple of that and of 16 with space \
-          for two frames, 3 or more `log_pages`, 1 or more `snapshot_pages`, and less than 4 GiB",
-    E_SNAPSHOT_SPACE = -28:
+    E_KEY = -29: c"`key` must be 16 random bytes, and needs a library with the option QUORING_KEY",
+    E_WORD = -30: c"`word_size` must be 1, 2, 4, 8, 16 or 32",
+    E_PAGE = -31: c"`page_size` must be a multiple of 16 and of `word_size`, from about three frames to 1 MiB",
+    E_LOG_SPACE = -32: c"`log_pages` must be 3 or more, hold several frames, and end below 4 GiB",
+    E_SNAPSHOT_SPACE = -33:
         c"the state and 57 bytes for each session do not fit into a snapshot: raise `snapshot_pages`",
 
-    E_FLASH = -40: c"the flash failed, or does not return what was written: check it, and start again",
+    E_FLASH = -40:
+        c"the flash failed, or does not return what was written: check it, and that it has `log_pages` + 2 * \
+          `snapshot_pages` pages",
     E_NOT_BLANK = -41: c"the flash holds other data: give the log an area of its own, or call quoring_format()",
     E_OTHER_NODE = -42: c"the log belongs to another `id` or `cluster`: use those, or call quoring_format()",
     E_OTHER_BOARD = -43:
@@ -80,11 +82,10 @@ codes! {
     E_CONFLICT = -48:
         c"the leader has another committed entry: one of the two runs from an old copy; call quoring_format() there",
     E_DUPLICATE_ID = -49: c"another node has the same `id`: give this one its own, and call quoring_format()",
-    E_SESSIONS = -50: c"the cluster keeps more sessions: set `sessions` as on the other nodes; the log is intact",
-    E_CLOCK = -51: c"the clock went back: extend `now_us` to 64 bits, and start again; the log is intact",
-    E_RESTORE = -52:
+    E_CLOCK = -50: c"the clock went back: extend `now_us` to 64 bits, and start again; the log is intact",
+    E_RESTORE = -51:
         c"the snapshot is larger than `state_size`, or `restore` refused it: install the firmware of the other nodes",
-    E_NO_LOG = -53: c"this node has no log to continue: choose another one, or start this one once first",
+    E_NO_LOG = -52: c"this node has no log to continue: choose another one, or start this one once first",
 }
 
 impl Code {
@@ -159,8 +160,18 @@ impl From<ConfigError> for Code {
             ConfigError::UnknownId | ConfigError::Peers => Self::E_NODES,
             ConfigError::Timeouts | ConfigError::TimeoutTooLong | ConfigError::LeaseDrift => Self::E_TIMEOUTS,
             ConfigError::Members { .. } => Self::E_OTHER_CONFIG,
-            ConfigError::LogTooSmall | ConfigError::RecordTooSmall => Self::E_GEOMETRY,
-            _ => Self::E_SIZES,
+            ConfigError::LogTooSmall => Self::E_LOG_SPACE,
+            _ => Self::E_FRAME,
+        }
+    }
+}
+
+impl From<LayoutError> for Code {
+    fn from(error: LayoutError) -> Self {
+        match error {
+            LayoutError::WordSize(_) => Self::E_WORD,
+            LayoutError::PageSize(_) | LayoutError::PageTooSmall(_) => Self::E_PAGE,
+            _ => Self::E_LOG_SPACE,
         }
     }
 }

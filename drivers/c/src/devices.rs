@@ -49,11 +49,11 @@ pub fn store(settings: &Settings<'_>, scheduler: &'static Scheduler, buffers: Sl
     let (raw, config) = (settings.raw.flash, &settings.config);
     // Without snapshots, the log would fill up for good.
     if raw.snapshot_pages == 0 {
-        return Err(Code::E_GEOMETRY);
+        return Err(Code::E_SNAPSHOT_SPACE);
     }
     let owner = Owner { cluster: config.cluster, node: config.id };
     let layout = Layout { log_pages: raw.log_pages, snapshot_pages: raw.snapshot_pages };
-    let log = buffers.into_log(Flash { raw, scheduler }, owner, layout).map_err(|_| Code::E_GEOMETRY)?;
+    let log = buffers.into_log(Flash { raw, scheduler }, owner, layout)?;
     let is_file = raw.overwrites != 0 && raw.writes_in_order == 0;
     Ok(log.with_salt(if is_file { settings.raw.random as u32 } else { 0 }))
 }

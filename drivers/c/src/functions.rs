@@ -10,7 +10,7 @@ use crate::arena::Arena;
 use crate::border::{Given, Handle, In, Out};
 use crate::code::Code;
 use crate::config::RawConfig;
-use crate::reports::{EVENT_TEXTS, NO_NODE, RawCounter, RawEvent, RawPeer, RawStatus};
+use crate::reports::{EVENT_TEXTS, NO_NODE, RawCounter, RawEvent, RawPeer, RawStatus, likely_cause};
 use crate::requests::Request;
 use crate::settings::Settings;
 use crate::start::{self, open_store};
@@ -149,7 +149,8 @@ pub fn waits_for(node: Handle, text: Out<u8>, size: usize) -> Result<(), Code> {
             text.append(b"has stopped: ")?;
             return text.append(node.halt.get().text().to_bytes());
         }
-        node.raft.waits_for().map_or(Ok(()), |wait| write!(text, "{wait}")).map_err(|_| Code::E_ARGUMENT)
+        let Some(wait) = node.raft.waits_for() else { return Ok(()) };
+        write!(text, "{wait}{}", likely_cause(node, wait)).map_err(|_| Code::E_ARGUMENT)
     })
 }
 

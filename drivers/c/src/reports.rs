@@ -2,7 +2,7 @@
 
 use core::ffi::CStr;
 
-use quoring::{Event, NodeId, NodeSet, PeerStatus, Role};
+use quoring::{Event, NodeId, NodeSet, PeerStatus, Role, Wait};
 
 use crate::code::Code;
 use crate::node::CNode;
@@ -161,5 +161,24 @@ impl RawCounter {
         let places = counter.name.iter_mut().rev().skip(1).rev();
         places.zip(prefix.bytes().chain(name.bytes())).for_each(|(to, from)| *to = from);
         Some(counter)
+    }
+}
+
+/// Returns the end of the sentence about a wait: the setting that probably differs between nodes.
+pub fn likely_cause(node: &CNode, wait: Wait) -> &'static str {
+    match wait {
+        // A node drops frames that are longer than its own, and so never gets a large command.
+        Wait::Followers { .. } => return "; if this lasts, check that all nodes have the same `frame`",
+        Wait::NewCluster { .. } | Wait::Responses { .. } | Wait::Leader { .. } | Wait::Members { .. } => {}
+        _ => return "",
+    }
+    #[cfg(feature = "key")]
+    if node.raft.transport().counts().is_some_and(|counts| counts.unknown_key > 0 || counts.unsealed > 0) {
+        return "; it has refused frames with another key or with none";
+    }
+    match node.raft.refusals() {
+        refusals if refusals.voters > 0 => "; it has refused frames with other `nodes` or `first_voters`",
+        refusals if refusals.cluster > 0 => "; it has refused frames of another `cluster`",
+        _ => "",
     }
 }

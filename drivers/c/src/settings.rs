@@ -28,21 +28,16 @@ pub struct Settings<'c> {
 impl<'c> Settings<'c> {
     /// Checks all that decides how much memory a node takes. The start checks the rest.
     pub fn new(raw: &'c RawConfig) -> Result<Self, Code> {
-        if !raw.has_callbacks() {
-            return Err(Code::E_CALLBACK);
-        }
-        if !raw.key.is_null() && !cfg!(feature = "key") {
-            return Err(Code::E_KEY);
-        }
+        require(raw.has_callbacks(), Code::E_CALLBACK)?;
+        require(raw.app.has_state(), Code::E_STATE)?;
+        require(raw.key.is_null() || cfg!(feature = "key"), Code::E_KEY)?;
         let config = config(raw)?;
         let (frame, sessions) = (or(raw.frame, 256), or(raw.sessions, 8));
         let (requests, parallel, peers) = (or(raw.requests, 4), or(raw.parallel, 1), usize::from(raw.nodes) - 1);
-        let fits_frame = (128..=4096).contains(&frame) && frame.is_multiple_of(16);
+        require((128..=4096).contains(&frame) && frame.is_multiple_of(16), Code::E_FRAME)?;
+        require(requests <= 32 && parallel <= requests.min(MAX_PARALLEL), Code::E_PARALLEL)?;
         // With fewer sessions, the nodes would end each other's sessions all the time.
-        let fits_sessions = (peers + parallel..=1000).contains(&sessions);
-        if !fits_frame || !fits_sessions || requests > 32 || parallel > requests.min(MAX_PARALLEL) {
-            return Err(Code::E_SIZES);
-        }
+        require((peers + parallel..=1000).contains(&sessions), Code::E_SESSIONS)?;
         // The node leaves space for a seal in each frame. Without a key, it gets this space on top,
         // so that its frames and commands are as large as those of a node in Rust.
         let unused_seal = if raw.key.is_null() { Link::TRAILER } else { 0 };
@@ -73,15 +68,11 @@ fn config(raw: &RawConfig) -> Result<Config, Code> {
     let id = NodeId::new(raw.id).filter(|_| is_valid).ok_or(Code::E_NODES)?;
     let all = NodeSet::first(raw.nodes.into());
     let voters = if raw.first_voters == 0 { all } else { NodeSet::from_bits(raw.first_voters) };
-    if !voters.difference(all).is_empty() || voters != all && !cfg!(feature = "members") {
-        return Err(Code::E_NODES);
-    }
+    require(voters.difference(all).is_empty() && (voters == all || cfg!(feature = "members")), Code::E_NODES)?;
     let mut config = Config::new(id, ClusterId(raw.cluster), voters);
     config.spares = all.difference(voters);
     // Such a number is in milliseconds. No cluster would keep a leader with it.
-    if (1..=5000).contains(&raw.election_timeout_us) {
-        return Err(Code::E_TIMEOUTS);
-    }
+    require(!(1..=5000).contains(&raw.election_timeout_us), Code::E_TIMEOUTS)?;
     if raw.election_timeout_us != 0 {
         config.election_timeout = Duration(raw.election_timeout_us.into());
         config.heartbeat_interval = Duration((raw.election_timeout_us / 10).into());
@@ -95,6 +86,10 @@ fn config(raw: &RawConfig) -> Result<Config, Code> {
     config.max_in_flight = or(raw.frames_in_flight, config.max_in_flight);
     config.lease_drift = (raw.lease_drift_ppm != 0).then_some(raw.lease_drift_ppm);
     Ok(config)
+}
+
+const fn require(condition: bool, error: Code) -> Result<(), Code> {
+    if condition { Ok(()) } else { Err(error) }
 }
 
 /// Returns a number of the caller, or the default if it is 0.
