@@ -15,8 +15,8 @@ use super::{EraseFrom, Layout, LayoutError, Owner, PagedLog, Phase, Tail};
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
 {
-    /// Creates the log of `owner` on `medium`. Call [`recover`](LogStore::recover) before anything
-    /// else.
+    /// Creates the log of `owner` on `medium`. Call [`recover`](quoring_ports::LogStore::recover)
+    /// before anything else.
     ///
     /// # Errors
     /// See [`LayoutError`].
