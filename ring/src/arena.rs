@@ -4,7 +4,8 @@
 use crate::expected::Expected;
 use crate::position::{ALIGN, Position, UNIT};
 use crate::record::{HEADER, Header, size_in};
-use crate::sync::{AtomicUsize, Ordering::Relaxed};
+use crate::ring::IS_HOST;
+use crate::sync::{Ordering::Relaxed, Word};
 
 /// The size of a machine word in bytes.
 const WORD: usize = size_of::<usize>();
@@ -12,13 +13,13 @@ const WORD: usize = size_of::<usize>();
 pub(crate) const WORDS: usize = UNIT / WORD;
 
 /// Eight bytes of the arena.
-pub(crate) type Unit = [AtomicUsize; WORDS];
+pub(crate) type Unit = [Word; WORDS];
 
 /// Sixteen bytes of the arena. Records consist of whole blocks.
 type Block = [Unit; ALIGN / UNIT];
 
-/// The number of blocks that a host copies without a loop. On small targets, this would take flash.
-const GROUP: usize = 8;
+/// The number of blocks that a host copies in one round of a loop.
+const GROUP: usize = 16;
 
 /// A view of the whole arena, whose length is a power of two.
 #[derive(Clone, Copy)]
@@ -29,6 +30,11 @@ pub(crate) struct Arena<'r> {
 impl<'r> Arena<'r> {
     pub(crate) fn new(units: &'r [Unit]) -> Self {
         Self { blocks: units.as_chunks().0 }
+    }
+
+    /// Returns the length of the arena in bytes.
+    pub(crate) fn bytes(self) -> usize {
+        self.blocks.len() * ALIGN
     }
 
     /// Returns the length of the arena in units.
@@ -47,60 +53,33 @@ impl<'r> Arena<'r> {
         Header::from_units(load_unit(first), load_unit(second))
     }
 
-    /// Returns the size in bytes of the record at `at`.
-    pub(crate) fn record_size(self, at: Position) -> usize {
-        self.blocks.get(self.block(at)).expected().map_or(HEADER, |[_, second]| size_in(load_unit(second)))
+    /// Returns the low half of the index and the size in bytes of the record at `at`.
+    pub(crate) fn index_and_size(self, at: Position) -> (u32, usize) {
+        let unit = self.blocks.get(self.block(at)).expected().map_or(0, |[_, second]| load_unit(second));
+        (unit as u32, size_in(unit))
     }
 
     /// Copies the blocks at `at` to `to`, whose length is a multiple of the record alignment.
     /// Returns `false` without copying if they cross the end of the arena.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn load(self, at: Position, to: &mut [u8]) -> bool {
         let to = to.as_chunks_mut().0;
-        let Some(blocks) = self.window(at, to.len()) else {
+        let Some(Blocks(blocks)) = self.blocks(at, to.len() * ALIGN) else {
             return false;
         };
-        if cfg!(target_pointer_width = "64") && blocks.len() >= GROUP {
-            load_many(blocks, to);
-        } else {
-            load_blocks(blocks, to);
-        }
+        load(blocks, to);
         true
     }
 
-    /// Stores a record at `at`, padded with zeros. Its payload is `head` followed by `body`.
-    #[cfg_attr(target_pointer_width = "64", inline)]
-    pub(crate) fn store(self, at: Position, header: &Header, head: Option<&[u8; HEADER]>, body: &[u8]) {
-        let blocks = self.window(at, header.size() / ALIGN).expected().unwrap_or_default();
-        let Some((first, mut blocks)) = blocks.split_first().expected() else { return };
-        store_block(first, &header.encode());
-        if let (Some(head), Some((second, others))) = (head, blocks.split_first()) {
-            store_block(second, head);
-            blocks = others;
-        }
-        let (body, rest) = body.as_chunks();
-        let Some((blocks, last)) = blocks.split_at_checked(body.len()).expected() else { return };
-        store(blocks, body);
-        if let Some(last) = last.first() {
-            let mut padded = [0; ALIGN];
-            for (to, from) in padded.iter_mut().zip(rest) {
-                *to = *from;
-            }
-            store_block(last, &padded);
-        }
+    /// Returns the blocks of `bytes` bytes from `at` on, if they do not cross the end of the arena.
+    pub(crate) fn blocks(self, at: Position, bytes: usize) -> Option<Blocks<'r>> {
+        let first = self.block(at);
+        self.blocks.get(first..first + bytes / ALIGN).map(Blocks)
     }
 
-    /// Stores the bytes of a whole record or of a header at `at`.
-    #[cfg_attr(target_pointer_width = "64", inline)]
-    pub(crate) fn store_bytes(self, at: Position, bytes: &[u8]) {
-        let bytes = bytes.as_chunks().0;
-        if let Some(blocks) = self.window(at, bytes.len()).expected() {
-            store(blocks, bytes);
-        }
-    }
-
-    /// Returns `count` blocks from `at` on, if they do not cross the end of the arena.
-    fn window(self, at: Position, count: usize) -> Option<&'r [Block]> {
-        self.blocks.get(self.block(at)..)?.get(..count)
+    /// Returns blocks that the writer has taken for a record.
+    pub(crate) fn taken(self, at: Position, bytes: usize) -> Blocks<'r> {
+        self.blocks(at, bytes).expected().unwrap_or(Blocks(&[]))
     }
 
     fn block(self, at: Position) -> usize {
@@ -108,16 +87,85 @@ impl<'r> Arena<'r> {
     }
 }
 
-/// Stores `bytes` into as many blocks.
-#[cfg_attr(target_pointer_width = "64", inline)]
-fn store(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
-    if cfg!(target_pointer_width = "64") && blocks.len() >= GROUP {
-        store_many(blocks, bytes);
-    } else {
-        store_blocks(blocks, bytes);
+/// Successive blocks of the arena, for the writer to fill.
+#[derive(Clone, Copy)]
+pub(crate) struct Blocks<'r>(&'r [Block]);
+
+impl Blocks<'_> {
+    /// Stores a record, padded with zeros. Its payload is `head` followed by `body`. Returns the
+    /// blocks after it.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    pub(crate) fn store(self, header: &Header, head: Option<&[u8; HEADER]>, body: &[u8]) -> Option<Self> {
+        let (first, mut blocks) = self.0.split_first()?;
+        store_block(first, &header.encode());
+        if let Some(head) = head {
+            store_block(blocks.split_off_first()?, head);
+        }
+        let (body, rest) = body.as_chunks();
+        store(blocks.split_off(..body.len())?, body);
+        if !rest.is_empty() {
+            let mut padded = [0; ALIGN];
+            for (to, from) in padded.iter_mut().zip(rest) {
+                *to = *from;
+            }
+            store_block(blocks.split_off_first()?, &padded);
+        }
+        Some(Self(blocks))
+    }
+
+    /// Stores the bytes of whole records, or of a header.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    pub(crate) fn store_bytes(self, bytes: &[u8]) {
+        store(self.0, bytes.as_chunks().0);
     }
 }
 
+/// Loads as many blocks as `to` has. A host copies a few without a loop or a call.
+#[cfg_attr(target_pointer_width = "64", inline(always))]
+fn load(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
+    match blocks.len() {
+        _ if !IS_HOST => blocks.iter().zip(to).for_each(|(block, to)| load_block(block, to)),
+        1 => load_up_to::<1>(blocks, to),
+        2 => load_up_to::<2>(blocks, to),
+        3 => load_up_to::<3>(blocks, to),
+        4 => load_up_to::<4>(blocks, to),
+        5 => load_up_to::<5>(blocks, to),
+        _ if cfg!(quoring_one_thread) => load_words(blocks, to),
+        _ => load_many(blocks, to),
+    }
+}
+
+/// Stores `bytes` into as many blocks.
+#[cfg_attr(target_pointer_width = "64", inline(always))]
+fn store(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
+    match blocks.len() {
+        _ if !IS_HOST => blocks.iter().zip(bytes).for_each(|(block, bytes)| store_block(block, bytes)),
+        1 => store_up_to::<1>(blocks, bytes),
+        2 => store_up_to::<2>(blocks, bytes),
+        3 => store_up_to::<3>(blocks, bytes),
+        4 => store_up_to::<4>(blocks, bytes),
+        5 => store_up_to::<5>(blocks, bytes),
+        _ if cfg!(quoring_one_thread) => store_words(blocks, bytes),
+        _ => store_many(blocks, bytes),
+    }
+}
+
+/// Loads words that are not atomic. The compiler turns this into a call of `memcpy`.
+#[inline]
+fn load_words(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
+    for (word, to) in blocks.as_flattened().as_flattened().iter().zip(to.as_flattened_mut().as_chunks_mut().0) {
+        *to = word.load(Relaxed).to_le_bytes();
+    }
+}
+
+#[inline]
+fn store_words(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
+    for (word, bytes) in blocks.as_flattened().as_flattened().iter().zip(bytes.as_flattened().as_chunks().0) {
+        word.store(usize::from_le_bytes(*bytes), Relaxed);
+    }
+}
+
+#[cold] // So that the caller saves its registers only on this path.
 #[inline(never)]
 fn load_many(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
     // The compiler then knows that both have the same length.
@@ -125,36 +173,47 @@ fn load_many(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
     let (groups, rest) = blocks.as_chunks::<GROUP>();
     let (to_groups, to_rest) = to.as_chunks_mut::<GROUP>();
     for (group, to) in groups.iter().zip(to_groups) {
-        load_blocks(group, to);
+        load_up_to::<GROUP>(group, to);
     }
-    load_blocks(rest, to_rest);
+    load_up_to::<GROUP>(rest, to_rest);
 }
 
+#[cold]
 #[inline(never)]
 fn store_many(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
     let Some(blocks) = blocks.get(..bytes.len()).expected() else { return };
     let (groups, rest) = blocks.as_chunks::<GROUP>();
     let (byte_groups, rest_bytes) = bytes.as_chunks::<GROUP>();
     for (group, bytes) in groups.iter().zip(byte_groups) {
-        store_blocks(group, bytes);
+        store_up_to::<GROUP>(group, bytes);
     }
-    store_blocks(rest, rest_bytes);
+    store_up_to::<GROUP>(rest, rest_bytes);
 }
 
+/// Loads up to `N` blocks. The compiler unrolls the loop, because its length is fixed.
 #[inline(always)]
-fn load_blocks(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
-    for ([first, second], to) in blocks.iter().zip(to) {
-        if let ([to_first, to_second], []) = to.as_chunks_mut() {
-            *to_first = load_unit(first).to_le_bytes();
-            *to_second = load_unit(second).to_le_bytes();
+fn load_up_to<const N: usize>(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
+    for number in 0..N {
+        if let (Some(block), Some(to)) = (blocks.get(number), to.get_mut(number)) {
+            load_block(block, to);
         }
     }
 }
 
 #[inline(always)]
-fn store_blocks(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
-    for (block, bytes) in blocks.iter().zip(bytes) {
-        store_block(block, bytes);
+fn store_up_to<const N: usize>(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
+    for number in 0..N {
+        if let (Some(block), Some(bytes)) = (blocks.get(number), bytes.get(number)) {
+            store_block(block, bytes);
+        }
+    }
+}
+
+#[inline(always)]
+fn load_block([first, second]: &Block, to: &mut [u8; ALIGN]) {
+    if let ([to_first, to_second], []) = to.as_chunks_mut() {
+        *to_first = load_unit(first).to_le_bytes();
+        *to_second = load_unit(second).to_le_bytes();
     }
 }
 

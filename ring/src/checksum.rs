@@ -4,7 +4,8 @@
 mod x86_64;
 
 use crate::expected::Expected;
-use crate::record::{HEADER, Header, Record, RecordError};
+use crate::position::ALIGN;
+use crate::record::{HEADER, Header, Kind, Record, RecordError};
 
 /// The size in bytes of the checksum, the first field of a header.
 const SUM: usize = 4;
@@ -64,15 +65,13 @@ pub fn host_crc32c(crc: u32, bytes: &[u8]) -> u32 {
 }
 
 /// Continues the checksum `sum` with `bytes`. This calls `crc`, or inlines `host_crc32c` if `crc`
-/// is that function and the build enables the host's instructions. Use it for a few bytes whose
-/// number is known at compile time.
+/// is that function and the build enables the host's instructions.
 #[inline(always)]
 #[must_use]
 pub fn continue_crc32c(crc: Crc32c, sum: u32, bytes: &[u8]) -> u32 {
     #[cfg(all(feature = "std", target_arch = "x86_64", target_feature = "sse4.2"))]
-    if core::ptr::fn_addr_eq(crc, host_crc32c as Crc32c) {
-        return x86_64::crc32c(sum, bytes);
-    }
+    return x86_64::continue_with(crc, sum, bytes);
+    #[cfg(not(all(feature = "std", target_arch = "x86_64", target_feature = "sse4.2")))]
     crc(sum, bytes)
 }
 
@@ -101,18 +100,24 @@ impl Checksum {
     /// Returns the checksum for `header`, whose own `checksum` is ignored. `index_high` is the high
     /// half of the entry's index, and 0 for records without an index.
     #[must_use]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn of(&self, header: &Header, index_high: u32, payload: &[u8]) -> u32 {
-        let head = header.encode();
-        let (_, counted) = head.split_at(SUM);
-        (self.crc)(continue_crc32c(self.crc, self.start(index_high), counted), payload)
+        self.of_encoded(&header.encode(), index_high, payload)
+    }
+
+    /// Like [`of`](Self::of), for a header that is encoded already.
+    #[inline(always)]
+    pub(crate) fn of_encoded(&self, header: &[u8; HEADER], index_high: u32, payload: &[u8]) -> u32 {
+        let (_, counted) = header.split_at(SUM);
+        self.continued(self.continued(self.start(index_high), counted), payload)
     }
 
     /// Returns the checksum of a record whose payload is `head` followed by `body`.
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn of_parts(&self, header: &Header, index_high: u32, head: Option<&[u8; HEADER]>, body: &[u8]) -> u32 {
         match head {
             None => self.of(header, index_high, body),
-            Some(head) => (self.crc)(self.of(header, index_high, head), body),
+            Some(head) => self.continued(self.of(header, index_high, head), body),
         }
     }
 
@@ -121,7 +126,6 @@ impl Checksum {
     /// # Errors
     /// Any [`RecordError`]; [`UnknownKind`](RecordError::UnknownKind) also if the record is not an
     /// entry, or has another index.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     pub fn entry<'b>(&self, bytes: &'b [u8], index: u64) -> Result<Record<'b>, RecordError> {
         let header = Header::decode(bytes)?;
         if !header.is_entry_of(index) {
@@ -137,11 +141,32 @@ impl Checksum {
         self.verify(&record, (index >> 32) as u32).map(|()| record)
     }
 
+    /// Returns the checksum for indices with this high half, which then counts as 0.
+    pub(crate) const fn with_index_high(self, index_high: u32) -> Self {
+        Self { seed: self.start(index_high), ..self }
+    }
+
+    /// Returns the bytes after the first record, if that is an intact command of any kind with this
+    /// term and index.
+    #[inline(always)]
+    pub(crate) fn skip_command<'b>(&self, bytes: &'b [u8], term: u32, index: u32) -> Option<&'b [u8]> {
+        let (encoded, body) = bytes.split_first_chunk()?;
+        let header = Header::from_array(encoded)?;
+        let is_command = matches!(header.kind, Kind::Command | Kind::Session | Kind::Stream);
+        if !is_command || header.term != term || header.index_low != index {
+            return None;
+        }
+        let (payload, mut rest) = body.split_at_checked(header.len.into())?;
+        if !payload.len().is_multiple_of(ALIGN) {
+            rest = bytes.get(Record::parse(bytes).ok()?.bytes.len()..)?;
+        }
+        (self.of_encoded(encoded, 0, payload) == header.checksum).then_some(rest)
+    }
+
     /// Verifies the checksum of a received record.
     ///
     /// # Errors
     /// [`RecordError::BadChecksum`].
-    #[cfg_attr(target_pointer_width = "64", inline)]
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub fn verify(&self, record: &Record<'_>, index_high: u32) -> Result<(), RecordError> {
         let counted = record.bytes.get(SUM..HEADER + usize::from(record.header.len)).expected().unwrap_or_default();
@@ -150,6 +175,11 @@ impl Checksum {
         } else {
             Err(RecordError::BadChecksum)
         }
+    }
+
+    #[inline(always)]
+    fn continued(&self, sum: u32, bytes: &[u8]) -> u32 {
+        continue_crc32c(self.crc, sum, bytes)
     }
 
     /// Returns the start value. The factor is odd, so different high halves give different values.

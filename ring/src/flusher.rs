@@ -44,19 +44,17 @@ impl<'r> Flusher<'r> {
     /// A buffer of [`record_limit`](crate::Writer::record_limit) bytes takes any record. A second
     /// call before [`publish`](Self::publish) copies the same records again.
     #[must_use]
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn gather(&self, buf: &mut [u8]) -> Batch {
         let accepted = self.ring.marks.accepted();
         let pending = accepted.since(self.flushed);
+        let bytes = pending as usize * UNIT;
         // A pad record fills the arena up to its end. If the range does not cross that end, it
         // contains no pad.
-        match buf.get_mut(..pending as usize * UNIT) {
-            Some(all) if pending <= self.ring.arena.units_to_end(self.flushed) => {
-                self.load(self.flushed, all);
-                Batch { bytes: all.len(), end: accepted }
-            }
-            _ => self.gather_some(accepted, buf),
+        if buf.get_mut(..bytes).is_some_and(|all| self.ring.arena.load(self.flushed, all)) {
+            return Batch { bytes, end: accepted };
         }
+        self.gather_some(accepted, buf)
     }
 
     /// Copies as many records as fit, without the pad record.
@@ -68,19 +66,14 @@ impl<'r> Flusher<'r> {
             let done = batch;
             self.measure(&mut batch, accepted, wrap, buf.len());
             if let Some(to) = buf.get_mut(done.bytes..batch.bytes).expected() {
-                self.load(done.end, to);
+                let is_loaded = self.ring.arena.load(done.end, to);
+                debug_assert!(is_loaded, "a record crosses the end of the arena");
             }
             if batch.end != wrap {
                 break;
             }
         }
         batch
-    }
-
-    /// Copies records that do not cross the end of the arena.
-    fn load(&self, at: Position, to: &mut [u8]) {
-        let is_loaded = self.ring.arena.load(at, to);
-        debug_assert!(is_loaded, "a record crosses the end of the arena");
     }
 
     /// Returns whether records are waiting to be flushed.

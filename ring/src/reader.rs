@@ -3,7 +3,7 @@
 use crate::expected::Expected;
 use crate::position::{Position, UNIT};
 use crate::record::Header;
-use crate::ring::Ring;
+use crate::ring::{IS_HOST, Ring};
 use crate::sync::{Ordering::Acquire, Step, acquire, fence};
 use crate::watermark::extend;
 use crate::writer::Span;
@@ -80,7 +80,33 @@ impl<'r> Reader<'r> {
     ///
     /// # Errors
     /// Any [`CopyError`], about the first entry.
+    #[cfg_attr(target_pointer_width = "64", inline)]
     pub fn copy_durable(&self, first: u64, last: u64, buf: &mut [u8]) -> Result<Span, CopyError> {
+        match IS_HOST.then(|| self.copy_all(first, last, buf)).flatten() {
+            Some(span) => Ok(span),
+            None => self.copy_some(first, last, buf),
+        }
+    }
+
+    /// Copies the entries from `first` to `last`, if all of them are durable, are in one piece, and
+    /// fit into `buf`.
+    #[inline(always)]
+    fn copy_all(self, first: u64, last: u64, buf: &mut [u8]) -> Option<Span> {
+        let (start, mut bytes) = self.ring.locate(first)?;
+        let mut last_start = start;
+        if last != first {
+            (last_start, bytes) = self.ring.locate(last).filter(|_| self.ring.is_unbroken(first))?;
+            bytes += last_start.since(start) as usize * UNIT;
+        }
+        // A record that begins before `flushed` is durable as a whole.
+        let buf = buf.get_mut(..bytes).filter(|_| last_start.precedes(self.flushed()))?;
+        self.copy_span(start, buf).ok()?;
+        Some(Span { start, count: last.checked_sub(first)? as u32 + 1, bytes: buf.len() })
+    }
+
+    /// Copies as many entries as [`copy_durable`](Self::copy_durable) can.
+    #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
+    fn copy_some(&self, first: u64, last: u64, buf: &mut [u8]) -> Result<Span, CopyError> {
         let start = self.ring.find(first, acquire(Step::Find)).ok_or(CopyError::Gone)?;
         // The slot may belong to a later entry. If not, the slots of the next records are right
         // too.
@@ -92,11 +118,7 @@ impl<'r> Reader<'r> {
             return Ok(Span { start, count: 0, bytes: 0 });
         }
         let limit = buf.len().min(flushed.since(start) as usize * UNIT);
-        let end = || match last {
-            _ if last == first => Some(start.advanced((header.size() / UNIT) as u32)),
-            _ => self.ring.end_of(last),
-        };
-        let span = self.ring.span(start, end, first, last, limit);
+        let span = self.ring.measure(start, first, last, limit);
         self.copy_span(start, buf.get_mut(..span.bytes).expected().unwrap_or_default())?;
         match span.count {
             0 if header.size() > buf.len() => Err(CopyError::TooSmall(header.size())),
@@ -111,6 +133,7 @@ impl<'r> Reader<'r> {
     ///
     /// # Errors
     /// [`CopyError::Gone`].
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn copy_span(&self, start: Position, buf: &mut [u8]) -> Result<(), CopyError> {
         let loaded = self.ring.arena.load(start, buf);
         fence(Step::CheckCopy, Acquire);

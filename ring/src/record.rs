@@ -126,9 +126,15 @@ impl Header {
 
     #[inline(always)]
     pub(crate) fn from_array(bytes: &[u8; HEADER]) -> Option<Self> {
-        let [b0, b1, b2, b3, b4, b5, b6, b7, b8, b9, b10, b11, b12, b13, b14, b15] = *bytes;
-        let first = u64::from_le_bytes([b0, b1, b2, b3, b4, b5, b6, b7]);
-        Self::from_units(first, u64::from_le_bytes([b8, b9, b10, b11, b12, b13, b14, b15]))
+        let [c0, c1, c2, c3, t0, t1, t2, t3, i0, i1, i2, i3, l0, l1, kind, flags] = *bytes;
+        Some(Self {
+            checksum: u32::from_le_bytes([c0, c1, c2, c3]),
+            term: u32::from_le_bytes([t0, t1, t2, t3]),
+            index_low: u32::from_le_bytes([i0, i1, i2, i3]),
+            len: u16::from_le_bytes([l0, l1]),
+            kind: Kind::from_byte(kind)?,
+            flags,
+        })
     }
 
     /// Decodes a header from its two units.
@@ -180,16 +186,19 @@ impl<'b> Record<'b> {
     ///
     /// # Errors
     /// Any [`RecordError`] except [`BadChecksum`](RecordError::BadChecksum).
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn parse(bytes: &'b [u8]) -> Result<Self, RecordError> {
         let header = Header::decode(bytes)?;
-        let bytes = bytes.get(..header.size()).ok_or(RecordError::Truncated)?;
-        let (payload, padding) = bytes
-            .split_at_checked(HEADER)
-            .and_then(|(_, body)| body.split_at_checked(usize::from(header.len)))
-            .ok_or(RecordError::Truncated)?;
-        if padding.iter().any(|&byte| byte != 0) {
-            return Err(RecordError::NonZeroPadding);
+        let end = HEADER + usize::from(header.len);
+        let mut size = end;
+        let payload = bytes.get(HEADER..end).ok_or(RecordError::Truncated)?;
+        if !end.is_multiple_of(ALIGN) {
+            size = header.size();
+            if bytes.get(end..size).ok_or(RecordError::Truncated)?.iter().any(|&byte| byte != 0) {
+                return Err(RecordError::NonZeroPadding);
+            }
         }
+        let bytes = bytes.get(..size).ok_or(RecordError::Truncated)?;
         Ok(Self { header, payload, bytes })
     }
 

@@ -3,16 +3,15 @@
 use crate::arena::Arena;
 use crate::expected::Expected;
 use crate::position::{Position, UNIT};
-use crate::sync::{AtomicU32, Ordering, Ordering::Relaxed, Step, acquire};
+use crate::sync::{AtomicU32, Ordering, Ordering::Relaxed, Step, acquire, release};
 use crate::watermark::Watermarks;
 use crate::writer::Span;
 
 /// The value of an empty slot. Positions of records are even.
 pub(crate) const EMPTY: u32 = 1;
 
-/// Whether `unbroken` is used. Hosts have many entries at a time, and need not look at each of them
-/// then. On small targets, this would take flash.
-pub(crate) const HAS_UNBROKEN: bool = cfg!(target_pointer_width = "64");
+/// Whether the target has flash to spare for shortcuts, such as `unbroken` and unrolled copies.
+pub(crate) const IS_HOST: bool = cfg!(target_pointer_width = "64");
 
 /// A view of the ring's memory. It consists of slices, so the handles need no const parameters for
 /// the sizes.
@@ -30,6 +29,14 @@ impl<'r> Ring<'r> {
         self.slots.get(index as usize & (self.slots.len() - 1)).expected()
     }
 
+    /// Stores the position of an entry, after its record.
+    #[inline(always)]
+    pub(crate) fn set_slot(self, index: u64, at: Position) {
+        if let Some(slot) = self.slot(index) {
+            slot.store(at.get(), release(Step::StoreSlot));
+        }
+    }
+
     /// Returns the position in the slot of `index`. The record there may have left the ring.
     pub(crate) fn find(self, index: u64, order: Ordering) -> Option<Position> {
         let position = self.slot(index)?.load(order);
@@ -37,39 +44,24 @@ impl<'r> Ring<'r> {
     }
 
     /// Returns the entries from `first` at `start` to at most `last` that have no gaps between them
-    /// and fit into `limit` bytes. They do not cross the end of the arena. `end` returns where
-    /// `last` ends.
-    pub(crate) fn span(
-        self,
-        start: Position,
-        end: impl FnOnce() -> Option<Position>,
-        first: u64,
-        last: u64,
-        limit: usize,
-    ) -> Span {
+    /// and fit into `limit` bytes. They do not cross the end of the arena.
+    #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
+    pub(crate) fn measure(&self, start: Position, first: u64, last: u64, limit: usize) -> Span {
         // If a record ends exactly at the end of the arena, there is no pad, and the next record is
         // at the beginning.
         let limit = limit.min(self.arena.units_to_end(start) as usize * UNIT);
-        if HAS_UNBROKEN
-            && first <= last
-            && self.is_unbroken(first)
-            && let Some(units) = end().map(|end| end.since(start)).filter(|units| *units <= (limit / UNIT) as u32)
-        {
-            return Span { start, count: (last - first) as u32 + 1, bytes: units as usize * UNIT };
-        }
-        let mut span = Span { start, count: 0, bytes: 0 };
-        let (mut at, mut index) = (start, first);
+        let (mut at, mut index, mut bytes) = (start, first, 0);
         // A slot with this position belongs to this index, so the record there is its entry.
         while index <= last && self.find(index, Relaxed) == Some(at) {
-            let size = self.arena.record_size(at);
-            if size > limit - span.bytes {
+            let (_, size) = self.arena.index_and_size(at);
+            if size > limit - bytes {
                 break;
             }
-            span = Span { start, count: span.count + 1, bytes: span.bytes + size };
+            bytes += size;
             index = index.wrapping_add(1);
             at = at.advanced((size / UNIT) as u32);
         }
-        span
+        Span { start, count: index.wrapping_sub(first) as u32, bytes }
     }
 
     /// Returns whether there are no gaps between the entries from `index` on.
@@ -77,11 +69,13 @@ impl<'r> Ring<'r> {
         (index as u32).wrapping_sub(self.marks.core.unbroken.load(Relaxed)).cast_signed() >= 0
     }
 
-    /// Returns where the entry ends, if it is in the ring.
-    pub(crate) fn end_of(self, index: u64) -> Option<Position> {
+    /// Returns the position and the size of an entry, if its slot still belongs to it. They are
+    /// valid only if the ring [holds](Self::holds) that position afterwards.
+    #[inline(always)]
+    pub(crate) fn locate(self, index: u64) -> Option<(Position, usize)> {
         let at = self.find(index, acquire(Step::Find))?;
-        let header = self.arena.header(at).filter(|header| header.is_entry_of(index))?;
-        Some(at.advanced((header.size() / UNIT) as u32))
+        let (index_low, size) = self.arena.index_and_size(at);
+        (index_low == index as u32).then_some((at, size))
     }
 
     /// Returns whether a record at `at` is in the ring, whose oldest byte is at `tail`.

@@ -14,7 +14,7 @@ use crate::flusher::Flusher;
 use crate::position::Position;
 use crate::reader::Reader;
 use crate::ring::Ring;
-use crate::sync::{AtomicU32, AtomicUsize};
+use crate::sync::{AtomicU32, Word};
 use crate::watermark::Watermarks;
 use crate::writer::Writer;
 
@@ -86,7 +86,7 @@ impl<const UNITS: usize, const SLOTS: usize> Storage<UNITS, SLOTS> {
     pub const fn new() -> Self {
         const { Self::CHECKED };
         Self {
-            arena: [const { [const { AtomicUsize::new(0) }; crate::arena::WORDS] }; UNITS],
+            arena: [const { [const { Word::new(0) }; crate::arena::WORDS] }; UNITS],
             slots: [const { AtomicU32::new(0) }; SLOTS],
             marks: Watermarks::new(),
         }
@@ -98,7 +98,7 @@ impl<const UNITS: usize, const SLOTS: usize> Storage<UNITS, SLOTS> {
     pub fn new() -> Self {
         const { Self::CHECKED };
         Self {
-            arena: core::array::from_fn(|_| core::array::from_fn(|_| AtomicUsize::new(0))),
+            arena: core::array::from_fn(|_| core::array::from_fn(|_| Word::new(0))),
             slots: core::array::from_fn(|_| AtomicU32::new(0)),
             marks: Watermarks::new(),
         }

@@ -4,9 +4,35 @@
 //! one step is weakened.
 
 #[cfg(not(loom))]
-pub(crate) use core::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering, fence as plain_fence};
+pub(crate) use core::sync::atomic::{AtomicBool, AtomicU32, Ordering, fence as plain_fence};
 #[cfg(loom)]
-pub(crate) use loom::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering, fence as plain_fence};
+pub(crate) use loom::sync::atomic::{AtomicBool, AtomicU32, Ordering, fence as plain_fence};
+
+/// A word of the arena. Readers on other threads copy it while the writer overwrites it.
+#[cfg(not(any(loom, quoring_one_thread)))]
+pub(crate) type Word = core::sync::atomic::AtomicUsize;
+#[cfg(loom)]
+pub(crate) type Word = loom::sync::atomic::AtomicUsize;
+
+/// A word of the arena that the compiler may copy together with others. It is not `Sync`, so the
+/// compiler also keeps all handles of the ring on one thread.
+#[cfg(quoring_one_thread)]
+pub(crate) struct Word(core::cell::Cell<usize>);
+
+#[cfg(quoring_one_thread)]
+impl Word {
+    pub(crate) const fn new(value: usize) -> Self {
+        Self(core::cell::Cell::new(value))
+    }
+
+    pub(crate) const fn load(&self, _: Ordering) -> usize {
+        self.0.get()
+    }
+
+    pub(crate) fn store(&self, value: usize, _: Ordering) {
+        self.0.set(value);
+    }
+}
 
 /// A step whose memory order matters.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -81,6 +81,13 @@ impl<C: WakerCell> Wake<C> {
         self.poll_watching(false, cx, &mut condition)
     }
 
+    /// Like [`poll_until`](Self::poll_until), but registers before the check. Use it if there is
+    /// probably no result.
+    pub fn poll_next<T>(&self, cx: &mut Context<'_>, condition: impl FnOnce() -> Option<T>) -> Poll<T> {
+        self.watch(cx.waker());
+        condition().map_or(Poll::Pending, Poll::Ready)
+    }
+
     /// Implements `poll_until`. `watches` says whether the waker is registered already.
     #[cfg_attr(target_pointer_width = "64", inline)]
     fn poll_watching<T>(

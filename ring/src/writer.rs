@@ -1,12 +1,14 @@
 //! The core's handle, which appends records, truncates the log, and commits entries.
 
 mod room;
+mod spans;
 
 use crate::checksum::Checksum;
-use crate::position::{ALIGN, Position, UNIT};
+use crate::expected::Expected;
+use crate::position::{Position, UNIT};
 use crate::reader::Reader;
 use crate::record::{HEADER, Header, Kind, Record, record_size};
-use crate::ring::{EMPTY, HAS_UNBROKEN, Ring};
+use crate::ring::{EMPTY, IS_HOST, Ring};
 use crate::storage::Origin;
 use crate::sync::{Ordering::Relaxed, Ordering::Release, Step, release};
 use crate::watermark::extend;
@@ -23,8 +25,6 @@ pub struct Writer<'r> {
     accepted: Position,
     last: u64,
     committed: u64,
-    /// The last loaded value of `flushed`. It is loaded again only if this value does not suffice.
-    flushed: Position,
     /// The last value of `applied`, the base to extend its low half with.
     applied: u64,
     /// The slot that is checked next by `scrub`.
@@ -71,7 +71,6 @@ impl<'r> Writer<'r> {
             accepted: origin.position,
             last: origin.last,
             committed: origin.committed,
-            flushed: origin.position,
             applied: origin.applied,
             scrubbed: 0,
             next_flags: 0,
@@ -124,51 +123,9 @@ impl<'r> Writer<'r> {
         let start = self.allocate_entry(&header, index)?;
         self.next_flags = 0;
         header.checksum = self.checksum.of_parts(&header, (index >> 32) as u32, head, body);
-        self.ring.arena.store(start, &header, head, body);
+        self.ring.arena.taken(start, header.size()).store(&header, head, body).expected();
         self.publish_entry(index, start, header.size());
         Ok(start)
-    }
-
-    /// Encodes and appends `count` entries after the last one, if there is space for all of them in
-    /// one piece. Returns whether there is; if not, append them one by one.
-    ///
-    /// Each entry has a kind, and a payload that consists of a head and a body. `bytes` is the size
-    /// of all records. None may be larger than [`record_limit`](Self::record_limit).
-    #[cfg_attr(target_pointer_width = "64", inline)]
-    pub fn append_batch<'p>(
-        &mut self,
-        term: u32,
-        entries: impl Iterator<Item = (Kind, Option<[u8; HEADER]>, &'p [u8])>,
-        bytes: usize,
-        count: u32,
-    ) -> bool {
-        let start = self.accepted;
-        let end = start.advanced((bytes / UNIT) as u32);
-        let last = self.last.wrapping_add(count.into());
-        // If the last slot is free, all are, because the other slots belong to older records.
-        let has_room = |writer: &Self| writer.has_room_in_place(end) && writer.slot_is_durable(last);
-        if count as usize > self.slots() || bytes > self.capacity() || !self.flushed_suffices(has_room) {
-            return false;
-        }
-        self.reclaim(end);
-        let mut at = start;
-        for (kind, head, body) in entries {
-            let len = (head.map_or(0, |head| head.len()) + body.len()) as u16;
-            let index = self.last.wrapping_add(1);
-            let mut header = Header { checksum: 0, term, index_low: index as u32, len, kind, flags: self.next_flags };
-            self.next_flags = 0;
-            header.checksum = self.checksum.of_parts(&header, (index >> 32) as u32, head.as_ref(), body);
-            self.ring.arena.store(at, &header, head.as_ref(), body);
-            if let Some(slot) = self.ring.slot(index) {
-                slot.store(at.get(), release(Step::StoreSlot));
-            }
-            self.last = index;
-            at = at.advanced((header.size() / UNIT) as u32);
-        }
-        debug_assert_eq!((at, self.last), (end, last), "the size or the number of the entries is wrong");
-        self.ring.marks.core.last.store(self.last as u32, Release);
-        self.accept(start, bytes);
-        true
     }
 
     /// Appends an entry that another node encoded and that was [verified](Checksum::entry). Its
@@ -181,72 +138,9 @@ impl<'r> Writer<'r> {
             return Err(AppendError::NotAnEntry);
         }
         let start = self.allocate_entry(&record.header, index)?;
-        self.ring.arena.store_bytes(start, record.bytes);
+        self.ring.arena.taken(start, record.bytes.len()).store_bytes(record.bytes);
         self.publish_entry(index, start, record.bytes.len());
         Ok(start)
-    }
-
-    /// Appends entries that another node encoded, after the last one. `records` contains them
-    /// without gaps, from index `first` on. The span ends before the first entry that is damaged,
-    /// that `accept` refuses, or that has no free slot. If there is no space for all records in one
-    /// piece, only the first one is appended. Call this again for the rest.
-    ///
-    /// # Errors
-    /// Any [`AppendError`], about the first entry. [`AppendError::NotAnEntry`] if it is damaged or
-    /// not accepted.
-    pub fn append_span(
-        &mut self,
-        records: &[u8],
-        first: u64,
-        mut accept: impl FnMut(&Header) -> bool,
-    ) -> Result<Span, AppendError> {
-        if first != self.last.wrapping_add(1) {
-            return Err(AppendError::Gap);
-        }
-        let start = self.accepted;
-        let end = start.advanced((records.len() / ALIGN * (ALIGN / UNIT)) as u32);
-        if !self.flushed_suffices(|writer| writer.has_room_in_place(end)) {
-            return self.append_first(records, first, accept);
-        }
-        self.reclaim(end);
-        // Before they are verified, because nobody reads these bytes until they are published.
-        self.ring.arena.store_bytes(start, records);
-        let (mut span, limit) = (Span { start, count: 0, bytes: 0 }, self.record_limit());
-        while let Some(rest) = records.get(span.bytes..).filter(|rest| !rest.is_empty()) {
-            let index = first.wrapping_add(span.count.into());
-            if !self.flushed_suffices(|writer| writer.slot_is_durable(index)) {
-                if span.count == 0 {
-                    return Err(AppendError::Full);
-                }
-                break;
-            }
-            let entry = self.checksum.entry(rest, index).ok().filter(|entry| entry.bytes.len() <= limit);
-            let Some(entry) = entry.filter(|entry| accept(&entry.header)) else { break };
-            if let Some(slot) = self.ring.slot(index) {
-                slot.store(start.advanced((span.bytes / UNIT) as u32).get(), release(Step::StoreSlot));
-            }
-            span = Span { start, count: span.count + 1, bytes: span.bytes + entry.bytes.len() };
-        }
-        if span.count == 0 {
-            return Err(AppendError::NotAnEntry);
-        }
-        self.last += u64::from(span.count);
-        self.ring.marks.core.last.store(self.last as u32, Release);
-        self.accept(start, span.bytes);
-        Ok(span)
-    }
-
-    /// Appends the first entry, because there is no space for all in one piece.
-    #[cold]
-    fn append_first(
-        &mut self,
-        records: &[u8],
-        index: u64,
-        mut accept: impl FnMut(&Header) -> bool,
-    ) -> Result<Span, AppendError> {
-        let entry = self.checksum.entry(records, index).ok().filter(|entry| accept(&entry.header));
-        let entry = entry.ok_or(AppendError::NotAnEntry)?;
-        Ok(Span { start: self.append_record(&entry, index)?, count: 1, bytes: entry.bytes.len() })
     }
 
     /// Appends a vote: a record without payload and without index. `incarnation` takes the place of
@@ -258,7 +152,7 @@ impl<'r> Writer<'r> {
         let header = Header { checksum: 0, term, index_low: incarnation, len: 0, kind: Kind::Vote, flags };
         let start = self.store_unindexed(header, &[])?;
         self.begin_unbroken(self.last.wrapping_add(1));
-        self.accept(start, header.size());
+        self.accept(start.advanced((header.size() / UNIT) as u32));
         Ok(start)
     }
 
@@ -282,7 +176,7 @@ impl<'r> Writer<'r> {
         self.begin_unbroken(index.wrapping_add(1));
         self.committed = index;
         self.ring.marks.core.committed.store(index as u32, release(Step::Commit));
-        self.accept(start, header.size());
+        self.accept(start.advanced((header.size() / UNIT) as u32));
         Ok(start)
     }
 
@@ -290,7 +184,7 @@ impl<'r> Writer<'r> {
     fn store_unindexed(&mut self, mut header: Header, payload: &[u8]) -> Result<Position, AppendError> {
         let start = self.allocate(header.size())?;
         header.checksum = self.checksum.of(&header, 0, payload);
-        self.ring.arena.store(start, &header, None, payload);
+        self.ring.arena.taken(start, header.size()).store(&header, None, payload).expected();
         Ok(start)
     }
 
@@ -302,11 +196,13 @@ impl<'r> Writer<'r> {
 
     /// Moves `committed` forward to `index`, at most to `last`.
     pub fn commit(&mut self, index: u64) {
-        self.applied = self.applied();
         let index = index.min(self.last);
         if index > self.committed {
             self.committed = index;
             self.ring.marks.core.committed.store(index as u32, release(Step::Commit));
+        } else {
+            // As in `scrub`, for a ring that gets no new records.
+            self.applied = self.applied();
         }
     }
 
@@ -335,7 +231,7 @@ impl<'r> Writer<'r> {
     /// Returns the size of the arena in bytes.
     #[must_use]
     pub fn capacity(&self) -> usize {
-        self.ring.arena.units() as usize * UNIT
+        self.ring.arena.bytes()
     }
 
     /// Returns the number of entries that can be found by their index.
@@ -383,11 +279,14 @@ impl<'r> Writer<'r> {
 
     /// Returns the position of the record of `index`, if it is in the ring.
     #[must_use]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn position(&self, index: u64) -> Option<Position> {
         // Each slot belongs to the latest index that maps to it. If that entry is not in the ring,
         // the slot is empty or has an outdated position.
-        let is_latest = index <= self.last && self.last - index < self.ring.slots.len() as u64;
-        self.ring.find(index, Relaxed).filter(|&at| is_latest && self.ring.holds(at, self.tail))
+        if self.last.checked_sub(index)? >= self.ring.slots.len() as u64 {
+            return None;
+        }
+        self.ring.find(index, Relaxed).filter(|&at| self.ring.holds(at, self.tail))
     }
 
     /// Returns the header of the record of `index`, if it is in the ring.
@@ -401,11 +300,18 @@ impl<'r> Writer<'r> {
     /// a vote or a replaced entry ends the span. The span is empty if the first record does not
     /// fit. Returns `None` if that record is not in the ring.
     #[must_use]
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn span(&self, first: u64, last: u64, limit: usize) -> Option<Span> {
         let start = self.position(first)?;
-        let end = || (last >= self.last).then_some(self.accepted);
-        Some(self.ring.span(start, end, first, last.min(self.last), limit))
+        let bytes = self.accepted.since(start) as usize * UNIT;
+        let wants_all = IS_HOST && last >= self.last && bytes <= limit;
+        if wants_all
+            && self.ring.is_unbroken(first)
+            && (first == self.last || self.ring.arena.blocks(start, bytes).is_some())
+        {
+            return Some(Span { start, count: (self.last - first) as u32 + 1, bytes });
+        }
+        Some(self.ring.measure(start, first, last.min(self.last), limit))
     }
 
     /// Returns whether the entry of `index` is durable. Records leave the ring only after they are
@@ -424,12 +330,8 @@ impl<'r> Writer<'r> {
         if start != self.accepted {
             self.begin_unbroken(index);
         }
-        if let Some(slot) = self.ring.slot(index) {
-            slot.store(start.get(), release(Step::StoreSlot));
-        }
-        self.last = index;
-        self.ring.marks.core.last.store(index as u32, Release);
-        self.accept(start, size);
+        self.ring.set_slot(index, start);
+        self.publish_span(index, start.advanced((size / UNIT) as u32));
     }
 
     /// Removes the entries after `index`, whose own entry is about to be replaced.
@@ -445,20 +347,21 @@ impl<'r> Writer<'r> {
 
     /// Records that there are no gaps between the entries from `index` on.
     fn begin_unbroken(&self, index: u64) {
-        if HAS_UNBROKEN {
+        if IS_HOST {
             self.ring.marks.core.unbroken.store(index as u32, Relaxed);
         }
     }
 
-    /// Publishes the bytes from `start` on.
-    #[cfg_attr(target_pointer_width = "64", inline)]
-    fn accept(&mut self, start: Position, size: usize) {
-        let end = start.advanced((size / UNIT) as u32);
-        if end.since(self.accepted) >= self.ring.arena.units_to_end(self.accepted) {
-            self.scrub();
-        }
+    /// Publishes the bytes up to `end`.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    fn accept(&mut self, end: Position) {
+        // The arena's length is a power of two, so the higher bits count the rounds.
+        let begins_round = end.get() ^ self.accepted.get() >= self.ring.arena.units();
         self.accepted = end;
         self.ring.marks.core.accepted.store(end.get(), release(Step::Accept));
+        if begins_round {
+            self.scrub();
+        }
     }
 
     /// Clears slots with outdated positions, a few each time the ring starts again from the
@@ -466,6 +369,8 @@ impl<'r> Writer<'r> {
     /// in the ring again after the positions have wrapped around.
     #[cold]
     fn scrub(&mut self) {
+        // The base must not fall 2^31 entries behind, and the ring has fewer.
+        self.applied = self.applied();
         let due = 1 + ((u64::from(self.ring.arena.units()) * self.ring.slots.len() as u64) >> 31);
         for _ in 0..due {
             self.scrubbed = self.scrubbed.wrapping_add(1);
@@ -475,7 +380,7 @@ impl<'r> Writer<'r> {
         }
         // `unbroken` has only the low half of an index, so it must not fall far behind.
         let oldest = self.last.saturating_sub(self.slots() as u64);
-        if HAS_UNBROKEN && self.ring.is_unbroken(oldest) {
+        if IS_HOST && self.ring.is_unbroken(oldest) {
             self.begin_unbroken(oldest);
         }
     }

@@ -1,6 +1,6 @@
 //! CRC-32C with the instructions of x86-64.
 
-use super::TABLE;
+use super::{Crc32c, TABLE, host_crc32c};
 
 /// The size in bytes of the parts that are computed at the same time.
 const PART: usize = 256;
@@ -28,46 +28,77 @@ static SKIPPED: [[u32; 256]; 4] = {
     skipped
 };
 
+/// Continues the checksum with `crc`, or with the instructions if `crc` is `host_crc32c`.
+#[inline(always)]
+pub(super) fn continue_with(crc: Crc32c, sum: u32, bytes: &[u8]) -> u32 {
+    /// Cold, so that the caller saves its registers only on this path.
+    #[cold]
+    #[inline(never)]
+    fn call(crc: Crc32c, sum: u32, bytes: &[u8]) -> u32 {
+        crc(sum, bytes)
+    }
+    if core::ptr::fn_addr_eq(crc, host_crc32c as Crc32c) { crc32c(sum, bytes) } else { call(crc, sum, bytes) }
+}
+
 #[inline(always)]
 pub(super) fn crc32c(crc: u32, bytes: &[u8]) -> u32 {
-    if bytes.len() < 3 * PART { short(!crc, bytes) } else { long(!crc, bytes) }
+    if bytes.len() < 128 { short(!crc, bytes) } else { long(!crc, bytes) }
 }
 
+/// Computes less than 128 bytes: a block for each bit of their number.
 #[inline(always)]
 fn short(state: u32, bytes: &[u8]) -> u32 {
-    // Records and frames are short: after the first loop, no block size occurs twice.
-    let (state, rest) = words::<64>(state.into(), bytes);
-    let (state, rest) = words::<32>(state, rest);
-    let (state, rest) = words::<16>(state, rest);
-    let (state, rest) = words::<8>(state, rest);
-    let (halves, rest) = rest.as_chunks();
-    let half = |state, half: &[u8; 4]| safe_arch::crc32_u32(state, u32::from_le_bytes(*half));
-    let state = halves.iter().fold(state as u32, half);
-    !rest.iter().fold(state, |state, byte| safe_arch::crc32_u8(state, *byte))
+    let (state, rest) = block::<64>(state.into(), bytes);
+    let (state, rest) = block::<32>(state, rest);
+    let (state, rest) = block::<16>(state, rest);
+    if rest.is_empty() {
+        return !(state as u32);
+    }
+    let (state, rest) = block::<8>(state, rest);
+    let (state, rest) = match rest.split_first_chunk() {
+        Some((half, rest)) => (safe_arch::crc32_u32(state as u32, u32::from_le_bytes(*half)), rest),
+        None => (state as u32, rest),
+    };
+    !rest.iter().take(3).fold(state, |state, byte| safe_arch::crc32_u8(state, *byte))
 }
 
-/// Continues the checksum over whole blocks of `N` bytes. Returns the remaining bytes.
+/// Continues the checksum over `N` bytes, if there are that many. Returns the remaining bytes.
 #[inline(always)]
-fn words<const N: usize>(state: u64, bytes: &[u8]) -> (u64, &[u8]) {
-    let (blocks, rest) = bytes.as_chunks::<N>();
-    (blocks.iter().fold(state, |state, block| block.as_chunks().0.iter().fold(state, word)), rest)
+fn block<const N: usize>(state: u64, bytes: &[u8]) -> (u64, &[u8]) {
+    match bytes.split_first_chunk::<N>() {
+        Some((block, rest)) => (block.as_chunks().0.iter().fold(state, word), rest),
+        None => (state, bytes),
+    }
+}
+
+/// Computes any number of bytes.
+#[cold] // So that the caller saves its registers only on this path.
+#[inline(never)]
+fn long(mut state: u32, mut bytes: &[u8]) -> u32 {
+    if bytes.len() >= 3 * PART {
+        return interleaved(state, bytes);
+    }
+    while bytes.len() >= 128 {
+        let (next, rest) = block::<128>(state.into(), bytes);
+        (state, bytes) = (next as u32, rest);
+    }
+    short(state, bytes)
 }
 
 /// Computes three parts at the same time, as long as there are that many. An instruction waits for
 /// the result of the one before, but not for those of other parts.
 #[inline(never)]
-fn long(state: u32, bytes: &[u8]) -> u32 {
-    let (groups, rest) = bytes.as_chunks::<{ 3 * PART }>();
-    let group = |state: u32, group: &[u8; 3 * PART]| {
+fn interleaved(mut state: u32, mut bytes: &[u8]) -> u32 {
+    while let Some((group, rest)) = bytes.split_first_chunk::<{ 3 * PART }>() {
         let (mut first, mut second, mut third) = (state.into(), 0, 0);
         if let ([a, b, c], []) = group.as_chunks::<PART>() {
             for ((a, b), c) in a.as_chunks().0.iter().zip(b.as_chunks().0).zip(c.as_chunks().0) {
                 (first, second, third) = (word(first, a), word(second, b), word(third, c));
             }
         }
-        skip_part(skip_part(first as u32) ^ second as u32) ^ third as u32
-    };
-    short(groups.iter().fold(state, group), rest)
+        (state, bytes) = (skip_part(skip_part(first as u32) ^ second as u32) ^ third as u32, rest);
+    }
+    long(state, bytes)
 }
 
 #[inline(always)]

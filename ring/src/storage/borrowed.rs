@@ -5,7 +5,7 @@ use crate::arena::{Arena, Unit};
 use crate::checksum::Checksum;
 use crate::memory::Memory;
 use crate::ring::{EMPTY, Ring};
-use crate::sync::{AtomicU32, AtomicUsize, Ordering::Relaxed};
+use crate::sync::{AtomicU32, Ordering::Relaxed, Word};
 use crate::watermark::Watermarks;
 
 /// The memory of a ring without its sizes in the type. It is not a part of the interface for users.
@@ -19,7 +19,7 @@ impl<'r> BorrowedStorage<'r> {
     /// have these sizes.
     pub fn take(units: usize, slots: usize, memory: &mut impl Memory<'r>) -> Option<Self> {
         let is_valid = are_valid(units, slots);
-        let arena = memory.take(units, || -> Unit { core::array::from_fn(|_| AtomicUsize::new(0)) });
+        let arena = memory.take(units, || -> Unit { core::array::from_fn(|_| Word::new(0)) });
         let slots = memory.take(slots, || AtomicU32::new(EMPTY));
         let marks = memory.take_one(Watermarks::new);
         Some(Self(Ring { arena: Arena::new(arena.filter(|_| is_valid)?), slots: slots?, marks: marks? }))

@@ -8,7 +8,7 @@ use crate::arena::{Arena, Unit, WORDS};
 use crate::checksum::Checksum;
 use crate::position::UNIT;
 use crate::ring::{EMPTY, Ring};
-use crate::sync::{AtomicU32, AtomicUsize};
+use crate::sync::{AtomicU32, Word};
 use crate::watermark::Watermarks;
 
 /// The memory of a ring whose size is known only at run time. Firmware uses
@@ -26,7 +26,7 @@ impl HeapStorage {
     pub fn new(bytes: usize, slots: usize) -> Option<Self> {
         let units = bytes / UNIT;
         are_valid(units, slots).then(|| Self {
-            arena: (0..units).map(|_| [const { AtomicUsize::new(0) }; WORDS]).collect(),
+            arena: (0..units).map(|_| [const { Word::new(0) }; WORDS]).collect(),
             slots: (0..slots).map(|_| AtomicU32::new(EMPTY)).collect(),
             marks: Watermarks::new(),
         })

@@ -1,38 +1,44 @@
 //! Allocation of space for records.
 
 use super::{AppendError, Writer};
+use crate::arena::Blocks;
 use crate::position::{Position, UNIT};
 use crate::record::{HEADER, Header, Kind};
+use crate::ring::IS_HOST;
 use crate::sync::{Ordering::Relaxed, Ordering::Release, Step, fence};
 
-impl Writer<'_> {
+impl<'r> Writer<'r> {
     /// Returns the size in bytes of the largest record, padding included, that can be appended now
     /// as the next entry.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn room(&mut self) -> usize {
-        self.free_run().min(self.record_limit())
+        // If all records are durable, one side of `accepted` has half of the arena.
+        let is_durable = IS_HOST && self.flushed() == self.accepted;
+        if is_durable { self.record_limit() } else { self.free_run().min(self.record_limit()) }
     }
 
     /// Returns the size in bytes of the largest free part of the arena that the next entry can
     /// begin.
-    fn free_run(&mut self) -> usize {
-        self.flushed = self.flushed();
-        if !self.slot_is_free(self.last.wrapping_add(1)) {
-            return 0;
-        }
-        let free = self.ring.arena.units() - self.accepted.since(self.flushed);
+    fn free_run(&self) -> usize {
+        let free = self.ring.arena.units() - self.accepted.since(self.flushed());
         let in_place = self.ring.arena.units_to_end(self.accepted).min(free);
         let after_pad = free - in_place;
-        in_place.max(after_pad) as usize * UNIT
+        if self.has_slots(1) { in_place.max(after_pad) as usize * UNIT } else { 0 }
     }
 
     /// Returns whether `count` records with `bytes` bytes in all can be appended now as the next
     /// entries.
     pub fn takes(&mut self, bytes: usize, count: u32) -> bool {
-        let last = self.last.wrapping_add(count.into());
-        // If the last slot is free, all are. And if one record of the whole size fits, the smaller
-        // ones fit too: the space that they leave unused before a pad is smaller than the last
-        // record.
-        count as usize <= self.slots() && bytes <= self.free_run() && self.slot_is_free(last)
+        // If one record of the whole size fits, the smaller ones fit too: the space that they leave
+        // unused before a pad is smaller than the last record.
+        bytes <= self.free_run() && self.has_slots(count as usize)
+    }
+
+    /// Returns whether the next `count` entries have free slots. If the last one has, all have,
+    /// because the other slots belong to older records.
+    #[cfg_attr(target_pointer_width = "64", cold)]
+    fn has_slots(&self, count: usize) -> bool {
+        count == 0 || count <= self.slots() && self.slot_is_durable(self.last.wrapping_add(count as u64))
     }
 
     /// Allocates space for an entry, after checking that it may be appended.
@@ -46,31 +52,35 @@ impl Writer<'_> {
         if index - 1 > self.last {
             return Err(AppendError::Gap);
         }
-        if !self.flushed_suffices(|writer| writer.slot_is_free(index)) {
+        // A new index takes the slot of an older entry, which can then be read only from the store.
+        if index > self.last && !self.slot_is_durable(index) {
             return Err(AppendError::Full);
         }
         self.allocate(header.size())
-    }
-
-    /// Returns whether the slot of `index` may be used. A new index takes the slot of an older
-    /// entry, which can then be read only from the store. An existing index has its slot already.
-    fn slot_is_free(&self, index: u64) -> bool {
-        index <= self.last || self.slot_is_durable(index)
     }
 
     /// Returns whether the record in the slot of `index` is durable.
     pub(super) fn slot_is_durable(&self, index: u64) -> bool {
         // A record is durable if it starts before `flushed`. The others start at most one ring
         // length after it.
-        let is_durable = |owner: Position| owner.since(self.flushed) >= self.ring.arena.units();
+        let is_durable = |owner: Position| owner.since(self.flushed()) >= self.ring.arena.units();
         self.ring.find(index, Relaxed).is_none_or(is_durable)
     }
 
-    /// Returns whether there is space up to `end` in one piece.
-    #[cfg_attr(target_pointer_width = "64", inline)]
-    pub(super) fn has_room_in_place(&self, end: Position) -> bool {
-        end.since(self.accepted) <= self.ring.arena.units_to_end(self.accepted)
-            && end.since(self.flushed) <= self.ring.arena.units()
+    /// Takes space for `bytes` more bytes in one piece, and for `count` entries in them. Returns
+    /// `None` if there is none.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    pub(super) fn take_in_place(&mut self, bytes: usize, count: usize) -> Option<Blocks<'r>> {
+        let blocks = self.ring.arena.blocks(self.accepted, bytes)?;
+        let end = self.accepted.advanced((bytes / UNIT) as u32);
+        let unflushed = end.since(self.flushed());
+        // No record is smaller than a header, so these units cannot take more slots.
+        let has_slots = IS_HOST && unflushed as usize / (HEADER / UNIT) <= self.slots();
+        if unflushed > self.ring.arena.units() || !has_slots && !self.has_slots(count) {
+            return None;
+        }
+        self.reclaim(end);
+        Some(blocks)
     }
 
     /// Allocates `size` bytes in one piece.
@@ -92,7 +102,7 @@ impl Writer<'_> {
         let pad = if units > to_end { to_end } else { 0 };
         let start = self.accepted.advanced(pad);
         let end = start.advanced(units);
-        if !self.flushed_suffices(|writer| end.since(writer.flushed) <= capacity) {
+        if end.since(self.flushed()) > capacity {
             return Err(AppendError::Full);
         }
         Ok(start)
@@ -121,19 +131,6 @@ impl Writer<'_> {
     fn pad(&mut self, start: Position) {
         let len = (start.since(self.accepted) as usize * UNIT).saturating_sub(HEADER) as u16;
         let header = Header { checksum: 0, term: 0, index_low: 0, len, kind: Kind::Pad, flags: 0 };
-        self.ring.arena.store_bytes(self.accepted, &header.encode());
-    }
-
-    /// Returns whether `condition` holds with the last loaded value of `flushed`, or with the
-    /// current one.
-    pub(super) fn flushed_suffices(&mut self, condition: impl Fn(&Self) -> bool) -> bool {
-        while !condition(self) {
-            let flushed = self.flushed();
-            if flushed == self.flushed {
-                return false;
-            }
-            self.flushed = flushed;
-        }
-        true
+        self.ring.arena.taken(self.accepted, HEADER).store_bytes(&header.encode());
     }
 }

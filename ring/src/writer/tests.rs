@@ -5,10 +5,8 @@ use crate::{DEFAULT_CRC32C, Storage};
 
 /// Moves the ring by `units` units, as if records had been appended and flushed.
 fn skip(writer: &mut Writer<'_>, units: u32) {
-    let start = writer.accepted.advanced(units - 2);
-    writer.accept(start, HEADER);
+    writer.accept(writer.accepted.advanced(units));
     let end = writer.accepted;
-    writer.flushed = end;
     writer.ring.marks.publish_flushed(end);
     writer.tail = end;
     writer.ring.marks.core.tail.store(end.get(), Relaxed);

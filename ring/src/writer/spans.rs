@@ -1,0 +1,139 @@
+//! Appends of several entries in one piece. Space is checked and watermarks move once for all.
+
+use super::{AppendError, Span, Writer};
+use crate::expected::Expected;
+use crate::position::{ALIGN, Position, UNIT};
+use crate::record::{HEADER, Header, Kind};
+use crate::sync::Ordering::Release;
+
+impl Writer<'_> {
+    /// Encodes and appends `count` entries after the last one, if there is space for all of them in
+    /// one piece. Returns whether there is; if not, append them one by one.
+    ///
+    /// Each entry has a kind, and a payload that consists of a head and a body. `bytes` is the size
+    /// of all records. None may be larger than [`record_limit`](Self::record_limit).
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    pub fn append_batch<'p>(
+        &mut self,
+        term: u32,
+        entries: impl Iterator<Item = (Kind, Option<[u8; HEADER]>, &'p [u8])>,
+        bytes: usize,
+        count: u32,
+    ) -> bool {
+        let Some(mut blocks) = self.take_in_place(bytes, count as usize) else { return false };
+        let start = self.accepted;
+        let (mut at, mut index, mut flags) = (start, self.last, self.next_flags);
+        for (kind, head, body) in entries {
+            let Some(len) = u16::try_from(head.map_or(0, |head| head.len()) + body.len()).ok().expected() else {
+                break;
+            };
+            index = index.wrapping_add(1);
+            let mut header = Header { checksum: 0, term, index_low: index as u32, len, kind, flags };
+            header.checksum = self.checksum.of_parts(&header, (index >> 32) as u32, head.as_ref(), body);
+            let Some(others) = blocks.store(&header, head.as_ref(), body).expected() else { break };
+            blocks = others;
+            self.ring.set_slot(index, at);
+            (at, flags) = (at.advanced((header.size() / UNIT) as u32), 0);
+        }
+        self.next_flags = flags;
+        debug_assert_eq!(
+            (at.since(start) as usize * UNIT, index.wrapping_sub(self.last)),
+            (bytes, count.into()),
+            "the size or the number of the entries is wrong"
+        );
+        self.publish_span(index, at);
+        true
+    }
+
+    /// Appends entries that another node encoded, after the last one. `records` contains them
+    /// without gaps, from index `first` on. The span ends before the first entry that is damaged,
+    /// that `accept` refuses, or that has no free slot. If there is no space for all records in one
+    /// piece, only the first one is appended. Call this again for the rest.
+    ///
+    /// # Errors
+    /// Any [`AppendError`], about the first entry. [`AppendError::NotAnEntry`] if it is damaged or
+    /// not accepted.
+    pub fn append_span(
+        &mut self,
+        records: &[u8],
+        first: u64,
+        mut accept: impl FnMut(&Header) -> bool,
+    ) -> Result<Span, AppendError> {
+        if first != self.last.wrapping_add(1) {
+            return Err(AppendError::Gap);
+        }
+        let Some(blocks) = self.take_in_place(records.len() / ALIGN * ALIGN, 0) else {
+            return self.append_first(records, first, accept);
+        };
+        // Before they are verified, because nobody reads these bytes until they are published.
+        blocks.store_bytes(records);
+        let (start, limit) = (self.accepted, self.record_limit());
+        let (mut rest, mut at, mut index) = (records, start, first);
+        while !rest.is_empty() {
+            if !self.slot_is_durable(index) {
+                if at == start {
+                    return Err(AppendError::Full);
+                }
+                break;
+            }
+            let entry = self.checksum.entry(rest, index).ok().filter(|entry| entry.bytes.len() <= limit);
+            let Some(entry) = entry.filter(|entry| accept(&entry.header)) else { break };
+            self.ring.set_slot(index, at);
+            rest = rest.get(entry.bytes.len()..).unwrap_or_default();
+            (at, index) = (at.advanced((entry.bytes.len() / UNIT) as u32), index.wrapping_add(1));
+        }
+        if at == start {
+            return Err(AppendError::NotAnEntry);
+        }
+        self.publish_span(index.wrapping_sub(1), at);
+        Ok(Span { start, count: index.wrapping_sub(first) as u32, bytes: records.len() - rest.len() })
+    }
+
+    /// Appends the first entry, because there is no space for all in one piece.
+    #[cold]
+    fn append_first(
+        &mut self,
+        records: &[u8],
+        index: u64,
+        mut accept: impl FnMut(&Header) -> bool,
+    ) -> Result<Span, AppendError> {
+        let entry = self.checksum.entry(records, index).ok().filter(|entry| accept(&entry.header));
+        let entry = entry.ok_or(AppendError::NotAnEntry)?;
+        Ok(Span { start: self.append_record(&entry, index)?, count: 1, bytes: entry.bytes.len() })
+    }
+
+    /// Appends commands of `term` that another node encoded, after the last entry, if there is
+    /// plenty of space. Stops at any other record, and at a damaged one. Returns the number of
+    /// bytes that it has not appended; pass those to [`append_span`](Self::append_span).
+    ///
+    /// It takes half the instructions of that function.
+    #[inline(never)]
+    pub fn append_commands(&mut self, records: &[u8], term: u32) -> usize {
+        if records.len() > self.capacity() / 2 || !records.len().is_multiple_of(ALIGN) {
+            return records.len();
+        }
+        let Some(blocks) = self.take_in_place(records.len(), records.len() / HEADER) else { return records.len() };
+        blocks.store_bytes(records);
+        let end = self.accepted.advanced((records.len() / UNIT) as u32);
+        let start_of = |rest: &[u8]| Position::new(end.get().wrapping_sub((rest.len() / UNIT) as u32));
+        let (mut rest, mut last) = (records, self.last);
+        // It ends where the low half of the index does.
+        let checksum = self.checksum.with_index_high((last >> 32) as u32);
+        while let Some(others) = (last as u32).checked_add(1).and_then(|index| checksum.skip_command(rest, term, index))
+        {
+            last += 1;
+            self.ring.set_slot(last, start_of(rest));
+            rest = others;
+        }
+        self.publish_span(last, start_of(rest));
+        rest.len()
+    }
+
+    /// Publishes the entries up to `last`, which ends at `end`.
+    #[inline(always)]
+    pub(super) fn publish_span(&mut self, last: u64, end: Position) {
+        self.last = last;
+        self.ring.marks.core.last.store(last as u32, Release);
+        self.accept(end);
+    }
+}
