@@ -5,27 +5,24 @@ use quoring_core::{
     ClusterId, Config, Handled, HardState, Instant, Late, LogIndex, NodeId, NodeSet, Progress, Raft, Recovered,
     Transmit,
 };
-use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, Kind, Origin, Reader, Records, Storage};
+use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, Kind, Origin, Reader, Record, Span, Storage};
 
 /// The size of the largest frame.
 pub const FRAME: usize = 8192;
 const CLUSTER: ClusterId = ClusterId(7);
+const LEADER: NodeId = NodeId::new(0).unwrap();
 /// The number of rounds after which the cluster has nothing left to do.
 const SETTLE_ROUNDS: usize = 64;
 
 /// A node with a medium that is as fast as memory. One frame at a time is in flight to each peer.
 #[derive(Debug)]
 struct BenchNode<'a> {
-    id: NodeId,
     raft: &'a mut Raft<'a>,
-    /// The peers for which the core may have a frame.
-    pending_peers: NodeSet,
     flusher: Flusher<'a>,
     applier: Applier<'a>,
     reader: Reader<'a>,
     medium: Vec<u8>,
     records: Vec<u8>,
-    applied: u64,
     /// The sum of the applied commands, see [`fold`].
     sum: u64,
     commands: u64,
@@ -142,10 +139,10 @@ impl<'a> Cluster<'a> {
     /// # Panics
     /// The nodes have not applied the same commands.
     pub fn replicate(&mut self, entries: u64, load: Load, command: &[u8]) {
-        let first = self.nodes[0].applied;
+        let first = self.nodes[0].applier.applied();
         let mut proposed = 0;
-        while self.nodes[0].applied - first < entries {
-            let outstanding = first + proposed - self.nodes[0].applied;
+        while self.nodes[0].applier.applied() - first < entries {
+            let outstanding = first + proposed - self.nodes[0].applier.applied();
             let count = load.in_flight().min(entries - proposed + outstanding) - outstanding;
             if load != Load::Batch {
                 (0..count).for_each(|_| self.propose(command));
@@ -157,7 +154,7 @@ impl<'a> Cluster<'a> {
             self.round();
         }
         let expected = (first + entries, self.nodes[0].sum);
-        let agree = |node: &BenchNode<'_>| (node.applied, node.sum) == expected;
+        let agree = |node: &BenchNode<'_>| (node.applier.applied(), node.sum) == expected;
         for _ in 0..SETTLE_ROUNDS {
             if self.nodes.iter().all(agree) {
                 return;
@@ -212,19 +209,11 @@ impl<'a> Cluster<'a> {
     /// A node refuses a frame.
     pub fn round(&mut self) {
         let (leader, followers) = self.nodes.split_first_mut().expect("a leader");
-        while let Some(peer) = leader.next_peer() {
-            if let Some(len) = leader.transmit(self.now, peer, &mut self.frame) {
-                followers[usize::from(peer.get()) - 1].receive(self.now, &self.frame[..len]);
-            }
-        }
+        leader.replicate(self.now, &mut self.frame, followers);
         leader.write(self.now);
         for follower in followers {
             follower.write(self.now);
-            while let Some(peer) = follower.next_peer() {
-                if let Some(len) = follower.transmit(self.now, peer, &mut self.frame) {
-                    leader.receive(self.now, &self.frame[..len]);
-                }
-            }
+            follower.respond(self.now, &mut self.frame, leader);
             follower.apply();
         }
         leader.apply();
@@ -249,51 +238,63 @@ impl<'a> BenchNode<'a> {
         let place = Box::leak(Box::new(Late::Empty));
         let raft = Raft::new(place, config, FRAME, recovered, ring.writer, peers, Instant(0)).expect("configuration");
         Self {
-            id,
             raft,
-            pending_peers: NodeSet::EMPTY,
             flusher: ring.flusher,
             applier: ring.applier,
             reader: ring.reader,
             medium: vec![0; FRAME],
             records: vec![0; FRAME],
-            applied: 0,
             sum: 0,
             commands: 0,
         }
     }
 
-    /// Returns the next peer for which the core may have a frame.
-    fn next_peer(&mut self) -> Option<NodeId> {
-        let pending_peers = self.raft.take_changes().peers.bits();
-        self.pending_peers = NodeSet::from_bits(self.pending_peers.bits() | pending_peers);
-        let next = self.pending_peers.iter().next()?;
-        self.pending_peers.remove(next);
-        Some(next)
-    }
-
     /// The work of the receiver task.
+    #[inline(always)]
     fn receive(&mut self, now: Instant, frame: &[u8]) {
-        assert_eq!(self.raft.handle_message(now, frame), Ok(Handled::Done), "a node refuses a frame");
+        assert!(matches!(self.raft.handle_message(now, frame), Ok(Handled::Done)), "a node refuses a frame");
     }
 
-    /// The work of a replicator task.
-    fn transmit(&mut self, now: Instant, peer: NodeId, frame: &mut [u8]) -> Option<usize> {
-        match self.raft.poll_transmit(now, peer, frame)? {
-            Transmit::Frame(len) => Some(len),
-            Transmit::FromRing(batch) => {
-                self.reader
-                    .copy_span(batch.start, &mut frame[batch.offset..batch.len])
-                    .expect("the entry is in the ring");
-                (self.reader.leading() == batch.term.0).then_some(batch.len)
-            }
-            Transmit::FromStore(_) | Transmit::FromSnapshot(_) => {
-                panic!("node {}: an entry has left the ring", self.id)
+    /// The work of a follower's replicator.
+    #[inline(always)]
+    fn respond(&mut self, now: Instant, frame: &mut [u8], leader: &mut Self) {
+        while self.raft.has_more(LEADER) {
+            if let Some(Transmit::Frame(len)) = self.raft.poll_transmit(now, LEADER, frame) {
+                leader.receive(now, &frame[..len]);
             }
         }
     }
 
+    /// The work of the leader's replicators, which share one buffer.
+    #[inline(never)]
+    fn replicate(&mut self, now: Instant, frame: &mut [u8], followers: &mut [Self]) {
+        let number = |peer: NodeId| usize::from(peer.get()) - 1;
+        let mut peers = self.raft.take_changes().peers;
+        while let Some(peer) = peers.iter().next() {
+            peers.remove(peer);
+            match self.raft.poll_transmit(now, peer, frame) {
+                None => {}
+                Some(Transmit::Frame(len)) => followers[number(peer)].receive(now, &frame[..len]),
+                Some(Transmit::FromRing(batch)) => {
+                    let frame = &mut frame[..batch.len];
+                    self.reader.copy_span(batch.start, &mut frame[batch.offset..]).expect("the ring has the entries");
+                    assert!(self.reader.leading() == batch.term.0, "the node leads");
+                    followers[number(peer)].receive(now, frame);
+                    for peer in peers.iter() {
+                        if self.raft.share_append(&batch, peer, frame) {
+                            followers[number(peer)].receive(now, frame);
+                            peers.remove(peer);
+                        }
+                    }
+                }
+                Some(_) => panic!("an entry has left the ring"),
+            }
+            peers = peers.union(self.raft.take_changes().peers);
+        }
+    }
+
     /// The work of the log writer task.
+    #[inline(always)]
     fn write(&mut self, now: Instant) {
         if self.flusher.pending() {
             let batch = self.flusher.gather(&mut self.medium);
@@ -303,23 +304,24 @@ impl<'a> BenchNode<'a> {
     }
 
     /// The work of the application.
+    #[inline(always)]
     fn apply(&mut self) {
-        let committed = self.reader.committed(self.applied);
-        while self.applied < committed {
-            let copied = self.reader.copy_durable(self.applied + 1, committed, &mut self.records);
-            let span = copied.expect("the entry is in the ring");
-            if span.count == 0 {
-                break;
-            }
-            for record in Records::new(&self.records[..span.bytes]) {
-                let record = record.expect("the ring has whole records");
+        let mut applied = self.applier.applied();
+        let committed = self.reader.committed(applied);
+        while applied < committed {
+            let span = self.reader.copy_durable(applied + 1, committed, &mut self.records);
+            let Span { count: count @ 1.., bytes, .. } = span.expect("the entry is in the ring") else { return };
+            let (mut records, mut sum) = (&self.records[..bytes], self.sum);
+            while !records.is_empty() {
+                let record = Record::parse(records).expect("the ring has whole records");
                 if record.header.kind == Kind::Command {
-                    self.sum = fold(self.sum, record.payload);
+                    sum = fold(sum, record.payload);
                     self.commands += 1;
                 }
+                records = &records[record.bytes.len()..];
             }
-            self.applied += u64::from(span.count);
-            self.applier.publish(self.applied);
+            (applied, self.sum) = (applied + u64::from(count), sum);
+            self.applier.publish(applied);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Sets of nodes, and quorums.
 
 use core::fmt;
+use core::num::NonZeroU32;
 
 use crate::types::NodeId;
 
@@ -133,7 +134,7 @@ impl Iterator for Ids {
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn next(&mut self) -> Option<NodeId> {
         let rest = self.0.0;
-        let lowest = NodeId::new(rest.trailing_zeros() as u8)?;
+        let lowest = NodeId::new(NonZeroU32::new(rest)?.trailing_zeros() as u8)?;
         self.0 = NodeSet(rest & (rest - 1));
         Some(lowest)
     }

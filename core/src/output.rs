@@ -36,7 +36,8 @@ pub enum Transmit {
     Frame(usize),
     /// The buffer starts with the frame's header. Copy these entries from the ring after it, check
     /// that this node still leads the same term, and send the frame. If the copy fails, call
-    /// [`Raft::retry_from_store`](crate::Raft::retry_from_store).
+    /// [`Raft::retry_from_store`](crate::Raft::retry_from_store). Other peers may take the same
+    /// frame: see [`Raft::share_append`](crate::Raft::share_append).
     FromRing(RingBatch),
     /// The entries are no longer in the ring. Read them from the store into the buffer, then call
     /// [`Raft::finish_append`](crate::Raft::finish_append), which writes the header.
@@ -64,6 +65,16 @@ pub struct RingBatch {
     pub first: LogIndex,
     pub(crate) peer: NodeId,
     pub(crate) pipeline: u32,
+    /// The number of entries. No recorded input needs it.
+    #[cfg_attr(feature = "recording", serde(skip))]
+    pub(crate) count: u16,
+}
+
+impl RingBatch {
+    /// Returns the size of the records in bytes.
+    pub(crate) const fn bytes(&self) -> u32 {
+        self.len.wrapping_sub(self.offset) as u32
+    }
 }
 
 /// Entries to read from the store.

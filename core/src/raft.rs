@@ -25,6 +25,7 @@ mod recover;
 mod same_cluster;
 mod snapshot;
 mod status;
+mod steady;
 mod store_space;
 #[cfg(feature = "time")]
 mod time;
@@ -222,21 +223,11 @@ impl<'a> Raft<'a> {
 
     /// Handles progress of the log writer: `flushed` has moved.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn handle_flushed(&mut self, now: Instant) {
         self.advance_durable();
-        match self.state.hard_state_write {
-            WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => {
-                self.state.hard_state_write = WriteState::Durable;
-                self.handle_hard_state_durable(now);
-            }
-            WriteState::Pending => self.write_hard_state(),
-            _ => {}
-        }
-        match self.state.incarnation_write {
-            WriteState::Durable => {}
-            WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_incarnation_durable(),
-            WriteState::Accepted(_) => {}
-            WriteState::Pending => self.write_incarnation(),
+        if self.state.hard_state_write != WriteState::Durable || self.state.incarnation_write != WriteState::Durable {
+            self.handle_votes_flushed(now);
         }
         self.handle_reset_flushed();
         match self.state.role {

@@ -67,6 +67,8 @@ pub struct Cluster {
     pub pipelines: BTreeMap<(NodeId, NodeId), (Term, u32)>,
     /// Whether `lines` includes frames and minor events.
     pub shows_details: bool,
+    /// How many frames were shared; see [`Settings::shares_appends`].
+    pub shared_appends: u64,
     writes: u32,
     builders: BTreeMap<(NodeId, NodeId), FrameBuilder>,
 }
@@ -97,6 +99,7 @@ impl Cluster {
             sent: Vec::new(),
             pipelines: BTreeMap::new(),
             shows_details: true,
+            shared_appends: 0,
             writes: 0,
             builders: BTreeMap::new(),
         }

@@ -12,7 +12,7 @@ use crate::node::{Node, Running};
 /// A frame that is being built.
 pub struct FrameBuilder {
     frame: Vec<u8>,
-    plan: Transmit,
+    pub(crate) plan: Transmit,
     /// The offset of the next record in the frame.
     at: usize,
 }

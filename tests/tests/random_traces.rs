@@ -1,7 +1,7 @@
 //! Random traces. The cores are compared with a model of Raft after every step, and the oracle
 //! checks the safety properties.
 
-use quoring_core::{NodeSet, Planted};
+use quoring_core::{NodeSet, Planted, Raft};
 use quoring_ring::Position;
 use quoring_tests::cluster::Settings;
 use quoring_tests::memory::RingSize;
@@ -17,7 +17,8 @@ fn roomy(seed: u64) -> Settings {
     let frame = if seed % 3 == 1 { 128 } else { 512 };
     // The clocks drift as far as the leases allow.
     let lease_drift = [None, Some(0), Some(20_000)][seed as usize / 4 % 3];
-    Settings { seed, frame, lease_drift, origin: Position::new(u32::MAX - 2000), ..Settings::new(voters) }
+    let (origin, shares_appends) = (Position::new(u32::MAX - 2000), seed % 7 < 3);
+    Settings { seed, frame, lease_drift, origin, shares_appends, ..Settings::new(voters) }
 }
 
 /// Settings with ring buffers that are always full, few appends in flight, and small frames.
@@ -53,11 +54,39 @@ fn full_rings_and_small_limits_are_safe() {
     check(0..1000, Reference::Oracle, tight);
 }
 
+/// Hosts have the steady state, and microcontrollers only the general rules.
+#[test]
+fn the_steady_state_has_the_same_effect_as_the_general_rules() {
+    let shown = |player: &mut TracePlayer| {
+        let cluster = &mut player.cluster;
+        let frames: Vec<_> = cluster.sent.drain(..).map(|frame| frame.bytes).collect();
+        let nodes = cluster.nodes.values().filter_map(|node| node.running.as_ref());
+        let peers =
+            |raft: &Raft<'_>| Vec::from_iter(raft.config().peers().iter().map(|id| raft.peer_status(cluster.now, id)));
+        let nodes: Vec<_> = nodes
+            .map(|node| &node.raft)
+            .map(|raft| (raft.status(), *raft.refusals(), raft.poll_timeout(), peers(raft)))
+            .collect();
+        (frames, nodes)
+    };
+    for seed in 0..200 {
+        let steady =
+            Settings { shares_appends: false, ..if seed % 2 == 0 { roomy(seed / 2) } else { tight(seed / 2) } };
+        // Any fault turns the steady state off. This one is in the drivers, which are not here.
+        let general = Settings { planted: Some(Planted::SkipRestore), ..steady };
+        let mut players = [steady, general].map(|settings| TracePlayer::new(settings, Reference::Oracle));
+        for (step, action) in generate(seed, LENGTH).into_iter().enumerate() {
+            let [steady, general] = players.each_mut().map(|player| (player.play(action), shown(player)));
+            assert_eq!(steady, general, "seed {seed}, step {step}: {action:?}");
+        }
+    }
+}
+
 /// Without elections and commits the traces would test nothing.
 #[test]
 fn the_traces_reach_all_parts_of_the_core() {
     let (mut committed, mut leaders, mut read_from_store, mut installs) = (0, 0, 0, 0);
-    let (mut reads, mut failed, mut commands, mut transfers) = (0, 0, 0, 0);
+    let (mut reads, mut failed, mut commands, mut transfers, mut shared) = (0, 0, 0, 0, 0);
     for seed in 0..100 {
         let mut player = TracePlayer::new(tight(seed), Reference::Oracle);
         generate(seed, LENGTH)
@@ -65,6 +94,7 @@ fn the_traces_reach_all_parts_of_the_core() {
             .for_each(|action| player.play(action).expect("there is no model to differ from"));
         installs += player.installs;
         transfers += player.transfers;
+        shared += player.cluster.shared_appends;
         let clients = &player.cluster.clients;
         (reads, failed, commands) = (reads + clients.completed, failed + clients.failed, commands + clients.forwarded);
         committed += player.cluster.oracle.committed().0;
@@ -85,6 +115,7 @@ fn the_traces_reach_all_parts_of_the_core() {
     );
     assert!(committed > 1000 && leaders > 200 && read_from_store > 10 && installs > 10);
     assert!(reads > 1000 && failed > 100 && commands > 50 && transfers > 10);
+    assert!(shared > 100, "only {shared} appends were shared");
 }
 
 /// Proves that the model and the oracle detect broken rules. The simulator detects the planted

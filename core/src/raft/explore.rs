@@ -111,6 +111,8 @@ impl Raft<'_> {
         state.incarnation_write = relative(state.incarnation_write);
         (state.terms, state.changes) = (TermCache::default(), Changes::default());
         (state.leading.last_flushed, state.candidate_instance) = (Position::default(), 0);
+        // It only saves a look at the peers.
+        state.leading.ahead = NodeSet::EMPTY;
         if state.role != Role::Leader {
             state.leading = Leading::default();
         }

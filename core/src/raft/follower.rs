@@ -86,17 +86,22 @@ impl Raft<'_> {
             count(&mut self.refusals.stale_response);
             return false;
         }
-        self.state.timers.heard_at = now;
-        #[cfg(feature = "time")]
-        {
-            self.state.clock.heard_at = now;
-        }
+        self.hear_leader(now);
         self.state.following.pipeline = pipeline;
         if self.state.hard_state_write == WriteState::Pending {
             self.write_hard_state();
         }
         // Take no entries while the log waits to be reset to a snapshot.
         !self.is_installing()
+    }
+
+    /// Records that the leader is alive.
+    pub(super) const fn hear_leader(&mut self, now: Instant) {
+        self.state.timers.heard_at = now;
+        #[cfg(feature = "time")]
+        {
+            self.state.clock.heard_at = now;
+        }
     }
 
     /// Handles AppendEntries of the current term (Raft paper, figure 2). Returns the reason if the
@@ -311,6 +316,16 @@ impl Raft<'_> {
         }
     }
 
+    /// Appends the last `rest` bytes of an append that follows entry `prev`. The log ends with an
+    /// entry of the current term.
+    #[cold]
+    pub(super) fn append_rest(&mut self, records: &[u8], rest: usize, prev: LogIndex) {
+        let records = records.get(records.len() - rest..).expected().unwrap_or_default();
+        self.append_new(Remaining { index: self.last().next(), prev_term: self.state.hard.term, records });
+        self.state.following.must_respond |= self.state.following.matched == prev;
+        self.schedule_response();
+    }
+
     /// Adds the terms of records that were appended from `first` on to the cache.
     #[cold]
     fn cache_terms(&mut self, records: &[u8], first: LogIndex) {
@@ -340,12 +355,13 @@ impl Raft<'_> {
     }
 
     /// Marks the leader as having a response to poll, if there is one.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(super) fn schedule_response(&mut self) {
         if let Some(leader) = self.state.leader
-            && (self.state.following.must_respond
+            && (self.durable_match() > self.state.following.acknowledged
+                || self.state.following.must_respond
                 || self.state.following.rejected_append.is_some()
-                || self.state.following.chunk_progress.is_some()
-                || self.durable_match() > self.state.following.acknowledged)
+                || self.state.following.chunk_progress.is_some())
         {
             self.state.changes.peers.insert(leader);
         }
@@ -359,6 +375,7 @@ impl Raft<'_> {
     }
 
     /// Encodes the next response to the leader.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(super) fn poll_response(&mut self, to: NodeId, frame: &mut [u8]) -> Option<Transmit> {
         if (self.state.following.rejected_append.is_some() || self.state.following.chunk_progress.is_some())
             && let Some(response) = self.poll_rare_response()
@@ -407,6 +424,7 @@ impl Raft<'_> {
     }
 
     /// Returns the number of bytes that the ring and the store can take now.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     fn receive_credit(&mut self) -> u32 {
         u32::try_from(self.ring.room().min(self.free_in_store())).unwrap_or(u32::MAX)
     }

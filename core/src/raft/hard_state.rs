@@ -12,6 +12,25 @@ use crate::state::WriteState;
 use crate::types::Instant;
 
 impl Raft<'_> {
+    /// Handles vote records that became durable, and writes those that waited for space.
+    #[cold]
+    pub(super) fn handle_votes_flushed(&mut self, now: Instant) {
+        match self.state.hard_state_write {
+            WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => {
+                self.state.hard_state_write = WriteState::Durable;
+                self.handle_hard_state_durable(now);
+            }
+            WriteState::Pending => self.write_hard_state(),
+            _ => {}
+        }
+        match self.state.incarnation_write {
+            WriteState::Durable => {}
+            WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_incarnation_durable(),
+            WriteState::Accepted(_) => {}
+            WriteState::Pending => self.write_incarnation(),
+        }
+    }
+
     /// Writes the term and the vote to the ring, or remembers to do it later.
     pub(super) fn write_hard_state(&mut self) {
         self.state.hard_state_write = self.append_hard_state();

@@ -7,6 +7,7 @@ use super::Raft;
 use crate::config::Config;
 use crate::event::{Event, Role, StepDownReason, count};
 use crate::members::CAN_CHANGE;
+use crate::node_set::NodeSet;
 use crate::planted::Planted;
 use crate::state::{ClientLimit, FairShare, Leading, Pending, Progress, ReplicationMode};
 use crate::types::{Instant, LogIndex, NodeId};
@@ -144,10 +145,20 @@ impl Raft<'_> {
         heartbeat_interval.times(self.state.leading.ticks_without_commit.into()) > election_timeout.times(TIMEOUTS)
     }
 
+    /// Handles that `index` became the last durable entry of a peer.
+    #[inline(always)]
+    pub(super) fn count_acknowledgment(&mut self, now: Instant, peer: NodeId, index: LogIndex) {
+        if index > self.committed() {
+            self.state.leading.ahead.insert(peer);
+            self.advance_commit(now, index);
+        }
+    }
+
     /// Applies the commit rule after `index` became the last durable entry of a node. This node
-    /// counts like any other voter. See [`can_commit`](Self::can_commit), too.
+    /// counts like any other voter.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(super) fn advance_commit(&mut self, now: Instant, index: LogIndex) {
-        let committed = self.committed();
+        let (committed, ahead) = (self.committed(), self.state.leading.ahead);
         if index <= committed {
             return;
         }
@@ -155,19 +166,38 @@ impl Raft<'_> {
             // More peers may get the newest configuration now.
             self.state.changes.peers = self.config.peers();
         }
-        let best = if self.is_on_quorum(index) { index } else { self.last_on_quorum_below(index) };
-        if best > committed && self.can_commit(best) {
-            self.commit(best);
-            self.state.leading.ticks_without_commit = 0;
-            // Send the new commit index at once to the peers that have these entries.
-            let last = self.last();
-            let peers = self.peers.iter().filter(|peer| peer.is_behind(last, best)).map(|peer| peer.node);
-            peers.for_each(|peer| self.state.changes.peers.insert(peer));
-            self.start_requested_round(now);
-            if CAN_CHANGE && (self.state.membership.index() > committed || self.state.leading.is_ending_change) {
-                self.tick_members(now);
-                self.notify_clients();
+        let ahead = if self.state.durable > committed { ahead.with(self.config.id) } else { ahead };
+        // Most responses end here, so they take the same time in a cluster of any size.
+        if self.is_quorum_of_nodes(ahead) {
+            let holders = self.nodes_where(|peer| peer.matched >= index, self.state.durable >= index);
+            let best = if holders == ahead { index } else { self.last_on_quorum(index) };
+            if best > committed && self.can_commit(best) {
+                self.commit_as_leader(now, best);
             }
+        }
+    }
+
+    /// Commits the entries up to `index`, and starts what has waited for that.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    fn commit_as_leader(&mut self, now: Instant, index: LogIndex) {
+        let was_changing = self.state.membership.index() > self.committed();
+        self.commit(index);
+        self.state.leading.ticks_without_commit = 0;
+        let (last, mut ahead) = (self.last(), NodeSet::EMPTY);
+        for peer in self.peers.iter() {
+            if peer.matched > index {
+                ahead.insert(peer.node);
+            }
+            // Send the new commit index at once to the peers that have these entries.
+            if peer.is_behind(last, index) {
+                self.state.changes.peers.insert(peer.node);
+            }
+        }
+        self.state.leading.ahead = ahead;
+        self.start_requested_round(now);
+        if CAN_CHANGE && (was_changing || self.state.leading.is_ending_change) {
+            self.tick_members(now);
+            self.notify_clients();
         }
     }
 
@@ -186,10 +216,12 @@ impl Raft<'_> {
         self.is_quorum(|peer| peer.matched >= index, self.state.durable >= index)
     }
 
-    /// Returns the last entry below `index` that a quorum has, or the commit index if there is
-    /// none.
+    /// Returns the last entry up to `index` that a quorum has, or the commit index if there is none.
     #[cold]
-    fn last_on_quorum_below(&self, index: LogIndex) -> LogIndex {
+    fn last_on_quorum(&self, index: LogIndex) -> LogIndex {
+        if self.is_on_quorum(index) {
+            return index;
+        }
         let mut best = self.committed();
         for number in 0..=self.peers.len() {
             let end = self.peers.get(number).map_or(self.state.durable, |peer| peer.matched);
@@ -202,11 +234,12 @@ impl Raft<'_> {
 
     /// Returns whether the peers that pass `test`, and this node if `own` is true, are a quorum.
     pub(super) fn is_quorum(&self, test: impl Fn(&Progress) -> bool, own: bool) -> bool {
-        if !CAN_CHANGE && self.config.witness().is_none() {
-            let count = self.peers.iter().filter(|peer| test(peer)).count() + usize::from(own);
-            return 2 * count > self.peers.len() + 1;
-        }
-        let nodes = self.nodes_that(test, own);
+        self.is_quorum_of_nodes(self.nodes_where(test, own))
+    }
+
+    /// Returns whether these nodes are a quorum. The vote of a witness counts only with this node.
+    fn is_quorum_of_nodes(&self, nodes: NodeSet) -> bool {
+        let nodes = self.with_counted_witness(nodes);
         if self.has_fault(Planted::CommitByNewVoters) {
             return nodes.is_quorum_of(self.members().voters);
         }
@@ -219,22 +252,16 @@ impl Raft<'_> {
             // The peer claims entries that the leader does not have.
             return count(&mut self.refusals.invalid);
         }
-        let last_unsendable = self.last_unsendable();
         let Some(peer) = self.responding_peer(now, from, response.pipeline) else { return };
         peer.backoff = interval;
         peer.record_received(response.received, response.credit);
         peer.next = peer.next.max(response.received.next());
-        match peer.mode {
-            ReplicationMode::Probe if response.received.next() >= peer.next => peer.mode = ReplicationMode::Replicate,
-            // The peer installed the snapshot, or late responses showed that it has the entries.
-            // Continue with entries.
-            ReplicationMode::Snapshot if peer.next > last_unsendable => peer.start_probe(peer.next, now),
-            _ => {}
+        if peer.mode == ReplicationMode::Probe && response.received.next() >= peer.next {
+            peer.mode = ReplicationMode::Replicate;
         }
         let has_progress = response.matched > peer.matched;
         if has_progress {
-            peer.lengthen_frames();
-            (peer.matched, peer.commit_limit) = (response.matched, response.matched);
+            peer.record_match(response.matched);
         } else if response.matched == LogIndex::ZERO && peer.nonce > 0 {
             // The peer is recovering. It may commit entries, although it acknowledges none. As one
             // of two voters it may have acknowledged some before.
@@ -242,18 +269,31 @@ impl Raft<'_> {
         }
         #[cfg(feature = "witness")]
         let follows = peer.follows();
+        let is_sending_snapshot = peer.mode == ReplicationMode::Snapshot;
         if peer.is_behind(last, committed) {
             self.state.changes.peers.insert(from);
+        }
+        if is_sending_snapshot {
+            self.end_snapshot_if_possible(now, from);
         }
         #[cfg(feature = "witness")]
         if follows {
             self.state.leading.confirmed.insert(from);
         }
         if has_progress {
-            self.advance_commit(now, response.matched);
+            self.count_acknowledgment(now, from, response.matched);
         }
         if self.state.leading.successor.is_some() {
             self.ask_successor();
+        }
+    }
+
+    /// Continues with entries if the peer has installed the snapshot, or late responses showed that
+    /// it needs none.
+    fn end_snapshot_if_possible(&mut self, now: Instant, to: NodeId) {
+        let last_unsendable = self.last_unsendable();
+        if let Some(peer) = self.peer(to).filter(|peer| peer.next > last_unsendable) {
+            peer.start_probe(peer.next, now);
         }
     }
 

@@ -50,9 +50,22 @@ impl Raft<'_> {
     /// Returns the peers that pass `test`, and this node if `own` is true. A witness that voted for
     /// this leader stands for the leader's own log, so it passes together with this node.
     pub(super) fn nodes_that(&self, test: impl Fn(&Progress) -> bool, own: bool) -> NodeSet {
-        let peers: NodeSet = self.peers.iter().filter(|peer| test(peer)).map(|peer| peer.node).collect();
-        let nodes = if own { peers.with(self.config.id) } else { peers };
-        if own || self.has_fault(Planted::CountWitnessAlone) {
+        self.with_counted_witness(self.nodes_where(test, own))
+    }
+
+    /// Returns the peers that pass `test`, and this node if `own` is true.
+    pub(super) fn nodes_where(&self, test: impl Fn(&Progress) -> bool, own: bool) -> NodeSet {
+        let mut nodes = if own { NodeSet::EMPTY.with(self.config.id) } else { NodeSet::EMPTY };
+        for peer in self.peers.iter().filter(|peer| test(peer)) {
+            nodes = nodes.with(peer.node);
+        }
+        nodes
+    }
+
+    /// Returns these nodes with the witness if its vote counts, which it does only together with
+    /// this node. Otherwise returns them without it.
+    pub(super) fn with_counted_witness(&self, nodes: NodeSet) -> NodeSet {
+        if nodes.contains(self.config.id) || self.has_fault(Planted::CountWitnessAlone) {
             self.with_witness_vote(nodes)
         } else {
             self.config.without_witness(nodes)

@@ -36,16 +36,17 @@ impl Raft<'_> {
     /// See [`Refused`].
     pub fn propose_all(&mut self, now: Instant, commands: &[&[u8]]) -> Result<EntryId, Refused> {
         self.check_leader()?;
-        let mut size = 0_usize;
+        let mut size = 0;
         for command in commands {
             self.check_command(command, 0)?;
-            size = size.saturating_add(record_size(command.len()));
+            // A command has less than 64 KiB, so this cannot overflow.
+            size += record_size(usize::from(command.len() as u16)) as u64;
         }
         #[cfg(feature = "time")]
         self.stamp(now);
         #[cfg(not(feature = "time"))]
         let _ = now;
-        let count = u32::try_from(commands.len()).unwrap_or(u32::MAX);
+        let (size, count) = (size.try_into().unwrap_or(usize::MAX), commands.len().try_into().unwrap_or(u32::MAX));
         self.check_batch_space(size, count)?;
         if !self.append_together(commands.iter().map(|command| (Kind::Command, None, *command)), size, count) {
             for command in commands {
@@ -259,16 +260,24 @@ impl Raft<'_> {
     }
 
     /// Appends an entry of the current term.
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(super) fn append_in_term(&mut self, kind: Kind, payload: &[u8]) -> Result<EntryId, AppendError> {
         let id = EntryId { term: self.state.hard.term, index: self.last().next() };
         if !self.append_together(core::iter::once((kind, None, payload)), record_size(payload.len()), 1) {
-            self.ring.append(kind, id.term.0, id.index.0, payload)?;
-            self.handle_appended(id);
+            self.append_alone(kind, id, payload)?;
         }
         Ok(id)
     }
 
+    /// Appends an entry that may have to begin at the start of the ring.
+    #[cfg_attr(target_pointer_width = "64", cold)]
+    fn append_alone(&mut self, kind: Kind, id: EntryId, payload: &[u8]) -> Result<(), AppendError> {
+        self.ring.append(kind, id.term.0, id.index.0, payload)?;
+        self.handle_appended(id);
+        Ok(())
+    }
+
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     fn handle_appended(&mut self, id: EntryId) {
         #[cfg(feature = "time")]
         self.pass_stamp();

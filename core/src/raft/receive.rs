@@ -15,17 +15,29 @@ impl Raft<'_> {
     ///
     /// # Errors
     /// The frame could not be decoded. It was counted and ignored.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
+    #[inline(always)]
     pub fn handle_message(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {
+        let handled = match self.state.role {
+            Role::Follower if self.has_steady_state() => self.handle_steady_append(now, bytes),
+            Role::Leader if self.has_steady_state() => self.handle_steady_response(now, bytes),
+            _ => None,
+        };
+        if handled.is_some() { Ok(Handled::Done) } else { self.handle_any(now, bytes) }
+    }
+
+    /// Handles a frame by the general rules.
+    #[cfg_attr(target_pointer_width = "64", cold)]
+    #[inline(never)]
+    fn handle_any(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {
         if self.state.role == Role::Halted {
             return Ok(Handled::Done);
         }
         let mut interruption = None;
-        let is_authentic = self.config.has_authentic_frames;
+        let crc = self.frame_crc();
         // Almost all frames are of these two types.
         match wire::kind(bytes) {
             wire::APPEND => {
-                let append = self.decode(bytes, |bytes, crc| Append::decode(bytes, (!is_authentic).then_some(crc)))?;
+                let append = self.decode(bytes, |bytes, _| Append::decode(bytes, crc))?;
                 if let Some((from, term)) = self.sender(now, bytes)?
                     && (term == self.state.hard.term || self.check_term(now, from, term, &Message::Append(append)))
                 {
@@ -33,8 +45,7 @@ impl Raft<'_> {
                 }
             }
             wire::APPEND_RESPONSE => {
-                let response =
-                    self.decode(bytes, |bytes, crc| AppendResponse::decode(bytes, (!is_authentic).then_some(crc)))?;
+                let response = self.decode(bytes, |bytes, _| AppendResponse::decode(bytes, crc))?;
                 if let Some((from, term)) = self.sender(now, bytes)?
                     && (term == self.state.hard.term
                         || self.check_term(now, from, term, &Message::AppendResponse(response)))
@@ -52,6 +63,12 @@ impl Raft<'_> {
             Some(Interruption::NeedsFingerprint(index)) => Handled::NeedsFingerprint(index),
             Some(Interruption::CommittedConflict(index)) => Handled::CommittedConflict(index),
         })
+    }
+
+    /// Returns the function for the checksums of appends and their responses; `None` if the
+    /// transport has verified them already.
+    pub(super) fn frame_crc(&self) -> Option<Crc32c> {
+        (!self.config.has_authentic_frames).then_some(self.state.envelope.crc)
     }
 
     /// Writes a new term. This happens after the message was handled, so that the term and a vote

@@ -54,13 +54,15 @@ impl Raft<'_> {
 
     /// Returns whether the store takes these entries from a leader.
     pub(super) fn fits_in_store(&self, records: &[u8]) -> bool {
-        if records.len().saturating_add(self.ring.capacity()) <= self.state.store.commands {
-            return true;
-        }
-        let all = records.len().saturating_add(self.bytes_since(self.ring.flushed()));
         let is_control = |record: Record<'_>| matches!(record.header.kind, Kind::NoOp | Kind::Configuration);
-        all <= self.state.store.commands
-            || all <= self.state.store.control && Records::new(records).all(|record| record.is_ok_and(is_control))
+        self.fits_commands(records.len())
+            || records.len().saturating_add(self.bytes_since(self.ring.flushed())) <= self.state.store.control
+                && Records::new(records).all(|record| record.is_ok_and(is_control))
+    }
+
+    /// Returns whether the store takes this many bytes of any entries from a leader.
+    pub(super) fn fits_commands(&self, bytes: usize) -> bool {
+        bytes.saturating_add(self.bytes_since(self.ring.flushed())) <= self.state.store.commands
     }
 
     /// Returns whether a vote and a no-op entry fit.

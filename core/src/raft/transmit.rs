@@ -16,7 +16,13 @@ use crate::wire::{APPEND_HEADER, Append, Message, VoteResponse};
 
 impl Progress {
     /// Returns an append to this peer, without its records.
-    fn append(&self, commit: LogIndex, prev: LogIndex, prev_fingerprint: Fingerprint, bytes: u16) -> Append<'static> {
+    pub(super) fn append(
+        &self,
+        commit: LogIndex,
+        prev: LogIndex,
+        prev_fingerprint: Fingerprint,
+        bytes: u16,
+    ) -> Append<'static> {
         Append {
             prev,
             prev_fingerprint,
@@ -54,6 +60,7 @@ impl Raft<'_> {
     /// returns false.
     ///
     /// `frame` has the maximum frame size of the transport.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn poll_transmit(&mut self, now: Instant, peer: NodeId, frame: &mut [u8]) -> Option<Transmit> {
         let peer_index = self.peer_index(peer)?;
         if self.peers.get(peer_index)?.pending.has(Pending::RARE)
@@ -70,6 +77,11 @@ impl Raft<'_> {
         match self.state.role {
             Role::Leader if self.config.witness() == Some(peer) => None,
             Role::Leader if !CAN_CHANGE || self.state.leading.receivers.contains(peer) => {
+                if self.has_steady_state()
+                    && let Some(append) = self.poll_steady_append(peer_index, frame)
+                {
+                    return Some(append);
+                }
                 self.poll_append(now, peer_index, frame)
             }
             Role::Follower if self.state.leader == Some(peer) && self.hard_state_is_durable() => {
@@ -92,7 +104,7 @@ impl Raft<'_> {
     pub fn retry_from_store(&mut self, now: Instant, batch: &RingBatch) {
         if let Some(peer) = self.peer_in_pipeline(batch.peer, batch.term, batch.pipeline) {
             peer.start_probe(batch.first.max(peer.matched.next()), now);
-            peer.credit = peer.credit.saturating_add((batch.len - batch.offset) as u32);
+            peer.credit = peer.credit.saturating_add(batch.bytes());
             self.state.changes.peers.insert(batch.peer);
         }
     }
@@ -274,6 +286,7 @@ impl Raft<'_> {
 
     /// Returns an append with entries if there are any to send; otherwise a heartbeat or a new
     /// commit index.
+    #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
     fn poll_append(&mut self, now: Instant, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
         let (committed, ignores_match) = (self.committed(), self.has_fault(Planted::CommitUnmatched));
         let peer = self.peers.get(peer_index).expected()?;
@@ -336,8 +349,8 @@ impl Raft<'_> {
         if last < sendable_last {
             self.state.changes.peers.insert(to);
         }
-        let (term, len) = (self.state.hard.term, offset + bytes);
-        Some(Transmit::FromRing(RingBatch { term, start, offset, len, first, peer: to, pipeline: append.pipeline }))
+        let (term, len, pipeline, count) = (self.state.hard.term, offset + bytes, append.pipeline, count as u16);
+        Some(Transmit::FromRing(RingBatch { term, start, offset, len, first, peer: to, pipeline, count }))
     }
 
     /// Returns the fingerprint of the entry before those to send, or `None` if it must be read from

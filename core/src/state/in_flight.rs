@@ -2,7 +2,7 @@
 
 use core::hash::{Hash, Hasher};
 
-use heapless::Deque;
+use heapless::Vec;
 use quoring_ring::Expected;
 
 use crate::types::LogIndex;
@@ -15,7 +15,7 @@ pub const IN_FLIGHT: usize = 16;
 pub(crate) struct InFlight {
     /// The size of their records in bytes.
     bytes: u32,
-    appends: Deque<InFlightAppend, IN_FLIGHT>,
+    appends: Vec<InFlightAppend, IN_FLIGHT>,
 }
 
 /// One append with entries.
@@ -28,7 +28,7 @@ struct InFlightAppend {
 }
 
 impl InFlight {
-    pub(crate) const NONE: Self = Self { bytes: 0, appends: Deque::new() };
+    pub(crate) const NONE: Self = Self { bytes: 0, appends: Vec::new() };
 
     pub(crate) const fn bytes(&self) -> u32 {
         self.bytes
@@ -41,15 +41,19 @@ impl InFlight {
     /// Adds an append with entries up to `last`.
     pub(crate) fn push(&mut self, last: LogIndex, bytes: u32) {
         // This cannot fail: the caller checked the number of appends.
-        self.appends.push_back(InFlightAppend { last: last.0 as u32, bytes }).ok().expected();
-        self.bytes = self.bytes.saturating_add(bytes);
+        self.appends.push(InFlightAppend { last: last.0 as u32, bytes }).ok().expected();
+        // An append has less than 64 KiB.
+        self.bytes = self.bytes.wrapping_add(bytes);
     }
 
     /// Removes the appends that the peer has received. `next` is the next entry to send.
     pub(crate) fn receive(&mut self, received: LogIndex, next: LogIndex) {
-        while let Some(append) = self.appends.front().filter(|append| append.last(next) <= received) {
+        if received.next() >= next {
+            return self.clear();
+        }
+        while let Some(append) = self.appends.first().filter(|append| append.last(next) <= received) {
             self.bytes = self.bytes.saturating_sub(append.bytes);
-            self.appends.pop_front();
+            self.appends.remove(0);
         }
     }
 

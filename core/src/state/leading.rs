@@ -13,6 +13,9 @@ use crate::types::{Instant, LogIndex, NodeId};
 pub(crate) struct Leading {
     /// The first entry of the term. Entries before it are of earlier terms.
     pub(crate) first_index: LogIndex,
+    /// The peers that have acknowledged entries beyond the commit index. One that has lost them
+    /// since may still be among them.
+    pub(crate) ahead: NodeSet,
     /// The position up to which the leader's own log was durable at the last tick.
     pub(crate) last_flushed: Position,
     /// When that position last moved.

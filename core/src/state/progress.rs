@@ -283,6 +283,12 @@ impl Progress {
         self.frame_reduction = self.frame_reduction.saturating_sub(1);
     }
 
+    /// Records that the peer has acknowledged more entries.
+    pub(crate) const fn record_match(&mut self, matched: LogIndex) {
+        (self.matched, self.commit_limit) = (matched, matched);
+        self.lengthen_frames();
+    }
+
     /// Returns how many of these bytes may go into one frame.
     pub(crate) const fn frame_share(&self, bytes: usize) -> usize {
         bytes - bytes * (self.frame_reduction as usize / 2) / 128
@@ -307,7 +313,7 @@ impl Progress {
 
     /// Returns how many bytes of entries may be sent now, given the peer's free space and the
     /// limits for appends in flight. One append may always be in flight.
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn sendable_bytes(&self, max_in_flight: usize, max_in_flight_bytes: u32) -> u32 {
         let unsent = match self.mode {
             ReplicationMode::Probe if self.has_probe_in_flight => 0,
@@ -320,6 +326,7 @@ impl Progress {
     }
 
     /// Records that entries up to `last` were sent.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn record_sent(&mut self, last: LogIndex, bytes: u32) {
         self.in_flight.push(last, bytes);
         self.credit = self.credit.saturating_sub(bytes);

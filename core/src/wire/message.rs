@@ -390,7 +390,7 @@ impl VoteResponse {
 }
 
 impl<'b> Append<'b> {
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn decode(bytes: &'b [u8], crc: Option<Crc32c>) -> Result<Self, FrameError> {
         let frame: &[u8; APPEND_HEADER] = check(bytes, crc)?;
         let records = bytes.get(APPEND_HEADER..).expected().unwrap_or_default();
@@ -417,12 +417,23 @@ impl<'b> Append<'b> {
 
     /// Encodes the whole frame except for its records. Returns the length, or `None` if it does not
     /// fit.
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
         let frame = buffer.first_chunk_mut::<APPEND_HEADER>()?;
         envelope.write_header(to, term, APPEND, frame.first_chunk_mut()?);
         self.write(frame);
         Some(finish(frame, envelope.crc))
+    }
+
+    /// Writes the fields that depend on the receiver into the frame of an append with the same
+    /// entries.
+    #[inline(always)]
+    pub(crate) fn readdress(&self, envelope: &Envelope, to: NodeId, frame: &mut [u8; APPEND_HEADER]) {
+        frame[7] = to.get();
+        put_u64::<24, APPEND_HEADER>(frame, self.commit.0);
+        put_u32::<36, APPEND_HEADER>(frame, self.pipeline);
+        frame[42] = u8::from(self.respond) | u8::from(self.is_acknowledged) << 1;
+        finish(frame, envelope.crc);
     }
 
     fn write(&self, frame: &mut [u8; APPEND_HEADER]) {
@@ -437,7 +448,7 @@ impl<'b> Append<'b> {
 }
 
 impl AppendResponse {
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn decode(bytes: &[u8], crc: Option<Crc32c>) -> Result<Self, FrameError> {
         if bytes.len() != APPEND_RESPONSE_SIZE {
             return Err(FrameError::Length);
@@ -452,7 +463,7 @@ impl AppendResponse {
     }
 
     /// Encodes the whole frame. Returns its length, or `None` if it does not fit.
-    #[cfg_attr(target_pointer_width = "64", inline)]
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
         let frame = buffer.first_chunk_mut::<APPEND_RESPONSE_SIZE>()?;
         envelope.write_header(to, term, APPEND_RESPONSE, frame.first_chunk_mut()?);

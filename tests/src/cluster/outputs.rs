@@ -2,9 +2,9 @@
 //! handled, and the oracle checks every step.
 
 use quoring_core::wire::{Frame, Message};
-use quoring_core::{Event, NodeId, NodeSet};
+use quoring_core::{Event, NodeId, NodeSet, RingBatch, Transmit};
 
-use super::{CLUSTER, Cluster, released};
+use super::{CLUSTER, Cluster, Settings, released};
 use crate::network::InFlight;
 use crate::replicator::{Built, FrameBuilder};
 
@@ -70,6 +70,7 @@ impl Cluster {
     pub(super) fn replicate(&mut self, id: NodeId) {
         let Some(running) = &mut self.node(id).running else { return };
         let pending_peers = std::mem::take(&mut running.pending_peers);
+        let mut shareable = None;
         for peer in pending_peers.iter() {
             if self.held_replicators.contains(&(id, peer)) {
                 self.unpolled.insert((id, peer));
@@ -79,7 +80,7 @@ impl Cluster {
             // More frames than one call may yield.
             for round in 0.. {
                 assert!(round < 200, "the replicator {id}>{peer} sends without end");
-                match self.build_frame(id, peer) {
+                match self.next_frame(id, peer, &mut shareable) {
                     None => break,
                     Some(Built::Frame(bytes)) => self.send(id, peer, bytes),
                     Some(Built::Stale | Built::LeftRing) => {}
@@ -116,6 +117,28 @@ impl Cluster {
                 assert!(frame.is_none(), "node {id} has a frame for {peer}, but did not report it: {frame:?}");
             }
         }
+    }
+
+    /// Builds the next frame, or takes the last one with entries from the ring if the peer can share
+    /// it.
+    fn next_frame(&mut self, id: NodeId, peer: NodeId, last: &mut Option<(RingBatch, Vec<u8>)>) -> Option<Built> {
+        let Settings { frame: size, shares_appends, .. } = self.settings;
+        let (now, node) = (self.clock(id), self.node(id));
+        let running = node.running.as_mut()?;
+        if let Some((batch, frame)) = last
+            && shares_appends
+            && running.raft.share_append(batch, peer, frame)
+        {
+            let frame = Built::Frame(frame.clone());
+            self.shared_appends += 1;
+            return Some(frame);
+        }
+        let builder = FrameBuilder::plan(running, now, peer, size)?;
+        let (plan, built) = (builder.plan, builder.finish(node, now));
+        if let (Transmit::FromRing(batch), Built::Frame(frame)) = (plan, &built) {
+            *last = Some((batch, frame.clone()));
+        }
+        Some(built)
     }
 
     fn build_frame(&mut self, id: NodeId, peer: NodeId) -> Option<Built> {

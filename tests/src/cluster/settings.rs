@@ -48,6 +48,8 @@ pub struct Settings {
     pub released: NodeSet,
     /// The buffer of each follower for commands that it forwards.
     pub forward_buffer: ForwardBuffer,
+    /// Whether a leader uses the frame for one peer for the next one too, if the core allows it.
+    pub shares_appends: bool,
     /// The admission check for commands.
     pub admit: Admit,
     /// The planted fault of all nodes but the `released` ones.
@@ -78,6 +80,7 @@ impl Settings {
             without_capabilities: NodeSet::EMPTY,
             released: NodeSet::EMPTY,
             forward_buffer: ForwardBuffer { bytes: 256, pipelines: true },
+            shares_appends: false,
             admit: |_| Ok(()),
             #[cfg(feature = "planted-faults")]
             planted: None,
