@@ -35,7 +35,10 @@ impl Clock for ManualClock {
             if self.now() >= deadline {
                 return Poll::Ready(());
             }
-            self.0.1.borrow_mut().push(cx.waker().clone());
+            let mut sleepers = self.0.1.borrow_mut();
+            if !sleepers.iter().any(|waker| waker.will_wake(cx.waker())) {
+                sleepers.push(cx.waker().clone());
+            }
             Poll::Pending
         })
         .await;

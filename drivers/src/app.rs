@@ -191,7 +191,7 @@ impl<'a, P: Platform> Committed<'a, P> {
             if let Some(now) = self.take_timer() {
                 return Ok(NextStep::Timer(now));
             }
-            if self.next_copied()? {
+            if !self.copied.is_empty() && self.next_copied()? {
                 return Ok(NextStep::Apply);
             }
             #[cfg(feature = "time")]
@@ -199,7 +199,7 @@ impl<'a, P: Platform> Committed<'a, P> {
                 continue;
             }
             let index = self.applied.index.next();
-            let found = match self.copy_entries(index) {
+            let found = match self.has_next().then(|| self.copy_entries(index)).flatten() {
                 Some(found) => found,
                 None => self.shared.wakers.committed.until_next(|| self.copy_entries(index)).await,
             };
@@ -255,7 +255,7 @@ impl<'a, P: Platform> Committed<'a, P> {
     /// many as fit. Returns `None` if there are none yet.
     #[cfg_attr(target_pointer_width = "64", inline(never))]
     fn copy_entries(&mut self, index: LogIndex) -> Option<Found> {
-        let (shared, reader) = (self.shared, self.applier.reader());
+        let (shared, reader) = (self.shared, &self.shared.ring);
         if let Some(halt) = shared.halted() {
             return Some(Found::Halted(halt));
         }

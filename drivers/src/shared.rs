@@ -1,6 +1,8 @@
 //! The state that the tasks and handles of a node share: the core under its lock, the ring, the
 //! platform's devices, and the wakers.
 
+mod effects;
+
 use core::cell::RefCell;
 use core::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 
@@ -14,6 +16,7 @@ use quoring_ring::{Checksum, Crc32c, Flusher, Position, Reader};
 
 #[cfg(not(feature = "recording"))]
 use self::PlainCore as Core;
+use self::effects::{Effects, SpaceWaiters};
 use crate::client::read::ReadTarget;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionGuard;
@@ -25,7 +28,7 @@ use crate::halt::Halt;
 use crate::platform::Platform;
 use crate::resources::Devices;
 use crate::store::LogStore;
-use crate::wake::{Doorbell, TaskWaker, Wake};
+use crate::wake::{Doorbell, Idle, TaskWaker, Wake};
 
 /// The shared state of a node.
 pub(crate) struct Shared<'a, P: Platform> {
@@ -54,12 +57,18 @@ pub(crate) struct Shared<'a, P: Platform> {
     pub(crate) store_is_awaited: AtomicBool,
     /// Whether the log writer waits for the store. It goes first.
     pub(crate) writer_is_waiting: AtomicBool,
+    /// Whether one loop runs all tasks.
+    pub(crate) has_one_loop: AtomicBool,
+    pub(crate) writer_idle: Idle,
+    /// Whether a replicator in that loop has only a commit index to send.
+    pub(crate) awaits_entry: AtomicBool,
     /// The number of pages that the store has given up, at most 255.
     pub(crate) worn_pages: AtomicU8,
 }
 
 /// The wakers of the tasks. Each task sleeps until the value changes that it watches.
 pub(crate) struct Wakers<'a, P: Platform> {
+    /// The log writer, or the loop that runs all tasks.
     pub(crate) log_writer: Wake<P::Mutex>,
     pub(crate) receiver: Wake<P::Mutex>,
     pub(crate) ticker: Doorbell<P::Mutex>,
@@ -106,20 +115,6 @@ pub(crate) struct State<'a> {
     #[cfg(feature = "time")]
     pub(crate) up_to_date_at: Option<Instant>,
     halt: Option<Halt>,
-}
-
-/// The clients and tasks that a step of the core affects, other than replicators, log writer and
-/// application.
-#[derive(Default)]
-struct Effects {
-    /// Whether the ticker would sleep too long.
-    is_deadline_earlier: bool,
-    table: WakeSet,
-    list: DeferredWake,
-    watchers: DeferredWake,
-    /// Whether the stream must check its forwarder, the leader, or the free space.
-    wakes_stream: bool,
-    closed_stream: Option<(u16, CloseReason)>,
 }
 
 impl<'a, P: Platform> Shared<'a, P> {
@@ -182,6 +177,9 @@ impl<'a, P: Platform> Shared<'a, P> {
             purge_pending: AtomicBool::new(true),
             store_is_awaited: AtomicBool::new(false),
             writer_is_waiting: AtomicBool::new(false),
+            has_one_loop: AtomicBool::new(false),
+            writer_idle: Idle::new(),
+            awaits_entry: AtomicBool::new(false),
             worn_pages: AtomicU8::new(0),
         }
     }
@@ -311,7 +309,12 @@ impl<'a, P: Platform> Shared<'a, P> {
 
     /// Returns the reason why the node has stopped; `None` while it runs.
     pub(crate) fn halted(&self) -> Option<Halt> {
-        if self.is_halted() { self.with(|state| state.halt) } else { None }
+        if self.is_halted() { self.halt_reason() } else { None }
+    }
+
+    #[cold]
+    fn halt_reason(&self) -> Option<Halt> {
+        self.with(|state| state.halt)
     }
 
     /// Returns whether the node has stopped.
@@ -348,7 +351,9 @@ impl<'a, P: Platform> Shared<'a, P> {
         if snapshot || changes.has(Changes::COMMITTED) {
             self.wakers.committed.notify();
         }
-        self.notify_replicators(changes.peers);
+        if !changes.peers.is_empty() {
+            self.notify_replicators(changes.peers);
+        }
         // After the replicators: the peers then write at the same time as this node.
         if changes.has(Changes::ACCEPTED) {
             self.wakers.log_writer.notify();
@@ -362,6 +367,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     fn wake_affected(&self, effects: Effects) {
         if effects.is_deadline_earlier {
             self.wakers.ticker.notify();
+            self.notify_loop();
         }
         self.wake_waiters(effects.table);
         effects.list.wake();
@@ -376,12 +382,19 @@ impl<'a, P: Platform> Shared<'a, P> {
 
     /// Wakes the replicators to these peers.
     pub(crate) fn notify_replicators(&self, peers: NodeSet) {
-        peers.iter().filter_map(|peer| self.replicator(peer)).for_each(Doorbell::notify);
+        for peer in peers.iter() {
+            if let Some(doorbell) = self.replicator(peer) {
+                doorbell.notify();
+            }
+        }
+        self.notify_loop();
     }
 
-    /// Suppresses wake-ups of the replicators, which will be polled in any case.
-    pub(crate) fn mute_replicators(&self) {
-        self.wakers.replicators.iter().for_each(|doorbell| doorbell.wake.mute());
+    /// Wakes the loop that runs all tasks, if there is one.
+    fn notify_loop(&self) {
+        if self.has_one_loop.load(Ordering::Relaxed) {
+            self.wakers.log_writer.notify();
+        }
     }
 
     fn wake_space_waiters(&self, waiters: SpaceWaiters) {
@@ -403,85 +416,5 @@ impl<'a, P: Platform> Shared<'a, P> {
         let Wakers { log_writer, receiver, ticker, committed, saver, replicators, .. } = &self.wakers;
         let replicators = replicators.iter().map(|doorbell| &doorbell.wake);
         [log_writer, receiver, &ticker.wake, committed, saver].into_iter().chain(replicators).for_each(Wake::notify);
-    }
-}
-
-impl State<'_> {
-    /// Adds the clients and tasks that a step affects. Most steps affect none.
-    fn add_effects(&mut self, changes: Changes, effects: &mut Option<Effects>) {
-        const AFFECTING: u16 = Changes::DEADLINE
-            | Changes::RESIGNED
-            | Changes::LEADER
-            | Changes::CLIENTS
-            | Changes::FORWARDER
-            | Changes::STATUS
-            | Changes::EVENT;
-        if changes.has(AFFECTING) {
-            *effects = Some(self.find_affected(changes));
-        }
-    }
-
-    #[cold]
-    fn find_affected(&mut self, changes: Changes) -> Effects {
-        let mut effects = Effects::default();
-        let deadline = self.raft.poll_timeout();
-        effects.is_deadline_earlier =
-            deadline.is_some_and(|deadline| self.ticker_deadline.is_none_or(|armed| deadline < armed));
-        if changes.has(Changes::RESIGNED) {
-            // A new leader may or may not commit the entries of this one. Their clients are told at
-            // once, because this node may not learn the outcome for a long time.
-            let lost = self.waiter_table.fail_all(Lost::LeadershipLost);
-            effects.table = self.waiter_table.space_waiters().union(lost);
-        }
-        if changes.has(Changes::CLIENTS) {
-            effects.list = self.waiter_list.wake_all();
-            // A request may have had to wait for this round of messages.
-            let waiters = self.take_space_waiters();
-            effects.table = effects.table.union(waiters.table);
-            effects.wakes_stream = waiters.stream;
-        }
-        if changes.has(Changes::STATUS | Changes::EVENT) {
-            self.status_changes = self.status_changes.wrapping_add(changes.has(Changes::STATUS).into());
-            effects.watchers = self.watchers.wake_all();
-        }
-        if changes.has(Changes::LEADER | Changes::FORWARDER) {
-            let (finished, closed_stream) = self.update_stream(changes.has(Changes::LEADER));
-            effects.table = effects.table.union(finished).union(self.waiter_table.session_waiters());
-            effects.wakes_stream = true;
-            effects.closed_stream = closed_stream;
-        }
-        effects
-    }
-
-    /// Returns whether a client, a stream or a read may wait for applied entries.
-    pub(crate) fn awaits_application(&self) -> bool {
-        !self.waiter_table.is_unused() || self.has_stream() || self.read_target.is_set()
-    }
-
-    /// Returns the clients that wait for space in the log.
-    fn take_space_waiters(&mut self) -> SpaceWaiters {
-        let session_waits = core::mem::replace(&mut self.session_awaits_space, false);
-        let sessions = if session_waits { self.waiter_table.session_waiters() } else { WakeSet::default() };
-        SpaceWaiters { table: self.waiter_table.space_waiters().union(sessions), stream: self.has_stream() }
-    }
-
-    /// Wakes the reads if one of them waited for the application to reach `index`.
-    fn wake_reads(&mut self, index: LogIndex) -> DeferredWake {
-        if self.read_target.take_reached(index) { self.waiter_list.wake_all() } else { DeferredWake::default() }
-    }
-}
-
-/// The clients that wait for space in the log.
-#[derive(Clone, Copy, Default)]
-struct SpaceWaiters {
-    table: WakeSet,
-    /// Whether there is a stream, which may wait too.
-    stream: bool,
-}
-
-impl SpaceWaiters {
-    /// Adds clients that must be woken for another reason.
-    const fn and(self, others: WakeSet) -> Self {
-        Self { table: self.table.union(others), ..self }
     }
 }

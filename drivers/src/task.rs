@@ -14,5 +14,6 @@ mod ticker;
 
 pub use log_writer::LogWriter;
 pub use receiver::Receiver;
+pub(crate) use replicator::COMMIT_ROUNDS;
 pub use replicator::Replicator;
 pub use ticker::Ticker;

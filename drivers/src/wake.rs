@@ -1,7 +1,8 @@
 //! Wakers of tasks, for hosts and for bare metal.
 
+use core::future::poll_fn;
 use core::sync::atomic::{AtomicBool, Ordering};
-use core::task::Waker;
+use core::task::{Poll, Waker};
 
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_ring::WakerCell;
@@ -26,12 +27,13 @@ pub(crate) type Wake<M> = quoring_ring::Wake<TaskWaker<M>>;
 /// lock for that.
 pub(crate) struct Doorbell<M: RawMutex> {
     is_set: AtomicBool,
+    pub(crate) idle: Idle,
     pub(crate) wake: Wake<M>,
 }
 
 impl<M: RawMutex> Doorbell<M> {
     pub(crate) const fn new() -> Self {
-        Self { is_set: AtomicBool::new(false), wake: Wake::new(TaskWaker::new()) }
+        Self { is_set: AtomicBool::new(false), idle: Idle::new(), wake: Wake::new(TaskWaker::new()) }
     }
 
     /// Sets the flag and wakes the task. Call this after a step of the core.
@@ -54,6 +56,29 @@ impl<M: RawMutex> Doorbell<M> {
         // This may clear a flag that was set just now. Nothing is lost: the step of the core that
         // set it is over, and the task asks the core after this.
         self.is_set.store(false, Ordering::Relaxed);
+    }
+}
+
+/// Whether a task in the loop of [`Runner::run`](crate::Runner::run) waits for work. Such a task
+/// registers no waker: the loop polls it when it has work.
+pub(crate) struct Idle(AtomicBool);
+
+impl Idle {
+    pub(crate) const fn new() -> Self {
+        Self(AtomicBool::new(false))
+    }
+
+    pub(crate) fn get(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Waits until `has_work`.
+    pub(crate) fn until(&self, mut has_work: impl FnMut() -> bool) -> impl Future<Output = ()> {
+        poll_fn(move |_| {
+            let is_idle = !has_work();
+            self.0.store(is_idle, Ordering::Relaxed);
+            if is_idle { Poll::Pending } else { Poll::Ready(()) }
+        })
     }
 }
 

@@ -253,7 +253,7 @@ impl<P: Platform> Committed<'_, P> {
                     }
                 }
                 // Commands that were copied together need no wait between them.
-                if !self.next_copied().map_err(UpdateError::Halted)? {
+                if self.copied.is_empty() || !self.next_copied().map_err(UpdateError::Halted)? {
                     return Ok(());
                 }
             },

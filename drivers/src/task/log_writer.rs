@@ -13,13 +13,6 @@ use crate::shared::Shared;
 use crate::store::LogStore;
 use crate::transport::Transport;
 
-/// The next thing to do.
-enum Work {
-    Halt(Halt),
-    Append,
-    Maintenance,
-}
-
 /// The task that appends accepted entries to the store. When it is idle, it purges old entries and
 /// lets the store do maintenance.
 pub struct LogWriter<'a, P: Platform> {
@@ -45,33 +38,36 @@ impl<'a, P: Platform> LogWriter<'a, P> {
 
     /// Runs until the node halts, and returns the reason. Not cancel-safe: if you drop this future,
     /// drop the whole node.
-    pub async fn run(mut self) -> Halt {
+    pub async fn run(self) -> Halt {
+        self.run_in::<false>().await
+    }
+
+    /// Runs as a task of its own, or in the loop of all tasks.
+    pub(crate) async fn run_in<const IN_LOOP: bool>(mut self) -> Halt {
         let shared = self.shared;
         shared.provide_incarnation();
         // There may be maintenance left from before the restart.
         let mut needs_maintenance = true;
         loop {
-            let (flusher, mut checks) = (&self.flusher, 0);
-            let work = shared.wakers.log_writer.until(|| {
+            let mut checks = 0;
+            let mut has_work = || {
                 checks += 1;
-                match shared.halted() {
-                    Some(halt) => Some(Work::Halt(halt)),
-                    None if flusher.pending() => Some(Work::Append),
-                    None => {
-                        (needs_maintenance || shared.purge_pending.load(Ordering::Acquire)).then_some(Work::Maintenance)
-                    }
-                }
-            });
-            let work = work.await;
+                needs_maintenance || shared.has_work_for_store() || shared.is_halted()
+            };
+            if IN_LOOP {
+                shared.writer_idle.until(has_work).await;
+            } else {
+                shared.wakers.log_writer.until(|| has_work().then_some(())).await;
+            }
+            let appends = self.flusher.pending();
             if checks == 1 {
                 // This task did not have to wait. Others may wait for the store: let them go first.
                 yield_now().await;
             }
-            let done = match work {
-                Work::Halt(halt) => return halt,
-                Work::Append => self.append().await,
-                Work::Maintenance => self.maintain().await,
-            };
+            if let Some(halt) = shared.halted() {
+                return halt;
+            }
+            let done = if appends { self.append().await } else { self.maintain().await };
             match done {
                 Ok(more) => needs_maintenance = more,
                 Err(halt) => return shared.halt(halt),
@@ -126,6 +122,11 @@ fn halt_reason<S: LogStore>(store: &S, other: Halt) -> Halt {
 }
 
 impl<P: Platform> Shared<'_, P> {
+    /// Returns whether there are records to write, or entries may have become purgeable.
+    pub(crate) fn has_work_for_store(&self) -> bool {
+        self.ring.accepted() != self.ring.flushed() || self.purge_pending.load(Ordering::Acquire)
+    }
+
     /// Makes sure that this start has its own incarnation, if the transport needs one, and passes
     /// it on when it is durable.
     fn provide_incarnation(&self) {

@@ -1,7 +1,9 @@
 //! The task that receives frames and passes them to the core.
 
 use core::fmt;
+use core::future::poll_fn;
 use core::sync::atomic::{AtomicBool, Ordering};
+use core::task::Poll;
 
 use embassy_futures::select::{Either, select};
 use embassy_futures::yield_now;
@@ -44,15 +46,20 @@ impl<'a, P: Platform> Receiver<'a, P> {
     /// Runs until the node halts, and returns the reason. Not cancel-safe: a write to the store may
     /// be unfinished. If you drop this future, drop the whole node.
     pub async fn run(self) -> Halt {
+        self.run_in::<false>().await
+    }
+
+    /// Runs as a task of its own, or in the loop of all tasks, which ends when the node halts.
+    pub(crate) async fn run_in<const IN_LOOP: bool>(self) -> Halt {
         let shared = self.shared;
         let (mut burst, mut latest) = (0, shared.clock.now());
         loop {
             // Set if there was no frame to receive at once. Atomic, because some executors move
             // tasks between threads.
             let waited = AtomicBool::new(false);
-            let halted = shared.wakers.receiver.until(|| {
+            let halted = poll_fn(|cx| {
                 waited.store(true, Ordering::Relaxed);
-                shared.halted()
+                if IN_LOOP { Poll::Pending } else { shared.wakers.receiver.poll_next(cx, || shared.halted()) }
             });
             let received = match select(shared.transport.receive(self.buffer), halted).await {
                 Either::First(received) => received,

@@ -2,6 +2,7 @@
 
 use core::fmt;
 use core::future::pending;
+use core::sync::atomic::Ordering;
 
 use embassy_futures::yield_now;
 use quoring_core::wire::CHUNK_HEADER;
@@ -16,6 +17,10 @@ use crate::start::frame_limit;
 use crate::store::{LogStore, ReadError, SnapshotError};
 use crate::transport::Transport;
 use crate::wake::{Doorbell, Wake};
+
+/// For how many rounds of the executor a commit index waits for the next entry, which would carry
+/// it. The application must run first, and then its client.
+pub(crate) const COMMIT_ROUNDS: u8 = 3;
 
 /// The task that sends log entries, snapshots and other messages to one peer.
 ///
@@ -46,12 +51,17 @@ impl<'a, P: Platform> Replicator<'a, P> {
 
     /// Runs until the node halts, and returns the reason; runs forever if it has no peer. Not
     /// cancel-safe: if you drop this future, drop the whole node.
+    pub fn run(self) -> impl Future<Output = Halt> {
+        self.run_in::<false>()
+    }
+
+    /// Runs as a task of its own, or in the loop of all tasks, which ends when the node halts.
     #[allow(clippy::manual_async_fn)] // The future of an `async fn` would contain `self` twice.
-    pub fn run(mut self) -> impl Future<Output = Halt> {
+    pub(crate) fn run_in<const IN_LOOP: bool>(mut self) -> impl Future<Output = Halt> {
         async move {
             let transport = self.shared.transport;
             loop {
-                let sent = match self.next().await {
+                let sent = match self.next_in::<IN_LOOP>().await {
                     Ok((peer, frame)) => transport.send(peer, frame).await,
                     Err(halt) => return halt,
                 };
@@ -74,24 +84,38 @@ impl<'a, P: Platform> Replicator<'a, P> {
     /// # Errors
     /// The node has halted. Send nothing more.
     pub async fn next(&mut self) -> Result<(NodeId, &[u8]), Halt> {
+        self.next_in::<false>().await
+    }
+
+    async fn next_in<const IN_LOOP: bool>(&mut self) -> Result<(NodeId, &[u8]), Halt> {
         let Some((peer, doorbell)) = self.peer else { return pending().await };
         let len = loop {
-            let notified = doorbell.wake.until_next(|| match self.shared.halted() {
-                Some(halt) => Some(Err(halt)),
-                None => doorbell.is_set().then_some(Ok(())),
-            });
-            notified.await?;
+            if IN_LOOP {
+                doorbell.idle.until(|| doorbell.is_set()).await;
+            } else {
+                let notified = doorbell.wake.until_next(|| match self.shared.halted() {
+                    Some(halt) => Some(Err(halt)),
+                    None => doorbell.is_set().then_some(Ok(())),
+                });
+                notified.await?;
+            }
             let mut transmit = None;
             if !self.poll(peer, doorbell, &mut transmit, false) {
-                self.await_next_entry().await;
+                if IN_LOOP {
+                    // The loop then waits for all replicators.
+                    self.shared.awaits_entry.store(true, Ordering::Relaxed);
+                    yield_now().await;
+                } else {
+                    self.await_next_entry().await;
+                }
                 self.poll(peer, doorbell, &mut transmit, true);
             }
-            let Some(transmit) = transmit else { continue };
+            let Some(transmit) = &transmit else { continue };
             let len = match transmit {
-                Transmit::Frame(len) => Some(len),
-                Transmit::FromRing(batch) => self.copy_from_ring(&batch),
-                Transmit::FromStore(batch) => self.read_from_store(&doorbell.wake, &batch).await?,
-                Transmit::FromSnapshot(batch) => self.read_chunk(&doorbell.wake, &batch).await?,
+                Transmit::Frame(len) => Some(*len),
+                Transmit::FromRing(batch) => self.copy_from_ring(batch),
+                Transmit::FromStore(batch) => self.read_from_store(&doorbell.wake, batch).await?,
+                Transmit::FromSnapshot(batch) => self.read_chunk(&doorbell.wake, batch).await?,
             };
             if let Some(len) = len.and_then(|len| self.shared.transport.seal(peer, self.frame, len)) {
                 break len;
@@ -100,12 +124,10 @@ impl<'a, P: Platform> Replicator<'a, P> {
         Ok((peer, self.frame.get(..len).expected().unwrap_or_default()))
     }
 
-    /// Lets the other tasks run until one of them has appended an entry, but only for a moment. The
-    /// commit index can wait for that entry: the application must run first, and then its client.
+    /// Lets the other tasks run until one of them has appended an entry, but only for a moment.
     async fn await_next_entry(&self) {
-        const ROUNDS: u32 = 3;
         let accepted = self.shared.ring.accepted();
-        for _ in 0..ROUNDS {
+        for _ in 0..COMMIT_ROUNDS {
             yield_now().await;
             // Send a new entry at once: the log writer may block the thread next.
             if self.shared.ring.accepted() != accepted {

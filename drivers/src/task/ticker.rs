@@ -1,6 +1,8 @@
 //! The task that keeps the deadlines of the core.
 
 use core::fmt;
+use core::future::poll_fn;
+use core::task::Poll;
 
 use embassy_futures::select::select;
 
@@ -28,6 +30,11 @@ impl<'a, P: Platform> Ticker<'a, P> {
 
     /// Runs until the node halts, and returns the reason. Cancel-safe.
     pub async fn run(self) -> Halt {
+        self.run_in::<false>().await
+    }
+
+    /// Runs as a task of its own, or in the loop of all tasks, which ends when the node halts.
+    pub(crate) async fn run_in<const IN_LOOP: bool>(self) -> Halt {
         let shared = self.shared;
         let mut latest = shared.clock.now();
         loop {
@@ -41,7 +48,11 @@ impl<'a, P: Platform> Ticker<'a, P> {
             });
             // A step that brings the deadline forward from now on sets the doorbell.
             let doorbell = &shared.wakers.ticker;
-            let earlier = doorbell.wake.until(|| (doorbell.is_set() || shared.halted().is_some()).then_some(()));
+            let earlier = poll_fn(|cx| match IN_LOOP {
+                true if doorbell.is_set() => Poll::Ready(()),
+                true => Poll::Pending,
+                false => doorbell.wake.poll_next(cx, || (doorbell.is_set() || shared.is_halted()).then_some(())),
+            });
             match deadline {
                 Some(deadline) => _ = select(shared.clock.sleep_until(deadline), earlier).await,
                 None => earlier.await,

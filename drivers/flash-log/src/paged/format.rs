@@ -4,7 +4,7 @@
 use core::num::NonZeroU32;
 
 use quoring_core::{ClusterId, EntryId, LogIndex, Members, NodeId, Snapshot, Term};
-use quoring_ring::{ALIGN, Crc32c};
+use quoring_ring::{ALIGN, Crc32c, continue_crc32c};
 
 use super::error::LayoutError;
 use quoring_ports::Geometry;
@@ -122,7 +122,7 @@ impl Format {
     }
 
     /// Rounds `bytes` up to whole units.
-    #[inline(never)]
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     const fn in_units(&self, bytes: u32) -> u32 {
         // The compiler does not know that units are powers of two. It would emit a division, which
         // is a slow loop on small cores.
@@ -230,7 +230,7 @@ impl Format {
 
     /// Returns the checksum seed of the batch at offset `at` of a page.
     pub(super) fn batch_seed(&self, seed: u32, at: u32) -> u32 {
-        (self.crc)(seed, &at.to_le_bytes())
+        continue_crc32c(self.crc, seed, &at.to_le_bytes())
     }
 
     /// Returns the opposite of an erased bit 0.
@@ -390,7 +390,7 @@ impl BatchHeader {
         put(&mut bytes, 0, &(self.number << 1 | format.written_bit()).to_le_bytes());
         put(&mut bytes, 2, &self.length.to_le_bytes());
         put(&mut bytes, 4, &self.prefix.to_le_bytes());
-        let check = (format.crc)(batch_seed, bytes.get(..8).unwrap_or_default());
+        let check = continue_crc32c(format.crc, batch_seed, bytes.get(..8).unwrap_or_default());
         put(&mut bytes, 8, &check.to_le_bytes());
         bytes
     }

@@ -166,7 +166,7 @@ impl<B: Buffers> Pages<B> {
         (*recount_needed, *has_worn_snapshot) = (false, false);
     }
 
-    #[inline(never)]
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn get(&self, number: usize) -> &Page {
         self.all().get(number).unwrap_or(&Page::NONE)
     }
