@@ -53,8 +53,8 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// | others that copy on write, such as ZFS | stops the node: give the log a partition of its own |
 ///
 /// # Blocking writes
-/// An append is one or two writes and one `fdatasync`. They **block the thread**: run the log
-/// writer on a thread of its own with `Runner::split`.
+/// An append is one write and one `fdatasync`, and a few more when a page is full. They **block the
+/// thread**. If the disk is slow, give the log writer a thread of its own with `Runner::split`.
 ///
 /// If the log is lost or damaged, start the node with an empty folder. It recovers from the other
 /// nodes before it votes.

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::vec::Vec;
 
 use super::error::Error;
 use super::header::{FileHeader, RESERVED};
@@ -12,10 +13,13 @@ use quoring_ports::{Geometry, Medium};
 /// The size of a word: the alignment of records.
 pub(super) const WORD: u32 = 16;
 
+/// Size in bytes of the adjacent writes that are joined into one system call.
+const JOINED: usize = 16 * 1024;
+
 /// The pages of a log file, as a [`Medium`] without erase.
 ///
-/// Written data stays in the system's file cache until [`sync`](Medium::sync). Until then, a loss
-/// of power may discard any part of it.
+/// Written data stays in memory until [`sync`](Medium::sync). Until then, a loss of power or the
+/// end of the process may discard any part of it.
 #[derive(Debug)]
 pub struct FileMedium {
     file: NamedFile,
@@ -24,6 +28,10 @@ pub struct FileMedium {
     /// process, the cache may show data that never reached the disk, and no later sync writes it.
     /// The next sync therefore rewrites the whole file.
     doubtful: bool,
+    /// The last writes, which the file does not have yet, and their place in it. It never grows
+    /// beyond its first capacity.
+    pending: Vec<u8>,
+    pending_at: u64,
 }
 
 impl FileMedium {
@@ -35,14 +43,14 @@ impl FileMedium {
     pub fn open_read_only(path: impl AsRef<Path>) -> Result<Self, Error> {
         let file = NamedFile::open_read_only(path.as_ref())?;
         let header = FileHeader::read(&file)?;
-        Ok(Self { doubtful: false, ..Self::new(file, &header) })
+        Ok(Self { doubtful: false, pending: Vec::new(), ..Self::new(file, &header) })
     }
 
     /// Returns the pages after this header.
-    pub(super) const fn new(file: NamedFile, header: &FileHeader) -> Self {
+    pub(super) fn new(file: NamedFile, header: &FileHeader) -> Self {
         let size = header.size;
         let geometry = Geometry { word: WORD, page: size.page, pages: size.pages(), erased: None, ordered: false };
-        Self { file, geometry, doubtful: true }
+        Self { file, geometry, doubtful: true, pending: Vec::with_capacity(JOINED), pending_at: 0 }
     }
 
     pub(super) fn path(&self) -> Arc<Path> {
@@ -56,6 +64,14 @@ impl FileMedium {
         self.file.with_path(action, if within { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) })?;
         Ok(u64::from(RESERVED) + u64::from(offset))
     }
+
+    /// Passes the pending writes to the file. After an error they are still pending, so that no
+    /// sync succeeds without them.
+    fn flush(&mut self) -> Result<(), IoError> {
+        self.file.write_at(self.pending_at, &self.pending)?;
+        self.pending.clear();
+        Ok(())
+    }
 }
 
 impl Medium for FileMedium {
@@ -66,11 +82,21 @@ impl Medium for FileMedium {
     }
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), IoError> {
+        self.flush()?;
         self.file.read_at(self.place("read", offset, bytes.len())?, bytes)
     }
 
     fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), IoError> {
-        self.file.write_at(self.place("write", offset, bytes.len())?, bytes)
+        let (at, len) = (self.place("write", offset, bytes.len())?, self.pending.len());
+        if at != self.pending_at + len as u64 || len + bytes.len() > self.pending.capacity() {
+            self.flush()?;
+        }
+        if bytes.len() > self.pending.capacity() {
+            return self.file.write_at(at, bytes);
+        }
+        self.pending_at = at - self.pending.len() as u64;
+        self.pending.extend_from_slice(bytes);
+        Ok(())
     }
 
     async fn erase(&mut self, _: u32) -> Result<(), IoError> {
@@ -78,6 +104,7 @@ impl Medium for FileMedium {
     }
 
     async fn sync(&mut self) -> Result<(), IoError> {
+        self.flush()?;
         if std::mem::replace(&mut self.doubtful, true) {
             self.file.rewrite()?;
         }
