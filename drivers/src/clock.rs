@@ -5,6 +5,8 @@
 //! | `embassy` | `embassy-time` | `EmbassyClock`, for boards with a time driver of `embassy-time` |
 //! | `system` | `std` | `SystemClock`, for hosts |
 //!
+//! With the feature `event-loop`, hosts also have `event_loop::LoopClock`.
+//!
 //! [`OnBoard`] adds a random number and the id of the chip to a clock.
 
 mod check;

@@ -14,6 +14,8 @@ pub use embedded_can;
 pub use embedded_hal;
 #[cfg(feature = "serial")]
 pub use embedded_io_async;
+#[cfg(feature = "event-loop")]
+pub use futures_io;
 pub use heapless;
 #[cfg(feature = "can")]
 pub use nb;

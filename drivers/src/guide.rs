@@ -73,6 +73,12 @@ pub mod board {
     }
 }
 
+/// How to run a node, its application and its clients on one thread of a host.
+#[doc = ""]
+#[doc = include_str!("../guide/rustdoc/links.md")]
+#[doc = include_str!("../guide/linux.md")]
+pub mod linux {}
+
 /// How to send commands and to read the state, and what is guaranteed.
 #[doc = ""]
 #[doc = include_str!("../guide/rustdoc/links.md")]

@@ -25,6 +25,8 @@ mod app;
 mod client;
 pub mod clock;
 pub mod dependencies;
+#[cfg(feature = "event-loop")]
+pub mod event_loop;
 #[cfg(feature = "versions")]
 mod firmware;
 pub mod guide;

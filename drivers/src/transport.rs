@@ -13,6 +13,8 @@
 //! | `serial` | `serial` | byte streams of `embedded-io-async`: UART, RS-485, USB CDC |
 //! | `udp` | `std` | UDP sockets of a host |
 //!
+//! With the feature `event-loop`, hosts also have `event_loop::LoopUdp`.
+//!
 //! The [guide](crate::guide::links) says which link needs what, and
 //! [`LINKS.md`](crate::guide::formats::links) draws the bytes.
 

@@ -21,19 +21,22 @@ use super::Transport;
 ///
 /// Frames from unknown addresses are received too. The node checks the cluster, sender and checksum
 /// in the frame itself.
-// A socket for each peer, because the system keeps frames to a dead host for some seconds. With one
-// socket for all peers, these frames would fill its buffer.
 #[derive(Debug)]
 pub struct UdpTransport {
     socket: Async<UdpSocket>,
-    peers: [Peer; NodeId::COUNT],
+    peers: Peers<Async<UdpSocket>>,
 }
 
-#[derive(Debug, Default)]
-struct Peer {
+/// The address of each peer, and the socket that sends to it.
+// A socket for each peer, because the system keeps frames to a dead host for some seconds. With one
+// socket for all peers, these frames would fill its buffer.
+#[derive(Debug)]
+pub(crate) struct Peers<S>([Peer<S>; NodeId::COUNT]);
+
+#[derive(Debug)]
+struct Peer<S> {
     address: Mutex<Option<SocketAddr>>,
-    /// `None` if the system has no more sockets. Then the receiving socket sends, too.
-    socket: OnceLock<Option<Async<UdpSocket>>>,
+    socket: OnceLock<Option<S>>,
 }
 
 /// The reason why a frame was not sent or received.
@@ -53,7 +56,7 @@ impl UdpTransport {
     /// The address cannot be used.
     pub fn bind(address: impl Into<SocketAddr>, peers: &[(NodeId, SocketAddr)]) -> io::Result<Self> {
         let socket = Async::<UdpSocket>::bind(address)?;
-        let transport = Self { socket, peers: Default::default() };
+        let transport = Self { socket, peers: Peers::new() };
         for &(peer, address) in peers {
             transport.set_peer(peer, address);
         }
@@ -62,11 +65,7 @@ impl UdpTransport {
 
     /// Sets the address of `peer`. A running node sends its next frame there.
     pub fn set_peer(&self, peer: NodeId, address: SocketAddr) {
-        if let Some(peer) = self.peers.get(usize::from(peer.get())) {
-            let own = || self.socket.get_ref().local_addr().ok();
-            peer.socket.get_or_init(|| Async::<UdpSocket>::bind((own()?.ip(), 0)).ok());
-            *peer.address.lock().unwrap_or_else(PoisonError::into_inner) = Some(address);
-        }
+        self.peers.set(peer, address, || Async::<UdpSocket>::bind((self.local_address()?.ip(), 0)));
     }
 
     /// Returns the address at which this transport receives.
@@ -82,11 +81,8 @@ impl Transport for UdpTransport {
     type Error = Error;
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
-        let unknown = Error::UnknownPeer(peer);
-        let Some(peer) = self.peers.get(usize::from(peer.get())) else { return Err(unknown) };
-        let address = *peer.address.lock().unwrap_or_else(PoisonError::into_inner);
-        let socket = peer.socket.get().and_then(Option::as_ref).unwrap_or(&self.socket);
-        socket.send_to(frame, address.ok_or(unknown)?).await.map(drop).map_err(Error::Io)
+        let (socket, address) = self.peers.route(peer)?;
+        socket.unwrap_or(&self.socket).send_to(frame, address).await.map(drop).map_err(Error::Io)
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {
@@ -100,9 +96,31 @@ impl Transport for UdpTransport {
     }
 }
 
+impl<S> Peers<S> {
+    pub(crate) const fn new() -> Self {
+        Self([const { Peer { address: Mutex::new(None), socket: OnceLock::new() } }; NodeId::COUNT])
+    }
+
+    /// Sets the address of `peer`. The first time, `open` creates its socket.
+    pub(crate) fn set(&self, peer: NodeId, address: SocketAddr, open: impl FnOnce() -> io::Result<S>) {
+        if let Some(peer) = self.0.get(usize::from(peer.get())) {
+            peer.socket.get_or_init(|| open().ok());
+            *peer.address.lock().unwrap_or_else(PoisonError::into_inner) = Some(address);
+        }
+    }
+
+    /// Returns the socket and the address for `peer`. It has no socket if the system had no more.
+    /// Then the receiving socket sends, too.
+    pub(crate) fn route(&self, id: NodeId) -> Result<(Option<&S>, SocketAddr), Error> {
+        let peer = self.0.get(usize::from(id.get())).ok_or(Error::UnknownPeer(id))?;
+        let address = *peer.address.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok((peer.socket.get().and_then(Option::as_ref), address.ok_or(Error::UnknownPeer(id))?))
+    }
+}
+
 /// Returns whether the error is about a frame that was sent earlier: the host of a dead peer
 /// answers with ICMP. The socket still works.
-fn is_about_a_sent_frame(error: &io::Error) -> bool {
+pub(crate) fn is_about_a_sent_frame(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionRefused, ConnectionReset, HostUnreachable, NetworkUnreachable};
     matches!(error.kind(), ConnectionRefused | ConnectionReset | HostUnreachable | NetworkUnreachable)
 }

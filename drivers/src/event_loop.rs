@@ -1,0 +1,181 @@
+//! An event loop for hosts: one thread runs a node, its application and its clients.
+//!
+//! [`EventLoop`] is the executor. [`LoopClock`] and [`LoopUdp`] are the clock and the transport of
+//! a node on it, and [`TcpListener`] accepts the clients. The [guide](crate::guide::linux) has a
+//! whole service.
+//!
+//! One turn of the loop:
+//!
+//! ```text
+//! wait for sockets or the next deadline --> run the spawned tasks --> run the main future
+//!     ^                                           ^                         |
+//!     '------- nothing is ready, or 1 ms is over -+------- otherwise -------'
+//! ```
+//!
+//! The spawned tasks come first, so that the node finds the commands of all clients, and sends and
+//! writes them together. But after a millisecond the main future gets one too, so that no crowd of
+//! clients can hold up heartbeats or snapshots.
+
+mod clock;
+mod inbox;
+mod queue;
+mod source;
+mod tcp;
+mod udp;
+
+use std::boxed::Box;
+use std::cell::RefCell;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
+use std::{fmt, io};
+
+use slab::Slab;
+
+pub use self::clock::LoopClock;
+use self::queue::{Queue, Signal};
+use self::source::Sources;
+pub use self::tcp::{TcpListener, TcpStream};
+pub use self::udp::LoopUdp;
+
+/// How long tasks may run before the loop looks at its sockets and deadlines again.
+const SLICE: Duration = Duration::from_millis(1);
+
+/// The largest number of sockets that one system call reports.
+const EVENTS: usize = 1024;
+
+/// The token of the event with which another thread ends the sleep of the loop.
+const WAKE_UP: mio::Token = mio::Token(usize::MAX);
+
+/// An executor for one thread, with sockets and a clock.
+///
+/// Other threads may wake its tasks, and use its clock and sockets. But these wait only while
+/// [`block_on`](Self::block_on) runs.
+pub struct EventLoop {
+    poller: RefCell<(mio::Poll, mio::Events)>,
+    /// The spawned tasks. The place of a task is empty while it runs.
+    tasks: RefCell<Slab<Option<Task>>>,
+    queue: Arc<Queue>,
+    sources: Arc<Sources>,
+    clock: LoopClock,
+}
+
+struct Task {
+    future: Pin<Box<dyn Future<Output = ()>>>,
+    signal: Arc<Signal>,
+    waker: Waker,
+}
+
+impl EventLoop {
+    /// Creates a loop without tasks.
+    ///
+    /// # Errors
+    /// The operating system returned an error, for instance because too many files are open.
+    pub fn new() -> io::Result<Self> {
+        let poll = mio::Poll::new()?;
+        let queue = Arc::new(Queue::new(mio::Waker::new(poll.registry(), WAKE_UP)?));
+        Ok(Self {
+            sources: Arc::new(Sources::new(poll.registry().try_clone()?)),
+            poller: RefCell::new((poll, mio::Events::with_capacity(EVENTS))),
+            tasks: RefCell::default(),
+            clock: LoopClock::new(Arc::clone(&queue)),
+            queue,
+        })
+    }
+
+    /// Returns the clock of this loop.
+    pub fn clock(&self) -> LoopClock {
+        self.clock.clone()
+    }
+
+    /// Adds a task, such as the one for a client. It runs during [`block_on`](Self::block_on),
+    /// until it ends or the loop is dropped.
+    pub fn spawn(&self, future: impl Future<Output = ()> + 'static) {
+        let mut tasks = self.tasks.borrow_mut();
+        let signal = Signal::raised(&self.queue, Some(tasks.vacant_key()));
+        tasks.insert(Some(Task { future: Box::pin(future), waker: Arc::clone(&signal).into(), signal }));
+    }
+
+    /// Runs `main` and the spawned tasks until `main` ends, and returns its result. Make the node
+    /// and its application a part of `main`: it never waits behind a crowd of tasks.
+    ///
+    /// # Panics
+    /// It is called by a future that this loop runs, or the operating system cannot wait for
+    /// events.
+    pub fn block_on<T>(&self, main: impl Future<Output = T>) -> T {
+        let (poll, events) = &mut *self.poller.try_borrow_mut().expect("the loop is not running yet");
+        let (mut main, signal) = (pin!(main), Signal::raised(&self.queue, None));
+        let waker = Waker::from(Arc::clone(&signal));
+        loop {
+            let end = Instant::now() + SLICE;
+            loop {
+                self.run_tasks(end);
+                // If the tasks have used up their time, `main` gets as much. It may have work that
+                // yields often, such as a snapshot.
+                let began = Instant::now();
+                while signal.take() {
+                    if let Poll::Ready(result) = main.as_mut().poll(&mut Context::from_waker(&waker)) {
+                        return result;
+                    }
+                    if began < end || began.elapsed() >= SLICE {
+                        break;
+                    }
+                }
+                if self.queue.is_idle(&signal) || Instant::now() >= end {
+                    break;
+                }
+            }
+            self.wait(poll, events, &signal);
+        }
+    }
+
+    /// Runs the tasks that are ready, until there are no more or `end` has come.
+    fn run_tasks(&self, end: Instant) {
+        while let Some(key) = self.queue.pop() {
+            self.run_task(key);
+            if Instant::now() >= end {
+                return;
+            }
+        }
+    }
+
+    fn run_task(&self, key: usize) {
+        // A late wake-up may name a task that has ended, or its successor. Neither does harm.
+        let Some(mut task) = self.tasks.borrow_mut().get_mut(key).and_then(Option::take) else { return };
+        task.signal.take();
+        match task.future.as_mut().poll(&mut Context::from_waker(&task.waker)) {
+            Poll::Ready(()) => drop(self.tasks.borrow_mut().remove(key)),
+            Poll::Pending => self.tasks.borrow_mut()[key] = Some(task),
+        }
+    }
+
+    /// Wakes the tasks whose sockets are ready or whose deadlines have come. Sleeps until there is
+    /// one, unless a task is ready already.
+    fn wait(&self, poll: &mut mio::Poll, events: &mut mio::Events, main: &Signal) {
+        // In this order: another thread that adds a deadline after this must find the loop asleep.
+        let timeout = if self.queue.begin_sleep(main) { self.clock.time_to_sleep() } else { Some(Duration::ZERO) };
+        let polled = poll.poll(events, timeout);
+        self.queue.end_sleep();
+        match polled {
+            Ok(()) => {
+                events.iter().for_each(|event| self.sources.handle(event));
+                self.clock.end_sleeps();
+            }
+            // The process may have been suspended. No sleep ends before the sockets were seen.
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => panic!("cannot wait for events: {error}"),
+        }
+    }
+}
+
+impl fmt::Debug for EventLoop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EventLoop").field("tasks", &self.tasks.borrow().len()).finish_non_exhaustive()
+    }
+}
+
+/// Locks a mutex of the loop. Their values are valid at all times, also after a panic.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,203 @@
+//! The event loop for hosts: its clock, its sockets, and that no task keeps the others waiting.
+
+use std::cell::Cell;
+use std::io::{Read, Write};
+use std::net::{self, Ipv4Addr, Shutdown, UdpSocket};
+use std::rc::Rc;
+use std::{thread, time};
+
+use embassy_futures::select::{Either, select};
+use futures_lite::future::{block_on, poll_once, yield_now};
+use futures_lite::io::{AsyncReadExt, AsyncWriteExt};
+use quoring::event_loop::{EventLoop, LoopUdp, TcpListener, TcpStream};
+use quoring::testing::{check_clock, check_transport};
+use quoring::transport::udp::Error;
+use quoring::{Clock, Duration, Instant, NodeId, Transport};
+
+const ANY: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
+
+/// Runs `main`, and fails if it hangs.
+fn run<T>(event_loop: &EventLoop, main: impl Future<Output = T>) -> T {
+    let clock = event_loop.clock();
+    // The limit comes first, or its wake-up would hide one that was lost.
+    match event_loop.block_on(select(clock.sleep_until(clock.now() + Duration::from_millis(60_000)), main)) {
+        Either::First(()) => panic!("the test hangs"),
+        Either::Second(result) => result,
+    }
+}
+
+/// Returns both ends of a connection.
+fn connect(event_loop: &EventLoop) -> (net::TcpStream, TcpStream) {
+    let mut listener = TcpListener::bind(event_loop, ANY).unwrap();
+    let client = net::TcpStream::connect(listener.local_address().unwrap()).unwrap();
+    let (server, address) = run(event_loop, listener.accept()).unwrap();
+    assert_eq!(address, client.local_addr().unwrap());
+    (client, server)
+}
+
+#[test]
+fn clock_and_transport_keep_their_contracts() {
+    let event_loop = EventLoop::new().unwrap();
+    let (clock, [first, second]) = (event_loop.clock(), [0, 1].map(|id| NodeId::new(id).unwrap()));
+    run(&event_loop, check_clock(&clock));
+    let a = LoopUdp::bind(&event_loop, ANY, &[]).unwrap();
+    let b = LoopUdp::bind(&event_loop, ANY, &[(first, a.local_address().unwrap())]).unwrap();
+    assert!(matches!(run(&event_loop, a.send(second, b"x")), Err(Error::UnknownPeer(peer)) if peer == second));
+    a.set_peer(second, b.local_address().unwrap());
+    run(&event_loop, check_transport([(first, a), (second, b)], 64, &clock));
+}
+
+#[test]
+fn datagrams_that_wait_arrive_in_order_and_are_cut_to_the_buffer() {
+    let event_loop = EventLoop::new().unwrap();
+    let (udp, sender) = (LoopUdp::bind(&event_loop, ANY, &[]).unwrap(), UdpSocket::bind(ANY).unwrap());
+    // Fewer than one system call takes, exactly as many, and more.
+    for count in [3, 16, 40] {
+        for len in 0..count {
+            sender.send_to(&vec![len as u8; len], udp.local_address().unwrap()).unwrap();
+        }
+        for len in 0..count {
+            let mut buffer = [0; 32];
+            let received = run(&event_loop, udp.receive(&mut buffer)).unwrap();
+            assert_eq!(buffer[..received], vec![len as u8; len.min(32)]);
+        }
+    }
+}
+
+/// The thread is blocked beyond a deadline, as by a disk, and a heartbeat arrives meanwhile.
+#[test]
+fn a_sleep_does_not_end_before_the_frames_that_came_in_time_are_seen() {
+    let event_loop = EventLoop::new().unwrap();
+    let (clock, udp) = (event_loop.clock(), LoopUdp::bind(&event_loop, ANY, &[]).unwrap());
+    let first = run(&event_loop, async {
+        let (deadline, mut buffer) = (clock.now() + Duration::from_millis(1), [0; 16]);
+        assert!(poll_once(udp.receive(&mut buffer)).await.is_none());
+        UdpSocket::bind(ANY).unwrap().send_to(b"heartbeat", udp.local_address().unwrap()).unwrap();
+        thread::sleep(time::Duration::from_millis(20));
+        select(udp.receive(&mut buffer), clock.sleep_until(deadline)).await
+    });
+    assert!(matches!(first, Either::First(Ok(9))));
+}
+
+/// The loop must wake up twice: for the earlier deadline, and for its main future.
+#[test]
+fn another_thread_can_sleep_on_the_clock_and_wake_the_loop() {
+    use embassy_sync::{blocking_mutex::raw::CriticalSectionRawMutex, signal::Signal};
+    static WOKEN: Signal<CriticalSectionRawMutex, bool> = Signal::new();
+    let event_loop = EventLoop::new().unwrap();
+    let clock = event_loop.clock();
+    thread::spawn(move || {
+        let pause = || thread::sleep(time::Duration::from_millis(20)); // until the loop sleeps
+        pause();
+        let deadline = clock.now() + Duration::from_millis(5);
+        block_on(select(clock.sleep_until(Instant(u64::MAX)), clock.sleep_until(deadline)));
+        let is_due = clock.now() >= deadline;
+        pause();
+        WOKEN.signal(is_due);
+    });
+    assert!(run(&event_loop, WOKEN.wait()));
+}
+
+/// One event reports both, and the read of the data does not fill the buffer.
+#[test]
+fn the_end_of_a_stream_is_seen_if_it_comes_with_the_last_data() {
+    let event_loop = EventLoop::new().unwrap();
+    let (mut client, mut server) = connect(&event_loop);
+    client.write_all(b"last").unwrap();
+    client.shutdown(Shutdown::Write).unwrap();
+    let mut buffer = [0; 16];
+    assert_eq!([0; 2].map(|_| run(&event_loop, server.read(&mut buffer)).unwrap()), [4, 0]);
+}
+
+#[test]
+fn a_client_that_does_not_read_stops_only_its_own_task() {
+    const SIZE: usize = 32 << 20;
+    let event_loop = EventLoop::new().unwrap();
+    let ((mut slow, mut to_slow), (mut other, mut from_other)) = (connect(&event_loop), connect(&event_loop));
+    let is_written = Rc::new(Cell::new(false));
+    let flag = Rc::clone(&is_written);
+    event_loop.spawn(async move {
+        to_slow.write_all(&vec![7; SIZE]).await.unwrap();
+        flag.set(true);
+    });
+    for byte in 0..50 {
+        other.write_all(&[byte]).unwrap();
+        assert_eq!(run(&event_loop, from_other.read(&mut [0; 2])).unwrap(), 1);
+    }
+    assert!(!is_written.get());
+    let reader = thread::spawn(move || {
+        let mut bytes = Vec::new();
+        slow.read_to_end(&mut bytes).unwrap();
+        drop(other);
+        bytes
+    });
+    assert_eq!(run(&event_loop, from_other.read(&mut [0; 2])).unwrap(), 0);
+    assert!(reader.join().unwrap() == vec![7; SIZE]);
+}
+
+#[test]
+fn a_task_whose_client_always_has_more_lets_others_run() {
+    let event_loop = EventLoop::new().unwrap();
+    let (mut client, mut server) = connect(&event_loop);
+    client.write_all(&[0; 1000]).unwrap();
+    let reads = Rc::new(Cell::new(0));
+    let counter = Rc::clone(&reads);
+    event_loop.spawn(async move {
+        while server.read(&mut [0]).await.unwrap() > 0 {
+            counter.set(counter.get() + 1);
+        }
+    });
+    run(&event_loop, async {
+        while reads.get() < 1000 {
+            let before = reads.get();
+            let is_done = Rc::new(Cell::new(None));
+            let (seen, reads) = (Rc::clone(&is_done), Rc::clone(&reads));
+            event_loop.spawn(async move { seen.set(Some(reads.get())) });
+            while is_done.get().is_none() {
+                yield_now().await;
+            }
+            assert!(is_done.get() <= Some(before + 16), "{before} reads, then {:?}", is_done.get());
+        }
+    });
+}
+
+/// Each task takes a whole turn of the loop, and is always ready.
+#[test]
+fn the_main_future_does_not_wait_behind_a_crowd_of_tasks() {
+    let event_loop = EventLoop::new().unwrap();
+    let (clock, turns) = (event_loop.clock(), Rc::new(Cell::new(0)));
+    for _ in 0..1000 {
+        let turns = Rc::clone(&turns);
+        event_loop.spawn(async move {
+            loop {
+                thread::sleep(time::Duration::from_millis(1));
+                turns.set(turns.get() + 1);
+                yield_now().await;
+            }
+        });
+    }
+    run(&event_loop, clock.sleep_until(clock.now() + Duration::from_millis(5)));
+    assert!((1..=7).contains(&turns.get()), "{} tasks ran first", turns.get());
+
+    // Nor does it wait for a task each time that it yields.
+    turns.set(0);
+    run(&event_loop, async {
+        for _ in 0..500 {
+            yield_now().await;
+        }
+    });
+    assert!(turns.get() < 250, "{} tasks ran meanwhile", turns.get());
+}
+
+#[test]
+fn dropping_the_loop_drops_its_tasks_and_closes_their_connections() {
+    let event_loop = EventLoop::new().unwrap();
+    let (mut client, mut server) = connect(&event_loop);
+    event_loop.spawn(async move {
+        server.write_all(b"hello").await.unwrap();
+        server.read_exact(&mut [0]).await.unwrap();
+    });
+    run(&event_loop, yield_now());
+    drop(event_loop);
+    assert_eq!(std::io::read_to_string(&mut client).unwrap(), "hello");
+}
