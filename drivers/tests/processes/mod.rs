@@ -7,6 +7,7 @@ mod cluster;
 mod commands;
 mod crowd;
 mod failover;
+mod fairness;
 mod keys;
 mod link;
 mod load;

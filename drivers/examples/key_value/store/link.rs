@@ -1,6 +1,7 @@
 //! The link between the nodes: UDP, with frames that fit into one packet of IPv4 and of IPv6.
 
-use quoring::transport::udp::{Error, UdpTransport};
+use quoring::event_loop::LoopUdp;
+use quoring::transport::udp::Error;
 use quoring::{NodeId, Transport};
 
 /// Size in bytes of the longest frame that a node receives: the UDP payload of an Ethernet packet
@@ -12,8 +13,8 @@ pub(crate) const FRAME: usize = 1472;
 const SENT_FRAME: usize = 1452;
 
 /// UDP that sends shorter frames than it receives. A new program does not need it: it uses
-/// [`UdpTransport`] with frames of 1440 bytes.
-pub(crate) struct UdpLink(pub(crate) UdpTransport);
+/// [`LoopUdp`] with frames of 1440 bytes.
+pub(crate) struct UdpLink(pub(crate) LoopUdp);
 
 impl Transport for UdpLink {
     type Error = Error;

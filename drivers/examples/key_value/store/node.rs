@@ -4,15 +4,13 @@ use std::error::Error;
 use std::sync::{Mutex, MutexGuard};
 use std::thread;
 
-use embassy_futures::select::{select_array, select3};
+use embassy_futures::select::{Either3, select3};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use futures_lite::future::block_on;
-use quoring::clock::system::SystemClock;
+use quoring::event_loop::{EventLoop, LoopClock};
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{
-    Committed, Config, NodeSet, Platform, Replicator, Resources, Restore, RestoreError, Save, SaveError, Step, Tasks,
-};
+use quoring::{Committed, Config, NodeSet, Platform, Resources, Restore, RestoreError, Save, SaveError, Step};
 
 use super::command::Command;
 use super::key::ClusterKey;
@@ -28,22 +26,26 @@ use super::{refusals, status};
 pub(crate) struct Host;
 
 impl Platform for Host {
-    type Mutex = CriticalSectionRawMutex; // because the tasks run on several threads
+    type Mutex = CriticalSectionRawMutex; // because the operator's threads use the node too
     type Store = FileLog<FRAME>;
-    type Transport = Sealed<CriticalSectionRawMutex, UdpLink, SystemClock, PEERS>;
-    type Clock = SystemClock;
+    type Transport = Sealed<CriticalSectionRawMutex, UdpLink, LoopClock, PEERS>;
+    type Clock = LoopClock;
 }
 
 /// The largest number of clients that wait on one node, and of sessions in the cluster. A new
 /// session replaces the one that was used the longest time ago.
-const CLIENTS: usize = 32;
+pub(crate) const CLIENTS: usize = 32;
 const SESSIONS: usize = 64;
 
 /// The largest number of other nodes.
 pub(crate) const PEERS: usize = 4;
 
+/// Size in bytes of the commands that share one write to the disk, and of those that can be on their
+/// way to the leader.
+const BATCH: usize = 4096;
+
 /// A log buffer of 16 KiB for up to 256 entries.
-type Memory = Resources<'static, Host, 2048, 256, PEERS, FRAME, CLIENTS, SESSIONS>;
+type Memory = Resources<'static, Host, 2048, 256, PEERS, FRAME, CLIENTS, SESSIONS, BATCH, BATCH>;
 
 /// 64 KiB of log, and two snapshots with the map and the sessions. The log can be this small
 /// because the map is saved after every few hundred commands.
@@ -52,7 +54,8 @@ pub(crate) const SIZE: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_
 /// Runs a node until its disk fails or an operator stops it.
 pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     let NodeOptions { id, timeout, .. } = options;
-    let (clients, udp) = open_sockets(&options)?;
+    let event_loop = EventLoop::new().map_err(|error| format!("node {id} cannot start: {error}"))?;
+    let (clients, udp) = open_sockets(&event_loop, &options)?;
     let ClusterKey { cluster, secret, other } = open_key(&options)?;
     let store = open_log(&options, cluster)?;
     let voters = NodeSet::first(options.addresses.len() as u32);
@@ -62,10 +65,10 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
         snapshot_after: 400,
         ..Config::new(id, cluster, voters)
     };
-    let transport = Sealed::new(UdpLink(udp), SystemClock::new(), &config, SipMac, secret)?;
+    let transport = Sealed::new(UdpLink(udp), event_loop.clock(), &config, SipMac, secret)?;
     transport.set_keys(secret, other.as_ref().map(|(_, secret)| *secret))?;
     let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static
-    let (node, mut committed, runner) = block_on(quoring::new(config, store, transport, SystemClock::new(), memory))
+    let (node, mut committed, runner) = block_on(quoring::new(config, store, transport, event_loop.clock(), memory))
         .map_err(|error| {
             format!("node {id} cannot start with {} and these --peers: {error}", options.folder.display())
         })?;
@@ -79,21 +82,18 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
         eprintln!("the log may lack entries; the node recovers from all other nodes before it votes");
     }
 
-    // A log in a file blocks while it writes, so the log writer has its own thread. So has the
-    // application, which may be slow. All other tasks share one thread, which must be the only one
-    // that calls `async_io::block_on`: each such thread would handle events of the sockets, and
-    // have to wake this one for them.
-    let Tasks { log_writer, replicators, receiver, ticker } = runner.split();
-    thread::spawn(move || block_on(log_writer.run()));
-    thread::spawn(move || {
-        async_io::block_on(select3(receiver.run(), select_array(replicators.map(Replicator::run)), ticker.run()))
-    });
-    thread::spawn(move || Service::new(node).accept(&clients));
+    // These threads are idle most of the time. They may block, in standard input and output.
     thread::spawn(move || Console { node, cluster, options }.run());
     thread::spawn(move || status::print_events(node));
     thread::spawn(move || status::print_waits(node));
     thread::spawn(move || refusals::watch(node));
-    block_on(apply(committed))
+
+    // This thread does all the work: the node, its application, and a task for each client.
+    let service = Service::new(node, event_loop.clock());
+    match event_loop.block_on(select3(runner.run(), apply(committed), service.accept(&event_loop, clients))) {
+        Either3::First(halt) => Err(halt.into()),
+        Either3::Second(result) => result,
+    }
 }
 
 /// Executes the steps of the application until the node halts.

@@ -33,8 +33,16 @@ static SEEN: Mutex<[(u32, Option<Instant>); REASONS.len()]> = Mutex::new([(0, No
 
 /// Looks at the counters every second, and prints advice when one begins to grow.
 pub(crate) fn watch(node: Node<'static, Host>) {
+    let mut before = [(0, None::<Instant>); REASONS.len()];
     loop {
-        update(node);
+        // Only this thread prints, and without the lock: standard error may block.
+        let now = update(node);
+        for (((count, _), (last, grew)), (reason, advice)) in now.into_iter().zip(before).zip(REASONS) {
+            if count != last && !advice.is_empty() && grew.is_none_or(|grew| grew.elapsed() >= RECENT) {
+                eprintln!("node {} refuses messages {reason}: {advice}", node.status().id);
+            }
+        }
+        before = now;
         thread::sleep(Duration::from_secs(1));
     }
 }
@@ -57,11 +65,8 @@ fn update(node: Node<'static, Host>) -> [(u32, Option<Instant>); REASONS.len()] 
     let Refusals { cluster, receiver, version, .. } = node.refusals();
     let SealCounts { unsealed, forged, replayed, unknown_key, .. } = node.transport().counts();
     let counts = [unsealed, forged, replayed, unknown_key, cluster, receiver, version];
-    for ((count, (last, grew)), (reason, advice)) in counts.into_iter().zip(&mut *seen).zip(REASONS) {
+    for (count, (last, grew)) in counts.into_iter().zip(&mut *seen) {
         if count != *last {
-            if !advice.is_empty() && grew.is_none_or(|grew| grew.elapsed() >= RECENT) {
-                eprintln!("node {} refuses messages {reason}: {advice}", node.status().id);
-            }
             (*last, *grew) = (count, Some(Instant::now()));
         }
     }

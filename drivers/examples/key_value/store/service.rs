@@ -4,18 +4,18 @@
 //! The guide describes the protocol, and how it may change: `drivers/guide/protocol.md` in the
 //! repository, or `quoring::guide::protocol`.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::thread;
-use std::time::Duration;
+use std::convert::Infallible;
+use std::io;
 
-use async_io::Timer;
 use embassy_futures::select::{Either, select};
-use futures_lite::future::block_on;
-use quoring::{Lost, Members, MembersError, Node, NodeSet, ProposeError, Refused, SessionId};
+use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
+use embassy_sync::semaphore::{FairSemaphore, Semaphore};
+use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use quoring::event_loop::{EventLoop, LoopClock, TcpListener, TcpStream};
+use quoring::{Clock, Duration, Lost, Members, MembersError, Node, NodeSet, ProposeError, Refused, SessionId};
 
 use super::command::{Command, check_key};
-use super::node::{Host, map};
+use super::node::{CLIENTS, Host, map};
 use super::options::parse_id;
 use super::status;
 
@@ -26,14 +26,22 @@ const VERSION: u32 = 2;
 const LINE_LIMIT: u64 = 2048;
 
 /// How long a client waits on a node without a leader. Then it can try another node.
-const TIMEOUT: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_millis(2000);
 
 /// The pause after a connection that could not be accepted.
 const PAUSE: Duration = Duration::from_millis(100);
 
-#[derive(Clone, Copy)]
+/// The places for commands that wait on this node, and a queue for up to 256 more. If these were
+/// told to retry at once, their clients would keep a busy node from its work.
+static PLACES: FairSemaphore<CriticalSectionRawMutex, 256> = FairSemaphore::new(CLIENTS);
+
+/// How long a command stays in that queue. Then the node refuses it if it is still full.
+const QUEUE_TIME: Duration = Duration::from_millis(100);
+
+#[derive(Clone)]
 pub(crate) struct Service {
     node: Node<'static, Host>,
+    clock: LoopClock,
 }
 
 /// A request of a client.
@@ -55,35 +63,31 @@ enum Failure {
 }
 
 impl Service {
-    pub(crate) const fn new(node: Node<'static, Host>) -> Self {
-        Self { node }
+    pub(crate) const fn new(node: Node<'static, Host>, clock: LoopClock) -> Self {
+        Self { node, clock }
     }
 
-    /// Accepts clients and serves each one on its own thread.
-    pub(crate) fn accept(self, clients: &TcpListener) {
-        for client in clients.incoming() {
-            let Ok(client) = client else {
+    /// Accepts clients and serves each one in its own task.
+    pub(crate) async fn accept(&self, event_loop: &EventLoop, mut clients: TcpListener) -> Infallible {
+        loop {
+            match clients.accept().await {
+                Ok((client, _)) => {
+                    let service = self.clone();
+                    event_loop.spawn(async move { drop(service.serve(client).await) });
+                }
                 // The process probably has too many open files. Wait until a client disconnects.
-                thread::sleep(PAUSE);
-                continue;
-            };
-            // If there is no thread for this client, it is disconnected and can try again.
-            drop(thread::Builder::new().spawn(move || self.serve(&client)));
+                Err(_) => self.sleep(PAUSE).await,
+            }
         }
     }
 
-    fn serve(self, client: &TcpStream) -> io::Result<()> {
-        client.set_nodelay(true)?;
-        let (mut lines, mut client) = (BufReader::new(client), client);
-        loop {
-            let mut line = Vec::new();
-            if lines.by_ref().take(LINE_LIMIT).read_until(b'\n', &mut line)? == 0 {
-                return Ok(());
-            }
+    async fn serve(&self, client: TcpStream) -> io::Result<()> {
+        let (mut client, mut line) = (BufReader::new(client), Vec::new());
+        while read_line(&mut client, &mut line).await? {
             let reply = if line.ends_with(b"\n") {
-                self.reply(&line)
+                self.reply(&line).await
             } else {
-                lines.skip_until(b'\n')?;
+                while read_line(&mut client, &mut line).await? && !line.ends_with(b"\n") {}
                 Err(Failure::Refused(format!("the line is longer than {LINE_LIMIT} bytes or has no end")))
             };
             let reply = match reply {
@@ -92,78 +96,97 @@ impl Service {
                 Err(Failure::Retry(reason)) => format!("retry {reason}\n"),
                 Err(Failure::Lost(reason)) => format!("lost {reason}\n"),
             };
-            client.write_all(reply.as_bytes())?;
+            client.write_all(reply.as_bytes()).await?;
         }
+        Ok(())
     }
 
-    fn reply(self, line: &[u8]) -> Result<String, Failure> {
+    async fn reply(&self, line: &[u8]) -> Result<String, Failure> {
         let line = str::from_utf8(line).map_err(|_| Failure::Refused("the line is not valid UTF-8".into()))?;
         // Editors on Windows begin a file with a byte order mark.
         match Request::parse(line.trim_start_matches('\u{FEFF}').trim()).map_err(Failure::Refused)? {
             Request::Version => Ok(VERSION.to_string()),
-            Request::Open => self.open(),
-            Request::Execute { session, number, command } => self.execute(session, number, command),
+            Request::Open => self.open().await,
+            Request::Execute { session, number, command } => {
+                let _place = select(PLACES.acquire(1), self.sleep(QUEUE_TIME)).await;
+                self.execute(session, number, command).await
+            }
             Request::Close { session } => Ok(self.close(session)),
-            Request::Get { key } => self.get(key),
-            Request::Members { voters } => self.set_members(voters),
+            Request::Get { key } => self.get(key).await,
+            Request::Members { voters } => self.set_members(voters).await,
             Request::Status => Ok(status::line(self.node)),
         }
     }
 
-    fn open(self) -> Result<String, Failure> {
-        let session = self.with_timeout(self.node.session())?;
+    async fn open(&self) -> Result<String, Failure> {
+        let session = self.with_timeout(self.node.session()).await?;
         Ok(session.id().to_string())
     }
 
     /// Executes a command in a session. After a timeout it may still take effect. The client can
     /// safely send it again, to any node.
-    fn execute(self, session: SessionId, number: u32, command: &str) -> Result<String, Failure> {
-        let response = self.with_timeout(async {
-            let snapshot = self.node.status().snapshot;
-            match self.node.resume_session(session, number).propose(command.as_bytes()).await {
-                // Clients rely on it that an attempt which finds its session expired had no effect.
-                // But a snapshot from the leader may cover both the command and the expiry.
-                Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
-                    Err(ProposeError::Lost(Lost::Superseded))
+    async fn execute(&self, session: SessionId, number: u32, command: &str) -> Result<String, Failure> {
+        let response = self
+            .with_timeout(async {
+                let snapshot = self.node.status().snapshot;
+                match self.node.resume_session(session, number).propose(command.as_bytes()).await {
+                    // Clients rely on it that an attempt which finds its session expired had no effect.
+                    // But a snapshot from the leader may cover both the command and the expiry.
+                    Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
+                        Err(ProposeError::Lost(Lost::Superseded))
+                    }
+                    outcome => outcome,
                 }
-                outcome => outcome,
-            }
-        })?;
+            })
+            .await?;
         Ok(String::from_utf8_lossy(&response).into())
     }
 
-    fn close(self, session: SessionId) -> String {
+    fn close(&self, session: SessionId) -> String {
         self.node.resume_session(session, 1).release();
         "closed".into()
     }
 
     /// Reads a value. Waits first until the map of this node is up to date.
-    fn get(self, key: &str) -> Result<String, Failure> {
-        self.with_timeout(self.node.read())?;
+    async fn get(&self, key: &str) -> Result<String, Failure> {
+        self.with_timeout(self.node.read()).await?;
         Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
     }
 
     /// Changes the voters. The leader of the cluster can do this; the client asks all nodes for it.
-    fn set_members(self, voters: NodeSet) -> Result<String, Failure> {
-        self.with_timeout(self.node.set_members(Members::voters(voters)))?;
+    async fn set_members(&self, voters: NodeSet) -> Result<String, Failure> {
+        self.with_timeout(self.node.set_members(Members::voters(voters))).await?;
         Ok(voters.to_string())
     }
 
     /// Waits for an outcome for a limited time. If there is none, or the node cannot take the
     /// request now, the reason says what the node waits for.
-    fn with_timeout<T, E: Into<Failure>>(self, outcome: impl Future<Output = Result<T, E>>) -> Result<T, Failure> {
-        let reason = match block_on(select(outcome, Timer::after(TIMEOUT))) {
+    async fn with_timeout<T, E: Into<Failure>>(
+        &self,
+        outcome: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, Failure> {
+        let reason = match select(outcome, self.sleep(TIMEOUT)).await {
             Either::First(outcome) => match outcome.map_err(Into::into) {
                 Err(Failure::Retry(reason)) => reason,
                 outcome => return outcome,
             },
-            Either::Second(_) => "the request is not complete yet".into(),
+            Either::Second(()) => "the request is not complete yet".into(),
         };
         Err(Failure::Retry(match status::wait(self.node) {
             Some(wait) => format!("{reason}; node {} {wait}", self.node.status().id),
             None => reason,
         }))
     }
+
+    async fn sleep(&self, duration: Duration) {
+        self.clock.sleep_until(self.clock.now() + duration).await;
+    }
+}
+
+/// Reads a line, or as much of it as the limit allows. Returns `false` at the end of the input.
+async fn read_line(client: &mut BufReader<TcpStream>, line: &mut Vec<u8>) -> io::Result<bool> {
+    line.clear();
+    Ok(client.take(LINE_LIMIT).read_until(b'\n', line).await? > 0)
 }
 
 impl<'l> Request<'l> {

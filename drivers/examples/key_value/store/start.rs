@@ -2,13 +2,13 @@
 //! concerns, and the way out.
 
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 
 use futures_lite::future::block_on;
+use quoring::event_loop::{EventLoop, LoopUdp, TcpListener};
 use quoring::store::file::{Error, FileLog};
 use quoring::store::paged::Owner;
-use quoring::transport::udp::UdpTransport;
 use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, NodeId, Recovery, Term};
 
 use super::addresses::{check_route, check_zone};
@@ -30,7 +30,7 @@ pub(crate) fn check_size(addresses: &[SocketAddr]) -> Result<(), String> {
 }
 
 /// Opens the sockets for clients and for the other nodes.
-pub(crate) fn open_sockets(options: &NodeOptions) -> Result<(TcpListener, UdpTransport), String> {
+pub(crate) fn open_sockets(event_loop: &EventLoop, options: &NodeOptions) -> Result<(TcpListener, LoopUdp), String> {
     let (id, own) = (options.id, options.address());
     check_size(&options.addresses)?;
     check_zone(own)?;
@@ -44,8 +44,8 @@ pub(crate) fn open_sockets(options: &NodeOptions) -> Result<(TcpListener, UdpTra
         };
         format!("node {id} cannot listen at {own} ({protocol}): {error}; {way_out}")
     };
-    let clients = TcpListener::bind(own).map_err(|error| failed("TCP", error))?;
-    Ok((clients, UdpTransport::bind(own, &peers).map_err(|error| failed("UDP", error))?))
+    let clients = TcpListener::bind(event_loop, own).map_err(|error| failed("TCP", error))?;
+    Ok((clients, LoopUdp::bind(event_loop, own, &peers).map_err(|error| failed("UDP", error))?))
 }
 
 /// Reads the key. Only a node that begins a new log creates a missing one.
