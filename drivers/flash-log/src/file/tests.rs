@@ -237,6 +237,21 @@ fn the_first_sync_rewrites_the_file() {
     assert!(block_on(FileMedium::open_read_only(scratch.log()).unwrap().sync()).is_ok());
 }
 
+#[test]
+fn joined_writes_can_be_read_at_once_and_are_in_the_file_after_a_sync() {
+    let scratch = Scratch::new();
+    scratch.start().unwrap();
+    let mut medium = FileMedium::new(NamedFile::open_existing(scratch.log()).unwrap(), &HEADER);
+    let mut read = [0; 48];
+    // Adjacent, then over the first one.
+    [(0, 1), (16, 2), (0, 3)].iter().for_each(|&(at, byte)| medium.write(at, &[byte; 16]).unwrap());
+    medium.read(0, &mut read).unwrap();
+    assert_eq!((read[0], read[16]), (3, 2));
+    medium.write(32, &[4; 16]).unwrap();
+    block_on(medium.sync()).unwrap();
+    assert_eq!(scratch.bytes()[RESERVED as usize..][..48], [[3; 16], [2; 16], [4; 16]].concat());
+}
+
 /// covers: D5, D7
 #[test]
 fn every_flipped_bit_in_the_file_header_is_detected() {
