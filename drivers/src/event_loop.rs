@@ -101,8 +101,8 @@ impl EventLoop {
     /// and its application a part of `main`: it never waits behind a crowd of tasks.
     ///
     /// # Panics
-    /// It is called by a future that this loop runs, or the operating system cannot wait for
-    /// events.
+    /// A task panics, this is called by a future that the loop runs, or the operating system cannot
+    /// wait for events.
     pub fn block_on<T>(&self, main: impl Future<Output = T>) -> T {
         let (poll, events) = &mut *self.poller.try_borrow_mut().expect("the loop is not running yet");
         let (mut main, signal) = (pin!(main), Signal::raised(&self.queue, None));
