@@ -34,7 +34,7 @@ use std::{fmt, io};
 use slab::Slab;
 
 pub use self::clock::LoopClock;
-use self::queue::{Queue, Signal};
+use self::queue::{RunQueue, TaskSignal};
 use self::source::Sources;
 pub use self::tcp::{TcpListener, TcpStream};
 pub use self::udp::LoopUdp;
@@ -55,15 +55,15 @@ const WAKE_UP: mio::Token = mio::Token(usize::MAX);
 pub struct EventLoop {
     poller: RefCell<(mio::Poll, mio::Events)>,
     /// The spawned tasks. The place of a task is empty while it runs.
-    tasks: RefCell<Slab<Option<Task>>>,
-    queue: Arc<Queue>,
+    tasks: RefCell<Slab<Option<Spawned>>>,
+    queue: Arc<RunQueue>,
     sources: Arc<Sources>,
     clock: LoopClock,
 }
 
-struct Task {
+struct Spawned {
     future: Pin<Box<dyn Future<Output = ()>>>,
-    signal: Arc<Signal>,
+    signal: Arc<TaskSignal>,
     waker: Waker,
 }
 
@@ -74,7 +74,7 @@ impl EventLoop {
     /// The operating system returned an error, for instance because too many files are open.
     pub fn new() -> io::Result<Self> {
         let poll = mio::Poll::new()?;
-        let queue = Arc::new(Queue::new(mio::Waker::new(poll.registry(), WAKE_UP)?));
+        let queue = Arc::new(RunQueue::new(mio::Waker::new(poll.registry(), WAKE_UP)?));
         Ok(Self {
             sources: Arc::new(Sources::new(poll.registry().try_clone()?)),
             poller: RefCell::new((poll, mio::Events::with_capacity(EVENTS))),
@@ -93,8 +93,8 @@ impl EventLoop {
     /// until it ends or the loop is dropped.
     pub fn spawn(&self, future: impl Future<Output = ()> + 'static) {
         let mut tasks = self.tasks.borrow_mut();
-        let signal = Signal::raised(&self.queue, Some(tasks.vacant_key()));
-        tasks.insert(Some(Task { future: Box::pin(future), waker: Arc::clone(&signal).into(), signal }));
+        let signal = TaskSignal::raised(&self.queue, Some(tasks.vacant_key()));
+        tasks.insert(Some(Spawned { future: Box::pin(future), waker: Arc::clone(&signal).into(), signal }));
     }
 
     /// Runs `main` and the spawned tasks until `main` ends, and returns its result. Make the node
@@ -105,7 +105,7 @@ impl EventLoop {
     /// wait for events.
     pub fn block_on<T>(&self, main: impl Future<Output = T>) -> T {
         let (poll, events) = &mut *self.poller.try_borrow_mut().expect("the loop is not running yet");
-        let (mut main, signal) = (pin!(main), Signal::raised(&self.queue, None));
+        let (mut main, signal) = (pin!(main), TaskSignal::raised(&self.queue, None));
         let waker = Waker::from(Arc::clone(&signal));
         loop {
             let end = Instant::now() + SLICE;
@@ -152,7 +152,7 @@ impl EventLoop {
 
     /// Wakes the tasks whose sockets are ready or whose deadlines have come. Sleeps until there is
     /// one, unless a task is ready already.
-    fn wait(&self, poll: &mut mio::Poll, events: &mut mio::Events, main: &Signal) {
+    fn wait(&self, poll: &mut mio::Poll, events: &mut mio::Events, main: &TaskSignal) {
         // In this order: another thread that adds a deadline after this must find the loop asleep.
         let timeout = if self.queue.begin_sleep(main) { self.clock.time_to_sleep() } else { Some(Duration::ZERO) };
         let polled = poll.poll(events, timeout);

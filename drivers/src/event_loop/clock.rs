@@ -9,7 +9,7 @@ use std::time::Duration;
 use quoring_core::Instant;
 
 use super::lock;
-use super::queue::Queue;
+use super::queue::RunQueue;
 use crate::clock::Clock;
 use crate::clock::system::SystemClock;
 
@@ -22,7 +22,7 @@ use crate::clock::system::SystemClock;
 pub struct LoopClock {
     time: SystemClock,
     sleeps: Arc<Mutex<Sleeps>>,
-    queue: Arc<Queue>,
+    queue: Arc<RunQueue>,
 }
 
 #[derive(Debug)]
@@ -36,13 +36,13 @@ struct Sleeps {
 }
 
 /// The place of a sleep in the table, which is freed when this is dropped.
-struct Sleep<'c> {
+struct SleepEntry<'c> {
     clock: &'c LoopClock,
     key: (Instant, u64),
 }
 
 impl LoopClock {
-    pub(super) fn new(queue: Arc<Queue>) -> Self {
+    pub(super) fn new(queue: Arc<RunQueue>) -> Self {
         let sleeps = Sleeps { wakers: BTreeMap::new(), number: 0, reached: Instant(0) };
         Self { time: SystemClock::new(), sleeps: Arc::new(Mutex::new(sleeps)), queue }
     }
@@ -82,13 +82,13 @@ impl Clock for LoopClock {
         let sleep = {
             let mut sleeps = lock(&self.sleeps);
             sleeps.number += 1;
-            Sleep { clock: self, key: (deadline, sleeps.number) }
+            SleepEntry { clock: self, key: (deadline, sleeps.number) }
         };
         poll_fn(|cx| sleep.poll(cx.waker())).await;
     }
 }
 
-impl Sleep<'_> {
+impl SleepEntry<'_> {
     fn poll(&self, waker: &Waker) -> Poll<()> {
         let mut sleeps = lock(&self.clock.sleeps);
         if self.key.0 <= sleeps.reached {
@@ -105,7 +105,7 @@ impl Sleep<'_> {
     }
 }
 
-impl Drop for Sleep<'_> {
+impl Drop for SleepEntry<'_> {
     fn drop(&mut self) {
         lock(&self.clock.sleeps).wakers.remove(&self.key);
     }

@@ -11,14 +11,14 @@ const SLOTS: usize = 16;
 
 /// The datagrams that the node has not taken yet.
 #[derive(Debug, Default)]
-pub(super) struct Inbox {
+pub(super) struct Datagrams {
     /// The slots, which have the same size.
     bytes: Vec<u8>,
     lengths: [usize; SLOTS],
     filled: Range<usize>,
 }
 
-impl Inbox {
+impl Datagrams {
     /// Copies the next datagram into `buffer`, as much as fits, and returns that length.
     pub(super) fn take(&mut self, buffer: &mut [u8]) -> Option<usize> {
         let slot = self.filled.next()?;

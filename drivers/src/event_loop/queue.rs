@@ -9,27 +9,27 @@ use super::lock;
 
 /// The spawned tasks that are ready, in the order in which they were woken.
 #[derive(Debug)]
-pub(super) struct Queue {
-    state: Mutex<State>,
+pub(super) struct RunQueue {
+    state: Mutex<RunState>,
     wake_up: mio::Waker,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct RunState {
     ready: VecDeque<usize>,
     /// Only then a wake-up needs a system call, and it comes from another thread.
     is_sleeping: bool,
 }
 
 /// The waker of a task.
-pub(super) struct Signal {
-    queue: Arc<Queue>,
+pub(super) struct TaskSignal {
+    queue: Arc<RunQueue>,
     /// The key of a spawned task; `None` for the main future, which is never in the queue.
     key: Option<usize>,
     is_raised: AtomicBool,
 }
 
-impl Queue {
+impl RunQueue {
     pub(super) fn new(wake_up: mio::Waker) -> Self {
         Self { state: Mutex::default(), wake_up }
     }
@@ -48,12 +48,12 @@ impl Queue {
         lock(&self.state).ready.pop_front()
     }
 
-    pub(super) fn is_idle(&self, main: &Signal) -> bool {
+    pub(super) fn is_idle(&self, main: &TaskSignal) -> bool {
         lock(&self.state).is_idle(main)
     }
 
     /// Returns whether the loop may sleep. If so, the next wake-up ends that sleep.
-    pub(super) fn begin_sleep(&self, main: &Signal) -> bool {
+    pub(super) fn begin_sleep(&self, main: &TaskSignal) -> bool {
         let mut state = lock(&self.state);
         state.is_sleeping = state.is_idle(main);
         state.is_sleeping
@@ -64,15 +64,15 @@ impl Queue {
     }
 }
 
-impl State {
-    fn is_idle(&self, main: &Signal) -> bool {
+impl RunState {
+    fn is_idle(&self, main: &TaskSignal) -> bool {
         self.ready.is_empty() && !main.is_raised.load(Ordering::Acquire)
     }
 }
 
-impl Signal {
+impl TaskSignal {
     /// Returns the waker of a new task, which is ready.
-    pub(super) fn raised(queue: &Arc<Queue>, key: Option<usize>) -> Arc<Self> {
+    pub(super) fn raised(queue: &Arc<RunQueue>, key: Option<usize>) -> Arc<Self> {
         queue.notify(key);
         Arc::new(Self { queue: Arc::clone(queue), key, is_raised: AtomicBool::new(true) })
     }
@@ -83,7 +83,7 @@ impl Signal {
     }
 }
 
-impl Wake for Signal {
+impl Wake for TaskSignal {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }

@@ -9,11 +9,11 @@ use std::task::{Poll, ready};
 use mio::net::UdpSocket;
 use quoring_core::NodeId;
 
-use super::inbox::Inbox;
+use super::inbox::Datagrams;
 use super::source::{Source, Sources};
 use super::{EventLoop, lock};
 use crate::transport::Transport;
-use crate::transport::udp::{Error, Peers, is_about_a_sent_frame};
+use crate::transport::udp::{Error, Routes, is_about_a_sent_frame};
 
 /// A transport over UDP sockets of an [`EventLoop`].
 ///
@@ -23,8 +23,8 @@ use crate::transport::udp::{Error, Peers, is_about_a_sent_frame};
 #[derive(Debug)]
 pub struct LoopUdp {
     socket: Socket,
-    inbox: Mutex<Inbox>,
-    peers: Peers<Socket>,
+    inbox: Mutex<Datagrams>,
+    peers: Routes<Socket>,
     sources: Arc<Sources>,
 }
 
@@ -42,7 +42,7 @@ impl LoopUdp {
     ) -> io::Result<Self> {
         let sources = Arc::clone(&event_loop.sources);
         let socket = open(&sources, address.into())?;
-        let transport = Self { socket, inbox: Mutex::default(), peers: Peers::new(), sources };
+        let transport = Self { socket, inbox: Mutex::default(), peers: Routes::new(), sources };
         for &(peer, address) in peers {
             transport.set_peer(peer, address);
         }

@@ -24,14 +24,14 @@ use super::Transport;
 #[derive(Debug)]
 pub struct UdpTransport {
     socket: Async<UdpSocket>,
-    peers: Peers<Async<UdpSocket>>,
+    peers: Routes<Async<UdpSocket>>,
 }
 
 /// The address of each peer, and the socket that sends to it.
 // A socket for each peer, because the system keeps frames to a dead host for some seconds. With one
 // socket for all peers, these frames would fill its buffer.
 #[derive(Debug)]
-pub(crate) struct Peers<S>([Peer<S>; NodeId::COUNT]);
+pub(crate) struct Routes<S>([Peer<S>; NodeId::COUNT]);
 
 #[derive(Debug)]
 struct Peer<S> {
@@ -56,7 +56,7 @@ impl UdpTransport {
     /// The address cannot be used.
     pub fn bind(address: impl Into<SocketAddr>, peers: &[(NodeId, SocketAddr)]) -> io::Result<Self> {
         let socket = Async::<UdpSocket>::bind(address)?;
-        let transport = Self { socket, peers: Peers::new() };
+        let transport = Self { socket, peers: Routes::new() };
         for &(peer, address) in peers {
             transport.set_peer(peer, address);
         }
@@ -96,7 +96,7 @@ impl Transport for UdpTransport {
     }
 }
 
-impl<S> Peers<S> {
+impl<S> Routes<S> {
     pub(crate) const fn new() -> Self {
         Self([const { Peer { address: Mutex::new(None), socket: OnceLock::new() } }; NodeId::COUNT])
     }

@@ -40,8 +40,8 @@ const SESSIONS: usize = 64;
 /// The largest number of other nodes.
 pub(crate) const PEERS: usize = 4;
 
-/// Size in bytes of the commands that share one write to the disk, and of those that can be on their
-/// way to the leader.
+/// Size in bytes of the commands that share one write to the disk, and of those that can be on
+/// their way to the leader.
 const BATCH: usize = 4096;
 
 /// A log buffer of 16 KiB for up to 256 entries.

@@ -126,19 +126,18 @@ impl Service {
     /// Executes a command in a session. After a timeout it may still take effect. The client can
     /// safely send it again, to any node.
     async fn execute(&self, session: SessionId, number: u32, command: &str) -> Result<String, Failure> {
-        let response = self
-            .with_timeout(async {
-                let snapshot = self.node.status().snapshot;
-                match self.node.resume_session(session, number).propose(command.as_bytes()).await {
-                    // Clients rely on it that an attempt which finds its session expired had no effect.
-                    // But a snapshot from the leader may cover both the command and the expiry.
-                    Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
-                        Err(ProposeError::Lost(Lost::Superseded))
-                    }
-                    outcome => outcome,
+        let outcome = async {
+            let snapshot = self.node.status().snapshot;
+            match self.node.resume_session(session, number).propose(command.as_bytes()).await {
+                // Clients rely on it that an attempt which finds its session expired had no effect.
+                // But a snapshot from the leader may cover both the command and the expiry.
+                Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
+                    Err(ProposeError::Lost(Lost::Superseded))
                 }
-            })
-            .await?;
+                outcome => outcome,
+            }
+        };
+        let response = self.with_timeout(outcome).await?;
         Ok(String::from_utf8_lossy(&response).into())
     }
 
