@@ -109,7 +109,7 @@ pub enum Event {
         /// entries may be lost, and recovery does not finish.
         recovering: NodeSet,
     },
-    /// The node has recovered and votes again.
+    /// The node has recovered and votes again, also after a loss of power.
     Recovered,
     /// Two running nodes have the same id. The one that started later is told to stop.
     DuplicateId {
@@ -243,7 +243,7 @@ pub struct Status {
     pub accepted: Position,
     /// The end of the durable records in the ring.
     pub flushed: Position,
-    /// Whether the node is recovering and acknowledges no entries.
+    /// Whether the node is recovering. This ends with [`Event::Recovered`].
     pub is_recovering: bool,
     /// The nodes whose responses are missing before this node has recovered or a new cluster can
     /// start.

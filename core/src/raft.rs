@@ -159,6 +159,7 @@ impl<'a> Raft<'a> {
             hard_state_write: WriteState::Durable,
             is_successor: false,
             candidate_instance: 0,
+            is_recovering: false,
             has_waiting_receivers: false,
             changes: Changes::default(),
             votes: NodeSet::EMPTY,

@@ -146,7 +146,8 @@ impl Summary {
         let status = raft.status();
         Self {
             role: status.role,
-            is_recovering: status.is_recovering,
+            // Recordings contain the moment at which the node votes again, not the later report.
+            is_recovering: !raft.state().hard.is_voter,
             term: status.term.0,
             accepted: status.last.0,
             flushed: status.durable.0,

@@ -77,6 +77,8 @@ pub struct State {
     pub(crate) has_waiting_receivers: bool,
     /// The instance number of the sender of the last vote request.
     pub(crate) candidate_instance: u8,
+    /// Whether this node recovers, or the record that ends its recovery is not durable yet.
+    pub(crate) is_recovering: bool,
     pub(crate) fair_share: FairShare,
     pub(crate) changes: Changes,
     pub(crate) hard: HardState,

@@ -289,3 +289,27 @@ fn a_change_of_voters_ends_when_all_entries_are_committed() {
 fn a_change_that_ends_too_early_is_found() {
     lose_power_while_growing(Some(Planted::EndChangeEarly));
 }
+
+/// Bug: a node told of its recovery before the record of it was durable. Whoever replaced the next
+/// board then, had two recovering nodes after a power cut.
+///
+/// covers: N2
+#[test]
+fn a_node_has_recovered_when_the_record_of_it_is_durable() {
+    let mut cluster = Cluster::with_leader(Settings::new(VOTERS));
+    cluster.crash(node(1), 0, 0);
+    cluster.node(node(1)).disk = Disk::default();
+    cluster.held_disks.insert(node(1));
+    cluster.start(node(1));
+    let has_recovered = (0..100).any(|_| {
+        cluster.run(ms(100));
+        let waits = cluster.with_raft(node(1), |raft, now| raft.waits_for(now)).flatten().is_some();
+        let replaced = &cluster.nodes[&node(1)];
+        let is_durable = replaced.disk.hard_state().is_voter;
+        let is_recovering = replaced.status().expect("the node runs").is_recovering;
+        assert_eq!([!is_recovering, !waits, cluster.events.contains(&(node(1), Event::Recovered))], [is_durable; 3]);
+        cluster.flush(node(1), 1);
+        is_durable
+    });
+    assert!(has_recovered);
+}

@@ -110,7 +110,7 @@ impl Raft<'_> {
         state.hard_state_write = relative(state.hard_state_write);
         state.incarnation_write = relative(state.incarnation_write);
         (state.terms, state.changes) = (TermCache::default(), Changes::default());
-        (state.leading.last_flushed, state.candidate_instance) = (Position::default(), 0);
+        (state.leading.last_flushed, state.candidate_instance, state.is_recovering) = (Position::default(), 0, false);
         // It only saves a look at the peers.
         state.leading.ahead = NodeSet::EMPTY;
         if state.role != Role::Leader {

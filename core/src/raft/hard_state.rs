@@ -51,6 +51,7 @@ impl Raft<'_> {
     /// Handles that the term and the vote are durable: frames that depend on them may leave.
     pub(super) fn handle_hard_state_durable(&mut self, now: Instant) {
         self.state.changes.peers = self.config.peers();
+        self.report_recovered();
         if self.state.role == Role::Candidate {
             // The own vote counts only when it is durable.
             self.count_vote(now, self.config.id);

@@ -89,7 +89,7 @@ impl Raft<'_> {
     /// Starts the recovery of this node.
     #[cold]
     pub(super) fn begin_recovery(&mut self, now: Instant) {
-        self.state.hard.is_voter = false;
+        (self.state.hard.is_voter, self.state.is_recovering) = (false, true);
         self.state.changes.add(Changes::STATUS);
         // Do not send a vote or a confirmation any more: the node may have forgotten an earlier one
         // that contradicts it.
@@ -438,7 +438,6 @@ impl Raft<'_> {
             return;
         }
         self.state.hard.is_voter = true;
-        self.state.changes.add(Changes::STATUS);
         // The incarnation before the loss is unknown, and client ids must not repeat. Continue at a
         // random number in the lower half of the remaining range.
         let left = u64::from(u32::MAX - self.state.hard.incarnation);
@@ -449,11 +448,20 @@ impl Raft<'_> {
             .saturating_add(((u64::from(self.state.timers.random() as u32) * left) >> 33) as u32);
         self.state.has_new_incarnation = false;
         self.write_hard_state();
-        self.report(Event::Recovered);
         self.notify_clients();
         self.state.following.must_respond = true;
         self.schedule_response();
         // The others may wait for the bootstrap id.
         self.retry_recovery_requests(now);
+    }
+
+    /// Reports the end of a recovery, after the hard state became durable. Until then, a loss of
+    /// power would start the recovery again, so no other node may be replaced.
+    pub(super) fn report_recovered(&mut self) {
+        if self.state.is_recovering && self.state.hard.is_voter {
+            self.state.is_recovering = false;
+            self.state.changes.add(Changes::STATUS);
+            self.report(Event::Recovered);
+        }
     }
 }

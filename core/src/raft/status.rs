@@ -39,7 +39,7 @@ impl Raft<'_> {
             start: self.state.start.index,
             accepted: self.ring.accepted(),
             flushed: self.ring.flushed(),
-            is_recovering: !self.state.hard.is_voter,
+            is_recovering: self.state.is_recovering,
             unanswered: if_recovering(self.unanswered()),
             recovering: if_recovering(self.state.recovering.others),
         }

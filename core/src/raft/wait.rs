@@ -18,6 +18,7 @@ impl Raft<'_> {
             Role::Halted => Some(Wait::Restart),
             _ if self.is_outside() => Some(Wait::Membership),
             _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
+            _ if self.state.is_recovering => Some(Wait::Log),
             _ if self.state.store.client_space() < self.state.store.largest => Some(Wait::Snapshot),
             Role::Leader => self.leader_wait(now),
             _ if self.state.leader.is_some() => None,

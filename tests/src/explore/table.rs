@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use quoring_core::{Bootstrap, HardState, NodeId, NodeSet, Role, Term};
+use quoring_core::{Bootstrap, HardState, LogIndex, NodeId, NodeSet, Role, Term};
 use quoring_ring::{DEFAULT_CRC32C, Kind, Record, Records};
 use rustc_hash::FxHashMap;
 
@@ -307,7 +307,8 @@ impl Seen {
             durable_term: hard.term,
             vote: hard.vote,
             last_term: running.log().term(status.last).unwrap_or(Term::ZERO),
-            is_recovering: status.is_recovering,
+            // The status tells of the end only when it is durable.
+            is_recovering: running.raft.consistent_at() == LogIndex::CEILING,
             has_pending: running.pending() > 0,
             log: 0,
             committed: 0,
