@@ -1,7 +1,7 @@
 //! Two nodes with logs and a witness: the loss of any one of the three.
 
 use quoring_core::{Event, Members, MembersError, NodeId, NodeSet, Raft, Refused, Witness};
-use quoring_tests::cluster::{Cluster, Settings};
+use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::disk::Disk;
 use quoring_tests::short::{ms, node};
 
@@ -110,6 +110,37 @@ fn a_node_without_the_newest_entries_cannot_lead() {
     cluster.run(ms(20_000));
     assert_eq!(leader(&cluster), None);
     cluster.start(newest);
+    cluster.run(ms(10_000));
+    work(&mut cluster);
+}
+
+/// The leader fails before it receives the vote. The other node has all entries, but the witness
+/// cannot know that. Only the return of the leader with its log helps.
+///
+/// covers: M1
+#[test]
+fn a_witness_that_voted_in_vain_keeps_the_other_node_from_leading() {
+    let mut cluster = pair();
+    let (first, other) = (leader(&cluster).expect("a leader"), follower(&cluster));
+    cluster.clear_history();
+    let is_vote = |text: String| text.contains("vote-granted") || text.contains(&format!("voted for {first}"));
+    cluster.run_with_losses(ms(800), |frame| frame.to == other || is_vote(frame.summary(CLUSTER)));
+    assert!(!cluster.events.iter().any(|(_, event)| matches!(event, Event::ReliesOnWitness { .. })));
+    assert_eq!(cluster.nodes[&first].disk.log().last(), cluster.nodes[&other].disk.log().last());
+    cluster.crash(first, 0, 0);
+    cluster.run(ms(10_000));
+    assert_eq!(leader(&cluster), None);
+    let (witness, disk) = (cluster.witness.clone(), std::mem::take(&mut cluster.node(first).disk));
+    cluster.restart_witness(2, true);
+    cluster.run(ms(10_000));
+    assert_eq!(leader(&cluster), None);
+    cluster.witness = witness;
+    cluster.start(first);
+    cluster.run(ms(10_000));
+    assert_eq!(leader(&cluster), None);
+    cluster.crash(first, 0, 0);
+    cluster.node(first).disk = disk;
+    cluster.start(first);
     cluster.run(ms(10_000));
     work(&mut cluster);
 }
