@@ -244,6 +244,16 @@ impl<'m> Node<'m> {
     /// Completes a disk write and reports it to the core. Returns how many records became durable
     /// by it, or `None` if there is no such write.
     pub fn complete(&mut self, now: Instant, number: u32) -> Option<usize> {
+        let done = self.complete_unreported(number)?;
+        let running = self.running.as_mut()?;
+        running.raft.handle_capacity(&self.disk.capacity());
+        running.raft.handle_flushed(now);
+        running.absorb(&self.disk);
+        Some(done)
+    }
+
+    /// Completes a disk write and moves `flushed`, but does not call the core.
+    pub fn complete_unreported(&mut self, number: u32) -> Option<usize> {
         let running = self.running.as_mut()?;
         let place = running.writes.iter().position(|write| write.number == number)?;
         let write = running.writes.remove(place);
@@ -257,9 +267,6 @@ impl<'m> Node<'m> {
         );
         running.flushed += done;
         running.pending.drain(..done as usize).for_each(|record| self.disk.push(record));
-        running.raft.handle_capacity(&self.disk.capacity());
-        running.raft.handle_flushed(now);
-        running.absorb(&self.disk);
         Some(done as usize)
     }
 

@@ -5,7 +5,7 @@ use quoring_core::{Capacity, LogIndex, NodeSet, Refused};
 use quoring_tests::cluster::Cluster;
 use quoring_tests::node::Running;
 use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::node;
+use quoring_tests::short::{ms, node, status};
 
 /// A record of 32 bytes.
 const COMMAND: [u8; 16] = [7; 16];
@@ -15,7 +15,14 @@ fn running(cluster: &mut Cluster, id: u8) -> &mut Running<'static> {
 }
 
 fn last(cluster: &Cluster, id: u8) -> LogIndex {
-    cluster.nodes[&node(id)].status().expect("the node runs").last
+    status(cluster, id).last
+}
+
+/// Makes the store of a node report this many free bytes from now on.
+fn set_free(cluster: &mut Cluster, id: u8, free: u64) {
+    cluster.node(node(id)).disk.reported_capacity = Some((1 << 20, free));
+    let space = cluster.nodes[&node(id)].disk.capacity();
+    running(cluster, id).raft.handle_capacity(&space);
 }
 
 /// Returns the number of commands that the node accepts before it is busy.
@@ -75,9 +82,7 @@ fn a_follower_accepts_only_what_its_store_can_hold() {
     let cluster = player.cluster();
     let all = NodeSet::from_bits(0b1110);
     // The space is for 4 votes, 8 no-ops and one more header.
-    cluster.node(node(2)).disk.reported_capacity = Some((1 << 20, 13 * 16));
-    let space = cluster.nodes[&node(2)].disk.capacity();
-    running(cluster, 2).raft.handle_capacity(&space);
+    set_free(cluster, 2, 13 * 16);
     for _ in 0..20 {
         cluster.propose(node(1), &COMMAND).expect("the node leads");
         cluster.settle(all);
@@ -85,10 +90,8 @@ fn a_follower_accepts_only_what_its_store_can_hold() {
     assert_eq!((last(cluster, 1), last(cluster, 2), last(cluster, 3)), (LogIndex(21), LogIndex(1), LogIndex(21)));
     let refused = running(cluster, 2).raft.refusals().ring_full;
     assert_eq!(refused, 1, "after that, the leader sends only as much as the follower has space for");
-    cluster.node(node(2)).disk.reported_capacity = None;
-    let space = cluster.nodes[&node(2)].disk.capacity();
-    running(cluster, 2).raft.handle_capacity(&space);
-    cluster.run(quoring_core::Duration::from_millis(2000));
+    set_free(cluster, 2, 1 << 20);
+    cluster.run(ms(2000));
     assert_eq!(last(cluster, 2), LogIndex(21));
 }
 
@@ -99,12 +102,43 @@ fn accepted_records_count_as_used_space() {
     let mut player = ScriptPlayer::played(&["cluster 1..3 ring 1024x256", "start", "elect 1", "settle", "hold disk 2"]);
     let cluster = player.cluster();
     // Space for 12 votes and no-ops, and for four commands.
-    cluster.node(node(2)).disk.reported_capacity = Some((1 << 20, 12 * 16 + 4 * 32));
-    let space = cluster.nodes[&node(2)].disk.capacity();
-    running(cluster, 2).raft.handle_capacity(&space);
+    set_free(cluster, 2, 12 * 16 + 4 * 32);
     for _ in 0..20 {
         cluster.propose(node(1), &COMMAND).expect("the node leads");
         cluster.settle(NodeSet::from_bits(0b1110));
     }
     assert_eq!((last(cluster, 1), last(cluster, 2)), (LogIndex(21), LogIndex(5)));
+}
+
+/// Replaced entries stay in the store, so the entry that replaces them needs new space.
+/// covers: P11, P12
+#[test]
+fn a_tail_is_not_replaced_while_the_store_is_full() {
+    let mut player =
+        ScriptPlayer::played(&["cluster 1..3", "log 3: 1 1 1", "log 1: , term 1", "start", "elect 1 with 2"]);
+    let cluster = player.cluster();
+    // The space is for 4 votes.
+    for (free, end) in [(4 * 16, 3), (1 << 20, 1)] {
+        set_free(cluster, 3, free);
+        cluster.run(ms(2000));
+        assert_eq!((status(cluster, 3).leader, last(cluster, 3)), (Some(node(1)), LogIndex(end)));
+    }
+}
+
+/// The follower has space for a no-op, and the next entry, which is only in the leader's store, is
+/// larger.
+/// covers: P11, L14
+#[test]
+fn the_leader_pauses_while_an_entry_of_its_store_does_not_fit_the_follower() {
+    let mut player = ScriptPlayer::played(&["cluster 1..3 ring 64x16", "start", "elect 1", "settle"]);
+    let cluster = player.cluster();
+    set_free(cluster, 2, 12 * 16);
+    for _ in 0..20 {
+        cluster.propose(node(1), &COMMAND).expect("the node leads");
+        cluster.settle(NodeSet::from_bits(0b1110));
+    }
+    cluster.clear_history();
+    cluster.run(ms(1000));
+    let sent = cluster.sent.iter().filter(|frame| frame.to == node(2)).count();
+    assert!(last(cluster, 2) == LogIndex(1) && sent <= 20, "{sent} frames in 10 heartbeat intervals");
 }

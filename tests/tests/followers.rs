@@ -1,11 +1,10 @@
 //! How a follower handles messages that no correct leader sends.
 
-use quoring_core::wire::{Append, Envelope, Message, VoteRequest, VoteResponse};
+use quoring_core::wire::{Append, Message, VoteRequest, VoteResponse};
 use quoring_core::{Duration, Fingerprint, LogIndex, NodeSet, Role, Term};
-use quoring_ring::DEFAULT_CRC32C;
-use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
+use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::node;
+use quoring_tests::short::{node, send};
 
 /// Sends a heartbeat from a node that claims to lead `term`. It names the previous entry `prev` of
 /// term 1, and the commit index `commit`.
@@ -21,14 +20,6 @@ fn claim_leadership(cluster: &mut Cluster, (from, to): (u8, u8), term: u32, prev
         records: &[],
     };
     send(cluster, (from, to), term, &Message::Append(append));
-}
-
-fn send(cluster: &mut Cluster, (from, to): (u8, u8), term: u32, message: &Message<'_>) {
-    let envelope =
-        Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(from), instance: 0, crc: DEFAULT_CRC32C };
-    let mut bytes = [0; 128];
-    let len = envelope.encode(node(to), Term(term), message, &mut bytes).expect("it fits");
-    cluster.deliver_bytes(node(to), &bytes[..len]);
 }
 
 /// The rest of the follower's log may conflict with the leader's.

@@ -1,17 +1,17 @@
 //! Forwarding of commands from a follower to the leader. The commands reach the log in order, in
 //! whole batches, and once. The oracle checks every log for gaps, duplicates and partial batches.
 
-use quoring_core::wire::{Envelope, Forward, ForwardOutcome, ForwardResponse, Item, Message};
+use quoring_core::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Message};
 use quoring_core::{
     Capabilities, ClientId, CloseReason, ForwarderState, ForwarderStatus, LogIndex, NodeSet, Raft, Refused, Rejection,
-    RequestId, Term,
+    RequestId,
 };
-use quoring_ring::{DEFAULT_CRC32C, Kind};
-use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
+use quoring_ring::Kind;
+use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::memory::RingSize;
 use quoring_tests::network::InFlight;
 use quoring_tests::node::ForwardBuffer;
-use quoring_tests::short::{ms, node, settle, three_nodes};
+use quoring_tests::short::{ms, node, send, settle, three_nodes};
 
 /// Returns a cluster in which node 0 leads and node 1 has an open forwarder.
 fn forwarding_cluster(settings: Settings) -> Cluster {
@@ -44,6 +44,10 @@ fn forwarded(cluster: &Cluster, id: u8) -> Vec<u32> {
 fn frame(cluster: &Cluster, kind: &str) -> InFlight {
     let frames = &cluster.network.frames;
     frames.iter().find(|frame| frame.kind(CLUSTER) == kind).cloned().unwrap_or_else(|| panic!("no {kind} is in flight"))
+}
+
+fn admit(command: &[u8]) -> Result<(), Rejection> {
+    if command.first() == Some(&b'!') { Err(Rejection(7)) } else { Ok(()) }
 }
 
 fn stale(cluster: &Cluster, id: u8) -> u32 {
@@ -277,18 +281,9 @@ fn responses_to_an_earlier_forwarder_are_ignored() {
     assert_eq!(forwarder(&mut cluster).accepted, 0, "the response belongs to the earlier forwarder");
     for next in [3, 4, u32::MAX, 0x8000_0000] {
         let message = Message::ForwardResponse(ForwardResponse { client, next, state: ForwardOutcome::Open });
-        cluster.deliver_bytes(node(1), &encode_frame(0, &message));
+        send(&mut cluster, (0, 1), 1, &message);
         assert_eq!(forwarder(&mut cluster).accepted, 0, "two were sent, not {next}");
     }
-}
-
-/// Returns a frame between nodes 0 and 1 in term 1.
-fn encode_frame(from: u8, message: &Message<'_>) -> Vec<u8> {
-    let mut bytes = [0; 512];
-    let envelope =
-        Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(from), instance: 0, crc: DEFAULT_CRC32C };
-    let len = envelope.encode(node(1 - from), Term(1), message, &mut bytes).expect("it fits");
-    bytes[..len].to_vec()
 }
 
 /// A command of a stream must name the client and the number of its place. A command of a session
@@ -302,7 +297,7 @@ fn commands_with_a_wrong_client_or_number_are_refused() {
         let mut bytes = [0; 64];
         let len = Item::encode(kind, false, &request.encode(), b"x", &mut bytes).expect("it fits");
         let forward = Forward { client, first: 0, capabilities: Capabilities::ALL, items: &bytes[..len] };
-        cluster.deliver_bytes(node(0), &encode_frame(1, &Message::Forward(forward)));
+        send(cluster, (1, 0), 1, &Message::Forward(forward));
         let status = cluster.nodes[&node(0)].status().expect("the node runs");
         (status.last.0, cluster.nodes[&node(0)].refusals().expect("the node runs").invalid)
     };
@@ -338,17 +333,59 @@ fn a_full_leader_tells_the_follower_when_to_continue() {
     assert!(full > 2 && full < next, "{full} of {next} commands fit");
     let busy = cluster.nodes[&node(0)].refusals().expect("the node runs").busy;
     assert!(busy > 0);
+    cluster.run(ms(300));
+    let resumes = |cluster: &Cluster| cluster.sent.iter().any(|frame| frame.describe(CLUSTER).contains("Resume"));
+    assert!(!resumes(&cluster), "the follower is told to continue while there is no space");
     // The applications apply entries, and no time passes.
-    cluster.clear_history();
     for _ in 0..100 {
         (0..3).for_each(|id| cluster.apply(node(id)));
         settle(&mut cluster);
     }
     assert_eq!(forwarded(&cluster, 0).len() as u32, next);
-    assert!(
-        cluster.sent.iter().any(|frame| frame.describe(CLUSTER).contains("Resume")),
-        "the leader does not tell the follower at once"
-    );
+    assert!(resumes(&cluster), "the leader does not tell the follower at once");
+}
+
+/// The follower repeats its commands by itself, before the leader can tell it to continue.
+/// covers: C4
+#[test]
+fn the_request_to_continue_does_not_hide_a_rejection() {
+    let mut cluster = forwarding_cluster(Settings { ring: RingSize { units: 64, slots: 16 }, admit, ..three_nodes() });
+    cluster.held_applications.insert(node(0));
+    while cluster.propose(node(0), b"x").is_ok() {
+        settle(&mut cluster);
+    }
+    for command in [b"a", b"!"] {
+        cluster.forward(node(1), &[command]).expect("the forwarder has space");
+    }
+    let frames = cluster.network.frames.clone();
+    settle(&mut cluster);
+    cluster.held_replicators.insert((node(0), node(1)));
+    cluster.apply(node(0));
+    frames.iter().for_each(|frame| cluster.deliver_bytes(node(0), &frame.bytes));
+    cluster.plan(node(0), node(1));
+    cluster.finish(node(0), node(1));
+    settle(&mut cluster);
+    assert_eq!(forwarder(&mut cluster).state, ForwarderState::Closed(CloseReason::Rejected(Rejection(7))));
+}
+
+/// covers: C4, C15
+#[test]
+fn a_frame_ends_with_a_whole_batch_and_half_a_batch_is_not_stored() {
+    let mut cluster = forwarding_cluster(Settings { frame: 160, ..three_nodes() });
+    let client = forwarder(&mut cluster).client;
+    let (request, mut bytes) = (RequestId { client, sequence: 0, session: 0 }, [0; 64]);
+    let len = Item::encode(Kind::Stream, true, &request.encode(), b"a", &mut bytes).expect("it fits");
+    let half = Forward { client, first: 0, capabilities: Capabilities::ALL, items: &bytes[..len] };
+    send(&mut cluster, (1, 0), 1, &Message::Forward(half));
+    assert_eq!(forwarded(&cluster, 0), []);
+    // Both batches are lost, and are repeated together. One and a half would fit a frame.
+    for _ in 0..2 {
+        cluster.forward(node(1), &[b"a", b"b", b"c"]).expect("the forwarder has space");
+    }
+    cluster.network.frames.clear();
+    cluster.time_out(node(1));
+    settle(&mut cluster);
+    assert_eq!(forwarded(&cluster, 0), [0, 1, 2, 3, 4, 5]);
 }
 
 /// covers: C4
@@ -418,9 +455,6 @@ fn an_empty_batch_does_nothing() {
 /// covers: C4
 #[test]
 fn nothing_after_a_rejected_command_is_appended() {
-    fn admit(command: &[u8]) -> Result<(), Rejection> {
-        if command.first() == Some(&b'!') { Err(Rejection(7)) } else { Ok(()) }
-    }
     let mut cluster = forwarding_cluster(Settings { admit, ..three_nodes() });
     cluster.forward(node(1), &[b"a", b"b"]).expect("the forwarder has space");
     cluster.forward(node(1), &[b"c", b"!", b"d"]).expect("the forwarder has space");
@@ -540,6 +574,22 @@ fn all_clients_of_a_node_have_different_ids() {
     assert_eq!(seen.iter().map(|client| client.incarnation()).collect::<std::collections::BTreeSet<_>>().len(), 5);
 }
 
+/// covers: C10
+#[test]
+fn a_node_takes_a_new_incarnation_when_its_client_ids_are_used_up() {
+    let mut cluster = Cluster::with_leader(three_nodes());
+    let ids = |raft: &mut Raft<'_>, _| {
+        let first = raft.new_client_id();
+        for _ in 2..1 << 24 {
+            raft.new_client_id();
+        }
+        [first, raft.new_client_id(), raft.new_client_id()]
+    };
+    let [first, next, after] = cluster.with_raft(node(1), ids).expect("the node runs");
+    assert_eq!([next.0, after.0], [first.0 + (1 << 24), first.0 + (1 << 24) + 1]);
+    assert_eq!(cluster.nodes[&node(1)].disk.hard_state().incarnation, next.incarnation());
+}
+
 /// If an incarnation is not durable, no message contains it, so the next incarnation may have the
 /// same number.
 /// covers: R15
@@ -581,7 +631,7 @@ fn command_numbers_are_compared_across_the_wrap() {
         (0..8).for_each(|number| {
             cluster.oracle.record_forwarded(client, number, quoring_tests::disk::digest(b"x"), false)
         });
-        cluster.deliver_bytes(node(0), &encode_frame(1, &Message::Forward(forward)));
+        send(&mut cluster, (1, 0), 1, &Message::Forward(forward));
         self::forwarded(&cluster, 0)
     };
     // All commands of the frame were accepted before; then one of them is new.

@@ -1,12 +1,13 @@
 //! Membership changes (Raft paper, section 6): joint consensus, learners, and what happens if a
 //! change is interrupted.
 
-use quoring_core::{Members, MembersError, NodeId, NodeSet, Refused, Role, Term};
+use quoring_core::wire::{Message, TimeoutNow};
+use quoring_core::{LogIndex, Members, MembersError, NodeId, NodeSet, Refused, Role, Term};
 use quoring_tests::cluster::{Cluster, Settings};
 use quoring_tests::disk::Disk;
 use quoring_tests::memory::RingSize;
 use quoring_tests::script::status_line;
-use quoring_tests::short::{ms, node};
+use quoring_tests::short::{ms, node, send, status};
 
 /// Returns the set of these nodes.
 fn set(nodes: &[u8]) -> NodeSet {
@@ -243,6 +244,34 @@ fn a_removed_node_that_does_not_know_it_cannot_disturb_the_others() {
     cluster.run(ms(10_000));
     assert!(leader(&cluster).is_some_and(|leader| leader != node(2)));
     work_without(&mut cluster, stopped.get());
+}
+
+/// covers: M4
+#[test]
+fn a_removed_node_gets_entries_until_it_knows_of_its_removal() {
+    let mut cluster = Cluster::with_leader(places(&[0, 1, 2], &[]));
+    ask(&mut cluster, voters(&[0, 1])).expect("a valid request");
+    cluster.run_with_losses(ms(500), |frame| frame.to == node(2));
+    assert_eq!([0, 2].map(|id| members_of(&cluster, id)), [voters(&[0, 1]), voters(&[0, 1, 2])]);
+    cluster.run(ms(1000));
+    assert_eq!(members_of(&cluster, 2), voters(&[0, 1]));
+    cluster.clear_history();
+    work(&mut cluster);
+    assert!(cluster.sent.iter().all(|frame| frame.to != node(2)));
+}
+
+/// A request to take over arrives late, when its receiver is a learner or was removed.
+///
+/// covers: M4, R14
+#[test]
+fn only_a_voter_follows_a_request_to_take_over() {
+    for (members, term) in [(voters(&[0, 1, 2]), 2), (voters(&[0, 1]).with_learner(node(2)), 1), (voters(&[0, 1]), 1)] {
+        let mut cluster = Cluster::with_leader(places(&[0, 1, 2], &[]));
+        change(&mut cluster, members);
+        assert_eq!((members_of(&cluster, 2), status(&cluster, 2).leader), (members, Some(node(0))));
+        send(&mut cluster, (0, 2), 1, &Message::TimeoutNow(TimeoutNow { last: LogIndex(1) }));
+        assert_eq!(status(&cluster, 2).term, Term(term), "{members}");
+    }
 }
 
 /// covers: M5

@@ -1,11 +1,10 @@
 //! Linearizable reads: by rounds, by leases, on followers, and after restarts. The oracle checks
 //! that each read sees everything that was committed before it began.
 
-use quoring_core::wire::{Envelope, Message, ReadIndexResponse};
+use quoring_core::wire::{Message, ReadIndexResponse};
 use quoring_core::{LogIndex, NodeSet, Refused};
-use quoring_ring::DEFAULT_CRC32C;
-use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
-use quoring_tests::short::{ms, node, settle, three_nodes};
+use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
+use quoring_tests::short::{ms, node, send, settle, three_nodes};
 
 /// The clock drift that leases allow for, in parts per million. It is large, so that the heartbeat
 /// interval, by which leases are shorter as well, does not hide errors.
@@ -414,11 +413,7 @@ fn a_response_to_a_node_without_a_request_is_refused() {
     let read = quoring_core::wire::ReadIndexRequest { incarnation: 0, round: 0 };
     let message = Message::ReadIndexResponse(ReadIndexResponse { read, index: LogIndex(9) });
     let term = cluster.nodes[&node(0)].status().expect("the node runs").term;
-    let mut bytes = [0; 64];
-    let envelope =
-        Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(0), instance: 0, crc: DEFAULT_CRC32C };
-    let len = envelope.encode(node(1), term, &message, &mut bytes).expect("it fits");
-    cluster.deliver_bytes(node(1), &bytes[..len]);
+    send(&mut cluster, (0, 1), term.0, &message);
     assert_eq!(cluster.nodes[&node(1)].refusals().expect("the node runs").stale_response, 1);
     cluster.read(node(1)).expect("there is a leader");
     assert_eq!(cluster.clients.completed, 0, "the late response has no effect on the next read");

@@ -80,6 +80,7 @@ scenarios! {
     43 snapshot_chunk_of_an_earlier_term_is_refused "snapshot-chunk-of-previous-term"
     44 newer_snapshot_replaces_the_one_in_transfer "newer-snapshot-during-transfer"
     45 log_is_reset_to_a_snapshot_when_the_ring_has_space "full-ring-delays-log-reset"
+    45 term_reset_and_purge_follow_each_other "snapshot-over-conflicting-log"
     46 empty_node_gets_the_snapshot_of_a_purged_leader "snapshot-for-empty-node"
     47 isolated_leader_does_not_report_its_commands_as_failed "command-at-isolated-leader"
     50 deposed_leader_completes_no_read "read-at-deposed-leader"

@@ -456,3 +456,16 @@ fn no_snapshot_is_requested_during_a_transfer() {
     play(&mut player, &["run 10000"]);
     assert!(wants(&mut player, 1, 100_000), "the follower does not respond");
 }
+
+/// The store has one place for a new snapshot. The node's own one would replace the chunks.
+/// covers: S1
+#[test]
+fn no_snapshot_is_requested_while_one_is_received() {
+    let mut player = ScriptPlayer::played(&["cluster 1..3 frame 144 snapshot-after 1", "start", "elect 1", "settle"]);
+    let wants = |player: &mut ScriptPlayer| player.cluster().with_raft(node(3), |raft, _| raft.wants_snapshot());
+    play(&mut player, &["cut 3", "propose 1 x 4 times", "run 300", "save 1 200 bytes", "purge 1", "heal"]);
+    play(&mut player, &["timeout 1", "deliver 1>3", "deliver 3>1"]);
+    assert_eq!((chunks_in_flight(&mut player, 1), wants(&mut player)), (vec![0], Some(true)));
+    play(&mut player, &["deliver install-snapshot"]);
+    assert_eq!(wants(&mut player), Some(false));
+}

@@ -44,6 +44,7 @@
 //! hold disk NODE                   also: hold application NODE, chunks NODE, replicator 1>2
 //! release disk NODE                ends `hold`, and does the work that was held
 //! write NODE [N] -> w3, complete NODE w3, flush NODE [N], apply NODE
+//! complete NODE w3 unreported      `flushed` moves, and the core is not called yet
 //! store-chunk NODE, report-chunk NODE    the two steps of a received snapshot chunk
 //! save NODE [BYTES bytes] [padded with CHARACTER]    saves a snapshot
 //! purge NODE [N]                   removes at most N purgeable records

@@ -74,7 +74,11 @@ pub(super) fn use_disk(cluster: &mut Cluster, command: &str, words: &mut Words<'
         }
         "complete" => {
             let write = words.next().and_then(|word| word.strip_prefix('w')).expect("a write, such as w3");
-            let done = cluster.complete(id, parse(write)).expect("a write that is not complete");
+            let done = match follows(words, "unreported") {
+                true => cluster.node(id).complete_unreported(parse(write)),
+                false => cluster.complete(id, parse(write)),
+            };
+            let done = done.expect("a write that is not complete");
             let records = if done == 1 { "1 record is" } else { &format!("{done} records are") };
             cluster.lines.insert(0, format!("{records} durable now"));
         }
