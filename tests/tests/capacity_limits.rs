@@ -1,7 +1,7 @@
 //! How much of the ring buffers and stores the entries of clients and leaders may fill. The rest is
 //! reserved for records that must always fit, such as votes.
 
-use quoring_core::{Capacity, LogIndex, NodeSet, Refused};
+use quoring_core::{Capacity, Instant, LogIndex, NodeSet, Refused};
 use quoring_tests::cluster::Cluster;
 use quoring_tests::node::Running;
 use quoring_tests::script::ScriptPlayer;
@@ -141,4 +141,32 @@ fn the_leader_pauses_while_an_entry_of_its_store_does_not_fit_the_follower() {
     cluster.run(ms(1000));
     let sent = cluster.sent.iter().filter(|frame| frame.to == node(2)).count();
     assert!(last(cluster, 2) == LogIndex(1) && sent <= 20, "{sent} frames in 10 heartbeat intervals");
+}
+
+/// A larger batch would wait for ever, even with a snapshot after each entry.
+/// covers: C4
+#[test]
+fn a_batch_must_fit_half_of_the_store() {
+    let mut player = ScriptPlayer::played(&["cluster 1..1", "start", "elect 1", "settle"]);
+    let raft = &mut running(player.cluster(), 1).raft;
+    for (total, fits) in [(1 << 20, true), (1 << 10, false)] {
+        raft.handle_capacity(&Capacity { total, free: total, start: LogIndex::ZERO });
+        assert_eq!(raft.fits_batch([16; 5].into_iter()), fits);
+        let proposed = raft.propose_all(Instant(0), &[&COMMAND[..]; 7]);
+        assert_eq!(matches!(proposed, Err(Refused::TooLarge { .. })), !fits, "{proposed:?}");
+    }
+}
+
+/// covers: C4
+#[test]
+fn a_batch_must_fit_half_of_the_slots_and_of_the_ring() {
+    for (ring, length, most) in [("64x16", 16, 5), ("64x8", 0, 4)] {
+        let mut player = ScriptPlayer::played(&[&format!("cluster 1..1 ring {ring}"), "start"]);
+        let raft = &running(player.cluster(), 1).raft;
+        assert_eq!(
+            [most, most + 1].map(|count| raft.fits_batch(std::iter::repeat_n(length, count))),
+            [true, false],
+            "{ring}"
+        );
+    }
 }

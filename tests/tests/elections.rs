@@ -2,11 +2,13 @@
 
 use std::collections::HashSet;
 
+use quoring_core::wire::{Message, VoteRequest};
 use quoring_core::{Duration, Instant, LogIndex, NodeId, NodeSet, Role, Term};
 use quoring_tests::cluster::{Cluster, Settings};
 use quoring_tests::memory::RingSize;
 use quoring_tests::node::Node;
 use quoring_tests::script::{ScriptPlayer, status_line};
+use quoring_tests::short::{ms, node, send, status, three_nodes};
 
 /// Scenario 23. Nodes with equal seeds have clocks that tick together and rarely. Catches: all
 /// election timeouts fire at the same tick, again and again, and no node is elected.
@@ -148,4 +150,56 @@ fn equal_inputs_give_equal_states_and_different_ones_do_not() {
     };
     let set: HashSet<_> = [play(500), play(500), play(501), play(700)].into_iter().collect();
     assert_eq!((play(500) == play(500), set.len()), (true, 2), "nothing happens between 500 and 501 ms");
+}
+
+/// Returns a vote request of `term`, from a candidate with this many entries of term 1.
+fn vote(term: u32, entries: u32) -> Message<'static> {
+    Message::Vote(VoteRequest { term: Term(term), last: LogIndex(entries.into()), last_term: Term(entries.min(1)) })
+}
+
+/// covers: E1
+#[test]
+fn a_node_that_hears_its_leader_ignores_other_candidates() {
+    for (from, silence, term) in [(2, 999, 1), (2, 1000, 2), (0, 0, 2)] {
+        let mut cluster = Cluster::with_leader(three_nodes());
+        cluster.now = cluster.now + ms(silence);
+        send(&mut cluster, (from, 1), 2, &vote(2, 1));
+        assert_eq!(status(&cluster, 1).term, Term(term), "node {from} asks after {silence} ms");
+    }
+}
+
+/// covers: P9, E2
+#[test]
+fn a_refusal_replaces_a_vote_that_was_not_sent_yet() {
+    let mut cluster = Cluster::with_leader(three_nodes());
+    cluster.held_disks.insert(node(1));
+    send(&mut cluster, (0, 1), 2, &vote(2, 1));
+    send(&mut cluster, (0, 1), 3, &vote(3, 0));
+    cluster.flush(node(1), usize::MAX);
+    assert_eq!(["vote-granted", "vote-refused"].map(|kind| cluster.count_sent(kind)), [0, 1]);
+}
+
+/// covers: E9
+#[test]
+fn a_vote_counts_once() {
+    let mut player = ScriptPlayer::played(&["cluster 1..5", "start", "timeout 1"]);
+    for (kind, roles) in
+        [("pre-vote", [Role::PreCandidate, Role::Candidate]), ("vote", [Role::Candidate, Role::Leader])]
+    {
+        for (voter, role) in [2, 3].into_iter().zip(roles) {
+            player.play(&format!("deliver request-{kind} 1>{voter}"));
+            player.play(&format!("duplicate {kind}-granted"));
+            player.play(&format!("deliver {kind}-granted"));
+            assert_eq!(status(player.cluster(), 1).role, role);
+        }
+    }
+}
+
+/// covers: E3
+#[test]
+fn a_single_node_leads_when_its_own_vote_is_durable() {
+    let mut player = ScriptPlayer::played(&["cluster 1..1", "start", "hold disk 1", "timeout 1"]);
+    assert_eq!(status(player.cluster(), 1).role, Role::Candidate);
+    player.play("release disk 1");
+    assert_eq!(status(player.cluster(), 1).role, Role::Leader);
 }

@@ -215,6 +215,8 @@ fn repeated_reordered_and_lost_frames_leave_no_gap_and_no_duplicate() {
 #[test]
 fn a_lost_frame_is_repeated_while_reads_follow_each_other() {
     let mut cluster = forwarding_cluster(three_nodes());
+    // The time without commands does not count as time without a response.
+    cluster.run(ms(3000));
     cluster.forward(node(1), &[b"a"]).expect("the forwarder has space");
     for number in cluster.of_kind("forward") {
         cluster.network.take(number);

@@ -1,7 +1,7 @@
 //! A node loses its log while frames from before the loss are still under way.
 
 use quoring_core::wire::Message;
-use quoring_core::{Event, Members, NodeSet, Planted};
+use quoring_core::{Event, Members, NodeSet, Planted, Refused};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::disk::Disk;
 use quoring_tests::network::InFlight;
@@ -290,8 +290,8 @@ fn a_change_that_ends_too_early_is_found() {
     lose_power_while_growing(Some(Planted::EndChangeEarly));
 }
 
-/// Bug: a node told of its recovery before the record of it was durable. Whoever replaced the next
-/// board then, had two recovering nodes after a power cut.
+/// Bug: a node told of its recovery before the record of it was durable. If the next board was
+/// replaced then, two nodes were recovering after a power cut.
 ///
 /// covers: N2
 #[test]
@@ -301,6 +301,7 @@ fn a_node_has_recovered_when_the_record_of_it_is_durable() {
     cluster.node(node(1)).disk = Disk::default();
     cluster.held_disks.insert(node(1));
     cluster.start(node(1));
+    assert_eq!(cluster.read(node(1)), Err(Refused::Recovering));
     let has_recovered = (0..100).any(|_| {
         cluster.run(ms(100));
         let waits = cluster.with_raft(node(1), |raft, now| raft.waits_for(now)).flatten().is_some();

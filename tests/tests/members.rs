@@ -3,7 +3,7 @@
 
 use quoring_core::wire::{Message, TimeoutNow};
 use quoring_core::{LogIndex, Members, MembersError, NodeId, NodeSet, Refused, Role, Term};
-use quoring_tests::cluster::{Cluster, Settings};
+use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::disk::Disk;
 use quoring_tests::memory::RingSize;
 use quoring_tests::script::status_line;
@@ -182,6 +182,21 @@ fn a_joint_configuration_that_is_replaced_is_no_longer_in_force() {
     cluster.set_isolated(old, false);
     cluster.run(ms(3000));
     assert_eq!(members_of(&cluster, old.get()), voters(&[0, 1, 2]).with_learner(node(3)));
+}
+
+/// covers: M3
+#[test]
+fn the_next_change_waits_until_the_last_one_is_committed() {
+    let mut cluster = Cluster::with_leader(places(&[0, 1, 2], &[3, 4]));
+    let [first, second] = [3, 4].map(|id| voters(&[0, 1, 2]).with_learner(node(id)));
+    ask(&mut cluster, first).expect("a valid request");
+    // The leader asks for features before each change. Only that may arrive.
+    let ask_again = |cluster: &mut Cluster| cluster.with_raft(node(0), |raft, now| raft.set_members(now, &second));
+    ask_again(&mut cluster);
+    cluster.run_with_losses(ms(0), |frame| frame.kind(CLUSTER) == "append");
+    assert_eq!((ask_again(&mut cluster), members_of(&cluster, 0)), (Some(Ok(())), first));
+    cluster.run(ms(500));
+    assert_eq!(members_of(&cluster, 0), second);
 }
 
 /// covers: M3

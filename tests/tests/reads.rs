@@ -1,7 +1,7 @@
 //! Linearizable reads: by rounds, by leases, on followers, and after restarts. The oracle checks
 //! that each read sees everything that was committed before it began.
 
-use quoring_core::wire::{Message, ReadIndexResponse};
+use quoring_core::wire::{Message, ReadIndexRequest, ReadIndexResponse};
 use quoring_core::{LogIndex, NodeSet, Refused};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::short::{ms, node, send, settle, three_nodes};
@@ -248,6 +248,8 @@ fn pending_reads_fail_when_the_node_halts() {
 fn a_lease_saves_the_round() {
     let mut cluster = Cluster::with_leader(Settings { lease_drift: Some(DRIFT), ..three_nodes() });
     cluster.run(ms(500));
+    // The oracle checks that the reads see this entry, which is newer than the last round.
+    cluster.propose(node(0), b"x").expect("the node leads");
     settle(&mut cluster);
     cluster.clear_history();
     cluster.read(node(0)).expect("the node leads");
@@ -410,7 +412,7 @@ fn a_voter_without_leases_votes_right_after_a_restart() {
 #[test]
 fn a_response_to_a_node_without_a_request_is_refused() {
     let mut cluster = Cluster::with_leader(three_nodes());
-    let read = quoring_core::wire::ReadIndexRequest { incarnation: 0, round: 0 };
+    let read = ReadIndexRequest { incarnation: 0, round: 0 };
     let message = Message::ReadIndexResponse(ReadIndexResponse { read, index: LogIndex(9) });
     let term = cluster.nodes[&node(0)].status().expect("the node runs").term;
     send(&mut cluster, (0, 1), term.0, &message);
@@ -451,4 +453,21 @@ fn an_expired_lease_does_not_come_back_with_an_earlier_time() {
     let _ = cluster.node(node(0)).with_raft(|raft| raft.begin_read(stalled));
     let outcome_now = outcome(&mut cluster);
     assert_eq!(outcome_now, None, "no node has confirmed the leader, and {committed} is committed");
+}
+
+/// A round that began before a request cannot confirm the leader for it.
+/// covers: C12
+#[test]
+fn only_the_repetition_of_an_open_request_shares_its_round() {
+    let request = |round| Message::ReadIndex(ReadIndexRequest { incarnation: 1, round });
+    for (second, is_answered, rounds) in [(1, false, 1), (2, false, 2), (1, true, 2)] {
+        let mut cluster = Cluster::with_leader(three_nodes());
+        send(&mut cluster, (1, 0), 1, &request(1));
+        if is_answered {
+            settle(&mut cluster);
+        }
+        send(&mut cluster, (1, 0), 1, &request(second));
+        settle(&mut cluster);
+        assert_eq!(cluster.count_sent("confirm-leadership"), 2 * rounds, "request {second}, answered: {is_answered}");
+    }
 }

@@ -6,7 +6,7 @@ use quoring_ring::DEFAULT_CRC32C;
 use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
 use quoring_tests::replicator::Built;
 use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::node;
+use quoring_tests::short::{ms, node};
 
 /// Advances the time until `until`. Returns when node 1 sent entries to node 3.
 fn appends_to_3(cluster: &mut Cluster, until: Instant) -> Vec<Instant> {
@@ -231,4 +231,27 @@ fn entries_that_leave_the_ring_are_read_from_the_store_at_once() {
     assert!(running.pending_peers.contains(slow) || running.raft.take_changes().peers.contains(slow));
     assert!(cluster.plan(leader, slow), "the new plan reads from the store");
     assert!(matches!(cluster.finish(leader, slow), Some(Built::Frame(_))));
+}
+
+/// covers: L1, L9
+#[test]
+fn appends_in_flight_are_limited_by_number_and_by_bytes() {
+    for limit in ["in-flight 3", "in-flight-bytes 48"] {
+        let mut player = ScriptPlayer::played(&[&format!("cluster 1..2 {limit}"), "start", "elect 1", "settle"]);
+        player.play("propose 1 0 bytes 10 times");
+        assert_eq!(player.cluster().of_kind("append").len(), 3, "{limit}");
+    }
+}
+
+/// The link loses all frames with more than two of the entries.
+/// covers: T8
+#[test]
+fn frames_get_shorter_until_they_arrive() {
+    let mut player = ScriptPlayer::played(&["cluster 1..3", "start 1 2", "elect 1", "settle"]);
+    for line in ["propose 1 48 bytes 20 times", "settle", "start 3"] {
+        player.play(line);
+    }
+    let cluster = player.cluster();
+    cluster.run_with_losses(ms(10_000), |frame| frame.bytes.len() > 200);
+    assert_eq!(cluster.nodes[&node(3)].disk.log().last(), LogIndex(21));
 }

@@ -468,4 +468,7 @@ fn no_snapshot_is_requested_while_one_is_received() {
     assert_eq!((chunks_in_flight(&mut player, 1), wants(&mut player)), (vec![0], Some(true)));
     play(&mut player, &["deliver install-snapshot"]);
     assert_eq!(wants(&mut player), Some(false));
+    // If the application had begun one before, the transfer starts again.
+    play(&mut player, &["save 3", "run 1000"]);
+    assert_eq!(status(&mut player, 3).snapshot, LogIndex(5));
 }

@@ -1,6 +1,6 @@
 //! Two nodes with logs and a witness: the loss of any one of the three.
 
-use quoring_core::{Event, Members, MembersError, NodeId, NodeSet, Raft, Refused, Witness};
+use quoring_core::{Event, Members, MembersError, NodeId, NodeSet, Raft, Refused, Wait, Witness};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::disk::Disk;
 use quoring_tests::short::{ms, node};
@@ -273,6 +273,21 @@ fn the_witness_votes_if_the_other_node_recovers() {
     cluster.run(ms(10_000));
     work(&mut cluster);
     assert!(cluster.nodes[&replaced].status().is_some_and(|status| status.is_recovering));
+}
+
+/// The other node is back, but the request to take over does not arrive.
+///
+/// covers: M1
+#[test]
+fn a_leader_tolerates_no_failure_while_it_has_the_vote_of_the_witness() {
+    let mut cluster = pair();
+    let (first, other) = (leader(&cluster).expect("a leader"), follower(&cluster));
+    cluster.run_with_losses(ms(700), |frame| frame.to == other);
+    cluster.run_with_losses(ms(300), |frame| frame.kind(CLUSTER) == "timeout-now");
+    let state = |raft: &mut Raft<'_>, now| (raft.waits_for(now), raft.tolerates_failure(now));
+    assert_eq!(cluster.with_raft(first, state), Some((Some(Wait::Witness { witness: node(WITNESS) }), false)));
+    cluster.run(ms(3000));
+    assert_eq!(cluster.with_raft(other, state), Some((None, true)));
 }
 
 /// The store of the other node hangs, while its network works.

@@ -21,7 +21,7 @@ use quoring_flash_log::mock::{self, MockFlash};
 use quoring_flash_log::paged::{
     Damage, Error, Finding, Layout, LayoutError, Origin, Owner, PagedLog, WearEstimate, find_page_header,
 };
-use quoring_ports::{Geometry, LogStore, Medium, ReadError};
+use quoring_ports::{Geometry, LogStore, Medium, ReadError, SnapshotError};
 use quoring_ring::DEFAULT_CRC32C;
 
 const NOR: Geometry = geometry(8, Some(0xFF));

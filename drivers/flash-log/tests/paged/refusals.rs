@@ -129,3 +129,29 @@ fn an_invalid_layout_is_refused() {
     let log = PagedLog::<_, 8, 256, 72>::new(MockFlash::new(NOR), owner(), LAYOUT);
     assert_eq!(log.unwrap_err(), LayoutError::RecordSize(72));
 }
+
+/// The application saves a snapshot while the leader sends one. Even their bytes are the same.
+///
+/// covers: S1, S3
+#[test]
+fn only_the_snapshot_that_was_begun_last_is_written_and_only_as_a_whole() {
+    let mut log = fresh(NOR, LAYOUT);
+    let [first, second] = [3, 5].map(|index| snapshot((1, index), b"state"));
+    now(log.begin_snapshot(first.last)).unwrap();
+    now(log.begin_snapshot(second.last)).unwrap();
+    assert_eq!(now(log.write_snapshot(first.last, 0, b"state")), Err(SnapshotError::Superseded));
+    assert_eq!(now(log.write_snapshot(second.last, 1, b"tate")), Err(SnapshotError::Mismatch));
+    assert_eq!(now(log.write_snapshot(second.last, 0, &[0; 1 << 16])), Err(SnapshotError::TooLarge));
+    now(log.write_snapshot(second.last, 0, b"state")).unwrap();
+    assert_eq!(now(log.finish_snapshot(&first)), Err(SnapshotError::Superseded));
+    assert_eq!(now(log.finish_snapshot(&snapshot((1, 5), b"other"))), Err(SnapshotError::Mismatch));
+    now(log.finish_snapshot(&second)).unwrap();
+    assert_eq!(now(log.write_snapshot(second.last, 5, b"more")), Err(SnapshotError::Superseded));
+    // Only a newer snapshot replaces it.
+    for snapshot in [first, second] {
+        now(log.begin_snapshot(snapshot.last)).unwrap();
+        now(log.write_snapshot(snapshot.last, 0, b"state")).unwrap();
+        assert_eq!(now(log.finish_snapshot(&snapshot)), Err(SnapshotError::Superseded));
+    }
+    assert_eq!(recover(&mut restarted(log)).unwrap().snapshot, Some(second));
+}
