@@ -182,6 +182,23 @@ fn words(line: &str) -> String {
 }
 
 #[test]
+fn the_tests_that_the_requirements_name_exist() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let page = fs::read_to_string(root.join("tests/REQUIREMENTS.md")).expect("the page");
+    let cells = page.lines().filter_map(|line| line.strip_suffix("` |")?.rsplit_once("| `"));
+    let named: Vec<_> = cells.flat_map(|(_, tests)| tests.split("`<br>`")).collect();
+    assert!(named.len() > 200, "the tests are read from the page's tables");
+    let exists = |test: &str| match test.split_once("::") {
+        // A macro makes a test of `name: ...`.
+        Some((file, name)) => fs::read_to_string(root.join(file))
+            .is_ok_and(|text| text.contains(&format!("fn {name}()")) || text.contains(&format!("    {name}: "))),
+        None => root.join(test).is_file(),
+    };
+    let missing: Vec<_> = named.into_iter().filter(|test| !exists(test)).map(String::from).collect();
+    report(&missing, "tests do not exist");
+}
+
+#[test]
 fn public_documentation_names_no_requirements() {
     let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("REQUIREMENTS.md")).expect("the page");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| ")?.split(" |").next());
