@@ -1,7 +1,7 @@
 //! How much of the ring buffers and stores the entries of clients and leaders may fill. The rest is
 //! reserved for records that must always fit, such as votes.
 
-use quoring_core::{Capacity, Instant, LogIndex, NodeSet, Refused};
+use quoring_core::{Capacity, Instant, LogIndex, NodeSet, Refused, Wait};
 use quoring_tests::cluster::Cluster;
 use quoring_tests::node::Running;
 use quoring_tests::script::ScriptPlayer;
@@ -70,6 +70,7 @@ fn commands_are_refused_when_the_store_has_little_space() {
     assert!(cluster.propose(node(1), &COMMAND).is_ok());
     running(cluster, 1).raft.handle_capacity(&Capacity { free: 1 << 10, ..space });
     assert_eq!(fill(cluster, &COMMAND), 0);
+    assert_eq!(running(cluster, 1).raft.waits_for(Instant(0)), Some(Wait::Snapshot));
     running(cluster, 1).raft.handle_capacity(&space);
     assert!(cluster.propose(node(1), &COMMAND).is_ok());
 }
@@ -117,8 +118,8 @@ fn a_tail_is_not_replaced_while_the_store_is_full() {
     let mut player =
         ScriptPlayer::played(&["cluster 1..3", "log 3: 1 1 1", "log 1: , term 1", "start", "elect 1 with 2"]);
     let cluster = player.cluster();
-    // The space is for 4 votes.
-    for (free, end) in [(4 * 16, 3), (1 << 20, 1)] {
+    // The space is for 4 votes, then also for the new leader's no-op, but never for a command.
+    for (free, end) in [(4 * 16, 3), (5 * 16, 1)] {
         set_free(cluster, 3, free);
         cluster.run(ms(2000));
         assert_eq!((status(cluster, 3).leader, last(cluster, 3)), (Some(node(1)), LogIndex(end)));

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use quoring_core::wire::{Message, VoteRequest};
+use quoring_core::wire::{AppendResponse, Message, VoteRequest};
 use quoring_core::{Duration, Instant, LogIndex, NodeId, NodeSet, Role, Term};
 use quoring_tests::cluster::{Cluster, Settings};
 use quoring_tests::memory::RingSize;
@@ -202,4 +202,27 @@ fn a_single_node_leads_when_its_own_vote_is_durable() {
     assert_eq!(status(player.cluster(), 1).role, Role::Candidate);
     player.play("release disk 1");
     assert_eq!(status(player.cluster(), 1).role, Role::Leader);
+}
+
+/// covers: E1
+#[test]
+fn one_node_gets_the_pre_vote_in_each_heartbeat_interval() {
+    let mut cluster = Cluster::with_leader(three_nodes());
+    let request = Message::PreVote(VoteRequest { term: Term(2), last: LogIndex(1), last_term: Term(1) });
+    for (wait, from, granted) in [(1000, 0, 1), (99, 2, 0), (0, 0, 1), (1, 0, 0), (0, 2, 1)] {
+        cluster.now = cluster.now + ms(wait);
+        cluster.clear_history();
+        send(&mut cluster, (from, 1), 2, &request);
+        assert_eq!(cluster.count_sent("pre-vote-granted"), granted, "node {from} asks {wait} ms later");
+    }
+}
+
+/// Until the term is written, the node could not become a candidate.
+/// covers: E2
+#[test]
+fn the_later_term_of_a_response_is_written_at_once() {
+    let mut cluster = Cluster::with_leader(three_nodes());
+    let response = AppendResponse { pipeline: 0, credit: 0, matched: LogIndex(0), received: LogIndex(0) };
+    send(&mut cluster, (1, 0), 2, &Message::AppendResponse(response));
+    assert_eq!(cluster.nodes[&node(0)].disk.hard_state().term, Term(2));
 }

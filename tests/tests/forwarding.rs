@@ -210,6 +210,19 @@ fn repeated_reordered_and_lost_frames_leave_no_gap_and_no_duplicate() {
     assert!((0..3).all(|id| forwarded(&cluster, id) == (0..64).collect::<Vec<_>>()));
 }
 
+/// The link loses all frames with more than two of the commands.
+/// covers: T8
+#[test]
+fn forwarded_frames_get_shorter_until_they_arrive() {
+    let mut cluster = forwarding_cluster(three_nodes());
+    for _ in 0..6 {
+        cluster.forward(node(1), &[&[0; 16]]).expect("the forwarder has space");
+    }
+    cluster.network.frames.clear();
+    cluster.run_with_losses(ms(1500), |frame| frame.from == node(1) && frame.bytes.len() > 128);
+    assert_eq!(forwarded(&cluster, 0).len(), 6);
+}
+
 /// Catches: each read postpones the deadline at which the follower would repeat a lost frame.
 /// covers: C1, C12
 #[test]
@@ -604,6 +617,7 @@ fn no_message_contains_an_incarnation_that_is_not_durable() {
     cluster.time_out(node(1)).expect("a deadline");
     settle(&mut cluster);
     assert_eq!((cluster.count_sent("forward"), cluster.count_sent("read-index")), (0, 0));
+    assert_eq!(cluster.with_raft(node(1), |raft, _| raft.incarnation()), Some(None));
     cluster.held_disks.remove(node(1));
     cluster.flush(node(1), usize::MAX);
     settle(&mut cluster);

@@ -199,6 +199,13 @@ fn the_next_change_waits_until_the_last_one_is_committed() {
     assert_eq!(members_of(&cluster, 0), second);
 }
 
+/// covers: M3, M5
+#[test]
+fn other_voters_are_refused_during_a_joint_configuration() {
+    let mut cluster = joint(&[0, 1, 3], &[3], &[]);
+    assert_eq!(ask(&mut cluster, voters(&[0, 1, 2])), Err(MembersError::InProgress));
+}
+
 /// covers: M3
 #[test]
 fn the_next_leader_completes_a_change_also_after_a_restart_of_all_nodes() {

@@ -10,7 +10,7 @@ use quoring_ring::{Checksum, DEFAULT_CRC32C, Handles, Header, Kind, Record, reco
 use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER};
 use quoring_tests::memory::{RingSize, ring};
 use quoring_tests::script::{ScriptPlayer, status_line};
-use quoring_tests::short::node;
+use quoring_tests::short::{ms, node};
 use quoring_tests::snapshots::AppState;
 
 /// The size of a chunk in these tests.
@@ -471,4 +471,14 @@ fn no_snapshot_is_requested_while_one_is_received() {
     // If the application had begun one before, the transfer starts again.
     play(&mut player, &["save 3", "run 1000"]);
     assert_eq!(status(&mut player, 3).snapshot, LogIndex(5));
+    // A node with an almost full log does not wait for the next chunk for ever.
+    play(&mut player, &["propose 1 x", "settle", "cut 3", "propose 1 x", "run 300", "save 1 200 bytes", "purge 1"]);
+    play(&mut player, &["heal", "timeout 1", "deliver 1>3", "deliver 3>1", "deliver install-snapshot"]);
+    for (wait, is_wanted) in [(15_999, false), (16_000, true)] {
+        player.cluster().with_raft(node(3), |raft, now| {
+            raft.handle_capacity(&Capacity { total: 100_000, free: 24_999, start: raft.log_start() });
+            raft.handle_timeout(now + ms(wait));
+            assert_eq!(raft.wants_snapshot(), is_wanted);
+        });
+    }
 }

@@ -1,5 +1,7 @@
 //! Two nodes with logs and a witness: the loss of any one of the three.
 
+use std::cell::RefCell;
+
 use quoring_core::{Event, Members, MembersError, NodeId, NodeSet, Raft, Refused, Wait, Witness};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::disk::Disk;
@@ -273,6 +275,33 @@ fn the_witness_votes_if_the_other_node_recovers() {
     cluster.run(ms(10_000));
     work(&mut cluster);
     assert!(cluster.nodes[&replaced].status().is_some_and(|status| status.is_recovering));
+}
+
+/// The witness may have voted again since it responded to an earlier start of the node.
+///
+/// covers: N2
+#[test]
+fn an_earlier_response_of_the_witness_does_not_count() {
+    let mut cluster = pair();
+    let (replaced, responses) = (follower(&cluster), RefCell::new(Vec::new()));
+    cluster.crash(replaced, 0, 0);
+    cluster.node(replaced).disk = Disk::default();
+    let mut earlier = Vec::new();
+    for _ in 0..2 {
+        cluster.crash(replaced, 0, 0);
+        cluster.start(replaced);
+        earlier = responses.take();
+        cluster.run_with_losses(ms(3000), |frame| {
+            let is_response = (frame.from, frame.to) == (node(WITNESS), replaced);
+            responses.borrow_mut().extend(is_response.then(|| frame.bytes.clone()));
+            is_response
+        });
+    }
+    for (frames, is_missing) in [(earlier, true), (responses.take(), false)] {
+        cluster.clear_history();
+        cluster.deliver_bytes(replaced, frames.last().expect("a response"));
+        assert_eq!(cluster.events.is_empty(), is_missing, "{:?}", cluster.events);
+    }
 }
 
 /// The other node is back, but the request to take over does not arrive.

@@ -155,3 +155,21 @@ fn only_the_snapshot_that_was_begun_last_is_written_and_only_as_a_whole() {
     }
     assert_eq!(recover(&mut restarted(log)).unwrap().snapshot, Some(second));
 }
+
+#[test]
+fn the_snapshot_of_another_node_does_not_count() {
+    let mut log = fresh(NOR, LAYOUT);
+    let saved = snapshot((1, 3), b"state");
+    now(log.begin_snapshot(saved.last)).unwrap();
+    now(log.write_snapshot(saved.last, 0, b"state")).unwrap();
+    now(log.finish_snapshot(&saved)).unwrap();
+    let (with_snapshot, slots) = (log.into_medium(), LAYOUT.log_pages as usize * NOR.page as usize);
+    for (node, expected) in [(owner().node, Some(saved)), (NodeId::new(31).unwrap(), None)] {
+        let open = |flash| Log::new(flash, Owner { node, ..owner() }, LAYOUT).unwrap();
+        let mut log = open(MockFlash::new(NOR));
+        recover(&mut log).unwrap();
+        append(&mut log, &vote(1, 0));
+        let image = [&log.into_medium().image()[..slots], &with_snapshot.image()[slots..]].concat();
+        assert_eq!(recover(&mut open(MockFlash::from_image(NOR, &image))).unwrap().snapshot, expected);
+    }
+}

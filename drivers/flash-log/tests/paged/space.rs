@@ -346,3 +346,17 @@ fn the_cost_of_an_entry_is_bounded() {
         assert!(after.bytes_read - before.bytes_read < 6 * 16384);
     }
 }
+
+/// covers: D1
+#[test]
+fn snapshots_of_several_pages_take_turns_in_their_slots() {
+    let mut log = fresh(NOR, LAYOUT);
+    for index in 1..=4 {
+        let bytes = vec![index as u8; NOR.page as usize + 1];
+        let saved = snapshot((1, index), &bytes);
+        now(log.begin_snapshot(saved.last)).unwrap();
+        now(log.write_snapshot(saved.last, 0, &bytes)).unwrap();
+        now(log.finish_snapshot(&saved)).unwrap();
+        assert_eq!(read_snapshot(&mut log, &saved), bytes);
+    }
+}
