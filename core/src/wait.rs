@@ -22,7 +22,7 @@ pub enum Wait {
         /// The nodes that have not responded.
         unanswered: NodeSet,
     },
-    /// The node is recovering, and needs the log from a leader.
+    /// The node is recovering, and needs the log from a leader or still writes it.
     Log,
     /// A majority has lost its logs. The cluster does not continue by itself.
     LostLogs {

@@ -1,12 +1,12 @@
 //! Replication in situations that scripts cannot express: many wraps, many terms, long times.
 
-use quoring_core::wire::{Append, Envelope, Message};
+use quoring_core::wire::{Append, AppendResponse, Envelope, Message};
 use quoring_core::{Duration, Fingerprint, Instant, LogIndex, NodeSet, Term};
 use quoring_ring::DEFAULT_CRC32C;
 use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
 use quoring_tests::replicator::Built;
 use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::{ms, node};
+use quoring_tests::short::{ms, node, send, three_nodes};
 
 /// Advances the time until `until`. Returns when node 1 sent entries to node 3.
 fn appends_to_3(cluster: &mut Cluster, until: Instant) -> Vec<Instant> {
@@ -254,4 +254,16 @@ fn frames_get_shorter_until_they_arrive() {
     let cluster = player.cluster();
     cluster.run_with_losses(ms(10_000), |frame| frame.bytes.len() > 200);
     assert_eq!(cluster.nodes[&node(3)].disk.log().last(), LogIndex(21));
+}
+
+/// covers: R12
+#[test]
+fn a_response_that_acknowledges_more_than_the_log_is_ignored() {
+    let mut cluster = Cluster::with_leader(three_nodes());
+    let (_, pipeline) = cluster.pipelines[&(node(0), node(1))];
+    for (matched, received) in [(2, 2), (2, 1)].map(|(matched, received)| (LogIndex(matched), LogIndex(received))) {
+        let response = AppendResponse { pipeline, credit: 0, matched, received };
+        send(&mut cluster, (1, 0), 1, &Message::AppendResponse(response));
+    }
+    assert_eq!(cluster.nodes[&node(0)].refusals().map(|refusals| refusals.invalid), Some(2));
 }
