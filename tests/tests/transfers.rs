@@ -186,7 +186,11 @@ fn a_transfer_ends_the_lease_of_the_leader() {
     cluster.run(ms(500));
     cluster.read(node(0)).expect("the node leads");
     assert_eq!(cluster.clients.completed, 1, "the leader has a lease");
+    let output_lease =
+        |cluster: &Cluster| cluster.nodes[&node(0)].running.as_ref().map(|running| running.reader.lease());
+    assert!(output_lease(&cluster) > Some(cluster.now.0));
     cluster.transfer(node(0), Some(node(1))).expect("the successor responds");
+    assert_eq!(output_lease(&cluster), Some(0));
     // `TimeoutNow` is in flight. Frames that would tell the leader of its successor are lost.
     cluster.clear_history();
     cluster.network.set_cut(node(1), node(0), true);
