@@ -3,185 +3,124 @@
 
 use std::cell::Cell;
 use std::future::pending;
-use std::rc::Rc;
 
-use quoring::{Duration, Node, ProposeError, Refused};
-use quoring_kit::{Executor, VirtualClock};
+use anyhow::{Result, ensure};
+use quoring::{Duration, ProposeError, Refused};
+use quoring_kit::Executor;
 
-use crate::application::COMMAND;
-use crate::node::{self, TestPlatform};
+use crate::Cluster;
+use crate::node::{NODES, Node};
 
 /// The number of clients that propose at the leader, each with one command in flight.
 const PROPOSERS: usize = 8;
 /// The number of these clients in an overload, which is more than the ring buffer has space for.
 const OVERLOAD: usize = 24;
-/// The pause of these clients between two commands without an overload, so that a follower can
-/// catch up.
-const PAUSE_OF_PROPOSERS: Duration = Duration::from_millis(5);
-/// The number of commands in a session. Then the client opens another one, so that old sessions
-/// expire.
+/// The number of commands in a session. Then the client opens another, so that old ones expire.
 const SESSION: usize = 50;
-/// The pause of a client that was refused or knows no leader.
-const RETRY_AFTER: Duration = Duration::from_millis(10);
-/// The pause of sessions, streams and readers after each success.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The state that all clients share.
-#[derive(Debug)]
-pub(crate) struct Clients {
-    nodes: Box<[node::Node]>,
-    clock: VirtualClock,
+#[derive(Default)]
+pub(crate) struct ClientState {
+    pub(crate) is_overloaded: Cell<bool>,
     /// The number of the next command.
     next: Cell<u64>,
-    is_overloaded: Cell<bool>,
     is_over: Cell<bool>,
-    done: Cell<ClientCounts>,
+    /// Whether a proposal, a session, a stream and a read have succeeded.
+    has_succeeded: [Cell<bool>; 4],
+    has_read_stale: Cell<bool>,
 }
 
-/// The numbers of successful operations.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct ClientCounts {
-    /// Commands that were proposed at the leader and applied.
-    pub proposed: u64,
-    /// Commands that were applied in sessions.
-    pub in_sessions: u64,
-    /// Commands that were applied in streams.
-    pub in_streams: u64,
-    /// Linearizable reads.
-    pub read: u64,
-    /// Reads that missed an acknowledged command. There must be none.
-    pub stale: u64,
-}
-
-impl Clients {
-    pub(crate) fn new(nodes: &[node::Node], clock: VirtualClock) -> Rc<Self> {
-        let (next, is_overloaded, is_over, done) = Default::default();
-        Rc::new(Self { nodes: nodes.into(), clock, next, is_overloaded, is_over, done })
-    }
-
-    /// Starts all clients.
-    pub(crate) fn spawn(self: &Rc<Self>, executor: &Executor) {
+impl Cluster {
+    pub(crate) fn spawn_clients(&'static self, executor: &Executor) {
         for number in 0..OVERLOAD {
-            executor.spawn(Rc::clone(self).propose(number));
+            executor.spawn(self.propose(number));
         }
         for node in &self.nodes {
-            executor.spawn(Rc::clone(self).propose_in_sessions(node.handle));
-            executor.spawn(Rc::clone(self).read(node.clone()));
+            executor.spawn(self.propose_in_sessions(node));
+            executor.spawn(self.read(node));
         }
-        if let Some(node) = self.nodes.last() {
-            executor.spawn(Rc::clone(self).stream(node.handle));
-        }
+        executor.spawn(self.stream(&self.nodes[NODES - 1]));
     }
 
-    /// Begins or ends an overload of the leader.
-    pub(crate) fn set_overloaded(&self, is_overloaded: bool) {
-        self.is_overloaded.set(is_overloaded);
+    /// Stops the clients, and checks what they saw and that all nodes reach the same state.
+    pub(crate) async fn finish(&self) -> Result<()> {
+        self.clients.is_over.set(true);
+        self.clock.sleep(Duration::from_millis(5000)).await;
+        let state = |node: &Node| (node.state.count.get(), node.state.digest.get());
+        ensure!(self.nodes.iter().all(|node| state(node) == state(&self.nodes[0])), "the nodes differ");
+        ensure!(self.nodes.iter().any(|node| node.handle.refusals().busy > 0), "no ring buffer was full");
+        ensure!(self.clients.has_succeeded.iter().all(Cell::get), "one kind of client had no success");
+        ensure!(!self.clients.has_read_stale.get(), "a read was stale");
+        Ok(())
     }
 
-    /// Stops all clients.
-    pub(crate) fn end(&self) {
-        self.is_over.set(true);
-    }
-
-    pub(crate) fn done(&self) -> ClientCounts {
-        self.done.get()
-    }
-
-    async fn propose(self: Rc<Self>, number: usize) {
-        let mut leader = self.nodes[0].handle;
+    async fn propose(&self, number: usize) {
+        let mut leader = 0;
         loop {
-            match self.is_overloaded.get() {
-                true => {}
-                false if number < PROPOSERS => self.clock.sleep(PAUSE_OF_PROPOSERS).await,
-                false => {
-                    self.clock.sleep(RETRY_AFTER).await;
-                    continue;
-                }
-            }
-            let command = self.command().await;
-            match leader.propose(&command).await {
-                Ok(_) => self.count(|done| &mut done.proposed),
-                Err(ProposeError::Refused(Refused::NotLeader { leader: other })) => {
-                    leader = self.nodes[usize::from(other.get())].handle;
-                    self.clock.sleep(PAUSE).await;
-                }
-                Err(_) => {
-                    self.clock.sleep(RETRY_AFTER).await;
-                    // The old leader may be isolated, so the client asks any other node.
-                    leader = self.nodes[self.next.get() as usize % self.nodes.len()].handle;
-                }
-            }
-        }
-    }
-
-    async fn propose_in_sessions(self: Rc<Self>, node: Node<'static, TestPlatform>) {
-        loop {
-            let Ok(mut session) = node.session().await else {
-                self.clock.sleep(RETRY_AFTER).await;
-                continue;
-            };
-            for _ in 0..SESSION {
-                let command = self.command().await;
-                if session.propose(&command).await.is_err() {
+            // Without an overload the clients pause, so that a follower can catch up.
+            while !self.clients.is_overloaded.get() {
+                self.clock.sleep(Duration::from_millis(5)).await;
+                if number < PROPOSERS {
                     break;
                 }
-                self.count(|done| &mut done.in_sessions);
+            }
+            leader = match self.nodes[leader].handle.propose(&self.command().await).await {
+                Ok(_) => {
+                    self.clients.has_succeeded[0].set(true);
+                    continue;
+                }
+                Err(ProposeError::Refused(Refused::NotLeader { leader })) => leader.get().into(),
+                // The old leader may be isolated, so the client asks any other node.
+                Err(_) => self.clients.next.get() as usize % NODES,
+            };
+            self.clock.sleep(PAUSE).await;
+        }
+    }
+
+    async fn propose_in_sessions(&self, node: &Node) {
+        loop {
+            self.clock.sleep(PAUSE).await;
+            let Ok(mut session) = node.handle.session().await else { continue };
+            for _ in 0..SESSION {
+                let Ok(_) = session.propose(&self.command().await).await else { break };
+                self.clients.has_succeeded[1].set(true);
                 self.clock.sleep(PAUSE).await;
             }
         }
     }
 
-    async fn stream(self: Rc<Self>, node: Node<'static, TestPlatform>) {
+    async fn stream(&self, node: &Node) {
         loop {
-            let Ok(mut stream) = node.stream().await else {
-                self.clock.sleep(RETRY_AFTER).await;
-                continue;
-            };
-            loop {
-                let commands = [self.command().await, self.command().await];
-                let Ok(sent) = stream.send_batch([&commands[0], &commands[1]]).await else { break };
+            self.clock.sleep(PAUSE).await;
+            let Ok(mut stream) = node.handle.stream().await else { continue };
+            while let Ok(sent) = stream.send_batch([&self.command().await, &self.command().await]).await {
                 for sent in sent {
-                    if sent.await.is_ok() {
-                        self.count(|done| &mut done.in_streams);
-                    }
+                    let is_applied = sent.await.is_ok();
+                    self.clients.has_succeeded[2].update(|before| before || is_applied);
                 }
                 self.clock.sleep(PAUSE).await;
             }
         }
     }
 
-    async fn read(self: Rc<Self>, node: node::Node) {
+    async fn read(&self, node: &Node) {
         loop {
-            let before = self.nodes.iter().map(|node| node.application.count()).max();
-            if node.handle.read().await.is_err() {
-                self.clock.sleep(RETRY_AFTER).await;
-                continue;
-            }
-            self.count(|done| &mut done.read);
-            if Some(node.application.count()) < before {
-                self.count(|done| &mut done.stale);
+            let before = self.applied();
+            if node.handle.read().await.is_ok() {
+                self.clients.has_succeeded[3].set(true);
+                self.clients.has_read_stale.update(|was| was || node.state.count.get() < before);
             }
             self.clock.sleep(PAUSE).await;
-            if self.is_over.get() {
-                pending::<()>().await;
-            }
         }
     }
 
     /// Returns the next command. Waits forever after the end.
-    async fn command(&self) -> [u8; COMMAND] {
-        if self.is_over.get() {
+    async fn command(&self) -> [u8; 32] {
+        if self.clients.is_over.get() {
             pending::<()>().await;
         }
-        let number = self.next.replace(self.next.get() + 1);
-        let mut command = [0; COMMAND];
-        command[..8].copy_from_slice(&number.to_le_bytes());
+        let mut command = [0; 32];
+        command[..8].copy_from_slice(&self.clients.next.replace(self.clients.next.get() + 1).to_le_bytes());
         command
-    }
-
-    fn count(&self, kind: impl Fn(&mut ClientCounts) -> &mut u64) {
-        let mut done = self.done.get();
-        *kind(&mut done) += 1;
-        self.done.set(done);
     }
 }
