@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
-# Compares Quoring with other crates that do the same work: other consensus crates and ring buffers
-# (instructions, counted by valgrind), and another store on flash. Prints Markdown tables. With
-# --write, the comparison of consensus crates also updates benches/RESULTS.md.
-# usage: benches/comparison.sh rafts [--write] | rings | flash
+# Does what `benches/count.sh instructions` does, but also builds and counts the other crates.
+# usage: benches/comparison.sh [NAME=PROGRAM...] [--write]
 set -euo pipefail
-cd "$(dirname "$0")/comparison"
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$PWD/../../target/comparison}
-cargo run --quiet --release -- "${@:-rafts}"
+cd "$(dirname "$0")/.."
+
+cargo build --quiet --manifest-path benches/comparison/Cargo.toml --target-dir target/comparison --profile measure --features rafts
+peers=()
+for crate in raftbare omnipaxos openraft; do
+    version=$(sed -n "/^name = \"$crate\"$/{n;s/version = \"\(.*\)\"/\1/p}" benches/comparison/Cargo.lock)
+    peers+=("$crate $version=target/comparison/measure/rafts $crate")
+done
+benches/count.sh instructions "${peers[@]}" "$@"

@@ -2,7 +2,6 @@
 //! nodes alone count.
 
 use std::cell::{Cell, RefCell};
-use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -48,7 +47,8 @@ impl Clock for ManualClock {
 /// The tasks that are ready to run, one bit for each.
 type Ready = Arc<[AtomicU64; 2]>;
 
-type BoxedTask = Pin<Box<dyn Future<Output = ()>>>;
+/// A task.
+pub type BoxedTask = Pin<Box<dyn Future<Output = ()>>>;
 
 /// An executor for up to 128 tasks.
 #[derive(Default)]
@@ -73,6 +73,12 @@ impl Executor {
         self.tasks.push((Box::pin(task), bit.into()));
     }
 
+    /// Exchanges the task that was added as this number for another, to stop or to resume it.
+    pub fn swap(&mut self, number: usize, task: &mut BoxedTask) {
+        std::mem::swap(&mut self.tasks[number].0, task);
+        self.tasks[number].1.wake_by_ref();
+    }
+
     /// Runs the tasks that are ready, until none is.
     pub fn run(&mut self) {
         let is_ready = |word: &AtomicU64| word.load(Relaxed) != 0;
@@ -87,12 +93,6 @@ impl Executor {
                 }
             }
         }
-    }
-}
-
-impl fmt::Debug for Executor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Executor").field("tasks", &self.tasks.len()).finish_non_exhaustive()
     }
 }
 

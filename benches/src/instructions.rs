@@ -1,4 +1,4 @@
-//! Runs the commit path of a whole cluster in one process. `benches/instructions.sh` counts its
+//! Runs the commit path of a whole cluster in one process. `benches/count.sh` counts its
 //! instructions with callgrind.
 //!
 //! Usage: `instructions LOAD ENTRIES [NODES] [BYTES]`. LOAD is `closed` (one command in flight),

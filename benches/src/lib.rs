@@ -1,9 +1,5 @@
-//! The parts of Quoring that the benchmarks measure, whole clusters in one process, and tools to
-//! count instructions.
+//! What several benchmarks share: a cluster of cores, an executor, and the page of results.
 
 pub mod cluster;
 pub mod executor;
-pub mod parts;
-pub mod record;
 pub mod results;
-pub mod valgrind;

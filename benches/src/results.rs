@@ -1,34 +1,46 @@
-//! The tables in `benches/RESULTS.md` that programs write.
+//! The tables in `benches/RESULTS.md` that programs write. Each is between `<!-- name -->` and
+//! `<!-- /name -->`. Programs run in the root of the repository.
 
 use std::fs;
 
 use anyhow::{Context, Result};
 
-const RESULTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/RESULTS.md");
+const PAGE: &str = "benches/RESULTS.md";
 
-/// Replaces a table of the page. It is between `<!-- name -->` and `<!-- /name -->`.
-///
-/// # Errors
-/// The page has no such table, or cannot be written.
-pub fn write(name: &str, table: &str) -> Result<()> {
-    let page = fs::read_to_string(RESULTS).context(RESULTS)?;
+/// Returns the text of the page before a table, the table, and the text after it.
+pub fn read(name: &str) -> Result<[String; 3]> {
+    let page = fs::read_to_string(PAGE).context(PAGE)?;
     let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- /{name} -->"));
-    let missing = || format!("{RESULTS} has no table between `{}` and `{end}`", begin.trim());
-    let (before, rest) = page.split_once(&begin).with_context(missing)?;
-    let (_, after) = rest.split_once(&end).with_context(missing)?;
-    fs::write(RESULTS, [before, &begin, table, &end, after].concat()).context(RESULTS)
+    let places = page.find(&begin).map(|at| at + begin.len()).zip(page.find(&end));
+    let (from, to) = places.with_context(|| format!("{PAGE} has no table `{name}`"))?;
+    Ok([&page[..from], &page[from..to], &page[to..]].map(String::from))
 }
 
-/// Returns a number with commas between the thousands.
-#[must_use]
-pub fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
+/// Prints a table, whose first row is the head. With `--write` on the command line, it also
+/// replaces that of the page.
+pub fn publish(name: &str, rows: &[Vec<String>]) -> Result<()> {
+    let mut lines: Vec<_> = rows.iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
+    lines.insert(1, format!("|---|{}\n", "--:|".repeat(rows[0].len() - 1)));
+    print!("{}", lines.concat());
+    if std::env::args().any(|argument| argument == "--write") {
+        let [before, _, after] = read(name)?;
+        fs::write(PAGE, before + &lines.concat() + &after).context(PAGE)?;
     }
-    text
+    Ok(())
+}
+
+/// Returns a row of a table.
+pub fn row(title: &str, cells: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+    [title.to_owned()].into_iter().chain(cells.into_iter().map(|cell| cell.to_string())).collect()
+}
+
+/// Returns a number as the tables show it: a small one with two decimals, a large one with commas.
+#[must_use]
+pub fn figure(number: f64) -> String {
+    match number.round() as u64 {
+        ..10 => format!("{number:.2}"),
+        whole @ ..1000 => whole.to_string(),
+        whole @ ..1_000_000 => format!("{},{:03}", whole / 1000, whole % 1000),
+        whole => format!("{},{:03}", figure((whole / 1000) as f64), whole % 1000),
+    }
 }

@@ -1,174 +1,205 @@
-//! Replicates commands on whole nodes in one process: with drivers and tasks, links in memory, logs
-//! in RAM, clients and an application. `benches/instructions.sh` counts its instructions with
-//! callgrind.
+//! Runs whole nodes in one process, for `benches/count.sh`: with drivers and tasks, links in
+//! memory, logs in RAM, clients on the leader, and an application.
 //!
-//! Usage: `whole-nodes LOAD ENTRIES [NODES] [BYTES]`. LOAD is `closed` (one client, which waits for
-//! the response to each command), `pipe` (64 such clients) or `batch` (a stream with 64 commands in
-//! flight, sent in batches). NODES is 3, 5 or 7.
-//!
-//! `whole-nodes sessions ENTRIES SESSIONS` opens 8, 64 or 640 sessions on the leader of three
-//! nodes, and sends one command at a time, in each session in turn.
+//! ```text
+//! whole-nodes closed|pipe|batch COMMANDS NODES BYTES   one client, 64 clients, or a stream
+//! whole-nodes sessions COMMANDS SESSIONS               one command at a time, each session in turn
+//! whole-nodes reads READS CLIENTS                      linearizable reads
+//! whole-nodes saved|sent|restored BYTES                a snapshot for a follower, up to this stage
+//! ```
 
 use std::cell::Cell;
-use std::env::args;
-use std::process::ExitCode;
+use std::future::pending;
 use std::rc::Rc;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use embassy_futures::block_on;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::store::ram::Ram;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{ByteState, ClusterId, Committed, Config, Duration, Node, NodeSet, Platform, Resources, Response, Role};
+use quoring::{
+    Application, Clock, ClusterId, Config, Duration, Node, NodeSet, Platform, Resources, Response, RestoreError, Role,
+    SaveError, StateReader, StateWriter,
+};
 use quoring_benches::cluster::{FRAME, Load, batch_size, fold};
-use quoring_benches::executor::{Executor, ManualClock};
+use quoring_benches::executor::{BoxedTask, Executor, ManualClock};
 
 const CLUSTER: ClusterId = ClusterId(7);
-/// The size of the ring is that of the cluster without drivers.
-const RING: usize = 32768;
-const ENTRIES: usize = 1024;
 /// The number of frames that a link holds.
 const DEPTH: usize = 32;
-/// The log has 512 KiB, and the application saves snapshots of a few bytes.
+/// The log has 512 KiB, and a snapshot a little more than 1 MiB.
 const PAGE: usize = 65536;
-const LOG_PAGES: usize = 8;
-const SNAPSHOT_PAGES: u16 = 1;
-const PAGES: usize = LOG_PAGES + 2 * SNAPSHOT_PAGES as usize;
-/// The number of entries between snapshots.
-const SNAPSHOT_AFTER: u32 = 512;
-/// The time in steps of 10 ms after which the nodes are stuck.
-const TIMEOUT: usize = 1000;
+const LAYOUT: Layout = Layout { log_pages: 8, snapshot_pages: 17 };
+const PAGES: usize = (LAYOUT.log_pages + 2 * LAYOUT.snapshot_pages) as usize;
+static PADDING: [u8; 17 * PAGE] = [0; 17 * PAGE];
 
 struct Host;
 
 impl Platform for Host {
     type Mutex = NoopRawMutex;
-    type Store = PagedLog<&'static mut Ram<PAGE, PAGES>, LOG_PAGES, 4, FRAME>;
+    type Store = PagedLog<&'static mut Ram<PAGE, PAGES>, { LAYOUT.log_pages as usize }, 4, FRAME>;
     type Transport = MemoryTransport<'static, NoopRawMutex, FRAME, DEPTH>;
     type Clock = ManualClock;
 }
 
-/// The state of an application: the number of commands and their sum, see [`fold`].
-type State = [u8; 16];
+fn main() -> Result<()> {
+    let mut arguments = std::env::args().skip(1);
+    let name = arguments.next().unwrap_or_default();
+    let numbers = arguments.map(|text| text.parse()).collect::<Result<Vec<u64>, _>>()?;
+    let start = || WholeNodes::start::<3, 2, 8>(Duration::ZERO);
+    match (name.as_str(), Load::from_name(&name), &numbers[..]) {
+        (_, Some(load), &[commands, 3, bytes]) => start()?.replicate(load, commands, bytes),
+        (_, Some(load), &[commands, 5, bytes]) => {
+            WholeNodes::start::<5, 4, 8>(Duration::ZERO)?.replicate(load, commands, bytes)
+        }
+        ("sessions", _, &[commands, 8]) => WholeNodes::use_sessions::<8>(commands),
+        ("sessions", _, &[commands, 64]) => WholeNodes::use_sessions::<64>(commands),
+        ("sessions", _, &[commands, 640]) => WholeNodes::use_sessions::<640>(commands),
+        ("reads", _, &[reads, clients @ 1..=64]) => start()?.read(reads, clients),
+        ("saved" | "sent" | "restored", _, &[bytes]) => start()?.send_snapshot(&name, bytes as usize),
+        _ => bail!("choose a load of benches/src/whole_nodes.rs, 3 or 5 nodes, and 8, 64 or 640 sessions"),
+    }
+}
 
-/// The nodes of a cluster with their executor.
+/// The nodes of a cluster. Each has two tasks in the executor: its runner and its application.
 #[derive(Default)]
 struct WholeNodes {
     executor: Executor,
     clock: ManualClock,
-    nodes: Vec<(Node<'static, Host>, Rc<Cell<State>>)>,
-}
-
-fn main() -> ExitCode {
-    match run(&args().skip(1).collect::<Vec<_>>()) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("whole-nodes: {error:#}");
-            ExitCode::from(2)
-        }
-    }
-}
-
-fn run(arguments: &[String]) -> Result<()> {
-    let number = |at: usize, default: u64| arguments.get(at).map_or(Some(default), |text| text.parse().ok());
-    if arguments.first().is_some_and(|name| name == "sessions") {
-        let entries = number(1, 10_240).context("usage: whole-nodes sessions ENTRIES SESSIONS")?;
-        return match number(2, 8) {
-            Some(8) => WholeNodes::use_sessions::<8>(entries),
-            Some(64) => WholeNodes::use_sessions::<64>(entries),
-            Some(640) => WholeNodes::use_sessions::<640>(entries),
-            _ => bail!("choose 8, 64 or 640 sessions"),
-        };
-    }
-    let load = arguments.first().and_then(|name| Load::from_name(name));
-    let (Some(load), Some(entries), Some(nodes), Some(bytes)) = (load, number(1, 10_240), number(2, 3), number(3, 32))
-    else {
-        bail!("usage: whole-nodes closed|pipe|batch ENTRIES [NODES] [BYTES]");
-    };
-    ensure!(entries.is_multiple_of(load.in_flight()), "the number of entries must be a multiple of 64");
-    let mut cluster = match nodes {
-        3 => WholeNodes::start::<3, 2, 8>(Duration::ZERO),
-        5 => WholeNodes::start::<5, 4, 8>(Duration::ZERO),
-        7 => WholeNodes::start::<7, 6, 8>(Duration::ZERO),
-        _ => bail!("{nodes} nodes: choose 3, 5 or 7"),
-    }?;
-    cluster.replicate(load, entries, vec![0x5A; bytes as usize].leak())?;
-    println!("{}: {entries} entries committed and applied on {nodes} whole nodes", load.name());
-    Ok(())
+    nodes: Vec<(Node<'static, Host>, Rc<State>)>,
+    leader: usize,
 }
 
 impl WholeNodes {
     /// Starts the nodes, and waits until all follow a leader. They protect sessions for `grace`.
     fn start<const NODES: usize, const PEERS: usize, const SESSIONS: usize>(grace: Duration) -> Result<Self> {
         let network: &'static MemoryNetwork<NoopRawMutex, NODES, FRAME, DEPTH> = Box::leak(Box::default());
-        let mut cluster = Self::default();
-        for id in NodeSet::first(NODES as u32).iter() {
-            let voters = NodeSet::first(NODES as u32);
-            let config = Config { snapshot_after: SNAPSHOT_AFTER, ..Config::new(id, CLUSTER, voters) };
-            let owner = Owner { cluster: CLUSTER, node: id };
-            let layout = Layout { log_pages: LOG_PAGES as u16, snapshot_pages: SNAPSHOT_PAGES };
-            let store = PagedLog::new(Box::leak(Box::default()), owner, layout).context("the log has too few pages")?;
+        let (mut cluster, voters) = (Self::default(), NodeSet::first(NODES as u32));
+        for id in voters.iter() {
+            let config = Config { snapshot_after: 512, ..Config::new(id, CLUSTER, voters) };
+            let store = PagedLog::new(Box::leak(Box::default()), Owner { cluster: CLUSTER, node: id }, LAYOUT)?;
             let endpoint = network.endpoint(id).context("the network has no such node")?;
-            let resources = Box::leak(Box::new(Resources::<Host, RING, ENTRIES, PEERS, FRAME, 64, SESSIONS>::new()));
+            // The ring has the size of that in the cluster without drivers.
+            let resources = Box::leak(Box::new(Resources::<Host, 32768, 1024, PEERS, FRAME, 64, SESSIONS>::new()));
             let started = block_on(quoring::new(config, store, endpoint, cluster.clock.clone(), resources));
-            let (node, mut committed, runner) = started.map_err(|error| anyhow::anyhow!("{error:?}"))?;
+            let (node, mut committed, runner) = started.map_err(|error| anyhow!("{error:?}"))?;
             committed.protect_sessions(grace);
-            let applied = Rc::new(Cell::new(State::default()));
+            let state = Rc::<State>::default();
+            cluster.nodes.push((node, Rc::clone(&state)));
             cluster.executor.spawn(async move { _ = runner.run().await });
-            cluster.executor.spawn(update(committed, Rc::clone(&applied)));
-            cluster.nodes.push((node, applied));
+            cluster.executor.spawn(async move { while committed.update(&mut &*state).await.is_ok() {} });
         }
         cluster.wait(|nodes| nodes.iter().all(|(node, _)| node.status().leader.is_some()))?;
-        Ok(cluster)
+        let leader = cluster.nodes.iter().position(|(node, _)| node.status().role == Role::Leader);
+        Ok(Self { leader: leader.context("the cluster has no leader")?, ..cluster })
     }
 
-    /// Lets clients on the leader propose commands, until all nodes have applied them.
-    fn replicate(&mut self, load: Load, entries: u64, command: &'static [u8]) -> Result<()> {
-        let leader = self.leader()?;
-        match load {
-            Load::Closed | Load::Pipe => {
-                let each = entries / load.in_flight();
-                (0..load.in_flight()).for_each(|_| self.executor.spawn(propose(leader, each, command)));
-            }
-            Load::Batch => self.executor.spawn(stream(leader, entries, command)),
+    fn replicate(&mut self, load: Load, commands: u64, bytes: u64) -> Result<()> {
+        self.propose(load, commands, bytes);
+        self.wait_until_applied(commands)
+    }
+
+    /// Starts clients, which keep as many commands in flight as the load has.
+    fn propose(&mut self, load: Load, commands: u64, bytes: u64) {
+        let (leader, command) = (self.nodes[self.leader].0, &*vec![0x5A; bytes as usize].leak());
+        let rounds = commands / load.in_flight();
+        if load == Load::Batch {
+            return self.executor.spawn(async move {
+                let mut stream = leader.stream().await.expect("the node leads");
+                for _ in 0..rounds {
+                    let mut sent = 0;
+                    for batch in [command; Load::Batch.in_flight() as usize].chunks(batch_size(command.len())) {
+                        sent = stream.push(batch).await.expect("the leader stays");
+                    }
+                    stream.until_applied(sent).await.expect("the leader stays");
+                }
+            });
         }
-        self.wait_until_applied(entries)
+        for _ in 0..load.in_flight() {
+            self.executor.spawn(async move {
+                for _ in 0..rounds {
+                    leader.propose(command).await.expect("the leader stays");
+                }
+            });
+        }
     }
 
-    /// Sends commands in all sessions of a new cluster, until all nodes have applied them.
-    fn use_sessions<const SESSIONS: usize>(entries: u64) -> Result<()> {
+    fn use_sessions<const SESSIONS: usize>(commands: u64) -> Result<()> {
         let mut cluster = Self::start::<3, 2, SESSIONS>(Duration::from_millis(1))?;
-        let leader = cluster.leader()?;
+        let leader = cluster.nodes[cluster.leader].0;
         cluster.executor.spawn(async move {
             let mut sessions = Vec::new();
             for _ in 0..SESSIONS {
                 sessions.push(leader.session().await.expect("the leader stays"));
             }
-            for number in 0..entries as usize {
+            for number in 0..commands as usize {
                 sessions[number % SESSIONS].propose(&[0x5A; 32]).await.expect("the session stays");
             }
         });
-        cluster.wait_until_applied(entries)?;
-        println!("sessions: {entries} entries of {SESSIONS} sessions committed and applied on 3 whole nodes");
+        cluster.wait_until_applied(commands)
+    }
+
+    fn read(&mut self, reads: u64, clients: u64) -> Result<()> {
+        let (leader, done) = (self.nodes[self.leader].0, &*Box::leak(Box::new(Cell::new(0))));
+        for _ in 0..clients {
+            self.executor.spawn(async move {
+                for _ in 0..reads / clients {
+                    leader.read().await.expect("the leader stays");
+                    done.set(done.get() + 1);
+                }
+            });
+        }
+        self.wait(|_| done.get() == reads)
+    }
+
+    /// Stops a follower until only a snapshot of this size can bring it up to date.
+    fn send_snapshot(&mut self, stage: &str, bytes: usize) -> Result<()> {
+        let (leader, late, other) = (self.leader, (self.leader + 1) % 3, (self.leader + 2) % 3);
+        let [mut runner, mut application] = [(); 2].map(|()| Box::pin(pending()) as BoxedTask);
+        self.executor.swap(2 * late, &mut runner);
+        self.executor.swap(2 * late + 1, &mut application);
+        let mut commands = 0;
+        let mut commit = |cluster: &mut Self, count, bytes| {
+            commands += count;
+            cluster.propose(Load::Batch, count, bytes);
+            cluster.wait(|nodes| nodes[other].1.count.get() == commands)
+        };
+        // This is more than the log holds.
+        commit(self, 1024, 1024)?;
+        // The leader saves no snapshot while it sends one, so it must notice the silence first.
+        let (clock, end) = (self.clock.clone(), self.clock.now() + Duration::from_millis(5000));
+        self.wait(|_| clock.now() >= end)?;
+        // With small commands the log stays nearly empty, and only their number causes snapshots.
+        commit(self, 1024, 32)?;
+        for (_, state) in &self.nodes {
+            state.padding.set(bytes);
+            state.saves.set(0);
+        }
+        let saves = |nodes: &[(_, Rc<State>)]| [leader, other].map(|at| nodes[at].1.saves.get());
+        while saves(&self.nodes).contains(&0) {
+            commit(self, 64, 32)?;
+        }
+        ensure!(saves(&self.nodes) == [1, 1], "the nodes have saved {:?} snapshots", saves(&self.nodes));
+        if stage != "saved" {
+            self.executor.swap(2 * late, &mut runner);
+            self.wait(|nodes| nodes[late].0.status().snapshot == nodes[leader].0.status().snapshot)?;
+        }
+        if stage == "restored" {
+            self.executor.swap(2 * late + 1, &mut application);
+            self.wait_until_applied(commands)?;
+        }
         Ok(())
     }
 
-    fn leader(&self) -> Result<Node<'static, Host>> {
-        let mut nodes = self.nodes.iter().map(|(node, _)| *node);
-        nodes.find(|node| node.status().role == Role::Leader).context("the cluster has no leader")
+    fn wait_until_applied(&mut self, commands: u64) -> Result<()> {
+        self.wait(|nodes| nodes.iter().all(|(_, state)| state.count.get() == commands && state.sum == nodes[0].1.sum))
     }
 
-    fn wait_until_applied(&mut self, entries: u64) -> Result<()> {
-        self.wait(|nodes| {
-            let [(_, first), others @ ..] = nodes else { return false };
-            first.get()[..8] == entries.to_le_bytes() && others.iter().all(|(_, applied)| applied == first)
-        })
-    }
-
-    /// Runs all nodes until `is_done`. Time passes only while no task is ready.
-    fn wait(&mut self, is_done: impl Fn(&[(Node<'static, Host>, Rc<Cell<State>>)]) -> bool) -> Result<()> {
-        for _ in 0..TIMEOUT {
+    /// Runs all nodes until `is_done`, for at most ten seconds. Time passes only while no task is
+    /// ready.
+    fn wait(&mut self, is_done: impl Fn(&[(Node<'static, Host>, Rc<State>)]) -> bool) -> Result<()> {
+        for _ in 0..1000 {
             self.executor.run();
             if is_done(&self.nodes) {
                 return Ok(());
@@ -179,39 +210,37 @@ impl WholeNodes {
     }
 }
 
-/// Applies a command.
-fn apply(state: &mut State, command: &[u8]) -> Response {
-    if let ([count, sum], []) = state.as_chunks_mut() {
-        *count = (u64::from_le_bytes(*count) + 1).to_le_bytes();
-        *sum = fold(u64::from_le_bytes(*sum), command).to_le_bytes();
-    }
-    Response::EMPTY
+/// The application: the number of commands and their sum, see [`fold`].
+#[derive(Default, Debug)]
+struct State {
+    count: Cell<u64>,
+    sum: Cell<u64>,
+    /// The number of further bytes in a snapshot.
+    padding: Cell<usize>,
+    saves: Cell<u64>,
 }
 
-/// Runs the application of a node.
-async fn update(mut committed: Committed<'static, Host>, applied: Rc<Cell<State>>) {
-    let mut state = ByteState::new(State::default(), apply);
-    while committed.update(&mut state).await.is_ok() {
-        applied.set(state.bytes);
+impl Application for &State {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        self.count.set(self.count.get() + 1);
+        self.sum.set(fold(self.sum.get(), command));
+        Response::EMPTY
     }
-}
 
-/// A client that proposes the next command when it has the response to the last one.
-async fn propose(leader: Node<'static, Host>, count: u64, command: &'static [u8]) {
-    for _ in 0..count {
-        leader.propose(command).await.expect("the leader stays");
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        self.saves.set(self.saves.get() + 1);
+        snapshot.write([self.count.get(), self.sum.get()].map(u64::to_le_bytes).as_flattened()).await?;
+        snapshot.write(&PADDING[..self.padding.get()]).await
     }
-}
 
-/// A client that sends the next batch in a stream when the last one is applied.
-async fn stream(leader: Node<'static, Host>, count: u64, command: &'static [u8]) {
-    let mut stream = leader.stream().await.expect("the node leads");
-    let commands = vec![command; Load::Batch.in_flight() as usize];
-    for _ in 0..count / Load::Batch.in_flight() {
-        let mut sent = 0;
-        for batch in commands.chunks(batch_size(command.len())) {
-            sent = stream.push(batch).await.expect("the leader stays");
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        let (mut words, mut padding) = ([[0; 8]; 2], [0; 4096]);
+        snapshot.fill(words.as_flattened_mut()).await?;
+        for _ in 0..self.padding.get() / padding.len() {
+            snapshot.fill(&mut padding).await?;
         }
-        stream.until_applied(sent).await.expect("the leader stays");
+        self.count.set(u64::from_le_bytes(words[0]));
+        self.sum.set(u64::from_le_bytes(words[1]));
+        Ok(())
     }
 }

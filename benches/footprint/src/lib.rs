@@ -1,29 +1,17 @@
-//! One static for each configuration whose size the documentation states. The devices take no
-//! memory.
+//! The examples of `drivers/guide/tuning.md` as statics, whose sizes `benches/memory.sh` reads.
 #![no_std]
 
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use quoring::store::ReadError;
 use quoring::{Clock, Instant, LogIndex, LogStore, NodeId, Platform, Resources, Transport};
-use static_cell::ConstStaticCell;
+use static_cell::ConstStaticCell as Cell;
 
-/// A node of three: ring buffer of 2 KiB, 64 slots, frames of 256 bytes, 16 waiting clients, 8
-/// sessions.
-#[used]
-pub static THREE_NODES: ConstStaticCell<Resources<'static, EmptyPlatform, 256, 64, 2, 256, 16, 8>> =
-    ConstStaticCell::new(Resources::new());
-
-/// A node of five: ring buffer of 8 KiB, 256 slots, frames of 512 bytes, 16 waiting clients, 8
-/// sessions.
-#[used]
-pub static FIVE_NODES: ConstStaticCell<Resources<'static, EmptyPlatform, 1024, 256, 4, 512, 16, 8>> =
-    ConstStaticCell::new(Resources::new());
-
-/// The smallest useful node of three: ring buffer of 512 bytes, 16 slots, frames of 128 bytes, 2
-/// waiting clients, 2 sessions.
-#[used]
-pub static SMALLEST: ConstStaticCell<Resources<'static, EmptyPlatform, 64, 16, 2, 128, 2, 2>> =
-    ConstStaticCell::new(Resources::new());
+/// The smallest useful node of three.
+pub static SMALLEST: Cell<Resources<'static, EmptyPlatform, 64, 16, 2, 128, 2, 2>> = Cell::new(Resources::new());
+/// The usual node of three.
+pub static USUAL: Cell<Resources<'static, EmptyPlatform, 256, 32, 2, 256, 8, 8>> = Cell::new(Resources::new());
+/// A node of five with larger commands.
+pub static OF_FIVE: Cell<Resources<'static, EmptyPlatform, 1024, 256, 4, 512, 16, 8>> = Cell::new(Resources::new());
 
 /// A platform whose devices take no memory.
 #[derive(Clone, Copy, Debug)]

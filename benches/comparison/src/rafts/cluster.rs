@@ -1,8 +1,7 @@
 //! The work in the comparison: three nodes store and apply different commands, which are proposed
 //! in one of three ways.
 
-use std::array::from_fn;
-use std::mem::forget;
+use std::hint::black_box;
 
 use quoring_benches::cluster::{Load, fold};
 use serde_bytes::ByteArray;
@@ -19,7 +18,6 @@ pub(crate) const IN_FLIGHT: usize = 64;
 const SETTLE_ROUNDS: usize = 64;
 
 /// Returns the command with this number.
-#[must_use]
 pub(crate) fn command<const BYTES: usize>(number: u64) -> Command<BYTES> {
     let mut command = [0x5A; BYTES];
     let (head, _) = command.split_at_mut(8);
@@ -40,15 +38,8 @@ impl Applied {
     /// Applies the next command.
     pub(crate) fn apply(&mut self, command: &[u8]) {
         self.count += 1;
-        self.sum = fold(self.sum, command);
-    }
-
-    /// Returns the state of a node after this number of commands.
-    #[must_use]
-    pub(crate) fn after<const BYTES: usize>(entries: u64) -> Self {
-        let mut applied = Self::default();
-        (0..entries).for_each(|number| applied.apply(&*command::<BYTES>(number)));
-        applied
+        // The length is hidden, so that the hash is the same code as with Quoring.
+        self.sum = fold(self.sum, black_box(command));
     }
 }
 
@@ -60,9 +51,6 @@ pub(crate) trait Cluster<const BYTES: usize> {
     /// Runs all nodes once. The leader gets the responses to its messages in the same round.
     fn round(&mut self);
 
-    /// Returns what the leader has applied.
-    fn leader(&self) -> Applied;
-
     /// Returns what each node has applied.
     fn applied(&self) -> [Applied; NODES];
 
@@ -72,22 +60,21 @@ pub(crate) trait Cluster<const BYTES: usize> {
 }
 
 /// Replicates `entries` commands, a multiple of [`IN_FLIGHT`]. Returns what every node has applied.
-/// The cluster is not freed, so that its memory counts at the end of the program.
-///
-/// # Panics
-/// The nodes have not applied all commands.
 pub(crate) fn replicate<const BYTES: usize>(mut cluster: impl Cluster<BYTES>, load: Load, entries: u64) -> Applied {
     let (in_flight, mut proposed) = (load.in_flight(), 0);
-    while cluster.leader().count < entries {
-        let outstanding = proposed - cluster.leader().count;
+    // As Quoring's benchmark does, this one builds no commands. It only writes their numbers.
+    let mut commands = [command(0); IN_FLIGHT];
+    while cluster.applied()[0].count < entries {
+        let outstanding = proposed - cluster.applied()[0].count;
         if load != Load::Batch {
             for _ in outstanding..in_flight.min(entries - proposed + outstanding) {
-                cluster.propose(&[command(proposed)]);
+                commands[0][..8].copy_from_slice(&proposed.to_le_bytes());
+                cluster.propose(&commands[..1]);
                 proposed += 1;
             }
         } else if outstanding == 0 {
-            let first = proposed;
-            cluster.propose(&from_fn::<Command<BYTES>, IN_FLIGHT, _>(|at| command(first + at as u64)));
+            commands.iter_mut().zip(proposed..).for_each(|(to, number)| to[..8].copy_from_slice(&number.to_le_bytes()));
+            cluster.propose(&commands);
             proposed += in_flight;
         }
         cluster.round();
@@ -96,16 +83,10 @@ pub(crate) fn replicate<const BYTES: usize>(mut cluster: impl Cluster<BYTES>, lo
     for _ in 0..SETTLE_ROUNDS {
         cluster.round();
     }
-    let applied = agreed(cluster.applied(), entries);
-    forget(cluster);
-    applied
+    agreed(cluster.applied(), entries)
 }
 
 /// Returns what all nodes have applied.
-///
-/// # Panics
-/// The nodes differ, or have not applied all commands.
-#[must_use]
 pub(crate) fn agreed([leader, followers @ ..]: [Applied; NODES], entries: u64) -> Applied {
     assert_eq!(leader.count, entries, "the leader has not applied all commands");
     assert_eq!(followers, [leader; NODES - 1], "a follower differs from the leader");

@@ -1,4 +1,4 @@
-//! Encoding for crates that leave it to the application. As in Quoring, every message and every
+//! Encoding, which the crates leave to the application. As in Quoring, every message and every
 //! stored entry becomes bytes with a CRC-32C, and receivers check it.
 
 use std::cell::RefCell;
@@ -8,46 +8,22 @@ use quoring_ring::DEFAULT_CRC32C;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Enough for an append with 64 commands of 1,024 bytes.
-const BUFFER: usize = 96 * 1024;
-
 thread_local! {
-    /// The message or the entry that is being encoded.
-    static BYTES: RefCell<[u8; BUFFER]> = const { RefCell::new([0; BUFFER]) };
+    /// Enough for an append with 64 commands of 1,024 bytes.
+    static BUFFER: RefCell<[u8; 96 * 1024]> = const { RefCell::new([0; 96 * 1024]) };
 }
 
 /// Returns the message as its receiver gets it.
 pub(crate) fn pass<T: Serialize + DeserializeOwned>(message: &T) -> T {
-    pass_with(|buffer| encode(message, buffer), |bytes| postcard::from_bytes(bytes).expect("a valid message"))
-}
-
-/// Returns the message as its receiver gets it. The crate has its own encoding, which returns the
-/// number of bytes.
-///
-/// # Panics
-/// The message is too large or damaged.
-pub(crate) fn pass_with<T>(encode: impl FnOnce(&mut [u8]) -> usize, decode: impl FnOnce(&[u8]) -> T) -> T {
-    BYTES.with_borrow_mut(|buffer| {
-        let length = encode(buffer);
-        let bytes = &buffer[..length];
+    BUFFER.with_borrow_mut(|buffer| {
+        let bytes = postcard::to_slice(message, buffer).expect("space for the largest message");
         let checksum = black_box(DEFAULT_CRC32C(0, bytes));
         assert_eq!(DEFAULT_CRC32C(0, bytes), checksum, "a damaged message");
-        decode(bytes)
+        postcard::from_bytes(bytes).expect("a valid message")
     })
 }
 
 /// Writes an entry to the medium, which is as fast as memory.
-pub(crate) fn store(encode: impl FnOnce(&mut [u8]) -> usize) {
-    BYTES.with_borrow_mut(|buffer| {
-        let length = encode(buffer);
-        black_box(DEFAULT_CRC32C(0, &buffer[..length]));
-    });
-}
-
-/// Encodes a value and returns its length.
-///
-/// # Panics
-/// The value is too large.
-pub(crate) fn encode<T: Serialize>(value: &T, buffer: &mut [u8]) -> usize {
-    postcard::to_slice(value, buffer).expect("space for the largest message").len()
+pub(crate) fn store(entry: &impl Serialize) {
+    BUFFER.with_borrow_mut(|buffer| black_box(DEFAULT_CRC32C(0, postcard::to_slice(entry, buffer).expect("space"))));
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use serde::Serialize;
 
-use crate::rafts::codec;
+use crate::codec;
 
 /// The capacity of the log in entries.
 const CAPACITY: usize = 1024;
@@ -19,50 +19,30 @@ pub(crate) struct Log<T> {
     /// The position of the first entry.
     first: u64,
     entries: VecDeque<T>,
-    /// Encodes an entry and returns its length.
-    encode: fn(&T, &mut [u8]) -> usize,
 }
 
-impl<T> Log<T> {
+impl<T: Serialize> Log<T> {
     /// Returns an empty log that begins at this position.
-    #[must_use]
-    pub(crate) fn new(first: u64) -> Self
-    where
-        T: Serialize,
-    {
-        Self::with_encoding(first, codec::encode)
-    }
-
-    /// Returns an empty log for entries with an encoding of their own.
-    #[must_use]
-    pub(crate) fn with_encoding(first: u64, encode: fn(&T, &mut [u8]) -> usize) -> Self {
-        Self { first, entries: VecDeque::with_capacity(CAPACITY), encode }
+    pub(crate) fn new(first: u64) -> Self {
+        Self { first, entries: VecDeque::with_capacity(CAPACITY) }
     }
 
     /// Returns the position of the first entry.
-    #[must_use]
     pub(crate) fn first(&self) -> u64 {
         self.first
     }
 
     /// Returns the position of the next entry.
-    #[must_use]
     pub(crate) fn end(&self) -> u64 {
         self.first + self.entries.len() as u64
     }
 
-    /// Whether the log is full.
-    #[must_use]
-    pub(crate) fn is_full(&self) -> bool {
-        self.entries.len() == CAPACITY
-    }
-
     /// Appends an entry. Removes old ones if the log is full.
     pub(crate) fn push(&mut self, entry: T) {
-        if self.is_full() {
+        if self.entries.len() == CAPACITY {
             self.purge(self.first + SURPLUS as u64);
         }
-        codec::store(|buffer| (self.encode)(&entry, buffer));
+        codec::store(&entry);
         self.entries.push_back(entry);
     }
 
@@ -76,12 +56,6 @@ impl<T> Log<T> {
     /// Removes the entries from a position on.
     pub(crate) fn truncate(&mut self, from: u64) {
         self.entries.truncate(from.saturating_sub(self.first) as usize);
-    }
-
-    /// Returns the entry at a position.
-    #[must_use]
-    pub(crate) fn get(&self, position: u64) -> Option<&T> {
-        self.entries.get(position.checked_sub(self.first)? as usize)
     }
 
     /// Returns the entries from one position up to another.

@@ -8,9 +8,9 @@ use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig};
 use serde::{Deserialize, Serialize};
 
-use crate::rafts::cluster::{Applied, Cluster, Command, NODES};
-use crate::rafts::codec::pass;
-use crate::rafts::log::Log;
+use crate::cluster::{Applied, Cluster, Command, NODES};
+use crate::codec::pass;
+use crate::log::Log;
 
 /// The initial capacity of the message buffers.
 const MESSAGES: usize = 64;
@@ -54,10 +54,6 @@ struct PaxosStore<const BYTES: usize> {
 impl<const BYTES: usize> OmniPaxosCluster<BYTES> {
     /// Returns a cluster whose first node is the leader. It collects `batch` commands for each
     /// append.
-    ///
-    /// # Panics
-    /// The node is not elected.
-    #[must_use]
     pub(crate) fn new(batch: usize) -> Self {
         let node = |pid| PaxosNode::new(pid, batch);
         let mut cluster = Self { nodes: [1, 2, 3].map(node), link: Vec::with_capacity(MESSAGES), proposed: 0 };
@@ -230,10 +226,6 @@ impl<const BYTES: usize> Cluster<BYTES> for OmniPaxosCluster<BYTES> {
             follower.apply();
         }
         leader.apply();
-    }
-
-    fn leader(&self) -> Applied {
-        self.nodes[0].applied
     }
 
     fn applied(&self) -> [Applied; NODES] {

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Display};
 use std::future::Future;
 use std::io;
-use std::mem::forget;
 use std::ops::{Bound, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -30,9 +29,9 @@ use serde::{Deserialize, Serialize};
 use tokio::runtime::Builder;
 use tokio::task::{JoinSet, yield_now};
 
-use crate::rafts::cluster::{Applied, Command, IN_FLIGHT, NODES, agreed, command};
-use crate::rafts::codec::pass;
-use crate::rafts::log::Log;
+use crate::cluster::{Applied, Command, IN_FLIGHT, NODES, agreed, command};
+use crate::codec::pass;
+use crate::log::Log;
 
 /// The number of entries after which a node saves a snapshot and purges its log.
 const SNAPSHOT: u64 = 512;
@@ -77,11 +76,7 @@ type Entry<const BYTES: usize> = <Types<BYTES> as RaftTypeConfig>::Entry;
 type OpenraftNode<const BYTES: usize> = Raft<Types<BYTES>, StateMachine<BYTES>>;
 type Nodes<const BYTES: usize> = Arc<Mutex<BTreeMap<u64, OpenraftNode<BYTES>>>>;
 
-/// Replicates `entries` commands. Returns what every node has applied. The cluster is not freed, so
-/// that its memory counts at the end of the program.
-///
-/// # Panics
-/// The nodes have not applied all commands.
+/// Replicates `entries` commands. Returns what every node has applied.
 pub(crate) fn replicate<const BYTES: usize>(load: Load, entries: u64) -> Applied {
     let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
     let (nodes, state_machines) = runtime.block_on(start::<BYTES>());
@@ -97,7 +92,6 @@ pub(crate) fn replicate<const BYTES: usize>(load: Load, entries: u64) -> Applied
             yield_now().await;
         }
     });
-    forget((runtime, nodes));
     agreed(applied(), entries)
 }
 
@@ -217,7 +211,7 @@ impl<const BYTES: usize> RaftLogStorage<Types<BYTES>> for OpenraftStore<BYTES> {
 
     async fn get_log_state(&mut self) -> Result<LogState<Types<BYTES>>, io::Error> {
         let stored = locked(&self.0);
-        let last = stored.log.end().checked_sub(1).and_then(|last| stored.log.get(last)).map(|entry| entry.log_id);
+        let last = stored.log.range(0, u64::MAX).last().map(|entry| entry.log_id);
         Ok(LogState { last_purged_log_id: stored.purged, last_log_id: last.or(stored.purged) })
     }
 

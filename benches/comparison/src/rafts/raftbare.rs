@@ -7,9 +7,9 @@ use raftbare::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::rafts::cluster::{Applied, Cluster, Command, NODES};
-use crate::rafts::codec::pass;
-use crate::rafts::log::Log;
+use crate::cluster::{Applied, Cluster, Command, NODES};
+use crate::codec::pass;
+use crate::log::Log;
 
 /// Three nodes and the messages in flight between them.
 #[derive(Debug)]
@@ -67,10 +67,6 @@ enum FrameEntry<const BYTES: usize> {
 
 impl<const BYTES: usize> Raftbare<BYTES> {
     /// Returns a cluster whose first node is the leader.
-    ///
-    /// # Panics
-    /// The node is not elected.
-    #[must_use]
     pub(crate) fn new() -> Self {
         let ids = [0, 1, 2].map(NodeId::new);
         let [a, b, c] = ids;
@@ -238,10 +234,6 @@ impl<const BYTES: usize> Cluster<BYTES> for Raftbare<BYTES> {
             self.link.drain(..).for_each(|envelope| leader.take(pass(&envelope.frame)));
         }
         leader.apply();
-    }
-
-    fn leader(&self) -> Applied {
-        self.nodes[0].applied
     }
 
     fn applied(&self) -> [Applied; NODES] {
