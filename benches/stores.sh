@@ -6,6 +6,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-cargo build --quiet --release -p quoring --example key_value --features sealed,std
+cargo build --quiet --release -p quoring --example key_value --features event-loop,sealed
 cargo run --quiet --manifest-path benches/comparison/Cargo.toml --target-dir target/comparison --release --features stores --bin stores -- \
     --key-value "${CARGO_TARGET_DIR:-target}/release/examples/key_value" "$@"

@@ -76,7 +76,7 @@ fn running_nodes_find_a_node_at_its_new_address() {
 /// covers: P5, P8, D2, D6, S1, S2, S3, S5, S6, S7, T1, C2, C11, C12
 #[test]
 fn a_hundred_kills_under_load_lose_no_acknowledged_write() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with_small_logs();
     let load = Load::start(&cluster);
     let mut random = random(2026);
     let mut catch_ups = CatchUps::default();
@@ -194,7 +194,7 @@ fn open(cluster: &Cluster, node: usize) -> String {
 /// covers: C11, S6, R7
 #[test]
 fn a_repeated_command_gets_its_first_response_on_every_node() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with_small_logs();
     let session = open(&cluster, 0);
     let first = format!("in {session} 1 add count 1");
     let expect_reply = |cluster: &Cluster, line: &str, reply: &str| {

@@ -8,7 +8,7 @@ use quoring_benches::results::{figure, row};
 use crate::callgrind::Counts;
 
 /// The purpose of each source file. The first path that matches counts.
-const PARTS: [(&str, &str); 28] = [
+const PARTS: [(&str, &str); 30] = [
     ("ring/src/checksum", "checksums of records and frames"),
     ("sse42.rs", "checksums of records and frames"),
     ("core/src/wire/", "frames: encoding and decoding"),
@@ -20,6 +20,7 @@ const PARTS: [(&str, &str); 28] = [
     ("core/src/raft/leader.rs", "leader: responses and the commit rule"),
     ("core/src/raft/transmit.rs", "choosing what to send"),
     ("core/src/state/progress.rs", "choosing what to send"),
+    ("core/src/raft/steady.rs", "the steady state: its conditions and effects"),
     ("core/src/raft/follower.rs", "follower: checking and appending entries"),
     ("core/src/raft/", "other rules: store, timers, snapshots"),
     ("core/src/state/term_cache.rs", "terms of log entries"),
@@ -31,6 +32,7 @@ const PARTS: [(&str, &str); 28] = [
     ("drivers/src/client", "clients and their responses"),
     ("drivers/src/node.rs", "clients and their responses"),
     ("drivers/src/task/", "tasks"),
+    ("drivers/src/runner.rs", "tasks"),
     ("drivers/src/transport/", "links in memory"),
     ("drivers/", "lock and wake-ups"),
     ("embassy-", "lock and wake-ups"),

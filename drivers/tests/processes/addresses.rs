@@ -93,7 +93,7 @@ fn an_unspecified_address_of_a_peer_gets_a_warning() {
 /// The parts of a snapshot fill their frames.
 #[test]
 fn frames_fit_into_an_ethernet_packet_with_ipv6() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with_small_logs();
     let mut client = Client::start(&cluster, 0);
     assert_eq!(client.execute("put color green"), "created");
     (0..3).for_each(|node| drop(cluster.ask(node, "get color")));

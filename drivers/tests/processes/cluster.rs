@@ -9,6 +9,9 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quoring::store::file::{FileLog, FileSize};
+use quoring::{ClusterId, NodeSet};
+
 use super::{Link, TIMEOUT, command};
 
 /// Three node processes, and perhaps a fourth one. Dropping them kills them and removes their logs.
@@ -30,15 +33,33 @@ impl Cluster {
 
     /// Starts nodes with more options.
     pub(crate) fn start_with(options: &'static [&'static str]) -> Self {
+        let mut cluster = Self::new(options);
+        (0..3).for_each(|node| cluster.start_node(node));
+        cluster
+    }
+
+    /// Starts nodes on logs of 64 KiB, as version 0.1.0 created them. A node that is down for a
+    /// moment then needs a snapshot.
+    pub(crate) fn start_with_small_logs() -> Self {
+        const SIZE: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_pages: 130 };
+        let (mut cluster, name) = (Self::new(&[]), *b"a test's cluster");
+        fs::write(cluster.folder.join("cluster.key"), [*b"and its secret!\x80", name].concat()).unwrap();
+        for id in NodeSet::first(3).iter() {
+            let node = id.get().into();
+            FileLog::<1472>::open(cluster.disk(node), ClusterId::derive(&name), id, SIZE).unwrap();
+            cluster.start_node(node);
+        }
+        cluster
+    }
+
+    fn new(options: &'static [&'static str]) -> Self {
         let ports = free_ports();
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("key-value-{}", ports[0]));
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).unwrap();
         let [peers @ .., spare] = ports.map(|port| format!("127.0.0.1:{port}"));
         let (nodes, starts) = ([const { None }; 4], [0; 4]);
-        let mut cluster = Self { folder, peers: peers.join(","), spare, options, nodes, starts };
-        (0..3).for_each(|node| cluster.start_node(node));
-        cluster
+        Self { folder, peers: peers.join(","), spare, options, nodes, starts }
     }
 
     /// Restarts the three nodes one by one with a list of four nodes, and starts the fourth one.

@@ -34,7 +34,7 @@ impl Platform for Host {
 
 /// The largest number of clients that wait on one node, and of sessions in the cluster. A new
 /// session replaces the one that was used the longest time ago.
-pub(crate) const CLIENTS: usize = 32;
+pub(crate) const CLIENTS: usize = 64;
 const SESSIONS: usize = 64;
 
 /// The largest number of other nodes.
@@ -42,14 +42,16 @@ pub(crate) const PEERS: usize = 4;
 
 /// Size in bytes of the commands that share one write to the disk, and of those that can be on
 /// their way to the leader.
-const BATCH: usize = 4096;
+const BATCH: usize = 16 * 1024;
 
-/// A log buffer of 16 KiB for up to 256 entries.
-type Memory = Resources<'static, Host, 2048, 256, PEERS, FRAME, CLIENTS, SESSIONS, BATCH, BATCH>;
+/// A log buffer of 64 KiB for up to 512 entries.
+type Memory = Resources<'static, Host, 8192, 512, PEERS, FRAME, CLIENTS, SESSIONS, BATCH, BATCH>;
 
-/// 64 KiB of log, and two snapshots with the map and the sessions. The log can be this small
-/// because the map is saved after every few hundred commands.
-pub(crate) const SIZE: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_pages: (Map::LIMIT / 8192 + 2) as u16 };
+/// The size of a new log: 1 MiB, and two snapshots with the map and the sessions. The pages are
+/// large because each new one takes three more syncs.
+pub(crate) const SIZE: FileSize =
+    FileSize { page: PAGE, log_pages: 8, snapshot_pages: (Map::LIMIT as u32 / PAGE + 1) as u16 };
+const PAGE: u32 = 128 * 1024;
 
 /// Runs a node until its disk fails or an operator stops it.
 pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use futures_lite::future::block_on;
 use quoring::event_loop::{EventLoop, LoopUdp, TcpListener};
-use quoring::store::file::{Error, FileLog};
+use quoring::store::file::{Error, FileLog, FileSize};
 use quoring::store::paged::Owner;
 use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, NodeId, Recovery, Term};
 
@@ -66,12 +66,21 @@ pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, String> {
 /// Opens the log, or creates it.
 pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<FileLog<FRAME>, String> {
     let open = if options.existing { FileLog::open_existing } else { FileLog::open };
-    open(&options.folder, cluster, options.id, SIZE).map_err(|error| match error {
+    with_any_size(|size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
         Error::WrongOwner { owner, .. } => explain_owner(options, cluster, owner),
         Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space"),
         Error::Locked(_) => format!("{error}: stop that node, or give each node its own --dir"),
         _ => error.to_string(),
     })
+}
+
+/// Opens a log with the size for new ones, or else with the size of earlier versions of this program.
+fn with_any_size(open: impl Fn(FileSize) -> Result<FileLog<FRAME>, Error>) -> Result<FileLog<FRAME>, Error> {
+    const EARLIER: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_pages: 130 };
+    match open(SIZE) {
+        Err(Error::WrongSize { found: EARLIER, .. }) => open(EARLIER),
+        opened => opened,
+    }
 }
 
 /// Returns the message for a log of another node or cluster. The likely cause comes first, because
@@ -107,7 +116,8 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
 
 /// Returns whether a log is readable, and has neither entries nor a snapshot nor a term.
 fn is_unused(folder: &Path, owner: Owner) -> bool {
-    let Ok(mut log) = FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, SIZE) else { return false };
+    let log = with_any_size(|size| FileLog::open_existing(folder, owner.cluster, owner.node, size));
+    let Ok(mut log) = log else { return false };
     let mut recovery = Recovery::new(owner.cluster, DEFAULT_CRC32C);
     block_on(log.recover(&mut recovery)).is_ok()
         && recovery
