@@ -14,7 +14,7 @@ folder=$(mktemp -d -p /var/tmp)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$folder"' EXIT
 
 # Runs CLIENTS clients with COMMANDS commands each, and prints the calls per command. One client
-# uses the leader. More are spread over the nodes, because only 32 can wait on each.
+# uses the leader. More are spread over the nodes.
 count() {
     local clients=$1 commands=$2 limit=${3:-0} nodes=() running=() leader= node
     rm -rf "${folder:?}"/*

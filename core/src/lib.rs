@@ -31,6 +31,7 @@
 //! | paper 5.3 | log replication: leader sends entries | `raft/transmit.rs`, `poll_append` |
 //! | paper 5.3 | log replication: follower appends them | `raft/follower.rs`, `handle_append` |
 //! | paper 5.3 | log replication: responses | `raft/leader.rs`, `handle_append_response` |
+//! | paper 5.3 | the same three in the usual case, with fewer checks | `raft/steady.rs` |
 //! | paper 5.4.2 | commit rule | `raft/leader.rs`, `advance_commit` |
 //! | thesis 6.2 | check quorum: a leader steps down | `raft/leader.rs`, `check_quorum` |
 //! | paper 6 | membership changes with joint consensus | `raft/membership.rs` |

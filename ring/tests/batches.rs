@@ -3,7 +3,7 @@
 
 mod common;
 
-use common::checksum;
+use common::{checksum, ring, verified};
 use quoring_ring::{AppendError, Handles, Kind, Origin, Storage};
 
 fn put(ring: &mut Handles<'_>, size: usize) -> Result<(), AppendError> {
@@ -107,4 +107,65 @@ fn a_span_ends_before_an_entry_that_is_damaged_or_not_accepted() {
     assert_eq!(ring.writer.append_span(&bytes, 3, |_| false), Err(AppendError::NotAnEntry));
     assert_eq!(ring.writer.append_span(&bytes, 3, |header| header.index_low == 3).unwrap().count, 1);
     assert!(ring.reader.copy(3, &mut [0; 32]).is_ok() && ring.reader.copy(4, &mut [0; 32]).is_err());
+}
+
+/// Each size of a copy and of a checksum has code of its own on hosts.
+#[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
+fn commands_of_every_size_arrive_unchanged() {
+    ring!(leader: 2048, 8);
+    ring!(follower: 2048, 8);
+    for (index, len) in (1..).zip(0..=1700) {
+        let (command, mut frame, mut copy) =
+            (Vec::from_iter((0..len).map(|at| (at * 7 + len) as u8)), [0; 2048], [0; 2048]);
+        leader.writer.append(Kind::Command, 1, index, &command).unwrap();
+        let size = leader.reader.copy(index, &mut frame).unwrap().size;
+        // It refuses a record that must begin at the start of the arena.
+        if follower.writer.append_commands(&frame[..size], 1) > 0 {
+            assert_eq!(follower.writer.append_span(&frame[..size], index, |_| true).map(|span| span.count), Ok(1));
+        }
+        for ring in [&mut leader, &mut follower] {
+            ring.flusher.publish(ring.writer.accepted());
+            assert_eq!(ring.reader.copy_durable(index, index, &mut copy).map(|span| span.bytes), Ok(size));
+            assert_eq!(verified(&copy, index).payload, command);
+        }
+    }
+}
+
+/// covers: L15
+#[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
+fn commands_are_appended_up_to_the_first_that_needs_more_care() {
+    let appended = |last: u64, records: &[u8], term| {
+        ring!(ring: 256, 32, Origin { last, ..Origin::default() });
+        let rest = ring.writer.append_commands(records, term);
+        (ring.writer.last() - last, rest)
+    };
+    assert_eq!(appended(1 << 32, &records((1 << 32) + 1, 3, 32), 1), (3, 0));
+    assert_eq!(appended(0, &records((1 << 32) + 1, 3, 32), 1), (0, 96), "another high half of the index");
+    assert_eq!(appended((1 << 32) - 2, &records((1 << 32) - 1, 3, 32), 1), (1, 64), "the low half wraps");
+    assert_eq!(appended(0, &records(1, 3, 32), 2), (0, 96), "another term");
+    assert_eq!(appended(0, &records(2, 3, 32), 1), (0, 96), "a gap");
+
+    ring!(leader: 256, 32);
+    for (index, kind) in (1..).zip([Kind::Session, Kind::Stream, Kind::Configuration]) {
+        leader.writer.append(kind, 1, index, b"padded").unwrap();
+    }
+    let mut bytes = [0; 96];
+    assert_eq!(leader.flusher.gather(&mut bytes).bytes, 96);
+    assert_eq!(appended(0, &bytes, 1), (2, 32), "a configuration");
+    for at in 32..64 {
+        let mut damaged = bytes;
+        damaged[at] ^= 1;
+        assert_eq!(appended(0, &damaged, 1), (1, 64), "byte {at} is damaged");
+    }
+}
+
+#[test]
+fn commands_take_no_slot_of_an_entry_that_is_not_durable() {
+    ring!(ring: 256, 4);
+    assert_eq!(ring.writer.append_commands(&records(1, 4, 16), 1), 0);
+    assert_eq!(ring.writer.append_commands(&records(5, 1, 16), 1), 16);
+    ring.flusher.publish(ring.writer.accepted());
+    assert_eq!(ring.writer.append_commands(&records(5, 1, 16), 1), 0);
 }

@@ -62,7 +62,7 @@ impl Raft<'_> {
 
     /// Returns whether the store takes this many bytes of any entries from a leader.
     pub(super) fn fits_commands(&self, bytes: usize) -> bool {
-        bytes.saturating_add(self.bytes_since(self.ring.flushed())) <= self.state.store.commands
+        bytes + self.bytes_since(self.ring.flushed()) <= self.state.store.commands
     }
 
     /// Returns whether a vote and a no-op entry fit.

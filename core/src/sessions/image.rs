@@ -35,7 +35,7 @@ impl SessionTable<'_> {
         while let Some(bytes) = self.piece(log, *pieces, &mut piece)
             && let Some(space) = buffer.get_mut(len..len + bytes.len())
         {
-            space.iter_mut().zip(bytes).for_each(|(to, byte)| *to = *byte);
+            space.copy_from_slice(bytes);
             len += bytes.len();
             *pieces += 1;
         }
@@ -55,9 +55,14 @@ impl SessionTable<'_> {
             return Some(put(buffer, head));
         };
         let Session { client, last_used, opened_at, sequence, response, .. } = self.sessions().get(slot)?;
-        let name = client.0.to_le_bytes().into_iter().chain(opened_at.to_le_bytes());
-        let numbers = name.chain(sequence.to_le_bytes()).chain(last_used.0.to_le_bytes());
-        Some(put(buffer, numbers.chain([response.len() as u8]).chain(response.iter().copied())))
+        buffer[..8].copy_from_slice(&client.0.to_le_bytes());
+        buffer[8..12].copy_from_slice(&opened_at.to_le_bytes());
+        buffer[12..16].copy_from_slice(&sequence.to_le_bytes());
+        buffer[16..24].copy_from_slice(&last_used.0.to_le_bytes());
+        buffer[24] = response.len() as u8;
+        let piece = buffer.get_mut(..SESSION_HEADER + response.len())?;
+        piece.get_mut(SESSION_HEADER..)?.copy_from_slice(response);
+        Some(piece)
     }
 
     /// Removes all sessions, to restore `count` others. Returns `false` and keeps them if there is

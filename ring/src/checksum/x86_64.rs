@@ -82,7 +82,7 @@ fn long(mut state: u32, mut bytes: &[u8]) -> u32 {
         let (next, rest) = block::<128>(state.into(), bytes);
         (state, bytes) = (next as u32, rest);
     }
-    short(state, bytes)
+    if bytes.is_empty() { !state } else { short(state, bytes) }
 }
 
 /// Computes three parts at the same time, as long as there are that many. An instruction waits for
