@@ -28,7 +28,7 @@ impl Raft<'_> {
     /// Handles a frame by the general rules.
     #[cfg_attr(target_pointer_width = "64", cold)]
     #[inline(never)]
-    fn handle_any(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {
+    pub(super) fn handle_any(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {
         if self.state.role == Role::Halted {
             return Ok(Handled::Done);
         }

@@ -4,7 +4,7 @@
 //! Almost all frames are of this kind, and need few of the rules. Each function here requires that
 //! nothing else is going on, and then has the same effect as the general rules in `receive.rs`,
 //! `follower.rs`, `leader.rs` and `transmit.rs`. Otherwise it changes nothing and returns `None`,
-//! and these rules apply. `tests/tests/random_traces.rs` compares the two frame by frame.
+//! and these rules apply. The tests below and `tests/tests/random_traces.rs` compare the two.
 //!
 //! Targets with 32 bits have only the general rules, to save flash.
 
@@ -157,3 +157,6 @@ impl Progress {
 fn require(condition: bool) -> Option<()> {
     condition.then_some(())
 }
+
+#[cfg(all(test, target_pointer_width = "64"))]
+mod tests;

@@ -287,7 +287,7 @@ impl Raft<'_> {
     /// Returns an append with entries if there are any to send; otherwise a heartbeat or a new
     /// commit index.
     #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
-    fn poll_append(&mut self, now: Instant, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
+    pub(super) fn poll_append(&mut self, now: Instant, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
         let (committed, ignores_match) = (self.committed(), self.has_fault(Planted::CommitUnmatched));
         let peer = self.peers.get(peer_index).expected()?;
         let last = self.last_for(peer.node);
