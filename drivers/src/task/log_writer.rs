@@ -38,8 +38,8 @@ impl<'a, P: Platform> LogWriter<'a, P> {
 
     /// Runs until the node halts, and returns the reason. Not cancel-safe: if you drop this future,
     /// drop the whole node.
-    pub async fn run(self) -> Halt {
-        self.run_in::<false>().await
+    pub fn run(self) -> impl Future<Output = Halt> {
+        self.run_in::<false>()
     }
 
     /// Runs as a task of its own, or in the loop of all tasks.
@@ -70,23 +70,26 @@ impl<'a, P: Platform> LogWriter<'a, P> {
             let done = if appends { self.append().await } else { self.maintain().await };
             match done {
                 Ok(more) => needs_maintenance = more,
-                Err(halt) => return shared.halt(halt),
+                Err(Failure::WornOut) => return shared.halt(Halt::WornOut),
+                Err(Failure::Other) => return shared.halt(if appends { Halt::Append } else { Halt::Maintenance }),
             }
         }
     }
 
     /// Appends everything that was accepted during the last write (group commit). Returns whether
     /// there is maintenance to do.
-    async fn append(&mut self) -> Result<bool, Halt> {
+    async fn append(&mut self) -> Result<bool, Failure> {
         let shared = self.shared;
         let batch = self.flusher.gather(self.buffer);
         let records = self.buffer.get(..batch.bytes).expected().unwrap_or_default();
         let (purgeable, needs_maintenance) = {
             let mut store = shared.write_store().await;
             if !records.is_empty() {
-                shared.check_halted()?;
+                if shared.is_halted() {
+                    return Err(Failure::Other);
+                }
                 let appended = store.append(records).await;
-                appended.map_err(|_| halt_reason(&*store, Halt::Append))?;
+                appended.map_err(|_| Failure::of(&*store))?;
             }
             let now = shared.checked_now(&mut self.latest);
             (shared.handle_stored(now, &store, Some((&mut self.flusher, batch.end))), store.needs_maintenance())
@@ -97,16 +100,18 @@ impl<'a, P: Platform> LogWriter<'a, P> {
 
     /// Tells the store what it may purge, and lets it do one piece of maintenance. Returns whether
     /// there is more to do.
-    async fn maintain(&mut self) -> Result<bool, Halt> {
+    async fn maintain(&mut self) -> Result<bool, Failure> {
         let shared = self.shared;
         shared.purge_pending.store(false, Ordering::Relaxed);
         let purgeable = shared.with(|state| state.raft.purgeable());
         let more = {
             let mut store = shared.write_store().await;
-            shared.check_halted()?;
+            if shared.is_halted() {
+                return Err(Failure::Other);
+            }
             store.purge(purgeable);
             let maintained = store.maintain().await;
-            let more = maintained.map_err(|_| halt_reason(&*store, Halt::Maintenance))?;
+            let more = maintained.map_err(|_| Failure::of(&*store))?;
             // Proposals may have waited for the space that is free now.
             shared.handle_stored(shared.checked_now(&mut self.latest), &store, None);
             more
@@ -116,9 +121,17 @@ impl<'a, P: Platform> LogWriter<'a, P> {
     }
 }
 
-/// Returns the reason why a store failed: it is worn out, or the given one.
-fn halt_reason<S: LogStore>(store: &S, other: Halt) -> Halt {
-    if store.worn_pages() > 0 { Halt::WornOut } else { other }
+/// The reason why the store was not written. Unlike a [`Halt`], it fits into a register.
+enum Failure {
+    WornOut,
+    /// The store has failed, or the node has stopped and keeps its first reason.
+    Other,
+}
+
+impl Failure {
+    fn of(store: &impl LogStore) -> Self {
+        if store.worn_pages() > 0 { Self::WornOut } else { Self::Other }
+    }
 }
 
 impl<P: Platform> Shared<'_, P> {

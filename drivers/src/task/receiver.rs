@@ -7,7 +7,7 @@ use core::task::Poll;
 
 use embassy_futures::select::{Either, select};
 use embassy_futures::yield_now;
-use quoring_core::{Chunk, ChunkResult, Handled, Instant, LogIndex};
+use quoring_core::{Chunk, ChunkResult, Handled, LogIndex};
 use quoring_ring::Expected;
 
 use super::replicator::{LookupError, read_fingerprint};
@@ -45,8 +45,8 @@ impl<'a, P: Platform> Receiver<'a, P> {
 
     /// Runs until the node halts, and returns the reason. Not cancel-safe: a write to the store may
     /// be unfinished. If you drop this future, drop the whole node.
-    pub async fn run(self) -> Halt {
-        self.run_in::<false>().await
+    pub fn run(self) -> impl Future<Output = Halt> {
+        self.run_in::<false>()
     }
 
     /// Runs as a task of its own, or in the loop of all tasks, which ends when the node halts.
@@ -65,44 +65,43 @@ impl<'a, P: Platform> Receiver<'a, P> {
                 Either::First(received) => received,
                 Either::Second(halt) => return halt,
             };
-            match received {
-                Ok(len) => {
-                    burst = if waited.load(Ordering::Relaxed) { 0 } else { burst + 1 };
-                    if burst == MAX_BURST {
-                        // A link that always has another frame must not starve the other tasks.
-                        burst = 0;
-                        yield_now().await;
+            let Ok(len) = received else {
+                // A link that always fails at once must not starve the other tasks.
+                let pause = shared.with(|state| state.raft.config().heartbeat_interval);
+                shared.clock.sleep_until(shared.clock.now() + pause).await;
+                continue;
+            };
+            burst = if waited.load(Ordering::Relaxed) { 0 } else { burst + 1 };
+            if burst == MAX_BURST {
+                // Nor must a link that always has another frame.
+                burst = 0;
+                yield_now().await;
+            }
+            let frame = self.buffer.get(..len).unwrap_or_default();
+            // Ends after a while: with each lookup the core gets past one entry of the frame.
+            loop {
+                let now = shared.checked_now(&mut latest);
+                match shared.step(|state| state.raft.handle_message(now, frame)) {
+                    // The core counts invalid frames. They are as good as lost.
+                    Ok(Handled::Done) | Err(_) => break,
+                    Ok(Handled::NeedsFingerprint(index)) => {
+                        if let Err(halt) = look_up_fingerprint(shared, index).await {
+                            return halt;
+                        }
                     }
-                    let frame = self.buffer.get(..len).unwrap_or_default();
-                    if let Err(halt) = handle(shared, frame, &mut latest).await {
-                        return halt;
-                    }
-                }
-                // A link that always fails at once must not starve them either.
-                Err(_) => {
-                    let pause = shared.with(|state| state.raft.config().heartbeat_interval);
-                    shared.clock.sleep_until(shared.clock.now() + pause).await;
+                    Ok(Handled::Chunk(chunk)) => match store_chunk(shared, &chunk, frame).await {
+                        Ok(()) => break,
+                        Err(halt) => return halt,
+                    },
+                    Ok(Handled::CommittedConflict(index)) => return shared.halt(Halt::CommittedConflict(index)),
+                    Ok(Handled::DuplicateId) => return shared.halt(Halt::DuplicateId),
                 }
             }
         }
     }
 }
 
-/// Passes a frame to the core, and looks up the log entries that the core must compare with it.
-async fn handle<P: Platform>(shared: &Shared<'_, P>, frame: &[u8], latest: &mut Instant) -> Result<(), Halt> {
-    loop {
-        let now = shared.checked_now(latest);
-        // Ends after a while: with each entry the core gets past one entry of the frame.
-        match shared.step(|state| state.raft.handle_message(now, frame)) {
-            Ok(Handled::NeedsFingerprint(index)) => look_up_fingerprint(shared, index).await?,
-            Ok(Handled::Chunk(chunk)) => return store_chunk(shared, &chunk, frame).await,
-            Ok(Handled::CommittedConflict(index)) => return Err(shared.halt(Halt::CommittedConflict(index))),
-            Ok(Handled::DuplicateId) => return Err(shared.halt(Halt::DuplicateId)),
-            // The core counts invalid frames. They are as good as lost.
-            Ok(Handled::Done) | Err(_) => return Ok(()),
-        }
-    }
-}
+/// Reads an entry that the core must compare with a frame.
 
 async fn look_up_fingerprint<P: Platform>(shared: &Shared<'_, P>, index: LogIndex) -> Result<(), Halt> {
     let fingerprint = read_fingerprint(&mut *shared.use_store(&shared.wakers.receiver).await, index).await;

@@ -29,8 +29,8 @@ impl<'a, P: Platform> Ticker<'a, P> {
     }
 
     /// Runs until the node halts, and returns the reason. Cancel-safe.
-    pub async fn run(self) -> Halt {
-        self.run_in::<false>().await
+    pub fn run(self) -> impl Future<Output = Halt> {
+        self.run_in::<false>()
     }
 
     /// Runs as a task of its own, or in the loop of all tasks, which ends when the node halts.
