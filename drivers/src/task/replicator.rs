@@ -99,8 +99,9 @@ impl<'a, P: Platform> Replicator<'a, P> {
                 });
                 notified.await?;
             }
-            let mut transmit = None;
-            if !self.poll(peer, doorbell, &mut transmit, false) {
+            let mut stored = None;
+            let mut polled = self.poll(peer, doorbell, &mut stored, false);
+            if let Polled::OnlyCommit = polled {
                 if IN_LOOP {
                     // The loop then waits for all replicators.
                     self.shared.awaits_entry.store(true, Ordering::Relaxed);
@@ -108,14 +109,13 @@ impl<'a, P: Platform> Replicator<'a, P> {
                 } else {
                     self.await_next_entry().await;
                 }
-                self.poll(peer, doorbell, &mut transmit, true);
+                polled = self.poll(peer, doorbell, &mut stored, true);
             }
-            let Some(transmit) = &transmit else { continue };
-            let len = match transmit {
-                Transmit::Frame(len) => Some(*len),
-                Transmit::FromRing(batch) => self.copy_from_ring(batch),
-                Transmit::FromStore(batch) => self.read_from_store(&doorbell.wake, batch).await?,
-                Transmit::FromSnapshot(batch) => self.read_chunk(&doorbell.wake, batch).await?,
+            let len = match (polled, &stored) {
+                (Polled::Frame(len), _) => Some(len),
+                (_, Some(Transmit::FromStore(batch))) => self.read_from_store(&doorbell.wake, batch).await?,
+                (_, Some(Transmit::FromSnapshot(batch))) => self.read_chunk(&doorbell.wake, batch).await?,
+                _ => None,
             };
             if let Some(len) = len.and_then(|len| self.shared.transport.seal(peer, self.frame, len)) {
                 break len;
@@ -145,35 +145,48 @@ impl<'a, P: Platform> Replicator<'a, P> {
         }
     }
 
-    /// Puts the next message for the peer into `transmit`, if there is one. Returns `false` if
-    /// there is only a commit index to send, and `sends_commit` is false.
-    // The message is written in place, because it would be copied several times as a result.
+    /// Writes the next frame for the peer, if there is one. If its content must be read from the
+    /// store, that request is put into `stored`: it is rare, and would make every result large.
     fn poll(
         &mut self,
         peer: NodeId,
         doorbell: &Doorbell<P::Mutex>,
-        transmit: &mut Option<Transmit>,
+        stored: &mut Option<Transmit>,
         sends_commit: bool,
-    ) -> bool {
+    ) -> Polled {
         let shared = self.shared;
         // The transport may need the rest.
-        let Some(frame) = self.frame.get_mut(..frame_limit::<P>(self.frame.len())).expected() else { return true };
+        let Some(frame) = self.frame.get_mut(..frame_limit::<P>(self.frame.len())).expected() else {
+            return Polled::NoFrame;
+        };
         let now = shared.clock.now();
         let (mut more, mut polls) = (false, true);
+        let mut transmit = None;
         shared.with(|state| {
             polls = sends_commit || !state.raft.has_only_commit_pending(peer);
             if polls {
                 doorbell.clear();
-                *transmit = state.raft.poll_transmit(now, peer, frame);
+                transmit = state.raft.poll_transmit(now, peer, frame);
                 more = state.raft.has_more(peer);
             }
         });
+        if !polls {
+            return Polled::OnlyCommit;
+        }
         // The next round sends the rest. It also repeats this one if the future is dropped before
         // the store has read the entries.
         if more {
             doorbell.notify();
         }
-        polls
+        match &transmit {
+            Some(Transmit::Frame(len)) => Polled::Frame(*len),
+            Some(Transmit::FromRing(batch)) => self.copy_from_ring(batch).map_or(Polled::NoFrame, Polled::Frame),
+            Some(Transmit::FromStore(_) | Transmit::FromSnapshot(_)) => {
+                *stored = transmit;
+                Polled::NoFrame
+            }
+            None => Polled::NoFrame,
+        }
     }
 
     /// Copies a batch of entries from the ring into the frame, and returns the length of the frame.
@@ -233,6 +246,16 @@ impl<'a, P: Platform> Replicator<'a, P> {
         let records = self.frame.get_mut(batch.offset..batch.offset + batch.limit).expected().unwrap_or_default();
         read_batch(&mut *self.shared.use_store(wake).await, batch, records).await
     }
+}
+
+/// The result of asking the core for a frame.
+#[derive(Clone, Copy)]
+enum Polled {
+    /// The frame is complete and has this length.
+    Frame(usize),
+    /// There is only a commit index to send, and it was told to wait.
+    OnlyCommit,
+    NoFrame,
 }
 
 /// Reads the entries of a batch that are in the store and fit into `records`.
