@@ -196,8 +196,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         let (mut changes, mut effects) = (Changes::default(), None);
         let result = self.with(|state| {
             let result = input(state);
-            changes = state.raft.take_changes();
-            state.add_effects(changes, &mut effects);
+            changes = state.take_changes(&mut effects);
             result
         });
         self.wake(changes, effects);
@@ -249,8 +248,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         let (mut waiters, mut list) = (SpaceWaiters::default(), DeferredWake::default());
         self.with(|state| {
             state.raft.handle_applied();
-            changes = state.raft.take_changes();
-            state.add_effects(changes, &mut effects);
+            changes = state.take_changes(&mut effects);
             // On most nodes, nobody waits.
             if state.awaits_application() {
                 let finished = state.waiter_table.complete_entry(entry, request, outcome);
@@ -299,7 +297,7 @@ impl<'a, P: Platform> Shared<'a, P> {
             let waiters = state.waiter_table.space_waiters().union(state.waiter_table.fail_all(Lost::Halted));
             let halt = *state.halt.get_or_insert(halt);
             // Before `step` wakes the tasks that then ask for the reason.
-            self.halted.store(true, Ordering::Release);
+            self.halted.store(true, Ordering::Relaxed);
             (halt, waiters)
         });
         self.wake_waiters(waiters);
@@ -308,18 +306,21 @@ impl<'a, P: Platform> Shared<'a, P> {
     }
 
     /// Returns the reason why the node has stopped; `None` while it runs.
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(crate) fn halted(&self) -> Option<Halt> {
         if self.is_halted() { self.halt_reason() } else { None }
     }
 
     #[cold]
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn halt_reason(&self) -> Option<Halt> {
         self.with(|state| state.halt)
     }
 
     /// Returns whether the node has stopped.
     pub(crate) fn is_halted(&self) -> bool {
-        self.halted.load(Ordering::Acquire)
+        // The lock orders the access to the reason.
+        self.halted.load(Ordering::Relaxed)
     }
 
     /// Fails if the node has stopped. A task must call this before it writes to the store, because
@@ -364,6 +365,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     }
 
     #[cold]
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn wake_affected(&self, effects: Effects) {
         if effects.is_deadline_earlier {
             self.wakers.ticker.notify();
@@ -382,15 +384,20 @@ impl<'a, P: Platform> Shared<'a, P> {
 
     /// Wakes the replicators to these peers.
     pub(crate) fn notify_replicators(&self, peers: NodeSet) {
-        for peer in peers.iter() {
-            if let Some(doorbell) = self.replicator(peer) {
+        // The doorbells are in the order of the peers.
+        let mut rest = self.peers.bits();
+        for doorbell in self.wakers.replicators {
+            let lowest = rest & rest.wrapping_neg();
+            if peers.bits() & lowest != 0 {
                 doorbell.notify();
             }
+            rest ^= lowest;
         }
         self.notify_loop();
     }
 
     /// Wakes the loop that runs all tasks, if there is one.
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     fn notify_loop(&self) {
         if self.has_one_loop.load(Ordering::Relaxed) {
             self.wakers.log_writer.notify();

@@ -22,8 +22,10 @@ pub(super) struct Effects {
 }
 
 impl State<'_> {
-    /// Adds the clients and tasks that a step affects. Most steps affect none.
-    pub(super) fn add_effects(&mut self, changes: Changes, effects: &mut Option<Effects>) {
+    /// Returns the changes of a step, and adds the clients and tasks that it affects. Most steps
+    /// affect none.
+    #[cfg_attr(target_pointer_width = "64", inline)]
+    pub(super) fn take_changes(&mut self, effects: &mut Option<Effects>) -> Changes {
         const AFFECTING: u16 = Changes::DEADLINE
             | Changes::RESIGNED
             | Changes::LEADER
@@ -31,9 +33,11 @@ impl State<'_> {
             | Changes::FORWARDER
             | Changes::STATUS
             | Changes::EVENT;
+        let changes = self.raft.take_changes();
         if changes.has(AFFECTING) {
             *effects = Some(self.find_affected(changes));
         }
+        changes
     }
 
     #[cold]
