@@ -4,7 +4,7 @@ use core::fmt;
 use core::future::{Future, poll_fn};
 use core::pin::Pin;
 use core::sync::atomic::Ordering;
-use core::task::{Context, Poll};
+use core::task::{Context, Poll, ready};
 
 use quoring_core::{
     Duration, EntryId, Event, Instant, LogIndex, Lost, Members, NodeId, PeerStatus, Refusals, Refused, Response, Role,
@@ -99,10 +99,22 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// # Errors
     /// See [`ProposeError`].
-    pub async fn propose(&self, command: &[u8]) -> Result<Response, ProposeError> {
-        let mut waiter = None;
-        let proposal = poll_fn(|cx| self.poll_propose(cx, command, &mut waiter)).await?;
-        Ok(proposal.await?)
+    // The future of an `async fn` would be twice as large, and clients move it around.
+    pub fn propose(&self, command: &[u8]) -> impl Future<Output = Result<Response, ProposeError>> {
+        let (mut unsent, mut waiter) = (Some(command), None);
+        poll_fn(move |cx| {
+            let appended = unsent.map_or(Poll::Ready(Ok(())), |command| self.poll_propose(cx, command, &mut waiter));
+            let outcome = match ready!(appended) {
+                Ok(()) => {
+                    unsent = None;
+                    let Some(waiter) = &waiter else { return Poll::Pending };
+                    ready!(waiter.poll_outcome(cx)).map_err(ProposeError::Lost)
+                }
+                Err(refused) => Err(ProposeError::Refused(refused)),
+            };
+            waiter = None;
+            Poll::Ready(outcome)
+        })
     }
 
     /// Starts a linearizable read on any node. Await it before you read the state of the
@@ -323,14 +335,14 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.with(|state| state.raft.assert_invariants());
     }
 
-    /// Tries to append the command; pending while the log is full. `waiter` is the client's slot
-    /// then.
+    /// Tries to append the command; pending while the log is full. Puts the client's slot into
+    /// `waiter`.
     fn poll_propose(
         &self,
         cx: &Context<'_>,
         command: &[u8],
         waiter: &mut Option<Waiter<'a, P>>,
-    ) -> Poll<Result<Proposal<'a, P>, Refused>> {
+    ) -> Poll<Result<(), Refused>> {
         let now = self.shared.stamp_time();
         loop {
             if let Some(waiter) = waiter {
@@ -341,10 +353,9 @@ impl<'a, P: Platform> Node<'a, P> {
             let (slot, entry) = self.shared.step(|state| state.propose(now, slot, command))?;
             let has_waited = waiter.is_some();
             // Only if there is none yet, because dropping a `Waiter` frees its slot.
-            let own = waiter.take().unwrap_or_else(|| Waiter { shared: self.shared, slot });
-            match entry {
-                Some(entry) => return Poll::Ready(Ok(Proposal { waiter: own, entry })),
-                None => *waiter = Some(own),
+            waiter.get_or_insert_with(|| Waiter { shared: self.shared, slot });
+            if entry.is_some() {
+                return Poll::Ready(Ok(()));
             }
             if has_waited {
                 return Poll::Pending;
@@ -384,9 +395,7 @@ impl<P: Platform> Future for Proposal<'_, P> {
     type Output = Result<Response, Lost>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        self.waiter.register(cx);
-        let outcome = self.waiter.shared.with(|state| state.waiter_table.outcome(self.waiter.slot));
-        outcome.map_or(Poll::Pending, Poll::Ready)
+        self.waiter.poll_outcome(cx)
     }
 }
 
@@ -401,6 +410,12 @@ impl<P: Platform> Waiter<'_, P> {
         if let Some(waker) = self.shared.wakers.waiters.get(self.slot).expected() {
             waker.register(cx.waker());
         }
+    }
+
+    #[cfg_attr(target_pointer_width = "64", inline)]
+    fn poll_outcome(&self, cx: &Context<'_>) -> Poll<Result<Response, Lost>> {
+        self.register(cx);
+        self.shared.with(|state| state.waiter_table.outcome(self.slot)).map_or(Poll::Pending, Poll::Ready)
     }
 }
 
