@@ -199,11 +199,14 @@ impl<'a> WaiterTable<'a> {
         {
             let finished = WakeSet(1 << self.next);
             self.awaiting_outcome.remove(finished);
-            self.next = if usize::from(self.next) + 1 < self.slots.len() { self.next + 1 } else { 0 };
+            // If nobody else waits, the next client probably takes the first slot.
+            let continues = usize::from(self.next) + 1 < self.slots.len() && self.awaiting_outcome != WakeSet::NONE;
+            self.next = if continues { self.next + 1 } else { 0 };
             return finished;
         }
         let finished = self.complete(finish);
-        self.next = finished.last().map_or(self.next, |slot| slot as u8 + 1);
+        let next = finished.last().map_or(self.next, |slot| slot as u8 + 1);
+        self.next = if self.awaiting_outcome == WakeSet::NONE { 0 } else { next };
         finished
     }
 
