@@ -386,11 +386,11 @@ impl BatchHeader {
     }
 
     pub(super) fn encode(&self, format: &Format, batch_seed: u32) -> [u8; BATCH_HEADER as usize] {
+        let first = u32::from(self.number << 1 | format.written_bit()) | u32::from(self.length) << 16;
+        let fields = (u64::from(first) | u64::from(self.prefix) << 32).to_le_bytes();
+        let check = continue_crc32c(format.crc, batch_seed, &fields);
         let mut bytes = [0; BATCH_HEADER as usize];
-        put(&mut bytes, 0, &(self.number << 1 | format.written_bit()).to_le_bytes());
-        put(&mut bytes, 2, &self.length.to_le_bytes());
-        put(&mut bytes, 4, &self.prefix.to_le_bytes());
-        let check = continue_crc32c(format.crc, batch_seed, bytes.get(..8).unwrap_or_default());
+        put(&mut bytes, 0, &fields);
         put(&mut bytes, 8, &check.to_le_bytes());
         bytes
     }

@@ -268,19 +268,19 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Writes a batch, in one operation if it fits the buffer.
     pub(super) fn write_batch(&mut self, at: u32, number: u16, batch_seed: u32, body: &[u8]) -> Result<(), M::Error> {
         let length = body.len() as u32;
-        let format = self.format;
+        let (format, word) = (&self.format, self.format.geometry.word);
         if let Some(batch) = self.buffer.as_mut().get_mut(..format.extent(length) as usize) {
             self.held = 0..0;
             format.encode_batch(batch, number, batch_seed, body);
             return self.medium.write(at, batch);
         }
-        let mut sums = BatchChecksums::new(&format, batch_seed, length);
-        sums.add(&format, body);
-        sums.pad(&format, padding(&format, length));
+        let mut sums = BatchChecksums::new(format, batch_seed, length);
+        sums.add(format, body);
+        sums.pad(format, padding(format, length));
         let header = BatchHeader { number, length: (length / LENGTH_UNIT) as u16, prefix: sums.prefix() };
         let mut words = WritePosition::at(at);
         self.begin_batch(&mut words, &header, batch_seed)?;
-        push_copy(&mut self.medium, self.buffer.as_mut(), &mut self.word.0, format.geometry.word, &mut words, body)?;
+        push_copy(&mut self.medium, self.buffer.as_mut(), &mut self.word.0, word, &mut words, body)?;
         self.end_batch(&mut words, length, sums.sum())
     }
 

@@ -168,7 +168,7 @@ impl<B: Buffers> Pages<B> {
 
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn get(&self, number: usize) -> &Page {
-        self.all().get(number).unwrap_or(&Page::NONE)
+        self.table.as_ref().get(number).unwrap_or(&Page::NONE)
     }
 
     pub(super) fn set(&mut self, number: usize, page: Page) {
@@ -334,7 +334,8 @@ impl<B: Buffers> Pages<B> {
 
     /// Returns the newest page, on which batches are written.
     pub(super) fn newest(&self) -> Option<usize> {
-        self.order().last().map(|number| usize::from(*number))
+        let last = usize::from(self.states[PageState::Live as usize]).wrapping_sub(1);
+        self.order.as_ref().get(last).map(|number| usize::from(*number))
     }
 
     /// Returns the last entry that may be removed.
