@@ -422,13 +422,19 @@ impl<'a> Raft<'a> {
     /// Returns the state of a peer; `None` for this node and for nodes that are not members.
     #[inline(never)]
     fn peer(&mut self, node: NodeId) -> Option<&mut Progress> {
-        let index = self.peer_index(node)?;
-        self.peers.get_mut(index)
+        let number = self.peer_number(node);
+        self.peers.get_mut(number.wrapping_sub(1))
     }
 
     /// Returns the index of `node` in `peers`.
     fn peer_index(&self, node: NodeId) -> Option<usize> {
-        usize::from(*self.peer_indices.get(usize::from(node.get()))?).checked_sub(1)
+        self.peer_number(node).checked_sub(1)
+    }
+
+    /// Returns the index of `node` in `peers` plus one; 0 if it is not a peer.
+    fn peer_number(&self, node: NodeId) -> usize {
+        // The compiler does not know that ids are below the length.
+        self.peer_indices.get(usize::from(node.get()) % self.peer_indices.len()).map_or(0, |number| (*number).into())
     }
 
     /// Schedules a message to `node`.

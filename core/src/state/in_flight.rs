@@ -51,7 +51,8 @@ impl InFlight {
         if received.next() >= next {
             return self.clear();
         }
-        while let Some(append) = self.appends.first().filter(|append| append.last(next) <= received) {
+        let gap = next.0.wrapping_sub(received.0);
+        while let Some(append) = self.appends.first().filter(|append| append.distance(next) >= gap) {
             self.bytes = self.bytes.saturating_sub(append.bytes);
             self.appends.remove(0);
         }
@@ -68,17 +69,16 @@ impl InFlight {
             self.bytes,
             "the bytes in flight do not add up"
         );
-        let is_between = |append: &InFlightAppend| (LogIndex::ZERO..next).contains(&append.last(next));
+        let is_between = |append: &InFlightAppend| (1..=next.0).contains(&append.distance(next));
         assert!(self.appends.iter().all(is_between), "in flight beyond {next}: {self:?}");
     }
 }
 
 impl InFlightAppend {
-    /// Returns the last entry. It is less than 2^32 entries before `next`, because few appends are
-    /// in flight and each fits into a frame.
-    fn last(&self, next: LogIndex) -> LogIndex {
-        let distance = (next.0 as u32).wrapping_sub(self.last);
-        LogIndex(next.0.saturating_sub(distance.into()))
+    /// Returns how far the last entry is before `next`. That is less than 2^32 entries, because few
+    /// appends are in flight and each fits into a frame.
+    fn distance(&self, next: LogIndex) -> u64 {
+        (next.0 as u32).wrapping_sub(self.last).into()
     }
 }
 
