@@ -1,6 +1,7 @@
 //! A transport over raw Ethernet, for network chips with a driver of `embassy-net-driver`.
 //! `LINKS.md` draws the bytes.
 
+mod copy;
 mod port;
 mod senders;
 
@@ -9,7 +10,6 @@ use core::fmt;
 use core::future::poll_fn;
 use core::task::Poll;
 
-use embassy_futures::yield_now;
 use embassy_net_driver::{Driver, HardwareAddress};
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
@@ -117,21 +117,19 @@ impl<M: RawMutex, D: Driver> Transport for Ethernet<M, D> {
     }
 
     // Cancel-safe: the driver keeps the packet.
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {
+    fn receive(&self, buffer: &mut [u8]) -> impl Future<Output = Result<usize, Error>> {
         let mut guard = ReceiverGuard { ethernet: self, is_waiting: false };
-        loop {
-            let received = poll_fn(|cx| {
-                let received =
-                    self.with(|port, deferred| port.receive(cx, buffer, deferred)).unwrap_or(Poll::Ready(None));
-                guard.is_waiting = received.is_pending();
-                received
-            });
-            match received.await {
-                Some(len) => return Ok(len),
+        poll_fn(move |cx| {
+            let received = guard.ethernet.with(|port, deferred| port.receive(cx, buffer, deferred));
+            guard.is_waiting = received == Some(Poll::Pending);
+            match received {
+                Some(Poll::Ready(Some(len))) => return Poll::Ready(Ok(len)),
+                Some(Poll::Pending) => {}
                 // A link that always has another packet must not starve the other tasks.
-                None => yield_now().await,
+                Some(Poll::Ready(None)) | None => cx.waker().wake_by_ref(),
             }
-        }
+            Poll::Pending
+        })
     }
 }
 
@@ -141,10 +139,18 @@ struct SenderGuard<'e, M: RawMutex, D> {
     wait: SendWait,
 }
 
+impl<M: RawMutex, D> SenderGuard<'_, M, D> {
+    #[cold]
+    #[inline(never)]
+    fn leave(&mut self) {
+        self.ethernet.with(|port, deferred| port.sender_left(&mut self.wait, deferred));
+    }
+}
+
 impl<M: RawMutex, D> Drop for SenderGuard<'_, M, D> {
     fn drop(&mut self) {
         if self.wait.has_begun() {
-            self.ethernet.with(|port, deferred| port.sender_left(&mut self.wait, deferred));
+            self.leave();
         }
     }
 }

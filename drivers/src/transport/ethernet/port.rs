@@ -16,6 +16,7 @@ use core::task::{Context, Poll, Waker};
 
 use embassy_net_driver::{Driver, LinkState, RxToken, TxToken};
 
+use super::copy::copy_frame;
 use super::senders::{SenderSlot, Senders};
 use super::{Address, DroppedFrames, ETHERTYPE, Error};
 
@@ -196,6 +197,7 @@ impl SendWait {
 }
 
 impl DeferredWakers {
+    #[inline(always)]
     pub(super) fn wake(self) {
         if let Some(waker) = self.wake {
             waker.wake();
@@ -213,8 +215,7 @@ fn write(packet: &mut [u8], to: Address, from: Address, ethertype: [u8; 2], fram
     *place = ethertype;
     let (place, rest) = rest.split_first_chunk_mut()?;
     *place = (frame.len() as u16).to_le_bytes();
-    rest.get_mut(..frame.len())?.copy_from_slice(frame);
-    Some(())
+    copy_frame(rest, frame)
 }
 
 /// Copies the frame of a packet into `buffer`.
@@ -222,9 +223,7 @@ fn read(packet: &[u8], own: Address, ethertype: [u8; 2], buffer: &mut [u8]) -> P
     let Some(payload) = payload(packet, own, ethertype) else { return Packet::Foreign };
     let Some((&length, rest)) = payload.split_first_chunk() else { return Packet::Damaged };
     let Some(frame) = rest.get(..usize::from(u16::from_le_bytes(length))) else { return Packet::Damaged };
-    let Some(place) = buffer.get_mut(..frame.len()) else { return Packet::TooLong };
-    place.copy_from_slice(frame);
-    Packet::Frame(frame.len())
+    copy_frame(buffer, frame).map_or(Packet::TooLong, |()| Packet::Frame(frame.len()))
 }
 
 /// Returns the payload of a packet if it has this ethertype, and this address or that of a group.
