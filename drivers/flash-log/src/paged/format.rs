@@ -122,15 +122,15 @@ impl Format {
     }
 
     /// Rounds `bytes` up to whole units.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     const fn in_units(&self, bytes: u32) -> u32 {
         // The compiler does not know that units are powers of two. It would emit a division, which
         // is a slow loop on small cores.
-        let below = self.unit() - 1;
+        let below = self.geometry.word.wrapping_sub(1) | (LENGTH_UNIT - 1);
         (bytes + below) & !below
     }
 
     /// Returns the bytes that a header occupies.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) const fn header(&self) -> u32 {
         self.in_units(HEADER as u32)
     }
@@ -141,6 +141,7 @@ impl Format {
     }
 
     /// Returns the offset of the first batch in a page, after the mark.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) const fn data(&self) -> u32 {
         self.mark() + self.unit()
     }
@@ -156,6 +157,7 @@ impl Format {
     }
 
     /// Returns the bytes that a batch with `body` bytes of records occupies.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) const fn extent(&self, body: u32) -> u32 {
         self.in_units(body + BATCH_HEADER + TRAILER)
     }
@@ -167,9 +169,9 @@ impl Format {
         if room == 0 {
             return 0;
         }
-        let room = (room + self.unit()).saturating_sub(self.extent(largest));
+        let room = (room + self.unit()).saturating_sub(self.in_units(largest + LENGTH_UNIT));
         // The extent of the smallest batch is a power of two as well.
-        (room >> self.extent(LENGTH_UNIT).trailing_zeros()) * LENGTH_UNIT
+        (room >> self.in_units(2 * LENGTH_UNIT).trailing_zeros()) * LENGTH_UNIT
     }
 
     /// Returns the length of the end of a batch that an interrupted write of its last word can

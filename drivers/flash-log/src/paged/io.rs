@@ -171,9 +171,9 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     }
 
     /// Reads an array; `None` if it is unreadable.
-    pub(super) fn array<const N: usize>(&mut self, at: u32) -> Result<Option<[u8; N]>, M::Error> {
-        let read = self.get(at, N as u32).map(|bytes| bytes.first_chunk().copied());
-        Ok(self.torn(read)?.flatten())
+    pub(super) fn array<const N: usize>(&mut self, at: u32) -> Result<Option<&[u8; N]>, M::Error> {
+        let loaded = self.load(at, N as u32);
+        Ok(self.torn(loaded)?.and_then(|range| self.buffer.as_ref().get(range)?.first_chunk()))
     }
 
     /// Continues the checksum `sum` over a range; `None` if the range is unreadable.
@@ -209,7 +209,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         let (base, crc) = (self.format.base(number), self.format.crc);
         for at in [base, base + self.format.header()] {
             if let Some(bytes) = self.array::<HEADER>(at)?
-                && let Some(header) = PageHeader::decode(&bytes, crc)
+                && let Some(header) = PageHeader::decode(bytes, crc)
             {
                 return Ok(Some(header));
             }
@@ -222,7 +222,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         let (base, crc) = (self.format.base(number), self.format.crc);
         for at in [base, base + self.format.header()] {
             let bytes = self.array::<HEADER>(at)?;
-            if !bytes.is_some_and(|bytes| matches!(PageHeader::decode(&bytes, crc), Some(Ok(_)))) {
+            if !bytes.is_some_and(|bytes| matches!(PageHeader::decode(bytes, crc), Some(Ok(_)))) {
                 return Ok(false);
             }
         }

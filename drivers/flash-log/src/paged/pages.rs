@@ -266,10 +266,12 @@ impl<B: Buffers> Pages<B> {
 
     /// Returns the first page in this state after the newest page. So the pages take turns, and
     /// wear alike.
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(super) fn find(&self, state: PageState) -> Option<usize> {
-        if !self.has(state) {
-            return None;
-        }
+        if self.has(state) { self.search(state) } else { None }
+    }
+
+    fn search(&self, state: PageState) -> Option<usize> {
         let next = self.newest().map_or(0, |newest| newest + 1);
         (next..self.count).chain(0..next).find(|number| self.get(*number).is(state))
     }
@@ -291,6 +293,7 @@ impl<B: Buffers> Pages<B> {
     }
 
     /// Returns the number of pages that can be used and are not part of the log.
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(super) fn free(&self) -> usize {
         self.usable() - self.order().len()
     }
@@ -301,6 +304,7 @@ impl<B: Buffers> Pages<B> {
     }
 
     /// Returns the oldest live page.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn oldest(&self) -> Option<usize> {
         self.order().first().map(|number| usize::from(*number))
     }

@@ -251,7 +251,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
                 Kind::Vote => RecoveredRecord::Vote,
                 Kind::Reset => {
                     let index = self.io.array(found.at + HEADER as u32)?;
-                    let index = LogIndex(index.map_or(0, u64::from_le_bytes));
+                    let index = LogIndex(index.copied().map_or(0, u64::from_le_bytes));
                     RecoveredRecord::Reset(EntryId { term: Term(found.header.term), index })
                 }
                 kind if kind.is_entry() => RecoveredRecord::Entry(entry_index(&found.header, self.last.index)),

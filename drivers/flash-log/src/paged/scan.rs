@@ -122,7 +122,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             let at = scan.at;
             let batch_seed = format.batch_seed(scan.seed, at);
             let head = self.array(scan.base + at)?;
-            if let Some(header) = head.and_then(|head| scan.begins(&head, &format, batch_seed)) {
+            if let Some(header) = head.and_then(|head| scan.begins(head, &format, batch_seed)) {
                 return self.batch(scan, batch_seed, &header);
             }
             scan.at += unit;
@@ -168,7 +168,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             Some(sum) => self.sum(sum, tail, end - TRAILER)?,
             None => None,
         };
-        let sum = self.array(end - TRAILER)?.map(u32::from_le_bytes);
+        let sum = self.array(end - TRAILER)?.copied().map(u32::from_le_bytes);
         if whole.is_some() && whole == sum {
             return Ok(Scanned::Batch(*batch));
         }
@@ -227,8 +227,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             }
         }
         let at = cursor.at;
-        let bytes: Option<[u8; HEADER]> = self.array(at)?;
-        let header = bytes.and_then(|bytes| Header::decode(&bytes).ok());
+        let header = self.array::<HEADER>(at)?.and_then(|bytes| Header::decode(bytes).ok());
         let header = header.filter(|header| header.size() as u32 <= cursor.end - at);
         let header = header.ok_or_else(|| cursor.scan.entry_damage(at))?;
         cursor.at += header.size() as u32;

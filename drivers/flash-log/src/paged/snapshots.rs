@@ -170,8 +170,8 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             return Ok(None);
         }
         let base = self.format.slot(slot);
-        let bytes = self.array::<HEADER>(base)?;
-        let Some(header) = bytes.and_then(|bytes| SnapshotHeader::decode(&bytes, self.format.crc)) else {
+        let crc = self.format.crc;
+        let Some(header) = self.array::<HEADER>(base)?.and_then(|bytes| SnapshotHeader::decode(bytes, crc)) else {
             return Ok(None);
         };
         let length = header.snapshot.length;
