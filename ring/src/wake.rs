@@ -67,8 +67,6 @@ impl<C: WakerCell> Wake<C> {
     }
 
     /// Wakes the task that is waiting.
-    // Only the check before it is worth inlining.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn wake(&self) {
         // Clear `want` first. In the other order, a new request of the woken task could be lost.
         self.want.store(false, Relaxed);
