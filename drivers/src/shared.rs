@@ -187,7 +187,10 @@ impl<'a, P: Platform> Shared<'a, P> {
     /// Runs `access` under the lock. It must change nothing that a task watches; use
     /// [`step`](Self::step) for that.
     pub(crate) fn with<R>(&self, access: impl FnOnce(&mut State<'a>) -> R) -> R {
-        self.state.lock(|state| access(&mut state.borrow_mut()))
+        self.state.lock(|state| match state.try_borrow_mut() {
+            Ok(mut state) => access(&mut state),
+            Err(_) => unreachable!(),
+        })
     }
 
     /// Gives the core one input, then wakes the tasks and clients that it affects.
@@ -336,14 +339,17 @@ impl<'a, P: Platform> Shared<'a, P> {
 
     /// Wakes the tasks and clients that a step affects. Many steps affect none.
     #[cfg_attr(target_pointer_width = "64", inline)]
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     fn wake(&self, changes: Changes, effects: Option<Effects>) {
         if changes != Changes::default() {
             self.wake_changed(changes, effects);
+        } else {
+            // There are no effects without changes, but a chip would call a function to find that out.
+            core::mem::forget(effects);
         }
     }
 
-    #[cfg_attr(target_pointer_width = "64", inline(never))]
+    #[inline(never)]
     fn wake_changed(&self, changes: Changes, effects: Option<Effects>) {
         let snapshot = changes.has(Changes::SNAPSHOT) && self.snapshot_limit > 0;
         if snapshot {
@@ -404,8 +410,11 @@ impl<'a, P: Platform> Shared<'a, P> {
         }
     }
 
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     fn wake_space_waiters(&self, waiters: SpaceWaiters) {
-        self.wake_waiters(waiters.table);
+        if waiters.table != WakeSet::NONE {
+            self.wake_waiters(waiters.table);
+        }
         if waiters.stream {
             self.wakers.stream.notify();
         }

@@ -37,6 +37,7 @@ impl<M: RawMutex> Doorbell<M> {
     }
 
     /// Sets the flag and wakes the task. Call this after a step of the core.
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(crate) fn notify(&self) {
         // If it is set, the task will clear it before its own next step, which comes after this
         // one.

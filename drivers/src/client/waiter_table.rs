@@ -48,7 +48,7 @@ impl WaiterState {
     fn finish_if_awaits(
         &mut self,
         entry: EntryId,
-        request: Option<RequestKey>,
+        request: Option<&RequestKey>,
         outcome: Result<&Response, Lost>,
     ) -> bool {
         let is_awaited = match self {
@@ -177,9 +177,11 @@ impl<'a> WaiterTable<'a> {
 
     /// Returns the clients that wait for space in the log.
     pub(crate) fn space_waiters(&self) -> WakeSet {
-        if self.awaiting_space == 0 {
-            return WakeSet::NONE;
-        }
+        if self.awaiting_space == 0 { WakeSet::NONE } else { self.find_space_waiters() }
+    }
+
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
+    fn find_space_waiters(&self) -> WakeSet {
         let awaits_space = |slot: &usize| matches!(self.slots.get(*slot), Some(WaiterState::AwaitingSpace));
         WakeSet(self.used.filter(awaits_space).fold(0, |set, slot| set | 1 << slot))
     }
@@ -191,7 +193,7 @@ impl<'a> WaiterTable<'a> {
         request: Option<RequestKey>,
         outcome: Result<&Response, Lost>,
     ) -> WakeSet {
-        let finish = |slot: &mut WaiterState| slot.finish_if_awaits(entry, request, outcome);
+        let finish = |slot: &mut WaiterState| slot.finish_if_awaits(entry, request.as_ref(), outcome);
         // Several clients may wait for one request of a session.
         if !matches!(request, Some(RequestKey { kind: Kind::Session, .. }))
             && let Some(slot) = self.slots.get_mut(usize::from(self.next))
@@ -268,6 +270,13 @@ impl WakeSet {
         self.0 = if value { self.0 | bit.0 } else { self.0 & !bit.0 };
     }
 
+    /// Returns the first slot of a set that is not empty.
+    // Inlined, it takes a dozen instructions in ten places.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
+    const fn first(self) -> usize {
+        self.0.trailing_zeros() as usize
+    }
+
     /// Returns the last slot of the set.
     const fn last(self) -> Option<usize> {
         if self.0 == 0 { None } else { Some(63 - self.0.leading_zeros() as usize) }
@@ -284,7 +293,10 @@ impl Iterator for WakeSet {
     type Item = usize;
 
     fn next(&mut self) -> Option<usize> {
-        let slot = (self.0 != 0).then(|| self.0.trailing_zeros() as usize)?;
+        if self.0 == 0 {
+            return None;
+        }
+        let slot = self.first();
         self.0 &= self.0 - 1;
         Some(slot)
     }

@@ -35,14 +35,15 @@ impl State<'_> {
             | Changes::EVENT;
         let changes = self.raft.take_changes();
         if changes.has(AFFECTING) {
-            *effects = Some(self.find_affected(changes));
+            self.find_affected(changes, effects);
         }
         changes
     }
 
     #[cold]
-    fn find_affected(&mut self, changes: Changes) -> Effects {
-        let mut effects = Effects::default();
+    #[inline(never)]
+    fn find_affected(&mut self, changes: Changes, effects: &mut Option<Effects>) {
+        let effects = effects.insert(Effects::default());
         let deadline = self.raft.poll_timeout();
         effects.is_deadline_earlier =
             deadline.is_some_and(|deadline| self.ticker_deadline.is_none_or(|armed| deadline < armed));
@@ -69,15 +70,16 @@ impl State<'_> {
             effects.wakes_stream = true;
             effects.closed_stream = closed_stream;
         }
-        effects
     }
 
     /// Returns whether a client, a stream or a read may wait for applied entries.
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(crate) fn awaits_application(&self) -> bool {
         !self.waiter_table.is_unused() || self.has_stream() || self.read_target.is_set()
     }
 
     /// Returns the clients that wait for space in the log.
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(super) fn take_space_waiters(&mut self) -> SpaceWaiters {
         let session_waits = core::mem::replace(&mut self.session_awaits_space, false);
         let sessions = if session_waits { self.waiter_table.session_waiters() } else { WakeSet::default() };
@@ -85,6 +87,7 @@ impl State<'_> {
     }
 
     /// Wakes the reads if one of them waited for the application to reach `index`.
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(super) fn wake_reads(&mut self, index: LogIndex) -> DeferredWake {
         if self.read_target.take_reached(index) { self.waiter_list.wake_all() } else { DeferredWake::default() }
     }
