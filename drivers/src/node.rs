@@ -106,9 +106,9 @@ impl<'a, P: Platform> Node<'a, P> {
             let appended = unsent.map_or(Poll::Ready(Ok(())), |command| self.poll_propose(cx, command, &mut waiter));
             let outcome = match ready!(appended) {
                 Ok(()) => {
-                    unsent = None;
+                    let is_new = unsent.take().is_some();
                     let Some(waiter) = &waiter else { return Poll::Pending };
-                    ready!(waiter.poll_outcome(cx)).map_err(ProposeError::Lost)
+                    ready!(waiter.poll_outcome(cx, is_new)).map_err(ProposeError::Lost)
                 }
                 Err(refused) => Err(ProposeError::Refused(refused)),
             };
@@ -395,7 +395,7 @@ impl<P: Platform> Future for Proposal<'_, P> {
     type Output = Result<Response, Lost>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        self.waiter.poll_outcome(cx)
+        self.waiter.poll_outcome(cx, true)
     }
 }
 
@@ -412,10 +412,20 @@ impl<P: Platform> Waiter<'_, P> {
         }
     }
 
+    /// Returns the outcome, if there is one. Set `registers` if there is probably none yet; the
+    /// waker is then registered before the first check.
     #[cfg_attr(target_pointer_width = "64", inline)]
-    fn poll_outcome(&self, cx: &Context<'_>) -> Poll<Result<Response, Lost>> {
-        self.register(cx);
-        self.shared.with(|state| state.waiter_table.outcome(self.slot)).map_or(Poll::Pending, Poll::Ready)
+    fn poll_outcome(&self, cx: &Context<'_>, mut registers: bool) -> Poll<Result<Response, Lost>> {
+        loop {
+            if registers {
+                self.register(cx);
+            }
+            match self.shared.with(|state| state.waiter_table.outcome(self.slot)) {
+                Some(outcome) => return Poll::Ready(outcome),
+                None if registers => return Poll::Pending,
+                None => registers = true,
+            }
+        }
     }
 }
 

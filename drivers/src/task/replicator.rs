@@ -1,8 +1,9 @@
 //! The task that sends messages to one peer. It copies entries from the ring or the store.
 
 use core::fmt;
-use core::future::pending;
+use core::future::{pending, poll_fn};
 use core::sync::atomic::Ordering;
+use core::task::Poll;
 
 use embassy_futures::yield_now;
 use quoring_core::wire::CHUNK_HEADER;
@@ -125,15 +126,18 @@ impl<'a, P: Platform> Replicator<'a, P> {
     }
 
     /// Lets the other tasks run until one of them has appended an entry, but only for a moment.
-    async fn await_next_entry(&self) {
-        let accepted = self.shared.ring.accepted();
-        for _ in 0..COMMIT_ROUNDS {
-            yield_now().await;
+    fn await_next_entry(&self) -> impl Future<Output = ()> {
+        let ring = &self.shared.ring;
+        let (accepted, mut rounds) = (ring.accepted(), 0);
+        poll_fn(move |cx| {
             // Send a new entry at once: the log writer may block the thread next.
-            if self.shared.ring.accepted() != accepted {
-                break;
+            if rounds > 0 && (rounds == COMMIT_ROUNDS || ring.accepted() != accepted) {
+                return Poll::Ready(());
             }
-        }
+            rounds += 1;
+            cx.waker().wake_by_ref();
+            Poll::Pending
+        })
     }
 
     /// Counts a frame that the link refused, for
