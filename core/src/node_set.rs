@@ -118,9 +118,17 @@ impl NodeSet {
     }
 
     /// Returns whether these nodes include a majority of `voters`.
-    #[cfg_attr(target_pointer_width = "32", inline(never))] // See `len`.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn is_quorum_of(self, voters: Self) -> bool {
-        self.intersection(voters).len() * 2 > voters.len()
+        if cfg!(target_pointer_width = "64") {
+            return self.intersection(voters).len() * 2 > voters.len();
+        }
+        // Without an instruction that counts bits, it is faster to remove pairs of opposite votes.
+        let (mut yes, mut no) = (voters.0 & self.0, voters.0 & !self.0);
+        while yes != 0 && no != 0 {
+            (yes, no) = (yes & (yes - 1), no & (no - 1));
+        }
+        yes != 0
     }
 }
 

@@ -54,7 +54,16 @@ impl InFlight {
         let gap = next.0.wrapping_sub(received.0);
         while let Some(append) = self.appends.first().filter(|append| append.distance(next) >= gap) {
             self.bytes = self.bytes.saturating_sub(append.bytes);
+            self.remove_first();
+        }
+    }
+
+    fn remove_first(&mut self) {
+        if cfg!(target_pointer_width = "64") {
             self.appends.remove(0);
+        } else if let Some(last) = self.appends.pop() {
+            // Few appends are in flight here, and a call of `memmove` takes 50 instructions.
+            self.appends.iter_mut().rev().fold(last, |later, append| core::mem::replace(append, later));
         }
     }
 

@@ -297,7 +297,7 @@ impl Progress {
     /// Returns whether the peer misses entries, or a commit index that it may have.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn is_behind(&self, last: LogIndex, committed: LogIndex) -> bool {
-        self.next <= last || self.commit_for(committed) > self.commit_sent
+        self.next <= last || committed > self.commit_sent && self.commit_limit > self.commit_sent
     }
 
     /// Returns the commit index to send: at most what the peer is known to have.
