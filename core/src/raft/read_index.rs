@@ -162,6 +162,7 @@ impl Raft<'_> {
     }
 
     /// Gives up the lease. Call it before anything is sent that lets another node lead.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn end_lease(&mut self) {
         // A timer of this node may drive an output until then. So it elects no other node, except
         // for the successor in a transfer, which waits.

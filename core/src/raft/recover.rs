@@ -108,6 +108,7 @@ impl Raft<'_> {
     }
 
     /// Takes another number for the recovery request, and forgets the responses to earlier ones.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn new_recovery_request(&mut self, now: Instant, is_second: bool) {
         // Responses to a request from before the restart must not count. Bit 0 distinguishes the
         // two requests of a start.
@@ -149,7 +150,7 @@ impl Raft<'_> {
     }
 
     /// Returns the recovery request, the response, or the message about a duplicate id.
-    #[inline(never)]
+    #[cfg_attr(target_pointer_width = "64", inline(never))]
     pub(super) fn poll_recover(&mut self, to: NodeId) -> Option<Message<'static>> {
         let is_request = self.take_pending(to, Pending::RECOVER);
         #[cfg(feature = "witness")]

@@ -31,7 +31,7 @@ impl Raft<'_> {
 
     /// Handles the passage of time. Does nothing before the deadline, so it may be called at any
     /// time.
-    #[inline(never)]
+    #[cfg_attr(target_pointer_width = "64", inline(never))]
     pub fn handle_timeout(&mut self, now: Instant) {
         self.retry_snapshot(now);
         #[cfg(feature = "time")]
@@ -111,6 +111,7 @@ impl Raft<'_> {
 
     /// Returns when this node asks for votes. It must not do so while a leader may rely on its
     /// promise to elect no other.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn election_deadline(&self) -> Instant {
         (self.state.timers.heard_at + self.state.timers.timeout).max(self.state.vote_lockout)
     }
