@@ -187,9 +187,10 @@ impl<'a, P: Platform> Shared<'a, P> {
     /// Runs `access` under the lock. It must change nothing that a task watches; use
     /// [`step`](Self::step) for that.
     pub(crate) fn with<R>(&self, access: impl FnOnce(&mut State<'a>) -> R) -> R {
+        // `borrow_mut` would be a call in a build for size.
         self.state.lock(|state| match state.try_borrow_mut() {
             Ok(mut state) => access(&mut state),
-            Err(_) => unreachable!(),
+            Err(_) => panic!("the node was called under its own lock"),
         })
     }
 
@@ -344,7 +345,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         if changes != Changes::default() {
             self.wake_changed(changes, effects);
         } else {
-            // There are no effects without changes, but a chip would call a function to find that out.
+            // It is `None` without changes, but a chip would call a function to drop it.
             core::mem::forget(effects);
         }
     }

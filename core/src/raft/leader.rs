@@ -216,7 +216,7 @@ impl Raft<'_> {
         self.is_quorum(|peer| peer.matched >= index, self.state.durable >= index)
     }
 
-    /// Returns the last entry up to `index` that a quorum has, or the commit index if there is none.
+    /// Returns the last entry up to `index` that a quorum has, or else the commit index.
     #[cold]
     fn last_on_quorum(&self, index: LogIndex) -> LogIndex {
         if self.is_on_quorum(index) {
