@@ -8,11 +8,12 @@ pub(crate) use core::sync::atomic::{AtomicBool, AtomicU32, Ordering, fence as pl
 #[cfg(loom)]
 pub(crate) use loom::sync::atomic::{AtomicBool, AtomicU32, Ordering, fence as plain_fence};
 
-/// A word of the arena. Readers on other threads copy it while the writer overwrites it.
+// A word of the arena is atomic, because readers on other threads copy it while the writer
+// overwrites it.
 #[cfg(not(any(loom, quoring_one_thread)))]
-pub(crate) type Word = core::sync::atomic::AtomicUsize;
+pub(crate) use core::sync::atomic::AtomicUsize as Word;
 #[cfg(loom)]
-pub(crate) type Word = loom::sync::atomic::AtomicUsize;
+pub(crate) use loom::sync::atomic::AtomicUsize as Word;
 
 /// A word of the arena that the compiler may copy together with others. It is not `Sync`, so the
 /// compiler also keeps all handles of the ring on one thread.

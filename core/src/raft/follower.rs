@@ -210,8 +210,12 @@ impl Raft<'_> {
                     remaining.prev_term,
                 ) {
                     RecordMatch::Same => self.state.following.matched = index,
-                    RecordMatch::Conflict if self.replace_tail(&record, index) => {}
-                    RecordMatch::Conflict => return None,
+                    RecordMatch::Conflict => {
+                        if let Err(error) = self.replace_tail(&record, index) {
+                            self.reject_entries(error);
+                            return None;
+                        }
+                    }
                     RecordMatch::Unknown => return Some(Interruption::NeedsFingerprint(index)),
                     RecordMatch::CommittedConflict => return Some(Interruption::CommittedConflict(index)),
                     RecordMatch::Invalid => {
@@ -250,26 +254,22 @@ impl Raft<'_> {
         }
     }
 
-    /// Replaces a conflicting tail with the leader's record. Returns whether it fitted.
-    fn replace_tail(&mut self, record: &Record<'_>, index: LogIndex) -> bool {
+    /// Replaces a conflicting tail with the leader's record.
+    fn replace_tail(&mut self, record: &Record<'_>, index: LogIndex) -> Result<(), AppendError> {
         // The term must be written before entries of that term.
         if self.state.hard_state_write == WriteState::Pending || !self.fits_in_store(record.bytes) {
-            return self.reject_entries(AppendError::Full);
+            return Err(AppendError::Full);
         }
-        match self.ring.append_record(record, index.0) {
-            Ok(_) => {
-                self.state.changes.add(Changes::ACCEPTED);
-                self.state.terms.append(index, Term(record.header.term));
-                if CAN_CHANGE {
-                    self.replace_configurations(record.bytes, index);
-                }
-                self.state.durable = self.state.durable.min(index.previous());
-                self.state.following.matched = index;
-                self.report(Event::LogTruncated { from: index });
-                true
-            }
-            Err(error) => self.reject_entries(error),
+        self.ring.append_record(record, index.0)?;
+        self.state.changes.add(Changes::ACCEPTED);
+        self.state.terms.append(index, Term(record.header.term));
+        if CAN_CHANGE {
+            self.replace_configurations(record.bytes, index);
         }
+        self.state.durable = self.state.durable.min(index.previous());
+        self.state.following.matched = index;
+        self.report(Event::LogTruncated { from: index });
+        Ok(())
     }
 
     /// Appends the records that follow the last entry, as far as they are valid and fit. A record
@@ -297,10 +297,7 @@ impl Raft<'_> {
             let span = match accepted {
                 Ok(span) => span,
                 Err(_) if is_invalid => return count(&mut self.refusals.invalid),
-                Err(error) => {
-                    self.reject_entries(error);
-                    return;
-                }
+                Err(error) => return self.reject_entries(error),
             };
             self.state.changes.add(Changes::ACCEPTED);
             let (appended, others) = rest.split_at_checked(span.bytes).expected().unwrap_or((rest, &[]));
@@ -335,14 +332,13 @@ impl Raft<'_> {
     }
 
     /// Counts entries that were not appended, and schedules a response that tells the leader how
-    /// far the log got. Always returns `false`.
+    /// far the log got.
     #[cold]
     #[inline(never)]
-    fn reject_entries(&mut self, error: AppendError) -> bool {
+    fn reject_entries(&mut self, error: AppendError) {
         let is_full = error == AppendError::Full;
         count(if is_full { &mut self.refusals.ring_full } else { &mut self.refusals.record });
         self.state.following.must_respond |= is_full;
-        false
     }
 
     /// Advances the commit index, at most to the last entry that is known to match the leader's.

@@ -135,7 +135,7 @@ impl Raft<'_> {
 }
 
 impl Progress {
-    /// Returns whether the peer follows, takes frames of any length, and is due nothing but entries.
+    /// Returns whether the peer follows, takes frames of any length, and needs only entries.
     fn is_steady(&self) -> bool {
         self.mode == ReplicationMode::Replicate && self.pending == Pending::NONE && self.frame_reduction < 2
     }

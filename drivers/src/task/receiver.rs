@@ -102,7 +102,6 @@ impl<'a, P: Platform> Receiver<'a, P> {
 }
 
 /// Reads an entry that the core must compare with a frame.
-
 async fn look_up_fingerprint<P: Platform>(shared: &Shared<'_, P>, index: LogIndex) -> Result<(), Halt> {
     let fingerprint = read_fingerprint(&mut *shared.use_store(&shared.wakers.receiver).await, index).await;
     match fingerprint {

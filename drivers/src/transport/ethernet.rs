@@ -8,7 +8,7 @@ mod senders;
 use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
-use core::task::Poll;
+use core::task::{Context, Poll};
 
 use embassy_net_driver::{Driver, HardwareAddress};
 use embassy_sync::blocking_mutex::Mutex;
@@ -119,17 +119,7 @@ impl<M: RawMutex, D: Driver> Transport for Ethernet<M, D> {
     // Cancel-safe: the driver keeps the packet.
     fn receive(&self, buffer: &mut [u8]) -> impl Future<Output = Result<usize, Error>> {
         let mut guard = ReceiverGuard { ethernet: self, is_waiting: false };
-        poll_fn(move |cx| {
-            let received = guard.ethernet.with(|port, deferred| port.receive(cx, buffer, deferred));
-            guard.is_waiting = received == Some(Poll::Pending);
-            match received {
-                Some(Poll::Ready(Some(len))) => return Poll::Ready(Ok(len)),
-                Some(Poll::Pending) => {}
-                // A link that always has another packet must not starve the other tasks.
-                Some(Poll::Ready(None)) | None => cx.waker().wake_by_ref(),
-            }
-            Poll::Pending
-        })
+        poll_fn(move |cx| guard.poll(cx, buffer).map(Ok))
     }
 }
 
@@ -161,10 +151,33 @@ struct ReceiverGuard<'e, M: RawMutex, D> {
     is_waiting: bool,
 }
 
+impl<M: RawMutex, D: Driver> ReceiverGuard<'_, M, D> {
+    /// Receives a frame into `buffer`, and returns its length.
+    fn poll(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<usize> {
+        let received = self.ethernet.with(|port, deferred| port.receive(cx, buffer, deferred));
+        self.is_waiting = received == Some(Poll::Pending);
+        match received {
+            Some(Poll::Ready(Some(len))) => return Poll::Ready(len),
+            Some(Poll::Pending) => {}
+            // A link that always has another packet must not starve the other tasks.
+            Some(Poll::Ready(None)) | None => cx.waker().wake_by_ref(),
+        }
+        Poll::Pending
+    }
+}
+
+impl<M: RawMutex, D> ReceiverGuard<'_, M, D> {
+    #[cold]
+    #[inline(never)]
+    fn leave(&self) {
+        self.ethernet.with(|port, deferred| port.receiver_left(deferred));
+    }
+}
+
 impl<M: RawMutex, D> Drop for ReceiverGuard<'_, M, D> {
     fn drop(&mut self) {
         if self.is_waiting {
-            self.ethernet.with(|port, deferred| port.receiver_left(deferred));
+            self.leave();
         }
     }
 }

@@ -119,8 +119,8 @@ impl Cluster {
         }
     }
 
-    /// Builds the next frame, or takes the last one with entries from the ring if the peer can share
-    /// it.
+    /// Builds the next frame, or takes the last one with entries from the ring if the peer can
+    /// share it.
     fn next_frame(&mut self, id: NodeId, peer: NodeId, last: &mut Option<(RingBatch, Vec<u8>)>) -> Option<Built> {
         let Settings { frame: size, shares_appends, .. } = self.settings;
         let (now, node) = (self.clock(id), self.node(id));
