@@ -139,21 +139,22 @@ impl<'a> Cluster<'a> {
     /// # Panics
     /// The nodes have not applied the same commands.
     pub fn replicate(&mut self, entries: u64, load: Load, command: &[u8]) {
-        let first = self.nodes[0].applier.applied();
-        let mut proposed = 0;
-        while self.nodes[0].applier.applied() - first < entries {
-            let outstanding = first + proposed - self.nodes[0].applier.applied();
-            let count = load.in_flight().min(entries - proposed + outstanding) - outstanding;
+        let mut proposed = self.nodes[0].applier.applied();
+        let last = proposed + entries;
+        while let applied = self.nodes[0].applier.applied()
+            && applied < last
+        {
+            let count = last.min(applied + load.in_flight()) - proposed;
             if load != Load::Batch {
                 (0..count).for_each(|_| self.propose(command));
                 proposed += count;
-            } else if outstanding == 0 {
+            } else if applied == proposed {
                 self.propose_all(&[command; Load::Batch.in_flight() as usize][..count as usize]);
                 proposed += count;
             }
             self.round();
         }
-        let expected = (first + entries, self.nodes[0].sum);
+        let expected = (last, self.nodes[0].sum);
         let agree = |node: &BenchNode<'_>| (node.applier.applied(), node.sum) == expected;
         for _ in 0..SETTLE_ROUNDS {
             if self.nodes.iter().all(agree) {

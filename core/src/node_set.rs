@@ -123,7 +123,12 @@ impl NodeSet {
         if cfg!(target_pointer_width = "64") {
             return self.intersection(voters).len() * 2 > voters.len();
         }
-        // Without an instruction that counts bits, it is faster to remove pairs of opposite votes.
+        self.outvotes_others(voters)
+    }
+
+    /// Like `is_quorum_of`, but removes pairs of opposite votes. That is faster on a chip without
+    /// an instruction that counts bits.
+    const fn outvotes_others(self, voters: Self) -> bool {
         let (mut yes, mut no) = (voters.0 & self.0, voters.0 & !self.0);
         while yes != 0 && no != 0 {
             (yes, no) = (yes & (yes - 1), no & (no - 1));
@@ -182,5 +187,14 @@ mod tests {
         assert!(!NodeSet::from_bits(0xFF03).is_quorum_of(voters));
         assert!(!NodeSet::EMPTY.is_quorum_of(NodeSet::EMPTY));
         assert_eq!(NodeSet::first(32), NodeSet::first(99));
+    }
+
+    #[test]
+    fn chips_find_the_same_quorums_as_hosts() {
+        let sets = || (0..64).chain([u32::MAX, u32::MAX << 16, u32::MAX << 15]).map(NodeSet);
+        for (nodes, voters) in sets().flat_map(|nodes| sets().map(move |voters| (nodes, voters))) {
+            let is_majority = nodes.intersection(voters).len() * 2 > voters.len();
+            assert_eq!(nodes.outvotes_others(voters), is_majority, "{nodes:?} of {voters:?}");
+        }
     }
 }

@@ -311,7 +311,7 @@ impl<'r> Writer<'r> {
         {
             return Some(Span { start, count: (self.last - first) as u32 + 1, bytes });
         }
-        if !IS_HOST && first == last {
+        if first == last {
             let (_, bytes) = self.ring.arena.index_and_size(start);
             return Some(if bytes <= limit {
                 Span { start, count: 1, bytes }

@@ -59,10 +59,8 @@ impl InFlight {
     }
 
     fn remove_first(&mut self) {
-        if cfg!(target_pointer_width = "64") {
-            self.appends.remove(0);
-        } else if let Some(last) = self.appends.pop() {
-            // Few appends are in flight here, and a call of `memmove` takes 50 instructions.
+        if let Some(last) = self.appends.pop() {
+            // Few appends are in flight, and a call of `memmove` takes 50 instructions on a chip.
             self.appends.iter_mut().rev().fold(last, |later, append| core::mem::replace(append, later));
         }
     }

@@ -1,13 +1,12 @@
 //! Allocation of space for records.
 
 use super::{AppendError, Writer};
-use crate::arena::Blocks;
 use crate::position::{Position, UNIT};
 use crate::record::{HEADER, Header, Kind};
 use crate::ring::IS_HOST;
 use crate::sync::{Ordering::Relaxed, Ordering::Release, Step, fence};
 
-impl<'r> Writer<'r> {
+impl Writer<'_> {
     /// Returns the size in bytes of the largest record, padding included, that can be appended now
     /// as the next entry.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
@@ -37,7 +36,7 @@ impl<'r> Writer<'r> {
     /// Returns whether the next `count` entries have free slots. If the last one has, all have,
     /// because the other slots belong to older records.
     #[cfg_attr(target_pointer_width = "64", cold)]
-    fn has_slots(&self, count: usize) -> bool {
+    pub(super) fn has_slots(&self, count: usize) -> bool {
         count == 0 || count <= self.slots() && self.slot_is_durable(self.last.wrapping_add(count as u64))
     }
 
@@ -65,22 +64,6 @@ impl<'r> Writer<'r> {
         // length after it.
         let is_durable = |owner: Position| owner.since(self.flushed()) >= self.ring.arena.units();
         self.ring.find(index, Relaxed).is_none_or(is_durable)
-    }
-
-    /// Takes space for `bytes` more bytes in one piece, and for `count` entries in them. Returns
-    /// `None` if there is none.
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(super) fn take_in_place(&mut self, bytes: usize, count: usize) -> Option<Blocks<'r>> {
-        let blocks = self.ring.arena.blocks(self.accepted, bytes)?;
-        let end = self.accepted.advanced((bytes / UNIT) as u32);
-        let unflushed = end.since(self.flushed());
-        // No record is smaller than a header, so these units cannot take more slots.
-        let has_slots = IS_HOST && unflushed as usize / (HEADER / UNIT) <= self.slots();
-        if unflushed > self.ring.arena.units() || !has_slots && !self.has_slots(count) {
-            return None;
-        }
-        self.reclaim(end);
-        Some(blocks)
     }
 
     /// Allocates `size` bytes in one piece.

@@ -1,12 +1,14 @@
 //! Appends of several entries in one piece. Space is checked and watermarks move once for all.
 
 use super::{AppendError, Span, Writer};
+use crate::arena::Blocks;
 use crate::expected::Expected;
 use crate::position::{ALIGN, Position, UNIT};
 use crate::record::{HEADER, Header, Kind};
+use crate::ring::IS_HOST;
 use crate::sync::Ordering::Release;
 
-impl Writer<'_> {
+impl<'r> Writer<'r> {
     /// Encodes and appends `count` entries after the last one, if there is space for all of them in
     /// one piece. Returns whether there is; if not, append them one by one.
     ///
@@ -127,6 +129,22 @@ impl Writer<'_> {
         }
         self.publish_span(last, start_of(rest));
         rest.len()
+    }
+
+    /// Takes space for `bytes` more bytes in one piece, and for `count` entries in them. Returns
+    /// `None` if there is none.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    fn take_in_place(&mut self, bytes: usize, count: usize) -> Option<Blocks<'r>> {
+        let blocks = self.ring.arena.blocks(self.accepted, bytes)?;
+        let end = self.accepted.advanced((bytes / UNIT) as u32);
+        let unflushed = end.since(self.flushed());
+        // No record is smaller than a header, so these units cannot take more slots.
+        let has_slots = IS_HOST && unflushed as usize / (HEADER / UNIT) <= self.slots();
+        if unflushed > self.ring.arena.units() || !has_slots && !self.has_slots(count) {
+            return None;
+        }
+        self.reclaim(end);
+        Some(blocks)
     }
 
     /// Publishes the entries up to `last`, which ends at `end`.
