@@ -300,11 +300,12 @@ fn a_full_map_refuses_values_and_can_be_saved_and_restored() {
     let client = &mut clients[0];
     assert_eq!(client.execute("delete 0.0"), "deleted");
     assert_eq!(client.execute("add 0.0 1"), "1");
-    (2..=1000).for_each(|number| assert_eq!(client.execute("add 0.0 1"), number.to_string()));
+    // More entries than there are between two snapshots.
+    (2..=4200).for_each(|number| assert_eq!(client.execute("add 0.0 1"), number.to_string()));
     (0..3).for_each(|node| cluster.kill(node));
     (0..3).for_each(|node| cluster.start_node(node));
     for node in 0..3 {
-        assert_eq!(cluster.ask(node, "get 0.0"), "ok value 1000");
+        assert_eq!(cluster.ask(node, "get 0.0"), "ok value 4200");
         for (writer, count) in filled.iter().enumerate() {
             let read = [1, count - 1, *count].map(|number| cluster.ask(node, &format!("get {writer}.{number}")));
             assert!(read[0].len() > 512 && read[0] == read[1] && read[2] == "ok not found", "{read:?}");

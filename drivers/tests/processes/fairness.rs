@@ -16,7 +16,7 @@ fn term(cluster: &Cluster, node: usize) -> String {
 /// The map is almost full, and a snapshot of it is saved meanwhile.
 #[test]
 fn rude_clients_stop_neither_the_heartbeats_nor_other_clients() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_with_small_logs();
     let leader = cluster.leader();
     let session = cluster.ask(leader, "open").replace("ok ", "");
     let mut link = cluster.link(leader);

@@ -59,12 +59,13 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     let event_loop = EventLoop::new().map_err(|error| format!("node {id} cannot start: {error}"))?;
     let (clients, udp) = open_sockets(&event_loop, &options)?;
     let ClusterKey { cluster, secret, other } = open_key(&options)?;
-    let store = open_log(&options, cluster)?;
+    let (store, size) = open_log(&options, cluster)?;
     let voters = NodeSet::first(options.addresses.len() as u32);
     let config = Config {
         election_timeout: timeout,
         heartbeat_interval: quoring::Duration(timeout.0 / 10),
-        snapshot_after: 400,
+        // As rarely as the log allows, because a snapshot takes several syncs.
+        snapshot_after: (size.page * u32::from(size.log_pages) / 256).max(400),
         ..Config::new(id, cluster, voters)
     };
     let transport = Sealed::new(UdpLink(udp), event_loop.clock(), &config, SipMac, secret)?;

@@ -63,8 +63,8 @@ pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, String> {
     ClusterKey::read(key)
 }
 
-/// Opens the log, or creates it.
-pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<FileLog<FRAME>, String> {
+/// Opens the log, or creates it. Returns it with its size.
+pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(FileLog<FRAME>, FileSize), String> {
     let open = if options.existing { FileLog::open_existing } else { FileLog::open };
     with_any_size(|size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
         Error::WrongOwner { owner, .. } => explain_owner(options, cluster, owner),
@@ -74,12 +74,12 @@ pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<File
     })
 }
 
-/// Opens a log with the size for new ones, or else with the size of earlier versions of this program.
-fn with_any_size(open: impl Fn(FileSize) -> Result<FileLog<FRAME>, Error>) -> Result<FileLog<FRAME>, Error> {
+/// Opens a log with the size for new ones, or else with that of version 0.1.0.
+fn with_any_size<L>(open: impl Fn(FileSize) -> Result<L, Error>) -> Result<(L, FileSize), Error> {
     const EARLIER: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_pages: 130 };
     match open(SIZE) {
-        Err(Error::WrongSize { found: EARLIER, .. }) => open(EARLIER),
-        opened => opened,
+        Err(Error::WrongSize { found: EARLIER, .. }) => Ok((open(EARLIER)?, EARLIER)),
+        opened => Ok((opened?, SIZE)),
     }
 }
 
@@ -116,8 +116,8 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
 
 /// Returns whether a log is readable, and has neither entries nor a snapshot nor a term.
 fn is_unused(folder: &Path, owner: Owner) -> bool {
-    let log = with_any_size(|size| FileLog::open_existing(folder, owner.cluster, owner.node, size));
-    let Ok(mut log) = log else { return false };
+    let log = with_any_size(|size| FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, size));
+    let Ok((mut log, _)) = log else { return false };
     let mut recovery = Recovery::new(owner.cluster, DEFAULT_CRC32C);
     block_on(log.recover(&mut recovery)).is_ok()
         && recovery
