@@ -53,9 +53,9 @@ fn commands_beyond_the_limit_of_a_node_without_a_majority_are_told_to_retry() {
     (1..3).for_each(|node| cluster.kill(node));
     let line = format!("in {session} 1 put color green");
     let ask = || cluster.link(0).ask(&line).unwrap();
-    // On a slow machine, the first commands may end before the last ones begin.
+    // 64 commands can wait. On a slow machine, the first ones may end before the last ones begin.
     await_some("eight refusals", || {
-        let replies = thread::scope(|scope| [0; 40].map(|_| scope.spawn(ask)).map(|client| client.join().unwrap()));
+        let replies = thread::scope(|scope| [0; 72].map(|_| scope.spawn(ask)).map(|client| client.join().unwrap()));
         assert!(replies.iter().all(|reply| reply.starts_with("retry ")), "{replies:?}");
         let refusal = quoring::Refused::TooManyPending.to_string();
         (replies.iter().filter(|reply| reply.contains(&refusal)).count() == 8).then_some(())
