@@ -108,7 +108,7 @@ impl<'r> Writer<'r> {
     /// plenty of space. Stops at any other record, and at a damaged one. Returns the number of
     /// bytes that it has not appended; pass those to [`append_span`](Self::append_span).
     ///
-    /// It takes half the instructions of that function.
+    /// It takes fewer instructions than that function.
     #[inline(never)]
     pub fn append_commands(&mut self, records: &[u8], term: u32) -> usize {
         if records.len() > self.capacity() / 2 || !records.len().is_multiple_of(ALIGN) {
