@@ -111,10 +111,9 @@ impl<'a, P: Platform, const PEERS: usize> Runner<'a, P, PEERS> {
 
     /// Returns the tasks one by one.
     ///
-    /// Use this on a host whose disk is slow: run the log writer on its own thread, so that the
-    /// node can send and receive during a write. Run all other tasks on one thread. With a fast
-    /// disk, [`run`](Self::run) is faster, because waking another thread takes longer than the
-    /// write.
+    /// Use this if the store blocks for long: run the log writer on its own thread, so that the
+    /// node can send and receive during a write. Run all other tasks on one thread. A log in a file
+    /// needs only `FileLog::with_sync_thread`.
     pub fn split(self) -> Tasks<'a, P, PEERS> {
         self.tasks
     }

@@ -5,6 +5,7 @@ mod folder;
 mod header;
 mod medium;
 mod named;
+mod sync_thread;
 #[cfg(test)]
 mod tests;
 
@@ -54,7 +55,7 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 ///
 /// # Blocking writes
 /// An append is one write and one `fdatasync`, and a few more when a page is full. They **block the
-/// thread**. If the disk is slow, give the log writer a thread of its own with `Runner::split`.
+/// thread**, unless you use [`with_sync_thread`](Self::with_sync_thread).
 ///
 /// If the log is lost or damaged, start the node with an empty folder. It recovers from the other
 /// nodes before it votes.
@@ -138,6 +139,19 @@ impl<const MAX_RECORD: usize> FileLog<MAX_RECORD> {
         size: FileSize,
     ) -> Result<Self, Error> {
         Self::open_as(folder.as_ref(), FileHeader { owner: Owner { cluster, node }, size }, true)
+    }
+
+    /// Starts a thread for the syncs of this log, so that the node can work while the disk does.
+    ///
+    /// The log calls `is_wanted` before each sync, and syncs by itself if the result is `false`.
+    /// That saves two wake-ups. Use `|| true` if the disk is slow; otherwise return whether several
+    /// clients are waiting.
+    ///
+    /// # Errors
+    /// The process cannot start another thread or open another file.
+    pub fn with_sync_thread(mut self, is_wanted: fn() -> bool) -> Result<Self, Error> {
+        self.log.medium_mut().start_sync_thread(is_wanted)?;
+        Ok(self)
     }
 
     fn open_as(folder: &Path, header: FileHeader, existing: bool) -> Result<Self, Error> {

@@ -23,8 +23,9 @@ impl Client {
         let mut clients = Vec::<Self>::new();
         for number in 0..count {
             let mut connection = match clients.first().map(|client| &client.connection) {
-                // As with etcd's own library, all clients share a connection, which is faster.
-                Some(Connection::Grpc(channel)) => Connection::Grpc(channel.clone()),
+                Some(Connection::Grpc(channel)) if store == Store::EtcdOneConnection => {
+                    Connection::Grpc(channel.clone())
+                }
                 _ => Connection::open(store, address).await?,
             };
             let session = if store == Store::KeyValue { connection.line("open").await? } else { String::new() };
@@ -70,7 +71,7 @@ impl Connection {
         socket.set_nodelay(true)?;
         Ok(match store {
             Store::KeyValue => Self::Lines(BufReader::new(socket)),
-            Store::Etcd => Self::Grpc(Channel::open(socket).await?),
+            Store::Etcd | Store::EtcdOneConnection => Self::Grpc(Channel::open(socket).await?),
             Store::Openraft => Self::Http(BufReader::new(socket)),
         })
     }

@@ -48,6 +48,7 @@ fn main() -> Result<()> {
             _ => bail!(USAGE),
         }
     }
+    stores.insert(2, (Store::EtcdOneConnection, stores[1].1.clone()));
     let titles = stores.iter().map(|(store, program)| store.title(program)).collect::<Result<Vec<_>>>()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut runs = vec![Vec::new(); stores.len()];
@@ -60,7 +61,7 @@ fn main() -> Result<()> {
             runs[at].push(figures);
         }
     }
-    let ratios = titles[1..].iter().map(|title| format!("`key_value` ÷ {title}"));
+    let ratios = titles[1..].iter().map(|title| format!("÷ {title}"));
     let mut rows = vec![row("", titles.iter().cloned().chain(ratios))];
     for (at, name) in FIGURES.iter().enumerate() {
         let medians = runs.iter().map(|runs| quantile(runs.iter().map(|run| run[at]), 0.5));

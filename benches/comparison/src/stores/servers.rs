@@ -15,6 +15,8 @@ use crate::client::Connection;
 pub(crate) enum Store {
     KeyValue,
     Etcd,
+    /// etcd, whose clients all use one connection. That saves it many system calls.
+    EtcdOneConnection,
     /// The example `raft-kv-memstore`. Its timeouts are constants in its source.
     Openraft,
 }
@@ -25,6 +27,7 @@ impl Store {
         Ok(match self {
             Self::KeyValue => "`key_value`".into(),
             Self::Etcd => String::from_utf8(version()?.stdout)?.replace(" Version:", "").lines().take(1).collect(),
+            Self::EtcdOneConnection => "etcd, one connection".into(),
             Self::Openraft => "openraft (no disk)".into(),
         })
     }
@@ -36,7 +39,7 @@ impl Store {
             Self::KeyValue => {
                 format!("--id {id} --dir {id} --key key --timeout 1000 --peers {}", list(clients, |_, at| at))
             }
-            Self::Etcd => format!(
+            Self::Etcd | Self::EtcdOneConnection => format!(
                 "--name {id} --data-dir {id} --heartbeat-interval 100 --election-timeout 1000 \
                  --listen-client-urls http://{client} --advertise-client-urls http://{client} \
                  --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer} --initial-cluster {}",

@@ -60,6 +60,7 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     let (clients, udp) = open_sockets(&event_loop, &options)?;
     let ClusterKey { cluster, secret, other } = open_key(&options)?;
     let (store, size) = open_log(&options, cluster)?;
+    let store = store.with_sync_thread(Service::is_busy)?;
     let voters = NodeSet::first(options.addresses.len() as u32);
     let config = Config {
         election_timeout: timeout,

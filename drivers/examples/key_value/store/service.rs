@@ -6,6 +6,7 @@
 
 use std::convert::Infallible;
 use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use embassy_futures::select::{Either, select};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
@@ -38,6 +39,9 @@ static PLACES: FairSemaphore<CriticalSectionRawMutex, 256> = FairSemaphore::new(
 /// How long a command stays in that queue. Then the node refuses it if it is still full.
 const QUEUE_TIME: Duration = Duration::from_millis(100);
 
+/// The number of commands that have no reply yet.
+static COMMANDS: AtomicUsize = AtomicUsize::new(0);
+
 #[derive(Clone)]
 pub(crate) struct Service {
     node: Node<'static, Host>,
@@ -65,6 +69,11 @@ enum Failure {
 impl Service {
     pub(crate) const fn new(node: Node<'static, Host>, clock: LoopClock) -> Self {
         Self { node, clock }
+    }
+
+    /// Returns whether several commands are waiting. The node then has work while its disk syncs.
+    pub(crate) fn is_busy() -> bool {
+        COMMANDS.load(Ordering::Relaxed) > 1
     }
 
     /// Accepts clients and serves each one in its own task.
@@ -109,7 +118,10 @@ impl Service {
             Request::Open => self.open().await,
             Request::Execute { session, number, command } => {
                 let _place = select(PLACES.acquire(1), self.sleep(QUEUE_TIME)).await;
-                self.execute(session, number, command).await
+                COMMANDS.fetch_add(1, Ordering::Relaxed);
+                let reply = self.execute(session, number, command).await;
+                COMMANDS.fetch_sub(1, Ordering::Relaxed);
+                reply
             }
             Request::Close { session } => Ok(self.close(session)),
             Request::Get { key } => self.get(key).await,

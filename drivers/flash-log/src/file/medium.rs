@@ -1,5 +1,6 @@
 //! The file of a log as a medium.
 
+use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -8,6 +9,7 @@ use std::vec::Vec;
 use super::error::Error;
 use super::header::{FileHeader, RESERVED};
 use super::named::{IoError, NamedFile};
+use super::sync_thread::SyncThread;
 use quoring_ports::{Geometry, Medium};
 
 /// The size of a word: the alignment of records.
@@ -32,6 +34,7 @@ pub struct FileMedium {
     /// beyond its first capacity.
     pending: Vec<u8>,
     pending_at: u64,
+    thread: Option<SyncThread>,
 }
 
 impl FileMedium {
@@ -50,7 +53,14 @@ impl FileMedium {
     pub(super) fn new(file: NamedFile, header: &FileHeader) -> Self {
         let size = header.size;
         let geometry = Geometry { word: WORD, page: size.page, pages: size.pages(), erased: None, ordered: false };
-        Self { file, geometry, doubtful: true, pending: Vec::with_capacity(JOINED), pending_at: 0 }
+        Self { file, geometry, doubtful: true, pending: Vec::with_capacity(JOINED), pending_at: 0, thread: None }
+    }
+
+    /// Starts a thread, which takes the syncs for which `is_wanted` returns `true`.
+    pub(super) fn start_sync_thread(&mut self, is_wanted: fn() -> bool) -> Result<(), IoError> {
+        let start = |file: File| SyncThread::start(move || file.sync_data(), is_wanted);
+        self.thread = Some(self.file.with_path("start a thread for", self.file.file().try_clone().and_then(start))?);
+        Ok(())
     }
 
     pub(super) fn path(&self) -> Arc<Path> {
@@ -108,7 +118,10 @@ impl Medium for FileMedium {
         if std::mem::replace(&mut self.doubtful, true) {
             self.file.rewrite()?;
         }
-        self.file.sync_data()?;
+        match &self.thread {
+            Some(thread) if (thread.is_wanted)() => self.file.with_path("sync", thread.sync().await)?,
+            _ => self.file.sync_data()?,
+        }
         self.doubtful = false;
         Ok(())
     }

@@ -100,6 +100,9 @@ fn appended_entries_are_read_before_and_after_reopening() {
     let mut entries = Vec::new();
     for round in 0..5 {
         let (mut log, found) = scratch.start().unwrap();
+        if round % 2 == 1 {
+            log = log.with_sync_thread(|| true).unwrap();
+        }
         assert_eq!(found.last, LogIndex(entries.len() as u64));
         assert_holds(&mut log, &entries);
         for _ in 0..3 {
