@@ -15,6 +15,9 @@ const COLUMNS: usize = 100;
 /// The longest source file in a `src` folder.
 const LINES: usize = 500;
 
+/// The page with the measurements.
+const RESULTS: &str = "benches/RESULTS.md";
+
 /// Words of earlier versions and their replacements. A name of several words is also looked for
 /// as it stands in text, in `snake_case` and in `CamelCase`.
 const RETIRED: [(&str, &str); 39] = [
@@ -77,19 +80,48 @@ fn report(wrong: &[String], what: &str) {
     assert!(wrong.is_empty(), "{} {what}:\n{}", wrong.len(), wrong.join("\n"));
 }
 
+/// Reads a file of the repository.
+fn read(name: &str) -> String {
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name)).expect(name)
+}
+
 /// The README repeats some measured numbers. Programs update the others.
 #[test]
 fn the_numbers_of_the_readme_are_those_that_were_measured() {
-    let read = |name| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name)).unwrap();
-    let (readme, results) = (read("README.md"), read("benches/RESULTS.md"));
+    let (readme, results) = (read("README.md"), read(RESULTS));
     let (_, section) = readme.split_once("## Five numbers").expect("the section");
     let (section, _) = section.split_once("\n## ").expect("another section follows");
-    let words = section.split([' ', '\n']).map(|word| word.trim_end_matches(','));
-    let numbers: Vec<_> = words.filter(|word| word.contains(',') && word.starts_with(char::is_numeric)).collect();
+    let cells = section.lines().filter_map(|line| Some(line.strip_suffix(" |")?.rsplit_once("| ")?.1));
+    let numbers: Vec<_> = cells.flat_map(str::split_whitespace).map(|word| word.trim_end_matches(',')).collect();
+    let numbers: Vec<_> = numbers.into_iter().filter(|word| word.starts_with(char::is_numeric)).collect();
     let is_missing = |number: &&&str| !results.contains(&format!("| {number} |"));
     let wrong: Vec<_> = numbers.iter().filter(is_missing).map(ToString::to_string).collect();
-    assert!(numbers.len() >= 4, "{section}");
+    assert!(numbers.len() >= 5, "{section}");
     report(&wrong, "numbers are not in benches/RESULTS.md");
+}
+
+/// Other pages name a row or a section of the results, because a copy of a figure would drift.
+#[test]
+fn pages_refer_to_measurements_instead_of_repeating_them() {
+    let (results, mut wrong, mut references) = (read(RESULTS), Vec::new(), 0);
+    let is_manual = |page: &&Source| page.name.ends_with(".md") && ![RESULTS, "CHANGELOG.md"].contains(&&*page.name);
+    for page in texts().iter().filter(is_manual) {
+        let text = page.content.split_whitespace().collect::<Vec<_>>().join(" ");
+        let before = |end: &str| text.match_indices(end).map(|(at, _)| &text[..at]).collect::<Vec<_>>();
+        for start in before("\" in `benches/RESULTS.md`") {
+            let (_, name) = start.rsplit_once('"').expect("a name in quotes");
+            references += 1;
+            if !["| ", "## "].iter().any(|mark| results.contains(&format!("{mark}{name}"))) {
+                wrong.push(format!("{}: the results have no row or section \"{name}\"", page.name));
+            }
+        }
+        for unit in [" kB of flash", " kB of code", " kB of RAM", " instructions"] {
+            let is_figure = before(unit).iter().any(|start| start.ends_with(char::is_numeric));
+            wrong.extend(is_figure.then(|| format!("{}: a figure in{unit} belongs in {RESULTS}", page.name)));
+        }
+    }
+    assert!(references > 5 || std::env::var("ONLY").is_ok(), "the references are found");
+    report(&wrong, "pages repeat or miss a measurement");
 }
 
 #[test]
@@ -184,7 +216,7 @@ fn words(line: &str) -> String {
 #[test]
 fn the_tests_that_the_requirements_name_exist() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let page = fs::read_to_string(root.join("tests/REQUIREMENTS.md")).expect("the page");
+    let page = read("tests/REQUIREMENTS.md");
     let cells = page.lines().filter_map(|line| line.strip_suffix("` |")?.rsplit_once("| `"));
     let named: Vec<_> = cells.flat_map(|(_, tests)| tests.split("`<br>`")).collect();
     assert!(named.len() > 200, "the tests are read from the page's tables");
@@ -200,7 +232,7 @@ fn the_tests_that_the_requirements_name_exist() {
 
 #[test]
 fn public_documentation_names_no_requirements() {
-    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("REQUIREMENTS.md")).expect("the page");
+    let page = read("tests/REQUIREMENTS.md");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| ")?.split(" |").next());
     let ids: Vec<_> = rows.filter(|id| id.starts_with(char::is_uppercase) && id.len() <= 3).collect();
     assert!(ids.len() > 100, "the ids are read from the page's tables");
@@ -224,7 +256,6 @@ fn public_documentation_names_no_requirements() {
 /// A crate cannot include the files of another one.
 #[test]
 fn the_valve_of_the_guide_is_the_one_that_is_tested() {
-    let read = |name| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name)).unwrap();
     for name in ["drivers/examples/valve/valve.rs", "host-sim/tests/valve/mod.rs"] {
         let source = read(name);
         let (_, code) = source.split_once("\n\n").expect("a comment comes first");
