@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that the pages in target/doc have no dead links and show the pictures of the guide.
+"""Checks that the pages in target/oldest/doc have no dead links and show the pictures of the guide.
 
 `.ci/docs.py --write` updates the copy of the pictures that rustdoc uses.
 """
@@ -34,10 +34,10 @@ def dead_links(page):
 if sys.argv[1:] == ["--write"]:
     PICTURES.write_text(pictures())
     sys.exit()
-pages = sorted(ROOT.glob("target/doc/quoring*/**/*.html"))
+pages = sorted(ROOT.glob("target/oldest/doc/quoring*/**/*.html"))
 problems = [problem for page in pages for problem in dead_links(page)]
-if ROOT / "target/doc/quoring/guide/index.html" not in pages:
-    problems.append("the guide is missing: run `cargo doc`")
+if ROOT / "target/oldest/doc/quoring/guide/index.html" not in pages:
+    problems.append("the guide is missing: run `.ci/run docs`")
 if PICTURES.read_text() != pictures():
     problems.append("the pictures have changed: run `.ci/docs.py --write`")
 if problems:

@@ -196,7 +196,7 @@ def manifests(checkout):
 
 
 def facts_of(checkout):
-    target = checkout / "target/api"
+    target = checkout / "target/oldest"
     return {
         "manifests": set(manifests(checkout)),
         "no features": documented(checkout, target, LIBRARIES),
