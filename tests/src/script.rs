@@ -7,7 +7,7 @@
 //!   f9 1>2 term 1: append 1-2 after 1-1, commit 1
 //! ```
 //!
-//! `REWRITE=1 cargo test -p quoring-tests --test scenarios` writes the shown lines to the scripts
+//! `REWRITE=1 cargo test --test raft scenarios` writes the shown lines to the scripts
 //! instead of comparing them. Read the whole diff before you commit it.
 
 mod command;

@@ -16,7 +16,7 @@ const ELECTION_TIMEOUT: Duration = Duration::from_millis(50);
 /// Kills the leader in the middle of a client's commands. The variable `KILLS` says how often, 10
 /// times by default:
 ///
-/// `KILLS=50 cargo test -p quoring --test three_nodes failover -- --nocapture`
+/// `KILLS=50 cargo test -p quoring --test processes failover -- --nocapture`
 ///
 /// covers: K2
 #[test]

@@ -26,11 +26,12 @@ const PEERS: usize = 6;
 pub type Mailboxes<const FRAME: usize = 256, const DEPTH: usize = 16> =
     MemoryTransport<'static, NoopRawMutex, FRAME, DEPTH>;
 
-/// The platform of a node in a [`Cluster`].
+/// The platform of a node in a [`Cluster`]. The sizes of the log are no part of it, because each
+/// platform compiles the whole node again.
 #[derive(Debug)]
-pub struct TestPlatform<T = Mailboxes, const LOG: usize = LARGE, const SNAPSHOT: usize = 0>(PhantomData<T>);
+pub struct TestPlatform<T = Mailboxes>(PhantomData<T>);
 
-impl<T: Transport, const LOG: usize, const SNAPSHOT: usize> Platform for TestPlatform<T, LOG, SNAPSHOT> {
+impl<T: Transport> Platform for TestPlatform<T> {
     type Mutex = NoopRawMutex;
     type Store = Store;
     type Transport = Link<T>;
@@ -56,8 +57,8 @@ pub struct Cluster<T: Transport + 'static = Mailboxes, const LOG: usize = LARGE,
     connect: Box<dyn Fn(usize) -> T>,
     tune: Box<dyn Fn(&mut Config)>,
     is_one_task: Cell<bool>,
-    replicate: Cell<Option<Replicate<TestPlatform<T, LOG, SNAPSHOT>>>>,
-    members: Vec<Member<TestPlatform<T, LOG, SNAPSHOT>>>,
+    replicate: Cell<Option<Replicate<TestPlatform<T>>>>,
+    members: Vec<Member<TestPlatform<T>>>,
 }
 
 /// A node slot: its store survives restarts of the node.
@@ -145,7 +146,7 @@ impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T,
         nodes: usize,
         connect: impl Fn(usize) -> T + 'static,
         tune: impl Fn(&mut Config) + 'static,
-        start: Start<TestPlatform<T, LOG, SNAPSHOT>>,
+        start: Start<TestPlatform<T>>,
     ) -> Self {
         let member = |id| Member {
             store: Store::new(log(LOG, SNAPSHOT), executor.clock(), id as u64 + 77),
@@ -173,11 +174,7 @@ impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T,
     pub fn reboot_with<F: Future<Output = ()> + 'static>(
         &self,
         node: usize,
-        run: impl FnOnce(
-            Rc<Application>,
-            Node<'static, TestPlatform<T, LOG, SNAPSHOT>>,
-            Committed<'static, TestPlatform<T, LOG, SNAPSHOT>>,
-        ) -> F,
+        run: impl FnOnce(Rc<Application>, Node<'static, TestPlatform<T>>, Committed<'static, TestPlatform<T>>) -> F,
     ) {
         self.kill(node);
         let (id, member) = (node_id(node), &self.members[node]);
@@ -194,8 +191,8 @@ impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T,
 
     fn spawn_tasks(
         &self,
-        node: Node<'static, TestPlatform<T, LOG, SNAPSHOT>>,
-        runner: Runner<'static, TestPlatform<T, LOG, SNAPSHOT>, PEERS>,
+        node: Node<'static, TestPlatform<T>>,
+        runner: Runner<'static, TestPlatform<T>, PEERS>,
     ) -> Vec<usize> {
         // A test that wants to know why a task ended asks the node.
         if self.is_one_task.get() {
@@ -236,7 +233,7 @@ impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T,
     }
 
     /// Restarts all nodes with a replication loop of the test's own.
-    pub fn reboot_with_loop(&self, replicate: Replicate<TestPlatform<T, LOG, SNAPSHOT>>) {
+    pub fn reboot_with_loop(&self, replicate: Replicate<TestPlatform<T>>) {
         self.replicate.set(Some(replicate));
         (0..self.members.len()).for_each(|node| self.reboot(node));
     }
@@ -249,7 +246,7 @@ impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T,
 
     /// Returns the handle of the node since its last start.
     #[must_use]
-    pub fn node(&self, node: usize) -> Node<'static, TestPlatform<T, LOG, SNAPSHOT>> {
+    pub fn node(&self, node: usize) -> Node<'static, TestPlatform<T>> {
         self.life(node, |life| life.node)
     }
 
@@ -360,7 +357,7 @@ impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T,
         taken
     }
 
-    fn life<R>(&self, node: usize, look: impl FnOnce(&Life<TestPlatform<T, LOG, SNAPSHOT>>) -> R) -> R {
+    fn life<R>(&self, node: usize, look: impl FnOnce(&Life<TestPlatform<T>>) -> R) -> R {
         look(self.members[node].life.borrow().as_ref().expect("all nodes were started"))
     }
 }

@@ -1,13 +1,20 @@
 //! Tests of the log on pages: capacity, errors, wear, and recovery from damaged media.
 
+mod blank;
 mod bytes;
+mod chips;
 mod damage;
-#[path = "../paged_rig/mod.rs"]
-mod paged_rig;
+mod idle;
+mod nor;
+mod power_cut;
 mod readers;
 mod refusals;
+mod released_type;
+mod rig;
 mod space;
+mod starts;
 mod votes;
+mod worn;
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
@@ -15,7 +22,6 @@ use std::mem::replace;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use paged_rig::*;
 use quoring_core::{ClusterId, LogIndex, NodeId, Recovery, Snapshot};
 use quoring_flash_log::mock::{self, MockFlash};
 use quoring_flash_log::paged::{
@@ -23,6 +29,7 @@ use quoring_flash_log::paged::{
 };
 use quoring_ports::{Geometry, LogStore, Medium, ReadError, SnapshotError};
 use quoring_ring::DEFAULT_CRC32C;
+use rig::*;
 
 const NOR: Geometry = geometry(8, Some(0xFF));
 

@@ -1,0 +1,11 @@
+//! The program `quoring`, as its users run it.
+
+mod dumps;
+mod histories;
+mod inputs;
+mod pictures;
+mod protocol;
+mod recover_command;
+mod runs;
+mod serve;
+mod store_tools;

@@ -1,0 +1,198 @@
+//! Tests of users' applications with `quoring_sim::check`.
+
+use std::collections::HashMap;
+use std::panic::catch_unwind;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use quoring::{Application, CommandContext, Response, RestoreError, SaveError, StateReader, StateWriter, Timestamp};
+use quoring_sim::{check, check_update, check_with};
+
+use super::valve::Valve;
+
+/// Values by name. A command is the name and the value.
+#[derive(Clone, Default)]
+struct Values {
+    values: HashMap<u8, u8>,
+    /// The number of commands so far.
+    commands: u8,
+    fault: Option<Fault>,
+}
+
+/// A mistake in the application.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Fault {
+    /// The response depends on the order of a hash table, which differs in each one.
+    RespondWithAny,
+    /// A snapshot does not hold all of the state.
+    SaveInPart,
+    /// An unknown command is a reason to panic.
+    Panic,
+}
+
+impl Values {
+    fn with(fault: Fault) -> Self {
+        Self { fault: Some(fault), ..Self::default() }
+    }
+}
+
+impl Application for Values {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        let &[name, value] = command else {
+            assert_ne!(self.fault, Some(Fault::Panic), "unknown command");
+            return Response::EMPTY;
+        };
+        self.values.insert(name, value);
+        self.commands = self.commands.wrapping_add(1);
+        match self.values.keys().next() {
+            Some(&any) if self.fault == Some(Fault::RespondWithAny) => [any].into(),
+            _ => [self.commands].into(),
+        }
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        let mut values: Vec<_> = self.values.iter().map(|(&name, &value)| [name, value]).collect();
+        values.sort_unstable();
+        let commands = if self.fault == Some(Fault::SaveInPart) { 0 } else { self.commands };
+        snapshot.write(&[commands]).await?;
+        snapshot.write(values.as_flattened()).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        let mut value = [0; 2];
+        snapshot.fill(&mut value[..1]).await?;
+        self.commands = value[0];
+        self.values.clear();
+        while snapshot.read(&mut value).await? == 2 {
+            self.values.insert(value[0], value[1]);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the name and the value of a random command.
+fn command(random: u64) -> Vec<u8> {
+    vec![random as u8 % 50, (random >> 8) as u8]
+}
+
+/// covers: X1
+#[test]
+fn a_deterministic_application_passes() {
+    check(Values::default(), command, 1..=20);
+}
+
+/// covers: X1
+#[test]
+fn an_application_with_a_mistake_is_found() {
+    let message = |fault, command: fn(u64) -> Vec<u8>| {
+        let panic = catch_unwind(|| check_with(move || Values::with(fault), 0, command, 1..=20));
+        let panic = panic.expect_err("the fault is found");
+        *panic.downcast::<String>().expect("a message")
+    };
+    let found = message(Fault::RespondWithAny, command);
+    assert!(found.contains("responded to the command"), "{found}");
+    let found = message(Fault::SaveInPart, command);
+    assert!(found.contains("responded to the command"), "{found}");
+    let page = found.split(' ').find(|word| word.ends_with(".html")).expect("a picture of the run");
+    assert!(std::fs::read_to_string(page).unwrap().contains("responded to the command"));
+    let found = message(Fault::Panic, |random| vec![1; 1 + random as usize % 2]);
+    assert!(found.contains("unknown command"), "{found}");
+}
+
+fn open_or_close(random: u64) -> Vec<u8> {
+    if random.is_multiple_of(8) { b"close".into() } else { b"open".into() }
+}
+
+/// covers: K5, X1
+#[test]
+fn the_valve_of_the_guide_passes() {
+    check(Valve::default(), open_or_close, 1..=20);
+}
+
+/// The valve with other code for commands and deadlines.
+#[derive(Clone)]
+struct ChangedValve {
+    valve: Valve,
+    /// A number that is not part of the state.
+    calls: Arc<AtomicU64>,
+    before_command: fn(CommandContext),
+    at_deadline: fn(Timestamp, u64) -> Option<Timestamp>,
+    saves: bool,
+}
+
+impl ChangedValve {
+    fn new() -> Self {
+        Self {
+            valve: Valve::default(),
+            calls: Arc::default(),
+            before_command: |_| {},
+            at_deadline: |_, _| None,
+            saves: true,
+        }
+    }
+
+    /// Returns the message with which its test fails.
+    fn failure(self) -> String {
+        let panic = catch_unwind(|| check_update(self, 7, open_or_close, 1..=40)).expect_err("the fault is found");
+        *panic.downcast::<String>().expect("a message")
+    }
+}
+
+impl Application for ChangedValve {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        self.valve.apply(command)
+    }
+
+    fn apply_with_context(&mut self, command: &[u8], context: CommandContext) -> Response {
+        (self.before_command)(context);
+        self.valve.apply_with_context(command, context)
+    }
+
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.valve.next_deadline()
+    }
+
+    fn handle_deadline(&mut self, _: Timestamp) {
+        self.valve.open_until =
+            (self.at_deadline)(self.valve.open_until.expect("it is due"), self.calls.fetch_add(1, Relaxed));
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        Valve { open_until: self.valve.open_until.filter(|_| self.saves) }.save(snapshot).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        self.valve.restore(snapshot).await
+    }
+}
+
+#[test]
+fn mistakes_with_deadlines_are_found() {
+    let found = ChangedValve { saves: false, ..ChangedValve::new() }.failure();
+    assert!(found.contains("has the deadline"), "{found}");
+    let found = ChangedValve { at_deadline: |due, _| Some(due), ..ChangedValve::new() }.failure();
+    assert!(found.contains("must remove the deadline"), "{found}");
+    let at_deadline = |due: Timestamp, calls| Some(Timestamp(due.0 + 1_000_000 + calls));
+    let found = ChangedValve { at_deadline, ..ChangedValve::new() }.failure();
+    assert!(found.contains("after its deadline"), "{found}");
+}
+
+#[test]
+fn a_timer_that_runs_from_the_start_and_never_ends_passes() {
+    let valve = Valve { open_until: Some(Timestamp(0)) };
+    let at_deadline = |due: Timestamp, _| Some(Timestamp(due.0 + 50_000));
+    check(ChangedValve { valve, at_deadline, ..ChangedValve::new() }, |_| b"open".into(), 1..=10);
+}
+
+#[test]
+fn the_test_of_an_update_applies_commands_of_both_versions() {
+    static SEEN: AtomicU64 = AtomicU64::new(0);
+    let before_command = |context: CommandContext| {
+        // Only a simulated cluster has more entries than commands.
+        if context.index().0 > 200 {
+            SEEN.fetch_or(1 << context.command_version(), Relaxed);
+        }
+    };
+    check_update(ChangedValve { before_command, ..ChangedValve::new() }, 7, open_or_close, 1..=20);
+    assert_eq!(SEEN.load(Relaxed), 1 << 6 | 1 << 7);
+}

@@ -1,0 +1,6 @@
+//! The simulator as a library: clean runs, planted faults, and applications of users.
+
+mod check;
+mod planted;
+mod seeds;
+mod valve;
