@@ -54,8 +54,8 @@ use crate::recovery::Recovered;
 #[cfg(feature = "time")]
 use crate::state::ClusterClock;
 use crate::state::{
-    ClientLimit, CloseReason, FairShare, Following, Forwarder, Leading, Membership, Pending, Progress, ReadRounds,
-    Recovering, State, StoreSpace, Timers, WriteState, command_limit,
+    ClientLimit, CloseReason, FairShare, Following, Forwarder, Hard, Leading, MemberChange, Membership, Pending,
+    Progress, Random, ReadRounds, Recovering, Reports, State, StoreSpace, Timers, command_limit,
 };
 use crate::types::{EntryId, Fingerprint, Instant, LogIndex, NodeId, Term};
 use crate::wire::Envelope;
@@ -132,19 +132,24 @@ impl<'a> Raft<'a> {
             .filter(|limit| has_bootstrap_id || *limit >= Members::SIZE)
             .ok_or(ConfigError::FrameTooSmall)?;
         let is_voter = recovered.hard.is_voter;
-        let timers = Timers::new(config.seed, config.id);
+        let random = Random::new(config.seed, config.id);
         let instance = match is_voter {
-            true => instance::of_known(timers.random),
-            false => instance::of_unknown(timers.random),
+            true => instance::of_known(random.last()),
+            false => instance::of_unknown(random.last()),
         };
         let state = State {
             vote_lockout: Instant(0),
             store: StoreSpace::new(&Capacity::UNLIMITED, ring.capacity(), record_size(command_limit)),
-            timers,
+            timers: Timers::default(),
+            random,
             snapshots: recovered.snapshots(),
             read_rounds: ReadRounds::default(),
             following: Following::default(),
             leading: Leading::default(),
+            change: MemberChange::default(),
+            reports: Reports::default(),
+            #[cfg(feature = "witness")]
+            witness: crate::state::WitnessUse::default(),
             client_limit: ClientLimit::default(),
             log: LogState::EMPTY,
             #[cfg(feature = "time")]
@@ -155,8 +160,6 @@ impl<'a> Raft<'a> {
             role: Role::Follower,
             leader: None,
             has_new_incarnation: false,
-            incarnation_write: WriteState::Durable,
-            hard_state_write: WriteState::Durable,
             is_successor: false,
             candidate_instance: 0,
             is_recovering: false,
@@ -171,7 +174,7 @@ impl<'a> Raft<'a> {
                 crc: config.crc,
             },
             membership,
-            hard: recovered.hard,
+            hard: Hard::new(recovered.hard),
             durable: recovered.last,
             start: recovered.start,
             terms: recovered.terms,
@@ -199,11 +202,7 @@ impl<'a> Raft<'a> {
             raft.state.vote_lockout = now + raft.config.election_timeout;
         }
         raft.reset_log();
-        raft.state.hard.grants_leases |= raft.config.lease_drift.is_some();
-        if is_voter && raft.state.hard.grants_leases != recovered.hard.grants_leases {
-            // Grant no lease before this is durable.
-            raft.write_hard_state();
-        }
+        raft.start_granting_leases();
         raft.reset_election_timer(now);
         if CAN_CHANGE && has_bootstrap_id && raft.state.envelope.bootstrap_id.is_multiple_of(2) {
             raft.report(Event::ContinuesAfterLoss);
@@ -213,7 +212,7 @@ impl<'a> Raft<'a> {
             raft.report(Event::NoSpaceForSessions);
         }
         if has_bootstrap_id && raft.has_fault(Planted::ForgetRecovery) {
-            raft.state.hard.is_voter = true;
+            raft.set_voter(true);
         } else if !is_voter {
             raft.begin_recovery(now);
         } else if !has_bootstrap_id {
@@ -227,7 +226,7 @@ impl<'a> Raft<'a> {
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn handle_flushed(&mut self, now: Instant) {
         self.advance_durable();
-        if self.state.hard_state_write != WriteState::Durable || self.state.incarnation_write != WriteState::Durable {
+        if !self.state.hard.is_durable() || !self.state.hard.is_incarnation_durable() {
             self.handle_votes_flushed(now);
         }
         self.handle_reset_flushed();
@@ -305,42 +304,20 @@ impl<'a> Raft<'a> {
         );
         self.state.terms.assert_invariants();
         if self.state.role == Role::Leader {
-            assert_eq!(
-                (self.state.leader, self.state.hard_state_write),
-                (Some(self.config.id), WriteState::Durable),
-                "the leader's term is not durable"
-            );
+            assert_eq!(self.state.leader, Some(self.config.id), "the leader names another one");
+            assert!(self.state.hard.is_durable(), "the leader's term is not durable");
             assert!(self.state.hard.vote == Some(self.config.id), "the leader did not vote for itself");
             self.peers.iter().for_each(|peer| peer.assert_invariants(last));
             self.assert_reservation();
         }
         if self.state.role == Role::Follower {
-            assert!(self.state.following.matched <= last, "the matched index is beyond the last entry");
+            assert!(self.state.following.matched() <= last, "the matched index is beyond the last entry");
         }
         assert_eq!(
             self.ring.reader().leading() != 0,
             self.state.role == Role::Leader,
             "`leading` does not match the role"
         );
-    }
-
-    /// Becomes or stays a follower in the current term.
-    fn become_follower(&mut self, now: Instant, leader: Option<NodeId>) {
-        self.resign();
-        self.set_role(Role::Follower);
-        self.state.is_successor = false;
-        self.state.has_waiting_receivers = false;
-        self.set_leader(leader);
-        self.state.following = Following::default();
-        if let Some(leader) = leader {
-            self.state.timers.failed_elections = 0;
-            // Only a leader receives frames from all nodes, so only a leader can detect another
-            // node with this id. Recovery therefore needs a response from each new leader.
-            self.state.recovering.answered.remove(leader);
-        }
-        self.cancel(Pending::VOTE_REQUEST);
-        self.reset_election_timer(now);
-        self.report(Event::BecameFollower { term: self.state.hard.term, leader });
     }
 
     /// Marks this node as not leading. Call it before anything of another leader is written:

@@ -11,17 +11,23 @@ mod fixed_members;
 mod following;
 mod forward_receiver;
 mod forwarder;
+mod hard;
 mod in_flight;
 mod instances;
 mod leading;
+mod member_change;
 #[cfg(feature = "membership")]
 mod membership;
 mod progress;
+mod random;
 mod read_rounds;
 mod recovering;
+mod reports;
 mod snapshots;
 mod term_cache;
 mod timers;
+#[cfg(feature = "witness")]
+mod witness_use;
 
 pub use self::admission::command_limit;
 pub(crate) use self::admission::{Batch, Budget, ClientLimit, FairShare, Fill, StoreSpace, opens_session};
@@ -31,30 +37,33 @@ pub(crate) use self::cluster_clock::ClusterClock;
 pub(crate) use self::digests::Digests;
 #[cfg(not(feature = "membership"))]
 pub use self::fixed_members::FixedMembers as Membership;
-pub(crate) use self::following::{Following, RejectedAppend};
+pub(crate) use self::following::Following;
 pub(crate) use self::forward_receiver::{ForwardReceiver, WaitingBatch};
 pub use self::forwarder::{CloseReason, CommandStatus, ForwarderState, ForwarderStatus};
 pub(crate) use self::forwarder::{Forwarder, whole_batches};
+pub(crate) use self::hard::{Hard, WriteState};
 pub use self::in_flight::IN_FLIGHT;
 #[cfg(feature = "planted-faults")]
 pub(crate) use self::instances::Instances;
 pub(crate) use self::leading::Leading;
+pub(crate) use self::member_change::MemberChange;
 #[cfg(feature = "membership")]
 pub use self::membership::Membership;
 pub use self::progress::Progress;
 pub(crate) use self::progress::{Pending, ReplicationMode};
+pub(crate) use self::random::Random;
 pub use self::read_rounds::ReadRound;
 pub(crate) use self::read_rounds::{PeerRead, ReadRounds};
 pub(crate) use self::recovering::Recovering;
+pub(crate) use self::reports::Reports;
 pub(crate) use self::snapshots::Snapshots;
 pub use self::term_cache::{RUNS, TermCache};
 pub(crate) use self::timers::Timers;
-
-use quoring_ring::Position;
+#[cfg(feature = "witness")]
+pub(crate) use self::witness_use::WitnessUse;
 
 use crate::changes::Changes;
 use crate::event::Role;
-use crate::hard_state::HardState;
 use crate::log_state::LogState;
 use crate::node_set::NodeSet;
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
@@ -81,11 +90,7 @@ pub struct State {
     pub(crate) is_recovering: bool,
     pub(crate) fair_share: FairShare,
     pub(crate) changes: Changes,
-    pub(crate) hard: HardState,
-    /// The progress of writing the term and the vote.
-    pub(crate) hard_state_write: WriteState,
-    /// The progress of writing the incarnation.
-    pub(crate) incarnation_write: WriteState,
+    pub(crate) hard: Hard,
     /// The members of the cluster.
     pub(crate) membership: Membership,
     /// The nodes that granted their vote or pre-vote.
@@ -98,8 +103,13 @@ pub struct State {
     pub(crate) start: EntryId,
     pub(crate) read_rounds: ReadRounds,
     pub(crate) timers: Timers,
+    pub(crate) random: Random,
     pub(crate) following: Following,
     pub(crate) leading: Leading,
+    pub(crate) change: MemberChange,
+    pub(crate) reports: Reports,
+    #[cfg(feature = "witness")]
+    pub(crate) witness: WitnessUse,
     pub(crate) client_limit: ClientLimit,
     /// What the log up to the last applied entry says about itself.
     pub(crate) log: LogState,
@@ -118,14 +128,39 @@ pub struct State {
     pub(crate) digests: Digests,
 }
 
-/// The progress of writing a vote record.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum WriteState {
-    /// The record is not in the ring yet. It is added at the end of this step, or when the ring has
-    /// space.
-    Pending,
-    /// The record is in the ring and ends at this position.
-    Accepted(Position),
-    /// The record is durable.
-    Durable,
+#[cfg(feature = "planted-faults")]
+impl State {
+    /// Sets everything that depends on time or chance to fixed values, for the explorer.
+    pub(crate) fn normalize(&mut self, now: Instant, config: &crate::Config) {
+        let timeout = config.election_timeout;
+        (self.timers, self.random) = (Timers::default(), Random::new(config.seed, config.id));
+        self.timers.start_election_timeout(Instant(now.0.saturating_sub(timeout.0)), timeout.times(2));
+        self.timers.schedule_tick(now);
+        self.vote_lockout = Instant(0);
+        self.read_rounds = ReadRounds::default();
+        self.client_limit = ClientLimit::default();
+        self.leading.normalize(now, now + timeout.times(2));
+        #[cfg(feature = "witness")]
+        self.witness.hand_over_after(LogIndex::ZERO);
+        // The leader may ask for a response at any moment.
+        self.following.acknowledge(LogIndex::ZERO);
+        self.following.respond_if(true);
+    }
+
+    /// Returns this state without positions in the ring, and without what its role does not use.
+    pub(crate) fn essence(&self, flushed: quoring_ring::Position) -> Self {
+        let mut state = Self { hard: self.hard.relative_to(flushed), leading: self.leading.essence(), ..self.clone() };
+        (state.terms, state.changes, state.candidate_instance, state.is_recovering) = Default::default();
+        if state.role != Role::Leader {
+            (state.leading, state.change, state.reports) = Default::default();
+            #[cfg(feature = "witness")]
+            {
+                state.witness = WitnessUse::default();
+            }
+        }
+        if state.role != Role::Follower || state.leader.is_none() {
+            state.following = Following::default();
+        }
+        state
+    }
 }

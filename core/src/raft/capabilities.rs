@@ -15,15 +15,15 @@ use quoring_ring::{Kind, record_size};
 
 use super::Raft;
 use crate::capabilities::Capabilities;
+use crate::error::Refused;
 use crate::log_state::LogState;
-#[cfg(feature = "versions")]
-use crate::node_set::NodeSet;
 #[cfg(feature = "versions")]
 use crate::planted::Planted;
 #[cfg(feature = "versions")]
 use crate::state::Pending;
+use crate::types::Instant;
 #[cfg(feature = "versions")]
-use crate::types::{Instant, NodeId};
+use crate::types::NodeId;
 
 impl Raft<'_> {
     /// Returns what the log up to the last applied entry says about itself.
@@ -39,6 +39,60 @@ impl Raft<'_> {
         self.state.log = *log;
         #[cfg(feature = "time")]
         self.update_clock();
+    }
+
+    /// Checks whether all nodes support a feature. The leader asks its peers once in a term and
+    /// waits for a quorum. A peer that has not responded by then counts as one that supports it.
+    ///
+    /// # Errors
+    /// [`Refused::Busy`] until a quorum has responded and the incarnation is durable;
+    /// [`Refused::Unsupported`] if a node does not support it; the errors of
+    /// [`check_leader`](Self::check_leader).
+    pub fn check_support(&mut self, now: Instant, feature: Capabilities) -> Result<(), Refused> {
+        self.check_leader()?;
+        let round = self.state.reports.round().unwrap_or_else(|| self.join_read_round(now));
+        self.expect_reports(round);
+        // Followers may keep an entry although this node loses its incarnation in a crash. The next
+        // incarnation would then assign the same client ids again.
+        if !self.state.read_rounds.is_completed(round) || !self.state.hard.is_incarnation_durable() {
+            return Err(self.refuse_busy());
+        }
+        if self.all_support(feature) {
+            return Ok(());
+        }
+        // The node may be upgraded before the next request. Ask again then.
+        self.forget_reports();
+        Err(Refused::Unsupported)
+    }
+
+    /// Returns whether no node has reported that it lacks this feature.
+    #[inline(never)]
+    pub(super) fn all_support(&self, feature: Capabilities) -> bool {
+        let has_feature = |capabilities: Capabilities| capabilities.has(feature);
+        has_feature(self.config.capabilities) && self.peers.iter().all(|peer| peer.capabilities.is_none_or(has_feature))
+    }
+
+    /// Returns how many sessions all nodes can keep, as far as they have reported it.
+    pub(super) fn session_capacity(&self) -> u32 {
+        let own = self.config.capabilities.sessions();
+        let peers = self.peers.iter().filter_map(|peer| peer.capabilities);
+        peers.fold(own, |sessions, peer| sessions.min(peer.sessions()))
+    }
+
+    /// Lets the peers report their features in this read round, unless an earlier one serves.
+    pub(super) fn expect_reports(&mut self, round: u64) {
+        self.state.reports.expect_in(round);
+    }
+
+    /// Asks the peers for their features again when a client next needs them.
+    pub(super) const fn forget_reports(&mut self) {
+        self.state.reports.forget_round();
+    }
+
+    /// Records that a peer has just reported its capabilities.
+    #[cfg(feature = "versions")]
+    pub(super) const fn count_report(&mut self, peer: NodeId) {
+        self.state.reports.count(peer);
     }
 
     /// Returns the capabilities of this node that the whole cluster should use.
@@ -58,9 +112,7 @@ impl Raft<'_> {
     #[cfg(feature = "versions")]
     pub(super) fn tick_capabilities(&mut self, now: Instant) {
         let (wanted, known) = (self.wanted_capabilities(), self.state.log.capabilities());
-        if known.has(wanted)
-            || self.applied() < self.state.leading.capabilities_index.max(self.state.leading.first_index)
-        {
+        if known.has(wanted) || self.applied() < self.state.reports.entry().max(self.state.leading.first_index()) {
             return;
         }
         let members = self.config.without_witness(self.members().all());
@@ -75,27 +127,24 @@ impl Raft<'_> {
                 common = common.common(capabilities);
             }
         }
-        if known.has(common) || now > self.state.leading.reports_expire_at {
-            self.state.leading.reporters = NodeSet::EMPTY;
-            self.state.leading.reports_expire_at = now + self.config.election_timeout;
-        }
+        self.state.reports.expire(now, self.config.election_timeout, known.has(common));
         if known.has(common) {
             return;
         }
-        let missing = members.without(self.config.id).difference(self.state.leading.reporters);
+        let missing = members.without(self.config.id).difference(self.state.reports.recent());
         self.schedule_all(missing, Pending::CONFIRM_REQUEST);
         if (missing.is_empty() || self.has_fault(Planted::AgreeEarly))
             && self.fits_client_space(record_size(4), 1)
             && let Ok(entry) = self.append_in_term(Kind::Capabilities, &common.bits().to_le_bytes())
         {
-            self.state.leading.capabilities_index = entry.index;
+            self.state.reports.record_in(entry.index);
         }
     }
 
     /// Returns whether the next entry with capabilities needs a more recent report of this peer.
     #[cfg(feature = "versions")]
     pub(super) fn must_report_again(&self, peer: NodeId) -> bool {
-        !self.state.log.capabilities().has(self.wanted_capabilities()) && !self.state.leading.reporters.contains(peer)
+        !self.state.log.capabilities().has(self.wanted_capabilities()) && !self.state.reports.recent().contains(peer)
     }
 
     /// Returns whether a peer must tell its capabilities.

@@ -28,7 +28,7 @@ use super::Raft;
 use crate::event::{Event, Role, count};
 use crate::node_set::NodeSet;
 use crate::planted::Planted;
-use crate::state::{Pending, WriteState};
+use crate::state::Pending;
 use crate::types::{EntryId, Instant, NodeId};
 use crate::wire::{VoteRequest, VoteResponse};
 
@@ -37,9 +37,7 @@ impl Raft<'_> {
     /// that cannot win does not disturb the cluster.
     pub(super) fn start_pre_vote(&mut self, now: Instant) {
         if self.state.hard.is_voter {
-            let failed = &mut self.state.timers.failed_elections;
-            // It stays odd and even in turn.
-            *failed = failed.checked_add(1).unwrap_or(u8::MAX - 1);
+            self.state.timers.count_failed_election();
         }
         self.reset_election_timer(now);
         self.state.is_successor = false;
@@ -72,8 +70,8 @@ impl Raft<'_> {
         let Some(term) = self.state.hard.term.next() else { return };
         self.reset_election_timer(now);
         self.set_leader(None);
-        self.state.hard.term = term;
-        self.state.hard.vote = Some(self.config.id);
+        self.state.hard.enter_term(term);
+        self.state.hard.vote_for(self.config.id);
         self.set_role(Role::Candidate);
         self.cancel(Pending::VOTE_RESPONSE);
         self.report(Event::ElectionStarted { term });
@@ -120,19 +118,12 @@ impl Raft<'_> {
 
     /// Returns whether this node lets the sender become a candidate, not another node or itself.
     fn gives_way(&mut self, now: Instant, from: NodeId, request: &VoteRequest) -> bool {
-        let pause = self.config.heartbeat_interval;
         if self.state.role != Role::PreCandidate {
-            let timers = &mut self.state.timers;
-            let (is_same, is_over) = (timers.pre_vote == Some(from), now >= timers.pre_vote_until);
-            let is_first = is_over && (!is_same || now >= timers.pre_vote_until + pause);
-            if is_first {
-                (timers.pre_vote, timers.pre_vote_until) = (Some(from), now + pause);
-            }
-            return is_first || is_same && !is_over;
+            return self.state.timers.grant_pre_vote(now, from, self.config.heartbeat_interval);
         }
         let last = EntryId { term: request.last_term, index: request.last };
         let is_better = from < self.config.id || self.last_entry().is_older_than(&last);
-        let gives_way = is_better && !self.state.timers.failed_elections.is_multiple_of(2);
+        let gives_way = is_better && !self.state.timers.failed_elections().is_multiple_of(2);
         if gives_way {
             self.set_role(Role::Follower);
             self.cancel(Pending::VOTE_REQUEST);
@@ -160,11 +151,10 @@ impl Raft<'_> {
             peer.vote_instance = instance;
         }
         if granted && is_new {
-            self.state.hard.vote = Some(from);
+            self.state.hard.vote_for(from);
             // The voter gives the candidate time to win before it becomes a candidate itself.
             self.set_role(Role::Follower);
             self.reset_election_timer(now);
-            self.state.hard_state_write = WriteState::Pending;
             self.report(Event::VoteGranted { term: self.state.hard.term, candidate: from });
         }
         if granted || self.can_refuse() {
@@ -223,7 +213,7 @@ impl Raft<'_> {
 
     /// Returns whether this node refuses votes. If a recovering node did, the candidate would not
     /// ask the witness instead.
-    const fn can_refuse(&self) -> bool {
+    fn can_refuse(&self) -> bool {
         self.state.hard.is_voter || self.config.witness().is_none()
     }
 

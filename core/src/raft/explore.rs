@@ -6,7 +6,7 @@
 
 use core::hash::{Hash, Hasher};
 
-use quoring_ring::{Kind, Position};
+use quoring_ring::Kind;
 
 use super::Raft;
 use crate::capabilities::Capabilities;
@@ -16,10 +16,7 @@ use crate::event::{Refusals, Role};
 use crate::hard_state::HardState;
 use crate::members::Members;
 use crate::node_set::NodeSet;
-use crate::state::{
-    ClientLimit, Following, Instances, Leading, Pending, Progress, ReadRounds, Recovering, ReplicationMode, TermCache,
-    Timers, WriteState,
-};
+use crate::state::{Instances, Pending, Progress, Recovering, ReplicationMode};
 use crate::types::{Instant, LogIndex, NodeId};
 use crate::wire::VoteRequest;
 
@@ -38,30 +35,12 @@ impl Raft<'_> {
     /// no voter waits for an old leader any more. Flow control never stops a leader, which sends
     /// one entry at a time.
     pub fn normalize(&mut self, now: Instant) {
-        let Config { election_timeout, heartbeat_interval, seed, id, .. } = self.config;
+        let Config { election_timeout, heartbeat_interval, .. } = self.config;
         self.state.changes.add(Changes::DEADLINE);
         self.events.clear();
         self.refusals = Refusals::default();
-        self.state.timers = Timers {
-            heard_at: Instant(now.0.saturating_sub(election_timeout.0)),
-            timeout: election_timeout.times(2),
-            tick_at: now,
-            ..Timers::new(seed, id)
-        };
-        self.state.vote_lockout = Instant(0);
-        self.state.read_rounds = ReadRounds::default();
-        self.state.client_limit = ClientLimit::default();
-        self.state.leading.flush_moved_at = now;
-        self.state.leading.ticks_without_commit = 0;
-        #[cfg(feature = "witness")]
-        {
-            self.state.leading.handover_index = LogIndex::ZERO;
-        }
-        self.state.leading.no_transfer_before = Instant(0);
-        self.state.leading.transfer_deadline = now + election_timeout.times(2);
-        // The leader may ask for a response at any moment.
-        (self.state.following.must_respond, self.state.following.acknowledged) = (true, LogIndex::ZERO);
-        let HardState { term, vote, is_voter, .. } = self.state.hard;
+        self.state.normalize(now, &self.config);
+        let HardState { term, vote, is_voter, .. } = *self.state.hard;
         for peer in self.peers.iter_mut() {
             let is_current_vote = is_voter && vote == Some(peer.node) && peer.vote_request.term == term;
             // A refusal contains nothing but the term.
@@ -101,24 +80,7 @@ impl Raft<'_> {
     /// Hashes the state of a normalized node. Leaves out the entries of the log, positions in the
     /// ring, and what the present role does not use.
     pub fn hash_state(&self, hasher: &mut impl Hasher) {
-        let flushed = self.ring.flushed();
-        let relative = |write| match write {
-            WriteState::Accepted(end) => WriteState::Accepted(Position::new(end.since(flushed))),
-            WriteState::Pending | WriteState::Durable => write,
-        };
-        let mut state = self.state.clone();
-        state.hard_state_write = relative(state.hard_state_write);
-        state.incarnation_write = relative(state.incarnation_write);
-        (state.terms, state.changes) = (TermCache::default(), Changes::default());
-        (state.leading.last_flushed, state.candidate_instance, state.is_recovering) = (Position::default(), 0, false);
-        // It only saves a look at the peers.
-        state.leading.ahead = NodeSet::EMPTY;
-        if state.role != Role::Leader {
-            state.leading = Leading::default();
-        }
-        if state.role != Role::Follower || state.leader.is_none() {
-            state.following = Following::default();
-        }
+        let mut state = self.state.essence(self.ring.flushed());
         state.votes = match state.role {
             Role::Candidate => state.votes,
             Role::Leader => self.with_witness_vote(NodeSet::EMPTY),
@@ -163,8 +125,7 @@ impl Raft<'_> {
     /// Changes the voters, as if all nodes had reported their features.
     pub fn change_voters(&mut self, now: Instant, voters: NodeSet) {
         if self.state.role == Role::Leader {
-            self.state.leading.target = Some(Members::voters(voters));
-            self.tick_members(now);
+            self.begin_change(now, Members::voters(voters));
         }
     }
 
@@ -175,7 +136,7 @@ impl Raft<'_> {
         for peer in self.peers.iter_mut() {
             (peer.responded_at, peer.received_at) = (missed, now);
         }
-        self.state.leading.successor = None;
+        self.abort_transfer(Instant(0));
     }
 
     /// Makes the next frame to `to` an append without entries, as if the last one with entries were
@@ -188,7 +149,7 @@ impl Raft<'_> {
 
     /// Schedules the vote for `to` again, as if the candidate had repeated its request.
     pub fn repeat_vote(&mut self, to: NodeId) {
-        let HardState { term, vote, is_voter, .. } = self.state.hard;
+        let HardState { term, vote, is_voter, .. } = *self.state.hard;
         let request = self.peer(to).map_or(VoteRequest::NONE, |peer| peer.vote_request);
         if is_voter && vote == Some(to) && request.term == term && self.can_vote_for(&request) {
             self.schedule_vote_response(to, &request, Pending::VOTE_RESPONSE, true);

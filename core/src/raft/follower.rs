@@ -9,9 +9,9 @@ use crate::event::{Event, Role, count};
 use crate::members::CAN_CHANGE;
 use crate::output::{Interruption, Transmit};
 use crate::planted::Planted;
-use crate::state::{RejectedAppend, WriteState};
-use crate::types::{Fingerprint, Instant, LogIndex, NodeId, Term};
-use crate::wire::{Append, AppendRefusal, AppendResponse, Message, SnapshotResponse};
+use crate::state::{Following, Pending};
+use crate::types::{EntryId, Fingerprint, Instant, LogIndex, NodeId, Term};
+use crate::wire::{Append, AppendRefusal, AppendResponse, ConfirmLeadership, Message, SnapshotResponse};
 
 /// The result of comparing an entry of the log with the leader's.
 enum EntryMatch {
@@ -49,6 +49,25 @@ enum RecordMatch {
 }
 
 impl Raft<'_> {
+    /// Becomes or stays a follower in the current term.
+    pub(super) fn become_follower(&mut self, now: Instant, leader: Option<NodeId>) {
+        self.resign();
+        self.set_role(Role::Follower);
+        self.state.is_successor = false;
+        self.state.has_waiting_receivers = false;
+        self.set_leader(leader);
+        self.state.following = Following::default();
+        if let Some(leader) = leader {
+            self.reset_election_backoff();
+            // Only a leader receives frames from all nodes, so only a leader can detect another
+            // node with this id. Recovery therefore needs a response from each new leader.
+            self.state.recovering.answered.remove(leader);
+        }
+        self.cancel(Pending::VOTE_REQUEST);
+        self.reset_election_timer(now);
+        self.report(Event::BecameFollower { term: self.state.hard.term, leader });
+    }
+
     /// Follows `from` as the leader of the current term. Returns `false` if the term has another
     /// leader.
     #[cold]
@@ -72,36 +91,24 @@ impl Raft<'_> {
         if !is_leader && !self.recognize_leader(now, from) {
             return false;
         }
-        if !self.state.following.has_pipeline {
-            self.state.following.has_pipeline = true;
-            self.state.following.pipeline = pipeline;
+        if !self.state.following.has_pipeline() {
+            self.state.following.enter_pipeline(pipeline);
             // The leader takes another pipeline after each loss of this node's log. So even a board
             // without random numbers then has others than at its last start.
-            self.state.timers.add_entropy(u64::from(pipeline) << 32 | u64::from(self.state.hard.term.0));
+            self.state.random.add_entropy(u64::from(pipeline) << 32 | u64::from(self.state.hard.term.0));
         }
         self.retry_snapshot(now);
-        if pipeline.wrapping_sub(self.state.following.pipeline).cast_signed() < 0 {
+        if pipeline.wrapping_sub(self.state.following.pipeline()).cast_signed() < 0 {
             // The message is delayed. If the newest number came from a forged message instead, the
             // election timeout resets it.
             count(&mut self.refusals.stale_response);
             return false;
         }
         self.hear_leader(now);
-        self.state.following.pipeline = pipeline;
-        if self.state.hard_state_write == WriteState::Pending {
-            self.write_hard_state();
-        }
+        self.state.following.enter_pipeline(pipeline);
+        self.write_pending_hard_state();
         // Take no entries while the log waits to be reset to a snapshot.
         !self.is_installing()
-    }
-
-    /// Records that the leader is alive.
-    pub(super) const fn hear_leader(&mut self, now: Instant) {
-        self.state.timers.heard_at = now;
-        #[cfg(feature = "time")]
-        {
-            self.state.clock.heard_at = now;
-        }
     }
 
     /// Handles AppendEntries of the current term (Raft paper, figure 2). Returns the reason if the
@@ -112,15 +119,13 @@ impl Raft<'_> {
         }
         if !self.state.hard.is_voter && !self.can_take_entries() {
             // The leader at least learns that this node runs.
-            self.state.following.must_respond = true;
-            self.schedule_response();
+            self.respond();
             return None;
         }
         let interruption = match self.check_previous_entry(append.prev, append.prev_fingerprint) {
             EntryMatch::Same => self.append_entries(append),
             EntryMatch::Different => {
-                self.state.following.rejected_append =
-                    Some(RejectedAppend { prev: append.prev, prev_term: append.prev_fingerprint.term });
+                self.state.following.refuse(EntryId { term: append.prev_fingerprint.term, index: append.prev });
                 if append.is_acknowledged && self.state.hard.is_voter {
                     // This node acknowledged the entry and has lost it: its medium is damaged, or
                     // was set back to an earlier state.
@@ -133,7 +138,7 @@ impl Raft<'_> {
             EntryMatch::Unknown => return Some(Interruption::NeedsFingerprint(append.prev)),
         };
         self.commit_matched(append);
-        self.state.following.must_respond |= append.respond;
+        self.state.following.respond_if(append.respond);
         self.schedule_response();
         interruption
     }
@@ -141,7 +146,8 @@ impl Raft<'_> {
     /// Checks that the log contains the leader's entry before the new ones: the induction step of
     /// log matching (Raft paper, section 5.3).
     fn check_previous_entry(&mut self, prev: LogIndex, fingerprint: Fingerprint) -> EntryMatch {
-        if prev <= self.state.following.matched || self.has_fault(Planted::SkipConsistencyCheck) && prev <= self.last()
+        if prev <= self.state.following.matched()
+            || self.has_fault(Planted::SkipConsistencyCheck) && prev <= self.last()
         {
             return EntryMatch::Same;
         }
@@ -150,7 +156,7 @@ impl Raft<'_> {
         }
         let found = self.compare(prev, fingerprint);
         if let EntryMatch::Same = found {
-            self.state.following.matched = prev;
+            self.state.following.match_up_to(prev);
         }
         found
     }
@@ -180,7 +186,7 @@ impl Raft<'_> {
     /// Appends the new entries as far as they fit. Each entry is matched before the next one is
     /// processed, so a second pass over the same frame continues where the first one stopped.
     fn append_entries(&mut self, append: &Append<'_>) -> Option<Interruption> {
-        let before = self.state.following.matched;
+        let before = self.state.following.matched();
         let mut remaining =
             Remaining { index: append.prev.next(), prev_term: append.prev_fingerprint.term, records: append.records };
         let interruption = if append.prev < self.last() { self.match_existing(&mut remaining) } else { None };
@@ -188,7 +194,7 @@ impl Raft<'_> {
             self.append_new(remaining);
         }
         // The append contained nothing new, so the response to its first copy may be lost.
-        self.state.following.must_respond |= self.state.following.matched == before && !append.records.is_empty();
+        self.state.following.respond_if(self.state.following.matched() == before && !append.records.is_empty());
         interruption
     }
 
@@ -203,13 +209,13 @@ impl Raft<'_> {
                 return None;
             };
             let term = Term(record.header.term);
-            if index > self.state.following.matched || self.has_fault(Planted::AlwaysTruncate) {
+            if index > self.state.following.matched() || self.has_fault(Planted::AlwaysTruncate) {
                 match self.compare_record(
                     index,
                     Fingerprint { term, checksum: record.header.checksum },
                     remaining.prev_term,
                 ) {
-                    RecordMatch::Same => self.state.following.matched = index,
+                    RecordMatch::Same => self.state.following.match_up_to(index),
                     RecordMatch::Conflict => {
                         if let Err(error) = self.replace_tail(&record, index) {
                             self.reject_entries(error);
@@ -254,10 +260,14 @@ impl Raft<'_> {
         }
     }
 
+    /// Returns whether these records fit the store, and their term was written before them.
+    fn can_write(&mut self, records: &[u8]) -> bool {
+        !self.state.hard.is_pending() && self.fits_in_store(records)
+    }
+
     /// Replaces a conflicting tail with the leader's record.
     fn replace_tail(&mut self, record: &Record<'_>, index: LogIndex) -> Result<(), AppendError> {
-        // The term must be written before entries of that term.
-        if self.state.hard_state_write == WriteState::Pending || !self.fits_in_store(record.bytes) {
+        if !self.can_write(record.bytes) {
             return Err(AppendError::Full);
         }
         self.ring.append_record(record, index.0)?;
@@ -267,7 +277,7 @@ impl Raft<'_> {
             self.replace_configurations(record.bytes, index);
         }
         self.state.durable = self.state.durable.min(index.previous());
-        self.state.following.matched = index;
+        self.state.following.match_up_to(index);
         self.report(Event::LogTruncated { from: index });
         Ok(())
     }
@@ -282,24 +292,24 @@ impl Raft<'_> {
         while !rest.is_empty() {
             // The leader sends no more than this node said it can take, so one pass is normally
             // enough.
-            let accepted = match self.state.hard_state_write {
-                WriteState::Pending => Err(AppendError::Full),
-                _ if !self.fits_in_store(rest) => Err(AppendError::Full),
-                _ => self.ring.append_span(rest, index.0, |header| {
+            let accepted = if !self.can_write(rest) {
+                Err(AppendError::Full)
+            } else {
+                self.ring.append_span(rest, index.0, |header| {
                     is_invalid = !(term..=own).contains(&Term(header.term));
                     if !is_invalid {
                         term = Term(header.term);
                         has_configuration |= CAN_CHANGE && header.kind == Kind::Configuration;
                     }
                     !is_invalid
-                }),
+                })
             };
             let span = match accepted {
                 Ok(span) => span,
                 Err(_) if is_invalid => return count(&mut self.refusals.invalid),
                 Err(error) => return self.reject_entries(error),
             };
-            self.state.changes.add(Changes::ACCEPTED);
+            self.match_appended();
             let (appended, others) = rest.split_at_checked(span.bytes).expected().unwrap_or((rest, &[]));
             if CAN_CHANGE && has_configuration {
                 self.note_configurations(appended, index);
@@ -308,9 +318,14 @@ impl Raft<'_> {
             if term != newest {
                 self.cache_terms(appended, index);
             }
-            self.state.following.matched = self.last();
             (index, rest) = (self.last().next(), others);
         }
+    }
+
+    /// Records that entries of the leader were appended: the whole log matches now.
+    pub(super) fn match_appended(&mut self) {
+        self.state.changes.add(Changes::ACCEPTED);
+        self.state.following.match_up_to(self.last());
     }
 
     /// Appends the last `rest` bytes of an append that follows entry `prev`. The log ends with an
@@ -319,7 +334,7 @@ impl Raft<'_> {
     pub(super) fn append_rest(&mut self, records: &[u8], rest: usize, prev: LogIndex) {
         let records = records.get(records.len() - rest..).expected().unwrap_or_default();
         self.append_new(Remaining { index: self.last().next(), prev_term: self.state.hard.term, records });
-        self.state.following.must_respond |= self.state.following.matched == prev;
+        self.state.following.respond_if(self.state.following.matched() == prev);
         self.schedule_response();
     }
 
@@ -338,26 +353,48 @@ impl Raft<'_> {
     fn reject_entries(&mut self, error: AppendError) {
         let is_full = error == AppendError::Full;
         count(if is_full { &mut self.refusals.ring_full } else { &mut self.refusals.record });
-        self.state.following.must_respond |= is_full;
+        self.state.following.respond_if(is_full);
     }
 
     /// Advances the commit index, at most to the last entry that is known to match the leader's.
     fn commit_matched(&mut self, append: &Append<'_>) {
-        let known = if self.has_fault(Planted::CommitUnmatched) { self.last() } else { self.state.following.matched };
+        let known = if self.has_fault(Planted::CommitUnmatched) { self.last() } else { self.state.following.matched() };
         let commit = append.commit.min(known);
         if commit > self.committed() {
             self.commit(commit);
         }
     }
 
+    /// Schedules a response, even if no new entry is durable.
+    pub(super) fn respond(&mut self) {
+        self.state.following.respond_if(true);
+        self.schedule_response();
+    }
+
+    /// Tells the leader that this log matches up to `index`, which is committed.
+    #[inline(never)]
+    pub(super) fn acknowledge_snapshot(&mut self, index: LogIndex) {
+        self.state.following.match_up_to(self.state.following.matched().max(index));
+        self.respond();
+    }
+
+    /// Tells the leader how many bytes of the snapshot up to `last` this node has.
+    pub(super) fn schedule_chunk_response(&mut self, last: LogIndex, received: u64) {
+        self.state.following.receive_chunk(last, received);
+        self.schedule_response();
+    }
+
+    /// Confirms a read round of the leader.
+    pub(super) fn schedule_confirm_response(&mut self, leader: NodeId, request: &ConfirmLeadership) {
+        self.state.following.confirm(request.round, request.capabilities);
+        self.schedule(leader, Pending::CONFIRM_RESPONSE);
+    }
+
     /// Marks the leader as having a response to poll, if there is one.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(super) fn schedule_response(&mut self) {
         if let Some(leader) = self.state.leader
-            && (self.durable_match() > self.state.following.acknowledged
-                || self.state.following.must_respond
-                || self.state.following.rejected_append.is_some()
-                || self.state.following.chunk_progress.is_some())
+            && (self.state.following.is_response_due(self.durable_match()) || self.state.following.has_rare_response())
         {
             self.state.changes.peers.insert(leader);
         }
@@ -367,24 +404,24 @@ impl Raft<'_> {
     /// acknowledged.
     fn durable_match(&self) -> LogIndex {
         let durable = if self.has_fault(Planted::AcknowledgeUnflushed) { self.last() } else { self.state.durable };
-        self.state.following.matched.min(durable)
+        self.state.following.matched().min(durable)
     }
 
     /// Encodes the next response to the leader.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(super) fn poll_response(&mut self, to: NodeId, frame: &mut [u8]) -> Option<Transmit> {
-        if (self.state.following.rejected_append.is_some() || self.state.following.chunk_progress.is_some())
+        if self.state.following.has_rare_response()
             && let Some(response) = self.poll_rare_response()
         {
             self.state.changes.peers.insert(to);
             return self.encode_frame(to, &response, frame);
         }
         let acknowledged = self.durable_match();
-        if !self.state.following.must_respond && acknowledged <= self.state.following.acknowledged {
+        if !self.state.following.is_response_due(acknowledged) {
             return None;
         }
         let (pipeline, received, credit) =
-            (self.state.following.pipeline, self.state.following.matched, self.receive_credit());
+            (self.state.following.pipeline(), self.state.following.matched(), self.receive_credit());
         let can_acknowledge = self.state.hard.is_voter
             || self.can_acknowledge_while_recovering()
             || self.has_fault(Planted::AcknowledgeWhileRecovering);
@@ -395,27 +432,24 @@ impl Raft<'_> {
             self.state.hard.term,
             frame,
         )?;
-        self.state.following.must_respond = false;
-        self.state.following.acknowledged = acknowledged;
+        self.state.following.acknowledge(acknowledged);
         Some(Transmit::Frame(len))
     }
 
     /// Returns the rejection of an append, or the progress of a snapshot.
     #[cold]
     fn poll_rare_response(&mut self) -> Option<Message<'static>> {
-        let (pipeline, last) = (self.state.following.pipeline, self.last());
-        let append =
-            self.state.following.rejected_append.take().filter(|append| append.prev > self.state.following.matched);
-        if let Some(append) = append {
-            let hint = self.state.terms.last_at_most(append.prev.min(last), append.prev_term);
+        let (pipeline, last) = (self.state.following.pipeline(), self.last());
+        if let Some(prev) = self.state.following.take_mismatch() {
+            let hint = self.state.terms.last_at_most(prev.index.min(last), prev.term);
             // Committed entries match, so the search never goes below them. Their term may be
             // unknown; any term up to the leader's own makes it continue right after the hint.
             let hint = hint.unwrap_or(LogIndex::ZERO).max(self.committed());
             let hint_term = self.term_of(hint).unwrap_or(self.state.hard.term);
-            let (credit, refused) = (self.receive_credit(), append.prev);
+            let (credit, refused) = (self.receive_credit(), prev.index);
             return Some(Message::AppendRefusal(AppendRefusal { pipeline, credit, refused, hint, hint_term }));
         }
-        let (last, received) = self.state.following.chunk_progress.take()?;
+        let (last, received) = self.state.following.take_chunk_progress()?;
         Some(Message::SnapshotResponse(SnapshotResponse { pipeline, last, received }))
     }
 

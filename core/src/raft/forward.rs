@@ -60,7 +60,7 @@ impl<'a> Raft<'a> {
             _ if !self.state.hard.is_voter => return Err(Refused::NoLeader),
             (_, Some(leader)) => leader,
         };
-        if self.state.following.capabilities.is_some_and(|leader| !leader.has(Capabilities::CLIENTS)) {
+        if self.state.following.leader_lacks(Capabilities::CLIENTS) {
             return Err(Refused::Unsupported);
         }
         if self.forward_buffer.is_empty() {

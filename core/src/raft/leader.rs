@@ -9,7 +9,7 @@ use crate::event::{Event, Role, StepDownReason, count};
 use crate::members::CAN_CHANGE;
 use crate::node_set::NodeSet;
 use crate::planted::Planted;
-use crate::state::{ClientLimit, FairShare, Leading, Pending, Progress, ReplicationMode};
+use crate::state::{ClientLimit, FairShare, MemberChange, Pending, Progress, ReplicationMode, Reports};
 use crate::types::{Instant, LogIndex, NodeId};
 use crate::wire::{AppendRefusal, AppendResponse};
 
@@ -22,27 +22,20 @@ impl Raft<'_> {
         let outputs_from = if must_wait { now + self.config.election_timeout } else { Instant(0) };
         self.state.is_successor = false;
         self.set_leader(Some(self.config.id));
-        self.state.timers.failed_elections = 0;
+        self.reset_election_backoff();
         self.ring.lead(self.state.hard.term.0);
         let (last, interval) = (self.last(), self.config.heartbeat_interval);
         for peer in self.peers.iter_mut() {
-            peer.start_replication(self.state.timers.random() as u32, last, now, interval);
+            peer.start_replication(self.state.random.draw() as u32, last, now, interval);
         }
         self.state.has_waiting_receivers = false;
         self.state.fair_share = FairShare::default();
         self.state.client_limit = ClientLimit::default();
-        self.state.leading = Leading {
-            first_index: last.next(),
-            last_flushed: self.ring.flushed(),
-            flush_moved_at: now,
-            outputs_from,
-            // This node may have led the last term, too.
-            no_transfer_before: self.state.leading.no_transfer_before,
-            #[cfg(feature = "witness")]
-            handover_index: self.state.leading.handover_index.min(last),
-            receivers: self.members().all(),
-            ..Leading::default()
-        };
+        self.state.leading.begin(now, last.next(), self.ring.flushed(), outputs_from);
+        self.state.change = MemberChange::new(self.members().all());
+        self.state.reports = Reports::default();
+        #[cfg(feature = "witness")]
+        self.reset_witness_use();
         #[cfg(feature = "digests")]
         self.state.digests.restart();
         #[cfg(feature = "time")]
@@ -115,10 +108,8 @@ impl Raft<'_> {
     /// while its network works.
     fn check_quorum(&mut self, now: Instant) -> Option<StepDownReason> {
         let timeout = self.config.election_timeout;
-        let (flushed, accepted) = (self.ring.flushed(), self.ring.accepted());
-        if flushed != self.state.leading.last_flushed || flushed == accepted {
-            (self.state.leading.last_flushed, self.state.leading.flush_moved_at) = (flushed, now);
-        } else if now - self.state.leading.flush_moved_at > timeout && self.has_faster_peer() {
+        let stalled = self.state.leading.watch_store(now, self.ring.flushed(), self.ring.accepted());
+        if stalled > timeout && self.has_faster_peer() {
             return Some(StepDownReason::StoreStalled);
         }
         if !self.is_quorum(|peer| now - peer.responded_at <= timeout, true) {
@@ -139,17 +130,16 @@ impl Raft<'_> {
         const TIMEOUTS: u32 = 8;
         let is_idle = self.ring.committed() == self.ring.last();
         let is_waiting = !is_idle && self.peers.iter().all(|peer| peer.mode != ReplicationMode::Snapshot);
-        self.state.leading.ticks_without_commit =
-            if is_waiting { self.state.leading.ticks_without_commit.saturating_add(1) } else { 0 };
+        self.state.leading.watch_commits(is_waiting);
         let Config { heartbeat_interval, election_timeout, .. } = &self.config;
-        heartbeat_interval.times(self.state.leading.ticks_without_commit.into()) > election_timeout.times(TIMEOUTS)
+        heartbeat_interval.times(self.state.leading.ticks_without_commit()) > election_timeout.times(TIMEOUTS)
     }
 
     /// Handles that `index` became the last durable entry of a peer.
     #[inline(always)]
     pub(super) fn count_acknowledgment(&mut self, now: Instant, peer: NodeId, index: LogIndex) {
         if index > self.committed() {
-            self.state.leading.ahead.insert(peer);
+            self.state.leading.acknowledge(peer);
             self.advance_commit(now, index);
         }
     }
@@ -158,7 +148,7 @@ impl Raft<'_> {
     /// counts like any other voter.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(super) fn advance_commit(&mut self, now: Instant, index: LogIndex) {
-        let (committed, ahead) = (self.committed(), self.state.leading.ahead);
+        let (committed, ahead) = (self.committed(), self.state.leading.ahead());
         if index <= committed {
             return;
         }
@@ -182,7 +172,6 @@ impl Raft<'_> {
     fn commit_as_leader(&mut self, now: Instant, index: LogIndex) {
         let was_changing = self.state.membership.index() > self.committed();
         self.commit(index);
-        self.state.leading.ticks_without_commit = 0;
         let (last, mut ahead) = (self.last(), NodeSet::EMPTY);
         for peer in self.peers.iter() {
             if peer.matched > index {
@@ -193,9 +182,9 @@ impl Raft<'_> {
                 self.state.changes.peers.insert(peer.node);
             }
         }
-        self.state.leading.ahead = ahead;
+        self.state.leading.commit(ahead);
         self.start_requested_round(now);
-        if CAN_CHANGE && (was_changing || self.state.leading.is_ending_change) {
+        if CAN_CHANGE && (was_changing || self.state.change.is_ending()) {
             self.tick_members(now);
             self.notify_clients();
         }
@@ -207,7 +196,7 @@ impl Raft<'_> {
     /// With two voters, any entry is, once this node's first entry of the term is durable: the next
     /// leader needs the vote of this node, and so it has that entry and all before it.
     fn can_commit(&self, index: LogIndex) -> bool {
-        let first = self.state.leading.first_index;
+        let first = self.state.leading.first_index();
         index >= first || self.state.durable >= first && self.is_pair() || self.has_fault(Planted::CommitByCounting)
     }
 
@@ -278,12 +267,12 @@ impl Raft<'_> {
         }
         #[cfg(feature = "witness")]
         if follows {
-            self.state.leading.confirmed.insert(from);
+            self.count_confirmation(from);
         }
         if has_progress {
             self.count_acknowledgment(now, from, response.matched);
         }
-        if self.state.leading.successor.is_some() {
+        if self.state.leading.successor().is_some() {
             self.ask_successor();
         }
     }

@@ -103,9 +103,13 @@ impl Raft<'_> {
             return Err(MembersError::NoQuorum);
         }
         self.check_support(now, Capabilities::MEMBERS).map_err(MembersError::Refused)?;
-        self.state.leading.target = Some(target);
-        self.tick_members(now);
+        self.begin_change(now, target);
         Ok(())
+    }
+
+    pub(super) fn begin_change(&mut self, now: Instant, target: Members) {
+        self.state.change.aim_at(Some(target));
+        self.tick_members(now);
     }
 
     /// Returns the outcome of a change, or `None` while it is in progress.
@@ -120,15 +124,15 @@ impl Raft<'_> {
         if !self.all_support(Capabilities::MEMBERS) {
             return Some(Err(MembersError::Refused(Refused::Unsupported)));
         }
-        (self.state.leading.target != Some(target)).then_some(Err(MembersError::Replaced))
+        (self.state.change.target() != Some(target)).then_some(Err(MembersError::Replaced))
     }
 
     /// Takes the next step of a change, if the last one is committed.
     pub(super) fn tick_members(&mut self, now: Instant) {
         // Until an entry of its own term is committed, a leader does not know whether an earlier
         // leader has committed another configuration.
-        let is_committed = self.state.membership.index().max(self.state.leading.first_index) <= self.committed();
-        if !is_committed && !self.has_fault(Planted::ChangeTwice) || self.state.leading.successor.is_some() {
+        let is_committed = self.state.membership.index().max(self.state.leading.first_index()) <= self.committed();
+        if !is_committed && !self.has_fault(Planted::ChangeTwice) || self.state.leading.successor().is_some() {
             return;
         }
         let current = *self.members();
@@ -136,7 +140,7 @@ impl Raft<'_> {
             // The new voters can elect a leader by themselves once they have the final
             // configuration. So wait for the end of a lease that the outgoing voters alone have
             // granted: a timer of its leader may drive an output until then.
-            let lease_end = self.state.vote_lockout.max(self.state.leading.outputs_from);
+            let lease_end = self.state.vote_lockout.max(self.state.leading.outputs_from());
             if self.config.lease_drift.is_some() && now < lease_end && !self.has_fault(Planted::ForgetOldLease) {
                 return;
             }
@@ -145,8 +149,8 @@ impl Raft<'_> {
                 // too. But a recovering node waits only for those that the outgoing ones have. So
                 // none may be left.
                 let ends_early = self.has_fault(Planted::EndChangeEarly) || self.has_fault(Planted::ChangeTwice);
-                self.state.leading.is_ending_change = self.committed() < self.last() && !ends_early;
-                if !self.state.leading.is_ending_change {
+                self.state.change.set_ending(self.committed() < self.last() && !ends_early);
+                if !self.state.change.is_ending() {
                     self.append_members(now, joint(current.voters, NodeSet::EMPTY, current.learners()));
                 }
             } else {
@@ -155,7 +159,7 @@ impl Raft<'_> {
             }
             return;
         }
-        let Some(target) = self.state.leading.target else { return };
+        let Some(target) = self.state.change.target() else { return };
         let joining = target.voters.difference(current.voters);
         let next = if target.voters == current.voters {
             target
@@ -172,7 +176,7 @@ impl Raft<'_> {
         };
         if next == current {
             if next == target {
-                self.state.leading.target = None;
+                self.state.change.aim_at(None);
             }
             return;
         }
@@ -196,25 +200,25 @@ impl Raft<'_> {
         // The lease was granted by the voters of the last configuration.
         self.end_lease();
         // Ask the new members for their features.
-        self.state.leading.capability_round = None;
+        self.forget_reports();
         let (last, interval) = (entry.index.previous(), self.config.heartbeat_interval);
-        for node in members.all().difference(self.state.leading.receivers).iter() {
+        for node in members.all().difference(self.state.change.receivers()).iter() {
             if let Some(peer) = self.peer(node) {
                 peer.restart_replication(last, now, interval);
             }
         }
-        self.state.leading.receivers = self.state.leading.receivers.union(members.all());
+        self.state.change.replicate_to(self.state.change.receivers().union(members.all()));
     }
 
     /// Stops to send entries to removed nodes that know of their removal or do not respond.
     pub(super) fn tick_receivers(&mut self, now: Instant) {
         let (newest, timeout) = (self.state.membership.index(), self.config.election_timeout);
         let is_leaving = |peer: &Progress| {
-            self.state.leading.receivers.contains(peer.node)
+            self.state.change.receivers().contains(peer.node)
                 && peer.commit_limit < newest
                 && now - peer.responded_at <= timeout
         };
-        self.state.leading.receivers = self.members().all().union(self.nodes_that(is_leaving, false));
+        self.state.change.replicate_to(self.members().all().union(self.nodes_that(is_leaving, false)));
     }
 
     /// Puts the configuration of an appended entry in force.
@@ -265,7 +269,7 @@ impl Raft<'_> {
             return self.last();
         }
         // An entry of this term protects the configuration from being replaced (paper, figure 8).
-        let needed = index.max(self.state.leading.first_index);
+        let needed = index.max(self.state.leading.first_index());
         let holders = self.nodes_that(|peer| peer.matched >= needed, self.state.durable >= needed);
         let is_known = holders.is_quorum_of(members.outgoing()) || self.has_fault(Planted::AnnounceEarly);
         if is_known && members.voters.contains(node) { self.last() } else { index.previous() }

@@ -1,7 +1,5 @@
 //! Proposals on a leader: checks and admission of new entries.
 
-use core::num::NonZeroU64;
-
 use quoring_ring::{AppendError, Kind, UNIT, record_size};
 
 use super::Raft;
@@ -11,7 +9,7 @@ use crate::error::Refused;
 use crate::event::{Role, count};
 use crate::members::CAN_CHANGE;
 use crate::request::RequestId;
-use crate::state::{Batch, ClientLimit, WriteState, opens_session};
+use crate::state::{Batch, ClientLimit, opens_session};
 use crate::types::{EntryId, Instant};
 
 impl Raft<'_> {
@@ -163,7 +161,7 @@ impl Raft<'_> {
             // for theirs again before the next session is opened, but not for each request that is
             // refused because the log is full.
             request.session = sessions;
-            self.state.leading.capability_round = None;
+            self.forget_reports();
         }
         let id = EntryId { term: self.state.hard.term, index: self.last().next() };
         let appended = self.ring.append_parts(kind, id.term.0, id.index.0, &request.encode(), command);
@@ -191,33 +189,6 @@ impl Raft<'_> {
         admitted.map_err(Refused::Rejected)
     }
 
-    /// Checks whether all nodes support a feature. The leader asks its peers once in a term and
-    /// waits for a quorum. A peer that has not responded by then counts as one that supports it.
-    ///
-    /// # Errors
-    /// [`Refused::Busy`] until a quorum has responded and the incarnation is durable;
-    /// [`Refused::Unsupported`] if a node does not support it; the errors of
-    /// [`check_leader`](Self::check_leader).
-    pub fn check_support(&mut self, now: Instant, feature: Capabilities) -> Result<(), Refused> {
-        self.check_leader()?;
-        let round = match self.state.leading.capability_round {
-            Some(round) => round.get(),
-            None => self.join_read_round(now),
-        };
-        self.state.leading.capability_round = NonZeroU64::new(round);
-        // Followers may keep an entry although this node loses its incarnation in a crash. The next
-        // incarnation would then assign the same client ids again.
-        if !self.state.read_rounds.is_completed(round) || self.state.incarnation_write != WriteState::Durable {
-            return Err(self.refuse_busy());
-        }
-        if self.all_support(feature) {
-            return Ok(());
-        }
-        // The node may be upgraded before the next request. Ask again then.
-        self.state.leading.capability_round = None;
-        Err(Refused::Unsupported)
-    }
-
     /// Checks whether `count` client entries with `size` bytes in all fit now.
     fn check_client_space(&mut self, size: usize, count: u64) -> Result<(), Refused> {
         if self.fits_client_space(size, count) { Ok(()) } else { Err(self.refuse_busy()) }
@@ -226,7 +197,7 @@ impl Raft<'_> {
     /// Returns whether client entries fit, and no leadership transfer or change of voters must end
     /// before them.
     pub(super) fn fits_client_space(&mut self, size: usize, count: u64) -> bool {
-        let is_paused = self.state.leading.successor.is_some() || CAN_CHANGE && self.state.leading.is_ending_change;
+        let is_paused = self.state.leading.successor().is_some() || CAN_CHANGE && self.state.change.is_ending();
         !is_paused && self.is_within_client_limit(size, count)
     }
 
@@ -242,7 +213,7 @@ impl Raft<'_> {
         if count <= 1 || self.ring.takes(size, count) { Ok(()) } else { Err(self.refuse_busy()) }
     }
 
-    fn refuse_busy(&mut self) -> Refused {
+    pub(super) fn refuse_busy(&mut self) -> Refused {
         count(&mut self.refusals.busy);
         Refused::Busy
     }

@@ -89,7 +89,7 @@ impl Raft<'_> {
         let can_start = match self.state.role {
             // A leader knows which entries are committed after it has committed one of its own term
             // (Raft paper, section 8).
-            Role::Leader => self.committed() >= self.state.leading.first_index,
+            Role::Leader => self.committed() >= self.state.leading.first_index(),
             Role::Follower => self.state.leader.is_some(),
             _ => false,
         };
@@ -147,7 +147,7 @@ impl Raft<'_> {
     pub fn lease_end(&self) -> Option<Instant> {
         let end = self.state.read_rounds.lease_end;
         let is_leased =
-            self.state.role == Role::Leader && end > Instant(0) && self.committed() >= self.state.leading.first_index;
+            self.state.role == Role::Leader && end > Instant(0) && self.committed() >= self.state.leading.first_index();
         is_leased.then_some(end)
     }
 
@@ -156,7 +156,7 @@ impl Raft<'_> {
         self.state.read_rounds.lease_end = end;
         // The application must not drive outputs by the state that an earlier leader has changed,
         // or while that leader may still do so.
-        if self.applied() >= self.state.leading.first_index && now >= self.state.leading.outputs_from {
+        if self.applied() >= self.state.leading.first_index() && now >= self.state.leading.outputs_from() {
             self.ring.set_lease(end.0);
         }
     }
@@ -222,7 +222,7 @@ impl Raft<'_> {
         peer.responded_at = now;
         peer.capabilities = Some(response.capabilities);
         #[cfg(feature = "versions")]
-        self.state.leading.reporters.insert(from);
+        self.count_report(from);
         if response.round != self.state.read_rounds.wire_number {
             return count(&mut self.refusals.stale_response);
         }
@@ -343,9 +343,7 @@ impl Raft<'_> {
         if self.config.lease_drift.is_some() {
             self.state.vote_lockout = self.state.vote_lockout.max(now + self.config.election_timeout);
         }
-        self.state.following.confirm_round = confirm.round;
-        self.state.following.capabilities = Some(confirm.capabilities);
-        self.schedule(from, Pending::CONFIRM_RESPONSE);
+        self.schedule_confirm_response(from, confirm);
     }
 
     /// Returns the ReadIndex request of the round in progress.
@@ -377,7 +375,7 @@ impl Raft<'_> {
     pub(super) fn confirm_response(&self) -> ConfirmLeadership {
         let Config { capabilities, lease_drift, election_timeout, .. } = self.config;
         let promise = lease_drift.map_or(0, |_| u32::try_from(election_timeout.0).unwrap_or(u32::MAX));
-        ConfirmLeadership { round: self.state.following.confirm_round, capabilities, promise }
+        ConfirmLeadership { round: self.state.following.confirm_round(), capabilities, promise }
     }
 
     /// Returns whether a leader may rely on this node not to elect another one.

@@ -6,7 +6,7 @@ use super::Raft;
 use crate::event::{Role, count};
 use crate::output::{Handled, Interruption};
 use crate::planted::Planted;
-use crate::state::{Pending, WriteState};
+use crate::state::Pending;
 use crate::types::{Instant, NodeId, Term};
 use crate::wire::{self, Append, AppendResponse, FrameError, Message, Sender, VoteResponse};
 
@@ -69,14 +69,6 @@ impl Raft<'_> {
     /// transport has verified them already.
     pub(super) fn frame_crc(&self) -> Option<Crc32c> {
         (!self.config.has_authentic_frames).then_some(self.state.envelope.crc)
-    }
-
-    /// Writes a new term. This happens after the message was handled, so that the term and a vote
-    /// in it take one record.
-    pub(super) fn write_pending_hard_state(&mut self) {
-        if self.state.hard_state_write == WriteState::Pending {
-            self.write_hard_state();
-        }
     }
 
     /// Decodes a frame, or counts the error.
@@ -227,15 +219,5 @@ impl Raft<'_> {
                 true
             }
         }
-    }
-
-    /// Enters a later term as a follower without a known leader.
-    pub(super) fn enter_term(&mut self, now: Instant, term: Term) {
-        self.state.hard.term = term;
-        self.state.hard.vote = None;
-        self.state.hard_state_write = WriteState::Pending;
-        // Votes of an earlier term must not be sent any more.
-        self.cancel(Pending::VOTE_RESPONSE);
-        self.become_follower(now, None);
     }
 }

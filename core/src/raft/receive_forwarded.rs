@@ -1,8 +1,6 @@
 //! Forwarding of commands to the leader: the leader's side. It appends forwarded commands in order,
 //! and each batch as a whole or not at all. The follower's side is in `forward.rs`.
 
-use core::num::NonZeroU64;
-
 use quoring_ring::{Expected, Kind};
 
 use super::Raft;
@@ -15,20 +13,6 @@ use crate::types::{Instant, NodeId};
 use crate::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Items};
 
 impl Raft<'_> {
-    /// Returns whether no node has reported that it lacks this feature.
-    #[inline(never)]
-    pub(super) fn all_support(&self, feature: Capabilities) -> bool {
-        let has_feature = |capabilities: Capabilities| capabilities.has(feature);
-        has_feature(self.config.capabilities) && self.peers.iter().all(|peer| peer.capabilities.is_none_or(has_feature))
-    }
-
-    /// Returns how many sessions all nodes can keep, as far as they have reported it.
-    pub(super) fn session_capacity(&self) -> u32 {
-        let own = self.config.capabilities.sessions();
-        let peers = self.peers.iter().filter_map(|peer| peer.capabilities);
-        peers.fold(own, |sessions, peer| sessions.min(peer.sessions()))
-    }
-
     /// Handles the commands that a follower forwards.
     #[cold]
     pub(super) fn handle_forward(&mut self, now: Instant, from: NodeId, forward: &Forward<'_>) {
@@ -51,7 +35,7 @@ impl Raft<'_> {
                 return count(&mut self.refusals.stale_response);
             }
             let round = self.join_read_round(now);
-            self.state.leading.capability_round = self.state.leading.capability_round.or(NonZeroU64::new(round));
+            self.expect_reports(round);
             receiver = ForwardReceiver { client: forward.client, is_opening: true, round, ..ForwardReceiver::NONE };
         }
         if !receiver.is_opening && receiver.outcome == ForwardOutcome::Open {

@@ -89,7 +89,8 @@ impl Raft<'_> {
     /// Starts the recovery of this node.
     #[cold]
     pub(super) fn begin_recovery(&mut self, now: Instant) {
-        (self.state.hard.is_voter, self.state.is_recovering) = (false, true);
+        self.set_voter(false);
+        self.state.is_recovering = true;
         self.state.changes.add(Changes::STATUS);
         // Do not send a vote or a confirmation any more: the node may have forgotten an earlier one
         // that contradicts it.
@@ -112,8 +113,7 @@ impl Raft<'_> {
     fn new_recovery_request(&mut self, now: Instant, is_second: bool) {
         // Responses to a request from before the restart must not count. Bit 0 distinguishes the
         // two requests of a start.
-        let random =
-            if self.has_fault(Planted::RecoverByOldResponses) { 0 } else { self.state.timers.random() ^ now.0 };
+        let random = if self.has_fault(Planted::RecoverByOldResponses) { 0 } else { self.state.random.draw() ^ now.0 };
         let nonce = (random as u32 | 0b11) ^ u32::from(is_second);
         let Recovering { log_heard_at, has_found_log, .. } = self.state.recovering;
         let members = *self.members();
@@ -353,7 +353,7 @@ impl Raft<'_> {
             let knows_entry = self.knows_entry();
             self.new_recovery_request(now, true);
             if instance::is_unknown(self.state.envelope.instance) {
-                self.state.envelope.instance = instance::of_known(self.state.timers.random);
+                self.state.envelope.instance = instance::of_known(self.state.random.last());
             }
             if knows_entry {
                 self.schedule_all(self.config.peers(), Pending::RECOVER);
@@ -375,14 +375,6 @@ impl Raft<'_> {
         self.state.recovering.confirmed = committed;
         self.spend_vote();
         self.finish_recovery(now);
-    }
-
-    /// Votes for this node in the current term, if there is one. The node may have voted in it
-    /// before it lost its log, so this prevents a second vote.
-    fn spend_vote(&mut self) {
-        if self.state.hard.term > Term::ZERO && !self.has_fault(Planted::ForgetTerms) {
-            self.state.hard.vote = self.state.hard.vote.or(Some(self.config.id));
-        }
     }
 
     /// Returns whether a recovering node may acknowledge entries: with two voters, the other one
@@ -430,7 +422,7 @@ impl Raft<'_> {
             && self.config.without_witness(self.config.voters).rank(self.config.id) == 0
         {
             // This is a new cluster, and this node chooses its bootstrap id.
-            self.state.envelope.bootstrap_id = self.state.timers.random() as u32 | 1;
+            self.state.envelope.bootstrap_id = self.state.random.draw() as u32 | 1;
         }
         let durable =
             EntryId { term: self.term_of(self.state.durable).unwrap_or(Term::ZERO), index: self.state.durable };
@@ -438,20 +430,11 @@ impl Raft<'_> {
         if self.state.hard.is_voter || self.state.envelope.bootstrap_id == 0 || !has_caught_up {
             return;
         }
-        self.state.hard.is_voter = true;
-        // The incarnation before the loss is unknown, and client ids must not repeat. Continue at a
-        // random number in the lower half of the remaining range.
-        let left = u64::from(u32::MAX - self.state.hard.incarnation);
-        self.state.hard.incarnation = self
-            .state
-            .hard
-            .incarnation
-            .saturating_add(((u64::from(self.state.timers.random() as u32) * left) >> 33) as u32);
-        self.state.has_new_incarnation = false;
+        self.set_voter(true);
+        self.skip_incarnations();
         self.write_hard_state();
         self.notify_clients();
-        self.state.following.must_respond = true;
-        self.schedule_response();
+        self.respond();
         // The others may wait for the bootstrap id.
         self.retry_recovery_requests(now);
     }

@@ -69,7 +69,7 @@ impl Raft<'_> {
     /// one whose members are all configured here. A node with an empty log adopts the bootstrap id
     /// of a node with entries, or with a lower id.
     pub(super) fn check_cluster(&mut self, now: Instant, from: NodeId, state: &Recover) -> bool {
-        self.state.timers.add_entropy(now.0 ^ u64::from(state.nonce) << 32);
+        self.state.random.add_entropy(now.0 ^ u64::from(state.nonce) << 32);
         let (bootstrap_id, own) = (state.bootstrap_id, self.state.envelope.bootstrap_id);
         let (is_blank, has_log) = (self.last() == LogIndex::ZERO, state.last.index > LogIndex::ZERO);
         let differs = bootstrap_id != own && bootstrap_id != 0;

@@ -29,7 +29,7 @@ use crate::members::CAN_CHANGE;
 use crate::output::{Chunk, ChunkBatch, ChunkResult, Handled, Transmit};
 use crate::planted::Planted;
 use crate::snapshot::Snapshot;
-use crate::state::{Fill, Progress, ReplicationMode, WriteState};
+use crate::state::{Fill, Progress, ReplicationMode};
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
 use crate::wire::{CHUNK_HEADER, InstallSnapshot, Message, SnapshotResponse};
 
@@ -269,7 +269,7 @@ impl Raft<'_> {
     #[cold]
     pub(super) fn reset_log(&mut self) {
         let Some(last) = self.state.snapshots.pending_install else { return };
-        if self.state.hard_state_write == WriteState::Pending {
+        if self.state.hard.is_pending() {
             // The term must be written first.
             return;
         }
@@ -316,19 +316,6 @@ impl Raft<'_> {
     /// Returns whether the log waits to be reset.
     pub(super) const fn is_installing(&self) -> bool {
         self.state.snapshots.pending_install.is_some()
-    }
-
-    /// Tells the leader that this log matches up to `index`, which is committed.
-    #[inline(never)]
-    fn acknowledge_snapshot(&mut self, index: LogIndex) {
-        self.state.following.matched = self.state.following.matched.max(index);
-        self.state.following.must_respond = true;
-        self.schedule_response();
-    }
-
-    fn schedule_chunk_response(&mut self, last: LogIndex, received: u64) {
-        self.state.following.chunk_progress = Some((last, received));
-        self.schedule_response();
     }
 }
 

@@ -99,7 +99,7 @@ impl Raft<'_> {
 
     /// Returns the current term.
     pub const fn term(&self) -> Term {
-        self.state.hard.term
+        self.state.hard.record().term
     }
 
     /// Returns the counters of refused messages.

@@ -6,14 +6,16 @@
 //! `follower.rs`, `leader.rs` and `transmit.rs`. Otherwise it changes nothing and returns `None`,
 //! and these rules apply. The tests below and `tests/tests/random_traces.rs` compare the two.
 //!
+//! This file only reads `Hard`, `Timers`, `Leading` and `Following`. It changes them through the
+//! same functions as the general rules.
+//!
 //! Targets with 32 bits have only the general rules, to save flash.
 
 use quoring_ring::Span;
 
 use super::Raft;
-use crate::changes::Changes;
 use crate::output::{RingBatch, Transmit};
-use crate::state::{Fill, Pending, Progress, ReplicationMode, WriteState};
+use crate::state::{Fill, Pending, Progress, ReplicationMode};
 use crate::types::{Fingerprint, Instant, LogIndex, NodeId};
 use crate::wire::{self, APPEND_HEADER, Append, AppendResponse};
 
@@ -34,9 +36,9 @@ impl Raft<'_> {
         let (from, instance) = state.envelope.sender_of(bytes, wire::APPEND, term)?;
         let append = Append::decode(bytes, self.frame_crc()).ok()?;
         require(state.leader == Some(from) && state.hard.is_voter)?;
-        require(state.hard_state_write == WriteState::Durable && !self.is_installing())?;
-        require(state.following.has_pipeline && state.following.pipeline == append.pipeline)?;
-        require(state.following.matched == last && append.prev == last)?;
+        require(state.hard.is_durable() && !self.is_installing())?;
+        require(state.following.has_pipeline() && state.following.pipeline() == append.pipeline)?;
+        require(state.following.matched() == last && append.prev == last)?;
         require(state.terms.last_term() == term && append.prev_fingerprint.term == term)?;
         require(!append.respond && !append.records.is_empty())?;
         require(state.store.fill() != Fill::AlmostFull && self.fits_commands(append.records.len()))?;
@@ -46,8 +48,7 @@ impl Raft<'_> {
         self.hear_leader(now);
         let rest = self.ring.append_commands(append.records, term.0);
         // No response is due before the entries are durable.
-        self.state.changes.add(Changes::ACCEPTED);
-        self.state.following.matched = self.last();
+        self.match_appended();
         if rest > 0 {
             self.append_rest(append.records, rest, last);
         }
@@ -63,7 +64,7 @@ impl Raft<'_> {
         let (state, last, committed) = (&self.state, self.last(), self.committed());
         let (from, instance) = state.envelope.sender_of(bytes, wire::APPEND_RESPONSE, state.hard.term)?;
         let response = AppendResponse::decode(bytes, self.frame_crc()).ok()?;
-        require(state.leading.successor.is_none())?;
+        require(state.leading.successor().is_none())?;
         let peer = self.peers.get_mut(self.peer_index(from)?).filter(|peer| peer.instances.last == instance)?;
         require(peer.mode == ReplicationMode::Replicate && peer.pipeline == response.pipeline)?;
         require(response.matched > peer.matched && response.matched == response.received)?;
@@ -77,7 +78,7 @@ impl Raft<'_> {
             self.state.changes.peers.insert(from);
         }
         #[cfg(feature = "witness")]
-        self.state.leading.confirmed.insert(from);
+        self.count_confirmation(from);
         self.count_acknowledgment(now, from, response.matched);
         Some(())
     }
@@ -90,7 +91,7 @@ impl Raft<'_> {
         let (state, peer) = (&mut self.state, self.peers.get_mut(peer_index)?);
         let (to, first, term) = (peer.node, peer.next, state.hard.term);
         require(peer.is_steady() && state.membership.index() <= committed)?;
-        require(first > state.leading.first_index && first.previous() > state.start.index)?;
+        require(first > state.leading.first_index() && first.previous() > state.start.index)?;
         let sendable = peer.sendable_bytes(self.config.max_in_flight, self.config.max_in_flight_bytes);
         let limit = frame.len().checked_sub(APPEND_HEADER)?.min(sendable.min(u16::MAX.into()) as usize);
         let Span { start, count, bytes } = self.ring.span(first.0, last.0, limit).filter(|span| span.count > 0)?;
@@ -119,7 +120,7 @@ impl Raft<'_> {
     fn try_share_append(&mut self, batch: &RingBatch, to: NodeId, frame: &mut [u8]) -> Option<()> {
         let (last, committed, header) = (self.last(), self.committed(), frame.first_chunk_mut()?);
         require(self.leads() == Some(batch.term) && self.state.membership.index() <= committed)?;
-        require(self.state.leading.receivers.contains(to) && self.config.witness() != Some(to))?;
+        require(self.state.change.receivers().contains(to) && self.config.witness() != Some(to))?;
         #[cfg(feature = "digests")]
         require(!self.state.digests.unsent.contains(to))?;
         let peer = self.peers.get_mut(self.peer_index(to)?)?;

@@ -6,26 +6,21 @@ use crate::division::divide;
 use crate::event::{Role, count};
 use crate::members::CAN_CHANGE;
 use crate::planted::Planted;
-use crate::state::WriteState;
 use crate::types::{Duration, Instant};
 
 impl Raft<'_> {
     /// Returns when to call [`handle_timeout`](Self::handle_timeout). Every input may change it.
     /// `None` for a halted node.
     pub fn poll_timeout(&self) -> Option<Instant> {
+        let tick = self.state.timers.tick_at();
         match self.state.role {
             Role::Halted => None,
             #[cfg(feature = "time")]
-            Role::Leader => Some(
-                self.timer_deadline().map_or(self.state.timers.tick_at, |timer| timer.min(self.state.timers.tick_at)),
-            ),
+            Role::Leader => Some(self.timer_deadline().map_or(tick, |timer| timer.min(tick))),
             #[cfg(not(feature = "time"))]
-            Role::Leader => Some(self.state.timers.tick_at),
-            Role::Follower if self.awaits_leader_response() => {
-                Some(self.election_deadline().min(self.state.timers.tick_at))
-            }
-            Role::Follower => Some(self.election_deadline()),
-            Role::PreCandidate | Role::Candidate => Some(self.election_deadline().min(self.state.timers.tick_at)),
+            Role::Leader => Some(tick),
+            Role::Follower if !self.awaits_leader_response() => Some(self.election_deadline()),
+            Role::Follower | Role::PreCandidate | Role::Candidate => Some(self.election_deadline().min(tick)),
         }
     }
 
@@ -37,17 +32,17 @@ impl Raft<'_> {
         #[cfg(feature = "time")]
         self.tick_timer(now);
         match self.state.role {
-            Role::Leader if now >= self.state.timers.tick_at => {
+            Role::Leader if now >= self.state.timers.tick_at() => {
                 self.reset_tick(now);
                 self.tick_leader(now);
             }
             Role::Leader | Role::Halted => {}
             _ if now >= self.election_deadline() => self.start_pre_vote(now),
-            Role::Follower if now >= self.state.timers.tick_at && self.awaits_leader_response() => {
+            Role::Follower if now >= self.state.timers.tick_at() && self.awaits_leader_response() => {
                 self.reset_tick(now);
                 self.retry_requests_to_leader(now);
             }
-            Role::PreCandidate | Role::Candidate if now >= self.state.timers.tick_at => {
+            Role::PreCandidate | Role::Candidate if now >= self.state.timers.tick_at() => {
                 self.reset_tick(now);
                 self.retry_recovery_requests(now);
                 self.retry_vote_requests(now);
@@ -64,27 +59,40 @@ impl Raft<'_> {
     pub(super) fn reset_election_timer(&mut self, now: Instant) {
         const LONGEST: u8 = 4;
         let timeout = self.config.election_timeout;
-        let range = match self.state.timers.failed_elections {
+        let range = match self.state.timers.failed_elections() {
             0..=1 => Duration(self.config.election_jitter().0 + 1),
             failed => timeout.times(failed.min(LONGEST).into()),
         };
         self.state.changes.add(Changes::DEADLINE);
-        self.state.timers.heard_at = now;
-        let (_, more) = divide(self.state.timers.random(), range.0);
-        self.state.timers.timeout = Duration(timeout.0.saturating_add(more));
+        let (_, more) = divide(self.state.random.draw(), range.0);
+        self.state.timers.start_election_timeout(now, Duration(timeout.0.saturating_add(more)));
+    }
+
+    /// Returns to the shortest range of election timeouts, because the term has a leader.
+    pub(super) const fn reset_election_backoff(&mut self) {
+        self.state.timers.forget_failed_elections();
+    }
+
+    /// Records that the leader is alive.
+    pub(super) const fn hear_leader(&mut self, now: Instant) {
+        self.state.timers.hear_leader(now);
+        #[cfg(feature = "time")]
+        {
+            self.state.clock.heard_at = now;
+        }
     }
 
     #[inline(never)]
     pub(super) fn reset_tick(&mut self, now: Instant) {
         self.state.changes.add(Changes::DEADLINE);
-        self.state.timers.tick_at = now + self.config.heartbeat_interval;
+        self.state.timers.schedule_tick(now + self.config.heartbeat_interval);
     }
 
     /// Returns whether the leader was heard within the shortest election timeout. Such a node
     /// ignores candidates.
     #[inline(never)]
     pub(super) fn has_live_leader(&self, now: Instant) -> bool {
-        let is_heard = self.state.leader.is_some() && now - self.state.timers.heard_at < self.config.election_timeout;
+        let is_heard = self.state.leader.is_some() && now - self.state.timers.heard_at() < self.config.election_timeout;
         // A leader counts as hearing itself until it steps down.
         is_heard || self.state.role == Role::Leader
     }
@@ -99,7 +107,7 @@ impl Raft<'_> {
             // A new cluster needs a bootstrap id first.
             && self.state.envelope.bootstrap_id > 0
             && self.state.hard.term.next().is_some()
-            && self.state.hard_state_write == WriteState::Durable
+            && self.state.hard.is_durable()
             && !self.is_installing()
             && self.ring.room() >= VOTE_AND_NO_OP
             && self.fits_no_op();
@@ -113,6 +121,6 @@ impl Raft<'_> {
     /// promise to elect no other.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn election_deadline(&self) -> Instant {
-        (self.state.timers.heard_at + self.state.timers.timeout).max(self.state.vote_lockout)
+        self.state.timers.election_deadline().max(self.state.vote_lockout)
     }
 }

@@ -10,7 +10,7 @@ use super::Raft;
 use crate::error::TransferError;
 use crate::event::{Role, count};
 use crate::planted::Planted;
-use crate::state::{Leading, Pending, Progress, WriteState};
+use crate::state::{Pending, Progress};
 use crate::types::{Instant, NodeId};
 use crate::wire::TimeoutNow;
 
@@ -22,13 +22,10 @@ impl Raft<'_> {
     /// See [`TransferError`].
     pub fn transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
         self.check_leader().map_err(TransferError::Refused)?;
-        if now < self.state.leading.no_transfer_before {
+        if !self.state.leading.can_transfer(now) {
             return Err(TransferError::TimedOut);
         }
         let timeout = self.config.election_timeout;
-        // A repeated call does not extend the time in which commands are refused.
-        let Leading { successor, transfer_deadline, .. } = self.state.leading;
-        let deadline = if successor.is_some() { transfer_deadline } else { now + timeout };
         let voters = self.config.without_witness(self.members().voters);
         let is_available = |peer: &&Progress| {
             now - peer.responded_at <= timeout && voters.contains(peer.node) && to.is_none_or(|to| peer.node == to)
@@ -36,7 +33,7 @@ impl Raft<'_> {
         let best =
             self.peers.iter().filter(is_available).max_by_key(|peer| (peer.matched, core::cmp::Reverse(peer.node)));
         let target = best.ok_or(TransferError::NoSuccessor)?.node;
-        self.state.leading.begin_transfer(target, deadline);
+        self.state.leading.begin_transfer(target, now + timeout);
         if !self.has_fault(Planted::KeepLease) {
             self.end_lease();
         }
@@ -46,16 +43,15 @@ impl Raft<'_> {
 
     /// Returns the successor of the transfer in progress.
     pub fn transfer_target(&self) -> Option<NodeId> {
-        self.state.leading.successor.filter(|_| self.state.role == Role::Leader)
+        self.state.leading.successor().filter(|_| self.state.role == Role::Leader)
     }
 
     /// Repeats the request to the successor until the transfer times out.
     pub(super) fn tick_transfer(&mut self, now: Instant) {
-        if self.state.leading.successor.is_none() || now < self.state.leading.transfer_deadline {
+        if !self.state.leading.is_transfer_overdue(now) {
             return self.ask_successor();
         }
-        self.state.leading.successor = None;
-        self.state.leading.no_transfer_before = now + self.config.election_timeout;
+        self.abort_transfer(now + self.config.election_timeout);
         if self.lease().is_some() && self.can_campaign() {
             // A new term, in which the late request is ignored.
             self.become_follower(now, None);
@@ -65,10 +61,15 @@ impl Raft<'_> {
         self.notify_clients();
     }
 
+    /// Gives up the transfer, and accepts commands again. The next one may start at `retry_at`.
+    pub(super) const fn abort_transfer(&mut self, retry_at: Instant) {
+        self.state.leading.abort_transfer(retry_at);
+    }
+
     /// Tells the successor, if there is one, to start an election once it has the whole log.
     pub(super) fn ask_successor(&mut self) {
         let last = self.last();
-        if let Some(successor) = self.state.leading.successor
+        if let Some(successor) = self.state.leading.successor()
             && self.peer(successor).is_some_and(|peer| peer.matched == last)
         {
             self.schedule(successor, Pending::TIMEOUT_NOW);
@@ -76,14 +77,14 @@ impl Raft<'_> {
     }
 
     pub(super) fn timeout_now(&self) -> Option<TimeoutNow> {
-        self.state.leading.successor.map(|_| TimeoutNow { last: self.last() })
+        self.state.leading.successor().map(|_| TimeoutNow { last: self.last() })
     }
 
     /// Handles the leader's request to take over.
     #[cold]
     pub(super) fn handle_timeout_now(&mut self, now: Instant, from: NodeId, request: &TimeoutNow) {
         let is_follower = self.state.role == Role::Follower && self.state.leader == Some(from);
-        if !is_follower || self.last() < request.last || self.state.hard_state_write != WriteState::Durable {
+        if !is_follower || self.last() < request.last || !self.state.hard.is_durable() {
             return count(&mut self.refusals.stale_response);
         }
         if self.can_campaign() {

@@ -10,7 +10,7 @@ use crate::instance::understands_named_votes;
 use crate::members::CAN_CHANGE;
 use crate::output::{RingBatch, StoreBatch, Transmit};
 use crate::planted::Planted;
-use crate::state::{Pending, Progress, ReplicationMode, WriteState};
+use crate::state::{Pending, Progress, ReplicationMode};
 use crate::types::{Fingerprint, Instant, LogIndex, NodeId, Term};
 use crate::wire::{APPEND_HEADER, Append, Message, VoteResponse};
 
@@ -76,7 +76,7 @@ impl Raft<'_> {
         }
         match self.state.role {
             Role::Leader if self.config.witness() == Some(peer) => None,
-            Role::Leader if !CAN_CHANGE || self.state.leading.receivers.contains(peer) => {
+            Role::Leader if !CAN_CHANGE || self.state.change.receivers().contains(peer) => {
                 if self.has_steady_state()
                     && let Some(append) = self.poll_steady_append(peer_index, frame)
                 {
@@ -191,7 +191,7 @@ impl Raft<'_> {
                 if let Some(message) = self.poll_for_follower(to) {
                     return self.encode_frame(to, &message, frame);
                 }
-                if self.state.incarnation_write == WriteState::Durable && self.take_pending(to, Pending::FORWARD) {
+                if self.state.hard.is_incarnation_durable() && self.take_pending(to, Pending::FORWARD) {
                     return self.poll_forward(to, frame).map(Transmit::Frame);
                 }
                 None
@@ -228,7 +228,7 @@ impl Raft<'_> {
         if self.take_pending(to, Pending::CONFIRM_RESPONSE) {
             return Some(Message::ConfirmLeadershipResponse(self.confirm_response()));
         }
-        if self.state.incarnation_write == WriteState::Durable
+        if self.state.hard.is_incarnation_durable()
             && self.take_pending(to, Pending::READ_INDEX)
             && let Some(read) = self.read_index_request()
         {

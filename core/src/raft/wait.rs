@@ -65,7 +65,7 @@ impl Raft<'_> {
 
     fn leader_wait(&self, now: Instant) -> Option<Wait> {
         let members = self.members();
-        let joining = self.state.leading.target.map_or(NodeSet::EMPTY, |to| to.voters.difference(members.voters));
+        let joining = self.state.change.target().map_or(NodeSet::EMPTY, |to| to.voters.difference(members.voters));
         let (absent, silent, behind) = (self.silent(now, joining), self.silent(now, members.all()), self.behind());
         // These peers take entries, but acknowledge none. In a new cluster, all do so at first.
         let is_recovering = |peer: &Progress| peer.mode == ReplicationMode::Replicate && !peer.follows();
@@ -103,6 +103,6 @@ impl Raft<'_> {
         let witness = self.peers.iter().find(|peer| self.config.witness() == Some(peer.node));
         witness.is_some_and(|peer| peer.mode == ReplicationMode::Replicate)
             && !self.has_witness_vote()
-            && self.committed() >= self.state.leading.first_index
+            && self.committed() >= self.state.leading.first_index()
     }
 }

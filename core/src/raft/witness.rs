@@ -24,7 +24,7 @@ use crate::event::{Event, count};
 use crate::node_set::NodeSet;
 use crate::planted::Planted;
 #[cfg(feature = "witness")]
-use crate::state::{Leading, Pending};
+use crate::state::Pending;
 use crate::state::{Progress, ReplicationMode};
 use crate::types::{Instant, NodeId};
 #[cfg(feature = "witness")]
@@ -108,7 +108,7 @@ impl Raft<'_> {
     pub(super) fn report_witness_vote(&mut self) {
         #[cfg(feature = "witness")]
         if self.has_witness_vote() {
-            self.state.leading.handover_index = self.last().max(self.state.leading.first_index);
+            self.state.witness.hand_over_after(self.last().max(self.state.leading.first_index()));
             self.report(Event::ReliesOnWitness { term: self.state.hard.term });
         }
     }
@@ -125,6 +125,17 @@ impl Raft<'_> {
 
 #[cfg(feature = "witness")]
 impl Raft<'_> {
+    /// Begins the term of a leader, which may have led the last one, too.
+    pub(super) fn reset_witness_use(&mut self) {
+        self.state.witness.hand_over_after(self.state.witness.handover_index().min(self.last()));
+        self.state.witness.forget_confirmations();
+    }
+
+    /// Records that a peer follows this leader, for the adoption of a blank witness.
+    pub(super) const fn count_confirmation(&mut self, peer: NodeId) {
+        self.state.witness.confirm(peer);
+    }
+
     /// Handles the heartbeat tick of a leader: checks that the witness is there, asks for its vote,
     /// or makes the vote unnecessary.
     pub(super) fn tick_witness(&mut self, now: Instant) {
@@ -137,26 +148,26 @@ impl Raft<'_> {
             self.schedule(witness, Pending::RECOVER);
         }
         let committed = self.committed();
-        let Leading { ticks_without_commit, successor, handover_index, .. } = self.state.leading;
+        let handover_index = self.state.witness.handover_index();
         let has_returned = |peer: &Progress| peer.has_caught_up(committed) && peer.matched >= handover_index;
         if !self.has_witness_vote() {
             // The other nodes may respond and acknowledge nothing: they recover, they are far
             // behind, or their stores hang.
-            let is_stuck = interval.times(2 * u32::from(ticks_without_commit)) >= timeout;
+            let is_stuck = interval.times(2 * self.state.leading.ticks_without_commit()) >= timeout;
             if is_stuck || !self.has_quorum_without_witness(now, |peer| peer.mode != ReplicationMode::Snapshot) {
                 // After this vote, the witness votes for no other node. So a node that hears nobody
                 // does not ask for it: its own receiver may have failed.
                 let is_heard = silence <= interval.times(2);
                 self.schedule(witness, if is_heard { Pending::VOTE_REQUEST } else { Pending::RECOVER });
             }
-        } else if successor.is_none()
+        } else if self.state.leading.successor().is_none()
             && self.members().voters.contains(witness)
             && !self.members().is_joint()
             && self.has_quorum_without_witness(now, has_returned)
             && self.transfer(now, None).is_ok()
         {
             // If it fails, do not stop the clients again before the successor acknowledges more.
-            self.state.leading.handover_index = self.last();
+            self.state.witness.hand_over_after(self.last());
         }
     }
 
@@ -166,7 +177,7 @@ impl Raft<'_> {
         let others = self.config.without_witness(self.members().electorate());
         // A peer with a full log is asked again and again where it matches, so its mode may be
         // another one now.
-        let confirmed = self.state.leading.confirmed;
+        let confirmed = self.state.witness.confirmed();
         let confirmed = self.nodes_that(|peer| peer.matched > LogIndex::ZERO && confirmed.contains(peer.node), true);
         // While the voters change, another node could win with the vote that the witness forgot.
         let is_settled = self.state.membership.index() <= self.committed();
@@ -214,7 +225,7 @@ impl Raft<'_> {
         let challenge = if self.has_unique_id(now, witness) { challenge } else { 0 };
         let Some(peer) = self.peer(witness).filter(|peer| peer.nonce != challenge) else { return };
         peer.nonce = challenge;
-        self.state.leading.confirmed = NodeSet::EMPTY;
+        self.state.witness.forget_confirmations();
         for peer in self.peers.iter_mut().filter(|peer| peer.mode != ReplicationMode::Snapshot) {
             peer.start_probe(peer.next, now);
         }

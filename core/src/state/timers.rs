@@ -1,60 +1,72 @@
-//! The timers of a node and its random numbers.
+//! The timers of a node. `raft/timers.rs` and `raft/election.rs` write them.
 
 use crate::types::{Duration, Instant, NodeId};
 
-/// The timers of a node and its random numbers.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+/// The timers of a node.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Timers {
-    /// When the leader was last heard, or when the node started to wait for one.
-    pub(crate) heard_at: Instant,
+    heard_at: Instant,
     /// The election timeout, counted from `heard_at`. A new one is drawn each time.
-    pub(crate) timeout: Duration,
-    /// The number of election timeouts since there was a leader. The random range grows with it, to
-    /// prevent repeated split votes on clocks with a low resolution.
-    pub(crate) failed_elections: u8,
+    timeout: Duration,
+    failed_elections: u8,
     /// The node that got this node's last pre-vote.
-    pub(crate) pre_vote: Option<NodeId>,
+    pre_vote: Option<NodeId>,
     /// No other node gets a pre-vote before this time.
-    pub(crate) pre_vote_until: Instant,
-    /// When a leader next checks its peers, or another node repeats its requests.
-    pub(crate) tick_at: Instant,
-    /// The state of the random numbers.
-    pub(crate) random: u64,
+    pre_vote_until: Instant,
+    tick_at: Instant,
 }
 
 impl Timers {
-    pub(crate) fn new(seed: u64, node: NodeId) -> Self {
-        // Mix in the node id, so that nodes with equal seeds draw different timeouts (the finalizer
-        // of splitmix64).
-        let mixed = seed.wrapping_add((u64::from(node.get()) + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15));
-        let mixed = (mixed ^ mixed >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-        Self {
-            heard_at: Instant(0),
-            timeout: Duration::ZERO,
-            failed_elections: 0,
-            tick_at: Instant(0),
-            pre_vote: None,
-            pre_vote_until: Instant(0),
-            // Xorshift must not start at zero.
-            random: (mixed ^ mixed >> 31) | 1,
+    pub(crate) const fn start_election_timeout(&mut self, now: Instant, timeout: Duration) {
+        (self.heard_at, self.timeout) = (now, timeout);
+    }
+
+    /// Starts the same election timeout again.
+    pub(crate) const fn hear_leader(&mut self, now: Instant) {
+        self.heard_at = now;
+    }
+
+    pub(crate) fn count_failed_election(&mut self) {
+        // It stays odd and even in turn.
+        self.failed_elections = self.failed_elections.checked_add(1).unwrap_or(u8::MAX - 1);
+    }
+
+    pub(crate) const fn forget_failed_elections(&mut self) {
+        self.failed_elections = 0;
+    }
+
+    /// Returns whether `node` gets the pre-vote. It then keeps it for one `interval`, and does not
+    /// get it in the next one.
+    pub(crate) fn grant_pre_vote(&mut self, now: Instant, node: NodeId, interval: Duration) -> bool {
+        let (is_same, is_over) = (self.pre_vote == Some(node), now >= self.pre_vote_until);
+        let is_first = is_over && (!is_same || now >= self.pre_vote_until + interval);
+        if is_first {
+            (self.pre_vote, self.pre_vote_until) = (Some(node), now + interval);
         }
+        is_first || is_same && !is_over
     }
 
-    /// Mixes an unpredictable value, such as the arrival time of a frame, into the random numbers.
-    #[inline(never)]
-    pub(crate) fn add_entropy(&mut self, noise: u64) {
-        // The multiplication spreads each bit upwards, and the rotation down again. The state of
-        // xorshift must not become zero.
-        self.random = (self.random ^ noise).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(32) | 1;
+    pub(crate) const fn schedule_tick(&mut self, at: Instant) {
+        self.tick_at = at;
     }
 
-    /// Returns the next number of an xorshift generator.
-    #[inline(never)]
-    pub(crate) fn random(&mut self) -> u64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        self.random
+    /// Returns when the leader was last heard, or when the node started to wait for one.
+    pub(crate) const fn heard_at(&self) -> Instant {
+        self.heard_at
+    }
+
+    pub(crate) fn election_deadline(&self) -> Instant {
+        self.heard_at + self.timeout
+    }
+
+    /// Returns the number of election timeouts since there was a leader. The random range grows
+    /// with it, to prevent repeated split votes on clocks with a low resolution.
+    pub(crate) const fn failed_elections(&self) -> u8 {
+        self.failed_elections
+    }
+
+    /// Returns when a leader next checks its peers, or another node repeats its requests.
+    pub(crate) const fn tick_at(&self) -> Instant {
+        self.tick_at
     }
 }

@@ -7,7 +7,7 @@ use std::{format, vec};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Flusher, Kind, Origin, Storage};
 
 use super::*;
-use crate::state::Membership;
+use crate::state::{Following, Membership};
 use crate::wire::{Envelope, Message};
 use crate::{ClusterId, Config, EntryId, HardState, Late, Members, NodeSet, Recovered, Term};
 
@@ -113,12 +113,15 @@ fn a_follower_handles_appends_by_the_general_rules() {
         |raft| {
             raft.config.voters = NodeSet::first(2);
             raft.state.membership = Membership::after(LogIndex::ZERO, Members::voters(raft.config.voters));
-            raft.state.hard.is_voter = false;
+            raft.set_voter(false);
         },
-        |raft| raft.state.hard_state_write = WriteState::Pending,
+        |raft| raft.state.hard.vote_for(id(0)),
         |raft| raft.state.snapshots.pending_install = Some(EntryId::ZERO),
-        |raft| raft.state.following.has_pipeline = false,
-        |raft| raft.state.following.matched = LogIndex::ZERO,
+        |raft| {
+            raft.state.following = Following::default();
+            raft.match_appended();
+        },
+        |raft| raft.state.following.match_up_to(LogIndex::ZERO),
         |raft| (raft.state.store.fill, raft.state.snapshots.declined_at) = (Fill::AlmostFull, LogIndex(1)),
         |raft| raft.state.store.commands = 40,
         |raft| raft.peers[0].instances.last += 1,
@@ -153,8 +156,8 @@ fn a_follower_handles_appends_by_the_general_rules() {
 /// Changes of a leader that concern node 2.
 const LEADERS: [Change<Raft<'static>>; 9] = [
     |_| {},
-    |raft| raft.state.leading.successor = Some(id(2)),
-    |raft| raft.state.leading.first_index = LogIndex(2),
+    |raft| raft.state.leading.begin_transfer(id(2), NOW),
+    |raft| raft.state.leading.begin(NOW, LogIndex(2), raft.ring.flushed(), NOW),
     |raft| raft.state.start = EntryId { term: Term::ZERO, index: LogIndex(2) },
     |raft| raft.peers[1].instances.last += 1,
     |raft| raft.peers[1].mode = ReplicationMode::Probe,
@@ -198,7 +201,7 @@ fn a_leader_sends_and_shares_appends_by_the_general_rules() {
         |raft| raft.state.membership.append(LogIndex(3), Members::voters(NodeSet::first(2))),
         |raft| raft.become_follower(NOW, None),
         #[cfg(feature = "membership")]
-        |raft| raft.state.leading.receivers.remove(id(2)),
+        |raft| raft.state.change.replicate_to(NodeSet::first(2)),
         #[cfg(feature = "witness")]
         |raft| raft.config.witness = Some(id(2)),
         #[cfg(feature = "digests")]

@@ -1,0 +1,117 @@
+//! The hard state of a running node. `raft/hard_state.rs` and `raft/election.rs` write it.
+
+use quoring_ring::Position;
+
+use crate::hard_state::HardState;
+use crate::types::{NodeId, Term};
+
+/// The hard state, and how far it is written.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct Hard {
+    record: HardState,
+    /// The progress of writing the term and the vote.
+    vote_write: WriteState,
+    /// The progress of writing the incarnation.
+    incarnation_write: WriteState,
+}
+
+/// The progress of writing a vote record.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) enum WriteState {
+    /// The record is not in the ring yet. It is added at the end of this step, or when the ring has
+    /// space.
+    Pending,
+    /// The record is in the ring and ends at this position.
+    Accepted(Position),
+    /// The record is durable.
+    Durable,
+}
+
+impl Hard {
+    /// Returns the state that a durable record has.
+    pub(crate) const fn new(record: HardState) -> Self {
+        Self { record, vote_write: WriteState::Durable, incarnation_write: WriteState::Durable }
+    }
+
+    /// Enters a later term, without a vote. It is not written yet.
+    pub(crate) const fn enter_term(&mut self, term: Term) {
+        (self.record.term, self.record.vote, self.vote_write) = (term, None, WriteState::Pending);
+    }
+
+    /// Votes in the current term. The vote is not written yet.
+    pub(crate) const fn vote_for(&mut self, candidate: NodeId) {
+        (self.record.vote, self.vote_write) = (Some(candidate), WriteState::Pending);
+    }
+
+    /// Makes sure that no other node gets a vote in the current term. It is not written for itself:
+    /// after a restart, the node would still be recovering.
+    pub(crate) fn spend_vote(&mut self, own: NodeId) {
+        self.record.vote = self.record.vote.or(Some(own));
+    }
+
+    pub(crate) const fn set_voter(&mut self, is_voter: bool) {
+        self.record.is_voter = is_voter;
+    }
+
+    pub(crate) const fn grant_leases(&mut self) {
+        self.record.grants_leases = true;
+    }
+
+    pub(crate) const fn advance_incarnation(&mut self, by: u32) {
+        // At one a second, the numbers last for 136 years.
+        self.record.incarnation = self.record.incarnation.saturating_add(by);
+    }
+
+    pub(crate) const fn set_vote_write(&mut self, write: WriteState) {
+        self.vote_write = write;
+    }
+
+    pub(crate) const fn set_incarnation_write(&mut self, write: WriteState) {
+        self.incarnation_write = write;
+    }
+
+    /// Returns this state with positions that count from `flushed`, for the explorer.
+    #[cfg(feature = "planted-faults")]
+    pub(super) fn relative_to(&self, flushed: Position) -> Self {
+        let [vote_write, incarnation_write] = [self.vote_write, self.incarnation_write].map(|write| match write {
+            WriteState::Accepted(end) => WriteState::Accepted(Position::new(end.since(flushed))),
+            WriteState::Pending | WriteState::Durable => write,
+        });
+        Self { record: self.record, vote_write, incarnation_write }
+    }
+
+    pub(crate) const fn record(&self) -> &HardState {
+        &self.record
+    }
+
+    pub(crate) const fn vote_write(&self) -> WriteState {
+        self.vote_write
+    }
+
+    pub(crate) const fn incarnation_write(&self) -> WriteState {
+        self.incarnation_write
+    }
+
+    /// Returns whether the term and the vote are not in the ring yet.
+    pub(crate) const fn is_pending(&self) -> bool {
+        matches!(self.vote_write, WriteState::Pending)
+    }
+
+    /// Returns whether the term and the vote are durable.
+    pub(crate) const fn is_durable(&self) -> bool {
+        matches!(self.vote_write, WriteState::Durable)
+    }
+
+    pub(crate) const fn is_incarnation_durable(&self) -> bool {
+        matches!(self.incarnation_write, WriteState::Durable)
+    }
+}
+
+/// All rules read the fields of the record. Only the functions above change them.
+impl core::ops::Deref for Hard {
+    type Target = HardState;
+
+    fn deref(&self) -> &HardState {
+        &self.record
+    }
+}

@@ -1,0 +1,36 @@
+//! A leader's state about its witness. `raft/witness.rs` writes it.
+
+use crate::node_set::NodeSet;
+use crate::types::{LogIndex, NodeId};
+
+/// A leader's state about its witness.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct WitnessUse {
+    handover_index: LogIndex,
+    confirmed: NodeSet,
+}
+
+impl WitnessUse {
+    pub(crate) const fn hand_over_after(&mut self, index: LogIndex) {
+        self.handover_index = index;
+    }
+
+    pub(crate) const fn confirm(&mut self, peer: NodeId) {
+        self.confirmed.insert(peer);
+    }
+
+    pub(crate) const fn forget_confirmations(&mut self) {
+        self.confirmed = NodeSet::EMPTY;
+    }
+
+    /// Returns the entry that a peer must acknowledge before a leader with the vote of the witness
+    /// hands over to it.
+    pub(crate) const fn handover_index(&self) -> LogIndex {
+        self.handover_index
+    }
+
+    /// Returns the peers that have confirmed this leader since it began to adopt a blank witness.
+    pub(crate) const fn confirmed(&self) -> NodeSet {
+        self.confirmed
+    }
+}
