@@ -27,8 +27,8 @@ pub(crate) enum WaiterState {
 }
 
 impl WaiterState {
-    /// Stores the outcome. Always returns true.
-    pub(crate) fn finish(&mut self, outcome: Result<&Response, Lost>) -> bool {
+    /// Stores the outcome.
+    fn finish(&mut self, outcome: Result<&Response, Lost>) {
         match outcome {
             Ok(response) => {
                 // Written in place: a value of this type would be copied several times.
@@ -39,7 +39,6 @@ impl WaiterState {
             }
             Err(lost) => *self = Self::Lost(lost),
         }
-        true
     }
 
     /// Stores the outcome if the client waits for this entry, or for the `request` in it. Returns
@@ -56,7 +55,10 @@ impl WaiterState {
             Self::AwaitingRequest(other) => request.is_some_and(|request| request.matches(other)),
             _ => false,
         };
-        is_awaited && self.finish(outcome)
+        if is_awaited {
+            self.finish(outcome);
+        }
+        is_awaited
     }
 
     /// Returns whether the client waits for the outcome of a command in a log.
@@ -216,14 +218,14 @@ impl<'a> WaiterTable<'a> {
     /// entries up to `index`. The application does not see these entries, so they have no response
     /// here, except for the newest one of each session, which is in the snapshot.
     pub(crate) fn complete_restored(&mut self, index: LogIndex, sessions: &SessionTable<'_>) -> WakeSet {
-        self.complete(|slot| match slot {
-            WaiterState::AwaitingEntry(entry) if entry.index <= index => slot.finish(Err(Lost::Superseded)),
-            WaiterState::AwaitingRequest(RequestKey { kind: Kind::Session, request }) => sessions
-                .outcome(index, request)
-                .is_some_and(|outcome| slot.finish(outcome.as_ref().map_err(|lost| *lost))),
+        self.end_waits(|slot| match slot {
+            WaiterState::AwaitingEntry(entry) if entry.index <= index => Some(Err(Lost::Superseded)),
+            WaiterState::AwaitingRequest(RequestKey { kind: Kind::Session, request }) => {
+                sessions.outcome(index, request)
+            }
             // A snapshot does not tell which requests of a stream it covers.
-            WaiterState::AwaitingRequest(_) => slot.finish(Err(Lost::Superseded)),
-            _ => false,
+            WaiterState::AwaitingRequest(_) => Some(Err(Lost::Superseded)),
+            _ => None,
         })
     }
 
@@ -231,12 +233,23 @@ impl<'a> WaiterTable<'a> {
     /// an entry, because a new leader may still append a request.
     pub(crate) fn fail_all(&mut self, lost: Lost) -> WakeSet {
         let entries_only = lost == Lost::LeadershipLost;
-        self.complete(|slot| (!entries_only || matches!(slot, WaiterState::AwaitingEntry(_))) && slot.finish(Err(lost)))
+        self.end_waits(|slot| (!entries_only || matches!(slot, WaiterState::AwaitingEntry(_))).then_some(Err(lost)))
+    }
+
+    /// Ends the waits for which `outcome_of` has an outcome, and returns their clients.
+    pub(crate) fn end_waits(&mut self, outcome_of: impl Fn(&WaiterState) -> Option<Result<Response, Lost>>) -> WakeSet {
+        self.complete(|slot| {
+            let outcome = outcome_of(slot);
+            if let Some(outcome) = &outcome {
+                slot.finish(outcome.as_ref().map_err(|lost| *lost));
+            }
+            outcome.is_some()
+        })
     }
 
     /// Calls `finish` for each slot that awaits an entry or a request, and returns the clients for
     /// which it was true.
-    pub(crate) fn complete(&mut self, finish: impl Fn(&mut WaiterState) -> bool) -> WakeSet {
+    fn complete(&mut self, finish: impl Fn(&mut WaiterState) -> bool) -> WakeSet {
         let mut finished = WakeSet::NONE;
         for slot in self.awaiting_outcome {
             if self.slots.get_mut(slot).expected().is_some_and(&finish) {

@@ -197,6 +197,13 @@ impl<M: RawMutex, T, C, const PEERS: usize, K> Sealed<M, T, C, PEERS, K> {
         self.state.lock(|state| access(&mut state.borrow_mut()))
     }
 
+    fn count(&self, counter: Counter) {
+        self.with(|state| {
+            let count = counter(&mut state.counts);
+            *count = count.wrapping_add(1);
+        });
+    }
+
     /// Returns whether this node has a protocol fault, for a test. Normal builds have none.
     #[inline(always)]
     fn has_fault(&self, fault: Planted) -> bool {
@@ -214,7 +221,7 @@ impl<const PEERS: usize> SealedState<PEERS> {
     }
 }
 
-/// Returns the counter for the reason why a frame was refused.
+/// Selects a counter. As an error, it is the reason why a frame was refused.
 type Counter = fn(&mut SealCounts) -> &mut u32;
 
 impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PEERS, K> {
@@ -271,10 +278,7 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
             match self.open(frame) {
                 Ok(Some(len)) => return Ok(len),
                 Ok(None) => {}
-                Err(counter) => self.with(|state| {
-                    let count = counter(&mut state.counts);
-                    *count = count.wrapping_add(1);
-                }),
+                Err(counter) => self.count(counter),
             }
             // A link that always has another frame must not starve the other tasks.
             yield_now().await;
@@ -342,7 +346,8 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
             Some(HelloOutcome::Begins(number)) => {
                 let session = self.create_session(&key, (self.own, number), (hello.from, hello.mine));
                 self.with_peer(hello.from, |context, peer| peer.begin(context, &hello, session));
-                Err(|counts| &mut counts.sessions)
+                self.count(|counts| &mut counts.sessions);
+                Ok(None)
             }
             Some(HelloOutcome::Ignored) => Err(|counts| &mut counts.ignored_hellos),
             Some(HelloOutcome::IdTaken) => {

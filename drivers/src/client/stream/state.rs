@@ -227,20 +227,20 @@ impl State<'_> {
     pub(crate) fn update_stream(&mut self, leader_lost: bool) -> (WakeSet, Option<(u16, CloseReason)>) {
         let forwarder = self.raft.forwarder();
         let lost = if self.raft.is_halted() { Lost::Halted } else { Lost::LeadershipLost };
-        let finished = self.waiter_table.complete(|slot| match slot {
+        let finished = self.waiter_table.end_waits(|slot| match slot {
             WaiterState::AwaitingRequest(RequestKey {
                 kind: Kind::Stream,
                 request: RequestId { client, sequence, .. },
             }) => {
                 match forwarder.command_status(*client, *sequence) {
-                    Some(CommandStatus::NotStored | CommandStatus::Refused(_)) => slot.finish(Err(Lost::NotStored)),
-                    Some(CommandStatus::Unknown(lost)) => slot.finish(Err(lost)),
+                    Some(CommandStatus::NotStored | CommandStatus::Refused(_)) => Some(Err(Lost::NotStored)),
+                    Some(CommandStatus::Unknown(lost)) => Some(Err(lost)),
                     // `None`: the command did not go through this forwarder. It is in the log of
                     // the leader.
-                    Some(CommandStatus::Pending) | None => leader_lost && slot.finish(Err(lost)),
+                    Some(CommandStatus::Pending) | None => leader_lost.then_some(Err(lost)),
                 }
             }
-            _ => false,
+            _ => None,
         });
         let closed = match self.stream.open {
             Some((number, Some((Route::Direct(term), _)))) if self.raft.leads() != Some(term) => {

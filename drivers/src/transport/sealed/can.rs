@@ -102,10 +102,7 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
             match sealed.open(buffer.get_mut(..len).unwrap_or_default()) {
                 Ok(Some(len)) => return Ok(len),
                 Ok(None) => {}
-                Err(counter) => sealed.with(|state| {
-                    let count = counter(&mut state.counts);
-                    *count = count.wrapping_add(1);
-                }),
+                Err(counter) => sealed.count(counter),
             }
             yield_now().await;
         }
