@@ -118,11 +118,7 @@ impl<'r> Reader<'r> {
             return Ok(Span { start, count: 0, bytes: 0 });
         }
         let limit = buf.len().min(flushed.since(start) as usize * UNIT);
-        let span = if first == last && header.size() <= limit {
-            Span { start, count: 1, bytes: header.size() }
-        } else {
-            self.ring.measure(start, first, last, limit)
-        };
+        let span = self.ring.measure(start, first, last, limit);
         self.copy_span(start, buf.get_mut(..span.bytes).expected().unwrap_or_default())?;
         match span.count {
             0 if header.size() > buf.len() => Err(CopyError::TooSmall(header.size())),

@@ -47,6 +47,12 @@ impl<'r> Ring<'r> {
     /// and fit into `limit` bytes. They do not cross the end of the arena.
     #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
     pub(crate) fn measure(&self, start: Position, first: u64, last: u64, limit: usize) -> Span {
+        if first == last {
+            // The caller has found this entry, and no record crosses the end of the arena.
+            let (_, size) = self.arena.index_and_size(start);
+            let (count, bytes) = if size <= limit { (1, size) } else { (0, 0) };
+            return Span { start, count, bytes };
+        }
         // If a record ends exactly at the end of the arena, there is no pad, and the next record is
         // at the beginning.
         let limit = limit.min(self.arena.units_to_end(start) as usize * UNIT);

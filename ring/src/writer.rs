@@ -311,14 +311,6 @@ impl<'r> Writer<'r> {
         {
             return Some(Span { start, count: (self.last - first) as u32 + 1, bytes });
         }
-        if first == last {
-            let (_, bytes) = self.ring.arena.index_and_size(start);
-            return Some(if bytes <= limit {
-                Span { start, count: 1, bytes }
-            } else {
-                Span { start, count: 0, bytes: 0 }
-            });
-        }
         Some(self.ring.measure(start, first, last.min(self.last), limit))
     }
 
