@@ -61,15 +61,17 @@ impl LogState {
         }
     }
 
-    /// Returns the state as bytes of a snapshot; nothing if it is empty.
+    /// Returns the state as bytes of a snapshot.
     #[cfg(feature = "versions")]
-    pub(crate) fn encode(&self) -> impl Iterator<Item = u8> + use<> {
+    pub(crate) fn encode(&self) -> [u8; Self::SIZE] {
         #[cfg(feature = "time")]
         let time = self.time.0;
         #[cfg(not(feature = "time"))]
         let time = 0_u64;
-        let size = if *self == Self::EMPTY { 0 } else { Self::SIZE };
-        self.capabilities.bits().to_le_bytes().into_iter().chain(time.to_le_bytes()).take(size)
+        let mut bytes = [0; Self::SIZE];
+        bytes[..4].copy_from_slice(&self.capabilities.bits().to_le_bytes());
+        bytes[4..].copy_from_slice(&time.to_le_bytes());
+        bytes
     }
 
     /// Decodes the state in a snapshot.

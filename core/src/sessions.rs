@@ -47,6 +47,9 @@ pub struct Session {
 pub struct SessionTable<'a> {
     slots: &'a mut [Session],
     len: usize,
+    /// The number of sessions of the last snapshot that was restored.
+    #[cfg(any(test, feature = "std"))]
+    expected: usize,
 }
 
 /// What to do with a committed request.
@@ -82,7 +85,12 @@ impl Session {
 impl<'a> SessionTable<'a> {
     /// Returns an empty table.
     pub const fn new(slots: &'a mut [Session]) -> Self {
-        Self { slots, len: 0 }
+        Self {
+            slots,
+            len: 0,
+            #[cfg(any(test, feature = "std"))]
+            expected: 0,
+        }
     }
 
     /// Processes the committed request in entry `index`. Opens a session, or decides whether the

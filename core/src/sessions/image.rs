@@ -49,10 +49,13 @@ impl SessionTable<'_> {
             // Earlier firmware can read version 1.
             let [low, high] = (self.len as u16).to_le_bytes();
             let version = if *log == LogState::EMPTY { SESSIONS_ONLY } else { WITH_LOG_STATE };
-            let head = [version, low, high].into_iter();
+            buffer[..IMAGE_HEADER].copy_from_slice(&[version, low, high]);
             #[cfg(feature = "versions")]
-            let head = head.chain(log.encode());
-            return Some(put(buffer, head));
+            if version == WITH_LOG_STATE {
+                buffer[IMAGE_HEADER..][..LogState::SIZE].copy_from_slice(&log.encode());
+                return buffer.get(..IMAGE_HEADER + LogState::SIZE);
+            }
+            return buffer.get(..IMAGE_HEADER);
         };
         let Session { client, last_used, opened_at, sequence, response, .. } = self.sessions().get(slot)?;
         buffer[..8].copy_from_slice(&client.0.to_le_bytes());
@@ -71,12 +74,17 @@ impl SessionTable<'_> {
         let fits = usize::from(count) <= self.slots.len();
         if fits {
             self.len = 0;
+            #[cfg(any(test, feature = "std"))]
+            {
+                self.expected = count.into();
+            }
         }
         fits
     }
 
     /// Restores the next session of a snapshot that covers the log up to `last`. Returns `false` if
-    /// the session is invalid.
+    /// the session is invalid. That one entry used two sessions may show only at the last of those
+    /// that [`begin_restore`](Self::begin_restore) has announced.
     #[must_use]
     pub fn restore_session(&mut self, last: LogIndex, item: &[u8; SESSION_HEADER], response: &[u8]) -> bool {
         let Some(session) = Session::decode(item, response) else { return false };
@@ -84,10 +92,8 @@ impl SessionTable<'_> {
         let since_opened = (session.last_used.0 as u32).wrapping_sub(session.opened_at);
         let is_possible = session.last_used <= last
             && u64::from(since_opened) < session.last_used.0
-            && self
-                .sessions()
-                .iter()
-                .all(|other| other.client != session.client && other.last_used != session.last_used);
+            && self.position(session.client).is_none()
+            && self.are_uses_distinct(session.last_used);
         is_possible && self.push(session)
     }
 }
@@ -129,13 +135,4 @@ pub fn session_count(head: [u8; IMAGE_HEADER], length: u64) -> Option<u16> {
 pub const fn response_len(item: &[u8; SESSION_HEADER]) -> usize {
     let [.., len] = *item;
     len as usize
-}
-
-fn put(buffer: &mut [u8; PIECE_LIMIT], bytes: impl Iterator<Item = u8>) -> &[u8] {
-    let mut len = 0;
-    for (to, byte) in buffer.iter_mut().zip(bytes) {
-        *to = byte;
-        len += 1;
-    }
-    buffer.get(..len).expected().unwrap_or_default()
 }

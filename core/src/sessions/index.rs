@@ -5,6 +5,7 @@
 
 use super::{Session, SessionTable};
 use crate::request::ClientId;
+use crate::types::LogIndex;
 
 /// A position in the table plus one; 0 for none.
 type Link = u16;
@@ -29,12 +30,38 @@ impl SessionTable<'_> {
         if !self.has_index() {
             return self.sessions().iter().position(|session| session.client == client);
         }
-        let mut link = self.slots.get(self.hash(client))?.links.first;
+        self.find(client.0, client_of)
+    }
+
+    /// Returns whether `next` and the last uses of all sessions are different entries. While a
+    /// snapshot is restored, hosts check this once, for its last session, to take linear time.
+    pub(super) fn are_uses_distinct(&mut self, next: LogIndex) -> bool {
+        #[cfg(any(test, feature = "std"))]
+        if self.has_index() && self.len + 1 == self.expected {
+            let last_use = |session: &Session| session.last_used.0;
+            self.clear_index();
+            let is_distinct = (0..self.len).all(|position| {
+                let is_new = self.slots.get(position).is_some_and(|new| self.find(last_use(new), last_use).is_none());
+                is_new && self.link(position, last_use).is_some()
+            });
+            self.rebuild_index();
+            if !is_distinct {
+                return false;
+            }
+        } else if self.has_index() && self.len < self.expected {
+            return true;
+        }
+        self.sessions().iter().all(|session| session.last_used != next)
+    }
+
+    /// Returns the position of a session with this key, in a hash table of such keys.
+    fn find(&self, key: u64, key_of: impl Fn(&Session) -> u64) -> Option<usize> {
+        let mut link = self.slots.get(self.hash(key))?.links.first;
         loop {
             let position = usize::from(link).checked_sub(1)?;
             // An empty table may have the links of an earlier one. They end here.
             let session = self.sessions().get(position)?;
-            if session.client == client {
+            if key_of(session) == key {
                 return Some(position);
             }
             link = session.links.next;
@@ -44,9 +71,13 @@ impl SessionTable<'_> {
     /// Builds the hash table again, after sessions have moved.
     pub(super) fn rebuild_index(&mut self) {
         if self.has_index() {
-            self.slots.iter_mut().for_each(|slot| slot.links = Links::NONE);
-            (0..self.len).for_each(|position| _ = self.link(position));
+            self.clear_index();
+            (0..self.len).for_each(|position| _ = self.link(position, client_of));
         }
+    }
+
+    fn clear_index(&mut self) {
+        self.slots.iter_mut().for_each(|slot| slot.links = Links::NONE);
     }
 
     /// Adds a session. Returns `false` if the table is full.
@@ -58,15 +89,15 @@ impl SessionTable<'_> {
         let Some(slot) = self.slots.get_mut(self.len) else { return false };
         *slot = if has_index { Session { links: slot.links, ..session } } else { session };
         if has_index {
-            self.link(self.len);
+            self.link(self.len, client_of);
         }
         self.len += 1;
         true
     }
 
     /// Puts the session at `position` at the beginning of its chain.
-    fn link(&mut self, position: usize) -> Option<()> {
-        let hash = self.hash(self.slots.get(position)?.client);
+    fn link(&mut self, position: usize, key_of: impl Fn(&Session) -> u64) -> Option<()> {
+        let hash = self.hash(key_of(self.slots.get(position)?));
         let next = core::mem::replace(&mut self.slots.get_mut(hash)?.links.first, position as Link + 1);
         self.slots.get_mut(position)?.links.next = next;
         Some(())
@@ -76,9 +107,13 @@ impl SessionTable<'_> {
         cfg!(any(test, feature = "std")) && self.slots.len() <= Link::MAX as usize
     }
 
-    /// Returns a position that depends on all bits of the client.
-    const fn hash(&self, client: ClientId) -> usize {
-        let mixed = client.0.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32;
+    /// Returns a position that depends on all bits of the key.
+    const fn hash(&self, key: u64) -> usize {
+        let mixed = key.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32;
         ((mixed * self.slots.len() as u64) >> 32) as usize
     }
+}
+
+const fn client_of(session: &Session) -> u64 {
+    session.client.0
 }

@@ -334,6 +334,18 @@ fn an_invalid_image_is_refused() {
     assert!(!SessionTable::new(&mut one).begin_restore(2), "more sessions than memory");
 }
 
+#[test]
+fn any_two_sessions_with_one_last_use_are_refused() {
+    let (mut slots, mut others) = ([Session::FREE; 6], [Session::FREE; 6]);
+    let (mut table, mut other) = (SessionTable::new(&mut slots), SessionTable::new(&mut others));
+    (1..=6).for_each(|client| open(&mut table, client, client, 6));
+    for (earlier, later) in (0..6).flat_map(|later| (0..later).map(move |earlier| (earlier, later))) {
+        let mut bytes = image(&table);
+        bytes[IMAGE_HEADER + earlier * SESSION_HEADER + 16] = later as u8 + 1;
+        assert_eq!(read(&mut other, 6, &bytes), None, "{earlier} and {later}");
+    }
+}
+
 /// Snapshots from a damaged medium may contain any bytes.
 ///
 /// covers: S6, T5
