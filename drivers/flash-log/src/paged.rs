@@ -204,7 +204,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         for page in numbers() {
             assert!(page.sequence <= self.sequence && !page.needs_recount);
         }
-        let available = self.pages.free() + self.pages.droppable();
+        // The page that was kept for it may have worn out.
+        let available = self.pages.free() + self.pages.droppable() + self.count_worn();
         assert!(
             self.phase != Phase::Running || self.pages.newest().is_none() || available > 0,
             "one page stays free for a merge"

@@ -14,6 +14,7 @@ mod rig;
 mod space;
 mod starts;
 mod votes;
+mod weak_writes;
 mod worn;
 
 use std::collections::VecDeque;

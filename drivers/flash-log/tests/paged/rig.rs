@@ -264,7 +264,7 @@ pub(crate) enum Op {
 }
 
 impl Op {
-    pub(crate) fn run(&self, log: &mut Log) -> Result<(), String> {
+    pub(crate) fn run(&self, log: &mut impl LogStore) -> Result<(), String> {
         let text = |error: &dyn std::fmt::Debug| format!("{error:?}");
         match self {
             Self::Append(batch) => now(log.append(batch)).map_err(|e| text(&e)),

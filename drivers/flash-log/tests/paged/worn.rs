@@ -90,5 +90,12 @@ fn a_snapshot_on_a_worn_page_does_not_count() {
     assert_eq!(save(&mut log, 6), Err(SnapshotError::Mismatch));
     assert_eq!((log.worn_pages(), save(&mut log, 7)), (1, Err(SnapshotError::Mismatch)));
     assert_eq!(now(log.read_snapshot(&first, 0, &mut [0; 300])), Ok(300));
-    assert_eq!(start(log.into_medium()).1, 10);
+    assert_eq!(start(log.medium().clone()).1, 10);
+
+    // A full log could never be purged.
+    let mut index = 10;
+    while log.capacity().free > 0 && now(log.append(&entry(1, index + 1, b""))).is_ok() {
+        index += 1;
+    }
+    assert_eq!(save(&mut log, 8), Err(SnapshotError::Store(Error::WornOut)));
 }
