@@ -315,7 +315,6 @@ pub struct Refusals {
 
 impl Refusals {
     /// Counts a frame that could not be decoded.
-    #[cold]
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn refuse(&mut self, error: &FrameError) {
         count(match error {

@@ -42,14 +42,12 @@ impl HardState {
     pub const BLANK: Self = Self::decode(Term::ZERO, 0, 0);
 
     /// Decodes the contents of a vote record.
-    #[inline(never)]
     pub const fn decode(term: Term, flags: u8, incarnation: u32) -> Self {
         let vote = if flags & VOTED == 0 { None } else { NodeId::new(flags & CANDIDATE) };
         Self { term, vote, is_voter: flags & VOTER != 0, grants_leases: flags & LEASES != 0, incarnation }
     }
 
     /// Returns the flags of the vote record.
-    #[inline(never)]
     pub const fn flags(&self) -> u8 {
         let vote = match self.vote {
             Some(candidate) => VOTED | candidate.get(),
@@ -68,7 +66,6 @@ impl HardState {
 
     /// Applies a later vote record of the log. If its term is older, only its incarnation and its
     /// lease flag count. A record without a vote does not withdraw an earlier vote in its term.
-    #[inline(never)]
     pub fn apply(&mut self, later: &Self) {
         self.incarnation = self.incarnation.max(later.incarnation);
         self.grants_leases |= later.grants_leases;

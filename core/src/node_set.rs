@@ -48,8 +48,6 @@ impl NodeSet {
     }
 
     /// Returns the number of nodes.
-    // These targets count the bits one by one.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn len(self) -> u32 {
         self.0.count_ones()
     }

@@ -1,8 +1,5 @@
 //! The Raft state machine: its state, its inputs and its invariants. The rules are in the modules
 //! below; the crate's documentation lists them by section of the Raft paper.
-//!
-//! Functions outside the replication path are marked `#[inline(never)]` or `#[cold]`: copies of
-//! them would take flash, and their speed does not matter.
 
 mod capabilities;
 #[cfg(feature = "digests")]
@@ -222,7 +219,6 @@ impl<'a> Raft<'a> {
     }
 
     /// Handles progress of the log writer: `flushed` has moved.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn handle_flushed(&mut self, now: Instant) {
         self.advance_durable();
@@ -360,6 +356,7 @@ impl<'a> Raft<'a> {
     }
 
     /// Commits the entries up to `index`.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     fn commit(&mut self, index: LogIndex) {
         self.ring.commit(index.0);
         self.state.changes.add(Changes::COMMITTED);
@@ -446,7 +443,6 @@ impl<'a> Raft<'a> {
 
     /// Returns whether this node has a protocol fault, for a test. Normal builds have no faults,
     /// and no code for them.
-    #[inline(always)]
     fn has_fault(&self, fault: Planted) -> bool {
         #[cfg(feature = "planted-faults")]
         {

@@ -234,7 +234,6 @@ impl Recovery {
         Ok(RecoveredRecord::Reset(before))
     }
 
-    #[inline(never)] // See `Raft::new`.
     fn entry(&mut self, record: &Record<'_>) -> Result<RecoveredRecord, RecoveryError> {
         let state = &mut self.state;
         let index = LogIndex(extend(state.last.0, record.header.index_low));

@@ -91,7 +91,6 @@ impl Witness {
     }
 
     /// Returns whether this witness has a protocol fault. Normal builds have none.
-    #[inline(always)]
     fn has_fault(&self, fault: Planted) -> bool {
         #[cfg(feature = "planted-faults")]
         return self.planted == Some(fault);

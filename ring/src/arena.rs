@@ -151,14 +151,12 @@ fn store(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
 }
 
 /// Loads words that are not atomic. The compiler turns this into a call of `memcpy`.
-#[inline]
 fn load_words(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
     for (word, to) in blocks.as_flattened().as_flattened().iter().zip(to.as_flattened_mut().as_chunks_mut().0) {
         *to = word.load(Relaxed).to_le_bytes();
     }
 }
 
-#[inline]
 fn store_words(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
     for (word, bytes) in blocks.as_flattened().as_flattened().iter().zip(bytes.as_flattened().as_chunks().0) {
         word.store(usize::from_le_bytes(*bytes), Relaxed);
@@ -166,7 +164,6 @@ fn store_words(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
 }
 
 #[cold] // So that the caller saves its registers only on this path.
-#[inline(never)]
 fn load_many(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
     // The compiler then knows that both have the same length.
     let Some(blocks) = blocks.get(..to.len()).expected() else { return };
@@ -179,7 +176,6 @@ fn load_many(blocks: &[Block], to: &mut [[u8; ALIGN]]) {
 }
 
 #[cold]
-#[inline(never)]
 fn store_many(blocks: &[Block], bytes: &[[u8; ALIGN]]) {
     let Some(blocks) = blocks.get(..bytes.len()).expected() else { return };
     let (groups, rest) = blocks.as_chunks::<GROUP>();
@@ -239,13 +235,11 @@ fn store_unit([word]: &Unit, value: u64) {
 }
 
 #[cfg(target_pointer_width = "32")]
-#[inline(always)]
 fn load_unit([low, high]: &Unit) -> u64 {
     low.load(Relaxed) as u64 | (high.load(Relaxed) as u64) << 32
 }
 
 #[cfg(target_pointer_width = "32")]
-#[inline(always)]
 fn store_unit([low, high]: &Unit, value: u64) {
     low.store(value as usize, Relaxed);
     high.store((value >> 32) as usize, Relaxed);

@@ -19,7 +19,6 @@ pub trait Expected {
 }
 
 impl<T> Expected for Option<T> {
-    #[inline(always)]
     #[track_caller]
     fn expected(self) -> Self {
         debug_assert!(self.is_some(), "an expected value is missing");

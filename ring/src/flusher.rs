@@ -58,7 +58,6 @@ impl<'r> Flusher<'r> {
     }
 
     /// Copies as many records as fit, without the pad record.
-    #[cold]
     fn gather_some(&self, accepted: Position, buf: &mut [u8]) -> Batch {
         let mut batch = Batch { bytes: 0, end: self.flushed };
         while batch.end != accepted {

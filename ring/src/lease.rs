@@ -24,7 +24,6 @@ impl LeaseMark {
     }
 
     /// Sets the time. It never decreases, except to 0.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn set(&self, time: u64) {
         let high = (time >> u32::BITS) as u32;
         self.low_of(high).store(time as u32, Relaxed);

@@ -105,7 +105,7 @@ impl<'r> Reader<'r> {
     }
 
     /// Copies as many entries as [`copy_durable`](Self::copy_durable) can.
-    #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
+    #[cfg_attr(target_pointer_width = "64", cold)]
     fn copy_some(&self, first: u64, last: u64, buf: &mut [u8]) -> Result<Span, CopyError> {
         let start = self.ring.find(first, acquire(Step::Find)).ok_or(CopyError::Gone)?;
         // The slot may belong to a later entry. If not, the slots of the next records are right

@@ -14,7 +14,6 @@ pub const fn record_size(payload: usize) -> usize {
 }
 
 /// Returns the size in bytes of the record whose header has this second unit.
-#[inline(always)]
 pub(crate) const fn size_in(second_unit: u64) -> usize {
     record_size((second_unit >> 32) as u16 as usize)
 }
@@ -138,7 +137,6 @@ impl Header {
     }
 
     /// Decodes a header from its two units.
-    #[inline(always)]
     pub(crate) const fn from_units(first: u64, second: u64) -> Option<Self> {
         let Some(kind) = Kind::from_byte((second >> 48) as u8) else { return None };
         Some(Self {

@@ -30,7 +30,6 @@ impl<'r> Ring<'r> {
     }
 
     /// Stores the position of an entry, after its record.
-    #[inline(always)]
     pub(crate) fn set_slot(self, index: u64, at: Position) {
         if let Some(slot) = self.slot(index) {
             slot.store(at.get(), release(Step::StoreSlot));
@@ -45,14 +44,18 @@ impl<'r> Ring<'r> {
 
     /// Returns the entries from `first` at `start` to at most `last` that have no gaps between them
     /// and fit into `limit` bytes. They do not cross the end of the arena.
-    #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
+    #[inline(always)]
     pub(crate) fn measure(&self, start: Position, first: u64, last: u64, limit: usize) -> Span {
-        if first == last {
-            // The caller has found this entry, and no record crosses the end of the arena.
-            let (_, size) = self.arena.index_and_size(start);
-            let (count, bytes) = if size <= limit { (1, size) } else { (0, 0) };
-            return Span { start, count, bytes };
+        if first != last {
+            return self.measure_many(start, first, last, limit);
         }
+        // The caller has found this entry, and no record crosses the end of the arena.
+        let (_, bytes) = self.arena.index_and_size(start);
+        if bytes <= limit { Span { start, count: 1, bytes } } else { Span { start, count: 0, bytes: 0 } }
+    }
+
+    #[cfg_attr(target_pointer_width = "64", cold)]
+    fn measure_many(&self, start: Position, first: u64, last: u64, limit: usize) -> Span {
         // If a record ends exactly at the end of the arena, there is no pad, and the next record is
         // at the beginning.
         let limit = limit.min(self.arena.units_to_end(start) as usize * UNIT);
@@ -77,7 +80,6 @@ impl<'r> Ring<'r> {
 
     /// Returns the position and the size of an entry, if its slot still belongs to it. They are
     /// valid only if the ring [holds](Self::holds) that position afterwards.
-    #[inline(always)]
     pub(crate) fn locate(self, index: u64) -> Option<(Position, usize)> {
         let at = self.find(index, acquire(Step::Find))?;
         let (index_low, size) = self.arena.index_and_size(at);

@@ -52,7 +52,6 @@ impl<C> Wake<C> {
 
 impl<C: WakerCell> Wake<C> {
     /// Wakes the waiting task. Call this after a watermark was stored.
-    #[inline]
     pub fn notify(&self) {
         fence(Step::Notify, SeqCst);
         if self.want.load(Relaxed) {
@@ -87,7 +86,6 @@ impl<C: WakerCell> Wake<C> {
     }
 
     /// Implements `poll_until`. `watches` says whether the waker is registered already.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     fn poll_watching<T>(
         &self,
         mut watches: bool,

@@ -109,7 +109,6 @@ impl<'r> Writer<'r> {
     }
 
     /// Implements both functions above.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     fn append_payload(
         &mut self,
         kind: Kind,
@@ -195,6 +194,7 @@ impl<'r> Writer<'r> {
     }
 
     /// Moves `committed` forward to `index`, at most to `last`.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn commit(&mut self, index: u64) {
         let index = index.min(self.last);
         if index > self.committed {
@@ -322,7 +322,6 @@ impl<'r> Writer<'r> {
     }
 
     /// Publishes the record at `start` as the entry of `index`, which becomes the last one.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     fn publish_entry(&mut self, index: u64, start: Position, size: usize) {
         if index <= self.last {
             self.truncate(index);
@@ -335,7 +334,6 @@ impl<'r> Writer<'r> {
     }
 
     /// Removes the entries after `index`, whose own entry is about to be replaced.
-    #[cold]
     fn truncate(&mut self, index: u64) {
         let mut gone = self.last.min(index.saturating_add(self.ring.slots.len() as u64));
         while gone > index {
@@ -353,7 +351,6 @@ impl<'r> Writer<'r> {
     }
 
     /// Publishes the bytes up to `end`.
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
     fn accept(&mut self, end: Position) {
         // The arena's length is a power of two, so the higher bits count the rounds.
         let begins_round = end.get() ^ self.accepted.get() >= self.ring.arena.units();
@@ -367,7 +364,6 @@ impl<'r> Writer<'r> {
     /// Clears slots with outdated positions, a few each time the ring starts again from the
     /// beginning. Each slot is checked once in 2^31 units. Otherwise its position would seem to be
     /// in the ring again after the positions have wrapped around.
-    #[cold]
     fn scrub(&mut self) {
         // The base must not fall 2^31 entries behind, and the ring has fewer.
         self.applied = self.applied();

@@ -66,7 +66,6 @@ impl Raft<'_> {
     }
 
     /// Returns whether no node has reported that it lacks this feature.
-    #[inline(never)]
     pub(super) fn all_support(&self, feature: Capabilities) -> bool {
         let has_feature = |capabilities: Capabilities| capabilities.has(feature);
         has_feature(self.config.capabilities) && self.peers.iter().all(|peer| peer.capabilities.is_none_or(has_feature))

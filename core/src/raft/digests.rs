@@ -49,7 +49,6 @@ impl Raft<'_> {
     }
 
     /// Handles a digest: that of a follower, or that of the majority from the leader.
-    #[cold]
     pub(super) fn handle_digest_message(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {
         let digest = self.decode(bytes, StateDigest::decode)?;
         match self.sender(now, bytes)? {

@@ -22,7 +22,6 @@ use crate::types::{Instant, NodeId};
 
 impl Raft<'_> {
     /// Handles a frame whose instance number differs from the previous frame of this peer.
-    #[cold]
     pub(super) fn handle_new_instance(&mut self, now: Instant, from: NodeId, instance: u8) {
         if may_have_lost_log(instance) {
             // It may have had that log between its two responses, so all nodes must be asked again.
@@ -36,7 +35,6 @@ impl Raft<'_> {
     }
 
     /// Returns whether no other node with the peer's id was heard in the last heartbeat intervals.
-    #[inline(never)]
     pub(super) fn has_unique_id(&mut self, now: Instant, from: NodeId) -> bool {
         let current = self.heartbeat_number(now);
         self.peer(from).is_some_and(|peer| peer.instances.has_unique_id(current))

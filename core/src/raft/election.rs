@@ -80,7 +80,6 @@ impl Raft<'_> {
     }
 
     /// Sends vote requests to all peers and forgets earlier votes.
-    #[inline(never)]
     fn request_votes(&mut self, now: Instant) {
         let asked = self.first_asked();
         self.state.votes = NodeSet::EMPTY;

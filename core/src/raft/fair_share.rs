@@ -35,7 +35,6 @@ impl Raft<'_> {
 
     /// Reserves space for the next peer with a waiting batch, unless a reservation exists or the
     /// other clients have not had their share yet.
-    #[inline(never)]
     pub(super) fn reserve_for_next(&mut self) {
         let distance = self.state.fair_share.not_before.since(self.ring.accepted()) as usize;
         // The distance to a position that was already passed is almost 2^32.
@@ -55,7 +54,6 @@ impl Raft<'_> {
     }
 
     /// Makes the reservation last for this many ticks from now on. 0 ticks change nothing.
-    #[inline(never)]
     pub(super) fn hold_reservation(&mut self, ticks: u8) {
         if ticks > 0 {
             self.state.fair_share.ticks = ticks;
@@ -66,7 +64,6 @@ impl Raft<'_> {
 
     /// Suspends the reservation if it belongs to `peer`, so that the peer can use it. Returns the
     /// remaining ticks, for `hold_reservation`.
-    #[inline(never)]
     pub(super) fn suspend_reservation(&mut self, peer: NodeId) -> u8 {
         if self.state.fair_share.peer == peer { core::mem::replace(&mut self.state.fair_share.ticks, 0) } else { 0 }
     }

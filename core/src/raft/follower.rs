@@ -70,7 +70,6 @@ impl Raft<'_> {
 
     /// Follows `from` as the leader of the current term. Returns `false` if the term has another
     /// leader.
-    #[cold]
     pub(super) fn recognize_leader(&mut self, now: Instant, from: NodeId) -> bool {
         if self.state.role == Role::Leader || self.state.leader.is_some_and(|leader| leader != from) {
             // A term has one leader. This message is forged, or a node is faulty.
@@ -85,7 +84,6 @@ impl Raft<'_> {
 
     /// Handles the sender and the pipeline number of a leader's message. Returns whether to process
     /// its contents.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     pub(super) fn accept_pipeline(&mut self, now: Instant, from: NodeId, pipeline: u32) -> bool {
         let is_leader = self.state.role == Role::Follower && self.state.leader == Some(from);
         if !is_leader && !self.recognize_leader(now, from) {
@@ -200,7 +198,6 @@ impl Raft<'_> {
 
     /// Compares records with the entries that the log already has at their indices, and replaces a
     /// conflicting tail. Leaves the records after the last entry.
-    #[cold]
     fn match_existing(&mut self, remaining: &mut Remaining<'_>) -> Option<Interruption> {
         while remaining.index <= self.last() && !remaining.records.is_empty() {
             let index = remaining.index;
@@ -330,7 +327,6 @@ impl Raft<'_> {
 
     /// Appends the last `rest` bytes of an append that follows entry `prev`. The log ends with an
     /// entry of the current term.
-    #[cold]
     pub(super) fn append_rest(&mut self, records: &[u8], rest: usize, prev: LogIndex) {
         let records = records.get(records.len() - rest..).expected().unwrap_or_default();
         self.append_new(Remaining { index: self.last().next(), prev_term: self.state.hard.term, records });
@@ -339,7 +335,6 @@ impl Raft<'_> {
     }
 
     /// Adds the terms of records that were appended from `first` on to the cache.
-    #[cold]
     fn cache_terms(&mut self, records: &[u8], first: LogIndex) {
         for (index, record) in (first.0..).zip(Records::new(records).flatten()) {
             self.state.terms.append(LogIndex(index), Term(record.header.term));
@@ -348,8 +343,6 @@ impl Raft<'_> {
 
     /// Counts entries that were not appended, and schedules a response that tells the leader how
     /// far the log got.
-    #[cold]
-    #[inline(never)]
     fn reject_entries(&mut self, error: AppendError) {
         let is_full = error == AppendError::Full;
         count(if is_full { &mut self.refusals.ring_full } else { &mut self.refusals.record });
@@ -437,7 +430,6 @@ impl Raft<'_> {
     }
 
     /// Returns the rejection of an append, or the progress of a snapshot.
-    #[cold]
     fn poll_rare_response(&mut self) -> Option<Message<'static>> {
         let (pipeline, last) = (self.state.following.pipeline(), self.last());
         if let Some(prev) = self.state.following.take_mismatch() {

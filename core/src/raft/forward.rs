@@ -140,7 +140,6 @@ impl<'a> Raft<'a> {
     }
 
     /// Returns the maximum size of a forwarded batch in bytes. It fits a frame.
-    #[inline(never)]
     fn batch_limit(&self) -> usize {
         self.frame_limit.saturating_sub(FORWARD_HEADER).min(self.forward_buffer.len())
     }
@@ -179,7 +178,6 @@ impl<'a> Raft<'a> {
         self.awaits_forward_response() || self.state.read_rounds.is_in_progress() || self.needs_recovery_responses()
     }
 
-    #[inline(never)]
     const fn awaits_forward_response(&self) -> bool {
         match self.state.forwarder.state {
             ForwarderState::Opening => true,
@@ -227,7 +225,6 @@ impl<'a> Raft<'a> {
     }
 
     /// Encodes the next frame with forwarded commands, and returns its length.
-    #[cold]
     pub(super) fn poll_forward(&mut self, to: NodeId, frame: &mut [u8]) -> Option<usize> {
         let Forwarder { end, send_offset, client, send_number, state, .. } = self.state.forwarder;
         let items = match state {
@@ -254,7 +251,6 @@ impl<'a> Raft<'a> {
         Some(len)
     }
 
-    #[cold]
     pub(super) fn handle_forward_response(&mut self, now: Instant, from: NodeId, response: &ForwardResponse) {
         let forwarder = &mut self.state.forwarder;
         let is_open = matches!(forwarder.state, ForwarderState::Opening | ForwarderState::Open);

@@ -45,7 +45,6 @@ impl Raft<'_> {
     }
 
     /// Handles vote records that became durable, and writes those that waited for space.
-    #[cold]
     pub(super) fn handle_votes_flushed(&mut self, now: Instant) {
         match self.state.hard.vote_write() {
             WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_hard_state_durable(now),

@@ -206,7 +206,6 @@ impl Raft<'_> {
     }
 
     /// Returns the last entry up to `index` that a quorum has, or else the commit index.
-    #[cold]
     fn last_on_quorum(&self, index: LogIndex) -> LogIndex {
         if self.is_on_quorum(index) {
             return index;
@@ -313,7 +312,6 @@ impl Raft<'_> {
     }
 
     /// Returns the peer if this node leads and the response belongs to the peer's current pipeline.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn responding_peer(&mut self, now: Instant, from: NodeId, pipeline: u32) -> Option<&mut Progress> {
         let index = self.peer_index(from)?;
         match self.peers.get_mut(index).filter(|peer| self.state.role == Role::Leader && peer.pipeline == pipeline) {

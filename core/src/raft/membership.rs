@@ -54,6 +54,7 @@ impl Raft<'_> {
     }
 
     /// Returns the peers that pass `test`, and this node if `own` is true.
+    #[cfg_attr(target_pointer_width = "64", inline)]
     pub(super) fn nodes_where(&self, test: impl Fn(&Progress) -> bool, own: bool) -> NodeSet {
         let mut nodes = if own { NodeSet::EMPTY.with(self.config.id) } else { NodeSet::EMPTY };
         for peer in self.peers.iter().filter(|peer| test(peer)) {
@@ -232,7 +233,6 @@ impl Raft<'_> {
     }
 
     /// Handles an entry that replaced a tail of the log.
-    #[cold]
     pub(super) fn replace_configurations(&mut self, record: &[u8], index: LogIndex) {
         if !self.has_fault(Planted::KeepTruncatedMembers) {
             if self.state.membership.index() >= index {
@@ -244,7 +244,6 @@ impl Raft<'_> {
     }
 
     /// Handles entries that were appended from `first` on: some may be configurations.
-    #[cold]
     pub(super) fn note_configurations(&mut self, records: &[u8], first: LogIndex) {
         for (index, record) in (first.0..).zip(Records::new(records).flatten()) {
             if record.header.kind == Kind::Configuration

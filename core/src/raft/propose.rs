@@ -241,7 +241,6 @@ impl Raft<'_> {
     }
 
     /// Appends an entry that may have to begin at the start of the ring.
-    #[cfg_attr(target_pointer_width = "64", cold)]
     fn append_alone(&mut self, kind: Kind, id: EntryId, payload: &[u8]) -> Result<(), AppendError> {
         self.ring.append(kind, id.term.0, id.index.0, payload)?;
         self.handle_appended(id);

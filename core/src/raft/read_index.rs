@@ -116,7 +116,6 @@ impl Raft<'_> {
     }
 
     /// Cancels all rounds that have not completed, because the leader changed.
-    #[inline(never)]
     pub(super) fn cancel_read_rounds(&mut self) {
         let waiting = self.state.read_rounds.started.saturating_add(self.state.read_rounds.is_requested.into());
         self.state.read_rounds.canceled = waiting;
@@ -162,7 +161,6 @@ impl Raft<'_> {
     }
 
     /// Gives up the lease. Call it before anything is sent that lets another node lead.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn end_lease(&mut self) {
         // A timer of this node may drive an output until then. So it elects no other node, except
         // for the successor in a transfer, which waits.
@@ -215,7 +213,6 @@ impl Raft<'_> {
         self.schedule_all(missing, Pending::CONFIRM_REQUEST);
     }
 
-    #[cold]
     pub(super) fn handle_confirm_response(&mut self, now: Instant, from: NodeId, response: &ConfirmLeadership) {
         let (is_leader, timeout) = (self.state.role == Role::Leader, self.config.election_timeout);
         let Some(peer) = self.peer(from).filter(|_| is_leader) else { return count(&mut self.refusals.stale_response) };
@@ -270,7 +267,6 @@ impl Raft<'_> {
     }
 
     /// Handles the ReadIndex request of a follower, which joins a round.
-    #[cold]
     pub(super) fn handle_read_index(&mut self, now: Instant, from: NodeId, read: &ReadIndexRequest) {
         if self.state.role != Role::Leader {
             return count(&mut self.refusals.stale_response);
@@ -331,7 +327,6 @@ impl Raft<'_> {
 // The follower's side.
 impl Raft<'_> {
     /// Handles the leader's request to confirm that it still leads.
-    #[cold]
     pub(super) fn handle_confirm(&mut self, now: Instant, from: NodeId, confirm: &ConfirmLeadership) {
         // A recovering node confirms no leader: it may have forgotten that it voted for a later
         // one.
@@ -353,7 +348,6 @@ impl Raft<'_> {
         self.state.read_rounds.in_progress.then_some(read)
     }
 
-    #[cold]
     pub(super) fn handle_read_index_response(&mut self, now: Instant, from: NodeId, response: &ReadIndexResponse) {
         let asked =
             ReadIndexRequest { incarnation: self.state.hard.incarnation, round: self.state.read_rounds.wire_number };

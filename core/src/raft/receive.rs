@@ -72,7 +72,6 @@ impl Raft<'_> {
     }
 
     /// Decodes a frame, or counts the error.
-    #[inline(always)]
     pub(super) fn decode<'b, M>(
         &mut self,
         bytes: &'b [u8],
@@ -102,7 +101,6 @@ impl Raft<'_> {
 
     /// Counts a frame for another cluster or node. A blank node cannot tell the frames of its own
     /// cluster from those of another one if they contain the bootstrap id, so these do not count.
-    #[cold]
     fn refuse_address(&mut self, bytes: &[u8], error: &FrameError) {
         if self.state.envelope.bootstrap_id > 0 || !wire::has_bootstrap_id(wire::kind(bytes)) {
             self.refusals.refuse(error);
@@ -167,7 +165,6 @@ impl Raft<'_> {
 
     /// Applies the rules for terms (Raft paper, section 5.1). Returns whether to process the
     /// message.
-    #[cold]
     pub(super) fn check_term(&mut self, now: Instant, from: NodeId, term: Term, message: &Message<'_>) -> bool {
         match message {
             // A granted pre-vote does not depend on the voter's term.

@@ -14,7 +14,6 @@ use crate::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Items};
 
 impl Raft<'_> {
     /// Handles the commands that a follower forwards.
-    #[cold]
     pub(super) fn handle_forward(&mut self, now: Instant, from: NodeId, forward: &Forward<'_>) {
         if self.state.role != Role::Leader {
             return count(&mut self.refusals.stale_response);
@@ -141,14 +140,12 @@ impl Raft<'_> {
         self.update_waiting_receivers();
     }
 
-    #[inline(never)]
     fn update_waiting_receivers(&mut self) {
         self.state.has_waiting_receivers =
             self.peers.iter().any(|peer| matches!(peer.receiver.waiting, WaitingBatch::Waiting(_)));
     }
 
     /// Returns the waiting batch of a peer.
-    #[inline(never)]
     pub(super) fn waiting_batch(&self, node: NodeId) -> WaitingBatch {
         let peer = self.peer_index(node).and_then(|index| self.peers.get(index));
         peer.map_or(WaitingBatch::None, |peer| peer.receiver.waiting)

@@ -87,7 +87,6 @@ use crate::wire::{Message, ReadIndexRequest, Recover};
 
 impl Raft<'_> {
     /// Starts the recovery of this node.
-    #[cold]
     pub(super) fn begin_recovery(&mut self, now: Instant) {
         self.set_voter(false);
         self.state.is_recovering = true;
@@ -109,7 +108,6 @@ impl Raft<'_> {
     }
 
     /// Takes another number for the recovery request, and forgets the responses to earlier ones.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn new_recovery_request(&mut self, now: Instant, is_second: bool) {
         // Responses to a request from before the restart must not count. Bit 0 distinguishes the
         // two requests of a start.
@@ -150,7 +148,6 @@ impl Raft<'_> {
     }
 
     /// Returns the recovery request, the response, or the message about a duplicate id.
-    #[cfg_attr(target_pointer_width = "64", inline(never))]
     pub(super) fn poll_recover(&mut self, to: NodeId) -> Option<Message<'static>> {
         let is_request = self.take_pending(to, Pending::RECOVER);
         #[cfg(feature = "witness")]
@@ -176,7 +173,6 @@ impl Raft<'_> {
     }
 
     /// Handles the request of a recovering peer.
-    #[inline(never)]
     pub(super) fn handle_recover(&mut self, now: Instant, from: NodeId, request: &Recover) {
         self.note_log(now, from, request);
         if !self.check_cluster(now, from, request) {
@@ -211,7 +207,6 @@ impl Raft<'_> {
         self.finish_recovery(now);
     }
 
-    #[inline(never)]
     pub(super) fn handle_recover_response(&mut self, now: Instant, from: NodeId, response: &Recover) {
         self.note_log(now, from, response);
         if response.nonce != self.state.recovering.nonce || self.is_vote_locked(now) {

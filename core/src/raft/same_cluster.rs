@@ -52,7 +52,6 @@ impl Raft<'_> {
     }
 
     /// Forgets all responses: they came from another cluster.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn forget_responses(&mut self) {
         self.state.recovering = Recovering { nonce: self.state.recovering.nonce, ..Recovering::default() };
     }

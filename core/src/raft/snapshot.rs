@@ -107,7 +107,6 @@ impl Raft<'_> {
 
     /// Tells the driver if the application should make a snapshot. Called whenever a reason for one
     /// may be new: after entries were applied, when the log has become fuller, and at each timeout.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn request_snapshot(&mut self) {
         if self.wants_snapshot() {
             self.state.changes.add(Changes::SNAPSHOT);
@@ -166,7 +165,6 @@ fn entries_between(earlier: LogIndex, later: LogIndex) -> u32 {
 // The follower's side.
 impl Raft<'_> {
     /// Handles a chunk of the leader's snapshot.
-    #[cold]
     pub(super) fn handle_install_snapshot(
         &mut self,
         now: Instant,
@@ -219,7 +217,6 @@ impl Raft<'_> {
     }
 
     /// Handles the result of storing a [`Chunk`].
-    #[inline(never)]
     pub fn handle_chunk(&mut self, now: Instant, chunk: &Chunk, stored: ChunkResult) {
         if self.state.role == Role::Halted {
             return;
@@ -266,7 +263,6 @@ impl Raft<'_> {
 
     /// Resets the log to start after the installed snapshot, or remembers to do it when the ring
     /// has space. Until then, the node accepts no entries.
-    #[cold]
     pub(super) fn reset_log(&mut self) {
         let Some(last) = self.state.snapshots.pending_install else { return };
         if self.state.hard.is_pending() {
@@ -330,7 +326,6 @@ impl Raft<'_> {
 
     /// Returns the next chunk for a peer that needs purged entries. One chunk is in flight at a
     /// time, because the peer stores it before it responds.
-    #[cold]
     pub(super) fn poll_chunk(&mut self, now: Instant, to: NodeId, frame: &[u8]) -> Option<Transmit> {
         let (term, snapshot) = (self.state.hard.term, self.state.snapshots.newest?);
         let peer = self.peer(to).expected()?;
@@ -354,7 +349,6 @@ impl Raft<'_> {
 
     /// Completes a frame with a chunk: writes the header before the bytes of a [`ChunkBatch`].
     /// Returns the length of the frame, or `None` if it should not be sent any more.
-    #[inline(never)]
     pub fn finish_chunk(&mut self, now: Instant, batch: &ChunkBatch, frame: &mut [u8]) -> Option<usize> {
         let peer = self.peer_in_pipeline(batch.peer, batch.term, batch.pipeline)?;
         if peer.mode != ReplicationMode::Snapshot || peer.snapshot_offset != batch.offset {
@@ -373,7 +367,6 @@ impl Raft<'_> {
     /// Handles the peer's progress with a snapshot. If the peer must start again, for instance
     /// because of a wrong checksum, the leader retries with increasing delays, and may make a new
     /// snapshot in the meantime.
-    #[cold]
     pub(super) fn handle_snapshot_response(&mut self, now: Instant, from: NodeId, response: &SnapshotResponse) {
         let (interval, newest) = (self.config.heartbeat_interval, self.state.snapshots.newest);
         let Some(peer) = self.responding_peer(now, from, response.pipeline) else { return };

@@ -26,7 +26,6 @@ impl Raft<'_> {
 
     /// Handles the passage of time. Does nothing before the deadline, so it may be called at any
     /// time.
-    #[cfg_attr(target_pointer_width = "64", inline(never))]
     pub fn handle_timeout(&mut self, now: Instant) {
         self.retry_snapshot(now);
         #[cfg(feature = "time")]
@@ -54,8 +53,6 @@ impl Raft<'_> {
 
     /// Starts a new election timeout: the configured one and up to a quarter of it. After failed
     /// elections the range is larger.
-    #[cold]
-    #[inline(never)]
     pub(super) fn reset_election_timer(&mut self, now: Instant) {
         const LONGEST: u8 = 4;
         let timeout = self.config.election_timeout;
@@ -90,7 +87,6 @@ impl Raft<'_> {
 
     /// Returns whether the leader was heard within the shortest election timeout. Such a node
     /// ignores candidates.
-    #[inline(never)]
     pub(super) fn has_live_leader(&self, now: Instant) -> bool {
         let is_heard = self.state.leader.is_some() && now - self.state.timers.heard_at() < self.config.election_timeout;
         // A leader counts as hearing itself until it steps down.
@@ -119,7 +115,6 @@ impl Raft<'_> {
 
     /// Returns when this node asks for votes. It must not do so while a leader may rely on its
     /// promise to elect no other.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn election_deadline(&self) -> Instant {
         self.state.timers.election_deadline().max(self.state.vote_lockout)
     }

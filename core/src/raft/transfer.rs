@@ -81,7 +81,6 @@ impl Raft<'_> {
     }
 
     /// Handles the leader's request to take over.
-    #[cold]
     pub(super) fn handle_timeout_now(&mut self, now: Instant, from: NodeId, request: &TimeoutNow) {
         let is_follower = self.state.role == Role::Follower && self.state.leader == Some(from);
         if !is_follower || self.last() < request.last || !self.state.hard.is_durable() {

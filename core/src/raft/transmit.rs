@@ -36,7 +36,6 @@ impl Progress {
     }
 
     /// Records an append that is about to be sent, with entries up to `last`.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     fn record_append(&mut self, now: Instant, append: &Append<'_>, last: LogIndex) {
         self.has_sent = true;
         self.commit_sent = append.commit;
@@ -116,7 +115,6 @@ impl Raft<'_> {
     /// `bytes` may be 0 if not even the first entry fits what the peer can take. The frame then
     /// contains only the commit index, which may let the peer free space. The entries are retried
     /// later.
-    #[inline(never)]
     pub fn finish_append(
         &mut self,
         now: Instant,
@@ -143,7 +141,6 @@ impl Raft<'_> {
 
     /// Writes the header of an append and records it as sent, with entries up to `last`. Returns
     /// the length of the header.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     fn write_append(
         &mut self,
         now: Instant,
@@ -158,7 +155,6 @@ impl Raft<'_> {
     }
 
     /// Returns the peer if this node still leads in `term` and the pipeline is still current.
-    #[inline(never)]
     pub(super) fn peer_in_pipeline(&mut self, peer: NodeId, term: Term, pipeline: u32) -> Option<&mut Progress> {
         let is_leader = self.leads() == Some(term);
         self.peer(peer).filter(|peer| is_leader && peer.pipeline == pipeline)
@@ -238,7 +234,6 @@ impl Raft<'_> {
     }
 
     /// Returns whether this message was pending, and clears it.
-    #[inline(never)]
     pub(super) fn take_pending(&mut self, to: NodeId, message: Pending) -> bool {
         self.peer(to).is_some_and(|peer| {
             let was_pending = peer.pending.has(message);
@@ -248,7 +243,6 @@ impl Raft<'_> {
     }
 
     /// Returns the next vote request, or response to one.
-    #[cold]
     fn poll_vote(&mut self, to: NodeId) -> Option<Message<'static>> {
         let (term, hard_state_is_durable, role, is_successor) =
             (self.state.hard.term, self.hard_state_is_durable(), self.state.role, self.state.is_successor);
@@ -302,7 +296,6 @@ impl Raft<'_> {
     }
 
     /// Returns the entries that the peer needs, from the ring, the store or a snapshot.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     fn poll_entries(
         &mut self,
         now: Instant,
@@ -355,7 +348,6 @@ impl Raft<'_> {
 
     /// Returns the fingerprint of the entry before those to send, or `None` if it must be read from
     /// the store. The checksum is needed only while the logs may differ.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     fn fingerprint_for(&self, peer_index: usize, prev: LogIndex) -> Option<Fingerprint> {
         let may_differ =
             self.peers.get(peer_index).is_some_and(|peer| peer.mode == ReplicationMode::Probe && prev > peer.matched);
@@ -364,7 +356,6 @@ impl Raft<'_> {
     }
 
     /// Returns a batch of entries that are no longer in the ring.
-    #[cold]
     fn poll_store(&mut self, peer_index: usize, sendable_last: LogIndex, limit: usize) -> Option<Transmit> {
         let peer = self.peers.get(peer_index).expected()?;
         let stored = self.state.durable.min(sendable_last);
@@ -384,7 +375,6 @@ impl Raft<'_> {
     }
 
     /// Returns an append without entries. It does not count as in flight.
-    #[cold]
     fn poll_empty(&mut self, now: Instant, peer_index: usize, commit: LogIndex, frame: &mut [u8]) -> Option<Transmit> {
         let peer = self.peers.get(peer_index).expected()?;
         // The previous entry is the last one sent, so the follower notices a lost append. If its

@@ -49,7 +49,6 @@ impl Membership {
     }
 
     /// Adds the configuration entry `index`, the last of the log.
-    #[cold]
     pub(crate) fn append(&mut self, index: LogIndex, members: Members) {
         self.truncate(index);
         self.previous = self.newest;

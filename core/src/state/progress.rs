@@ -201,7 +201,6 @@ impl Progress {
 
     /// Starts replication to the peer at the end of the leader's log. Pending messages are
     /// canceled, except for those of recovery.
-    #[inline(never)]
     pub(crate) fn start_replication(&mut self, pipeline: u32, last: LogIndex, now: Instant, backoff: Duration) {
         let kept = Pending(self.pending.0 & Pending::RECOVERY.0);
         self.reset(self.node);
@@ -295,7 +294,6 @@ impl Progress {
     }
 
     /// Returns whether the peer misses entries, or a commit index that it may have.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn is_behind(&self, last: LogIndex, committed: LogIndex) -> bool {
         self.next <= last || committed > self.commit_sent && self.commit_limit > self.commit_sent
     }

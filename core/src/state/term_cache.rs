@@ -101,7 +101,6 @@ impl TermCache {
 
     /// Returns the last index at or below `index` whose term is at most `term`; `None` if its run
     /// was forgotten.
-    #[inline(never)]
     pub(crate) fn last_at_most(&self, index: LogIndex, term: Term) -> Option<LogIndex> {
         let mut end = index;
         for run in core::iter::once(&self.newest).chain(self.older.iter().rev()) {

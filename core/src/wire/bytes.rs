@@ -1,19 +1,16 @@
 //! Little-endian integers at fixed offsets of arrays. The offsets are constants, so the compiler
 //! checks the bounds.
 
-#[inline(always)]
 pub(super) fn u8_at<const AT: usize, const N: usize>(bytes: &[u8; N]) -> u8 {
     const { assert!(AT < N, "the offset is beyond the array") };
     bytes[AT]
 }
 
-#[inline(always)]
 pub(super) fn u32_at<const AT: usize, const N: usize>(bytes: &[u8; N]) -> u32 {
     const { assert!(AT + 4 <= N, "the offset is beyond the array") };
     u32::from_le_bytes([bytes[AT], bytes[AT + 1], bytes[AT + 2], bytes[AT + 3]])
 }
 
-#[inline(always)]
 pub(super) fn u64_at<const AT: usize, const N: usize>(bytes: &[u8; N]) -> u64 {
     const { assert!(AT + 8 <= N, "the offset is beyond the array") };
     let low = [bytes[AT], bytes[AT + 1], bytes[AT + 2], bytes[AT + 3]];
@@ -21,13 +18,11 @@ pub(super) fn u64_at<const AT: usize, const N: usize>(bytes: &[u8; N]) -> u64 {
     u64::from(u32::from_le_bytes(low)) | u64::from(u32::from_le_bytes(high)) << 32
 }
 
-#[inline(always)]
 pub(super) fn put_u32<const AT: usize, const N: usize>(bytes: &mut [u8; N], value: u32) {
     const { assert!(AT + 4 <= N, "the offset is beyond the array") };
     bytes[AT..AT + 4].copy_from_slice(&value.to_le_bytes());
 }
 
-#[inline(always)]
 pub(super) fn put_u64<const AT: usize, const N: usize>(bytes: &mut [u8; N], value: u64) {
     const { assert!(AT + 8 <= N, "the offset is beyond the array") };
     bytes[AT..AT + 8].copy_from_slice(&value.to_le_bytes());

@@ -143,7 +143,6 @@ impl Envelope {
     }
 
     /// Decodes the message of a frame with `decode`.
-    #[inline(always)]
     pub(crate) fn read<'b, M>(
         &self,
         bytes: &'b [u8],
@@ -207,14 +206,12 @@ impl Envelope {
     }
 
     /// The one copy of [`encode_kind`](Self::encode_kind) in a node.
-    #[inline(never)]
     fn encode_any(&self, to: NodeId, term: Term, kind: u8, message: &Message<'_>, buffer: &mut [u8]) -> Option<usize> {
         self.encode_kind(to, term, kind, message, buffer)
     }
 
     /// Encodes a frame of this kind with the content of `message`. Returns as
     /// [`encode`](Self::encode).
-    #[inline(always)]
     pub(crate) fn encode_kind(
         &self,
         to: NodeId,
@@ -247,7 +244,6 @@ impl Envelope {
 
     /// Returns the cluster field for this kind: the cluster's id, XOR its bootstrap id. Recovery
     /// messages contain the id alone, because nodes learn the bootstrap id from them.
-    #[inline(always)]
     const fn cluster_field(&self, kind: u8) -> ClusterId {
         ClusterId(if has_bootstrap_id(kind) { self.cluster.0 ^ self.bootstrap_id } else { self.cluster.0 })
     }
@@ -255,13 +251,11 @@ impl Envelope {
 
 /// Returns whether the cluster field of frames of this kind contains the bootstrap id. That of
 /// recovery messages does not.
-#[inline(always)]
 pub(crate) const fn has_bootstrap_id(kind: u8) -> bool {
     kind < RECOVER || kind >= VOTE_FOR_LOG
 }
 
 /// Returns the kind of a frame; 0, which is invalid, if the frame is too short.
-#[inline(always)]
 pub(crate) fn kind(bytes: &[u8]) -> u8 {
     bytes.first_chunk::<HEADER>().map_or(0, u8_at::<4, HEADER>) & ((1 << KIND_BITS) - 1)
 }

@@ -255,10 +255,6 @@ impl<'b> Message<'b> {
     }
 
     /// Decodes a message that is not an append or its response.
-    #[cold]
-    // Not inlined, the message is written once to its destination, instead of being moved field by
-    // field.
-    #[inline(never)]
     pub(crate) fn decode_rare(bytes: &'b [u8], crc: Crc32c) -> Result<Self, FrameError> {
         let kind = kind(bytes);
         let (fixed, rest) = &check_rare(kind, bytes, crc)?;

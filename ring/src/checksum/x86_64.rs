@@ -33,7 +33,6 @@ static SKIPPED: [[u32; 256]; 4] = {
 pub(super) fn continue_with(crc: Crc32c, sum: u32, bytes: &[u8]) -> u32 {
     /// Cold, so that the caller saves its registers only on this path.
     #[cold]
-    #[inline(never)]
     fn call(crc: Crc32c, sum: u32, bytes: &[u8]) -> u32 {
         crc(sum, bytes)
     }
@@ -73,7 +72,6 @@ fn block<const N: usize>(state: u64, bytes: &[u8]) -> (u64, &[u8]) {
 
 /// Computes any number of bytes.
 #[cold] // So that the caller saves its registers only on this path.
-#[inline(never)]
 fn long(mut state: u32, mut bytes: &[u8]) -> u32 {
     if bytes.len() >= 3 * PART {
         return interleaved(state, bytes);
@@ -87,7 +85,6 @@ fn long(mut state: u32, mut bytes: &[u8]) -> u32 {
 
 /// Computes three parts at the same time, as long as there are that many. An instruction waits for
 /// the result of the one before, but not for those of other parts.
-#[inline(never)]
 fn interleaved(mut state: u32, mut bytes: &[u8]) -> u32 {
     while let Some((group, rest)) = bytes.split_first_chunk::<{ 3 * PART }>() {
         let (mut first, mut second, mut third) = (state.into(), 0, 0);

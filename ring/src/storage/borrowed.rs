@@ -26,7 +26,6 @@ impl<'r> BorrowedStorage<'r> {
     }
 
     /// Empties the ring, sets it to `origin`, and returns its handles.
-    #[inline]
     pub fn split(self, origin: Origin, checksum: Checksum) -> Handles<'r> {
         let origin = origin.sanitized();
         for slot in self.0.slots {

@@ -74,7 +74,6 @@ impl Writer<'_> {
     }
 
     /// Returns the position for a record of `size` bytes. Only durable records are overwritten.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     fn find_space(&mut self, size: usize) -> Result<Position, AppendError> {
         if size > self.record_limit() {
             return Err(AppendError::TooLarge);
@@ -110,7 +109,6 @@ impl Writer<'_> {
     }
 
     /// Fills the rest of the arena before `start`.
-    #[cold]
     fn pad(&mut self, start: Position) {
         let len = (start.since(self.accepted) as usize * UNIT).saturating_sub(HEADER) as u16;
         let header = Header { checksum: 0, term: 0, index_low: 0, len, kind: Kind::Pad, flags: 0 };

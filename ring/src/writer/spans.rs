@@ -92,7 +92,6 @@ impl<'r> Writer<'r> {
     }
 
     /// Appends the first entry, because there is no space for all in one piece.
-    #[cold]
     fn append_first(
         &mut self,
         records: &[u8],
@@ -109,7 +108,6 @@ impl<'r> Writer<'r> {
     /// bytes that it has not appended; pass those to [`append_span`](Self::append_span).
     ///
     /// It takes fewer instructions than that function.
-    #[inline(never)]
     pub fn append_commands(&mut self, records: &[u8], term: u32) -> usize {
         if records.len() > self.capacity() / 2 || !records.len().is_multiple_of(ALIGN) {
             return records.len();
@@ -148,7 +146,6 @@ impl<'r> Writer<'r> {
     }
 
     /// Publishes the entries up to `last`, which ends at `end`.
-    #[inline(always)]
     pub(super) fn publish_span(&mut self, last: u64, end: Position) {
         self.last = last;
         self.ring.marks.core.last.store(last as u32, Release);
