@@ -24,6 +24,8 @@ mod snapshot;
 mod status;
 mod steady;
 mod store_space;
+#[cfg(test)]
+mod tests;
 #[cfg(feature = "time")]
 mod time;
 mod timers;

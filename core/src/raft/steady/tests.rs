@@ -1,91 +1,12 @@
 //! Compares the steady state with the general rules, while one of its conditions does not hold.
 
-use std::boxed::Box;
-use std::vec::Vec;
-use std::{format, vec};
-
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Flusher, Kind, Origin, Storage};
+use std::format;
 
 use super::*;
+use crate::raft::tests::{Change, FRAME, NOW, append, follower, frame, id, leader, records, response};
 use crate::state::{Following, Membership};
-use crate::wire::{Envelope, Message};
-use crate::{ClusterId, Config, EntryId, HardState, Late, Members, NodeSet, Recovered, Term};
-
-const NOW: Instant = Instant(1_000_000_000);
-const FRAME: usize = 512;
-
-/// A change of a node or of a message.
-type Change<T> = fn(&mut T);
-
-fn id(number: u8) -> NodeId {
-    NodeId::new(number).unwrap()
-}
-
-/// Returns node 0 of three, in term 2 and with an empty log.
-fn start() -> (&'static mut Raft<'static>, Flusher<'static>) {
-    let storage = Box::leak(Box::new(Storage::<512, 64>::new()));
-    let ring = storage.split(Origin::default(), Checksum::new(7, DEFAULT_CRC32C));
-    let hard = HardState { term: Term(2), vote: Some(id(0)), is_voter: true, ..HardState::default() };
-    let recovered = Recovered { hard, bootstrap_id: 1, ..Recovered::default() };
-    let (config, peers) = (Config::new(id(0), ClusterId(7), NodeSet::first(3)), vec![Progress::EMPTY; 2].leak());
-    let memory = Box::leak(Box::new(Late::Empty));
-    (Raft::new(memory, config, FRAME, recovered, ring.writer, peers, Instant(0)).unwrap(), ring.flusher)
-}
-
-/// Returns a frame of this peer with these records.
-fn frame(raft: &Raft<'_>, from: u8, message: &Message<'_>, records: &[u8]) -> Vec<u8> {
-    let (envelope, mut frame) = (Envelope { node: id(from), instance: 9, ..raft.state.envelope }, [0; FRAME]);
-    let len = envelope.encode(id(0), Term(2), message, &mut frame).unwrap();
-    [&frame[..len], records].concat()
-}
-
-/// Returns the records of entries of these terms, after entry `last`.
-fn records(last: u64, terms: &[u32]) -> Vec<u8> {
-    let mut storage = Storage::<512, 64>::new();
-    let mut ring = storage.split(Origin { last, ..Origin::default() }, Checksum::new(7, DEFAULT_CRC32C));
-    for (index, term) in (last + 1..).zip(terms) {
-        ring.writer.append(Kind::Command, *term, index, b"on").unwrap();
-    }
-    let mut bytes = vec![0; 32 * terms.len()];
-    assert_eq!(ring.flusher.gather(&mut bytes).bytes, bytes.len());
-    bytes
-}
-
-fn append(prev: u64, records: &[u8]) -> Append<'static> {
-    let (prev, commit, bytes) = (LogIndex(prev), LogIndex(prev), records.len() as u16);
-    let prev_fingerprint = Fingerprint { term: Term(if prev.0 > 0 { 2 } else { 0 }), checksum: 0 };
-    Append { prev, prev_fingerprint, is_acknowledged: true, commit, pipeline: 5, respond: false, bytes, records: &[] }
-}
-
-/// Returns a follower of node 1 that has acknowledged one entry of this term.
-fn follower(term: u32) -> &'static mut Raft<'static> {
-    let ((raft, mut flusher), records) = (start(), records(0, &[term]));
-    assert!(raft.handle_any(Instant(1), &frame(raft, 1, &Message::Append(append(0, &records)), &records)).is_ok());
-    flusher.publish(raft.ring.accepted());
-    raft.handle_flushed(Instant(1));
-    assert!(raft.poll_transmit(Instant(1), id(1), &mut [0; FRAME]).is_some());
-    raft
-}
-
-/// Returns a leader whose peers have acknowledged entry 1. It has two more entries.
-fn leader() -> &'static mut Raft<'static> {
-    let (raft, mut flusher) = start();
-    raft.become_leader(Instant(1));
-    for peer in [1, 2] {
-        assert!(raft.poll_transmit(Instant(1), id(peer), &mut [0; FRAME]).is_some());
-        let response = Message::AppendResponse(response(raft, peer, 1));
-        assert!(raft.handle_any(Instant(1), &frame(raft, peer, &response, &[])).is_ok());
-    }
-    raft.propose_all(Instant(1), &[b"on", b"off"]).unwrap();
-    flusher.publish(raft.ring.accepted());
-    raft.handle_flushed(Instant(1));
-    raft
-}
-
-fn response(raft: &Raft<'_>, from: u8, last: u64) -> AppendResponse {
-    let pipeline = raft.peers[usize::from(from) - 1].pipeline;
-    AppendResponse { pipeline, credit: 1000, matched: LogIndex(last), received: LogIndex(last) }
-}
+use crate::wire::Message;
+use crate::{EntryId, Members, NodeSet, Term};
 
 /// Checks that two nodes that are set up alike have the same results and states after two inputs.
 #[track_caller]
