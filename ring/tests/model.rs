@@ -446,17 +446,20 @@ fn run(seeds: u64, steps: u32, units: u32, last: u64) {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn the_ring_matches_its_model_from_zero() {
     run(100, 2000, 0, 0);
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn the_ring_matches_its_model_when_positions_wrap() {
     run(100, 2000, 0u32.wrapping_sub(1000), 5);
     run(20, 2000, (1 << 31) - 1000, 5);
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn the_ring_matches_its_model_when_indices_wrap() {
     run(100, 2000, 0, (1 << 32) - 100);
     run(20, 2000, 0, (7 << 32) + (1 << 31) - 100);

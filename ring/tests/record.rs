@@ -70,7 +70,7 @@ fn a_record_is_padded_to_sixteen_bytes() {
 #[test]
 fn a_record_of_any_length_is_in_the_ring_as_it_was_encoded() {
     let mut random = Random(2);
-    let bytes: Vec<u8> = (0..300).map(|_| random.next() as u8).collect();
+    let bytes: Vec<u8> = (0..if cfg!(miri) { 18 } else { 300 }).map(|_| random.next() as u8).collect();
     let mut storage = Storage::<128, 4>::new();
     let mut ring = storage.split(Origin::default(), checksum());
     let (mut copy, mut gathered) = ([0xFF; 512], [0xFF; 512]);
@@ -138,6 +138,7 @@ fn zeroed_memory_is_not_a_record() {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn only_entries_have_an_index() {
     use Kind::{Capabilities, Command, Configuration, NoOp, Session, Stream, Time};
     let entries = [Command, NoOp, Configuration, Session, Stream, Capabilities, Time];
@@ -150,6 +151,7 @@ fn only_entries_have_an_index() {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn an_error_ends_the_records() {
     let first = encoded(1, b"");
     let second = encoded(2, &[7; 100]);
@@ -173,10 +175,10 @@ fn an_error_ends_the_records() {
 
 /// covers: T5
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn random_bytes_cause_no_panic() {
     let mut random = Random(5);
-    let rounds = if cfg!(miri) { 20 } else { 20_000 };
-    for _ in 0..rounds {
+    for _ in 0..20_000 {
         let bytes: Vec<u8> = (0..random.below(100)).map(|_| random.next() as u8 & 0x1F).collect();
         let split = Records::new(&bytes).filter_map(Result::ok).map(|record| record.bytes.len());
         assert!(split.sum::<usize>() <= bytes.len());

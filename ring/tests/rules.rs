@@ -111,6 +111,7 @@ fn a_pad_fills_the_end_of_the_arena_and_never_leaves_the_ring() {
 /// Scenario 29.
 /// covers: L10
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn the_largest_record_is_half_of_the_arena() {
     ring!(ring: 16, 8);
     assert_eq!(ring.writer.record_limit(), 64);
@@ -263,6 +264,7 @@ fn an_append_waits_only_for_the_local_store() {
 
 /// The writer overwrites no more than it needs, so slow readers find as many records as possible.
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn an_append_overwrites_no_more_than_it_needs() {
     ring!(ring: 64, 64); // 512 bytes, which are 16 records of 32.
     for index in 1..=16 {
@@ -438,6 +440,7 @@ fn a_span_is_copied_while_it_is_in_the_ring() {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn gather_continues_at_the_start_of_the_arena() {
     for before in 0..8 {
         ring!(ring: 16, 8, Origin { position: Position::new(before * 2), ..Origin::default() });

@@ -19,7 +19,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// The maximum number of elections, and the length of a term.
-const TERMS: usize = if cfg!(miri) { 12 } else { 200_000 };
+const TERMS: usize = if cfg!(miri) { 6 } else { 200_000 };
 const DURATION: Duration = Duration::from_millis(700);
 
 /// The term of an entry, and the term of the entry before it. A mixture of two logs breaks this

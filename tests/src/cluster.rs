@@ -167,6 +167,24 @@ impl Cluster {
         self.process_outputs(id);
     }
 
+    /// Cuts the power of a node, which loses all that is not durable, and starts it again.
+    pub fn restart(&mut self, id: NodeId) {
+        self.crash(id, 0, 0);
+        self.start(id);
+    }
+
+    /// Replaces a node by one with a blank disk.
+    pub fn replace(&mut self, id: NodeId) {
+        self.crash(id, 0, 0);
+        self.node(id).disk = Disk::default();
+        self.start(id);
+    }
+
+    /// Delivers all frames of this kind that are in flight.
+    pub fn deliver_kind(&mut self, kind: &str) {
+        self.of_kind(kind).into_iter().for_each(|number| _ = self.deliver(number));
+    }
+
     /// Delivers a frame. Returns `None` if no such frame is in flight.
     pub fn deliver(&mut self, number: u32) -> Option<()> {
         let frame = self.network.take(number)?;

@@ -6,15 +6,16 @@ mod shrink;
 
 use std::collections::BTreeMap;
 
-use quoring_core::wire::{Envelope, Message};
+use quoring_core::wire::Message;
 use quoring_core::{CloseReason, Duration, EntryId, Event, ForwarderState, LogIndex, NodeId, NodeSet, Role};
-use quoring_ring::{DEFAULT_CRC32C, Kind, Record};
+use quoring_ring::{Kind, Record};
 
 pub use self::action::{Action, generate};
 pub use self::shrink::{failure, shrink};
-use crate::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
+use crate::cluster::{CLUSTER, Cluster, Settings};
 use crate::disk::{Disk, Log};
 use crate::model::{Entry, Model, Written};
+use crate::short::{envelope, leader};
 
 /// The description of a difference between core and model, or of a failed check.
 pub type Mismatch = String;
@@ -86,7 +87,7 @@ impl TracePlayer {
             Action::Wait(ms) => self.cluster.now = self.cluster.now + Duration::from_millis(ms.into()),
             Action::Propose(node, size) => self.propose(self.choose(node), size)?,
             Action::ProposeAtLeader(size) => {
-                if let Some(id) = self.leader() {
+                if let Some(id) = leader(&self.cluster) {
                     self.propose(id, size)?;
                 }
             }
@@ -100,7 +101,7 @@ impl TracePlayer {
             }
             // This is rare: a cluster that transfers leadership all the time does no work.
             Action::Transfer(to) => {
-                if let Some(id) = self.leader().filter(|_| to.is_multiple_of(8)) {
+                if let Some(id) = leader(&self.cluster).filter(|_| to.is_multiple_of(8)) {
                     let to = to.is_multiple_of(16).then(|| self.choose(to / 16));
                     let (successor, now) = (self.cluster.transfer(id, to), self.cluster.clock(id));
                     if let (Ok(to), Some(model)) = (successor, self.model(id)) {
@@ -149,15 +150,15 @@ impl TracePlayer {
             Action::Cut(from, to) => {
                 let (from, peer) = (self.choose(from), self.choose(to));
                 if to.is_multiple_of(4) {
-                    self.isolate(from);
+                    self.cluster.set_isolated(from, true);
                 } else {
                     self.cluster.network.set_cut(from, peer, true);
                 }
             }
             Action::StallLeader => {
-                if let Some(id) = self.leader() {
+                if let Some(id) = leader(&self.cluster) {
                     self.stalled.insert(id);
-                    self.isolate(id);
+                    self.cluster.set_isolated(id, true);
                 }
             }
             Action::Heal => {
@@ -218,23 +219,10 @@ impl TracePlayer {
         nodes.get(number as usize % nodes.len().max(1)).copied()
     }
 
-    fn isolate(&mut self, id: NodeId) {
-        for peer in self.cluster.settings.nodes().iter() {
-            self.cluster.network.set_cut(id, peer, true);
-            self.cluster.network.set_cut(peer, id, true);
-        }
-    }
-
     /// Returns the leader of the lowest term, which may not know yet that it was replaced.
     fn oldest_leader(&self) -> Option<NodeId> {
         let leaders = self.cluster.nodes.values().filter(|node| node.is_leader());
         leaders.min_by_key(|node| node.status().map(|status| status.term)).map(|node| node.id)
-    }
-
-    /// Returns the leader of the highest term.
-    fn leader(&self) -> Option<NodeId> {
-        let leaders = self.cluster.nodes.values().filter(|node| node.is_leader());
-        leaders.max_by_key(|node| node.status().map(|status| status.term)).map(|node| node.id)
     }
 
     fn lines(&self) -> String {
@@ -443,14 +431,7 @@ impl TracePlayer {
             return Err(format!("node {id}, records to write\n core:  {core:?}\n model: {expected:?}"));
         }
         for frame in &sent {
-            let envelope = Envelope {
-                cluster: CLUSTER,
-                bootstrap_id: BOOTSTRAP_ID,
-                node: frame.to,
-                instance: 0,
-                crc: DEFAULT_CRC32C,
-            };
-            let decoded = envelope.decode(&frame.bytes).map_err(|error| format!("{error}"))?;
+            let decoded = envelope(frame.to.get()).decode(&frame.bytes).map_err(|error| format!("{error}"))?;
             model
                 .sends(frame.to, decoded.term, &decoded.message)
                 .map_err(|error| format!("node {id} {error}\n{}", frame.describe(CLUSTER)))?;

@@ -34,11 +34,10 @@ fn disturb<const SEAL: usize>(bench: &Bench<SEAL>) -> (usize, u32) {
     (commands, not_rebuilt + (0..3).map(|node| bench.can_status(node).not_rebuilt).sum::<u32>())
 }
 
-/// `SEEDS=1000` runs more.
 #[test]
 fn a_node_receives_only_what_was_sent() {
     let (mut commands, mut not_rebuilt) = (0, 0);
-    for seed in 1..=std::env::var("SEEDS").map_or(18, |seeds| seeds.parse().unwrap()) {
+    for seed in 1..=quoring_kit::short_or_full(18, 1000) {
         let setup = if seed % 4 == 0 { FD } else { Setup { bit_rate: 250_000, ..CLASSIC } };
         let setup = Setup { seed, foreign: 10, lease: seed % 2 == 0, is_extended: seed % 5 == 0, ..setup };
         let setup = Setup { snapshot_after: (seed % 7 < 2).then_some(60), ..setup };

@@ -62,12 +62,6 @@ fn board(id: usize, medium: HardwareAddress) -> Board {
     Board { chip, stack, runner }
 }
 
-/// Returns the transport of one of three nodes.
-fn udp(id: usize, stack: Stack<'static>) -> Udp {
-    let peers = [(id + 1) % 3, (id + 2) % 3].map(|peer| (node_id(peer), endpoint(peer)));
-    EmbassyUdp::new(stack, PORT, peers, Box::leak(Box::new(Buffers::<FRAME, DEPTH, 2>::new()))).unwrap()
-}
-
 /// Connects two boards and runs a test on them.
 fn wired<T>([mut a, mut b]: [Board; 2], test: impl AsyncFnOnce() -> T) -> T {
     let (one, other) = (a.chip.clone(), b.chip.clone());
@@ -95,7 +89,7 @@ fn ethernet(id: usize) -> Board {
 #[test]
 fn frames_of_every_size_arrive() {
     for boards in [[0, 1].map(ethernet), [0, 1].map(|id| board(id, HardwareAddress::Ip))] {
-        let (a, b) = (udp(0, boards[0].stack), udp(1, boards[1].stack));
+        let (a, b) = (udp::<2>(0, boards[0].stack), udp::<2>(1, boards[1].stack));
         wired(boards, async || {
             let mut buffer = [0; FRAME];
             for len in (0..100).chain([FRAME - 1, FRAME]) {
@@ -138,7 +132,7 @@ fn a_frame_that_is_too_long_for_ipv6_is_an_error() {
 #[test]
 fn a_dead_peer_does_not_block_frames_to_others() {
     let boards = [0, 1].map(ethernet);
-    let (a, b) = (udp(0, boards[0].stack), udp(1, boards[1].stack));
+    let (a, b) = (udp::<2>(0, boards[0].stack), udp::<2>(1, boards[1].stack));
     wired(boards, async || {
         for round in 0..10_u8 {
             // There is no host with the address of node 2.
@@ -156,7 +150,7 @@ fn a_dead_peer_does_not_block_frames_to_others() {
 #[test]
 fn frames_follow_a_peer_to_its_new_address() {
     let boards = [0, 1].map(ethernet);
-    let (a, b) = (udp(0, boards[0].stack), udp(1, boards[1].stack));
+    let (a, b) = (udp::<2>(0, boards[0].stack), udp::<2>(1, boards[1].stack));
     wired(boards, async || {
         // Node 2 moves to a board at the address of node 1.
         for _ in 0..=DEPTH {
@@ -173,7 +167,7 @@ fn frames_follow_a_peer_to_its_new_address() {
 #[test]
 fn frames_wait_while_the_queue_is_full() {
     let boards = [0, 1].map(|id| board(id, HardwareAddress::Ip));
-    let (a, b) = (udp(0, boards[0].stack), udp(1, boards[1].stack));
+    let (a, b) = (udp::<2>(0, boards[0].stack), udp::<2>(1, boards[1].stack));
     wired(boards, async || {
         for round in 0..50_u8 {
             a.send(node_id(1), &[round]).await.unwrap();
@@ -216,7 +210,7 @@ fn sends_fail_without_an_address_or_a_running_stack() {
 #[test]
 fn a_frame_from_an_unknown_address_is_received() {
     let boards = [0, 1].map(|id| board(id, HardwareAddress::Ip));
-    let (a, stack) = (udp(0, boards[0].stack), boards[1].stack);
+    let (a, stack) = (udp::<2>(0, boards[0].stack), boards[1].stack);
     wired(boards, async || {
         let (mut packets, mut bytes) = ([PacketMetadata::EMPTY; 1], [0; 10]);
         let mut sender = UdpSocket::new(stack, &mut [], &mut [], &mut packets, &mut bytes);
@@ -254,7 +248,7 @@ fn three_nodes_agree_over_a_network_stack() {
         let executor = Executor::default();
         let boards = [0, 1, 2].map(|id| board(id, HardwareAddress::Ip));
         let chips = boards.each_ref().map(|board| board.chip.clone());
-        let transports = [0, 1, 2].map(|id| udp(id, boards[id].stack));
+        let transports = [0, 1, 2].map(|id| udp::<2>(id, boards[id].stack));
         for mut board in boards {
             executor.spawn(async move { with_fixed_waker(board.runner.run()).await });
         }
@@ -292,7 +286,7 @@ fn segment_of<T>(boards: impl IntoIterator<Item = Board>, test: impl Future<Outp
 }
 
 /// Returns a transport to the `PEERS` other nodes, sorted by id.
-fn udp_to_all<const PEERS: usize>(id: usize, stack: Stack<'static>) -> EmbassyUdp<'static, PEERS> {
+fn udp<const PEERS: usize>(id: usize, stack: Stack<'static>) -> EmbassyUdp<'static, PEERS> {
     let peers =
         std::array::from_fn(|index| index + usize::from(index >= id)).map(|peer| (node_id(peer), endpoint(peer)));
     EmbassyUdp::new(stack, PORT, peers, Box::leak(Box::new(Buffers::<FRAME, DEPTH, PEERS>::new()))).unwrap()
@@ -302,7 +296,7 @@ fn udp_to_all<const PEERS: usize>(id: usize, stack: Stack<'static>) -> EmbassyUd
 fn count_received(dead: usize) -> [u32; 2] {
     let live = [[1, 2], [0, 2], [0, 1]][dead];
     let boards = live.map(ethernet);
-    let transports: [Udp; 2] = std::array::from_fn(|index| udp_to_all(live[index], boards[index].stack));
+    let transports: [Udp; 2] = std::array::from_fn(|index| udp(live[index], boards[index].stack));
     let received = [0, 0].map(Cell::new);
     let talk = async |index: usize| {
         for _ in 0..50 {
@@ -357,7 +351,7 @@ fn election<const PEERS: usize>(live: &[usize]) -> std::time::Duration {
             block_on(store.recover(&mut Recovery::new(config.cluster, config.crc))).unwrap();
             block_on(store.append(&bootstrap.records(config.cluster, config.crc))).unwrap();
             let memory = Box::leak(Box::new(Resources::<Firmware<PEERS>, 256, 64, PEERS, 256, 16>::new()));
-            let udp = udp_to_all(id, board.stack);
+            let udp = udp::<PEERS>(id, board.stack);
             let (node, committed, runner) = block_on(quoring::new(config, store, udp, EmbassyClock, memory)).unwrap();
             (node, async move {
                 let _committed = committed;

@@ -25,7 +25,7 @@ use futures_lite::future::block_on;
 use quoring::transport::fragment::{Assemblies, DropCounts, Error, Fragments};
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
 use quoring::transport::sealed::{Ascon, Cipher, Sealed, SipMac};
-use quoring::{Clock, ClusterId, Config, Duration, Instant, NodeId, NodeSet, Transport};
+use quoring::{Clock, ClusterId, Config, Instant, NodeId, NodeSet, Transport};
 use quoring_kit::{CLUSTER, Cluster, Executor, Random, VirtualClock, node_id};
 
 const PAGE: &str = include_str!("../../LINKS.md");
@@ -137,12 +137,12 @@ fn every_size<const FRAGMENT: usize>() {
 
 /// covers: T1
 #[test]
-fn frames_of_every_size_arrive_in_fragments_of_every_size() {
+fn frames_of_every_size_arrive_in_small_and_large_fragments() {
     macro_rules! every {
         ($($size:literal)*) => { $(every_size::<$size>();)* };
     }
-    every!(8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32 33 34 35 36 37 38 39);
-    every!(40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63 64 65 66 67 68 69 70);
+    // Each size is compiled again.
+    every!(8 9 10 11 12 20 33 64 70);
 }
 
 /// covers: T1
@@ -400,9 +400,7 @@ fn elect_and_commit<T: Transport + 'static>(executor: &Executor, transports: [T;
             let command = [&number.to_le_bytes()[..], &[0; 60]].concat();
             proposed += usize::from(cluster.node(leader).propose(&command).await.is_ok());
         }
-        while cluster.applied(0).len() < count {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| cluster.applied(0).len() >= count).await;
         cluster.agree_with(0).await;
     });
     println!("{count} commands in {:?}", cluster.now());

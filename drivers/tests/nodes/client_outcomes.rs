@@ -422,14 +422,9 @@ fn opening_a_session_ends_when_it_expired_in_a_snapshot_and_the_forwarder_is_ful
                 sent.push(item);
             }
         }
-        println!("{} items fill the forwarder, {:?}", sent.len(), stream.closed());
-        while cluster.application(follower).restored() == 0 {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
-        println!("restored, {:?}", stream.closed());
+        cluster.until(|| cluster.application(follower).restored() != 0).await;
         cluster.links().heal();
         cluster.sleep(Duration::from_millis(5000)).await;
-        println!("then {:?}", stream.closed());
         assert!(opening.is_done(), "it waits for an entry that is gone");
     });
 }

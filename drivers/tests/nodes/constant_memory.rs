@@ -5,7 +5,7 @@ use std::hint::black_box;
 use allocation_counter::measure;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::transport::memory::MemoryNetwork;
-use quoring::{Config, Duration, NodeSet, Platform, ReadBarrier, Resources, Role, Session, Stream};
+use quoring::{Config, NodeSet, Platform, ReadBarrier, Resources, Role, Session, Stream};
 use quoring_kit::{CLUSTER, Client, Cluster, Log, Mailboxes, TestPlatform, VirtualClock, log, node_id};
 
 async fn stream_on(mut stream: Stream<'static, TestPlatform>) {
@@ -26,9 +26,7 @@ async fn propose_in(mut session: Session<'static, TestPlatform>) {
 /// Runs all clients to their end, and returns the number of allocations.
 fn allocations(cluster: &Cluster, clients: &[Client<()>]) -> u64 {
     let run = async {
-        while !clients.iter().all(Client::is_done) {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| clients.iter().all(Client::is_done)).await;
     };
     measure(|| cluster.run(run)).count_total
 }

@@ -4,15 +4,13 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use quoring::{Clock, Committed, Duration, Halt, LogIndex, Node, Platform, Save, SaveError, Step};
-use quoring_kit::{Client, Cluster, Fault, Mailboxes, Store, TestPlatform, VirtualClock};
+use quoring_kit::{Client, Cluster, Fault, Mailboxes, SmallCluster, Store, TestPlatform, VirtualClock};
 
 /// How long each write to a store takes: a batch of the log, or a piece of a snapshot.
 const WRITE: Duration = Duration::from_millis(1);
 
 /// Nodes whose logs never have to be purged.
 type Large = Cluster<Mailboxes, { 256 * 1024 }, { 16 * 1024 }>;
-/// Nodes whose logs hold 200 entries.
-type Small = Cluster<Mailboxes, { 16 * 1024 }, { 16 * 1024 }>;
 /// The detached snapshot of an application that does not write it.
 type Held = Rc<RefCell<Option<Save<'static, 'static, TestPlatform>>>>;
 
@@ -66,7 +64,7 @@ fn response_times_at_most_double_while_a_detached_snapshot_is_saved() {
 /// covers: K4, S6
 #[test]
 fn a_detached_snapshot_has_the_state_and_the_sessions_after_its_entry() {
-    let cluster: Small = Cluster::sized::<256, 64, 16, 4>(|config| config.snapshot_after = 50);
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let (leader, followers) = cluster.roles().await;
         for node in 0..3 {
@@ -114,7 +112,7 @@ async fn hold(held: Held, mut committed: Committed<'static, TestPlatform>) {
 }
 
 /// Starts a cluster in which one follower holds its first snapshot, and returns the leader and it.
-async fn start_holding(cluster: &Small, held: &Held) -> (usize, usize) {
+async fn start_holding(cluster: &SmallCluster, held: &Held) -> (usize, usize) {
     let (leader, [follower, _]) = cluster.roles().await;
     cluster.reboot_with(follower, |_, _, committed| hold(Rc::clone(held), committed));
     cluster.propose(leader, 0..150).await;
@@ -126,13 +124,9 @@ async fn start_holding(cluster: &Small, held: &Held) -> (usize, usize) {
     (leader, follower)
 }
 
-fn small() -> Small {
-    Cluster::sized::<256, 64, 16, 4>(|config| config.snapshot_after = 50)
-}
-
 #[test]
 fn a_dropped_snapshot_lets_the_node_request_the_next_one() {
-    let (cluster, held) = (small(), Held::default());
+    let (cluster, held) = (SmallCluster::small(), Held::default());
     cluster.run(async {
         let (_, follower) = start_holding(&cluster, &held).await;
         drop(held.take());
@@ -147,15 +141,13 @@ fn a_dropped_snapshot_lets_the_node_request_the_next_one() {
 /// covers: S2
 #[test]
 fn a_snapshot_from_the_leader_replaces_a_detached_one() {
-    let (cluster, held) = (small(), Held::default());
+    let (cluster, held) = (SmallCluster::small(), Held::default());
     cluster.run(async {
         let (leader, follower) = start_holding(&cluster, &held).await;
         cluster.links().isolate(follower);
         cluster.propose(leader, 150..1000).await;
         cluster.links().heal();
-        while cluster.status(follower).applied < LogIndex(1000) {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| cluster.status(follower).applied >= LogIndex(1000)).await;
         let installed = cluster.status(follower).snapshot;
         assert!(installed > LogIndex(500), "{installed}");
         let mut save = held.take().expect("the old snapshot");
@@ -167,7 +159,7 @@ fn a_snapshot_from_the_leader_replaces_a_detached_one() {
 
 #[test]
 fn a_detached_snapshot_of_a_halted_node_cannot_be_written() {
-    let (cluster, held) = (small(), Held::default());
+    let (cluster, held) = (SmallCluster::small(), Held::default());
     cluster.run(async {
         let (leader, follower) = start_holding(&cluster, &held).await;
         cluster.store(follower).set_fault(Fault::Fails);

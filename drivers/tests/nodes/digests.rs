@@ -107,8 +107,7 @@ fn a_node_with_another_state_is_named_and_gets_the_state_of_the_others() {
             assert_eq!(differences(&cluster), [(odd, NodeSet::first(3).without(node_id(odd)))]);
             assert!(matches!(cluster.node(odd).halted(), Some(Halt::StateDiffers(_))));
 
-            let blank = vec![0; cluster.store(odd).image().len()];
-            cluster.store(odd).set_image(&blank);
+            cluster.erase(odd);
             start(&cluster, odd, &states, Sum::default(), OnDifference::Halt);
             commit(&cluster, 1000).await;
             cluster.sleep(Duration::from_millis(3000)).await;

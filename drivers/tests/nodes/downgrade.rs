@@ -170,9 +170,7 @@ fn a_spare_board_with_old_firmware_applies_no_new_command() {
         let boards = Boards::new(NEW, snapshot_after);
         boards.assert_all_work();
         let (leader, [spare, _]) = boards.roles();
-        boards.cluster.kill(spare);
-        let store = boards.cluster.store(spare);
-        store.set_image(&vec![0; store.image().len()]);
+        boards.cluster.erase(spare);
         boards.install(spare, OLD);
         assert_eq!((boards.halts()[spare], boards.cluster.applied(spare).len()), (Some(TOO_OLD), 0));
         boards.propose(leader);

@@ -132,20 +132,6 @@ fn dropping_a_proposal_frees_its_slot_but_does_not_withdraw_the_command() {
     });
 }
 
-/// covers: P14, R7
-#[test]
-fn a_command_without_a_response_gets_an_empty_one() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        cluster.application(leader).stop_responding();
-        for command in [b"one", b"two"] {
-            assert_eq!(cluster.node(leader).propose(command).await, Ok(Response::EMPTY));
-        }
-        assert_eq!(cluster.applied(leader), commands(&["one", "two"]));
-    });
-}
-
 /// Scenario 20.
 ///
 /// covers: P15, E5, R7

@@ -1,15 +1,13 @@
 //! Clients of all kinds on three nodes under random faults. No client waits forever, each
 //! command takes effect at most once, acknowledged commands do, and those of a stream in order.
-//!
-//! For more seeds: `SEED=0 COUNT=10000 cargo test -p quoring --test nodes random_faults`.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use quoring::{Capabilities, Config, Duration, Rejection};
 use quoring_core::wire::Message;
-use quoring_kit::{Client, Cluster, Mailboxes, node_id};
+use quoring_kit::{Client, Cluster, Mailboxes, node_id, short_or_full};
 
 type Small = Cluster<Mailboxes, { 8 * 1024 }, { 64 * 1024 }>;
 
@@ -20,21 +18,13 @@ const FORBIDDEN: u8 = 255;
 /// The number of steps in a run.
 const STEPS: usize = 120;
 
-/// A random number generator (SplitMix64) that the test and its clients share.
+/// A random number generator that the test and its clients share.
 #[derive(Clone)]
-struct Random(Rc<Cell<u64>>);
+struct Random(Rc<RefCell<quoring_kit::Random>>);
 
 impl Random {
-    fn word(&self) -> u64 {
-        let state = self.0.get().wrapping_add(0x9E37_79B9_7F4A_7C15);
-        self.0.set(state);
-        let mixed = (state ^ (state >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    }
-
     fn below(&self, limit: u64) -> u64 {
-        self.word() % limit
+        self.0.borrow_mut().below(limit as usize) as u64
     }
 
     fn one_in(&self, many: u64) -> bool {
@@ -74,7 +64,7 @@ struct Run {
 
 impl Run {
     fn new(seed: u64) -> Self {
-        let random = Random(Rc::new(Cell::new(seed)));
+        let random = Random(Rc::new(quoring_kit::Random::new(seed).into()));
         let (leases, has_few_sessions, has_no_capabilities) = (random.one_in(2), random.one_in(3), random.one_in(10));
         let cluster = Small::sized::<256, 64, 16, 3>(move |config: &mut Config| {
             config.seed = seed;
@@ -238,9 +228,7 @@ impl Run {
 /// covers: R7, C1, C6, C9, C11, C12, P15
 #[test]
 fn clients_get_correct_outcomes_under_random_faults() {
-    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse::<u64>().expect("a number"));
-    let (from, count) = (number("SEED", 0), number("COUNT", 200));
-    for seed in from..from + count {
+    for seed in 1..=short_or_full(200, 10_000) {
         println!("seed {seed}");
         let mut run = Run::new(seed);
         let cluster = Rc::clone(&run.cluster);

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use embassy_futures::poll_once;
 use embassy_futures::select::select;
-use quoring::{Config, Duration, LogIndex, Refused, Role, TransferError};
+use quoring::{Config, Duration, LogIndex, Refused, Role};
 use quoring_core::wire::Message;
 use quoring_kit::{Client, Cluster, Fault, commands, node_id, response};
 
@@ -125,11 +125,7 @@ fn a_read_on_a_deposed_leader_fails() {
         config.election_timeout = Duration::from_millis(timeout);
     });
     cluster.run(async {
-        if cluster.leader().await != 0 {
-            let leader = cluster.leader().await;
-            cluster.node(leader).transfer(Some(node_id(0))).await.unwrap();
-            assert_eq!(cluster.leader().await, 0);
-        }
+        cluster.elect(0).await;
         cluster.links().isolate(0);
         let leader = cluster.leader_among([1, 2]).await;
         assert_eq!(cluster.node(leader).propose(b"new").await, Ok(response(1)));
@@ -160,31 +156,6 @@ fn a_read_fails_when_the_leader_is_lost() {
         let at_leader = read(&cluster, leader);
         cluster.sleep(Duration::from_millis(3000)).await;
         assert_eq!(at_leader.outcome(), Err(Refused::NoLeader));
-    });
-}
-
-/// A new leader does not know which entries are committed until it has committed one of its own
-/// term (Raft thesis, section 6.4).
-///
-/// covers: C12
-#[test]
-fn a_new_leader_serves_no_read_before_it_has_committed_an_entry() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (old, _) = cluster.roles().await;
-        cluster.node(old).propose(b"one").await.unwrap();
-        cluster.kill(old);
-        cluster.links().filter(|_, _, message| !matches!(message, Message::AppendResponse(_)));
-        let leader = cluster.leader().await;
-        let others = (0..3).find(|&node| node != old && node != leader).unwrap();
-        let readers = [read(&cluster, leader), read(&cluster, others)];
-        cluster.sleep(Duration::from_millis(300)).await;
-        assert_eq!(cluster.node(leader).status().role, Role::Leader);
-        assert!(readers.iter().all(|reader| !reader.is_done()));
-        cluster.links().heal();
-        cluster.sleep(Duration::from_millis(200)).await;
-        let last = cluster.node(leader).status().last;
-        assert_eq!(readers.map(|reader| reader.outcome()), [Ok(last), Ok(last)]);
     });
 }
 
@@ -221,62 +192,17 @@ fn a_lease_ends_before_another_leader_can_be_elected() {
             cluster.sleep(Duration::from_millis(500)).await;
             cluster.links().isolate(leader);
             let (isolated, mut last_read) = (cluster.now(), None);
-            let others = cluster.client({
-                let nodes = followers.map(|node| cluster.node(node));
-                let clock = cluster.clock();
-                async move {
-                    loop {
-                        if nodes.iter().any(|node| node.status().role == Role::Leader) {
-                            return quoring::Clock::now(&clock);
-                        }
-                        quoring::Clock::sleep_until(&clock, quoring::Clock::now(&clock) + Duration::from_millis(1))
-                            .await;
-                    }
-                }
-            });
-            while !others.is_done() {
+            while followers.iter().all(|&node| cluster.status(node).role != Role::Leader) {
                 if let std::task::Poll::Ready(Ok(_)) = poll_once(cluster.node(leader).read()) {
                     last_read = Some(cluster.now());
                 }
                 cluster.sleep(Duration::from_millis(1)).await;
             }
-            let (elected, last_read) = (others.outcome(), last_read.expect("it has a lease when it is cut off"));
+            let (elected, last_read) = (cluster.now(), last_read.expect("it has a lease when it is cut off"));
             assert!(last_read - isolated > Duration::from_millis(500), "the lease lasts for a while");
             assert!(last_read < elected, "{last_read:?} {elected:?}");
         });
     }
-}
-
-/// The next leader can be elected before the lease would end. If the transfer fails, this node gets
-/// a lease in its next term.
-///
-/// covers: C12, E10
-#[test]
-fn a_transfer_of_leadership_ends_the_lease() {
-    let cluster = Cluster::tuned(with_lease);
-    cluster.run(async {
-        let (leader, [target, _]) = cluster.roles().await;
-        cluster.sleep(Duration::from_millis(500)).await;
-        let confirms = Rc::new(Cell::new(0));
-        let counter = Rc::clone(&confirms);
-        cluster.links().filter(move |_, _, message| {
-            counter.set(counter.get() + usize::from(matches!(message, Message::ConfirmLeadership(_))));
-            !matches!(message, Message::TimeoutNow(_))
-        });
-        let node = cluster.node(leader);
-        let transfer = cluster.client(async move { node.transfer(Some(node_id(target))).await });
-        cluster.sleep(Duration::from_millis(100)).await;
-        confirms.set(0);
-        assert!(node.read().await.is_ok());
-        assert_eq!(confirms.get(), 2);
-
-        cluster.sleep(Duration::from_millis(1000)).await;
-        assert_eq!((transfer.outcome(), node.status().role), (Err(TransferError::TimedOut), Role::Leader));
-        assert!(node.read().await.is_ok());
-        confirms.set(0);
-        assert!(node.read().await.is_ok());
-        assert_eq!(confirms.get(), 0);
-    });
 }
 
 /// covers: C12, R7, R9
@@ -366,33 +292,6 @@ fn a_read_fails_when_its_node_halts() {
             });
         }
     }
-}
-
-/// Otherwise a response to a request from before the restart could complete a newer read.
-///
-/// covers: C12, R15
-#[test]
-fn a_read_request_contains_the_incarnation_of_its_node() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (_, [follower, _]) = cluster.roles().await;
-        let mut incarnations = Vec::new();
-        for _ in 0..3 {
-            let asked = Rc::<Cell<Option<u32>>>::default();
-            let incarnation = Rc::clone(&asked);
-            cluster.links().filter(move |_, _, message| {
-                if let Message::ReadIndex(read) = message {
-                    incarnation.set(Some(read.incarnation));
-                }
-                true
-            });
-            assert!(cluster.node(follower).read().await.is_ok());
-            incarnations.extend(asked.get());
-            cluster.reboot(follower);
-            cluster.leader().await;
-        }
-        assert!(incarnations.len() == 3 && incarnations.is_sorted_by(|early, late| early < late), "{incarnations:?}");
-    });
 }
 
 /// Each kind of message that a read needs is lost twice.

@@ -92,9 +92,7 @@ fn start_spare<T: Transport + 'static>(
     cluster.kill(SPARE);
     cluster.run(async {
         let role = |board: usize| cluster.status(board).role;
-        while !(0..3).any(|board| role(board) == Role::Leader) {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| (0..3).any(|board| role(board) == Role::Leader)).await;
         let leader = (0..3).find(|board| role(*board) == Role::Leader).expect("a leader");
         cluster.node(leader).propose(b"before").await.expect("a response");
 

@@ -76,9 +76,7 @@ fn a_command_on_an_isolated_leader_has_an_unknown_outcome_except_in_a_session() 
             assert_eq!(reached, if reaches_a_follower { 2 } else { 0 });
             cluster.links().isolate(leader);
             let next = cluster.leader_among(followers).await;
-            while cluster.node(leader).status().leader.is_some() {
-                cluster.sleep(Duration::from_millis(10)).await;
-            }
+            cluster.until(|| cluster.node(leader).status().leader.is_none()).await;
             cluster.idle().await;
             assert_eq!(plain.outcome(), Err(ProposeError::Lost(Lost::LeadershipLost)));
             assert!(!in_session.is_done());
@@ -278,9 +276,7 @@ fn a_session_waits_while_there_is_no_leader() {
         assert_eq!(session.propose(b"one").await, Ok(response(1)));
         cluster.kill(1);
         cluster.kill(2);
-        while cluster.node(0).status().leader.is_some() {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| cluster.node(0).status().leader.is_none()).await;
         let waiting = propose(&cluster, session, b"two");
         cluster.sleep(Duration::from_millis(20_000)).await;
         assert!(!waiting.is_done() && waiting.polls() < 100, "{}", waiting.polls());
@@ -289,47 +285,6 @@ fn a_session_waits_while_there_is_no_leader() {
         cluster.idle().await;
         assert_eq!(waiting.outcome(), Ok(response(2)));
     });
-}
-
-/// Frames are lost and leaders change, so commands are submitted several times.
-///
-/// covers: C11, R7
-#[test]
-fn commands_of_sessions_take_effect_once_and_in_order_over_lossy_links() {
-    for seed in 1..15 {
-        let cluster = Cluster::tuned(move |config| config.seed = seed);
-        cluster.run(async {
-            let (leader, _) = cluster.roles().await;
-            cluster.links().lose_one_in(10, seed);
-            let clients: Vec<_> = (0..3)
-                .map(|id| {
-                    let node = cluster.node(id);
-                    cluster.client(async move {
-                        let mut session = node.session().await.unwrap();
-                        for place in 0..30 {
-                            session.propose(format!("{id}/{place}").as_bytes()).await.unwrap();
-                        }
-                    })
-                })
-                .collect();
-            let old_leader = cluster.node(leader);
-            _ = cluster.client(async move { old_leader.transfer(None).await });
-            while !clients.iter().all(Client::is_done) {
-                cluster.sleep(Duration::from_millis(100)).await;
-            }
-            cluster.links().heal();
-            cluster.agree(90).await;
-            for node in 0..3 {
-                let applied = cluster.applied(node);
-                for id in 0..3 {
-                    let ours = applied.iter().filter(|command| command.starts_with(format!("{id}/").as_bytes()));
-                    assert!(
-                        ours.eq((0..30).map(|place| format!("{id}/{place}").into_bytes()).collect::<Vec<_>>().iter())
-                    );
-                }
-            }
-        });
-    }
 }
 
 /// All clients of a node share its forwarder. A refused command closes it, and the others are
@@ -343,10 +298,7 @@ fn a_command_that_the_leader_refuses_does_not_affect_other_sessions() {
         config.admit = if config.id == node_id(2) { |_| Ok(()) } else { refuses };
     });
     cluster.run(async {
-        if cluster.leader().await == 2 {
-            cluster.node(2).transfer(Some(node_id(0))).await.unwrap();
-        }
-        cluster.leader().await;
+        cluster.elect(0).await;
         let mut sessions = Vec::new();
         for _ in 0..5 {
             sessions.push(cluster.node(2).session().await.unwrap());
@@ -377,11 +329,7 @@ fn a_session_is_refused_on_a_follower_if_another_follower_does_not_support_it() 
         }
     });
     cluster.run(async {
-        let leader = cluster.leader().await;
-        if leader != 0 {
-            cluster.node(leader).transfer(Some(node_id(0))).await.unwrap();
-        }
-        assert_eq!(cluster.leader().await, 0);
+        cluster.elect(0).await;
         let forwards = cluster.links().count(|message| matches!(message, Message::Forward(_)));
         let node = cluster.node(2);
         let opening = cluster.client(async move { node.session().await.map(|session| session.id()) });
@@ -402,11 +350,7 @@ fn the_smallest_session_limit_of_all_nodes_counts() {
         }
     });
     cluster.run(async {
-        let leader = cluster.leader().await;
-        if leader != 0 {
-            cluster.node(leader).transfer(Some(node_id(0))).await.unwrap();
-        }
-        assert_eq!(cluster.leader().await, 0);
+        cluster.elect(0).await;
         let mut stream = cluster.node(2).stream().await.unwrap();
         let mut sessions = Vec::new();
         for _ in 0..5 {
@@ -431,11 +375,7 @@ fn sessions_work_as_soon_as_the_last_node_supports_them() {
         }
     });
     cluster.run(async {
-        let leader = cluster.leader().await;
-        if leader != 0 {
-            cluster.node(leader).transfer(Some(node_id(0))).await.unwrap();
-        }
-        assert_eq!(cluster.leader().await, 0);
+        cluster.elect(0).await;
         cluster.node(0).read().await.unwrap();
         cluster.sleep(Duration::from_millis(200)).await;
         assert_eq!(cluster.node(0).session().await.map(|_| ()), Err(ProposeError::Refused(Refused::Unsupported)));

@@ -9,20 +9,11 @@ use quoring::{
     Bootstrap, ClientId, Duration, Halt, LogIndex, LogStore, Lost, NodeSet, ProposeError, RequestId, Response,
     SessionId, Step,
 };
-use quoring_kit::{CLUSTER, Client, Cluster, Mailboxes, numbers, response};
+use quoring_kit::{CLUSTER, Client, SmallCluster, numbers, response};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
 
 /// The number of sessions that a node has space for.
 const SESSIONS: usize = 4;
-/// Size in bytes of the largest snapshot.
-const SNAPSHOT: usize = 16 * 1024;
-
-/// Nodes whose logs hold 200 entries, and that save a snapshot after 50.
-type Small = Cluster<Mailboxes, { 16 * 1024 }, SNAPSHOT>;
-
-fn small() -> Small {
-    Cluster::sized::<256, 64, 16, SESSIONS>(|config| config.snapshot_after = 50)
-}
 
 /// A log that all three nodes find in their stores when they start.
 #[derive(Default)]
@@ -67,8 +58,8 @@ impl Script {
     }
 
     /// Starts a cluster with this log.
-    fn cluster(self) -> Small {
-        let cluster = small();
+    fn cluster(self) -> SmallCluster {
+        let cluster = SmallCluster::small();
         cluster.write_and_reboot(&self.records());
         cluster
     }
@@ -168,13 +159,11 @@ fn a_node_with_space_for_too_few_sessions_halts_and_says_how_many_it_needs() {
     script.open(7, 1);
     script.command(7, 1, 1, 10);
     script.open(8, SESSIONS);
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.set_sessions::<1>(1);
     cluster.write_and_reboot(&script.records());
     cluster.run(async {
-        while cluster.node(1).halted().is_none() {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| cluster.node(1).halted().is_some()).await;
         let halt = cluster.node(1).halted().unwrap();
         assert_eq!(halt, Halt::Sessions { needed: SESSIONS as u32 });
         assert!(halt.to_string().ends_with("SESSIONS = 4 or more"), "{halt}");
@@ -187,7 +176,7 @@ fn a_node_with_space_for_too_few_sessions_halts_and_says_how_many_it_needs() {
 }
 
 /// Lets all nodes save a snapshot, and returns the leader.
-async fn save_snapshots(cluster: &Small) -> usize {
+async fn save_snapshots(cluster: &SmallCluster) -> usize {
     let leader = cluster.leader().await;
     cluster.propose(leader, 0..300).await;
     cluster.agree_with(leader).await;
@@ -290,7 +279,12 @@ fn a_snapshot_with_too_many_sessions_halts_the_node() {
 }
 
 /// Sends a command with this number on each node.
-async fn repeat(cluster: &Small, session: SessionId, sequence: u32, value: u64) -> [Result<Response, ProposeError>; 3] {
+async fn repeat(
+    cluster: &SmallCluster,
+    session: SessionId,
+    sequence: u32,
+    value: u64,
+) -> [Result<Response, ProposeError>; 3] {
     let mut responses = [Ok(Response::EMPTY); 3];
     for (node, response) in responses.iter_mut().enumerate() {
         // With another value, so that the test would see it if it were applied.
@@ -300,40 +294,13 @@ async fn repeat(cluster: &Small, session: SessionId, sequence: u32, value: u64) 
     responses
 }
 
-/// covers: C11, S5, S6
-#[test]
-fn a_repeated_command_gets_its_first_response_after_restarts_and_purging() {
-    let cluster = small();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        cluster.propose(leader, 0..20).await;
-        let mut session = cluster.node((leader + 1) % 3).session().await.unwrap();
-        let response = session.propose(&5_u64.to_le_bytes()).await.unwrap();
-        let opened = cluster.status(leader).committed;
-        (0..3).for_each(|node| cluster.reboot(node));
-        let leader = cluster.leader().await;
-        assert_eq!(repeat(&cluster, session.id(), 1, 99).await, [Ok(response); 3], "from the log");
-        cluster.propose(leader, 20..400).await;
-        assert!(cluster.status(leader).start > opened, "the entry was purged");
-        (0..3).for_each(|node| cluster.reboot(node));
-        let leader = cluster.leader().await;
-        assert_eq!(repeat(&cluster, session.id(), 1, 99).await, [Ok(response); 3], "from the snapshot");
-        cluster.agree_with(leader).await;
-        let values = (0..20).chain([5]).chain(20..400);
-        assert_eq!(cluster.applied(leader), numbers(values), "applied once");
-        let mut session = cluster.node(leader).resume_session(session.id(), 2);
-        assert_ne!(session.propose(&6_u64.to_le_bytes()).await, Ok(response));
-        assert_eq!(repeat(&cluster, session.id(), 1, 99).await, [Err(ProposeError::Lost(Lost::Superseded)); 3]);
-    });
-}
-
 /// The node was restarted and has not restored its snapshot yet. The session was opened by an entry
 /// after that snapshot.
 ///
 /// covers: C11, R7, S5
 #[test]
 fn a_session_can_be_resumed_on_a_node_that_must_first_restore_an_older_snapshot() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let leader = cluster.leader().await;
         cluster.propose(leader, 0..300).await;
@@ -363,10 +330,9 @@ fn a_session_can_be_resumed_on_a_node_that_must_first_restore_an_older_snapshot(
 /// covers: C11, R7, S4
 #[test]
 fn opening_a_session_succeeds_although_the_first_one_expired_in_a_snapshot() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
-        let leader = cluster.leader().await;
-        let slow = (leader + 1) % 3;
+        let (leader, [slow, _]) = cluster.roles().await;
         cluster.propose(leader, 0..20).await;
         cluster.application(slow).pause_before_step();
         cluster.propose(leader, 20..22).await;
@@ -392,7 +358,7 @@ fn opening_a_session_succeeds_although_the_first_one_expired_in_a_snapshot() {
 
 /// Returns the table of sessions in the node's newest snapshot. Checks that the rest is the state
 /// of the application.
-fn table(cluster: &Small, node: usize, sessions: usize) -> Vec<u8> {
+fn table(cluster: &SmallCluster, node: usize, sessions: usize) -> Vec<u8> {
     let mut table = cluster.store(node).snapshot_bytes();
     let state = table.split_off(3 + sessions * (25 + 8));
     let applied = cluster.applied(node).into_iter().flat_map(|command| [vec![command.len() as u8], command].concat());
@@ -403,10 +369,9 @@ fn table(cluster: &Small, node: usize, sessions: usize) -> Vec<u8> {
 /// covers: C11, S6, S7
 #[test]
 fn all_nodes_save_the_same_sessions_also_after_a_snapshot_from_the_leader() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
-        let leader = cluster.leader().await;
-        let away = (leader + 1) % 3;
+        let (leader, [away, _]) = cluster.roles().await;
         cluster.kill(away);
         let mut sessions = Vec::new();
         for value in 0..SESSIONS as u64 {
@@ -442,7 +407,7 @@ fn all_nodes_save_the_same_sessions_also_after_a_snapshot_from_the_leader() {
 /// covers: C11, R7
 #[test]
 fn a_command_that_was_lost_with_its_leader_takes_effect_once_when_it_is_repeated() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let leader = cluster.leader().await;
         let others = [(leader + 1) % 3, (leader + 2) % 3];
@@ -470,10 +435,9 @@ fn a_command_that_was_lost_with_its_leader_takes_effect_once_when_it_is_repeated
 /// covers: R7, P15, S4, C6
 #[test]
 fn a_snapshot_contains_the_response_for_a_session_but_not_for_a_stream() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
-        let leader = cluster.leader().await;
-        let slow = (leader + 1) % 3;
+        let (leader, [slow, _]) = cluster.roles().await;
         cluster.propose(leader, 0..20).await;
         let (mut session, mut stream) =
             (cluster.node(slow).session().await.unwrap(), cluster.node(slow).stream().await.unwrap());

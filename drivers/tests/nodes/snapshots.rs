@@ -1,20 +1,14 @@
 //! Snapshots on three nodes with small logs: saving, purging, installing and restoring.
 
 use quoring::{Duration, LogIndex, Role};
-use quoring_kit::{Client, Cluster, Mailboxes, numbers};
-
-/// Nodes whose logs hold 200 entries, and that save a snapshot after 50.
-fn small() -> Cluster<Mailboxes, { 16 * 1024 }, { 16 * 1024 }> {
-    Cluster::sized::<256, 64, 16, 4>(|config| config.snapshot_after = 50)
-}
+use quoring_kit::{Client, SmallCluster, numbers};
 
 /// covers: S1, S3, S7, P8, P9
 #[test]
 fn a_node_that_is_far_behind_gets_a_snapshot_and_then_entries() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
-        let leader = cluster.leader().await;
-        let away = (leader + 1) % 3;
+        let (leader, [away, _]) = cluster.roles().await;
         cluster.propose(leader, 0..20).await;
         cluster.kill(away);
         cluster.propose(leader, 20..1000).await;
@@ -33,7 +27,7 @@ fn a_node_that_is_far_behind_gets_a_snapshot_and_then_entries() {
 /// covers: S5, R11
 #[test]
 fn applications_restore_their_snapshots_after_a_loss_of_power() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let leader = cluster.leader().await;
         cluster.propose(leader, 0..300).await;
@@ -59,7 +53,7 @@ fn applications_restore_their_snapshots_after_a_loss_of_power() {
 /// covers: P10, P12
 #[test]
 fn without_snapshots_the_log_fills_up_and_proposals_are_refused() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let leader = cluster.leader().await;
         let taken = cluster.fill_log(leader).await;
@@ -79,37 +73,15 @@ fn without_snapshots_the_log_fills_up_and_proposals_are_refused() {
     });
 }
 
-/// covers: S2, S4, R7
-#[test]
-fn a_stalled_application_restores_the_snapshot_from_the_leader() {
-    let cluster = small();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        let slow = (leader + 1) % 3;
-        cluster.propose(leader, 0..20).await;
-        cluster.application(slow).pause_before_step();
-        cluster.propose(leader, 20..1000).await;
-        for _ in 0..100 {
-            cluster.sleep(Duration::from_millis(20)).await;
-        }
-        let status = cluster.status(slow);
-        assert!(status.applied < LogIndex(30) && status.snapshot > LogIndex(500), "{status:?}");
-        cluster.application(slow).resume();
-        cluster.agree_with(leader).await;
-        assert!(cluster.application(slow).restored() > 0);
-    });
-}
-
 /// The follower finds the damage when it has the whole snapshot. The leader only sees that it must
 /// send it again. It does so more and more rarely, until the next snapshot is saved.
 ///
 /// covers: S1, L14
 #[test]
 fn a_damaged_snapshot_is_sent_with_growing_pauses() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
-        let leader = cluster.leader().await;
-        let away = (leader + 1) % 3;
+        let (leader, [away, _]) = cluster.roles().await;
         cluster.propose(leader, 0..20).await;
         cluster.kill(away);
         cluster.propose(leader, 20..600).await;
@@ -129,10 +101,9 @@ fn a_damaged_snapshot_is_sent_with_growing_pauses() {
 /// covers: C12, S4
 #[test]
 fn reads_wait_while_the_application_restores_a_snapshot() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
-        let leader = cluster.leader().await;
-        let slow = (leader + 1) % 3;
+        let (leader, [slow, _]) = cluster.roles().await;
         cluster.propose(leader, 0..20).await;
         cluster.agree_with(leader).await;
         let application = cluster.application(slow);
@@ -161,7 +132,7 @@ fn reads_wait_while_the_application_restores_a_snapshot() {
 /// the same one. So a node that applies many entries at once must not save its snapshot later.
 #[test]
 fn all_nodes_save_snapshots_after_the_same_entries() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let leader = cluster.leader().await;
         for first in (0..420).step_by(7) {

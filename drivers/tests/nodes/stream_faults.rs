@@ -56,38 +56,6 @@ fn a_change_of_leader_commits_a_prefix_of_each_stream() {
     }
 }
 
-/// Frames are lost all the time, and the leader changes four times.
-///
-/// covers: C1, C6, R7
-#[test]
-fn lossy_links_commit_a_prefix_of_each_stream() {
-    for seed in 0..8 {
-        let cluster = Cluster::tuned(move |config| config.seed = seed);
-        cluster.run(async {
-            cluster.leader().await;
-            cluster.links().lose_one_in(10, seed + 100);
-            let journal = Rc::<Journal>::default();
-            let streamers: Vec<_> = (0..3).map(|node| stream_on(&cluster, node, &journal)).collect();
-            for _ in 0..4 {
-                cluster.sleep(Duration::from_millis(3000)).await;
-                for node in 0..3 {
-                    _ = cluster.client({
-                        let node = cluster.node(node);
-                        async move { node.transfer(None).await.is_ok() }
-                    });
-                }
-            }
-            journal.stop.set(true);
-            cluster.links().heal();
-            cluster.sleep(Duration::from_millis(6000)).await;
-            assert!(streamers.iter().all(Client::is_done), "every command has its outcome");
-            cluster.leader().await;
-            cluster.sleep(Duration::from_millis(500)).await;
-            journal.check(&cluster);
-        });
-    }
-}
-
 /// The commands of all streams and their outcomes.
 #[derive(Default)]
 struct Journal {

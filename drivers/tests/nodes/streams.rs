@@ -3,13 +3,9 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use quoring::{Capabilities, CloseReason, Duration, Instant, Lost, Refused, Rejection, Response, SendError, Sent};
+use quoring::{Capabilities, CloseReason, Duration, Instant, Lost, Refused, Rejection, SendError};
 use quoring_core::wire::{Items, Message};
-use quoring_kit::{Client, Cluster, Fault, TestPlatform, commands, node_id, response};
-
-type UsualSent = Sent<'static, TestPlatform>;
-
-type Outcome = Result<Response, Lost>;
+use quoring_kit::{Cluster, Fault, commands, node_id, response};
 
 /// Rejects commands that begin with "bad".
 fn admit(command: &[u8]) -> Result<(), Rejection> {
@@ -17,11 +13,6 @@ fn admit(command: &[u8]) -> Result<(), Rejection> {
 }
 
 const REFUSED: CloseReason = CloseReason::Rejected(Rejection(7));
-
-/// Starts a client that waits for the outcome of a command.
-fn outcome(cluster: &Cluster, sent: UsualSent) -> Client<Outcome> {
-    cluster.client(sent)
-}
 
 /// covers: C1, C2, C6, C8
 #[test]
@@ -90,9 +81,7 @@ fn a_stream_appends_on_the_leader_and_forwards_on_a_follower() {
 /// covers: C3, C5
 #[test]
 fn opening_a_stream_fails_with_a_reason() {
-    let cluster = Cluster::tuned(|config| {
-        config.seed = 5;
-    });
+    let cluster = Cluster::tuned(|config| config.seed = 5);
     cluster.run(async {
         assert_eq!(cluster.node(0).stream().await.unwrap_err(), Refused::NoLeader);
         let (leader, [follower, halted]) = cluster.roles().await;
@@ -179,19 +168,17 @@ fn a_refused_command_closes_the_stream_and_no_later_command_is_stored() {
             config.admit = if config.id == node_id(2) && !knows { |_| Ok(()) } else { admit };
         });
         cluster.run(async {
-            if cluster.leader().await == 2 {
-                cluster.node(2).transfer(Some(node_id(0))).await.unwrap();
-            }
-            let leader = cluster.leader().await;
+            let leader = 0;
+            cluster.elect(leader).await;
             for (round, node) in [(0, leader), (1, 2)] {
                 let mut stream = cluster.node(node).stream().await.unwrap();
                 let watch = stream.watch();
                 let ended = cluster.client(async move { watch.until_closed().await });
-                let good = outcome(&cluster, stream.try_send(b"good").unwrap());
+                let good = cluster.client(stream.try_send(b"good").unwrap());
                 let refused = stream.try_send(b"bad");
                 if node == 2 && !knows {
-                    let refused = outcome(&cluster, refused.unwrap());
-                    let behind = outcome(&cluster, stream.try_send(b"behind").unwrap());
+                    let refused = cluster.client(refused.unwrap());
+                    let behind = cluster.client(stream.try_send(b"behind").unwrap());
                     cluster.idle().await;
                     assert_eq!((refused.outcome(), behind.outcome()), (Err(Lost::NotStored), Err(Lost::NotStored)));
                 } else {
@@ -218,10 +205,8 @@ fn a_batch_is_stored_completely_or_not_at_all() {
         config.admit = if config.id == node_id(2) { |_| Ok(()) } else { admit };
     });
     cluster.run(async {
-        if cluster.leader().await == 2 {
-            cluster.node(2).transfer(Some(node_id(0))).await.unwrap();
-        }
-        let leader = cluster.leader().await;
+        let leader = 0;
+        cluster.elect(leader).await;
         for (node, refused) in [(leader, "refused by the leader"), (2, "refused by the leader for a follower")] {
             let mut stream = cluster.node(node).stream().await.unwrap();
             assert!(stream.send_batch([]).await.unwrap().is_empty());
@@ -327,7 +312,7 @@ fn a_halt_closes_the_stream_and_ends_the_waits_for_its_commands() {
             let watcher = cluster.client(async move { watch.until_closed().await });
             stream.send(b"one").await.unwrap().await.unwrap();
             cluster.store(node).set_fault(Fault::Fails);
-            let sent = outcome(&cluster, stream.try_send(b"two").unwrap());
+            let sent = cluster.client(stream.try_send(b"two").unwrap());
             cluster.idle().await;
             assert!(cluster.node(node).halted().is_some());
             assert_eq!((sent.outcome(), watcher.outcome()), (Err(Lost::Halted), CloseReason::Halted));
@@ -348,9 +333,7 @@ fn the_backoff_time_doubles_up_to_an_election_timeout_and_ends_with_a_response()
     cluster.run(async {
         let (leader, [follower, other]) = cluster.roles().await;
         [leader, other].into_iter().for_each(|node| cluster.kill(node));
-        while cluster.node(follower).status().leader.is_some() {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| cluster.node(follower).status().leader.is_none()).await;
         let mut waits = Vec::new();
         for _ in 0..7 {
             let before = cluster.now();
@@ -366,9 +349,7 @@ fn the_backoff_time_doubles_up_to_an_election_timeout_and_ends_with_a_response()
         // The response has ended the backoff.
         cluster.kill(leader);
         cluster.kill(other);
-        while cluster.node(follower).status().leader.is_some() {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| cluster.node(follower).status().leader.is_none()).await;
         let before = cluster.now();
         for _ in 0..2 {
             assert_eq!(cluster.node(follower).stream().await.unwrap_err(), Refused::NoLeader);
@@ -446,16 +427,12 @@ fn the_largest_batch_of_a_stream_is_the_same_on_every_node() {
     let cluster = Cluster::new();
     cluster.run(async {
         let (leader, followers) = cluster.roles().await;
-        let accepted = [leader, followers[0]].map(|node| {
-            let cluster = &cluster;
-            async move {
-                let mut stream = cluster.node(node).stream().await.unwrap();
-                let sent = stream.try_send_batch([&[1; 80][..]; 4]);
-                sent.map(drop).map_err(|_| stream.closed())
-            }
-        });
-        let [on_leader, on_follower] = accepted;
-        assert_eq!(on_leader.await, on_follower.await);
+        let mut accepted = Vec::new();
+        for node in [leader, followers[0]] {
+            let mut stream = cluster.node(node).stream().await.unwrap();
+            accepted.push(stream.try_send_batch([&[1; 80][..]; 4]).map(drop).map_err(|_| stream.closed()));
+        }
+        assert_eq!(accepted[0], accepted[1]);
     });
 }
 

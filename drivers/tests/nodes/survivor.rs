@@ -4,24 +4,17 @@
 use embassy_futures::block_on;
 use quoring::{Bootstrap, Config, ConfigError, Duration, Event, Members, NodeSet, StartError};
 use quoring_core::wire::Message;
-use quoring_kit::{CLUSTER, Cluster, Mailboxes, node_id, numbers};
+use quoring_kit::{CLUSTER, SmallCluster, node_id, numbers};
 
 const LOST: [usize; 2] = [0, 1];
 const SURVIVOR: usize = 2;
-
-/// Nodes whose logs hold 200 entries, and that save a snapshot after 50.
-type Small = Cluster<Mailboxes, { 16 * 1024 }, { 16 * 1024 }>;
-
-fn small() -> Small {
-    Cluster::sized::<256, 64, 16, 4>(|config| config.snapshot_after = 50)
-}
 
 fn set(nodes: &[usize]) -> NodeSet {
     nodes.iter().map(|&node| node_id(node)).collect()
 }
 
 /// Lets a node that does not run continue the cluster with these voters.
-fn survive(cluster: &Small, node: usize, id: u32, voters: &[usize]) -> Result<bool, Option<ConfigError>> {
+fn survive(cluster: &SmallCluster, node: usize, id: u32, voters: &[usize]) -> Result<bool, Option<ConfigError>> {
     let config = Config::new(node_id(node), CLUSTER, NodeSet::first(3));
     let bootstrap = Bootstrap { id, voters: set(voters) };
     let written = block_on(quoring::continue_after_loss(&mut cluster.store(node).clone(), &config, &bootstrap));
@@ -29,7 +22,7 @@ fn survive(cluster: &Small, node: usize, id: u32, voters: &[usize]) -> Result<bo
 }
 
 /// Commits commands, stops all nodes, and starts the last one to continue with these voters.
-async fn survivor(cluster: &Small, commands: u64, voters: &[usize]) {
+async fn survivor(cluster: &SmallCluster, commands: u64, voters: &[usize]) {
     let leader = cluster.leader().await;
     cluster.propose(leader, 0..commands).await;
     cluster.agree(commands as usize).await;
@@ -39,13 +32,8 @@ async fn survivor(cluster: &Small, commands: u64, voters: &[usize]) {
     cluster.sleep(Duration::from_millis(10_000)).await;
 }
 
-fn erase(cluster: &Small, node: usize) {
-    let blank = vec![0; cluster.store(node).image().len()];
-    cluster.store(node).set_image(&blank);
-}
-
 /// Returns whether the node reports since its start that the cluster continues after a loss.
-fn reports_loss(cluster: &Small, node: usize) -> bool {
+fn reports_loss(cluster: &SmallCluster, node: usize) -> bool {
     std::iter::from_fn(|| cluster.node(node).poll_event()).any(|event| event == Event::ContinuesAfterLoss)
 }
 
@@ -55,14 +43,14 @@ fn reports_loss(cluster: &Small, node: usize) -> bool {
 #[test]
 fn the_last_node_goes_on_alone_and_blank_nodes_become_members_again() {
     for commands in [5, 500] {
-        let cluster = small();
+        let cluster = SmallCluster::small();
         cluster.run(async {
             survivor(&cluster, commands, &[SURVIVOR]).await;
             assert!(reports_loss(&cluster, SURVIVOR));
             assert_eq!(cluster.store(SURVIVOR).snapshot().is_some(), commands > 50);
             cluster.propose(SURVIVOR, commands..commands + 10).await;
             for lost in LOST {
-                erase(&cluster, lost);
+                cluster.erase(lost);
                 cluster.reboot(lost);
             }
             let all = Members::voters(NodeSet::first(3));
@@ -89,7 +77,7 @@ fn the_last_node_goes_on_alone_and_blank_nodes_become_members_again() {
 /// covers: N3
 #[test]
 fn lost_nodes_that_come_back_neither_disturb_the_cluster_nor_join_it() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         survivor(&cluster, 5, &[SURVIVOR]).await;
         let before = cluster.status(SURVIVOR);
@@ -116,8 +104,7 @@ fn lost_nodes_that_come_back_neither_disturb_the_cluster_nor_join_it() {
         assert_eq!(node.members(), Members::voters(set(&[SURVIVOR])).with_learner(node_id(0)));
         drop(change);
         // Its blank replacement is, though the other lost node still runs.
-        cluster.kill(0);
-        erase(&cluster, 0);
+        cluster.erase(0);
         cluster.reboot(0);
         assert_eq!(node.set_members(target).await, Ok(()));
         cluster.propose(SURVIVOR, 10..15).await;
@@ -132,15 +119,14 @@ fn lost_nodes_that_come_back_neither_disturb_the_cluster_nor_join_it() {
 /// covers: M1, N3
 #[test]
 fn the_last_node_can_continue_with_a_blank_one_as_the_second_voter() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         survivor(&cluster, 5, &[1, SURVIVOR]).await;
         assert_eq!(cluster.status(SURVIVOR).leader, None, "one of two voters decides nothing alone");
         LOST.into_iter().for_each(|node| cluster.reboot(node));
         let old = cluster.leader_among(LOST).await;
         cluster.propose(old, 70..75).await;
-        cluster.kill(1);
-        erase(&cluster, 1);
+        cluster.erase(1);
         cluster.reboot(1);
         cluster.sleep(Duration::from_millis(10_000)).await;
         cluster.kill(0);
@@ -154,7 +140,7 @@ fn the_last_node_can_continue_with_a_blank_one_as_the_second_voter() {
 /// covers: M5
 #[test]
 fn a_repeated_or_impossible_request_writes_nothing() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         survivor(&cluster, 5, &[SURVIVOR]).await;
         cluster.kill(SURVIVOR);
@@ -164,7 +150,7 @@ fn a_repeated_or_impossible_request_writes_nothing() {
         assert_eq!(request(SURVIVOR, 7, &[0, 1, SURVIVOR]), Ok(false), "a majority would be blank");
         assert_eq!(request(SURVIVOR, 7, &[0]), Err(Some(ConfigError::UnknownId)));
         assert!(cluster.store(SURVIVOR).image() == image);
-        erase(&cluster, 0);
+        cluster.erase(0);
         assert_eq!(request(0, 9, &[0]), Ok(false), "there is no log to continue");
         // Another id is another loss.
         assert_eq!(request(SURVIVOR, 7, &[SURVIVOR]), Ok(true));
@@ -175,7 +161,7 @@ fn a_repeated_or_impossible_request_writes_nothing() {
 /// covers: M1, P4
 #[test]
 fn a_node_with_a_full_log_can_continue() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let leader = cluster.leader().await;
         let taken = cluster.fill_log(leader).await;
@@ -198,7 +184,7 @@ fn a_node_with_a_full_log_can_continue() {
 /// covers: N3
 #[test]
 fn a_blank_node_between_two_clusters_does_not_change_for_ever() {
-    let cluster = small();
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let leader = cluster.leader().await;
         cluster.propose(leader, 0..5).await;
@@ -206,7 +192,7 @@ fn a_blank_node_between_two_clusters_does_not_change_for_ever() {
         let earlier = cluster.store(0).image();
         (0..3).for_each(|node| cluster.kill(node));
         for node in 0..3 {
-            erase(&cluster, node);
+            cluster.erase(node);
             cluster.reboot(node);
         }
         let leader = cluster.leader().await;
@@ -216,7 +202,7 @@ fn a_blank_node_between_two_clusters_does_not_change_for_ever() {
         (0..2).for_each(|node| cluster.kill(node));
         let current = cluster.store(0).image();
         cluster.store(0).set_image(&earlier);
-        erase(&cluster, 1);
+        cluster.erase(1);
         (0..2).for_each(|node| cluster.reboot(node));
         let messages = cluster.links().count(|message| matches!(message, Message::Recover(_)));
         cluster.sleep(Duration::from_millis(20_000)).await;

@@ -141,9 +141,7 @@ fn the_next_leader_continues_the_time_and_calls_the_timer() {
         reboot(&cluster, leader, &states);
         cluster.sleep(Duration::from_millis(9_000)).await;
         assert_eq!(agreed(&states).pending.len(), 1);
-        while !agreed(&states).pending.is_empty() {
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
+        cluster.until(|| agreed(&states).pending.is_empty()).await;
         let late = (cluster.now() - before).0 - 20_000_000;
         assert!(late < 50_000, "{late} us late");
     });

@@ -1,6 +1,6 @@
 //! Transfer of leadership in a cluster, in virtual time.
 
-use quoring::{Duration, Lost, NodeId, ProposeError, Refused, Response, TransferError};
+use quoring::{Duration, NodeId, ProposeError, Refused, Response, TransferError};
 use quoring_kit::{Client, Cluster, Fault, commands, node_id, response};
 
 type Proposal = Client<Result<Response, ProposeError>>;
@@ -35,46 +35,6 @@ fn leadership_moves_to_the_chosen_node() {
         assert_eq!(cluster.node(followers[1]).propose(b"two").await, Ok(response(2)));
         cluster.idle().await;
         (0..3).for_each(|node| assert_eq!(cluster.applied(node), commands(&["one", "two"])));
-    });
-}
-
-/// covers: E10
-#[test]
-fn without_a_choice_leadership_moves_to_the_most_up_to_date_node() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [behind, near]) = cluster.roles().await;
-        // This node still responds, but stores no entries.
-        cluster.store(behind).set_fault(Fault::Hangs);
-        cluster.node(leader).propose(b"one").await.unwrap();
-        assert_eq!(cluster.node(leader).transfer(None).await, Ok(node_id(near)));
-        cluster.store(behind).set_fault(Fault::None);
-        assert_eq!(cluster.leader().await, near);
-    });
-}
-
-/// covers: E10
-#[test]
-fn a_lagging_successor_must_catch_up_before_it_campaigns() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [behind, other]) = cluster.roles().await;
-        cluster.store(behind).set_fault(Fault::Hangs);
-        for _ in 0..20 {
-            cluster.node(leader).propose(b"more").await.unwrap();
-        }
-        let sent = cluster.links().count(is_timeout_now);
-        let running_transfer = transfer(&cluster, leader, Some(node_id(behind)));
-        cluster.sleep(Duration::from_millis(300)).await;
-        assert!(!running_transfer.is_done() && sent.get() == 0);
-        // There is no election before the successor gets `TimeoutNow`.
-        assert_eq!(cluster.node(other).status().leader, Some(node_id(leader)));
-        cluster.store(behind).set_fault(Fault::None);
-        cluster.sleep(Duration::from_millis(300)).await;
-        assert_eq!(running_transfer.outcome(), Ok(node_id(behind)));
-        assert!(sent.get() > 0);
-        assert_eq!(cluster.leader().await, behind);
-        cluster.agree(20).await;
     });
 }
 
@@ -190,35 +150,13 @@ fn waiting_clients_go_on_when_a_transfer_times_out() {
             });
             cluster.sleep(Duration::from_millis(500)).await;
             assert!(!waiting.is_done());
-            while !running_transfer.is_done() {
-                cluster.sleep(Duration::from_millis(10)).await;
-            }
+            cluster.until(|| running_transfer.is_done()).await;
             assert_eq!(running_transfer.outcome(), Err(TransferError::TimedOut));
             cluster.sleep(Duration::from_millis(500)).await;
             assert!(waiting.is_done() && waiting.outcome(), "kind {kind}");
             assert_eq!(cluster.leader().await, leader);
         });
     }
-}
-
-/// The entry is in the log of the successor. But the old leader cannot know whether it will be
-/// committed.
-///
-/// covers: E10, P15, R7
-#[test]
-fn a_pending_proposal_is_lost_when_leadership_moves() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [target, _]) = cluster.roles().await;
-        cluster.application(leader).stop();
-        let early = propose(&cluster, leader, b"early");
-        cluster.idle().await;
-        assert_eq!(cluster.node(leader).transfer(Some(node_id(target))).await, Ok(node_id(target)));
-        cluster.idle().await;
-        assert_eq!(early.outcome(), Err(ProposeError::Lost(Lost::LeadershipLost)));
-        cluster.application(leader).resume();
-        cluster.agree(1).await;
-    });
 }
 
 fn is_timeout_now(message: &quoring_core::wire::Message<'_>) -> bool {

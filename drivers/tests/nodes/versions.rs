@@ -3,8 +3,8 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use quoring::{Config, Duration, Halt};
-use quoring_kit::{Cluster, Mailboxes, node_id};
+use quoring::{Config, Duration};
+use quoring_kit::{Cluster, Mailboxes};
 
 /// Three nodes that take snapshots, and the command versions that their firmware knows from the
 /// next start on.
@@ -44,36 +44,6 @@ fn the_version_increases_after_the_last_member_was_updated() {
         cluster.sleep(SOON).await;
         assert_eq!(cluster.node(successor).command_version(), 2);
     });
-}
-
-/// covers: K6
-#[test]
-fn firmware_that_does_not_know_the_version_stops_at_the_entry_and_at_a_snapshot() {
-    for has_snapshot in [false, true] {
-        let (cluster, versions) = start();
-        versions.iter().for_each(|version| version.set(3));
-        cluster.run(async {
-            (0..3).for_each(|node| cluster.reboot(node));
-            let (leader, [old, other]) = cluster.roles().await;
-            cluster.sleep(SOON).await;
-            assert_eq!(cluster.node(other).command_version(), 3);
-            if has_snapshot {
-                cluster.propose(leader, 0..30).await;
-                cluster.sleep(SOON).await;
-                assert!(cluster.application(old).saved() > 0);
-            }
-            versions[old].set(2);
-            cluster.reboot(old);
-            cluster.sleep(SOON).await;
-            assert_eq!(cluster.application(old).halted(), Some(Halt::Firmware { command_version: 3 }));
-            assert_eq!(cluster.applied(old), Vec::<Vec<u8>>::new(), "no command is applied");
-            // The right firmware continues with the same medium.
-            versions[old].set(3);
-            cluster.reboot(old);
-            cluster.agree_with(leader).await;
-            assert_eq!(cluster.status(old).id, node_id(old));
-        });
-    }
 }
 
 /// covers: K6

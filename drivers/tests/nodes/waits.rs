@@ -30,17 +30,6 @@ fn with_spare() -> Cluster {
     cluster(4, |config| (config.voters, config.spares) = (set(&[0, 1, 2]), set(&[3]))).0
 }
 
-/// Starts a node with a blank medium.
-fn replace(cluster: &Cluster, node: usize, blank: &[u8]) {
-    cluster.kill(node);
-    cluster.store(node).set_image(blank);
-    cluster.reboot(node);
-}
-
-fn blank_image() -> Vec<u8> {
-    Cluster::new().store(0).image()
-}
-
 #[test]
 fn a_new_cluster_names_the_node_that_is_missing_and_then_waits_for_nothing() {
     let cluster = Cluster::new();
@@ -80,7 +69,8 @@ fn a_replaced_node_names_what_it_needs_and_counts_no_other_cluster() {
         let (leader, [replaced, other]) = cluster.roles().await;
         cluster.propose(leader, 0..5).await;
         cluster.links().cut(other, replaced);
-        replace(&cluster, replaced, &blank_image());
+        cluster.erase(replaced);
+        cluster.reboot(replaced);
         cluster.sleep(LONG).await;
         assert_eq!(cluster.node(replaced).waits_for(), Some(Wait::Responses { unanswered: set(&[other]) }));
         assert_eq!(cluster.node(leader).waits_for(), Some(Wait::Followers { behind: set(&[replaced]) }));
@@ -100,7 +90,8 @@ fn a_majority_without_logs_names_the_way_out() {
     cluster.run(async {
         let (leader, lost) = cluster.roles().await;
         cluster.propose(leader, 0..5).await;
-        lost.iter().for_each(|&node| replace(&cluster, node, &blank_image()));
+        lost.into_iter().for_each(|node| cluster.erase(node));
+        lost.into_iter().for_each(|node| cluster.reboot(node));
         cluster.sleep(LONG).await;
         for node in 0..3 {
             assert_eq!(cluster.node(node).waits_for(), Some(Wait::LostLogs { recovering: set(&lost) }));

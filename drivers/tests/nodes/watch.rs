@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use embassy_futures::poll_once;
 use quoring::{Clock, Duration, Event, Halt, Members, Node, NodeSet, NodeWatch, Role, Status};
-use quoring_kit::{Client, Cluster, Fault, Mailboxes, TestPlatform, node_id};
+use quoring_kit::{Client, Cluster, Fault, SmallCluster, TestPlatform, node_id};
 
 /// More than twice the election timeout.
 const LONG: Duration = Duration::from_millis(2500);
@@ -171,9 +171,7 @@ fn the_reason_for_a_halt_is_known_when_a_task_is_woken() {
 /// covers: K3
 #[test]
 fn an_event_wakes_a_task_although_the_status_is_the_same() {
-    let cluster = Cluster::<Mailboxes, { 16 * 1024 }, { 16 * 1024 }>::sized::<256, 64, 16, 4>(|config| {
-        config.snapshot_after = 50
-    });
+    let cluster = SmallCluster::small();
     cluster.run(async {
         let leader = cluster.leader().await;
         let node = cluster.node(leader);

@@ -13,15 +13,12 @@ use super::{Client, Cluster};
 /// The election timeout of the nodes.
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(50);
 
-/// Kills the leader in the middle of a client's commands. The variable `KILLS` says how often, 10
-/// times by default:
-///
-/// `KILLS=50 cargo test -p quoring --test processes failover -- --nocapture`
+/// Kills the leader in the middle of a client's commands.
 ///
 /// covers: K2
 #[test]
 fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
-    let kills = std::env::var("KILLS").map_or(10, |count| count.parse::<u64>().expect("a number"));
+    let kills = quoring_kit::short_or_full(10, 50);
     let mut cluster = Cluster::start_with(&["--timeout", "50"]);
     let mut client = Client::start(&cluster, 0);
     let session = cluster.ask(0, "open").split_off("ok ".len());

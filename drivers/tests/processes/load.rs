@@ -14,14 +14,6 @@ pub(crate) struct Load {
     progress: Arc<Progress>,
 }
 
-/// Everything that was acknowledged.
-pub(crate) struct Acknowledged {
-    /// The value of each key.
-    pub(crate) values: Vec<(String, u64)>,
-    /// The number of reads on each node.
-    pub(crate) reads: [usize; 3],
-}
-
 #[derive(Default)]
 struct Progress {
     /// The highest count that was acknowledged.
@@ -68,8 +60,9 @@ impl Load {
         }
     }
 
-    /// Stops the clients after their last responses, and checks that each command took effect once.
-    pub(crate) fn stop(self) -> Acknowledged {
+    /// Stops the clients after their last responses, and checks that each command took effect once,
+    /// on each of `nodes` nodes. Returns the number of reads on the first three.
+    pub(crate) fn stop(self, cluster: &Cluster, nodes: usize) -> [usize; 3] {
         self.progress.stop.store(true, Ordering::Relaxed);
         let (mut counts, mut values) = (Vec::new(), Vec::new());
         for writer in self.writers {
@@ -80,7 +73,11 @@ impl Load {
         counts.sort_unstable();
         assert!(counts.iter().copied().eq(1..=counts.len() as u64), "each addition took effect once");
         values.push(("count".into(), counts.len() as u64));
-        Acknowledged { values, reads: self.reader.join().unwrap() }
+        for (key, value) in values {
+            let read: Vec<_> = (0..nodes).map(|node| cluster.ask(node, &format!("get {key}"))).collect();
+            assert!(read.iter().all(|read| *read == format!("ok value {value}")), "{key}: {value}, {read:?}");
+        }
+        self.reader.join().unwrap()
     }
 }
 

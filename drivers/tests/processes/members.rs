@@ -22,8 +22,5 @@ fn a_fourth_node_takes_the_place_of_another_one_under_load() {
     assert_eq!(operator.response(), "0, 1, 2, 3");
     load.await_more(20);
     cluster.assert_alive();
-    for (key, value) in &load.stop().values {
-        let read = [0, 1, 2, 3].map(|node| cluster.ask(node, &format!("get {key}")));
-        assert!(read.iter().all(|read| *read == format!("ok value {value}")), "{key}: {value}, {read:?}");
-    }
+    load.stop(&cluster, 4);
 }

@@ -22,7 +22,7 @@ fn await_recovery(cluster: &Cluster, node: usize) {
 fn replacing_one_disk_at_a_time_loses_nothing() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
-    for round in 0..12 {
+    for round in 0..quoring_kit::short_or_full(4, 12) {
         load.await_more(20);
         cluster.assert_alive();
         let node = round % 3;
@@ -36,10 +36,7 @@ fn replacing_one_disk_at_a_time_loses_nothing() {
         }
     }
     load.await_more(20);
-    for (key, value) in &load.stop().values {
-        let read = [0, 1, 2].map(|node| cluster.ask(node, &format!("get {key}")));
-        assert!(read.iter().all(|read| *read == format!("ok value {value}")), "{key}: {value}, {read:?}");
-    }
+    load.stop(&cluster, 3);
 }
 
 /// All disks were erased since then. The node with the old disk must not join the new cluster.

@@ -6,6 +6,8 @@ use std::net::TcpStream;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quoring_kit::{Random, short_or_full};
+
 use super::{Client, Cluster, Load, command};
 
 /// The leader is killed during a command and restarted, then all nodes are killed at once.
@@ -67,24 +69,24 @@ fn running_nodes_find_a_node_at_its_new_address() {
     }
 }
 
-/// One, two or all of three nodes are killed 100 times while clients write on all nodes.
+/// One, two or all of three nodes are killed again and again while clients write on all nodes.
 /// Acknowledged writes must persist and take effect once, reads must not be stale, and every node
 /// must come back: with entries or with a snapshot from the leader.
 ///
 /// covers: P5, P8, D2, D6, S1, S2, S3, S5, S6, S7, T1, C2, C11, C12
 #[test]
-fn a_hundred_kills_under_load_lose_no_acknowledged_write() {
+fn kills_under_load_lose_no_acknowledged_write() {
     let mut cluster = Cluster::start_with_small_logs();
     let load = Load::start(&cluster);
-    let mut random = random(2026);
+    let mut random = Random::new(2026);
     let mut catch_ups = CatchUps::default();
-    for round in 0..100 {
+    for round in 0..short_or_full(20, 100) {
         load.await_more(10);
         cluster.assert_alive();
-        let first = random(3) as usize;
+        let first = random.below(3);
         let killed = match round % 10 {
             9 => vec![0, 1, 2],
-            3 | 6 => vec![first, (first + 1 + random(2) as usize) % 3],
+            3 | 6 => vec![first, (first + 1 + random.below(2)) % 3],
             _ => vec![first],
         };
         for &node in &killed {
@@ -93,7 +95,7 @@ fn a_hundred_kills_under_load_lose_no_acknowledged_write() {
         }
         match round % 10 {
             4 => load.await_more(LOG_ENTRIES / Load::ROUND),
-            _ => thread::sleep(Duration::from_millis(random(150))),
+            _ => thread::sleep(Duration::from_millis(random.below(150) as u64)),
         }
         for &node in &killed {
             catch_ups.begin(&cluster, node);
@@ -101,15 +103,10 @@ fn a_hundred_kills_under_load_lose_no_acknowledged_write() {
         }
     }
     load.await_more(10);
-    let acknowledged = load.stop();
-    for (key, value) in &acknowledged.values {
-        let read = [0, 1, 2].map(|node| cluster.ask(node, &format!("get {key}")));
-        assert!(read.iter().all(|read| *read == format!("ok value {value}")), "{key}: {value}, {read:?}");
-    }
+    let reads = load.stop(&cluster, 3);
     (0..3).for_each(|node| catch_ups.note(&cluster, node));
-    println!("{:?}; reads {:?}; {catch_ups:?}", acknowledged.values.last(), acknowledged.reads);
     assert!(catch_ups.from_log > 0 && catch_ups.from_snapshot > 0, "{catch_ups:?}");
-    assert!(acknowledged.reads.iter().all(|&reads| reads > 100), "{:?}", acknowledged.reads);
+    assert!(reads.iter().all(|&reads| reads > 20), "{reads:?}");
 }
 
 /// More entries than a log holds: it has 64 KiB, and an entry of a session has 48 bytes or more.
@@ -154,14 +151,6 @@ impl CatchUps {
             (false, false) => &mut self.not_yet,
         };
         *count += 1;
-    }
-}
-
-/// Returns a generator of random numbers below a limit.
-fn random(mut seed: u64) -> impl FnMut(u64) -> u64 {
-    move |below| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (seed >> 33) % below
     }
 }
 

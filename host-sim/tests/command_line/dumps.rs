@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use embassy_futures::block_on;
 use quoring::store::LogStore;
@@ -11,15 +10,13 @@ use quoring::store::file::{FileLog, FileSize};
 use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
 use quoring::store::paged::{Layout, Owner, PagedLog};
-use quoring_core::{
-    Bootstrap, ClusterId, EntryId, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot, Term, WitnessVote,
-};
+use quoring_core::{LogIndex, NodeSet, Recovered, Term, WitnessVote};
 use quoring_kit::node_id;
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
+use quoring_ring::{DEFAULT_CRC32C, Kind};
 use serde_json::Value;
 
-const CLUSTER: ClusterId = ClusterId(0xF1A5);
-const FIRST: Bootstrap = Bootstrap { id: 7, voters: NodeSet::first(3) };
+use super::common::{self, CLUSTER, FIRST, record, save};
+
 const PAGE: usize = 1024;
 const LAYOUT: Layout = Layout { log_pages: 6, snapshot_pages: 1 };
 const FLASH: Geometry = Geometry { word: 4, page: PAGE as u32, pages: 8, erased: Some(0xFF), ordered: true };
@@ -35,12 +32,11 @@ type Log = PagedLog<MockFlash, 8, 4, 128>;
 /// The address and the bytes of a record of a file.
 type Piece<'b> = (u32, &'b [u8]);
 
-/// Reads the log in a store, as a node does at its start.
+/// Reads the log in a store, and claims it for the chip.
 fn start(store: &mut impl LogStore) -> Recovered {
-    let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-    block_on(store.recover(&mut recovery)).unwrap();
+    let recovered = common::start(store);
     store.claim(BOARD).unwrap();
-    recovery.finish().unwrap()
+    recovered
 }
 
 /// Writes the entries up to `last`, with a snapshot after every 50.
@@ -49,18 +45,10 @@ fn fill(store: &mut impl LogStore, last: u64) {
     block_on(async {
         store.append(&FIRST.records(CLUSTER, DEFAULT_CRC32C)).await.unwrap();
         for index in 2..=last {
-            let (payload, index_low) = ([index as u8; 32], index as u32);
-            let header = Header { checksum: 0, term: 3, index_low, len: 32, kind: Kind::Command, flags: 0 };
-            let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, &payload);
-            store.append(&[&Header { checksum, ..header }.encode()[..], &payload].concat()).await.unwrap();
+            store.append(&record(Kind::Command, 3, index, 0, &[index as u8; 32])).await.unwrap();
             if index % 50 == 0 {
-                let (last, state) = (EntryId { term: Term(3), index: LogIndex(index) }, b"state");
-                let (bootstrap_id, members) = (FIRST.id.try_into().unwrap(), Members::voters(FIRST.voters));
-                let snapshot = Snapshot { last, length: 5, checksum: DEFAULT_CRC32C(0, state), bootstrap_id, members };
-                store.begin_snapshot(last).await.unwrap();
-                store.write_snapshot(last, 0, state).await.unwrap();
-                store.finish_snapshot(&snapshot).await.unwrap();
-                store.purge(last.index);
+                save(store, index, b"state").await;
+                store.purge(LogIndex(index));
             }
             while store.maintain().await.unwrap() {}
         }
@@ -165,7 +153,7 @@ fn file(bytes: impl AsRef<[u8]>) -> PathBuf {
 
 /// Runs a command for a file. Returns the exit code and both outputs.
 fn quoring(command: &str, path: &Path, options: &[&str]) -> (i32, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_quoring")).arg(command).arg(path).args(options).output().unwrap();
+    let output = common::command().arg(command).arg(path).args(options).output().unwrap();
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
@@ -268,12 +256,10 @@ fn a_log_whose_beginning_is_not_certain_is_read_but_written_only_in_a_copy_of_th
     // Restarts fill the pages without entries, so the log wraps around without a snapshot.
     let mut log = open(2, MockFlash::new(FLASH));
     fill(&mut log, 5);
-    let header = Header { checksum: 0, term: 3, index_low: 0, len: 0, kind: Kind::Vote, flags: 0x40 };
-    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, &[]);
     let mut uncertain = 0;
     for _ in 0..30 {
         for _ in 0..61 {
-            block_on(log.append(&Header { checksum, ..header }.encode())).unwrap();
+            block_on(log.append(&record(Kind::Vote, 3, 0, 0x40, &[]))).unwrap();
             while block_on(log.maintain()).unwrap() {}
         }
         let chip = [&[0xFF; 2 * PAGE], log.medium().image(), &[0xFF; 2 * PAGE]].concat();

@@ -1,20 +1,18 @@
 //! Tests of `quoring merge` and `quoring replicate` with files as people and their tools save them.
 
 use std::fs::{self, File};
-use std::path::PathBuf;
-use std::process::Command;
 
 use serde_json::{Value, json};
+
+use super::common::{command, folder};
 
 /// Runs `quoring` in a new folder with the files `0`, `1` and so on. Returns its exit code, its
 /// output and its messages.
 fn quoring(test: &str, arguments: &[&str], files: &[&[u8]]) -> (i32, String, String) {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(test);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
+    let folder = folder(test);
     (0..).zip(files).for_each(|(name, content)| fs::write(folder.join(format!("{name}")), content).unwrap());
     File::create(folder.join("huge")).unwrap().set_len((64 << 20) + 1).unwrap();
-    let ended = Command::new(env!("CARGO_BIN_EXE_quoring")).args(arguments).current_dir(&folder).output().unwrap();
+    let ended = command().args(arguments).current_dir(&folder).output().unwrap();
     fs::remove_dir_all(&folder).unwrap();
     let [output, messages] = [ended.stdout, ended.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     (ended.status.code().unwrap(), output, messages)

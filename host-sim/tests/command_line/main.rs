@@ -1,5 +1,6 @@
 //! The program `quoring`, as its users run it.
 
+mod common;
 mod dumps;
 mod histories;
 mod inputs;

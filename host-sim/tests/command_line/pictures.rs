@@ -7,13 +7,12 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use super::common::{command, folder};
+
 /// Runs the command `quoring`, which must succeed, in an empty folder for one test.
 fn quoring(name: &str, arguments: &str) -> PathBuf {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("pictures").join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quoring"));
-    let output = command.args(arguments.split(' ')).current_dir(&folder).output().unwrap();
+    let folder = folder(name);
+    let output = command().args(arguments.split(' ')).current_dir(&folder).output().unwrap();
     assert!(output.status.success(), "{arguments}: {output:?}");
     folder
 }

@@ -1,13 +1,14 @@
 //! Checks the page `drivers/guide/protocol.md`: its examples, its limits and its two clients run
 //! against processes of `quoring serve`.
 
-use std::fs;
 use std::io::{Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream, UdpSocket};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use super::common::{addresses, command, folder};
 
 const PAGE: &str = include_str!("../../../drivers/guide/protocol.md");
 
@@ -40,17 +41,9 @@ struct Cluster {
 
 impl Cluster {
     fn start(name: &str) -> Self {
-        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("protocol-{name}"));
-        let _ = fs::remove_dir_all(&folder);
-        let mut sockets = Vec::new();
-        while sockets.len() < 3 {
-            let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
-            sockets.extend(UdpSocket::bind(tcp.local_addr().unwrap()).ok().map(|udp| (tcp, udp)));
-        }
-        let addresses = sockets.into_iter().map(|(tcp, _)| tcp.local_addr().unwrap().to_string()).collect();
-        let mut cluster = Self { folder, addresses, nodes: Vec::new() };
+        let mut cluster = Self { folder: folder(name), addresses: addresses(), nodes: Vec::new() };
         for id in 0..3 {
-            let mut node = Command::new(env!("CARGO_BIN_EXE_quoring"));
+            let mut node = command();
             node.args(["serve", &id.to_string(), "--timeout", "400", "--peers", &cluster.addresses.join(",")]);
             node.arg("--dir").arg(&cluster.folder).stdin(Stdio::null()).stderr(Stdio::null());
             cluster.nodes.push(node.spawn().unwrap());

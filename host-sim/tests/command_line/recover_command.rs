@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
 
 use embassy_futures::block_on;
 use quoring::store::LogStore;
@@ -10,23 +9,17 @@ use quoring::store::file::{FileLog, FileSize};
 use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
 use quoring::store::paged::{Layout, Owner, PagedLog};
-use quoring_core::{
-    Bootstrap, ClusterId, EntryId, Event, LogIndex, Members, NodeId, NodeSet, Recovered, Recovery, Snapshot, Term,
-};
+use quoring_core::{Event, LogIndex, Members, NodeId, NodeSet, Term};
 use quoring_kit::{Cluster, node_id, numbers};
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, record_size};
+use quoring_ring::DEFAULT_CRC32C;
 
-const CLUSTER: ClusterId = ClusterId(0xF1A5);
+use super::common::{CLUSTER, FIRST, entry, folder, quoring, save, start};
+
 const LAYOUT: Layout = Layout { log_pages: 4, snapshot_pages: 1 };
 const FLASH: Geometry = Geometry { word: 8, page: 4096, pages: 6, erased: Some(0xFF), ordered: true };
 const SIZE: FileSize = FileSize { page: 1 << 12, log_pages: 4, snapshot_pages: 1 };
-const FIRST: Bootstrap = Bootstrap { id: 7, voters: NodeSet::first(3) };
 
 type Log = PagedLog<MockFlash, 4, 256, 128>;
-
-fn quoring(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_quoring")).args(arguments).output().unwrap()
-}
 
 /// Runs `quoring recover` for node 2 as the only voter. Returns the exit code and both outputs.
 fn recover(path: &Path, options: &[&str]) -> (i32, String) {
@@ -42,14 +35,6 @@ fn inspect(path: &Path, options: &[&str]) -> String {
     String::from_utf8(shown).unwrap().lines().last().unwrap().into()
 }
 
-/// Returns an empty folder for one test.
-fn folder(name: &str) -> PathBuf {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("recover").join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
-    folder
-}
-
 /// Writes an image to an empty folder. Returns its path and one for the changed image.
 fn files(name: &str, image: &[u8]) -> (PathBuf, PathBuf) {
     let folder = folder(name);
@@ -57,38 +42,11 @@ fn files(name: &str, image: &[u8]) -> (PathBuf, PathBuf) {
     (folder.join("flash"), folder.join("changed"))
 }
 
-fn entry(index: u64) -> Vec<u8> {
-    let payload = [0x5A; 32];
-    let header = Header { checksum: 0, term: 3, index_low: index as u32, len: 32, kind: Kind::Command, flags: 0 };
-    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, &payload);
-    let mut bytes = [&Header { checksum, ..header }.encode()[..], &payload].concat();
-    bytes.resize(record_size(payload.len()), 0);
-    bytes
-}
-
-/// Reads the log in a store, as a node does at its start.
-fn start(store: &mut impl LogStore) -> Recovered {
-    let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-    block_on(store.recover(&mut recovery)).unwrap();
-    recovery.finish().unwrap()
-}
-
 /// Writes the first configuration and the commands 2 to `last`.
 fn fill(store: &mut impl LogStore, last: u64) {
     start(store);
     block_on(store.append(&FIRST.records(CLUSTER, DEFAULT_CRC32C))).unwrap();
     (2..=last).for_each(|index| block_on(store.append(&entry(index))).unwrap());
-}
-
-fn save(store: &mut impl LogStore, last: u64) {
-    let (last, state) = (EntryId { term: Term(3), index: LogIndex(last) }, b"state");
-    let (length, checksum) = (state.len() as u64, DEFAULT_CRC32C(0, state));
-    let (bootstrap_id, members) = (FIRST.id.try_into().unwrap(), Members::voters(FIRST.voters));
-    block_on(async {
-        store.begin_snapshot(last).await.unwrap();
-        store.write_snapshot(last, 0, state).await.unwrap();
-        store.finish_snapshot(&Snapshot { last, length, checksum, bootstrap_id, members }).await.unwrap();
-    });
 }
 
 fn log(flash: MockFlash) -> Log {
@@ -120,7 +78,7 @@ fn a_changed_image_is_a_valid_log_for_every_word_size_and_erased_value() {
                     let mut before = log(MockFlash::new(geometry));
                     fill(&mut before, last);
                     if last == 100 {
-                        save(&mut before, 60);
+                        block_on(save(&mut before, 60, b"state"));
                     }
                     let image = before.medium().image();
                     let (path, changed) = files(&format!("{word}-{erased:?}"), image);
@@ -161,7 +119,7 @@ fn an_impossible_request_says_why_and_writes_nothing() {
     let mut flash = log(MockFlash::new(FLASH));
     fill(&mut flash, 20);
     let (whole, changed) = files("refused", flash.medium().image());
-    save(&mut flash, 30);
+    block_on(save(&mut flash, 30, b"state"));
     let (behind, _) = files("behind", flash.medium().image());
     let (blank, _) = files("blank", &[0xFF; 6 * 4096]);
     let existing = whole.to_str().unwrap();

@@ -7,24 +7,10 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-fn quoring(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_quoring")).args(arguments).output().unwrap()
-}
-
-fn code(output: &Output) -> i32 {
-    output.status.code().unwrap()
-}
+use super::common::{code, folder, quoring};
 
 fn stderr(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).unwrap()
-}
-
-/// Returns an empty folder for one test.
-fn folder(name: &str) -> PathBuf {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
-    folder
 }
 
 fn replicate(name: &str, text: &[u8], options: &[&str]) -> (Output, Vec<Vec<u8>>) {
@@ -68,7 +54,7 @@ fn run_and_replay_repeat_the_replication_of_a_file() {
         let text = String::from_utf8(output.stdout.clone()).unwrap();
         text[text.find("node  role").unwrap()..].to_owned()
     };
-    let file = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("again").join("file");
+    let file = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("data/field-guide.txt");
     let options = ["--seed", "11", "--nodes", "3", "--faults", "all", "--ring", "wide", "--lines"];
     for command in [&["run"][..], &["replay", "--trace"]] {
         let again = quoring(&[command, &options, &[file.to_str().unwrap()]].concat());

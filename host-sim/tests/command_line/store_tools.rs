@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
 
 use embassy_futures::block_on;
 use quoring::store::LogStore;
@@ -10,12 +9,13 @@ use quoring::store::file::{FileLog, FileSize};
 use quoring::store::medium::{Geometry, Medium};
 use quoring::store::mock::{MockFlash, Tear};
 use quoring::store::paged::{Layout, Owner, PagedLog};
-use quoring_core::{Bootstrap, ClusterId, EntryId, LogIndex, Members, NodeId, NodeSet, Recovery, Snapshot, Term};
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, record_size};
+use quoring_core::{Bootstrap, LogIndex, NodeId, NodeSet, Recovery};
+use quoring_ring::{DEFAULT_CRC32C, Kind, record_size};
 use quoring_sim::cli::wear::Cycle;
 use serde_json::Value;
 
-const CLUSTER: ClusterId = ClusterId(0xF1A5);
+use super::common::{CLUSTER, code, command, entry, folder, quoring, record, save};
+
 const FLASH: Geometry = Geometry { word: 8, page: 1040, pages: 6, erased: Some(0xFF), ordered: true };
 const LAYOUT: Layout = Layout { log_pages: 4, snapshot_pages: 1 };
 
@@ -34,19 +34,6 @@ where
     log
 }
 
-fn record(kind: Kind, term: u32, index: u64, flags: u8, payload: &[u8]) -> Vec<u8> {
-    let (len, index_low) = (payload.len() as u16, index as u32);
-    let header = Header { checksum: 0, term, index_low, len, kind, flags };
-    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, (index >> 32) as u32, payload);
-    let mut bytes = [&Header { checksum, ..header }.encode()[..], payload].concat();
-    bytes.resize(record_size(payload.len()), 0);
-    bytes
-}
-
-fn entry(index: u64) -> Vec<u8> {
-    record(Kind::Command, 3, index, 0, &[0x5A; 32])
-}
-
 /// Returns a flash with a vote for node 1 in term 3, entries 1 to 40 and a snapshot of the first
 /// 20. With `cut`, the power fails during one more entry.
 fn flash(cut: Option<(u64, Tear)>) -> MockFlash {
@@ -56,19 +43,7 @@ fn flash(cut: Option<(u64, Tear)>) -> MockFlash {
         for index in 1..=40 {
             log.append(&entry(index)).await.unwrap();
         }
-        let (state, last) = (b"state of the application", EntryId { term: Term(3), index: LogIndex(20) });
-        let (length, checksum) = (state.len() as u64, DEFAULT_CRC32C(0, state));
-        log.begin_snapshot(last).await.unwrap();
-        log.write_snapshot(last, 0, state).await.unwrap();
-        log.finish_snapshot(&Snapshot {
-            last,
-            length,
-            checksum,
-            bootstrap_id: std::num::NonZeroU32::MIN,
-            members: Members::voters(NodeSet::first(3)),
-        })
-        .await
-        .unwrap();
+        save(&mut log, 20, b"state of the application").await;
         if let Some((operations, tear)) = cut {
             log.medium_mut().cut_after(operations, tear);
             log.append(&entry(41)).await.unwrap_err();
@@ -83,14 +58,6 @@ fn file(name: &str, bytes: &[u8]) -> PathBuf {
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join(name), bytes).unwrap();
     folder.join(name)
-}
-
-fn quoring(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_quoring")).args(arguments).output().unwrap()
-}
-
-fn code(output: &Output) -> i32 {
-    output.status.code().unwrap()
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -363,28 +330,6 @@ fn the_value_of_erased_bytes_is_detected_or_given() {
 }
 
 #[test]
-fn pages_in_sectors_of_different_sizes_are_found() {
-    let mut image = vec![0xAB; 100_000];
-    let offsets = [2000, 9000, 20_000, 36_000, 52_000, 90_000];
-    for (offset, page) in offsets.iter().zip(flash(None).image().chunks(FLASH.page as usize)) {
-        image[*offset..offset + page.len()].copy_from_slice(page);
-    }
-    let path = file("sectors", &image);
-    let sectors = offsets.map(|offset| offset.to_string()).join(",");
-    assert_eq!(inspect(&path, &["--page", "1040", "--sectors", &sectors]).1["state"]["last"], 40);
-}
-
-#[test]
-fn a_log_inside_a_larger_image_is_found_with_or_without_its_offset() {
-    let image = [vec![0x11; 100], flash(None).image().to_vec(), vec![0x22; 3000]].concat();
-    let path = file("within", &image);
-    assert_eq!(inspect(&path, &[]).1["state"]["last"], 40);
-    assert_eq!(inspect(&path, &["--offset", "100"]).1["state"]["last"], 40);
-    let aligned = [vec![0x11; 32], flash(None).image().to_vec()].concat();
-    assert_eq!(inspect(&file("aligned", &aligned), &[]).1["state"]["last"], 40);
-}
-
-#[test]
 fn a_node_refuses_to_start_with_other_sizes_than_those_of_the_log() {
     let path = file("sizes", flash(None).image());
     for options in [["--word", "16"], ["--log-pages", "3"], ["--snapshot-pages", "0"]] {
@@ -396,8 +341,7 @@ fn a_node_refuses_to_start_with_other_sizes_than_those_of_the_log() {
 
 #[test]
 fn the_log_of_a_file_store_is_shown() {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("store-tools-folder");
-    let _ = fs::remove_dir_all(&folder);
+    let folder = folder("file-store");
     let size = FileSize { page: 1 << 17, log_pages: 3, snapshot_pages: 1 };
     let path = folder.join("log");
     {
@@ -423,11 +367,8 @@ fn the_log_of_a_file_store_is_shown() {
 
 #[test]
 fn damaged_images_never_cause_other_errors() {
-    let (whole, mut chance) = (flash(Some((4, Tear::Random))).image().to_vec(), 7_u64);
-    let mut below = |bound: usize| {
-        chance = chance.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (chance >> 33) as usize % bound
-    };
+    let (whole, mut random) = (flash(Some((4, Tear::Random))).image().to_vec(), quoring_kit::Random::new(7));
+    let mut below = |bound| random.below(bound);
     for round in 0..60 {
         let mut image = whole.clone();
         for _ in 0..=below(20) {
@@ -552,28 +493,9 @@ fn the_calculated_wear_equals_the_counted_wear() {
 #[test]
 fn the_forecast_equals_the_counted_wear() {
     let (entries, every, bytes) = (20_000_u64, 50, 900_usize);
-    let output = quoring(&[
-        "wear",
-        "--page",
-        "1040",
-        "--pages",
-        "4",
-        "--endurance",
-        "10000",
-        "--entry",
-        "32",
-        "--rate",
-        "0.5",
-        "--word",
-        "8",
-        "--batch",
-        "2",
-        "--snapshot-bytes",
-        "900",
-        "--snapshot-every",
-        "50",
-        "--json",
-    ]);
+    let flash = "wear --json --page 1040 --pages 4 --word 8 --endurance 10000";
+    let load = "--entry 32 --rate 0.5 --batch 2 --snapshot-bytes 900 --snapshot-every 50";
+    let output = command().args(flash.split(' ')).args(load.split(' ')).output().unwrap();
     assert_eq!(code(&output), 0, "{}", text(&output.stderr));
     let forecast: Value = serde_json::from_slice(&output.stdout).unwrap();
 
@@ -581,19 +503,7 @@ fn the_forecast_equals_the_counted_wear() {
     let mut next = 1;
     for _ in 0..entries / every {
         fill(&mut log, &mut next, every, 2);
-        let (last, state) = (EntryId { term: Term(3), index: LogIndex(next - 1) }, vec![0x77; bytes]);
-        let snapshot = Snapshot {
-            last,
-            length: bytes as u64,
-            checksum: DEFAULT_CRC32C(0, &state),
-            bootstrap_id: std::num::NonZeroU32::MIN,
-            members: Members::voters(NodeSet::first(3)),
-        };
-        block_on(async {
-            log.begin_snapshot(last).await.unwrap();
-            log.write_snapshot(last, 0, &state).await.unwrap();
-            log.finish_snapshot(&snapshot).await.unwrap();
-        });
+        block_on(save(&mut log, next - 1, &vec![0x77; bytes]));
     }
     let flash = log.into_medium();
     let near = |counted: f64, key: &Value, what: &str| {

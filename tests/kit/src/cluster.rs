@@ -91,6 +91,17 @@ impl Cluster {
     }
 }
 
+/// Nodes whose logs hold 200 entries.
+pub type SmallCluster = Cluster<Mailboxes, { 16 * 1024 }, { 16 * 1024 }>;
+
+impl SmallCluster {
+    /// Creates three nodes that have space for 4 sessions, and save a snapshot after 50 entries.
+    #[must_use]
+    pub fn small() -> Self {
+        Self::sized::<256, 64, 16, 4>(|config| config.snapshot_after = 50)
+    }
+}
+
 impl<const FRAME: usize, const DEPTH: usize, const LOG: usize, const SNAPSHOT: usize>
     Cluster<Mailboxes<FRAME, DEPTH>, LOG, SNAPSHOT>
 {
@@ -216,6 +227,12 @@ impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T,
         }
     }
 
+    /// Stops the node if it runs, and makes its medium blank.
+    pub fn erase(&self, node: usize) {
+        self.kill(node);
+        self.store(node).set_image(&vec![0; self.store(node).image().len()]);
+    }
+
     /// Appends records to the stores of all nodes, and restarts the nodes.
     pub fn write_and_reboot(&self, records: &[u8]) {
         for (node, member) in self.members.iter().enumerate() {
@@ -310,18 +327,34 @@ impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T,
         (leader, [(leader + 1) % 3, (leader + 2) % 3])
     }
 
-    /// Waits until each application has applied `count` commands.
-    pub async fn agree(&self, count: usize) {
-        while (0..self.members.len()).any(|node| self.application(node).count.get() != count) {
+    /// Transfers leadership to a node, unless it leads.
+    ///
+    /// # Panics
+    /// It does not become the leader.
+    pub async fn elect(&self, node: usize) {
+        let leader = self.leader().await;
+        if leader != node {
+            self.node(leader).transfer(Some(node_id(node))).await.expect("the node takes over");
+        }
+        assert_eq!(self.leader().await, node);
+    }
+
+    /// Waits until a condition holds. It is checked every 10 ms.
+    pub async fn until(&self, holds: impl Fn() -> bool) {
+        while !holds() {
             self.sleep(Duration::from_millis(10)).await;
         }
     }
 
+    /// Waits until each application has applied `count` commands.
+    pub async fn agree(&self, count: usize) {
+        self.until(|| (0..self.members.len()).all(|node| self.application(node).count.get() == count)).await;
+    }
+
     /// Waits until all applications have the same state as that of `node`.
     pub async fn agree_with(&self, node: usize) {
-        while (0..self.members.len()).any(|other| self.application(other).state != self.application(node).state) {
-            self.sleep(Duration::from_millis(10)).await;
-        }
+        let has_same_state = |other| self.application(other).state == self.application(node).state;
+        self.until(|| (0..self.members.len()).all(has_same_state)).await;
     }
 
     /// Proposes [`numbers`] to the leader, one after the other.

@@ -24,8 +24,14 @@ mod random;
 mod store;
 
 pub use application::{Application, commands, numbers, response};
-pub use cluster::{Cluster, Mailboxes, TestPlatform, node_id};
+pub use cluster::{Cluster, Mailboxes, SmallCluster, TestPlatform, node_id};
 pub use links::{CLUSTER, Link, Links};
 pub use quoring::testing::{Client, Executor, VirtualClock};
 pub use random::Random;
 pub use store::{Counts, Fault, Log, Store, log};
+
+/// Returns the size of a long test: `full` if the variable `QUORING_LONG` is 1, otherwise `short`.
+#[must_use]
+pub fn short_or_full<T>(short: T, full: T) -> T {
+    if std::env::var_os("QUORING_LONG").is_some_and(|value| value == "1") { full } else { short }
+}

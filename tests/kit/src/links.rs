@@ -8,8 +8,6 @@ use quoring::{ClusterId, NodeId, Transport};
 use quoring_core::wire::{Envelope, Message};
 use quoring_ring::DEFAULT_CRC32C;
 
-use crate::Random;
-
 /// The cluster id of all tests.
 pub const CLUSTER: ClusterId = ClusterId(7);
 
@@ -67,12 +65,6 @@ impl Links {
     /// are cut.
     pub fn filter(&self, filter: impl FnMut(usize, usize, &Message<'_>) -> bool + 'static) {
         *self.0.filter.borrow_mut() = Box::new(filter);
-    }
-
-    /// Loses one of `many` frames at random, instead of using a filter. The `seed` must not be 0.
-    pub fn lose_one_in(&self, many: usize, seed: u64) {
-        let mut random = Random::new(seed);
-        self.filter(move |_, _, _| random.below(many) > 0);
     }
 
     /// Counts the messages for which `counts` returns true, instead of using a filter.

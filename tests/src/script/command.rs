@@ -7,12 +7,9 @@
 //! SET UP
 //! cluster 1..5 [SETTINGS]          a new cluster of five nodes, which are down
 //!     ring UNITSxSLOTS, frame BYTES, origin POSITION, base TERM-INDEX, snapshot-after ENTRIES,
-//!     in-flight APPENDS, in-flight-bytes BYTES, lease PPM, forward-buffer BYTES, pipelined no,
-//!     without-capabilities NODE, rejects !, seed NUMBER
+//!     in-flight APPENDS, in-flight-bytes BYTES
 //! log 1: 1 1 4, term 6             entries of these terms on the disk, and a later term
-//! incarnation NODE NUMBER          the disk has this incarnation
 //! erase-disk NODE                  the disk is empty, as after a replacement
-//! clock NODE PPM                   the clock runs faster than the true time by this much
 //!
 //! POWER AND TIME
 //! start [NODES] [ring UNITSxSLOTS]
@@ -27,14 +24,14 @@
 //!
 //! CLIENTS
 //! propose NODE TEXT                or: propose NODE BYTES bytes [N times]
-//! propose-request NODE session TEXT, propose-batch NODE TEXTS
+//! propose-request NODE session TEXT
 //! read NODE                        begins a linearizable read; its end is shown when it comes
 //! transfer NODE [to NODE]          transfers leadership
-//! open-forwarder NODE, forward NODE TEXTS, close-forwarder NODE, forwarder NODE
+//! open-forwarder NODE, forward NODE TEXTS
 //!
 //! NETWORK                WHICH: *, f7, 1>2, *>2, 1>*, a kind, first, last; all words must match
 //! frames [WHICH]                   shows the frames in flight
-//! deliver WHICH, drop WHICH, duplicate WHICH, corrupt WHICH, postpone WHICH
+//! deliver WHICH, drop WHICH, duplicate WHICH
 //! cut 1>2, cut NODE, heal          frames that are sent over a cut link are lost
 //! send append-ok 1>3 received INDEX
 //! send append-refused 1>3 at INDEX hint TERM-INDEX
@@ -54,20 +51,19 @@
 //! status [NODES], refusals NODE, pending NODE
 //! ```
 
-use quoring_core::wire::{AppendRefusal, AppendResponse, Envelope, Message};
-use quoring_core::{
-    CloseReason, Duration, EntryId, HardState, LogIndex, NodeId, NodeSet, Refused, Rejection, RequestId,
-};
-use quoring_ring::{Checksum, DEFAULT_CRC32C, HEADER, Header, Kind, Position};
+use quoring_core::wire::{AppendRefusal, AppendResponse, Message};
+use quoring_core::{Duration, EntryId, HardState, LogIndex, NodeId, NodeSet, Refused, RequestId};
+use quoring_ring::{HEADER, Kind, Position};
 
-use super::show::{forwarder_line, refusals_line, status_line};
+use super::show::{refusals_line, status_line};
 use super::storage::{hold, use_disk, use_snapshots};
 use super::words::{Words, entry, follows, link, node, nodes, number, parse, parse_link};
-use crate::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
+use crate::cluster::{CLUSTER, Cluster, Settings};
 use crate::disk::Disk;
 use crate::memory::RingSize;
 use crate::network::InFlight;
 use crate::replicator::Built;
+use crate::short::{record, send, vote_record};
 
 /// Plays script commands on a cluster.
 #[derive(Default)]
@@ -111,22 +107,10 @@ impl ScriptPlayer {
             "wait" => cluster.now = cluster.now + Duration::from_millis(number(words)),
             "run" | "elect" | "settle" => advance(cluster, command, words),
             "propose" => propose(cluster, words),
-            "propose-request" | "propose-batch" | "read" | "transfer" => use_as_client(cluster, command, words),
-            "open-forwarder" | "forward" | "close-forwarder" | "forwarder" => use_forwarder(cluster, command, words),
-            "clock" => {
-                let id = node(words);
-                assert!(cluster.nodes[&id].running.is_none(), "set the clock before the node starts");
-                cluster.drift.insert(id, parse(words.next().expect("PPM")));
+            "propose-request" | "read" | "transfer" | "open-forwarder" | "forward" => {
+                use_as_client(cluster, command, words)
             }
-            "incarnation" => {
-                let (id, incarnation) = (node(words), number(words));
-                let disk = &mut cluster.node(id).disk;
-                let hard = HardState { is_voter: true, ..disk.hard_state() };
-                disk.push(record(Kind::Vote, hard.term.0, incarnation, hard.flags()));
-            }
-            "frames" | "deliver" | "drop" | "duplicate" | "corrupt" | "postpone" => {
-                handle_frames(cluster, command, words)
-            }
+            "frames" | "deliver" | "drop" | "duplicate" => handle_frames(cluster, command, words),
             "cut" | "heal" => set_links(cluster, command, words),
             "send" => send_response(cluster, words),
             "hold" | "release" => hold(cluster, command == "hold", words),
@@ -171,27 +155,10 @@ fn settings(words: &mut Words<'_>) -> Settings {
             "snapshot-after" => settings.snapshot_after = parse(value),
             "in-flight" => settings.max_in_flight = parse(value),
             "in-flight-bytes" => settings.max_in_flight_bytes = parse(value),
-            "seed" => settings.seed = parse(value),
-            "lease" => settings.lease_drift = Some(parse(value)),
-            "forward-buffer" => settings.forward_buffer.bytes = parse(value),
-            "pipelined" => settings.forward_buffer.pipelines = value != "no",
-            "without-capabilities" => settings.without_capabilities.insert(NodeId::new(parse(value)).expect("0..=31")),
-            "rejects" => {
-                assert_eq!(value, "!", "only commands that begin with ! can be rejected");
-                settings.admit = reject_marked;
-            }
             _ => panic!("unknown setting {word}"),
         }
     }
     settings
-}
-
-/// Rejects commands that begin with `!`. The digit after it is the reason.
-fn reject_marked(command: &[u8]) -> Result<(), Rejection> {
-    match command {
-        [b'!', reason, ..] => Err(Rejection(reason.wrapping_sub(b'0'))),
-        _ => Ok(()),
-    }
 }
 
 fn ring_size(value: &str) -> RingSize {
@@ -221,18 +188,12 @@ fn set_log(cluster: &mut Cluster, line: &str) {
     let terms: Vec<u32> = terms.split_ascii_whitespace().map(parse).collect();
     let disk = &mut cluster.node(id).disk;
     for (index, &term) in (disk.log().last().0 + 1..).zip(&terms) {
-        disk.push(record(Kind::NoOp, term, index, 0));
+        disk.push(record(Kind::NoOp, term, index, &[]));
     }
     if later > 0 {
         let voter = HardState { is_voter: true, ..HardState::default() };
-        disk.push(record(Kind::Vote, later, disk.hard_state().incarnation.into(), voter.flags()));
+        disk.push(vote_record(later, disk.hard_state().incarnation, &voter));
     }
-}
-
-fn record(kind: Kind, term: u32, index: u64, flags: u8) -> Vec<u8> {
-    let header = Header { checksum: 0, term, index_low: index as u32, len: 0, kind, flags };
-    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, (index >> 32) as u32, &[]);
-    Header { checksum, ..header }.encode().to_vec()
 }
 
 fn crash(cluster: &mut Cluster, words: &mut Words<'_>) {
@@ -296,34 +257,11 @@ fn use_as_client(cluster: &mut Cluster, command: &str, words: &mut Words<'_>) {
             });
             show_proposed(proposed.expect("the node runs"))
         }
+        "open-forwarder" => show(cluster.open_forwarder(id), |client| format!("client {client}")),
         _ => {
             let texts: Vec<&[u8]> = words.by_ref().map(str::as_bytes).collect();
-            let proposed = cluster.with_raft(id, |raft, now| {
-                let client = raft.new_client_id();
-                let requests =
-                    (0..).zip(&texts).map(|(sequence, text)| (RequestId { client, sequence, session: 0 }, *text));
-                raft.propose_batch(now, Kind::Session, requests)
-            });
-            show_proposed(proposed.expect("the node runs"))
+            show(cluster.forward(id, &texts), |first| format!("commands from {first} on"))
         }
-    };
-    cluster.lines.insert(0, line);
-}
-
-fn use_forwarder(cluster: &mut Cluster, command: &str, words: &mut Words<'_>) {
-    let id = node(words);
-    let line = match command {
-        "open-forwarder" => show(cluster.open_forwarder(id), |client| format!("client {client}")),
-        "close-forwarder" => {
-            cluster.with_raft(id, |raft, _| raft.close_forwarder(CloseReason::ByClient));
-            return;
-        }
-        "forward" => {
-            let texts: Vec<&[u8]> = words.by_ref().map(str::as_bytes).collect();
-            let count = texts.len() as u32;
-            show(cluster.forward(id, &texts), |first| format!("commands {first}..{}", first.wrapping_add(count)))
-        }
-        _ => forwarder_line(&cluster.nodes[&id]),
     };
     cluster.lines.insert(0, line);
 }
@@ -337,29 +275,14 @@ fn show_proposed(proposed: Result<EntryId, Refused>) -> String {
 }
 
 fn handle_frames(cluster: &mut Cluster, command: &str, words: &mut Words<'_>) {
-    for InFlight { number, .. } in select(cluster, words) {
-        let network = &mut cluster.network;
+    for frame in select(cluster, words) {
         match command {
-            "deliver" => cluster.deliver(number).expect("the frame is in flight"),
-            "drop" => drop(network.take(number)),
+            "deliver" => cluster.deliver(frame.number).expect("the frame is in flight"),
+            "drop" => drop(cluster.network.take(frame.number)),
             "duplicate" => {
-                let copy = network.duplicate(number).map(|copy| copy.describe(CLUSTER));
-                cluster.lines.extend(copy);
+                cluster.lines.extend(cluster.network.duplicate(frame.number).map(|copy| copy.describe(CLUSTER)))
             }
-            "postpone" => {
-                let frame = network.take(number).expect("the frame is in flight");
-                network.frames.push(frame);
-            }
-            _ => {
-                let frame = network.frames.iter_mut().find(|frame| frame.number == number);
-                let frame = frame.expect("the frame is in flight");
-                if command == "frames" {
-                    cluster.lines.push(frame.describe(CLUSTER));
-                } else if let Some(byte) = frame.bytes.last_mut() {
-                    // This corrupts a record if the frame has any.
-                    *byte ^= 0x10;
-                }
-            }
+            _ => cluster.lines.push(frame.describe(CLUSTER)),
         }
     }
 }
@@ -420,11 +343,7 @@ fn send_response(cluster: &mut Cluster, words: &mut Words<'_>) {
         let received = LogIndex(number(words));
         Message::AppendResponse(AppendResponse { pipeline, credit, matched: LogIndex::ZERO, received })
     };
-    let mut bytes = [0; 128];
-    let len = Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: from, instance: 0, crc: DEFAULT_CRC32C }
-        .encode(to, term, &message, &mut bytes)
-        .expect("it fits");
-    cluster.deliver_bytes(to, &bytes[..len]);
+    send(cluster, (from.get(), to.get()), term.0, &message);
 }
 
 fn replicate(cluster: &mut Cluster, command: &str, words: &mut Words<'_>) {

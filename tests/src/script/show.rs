@@ -61,17 +61,6 @@ fn log_after(log: &Log, start: LogIndex, durable: LogIndex) -> String {
     if parts.is_empty() { "empty log".into() } else { parts.join(" ") }
 }
 
-/// Returns the state of a follower's forwarder: `client 2.1.1 Open: 1 in the leader's log, 3 sent,
-/// 4 submitted`.
-pub(super) fn forwarder_line(node: &Node<'_>) -> String {
-    let Some(running) = &node.running else { return format!("{} is down", node.id) };
-    let forwarder = running.raft.forwarder();
-    format!(
-        "client {} {:?}: {} in the leader's log, {} sent, {} submitted",
-        forwarder.client, forwarder.state, forwarder.accepted, forwarder.sent, forwarder.next
-    )
-}
-
 /// Returns the counters of refused inputs that are not zero, or `None` if all are.
 pub(super) fn refusals_line(node: &Node<'_>) -> Option<String> {
     let refusals = node.refusals()?;

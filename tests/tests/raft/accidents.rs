@@ -1,32 +1,16 @@
 //! Random schedules in which power cuts, replaced nodes, changes of the voters, late frames and
 //! leases meet.
 
-use std::ops::Range;
-
 use quoring_core::Planted;
+use quoring_kit::short_or_full;
 use quoring_tests::accidents::Accidents;
-
-/// Plays the schedules of these seeds with correct nodes.
-fn play(seeds: Range<u64>) {
-    for seed in seeds {
-        if let Some(failure) = Accidents::new(seed, None).failure() {
-            panic!("seed {seed}: {failure}");
-        }
-    }
-}
 
 /// covers: K1, L4, M1, N2
 #[test]
 fn clusters_survive_accidents_that_meet() {
-    play(0..300);
-}
-
-/// Run it in the fast profile: `cargo test --profile sim -p quoring-tests --test raft accidents --
-/// --ignored`.
-#[test]
-#[ignore = "takes minutes; for changes of recovery, members and leases"]
-fn clusters_survive_many_accidents_that_meet() {
-    play(300..10_000);
+    for seed in 0..short_or_full(100, 10_000) {
+        assert_eq!(Accidents::new(seed, None).failure(), None, "seed {seed}");
+    }
 }
 
 /// Proves that the schedules are dense enough for faults of recovery, members and leases. Faults

@@ -1,12 +1,11 @@
 //! The commit index of a leader when its peers and its own disk make progress in any order.
 
-use quoring_core::wire::{AppendResponse, Envelope, Message};
-use quoring_core::{LogIndex, Term};
-use quoring_ring::DEFAULT_CRC32C;
-use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster};
+use quoring_core::LogIndex;
+use quoring_core::wire::{AppendResponse, Message};
+use quoring_tests::cluster::Cluster;
 use quoring_tests::random::Random;
 use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::node;
+use quoring_tests::short::{encode, envelope, node};
 
 const LEADER: u8 = 1;
 /// The entries of clients after the no-op.
@@ -14,11 +13,8 @@ const ENTRIES: u64 = 12;
 
 /// Returns a cluster whose leader has entries that no disk holds yet, not even its own.
 fn leader_of(voters: u8) -> ScriptPlayer {
-    let mut player = ScriptPlayer::default();
-    let cluster = format!("cluster 1..{voters}");
-    for line in [&*cluster, "start", "elect 1", "settle", "hold disk 1"] {
-        drop(player.play(line));
-    }
+    let mut player =
+        ScriptPlayer::played(&[&format!("cluster 1..{voters}"), "start", "elect 1", "settle", "hold disk 1"]);
     for _ in 0..ENTRIES {
         player.cluster().propose(node(LEADER), b"x").expect("the node leads");
     }
@@ -30,13 +26,10 @@ fn acknowledge(cluster: &mut Cluster, from: u8, matched: u64) {
     let pipeline = cluster.pipelines[&(node(LEADER), node(from))].1;
     let (matched, now) = (LogIndex(matched), cluster.clock(node(LEADER)));
     let response = Message::AppendResponse(AppendResponse { matched, received: matched, pipeline, credit: u32::MAX });
-    let mut frame = [0; 128];
-    let envelope =
-        Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(from), instance: 0, crc: DEFAULT_CRC32C };
-    let len = envelope.encode(node(LEADER), Term(1), &response, &mut frame).expect("it fits");
+    let frame = encode(envelope(from), LEADER, 1, &response);
     // This bypasses the network and its oracle, because the peer does not really hold the entries.
     let running = cluster.node(node(LEADER)).running.as_mut().expect("the node runs");
-    let _ = running.raft.handle_message(now, &frame[..len]).expect("it is whole");
+    let _ = running.raft.handle_message(now, &frame).expect("it is whole");
     running.raft.assert_invariants();
 }
 

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use quoring_core::wire::{AppendResponse, Message, VoteRequest};
 use quoring_core::{Duration, Instant, LogIndex, NodeId, NodeSet, Role, Term};
+use quoring_kit::short_or_full;
 use quoring_tests::cluster::{Cluster, Settings};
 use quoring_tests::memory::RingSize;
 use quoring_tests::node::Node;
@@ -15,7 +16,9 @@ use quoring_tests::short::{ms, node, send, status, three_nodes};
 /// covers: E1, E6
 #[test]
 fn nodes_with_coarse_equal_clocks_elect_a_leader() {
-    for (millis, seed) in [100, 333, 500].into_iter().flat_map(|millis| (0..200).map(move |seed| (millis, seed))) {
+    for (millis, seed) in
+        [100, 333, 500].into_iter().flat_map(|millis| (0..short_or_full(50, 200)).map(move |seed| (millis, seed)))
+    {
         let mut cluster = Cluster::started(Settings { seed, ..Settings::new(NodeSet::first(5)) });
         while !cluster.nodes.values().any(|node| node.is_leader()) {
             cluster.now = cluster.now + Duration::from_millis(millis);
@@ -83,11 +86,12 @@ fn a_node_whose_receiver_has_failed_does_not_prevent_elections() {
 /// uncommitted entries accepts no more records.
 /// covers: P12, R6
 #[test]
-fn a_full_ring_allows_a_thousand_elections_without_a_commit() {
+fn a_full_ring_allows_hundreds_of_elections_without_a_commit() {
     let (ring, frame) = (RingSize { units: 16, slots: 8 }, 128);
     let mut cluster = Cluster::started(Settings { ring, frame, ..Settings::new(NodeSet::first(3)) });
     let voter = NodeId::new(2).expect("0..=31");
-    for round in 0..1000 {
+    let elections = short_or_full(300, 1000);
+    for round in 0..elections {
         let id = NodeId::new(round as u8 % 2).expect("0..=31");
         let term = (0..10).find_map(|_| {
             cluster.now = cluster.now + Duration::from_millis(2000);
@@ -99,10 +103,10 @@ fn a_full_ring_allows_a_thousand_elections_without_a_commit() {
         while cluster.propose(id, b"full").is_ok() {}
         cluster.network.frames.clear();
     }
-    assert_eq!((cluster.oracle.committed(), cluster.oracle.leaders().count()), (LogIndex::ZERO, 1000));
+    assert_eq!((cluster.oracle.committed(), cluster.oracle.leaders().count()), (LogIndex::ZERO, elections));
     cluster.run(Duration::from_millis(20_000));
     let applied = cluster.nodes.values().filter_map(|node| node.status()).map(|status| status.applied.0).min();
-    assert!(applied >= Some(500), "the nodes have not applied the leader's log: {applied:?}");
+    assert!(applied >= Some(elections as u64 / 2), "the nodes have not applied the leader's log: {applied:?}");
 }
 
 /// covers: E7

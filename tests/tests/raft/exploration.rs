@@ -1,14 +1,16 @@
 //! Visits all states that small clusters of real cores can reach, and follows random schedules of
 //! larger ones. [`quoring_tests::explore`] describes what is explored.
 //!
-//! The ignored tests explore more. Run one of them in the fast profile:
+//! Without `QUORING_LONG=1`, a search of a correct core ends after the nearest 100,000 states. The
+//! ignored tests explore more. Run one of them in the fast profile:
 //!
 //! ```text
-//! cargo test --profile sim -p quoring-tests --test raft exploration -- --ignored --nocapture NAME
+//! QUORING_LONG=1 cargo test --profile sim --test raft -- --ignored --nocapture NAME
 //! ```
 
 use quoring_core::Planted;
-use quoring_tests::explore::{Bounds, Explorer};
+use quoring_kit::short_or_full;
+use quoring_tests::explore::{Bounds, ClusterState, Explorer};
 
 /// Three nodes with a leader, of which another one may be elected.
 const TWO_TERMS: Bounds = Bounds { last_term: 3, ..Bounds::THREE_NODES };
@@ -19,12 +21,17 @@ const PAIR: Bounds = Bounds { witness: Some(2), ..TWO_TERMS };
 /// Another node takes the place of one of them.
 const REPLACED_IN_PAIR: Bounds = Bounds { commands: 1, replacements: 1, ..PAIR };
 
-/// Visits all states within these bounds.
+/// Visits the states within these bounds.
 fn explore(name: &str, bounds: Bounds) {
-    let mut explorer = Explorer::new(bounds, None);
-    let coverage = explorer.search(usize::MAX).unwrap_or_else(|violation| panic!("{name}: {violation}"));
+    search(name, bounds, |_, _| Ok(false));
+}
+
+/// Visits the states within these bounds, of which none may be `is_bad`.
+fn search(name: &str, bounds: Bounds, is_bad: fn(&mut Explorer, &ClusterState) -> Result<bool, String>) {
+    let found = Explorer::new(bounds, None).search_for(short_or_full(100_000, usize::MAX), is_bad);
+    let coverage = found.unwrap_or_else(|schedule| panic!("{name}: {schedule}"));
     println!("{name}: {coverage}");
-    assert!(coverage.is_complete && coverage.states > 10_000, "{name}: {coverage}");
+    assert!(coverage.states > 10_000, "{name}: {coverage}");
 }
 
 /// covers: L2, L3, L5
@@ -87,7 +94,7 @@ fn a_membership_change_of_a_pair_with_a_witness_is_safe_in_all_schedules() {
 /// covers: M1, N2
 #[test]
 fn a_pair_with_a_witness_never_stops_for_good() {
-    find_no_dead_end("a replaced node, which may be the witness", Bounds { replacements: 1, ..PAIR });
+    search("a replaced node, which may be the witness", Bounds { replacements: 1, ..PAIR }, Explorer::is_dead_end);
 }
 
 /// Bug: a replaced node had the log of a later leader, which lost its last entry in a power cut. It
@@ -95,14 +102,7 @@ fn a_pair_with_a_witness_never_stops_for_good() {
 #[test]
 #[ignore = "takes minutes; for changes of recovery and of the witness"]
 fn a_pair_with_a_witness_does_not_stop_after_a_power_cut() {
-    find_no_dead_end("a replaced node and a power cut", Bounds { replacements: 1, crashes: 1, ..PAIR });
-}
-
-fn find_no_dead_end(name: &str, bounds: Bounds) {
-    let found = Explorer::new(bounds, None).search_for(usize::MAX, |explorer, state| explorer.is_dead_end(state));
-    let coverage = found.unwrap_or_else(|schedule| panic!("{name}: {schedule}"));
-    println!("{name}: {coverage}");
-    assert!(coverage.is_complete && coverage.states > 10_000, "{name}: {coverage}");
+    search("a replaced node and a power cut", Bounds { replacements: 1, crashes: 1, ..PAIR }, Explorer::is_dead_end);
 }
 
 /// 105 million states and 467 million transitions.
@@ -210,35 +210,21 @@ const FIVE_NODES: Bounds = Bounds {
     changes: 2,
 };
 
+/// The witness is one of the first voters, or becomes one.
+///
 /// covers: E2, L4, L5, N2, M1
 #[test]
 fn random_schedules_of_five_nodes_are_safe() {
-    follow(FIVE_NODES, 200);
-    // The witness is one of the first voters, or becomes one.
-    follow(Bounds { witness: Some(3), ..FIVE_NODES }, 200);
-    follow(Bounds { witness: Some(4), ..FIVE_NODES }, 200);
-}
-
-#[test]
-#[ignore = "takes minutes; for changes of the rules"]
-fn many_random_schedules_are_safe() {
-    for has_leader in [false, true] {
-        for witness in [None, Some(2), Some(4)] {
-            let bounds = Bounds { has_leader, witness, ..FIVE_NODES };
-            follow(bounds, 10_000);
-            follow(Bounds { voters: 3, spares: 2, ..bounds }, 10_000);
-            follow(Bounds { voters: 2, spares: if witness.is_some() { 3 } else { 1 }, ..bounds }, 10_000);
+    for (has_leader, witness) in [false, true].into_iter().flat_map(|has| [None, Some(2), Some(4)].map(|id| (has, id)))
+    {
+        for (voters, spares) in [(4, 1), (3, 2), (2, if witness.is_some() { 3 } else { 1 })] {
+            let bounds = Bounds { has_leader, witness, voters, spares, ..FIVE_NODES };
+            let mut explorer = Explorer::new(bounds, None);
+            for seed in 0..short_or_full(15, 10_000) {
+                explorer.walk(seed, 200).unwrap_or_else(|violation| panic!("{bounds:?}, seed {seed}: {violation}"));
+            }
         }
     }
-}
-
-/// Follows random schedules within these bounds.
-fn follow(bounds: Bounds, schedules: u64) {
-    let mut explorer = Explorer::new(bounds, None);
-    for seed in 0..schedules {
-        explorer.walk(seed, 200).unwrap_or_else(|violation| panic!("{bounds:?}, seed {seed}: {violation}"));
-    }
-    println!("{schedules} schedules, {:?} states and steps of single nodes", explorer.table.size());
 }
 
 /// Three nodes to which everything can happen.

@@ -1,6 +1,7 @@
 //! The time from the failure of a leader to the next commit.
 
 use quoring_core::{Duration, NodeId, NodeSet};
+use quoring_kit::short_or_full;
 use quoring_tests::cluster::{Cluster, Settings};
 use quoring_tests::timed::TimedCluster;
 
@@ -50,7 +51,7 @@ fn failover_never_takes_longer_than_the_bound() {
                 witness,
                 ..Settings::new(NodeSet::first(nodes))
             };
-            let times = failovers(settings, (shortest, longest), 200);
+            let times = failovers(settings, (shortest, longest), short_or_full(100, 200));
             let bound = settings.config(NodeId::default()).failover_bound(Duration(2 * longest), Duration::ZERO);
             let (median, last) = (times[times.len() / 2].0, times[times.len() - 1]);
             println!(

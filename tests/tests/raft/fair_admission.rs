@@ -28,7 +28,6 @@ fn forwarding_cluster(nodes: u32) -> Cluster {
     cluster
 }
 
-/// Delivers all frames. No time passes, and applications apply nothing.
 /// Proposes commands at the leader until the log is full. Returns how many.
 fn fill(cluster: &mut Cluster, command: &[u8]) -> u32 {
     (0..).find(|_| cluster.propose(node(0), command) == Err(Refused::Busy)).expect("the log is full in the end")

@@ -1,24 +1,15 @@
 //! How a follower handles messages that no correct leader sends.
 
 use quoring_core::wire::{Append, Message, VoteRequest, VoteResponse};
-use quoring_core::{Duration, Fingerprint, LogIndex, NodeSet, Role, Term};
+use quoring_core::{Duration, LogIndex, NodeSet, Role, Term};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::{node, send};
+use quoring_tests::short::{append, node, send};
 
 /// Sends a heartbeat from a node that claims to lead `term`. It names the previous entry `prev` of
 /// term 1, and the commit index `commit`.
 fn claim_leadership(cluster: &mut Cluster, (from, to): (u8, u8), term: u32, prev: u64, commit: u64) {
-    let append = Append {
-        prev: LogIndex(prev),
-        prev_fingerprint: Fingerprint { term: Term(1), checksum: 0 },
-        is_acknowledged: false,
-        commit: LogIndex(commit),
-        pipeline: u32::MAX / 2,
-        respond: true,
-        bytes: 0,
-        records: &[],
-    };
+    let append = Append { commit: LogIndex(commit), ..append(prev, u32::MAX / 2, &[]) };
     send(cluster, (from, to), term, &Message::Append(append));
 }
 
@@ -86,12 +77,8 @@ fn a_lease_holds_after_the_voter_enters_a_later_term() {
     for (after, is_granted) in [(0, false), (800, false), (1100, true)] {
         cluster.now = confirmed + Duration::from_millis(after);
         cluster.clear_history();
-        send(
-            &mut cluster,
-            (2, 1),
-            term.0,
-            &Message::Vote(VoteRequest { term, last: status.last, last_term: status.term }),
-        );
+        let request = VoteRequest { term, last: status.last, last_term: status.term };
+        send(&mut cluster, (2, 1), term.0, &Message::Vote(request));
         let responses = ["vote-granted", "vote-refused"].map(|kind| cluster.count_sent(kind));
         assert_eq!(
             responses,

@@ -1,20 +1,20 @@
 //! Intact frames with arbitrary contents, sent to a node in every role (scenario 60).
 
 use quoring_core::wire::{
-    Append, AppendRefusal, AppendResponse, ConfirmLeadership, Envelope, Forward, ForwardOutcome, ForwardResponse,
+    Append, AppendRefusal, AppendResponse, ConfirmLeadership, Forward, ForwardOutcome, ForwardResponse,
     InstallSnapshot, Item, Message, ReadIndexRequest, ReadIndexResponse, SnapshotResponse, TimeoutNow, VoteRequest,
     VoteResponse,
 };
 use quoring_core::{
-    Capabilities, ClientId, Duration, EntryId, Fingerprint, Instant, LogIndex, Members, NodeId, NodeSet, Rejection,
-    RequestId, Snapshot, Status, Term,
+    Capabilities, ClientId, Duration, EntryId, Fingerprint, Instant, LogIndex, Members, NodeSet, Rejection, RequestId,
+    Snapshot, Status, Term,
 };
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, record_size};
-use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
+use quoring_ring::{DEFAULT_CRC32C, Kind};
+use quoring_tests::cluster::{Cluster, Settings};
 use quoring_tests::node::Node;
 use quoring_tests::random::Random;
 use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::node;
+use quoring_tests::short::{self, encode, envelope, node, record, send};
 
 /// The commands that bring the node under test, node 2, into each role in a term above 1. Its log
 /// has the entries 1-1 to 1-3 and 2-4. At least those up to 1-3 are committed.
@@ -176,27 +176,7 @@ fn forwarded_commands(client: u64, first: u64, count: u64) -> Vec<u8> {
 const RECORD: u64 = 32;
 
 fn frame(from: u8, term: u32, message: &Message<'_>) -> Vec<u8> {
-    let mut bytes = vec![0; 512];
-    let envelope =
-        Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(from), instance: 0, crc: DEFAULT_CRC32C };
-    let len = envelope.encode(node(2), Term(term), message, &mut bytes).expect("it fits");
-    bytes.truncate(len);
-    match message {
-        Message::Append(append) => bytes.extend(append.records),
-        Message::InstallSnapshot(chunk) => bytes.extend(chunk.data),
-        _ => {}
-    }
-    bytes
-}
-
-/// Returns a record with a valid checksum.
-fn record(kind: Kind, term: u32, index: u64, payload: &[u8]) -> Vec<u8> {
-    let header = Header { checksum: 0, term, index_low: index as u32, len: payload.len() as u16, kind, flags: 0 };
-    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, (index >> 32) as u32, payload);
-    let mut bytes = Header { checksum, ..header }.encode().to_vec();
-    bytes.extend(payload);
-    bytes.resize(record_size(payload.len()), 0);
-    bytes
+    encode(envelope(from), 2, term, message)
 }
 
 /// Passes a frame to the node and checks what must hold whatever the frame contains.
@@ -371,17 +351,13 @@ fn one_forged_frame_cannot_stop_a_cluster() {
     for (kind, term) in [(0, u32::MAX), (1, u32::MAX), (3, u32::MAX), (4, u32::MAX), (APPEND, u32::MAX), (APPEND, 1)] {
         for target in nodes.iter() {
             let mut cluster = Cluster::with_leader(Settings::new(nodes));
-            let leader = leader_of(&cluster);
+            let leader = short::leader(&cluster).expect("one leads");
             let from = nodes.iter().find(|&id| id != target && (id == leader || target == leader)).expect("a peer");
             let pipeline = cluster.pipelines.get(&(from, target)).map_or(0, |&(_, pipeline)| pipeline);
             let forged = message(kind, [0; 3], [pipeline.wrapping_add(i32::MAX as u32), 0], &[]);
-            let mut bytes = vec![0; 64];
-            let envelope =
-                Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: from, instance: 0, crc: DEFAULT_CRC32C };
-            let len = envelope.encode(target, Term(term), &forged, &mut bytes).expect("it fits");
-            cluster.deliver_bytes(target, &bytes[..len]);
+            send(&mut cluster, (from.get(), target.get()), term, &forged);
             cluster.run(Duration::from_millis(5000));
-            let leader = leader_of(&cluster);
+            let leader = short::leader(&cluster).expect("one leads");
             let entry = cluster.propose(leader, b"after it").expect("the leader accepts commands");
             cluster.run(Duration::from_millis(1000));
             for id in nodes.iter() {
@@ -390,8 +366,4 @@ fn one_forged_frame_cannot_stop_a_cluster() {
             }
         }
     }
-}
-
-fn leader_of(cluster: &Cluster) -> NodeId {
-    *cluster.nodes.iter().find(|(_, node)| node.is_leader()).expect("one leads").0
 }

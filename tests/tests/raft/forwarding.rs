@@ -11,7 +11,7 @@ use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::memory::RingSize;
 use quoring_tests::network::InFlight;
 use quoring_tests::node::ForwardBuffer;
-use quoring_tests::short::{ms, node, send, settle, three_nodes};
+use quoring_tests::short::{ms, node, refusals, send, settle, status, three_nodes};
 
 /// Returns a cluster in which node 0 leads and node 1 has an open forwarder.
 fn forwarding_cluster(settings: Settings) -> Cluster {
@@ -51,7 +51,7 @@ fn admit(command: &[u8]) -> Result<(), Rejection> {
 }
 
 fn stale(cluster: &Cluster, id: u8) -> u32 {
-    cluster.nodes[&node(id)].refusals().expect("the node runs").stale_response
+    refusals(cluster, id).stale_response
 }
 
 /// covers: C1, C2, C10
@@ -253,8 +253,7 @@ fn late_frames_of_an_earlier_forwarder_are_ignored() {
         let late = frame(&cluster, "forward");
         cluster.network.frames.clear();
         if restarts {
-            cluster.crash(node(1), 0, 0);
-            cluster.start(node(1));
+            cluster.restart(node(1));
             cluster.run(ms(300));
         } else {
             cluster.with_raft(node(1), |raft, _| raft.close_forwarder(CloseReason::ByClient));
@@ -455,13 +454,13 @@ fn a_batch_that_can_never_fit_is_refused_at_once() {
 #[test]
 fn an_empty_batch_does_nothing() {
     let mut cluster = forwarding_cluster(three_nodes());
-    let last = cluster.nodes[&node(0)].status().expect("the node runs").last;
+    let last = status(&cluster, 0).last;
     assert_eq!(cluster.forward(node(1), &[]), Ok(0));
     assert_eq!(propose_batch(&mut cluster, 0, &[]), Ok(last));
     assert_eq!(propose_batch(&mut cluster, 1, &[]), Err(Refused::NotLeader { leader: node(0) }));
     assert_eq!((cluster.sent.len(), forwarder(&mut cluster).next), (0, 0));
     settle(&mut cluster);
-    assert_eq!(cluster.nodes[&node(0)].status().expect("the node runs").last, last);
+    assert_eq!(status(&cluster, 0).last, last);
 }
 
 /// Scenario 49. The leader appends the commands before a rejected one. It appends neither the
@@ -490,7 +489,7 @@ fn nothing_after_a_rejected_command_is_appended() {
     assert_eq!(cluster.propose(node(0), b"!"), Err(Refused::Rejected(Rejection(7))));
     let proposed = propose_batch(&mut cluster, 0, &[b"x", b"!"]);
     assert_eq!(proposed, Err(Refused::Rejected(Rejection(7))));
-    assert!((0..3).all(|id| cluster.nodes[&node(id)].status().expect("the node runs").last == LogIndex(3)));
+    assert!((0..3).all(|id| status(&cluster, id).last == LogIndex(3)));
     // A new forwarder accepts commands again.
     cluster.open_forwarder(node(1)).expect("there is a leader");
     settle(&mut cluster);
@@ -583,8 +582,7 @@ fn all_clients_of_a_node_have_different_ids() {
             assert!(seen.insert(client) && client.node() == Some(node(1)), "{client}");
         }
         // The incarnation must be durable before any frame or entry contains the id.
-        cluster.crash(node(1), 0, 0);
-        cluster.start(node(1));
+        cluster.restart(node(1));
     }
     assert_eq!(seen.iter().map(|client| client.incarnation()).collect::<std::collections::BTreeSet<_>>().len(), 5);
 }

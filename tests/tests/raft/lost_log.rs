@@ -51,9 +51,7 @@ fn campaign(cluster: &mut Cluster) -> Vec<u8> {
         cluster.network.frames.clear();
         cluster.with_raft(id, |raft, now| raft.suspect_leader(now));
     }
-    for kind in ["request-pre-vote", "pre-vote-granted"] {
-        cluster.of_kind(kind).into_iter().for_each(|frame| cluster.deliver(frame).expect("it is in flight"));
-    }
+    ["request-pre-vote", "pre-vote-granted"].into_iter().for_each(|kind| cluster.deliver_kind(kind));
     let frames = std::mem::take(&mut cluster.network.frames);
     let request = frames.into_iter().find(|frame| frame.kind(CLUSTER) == "request-vote" && frame.to == node(2));
     request.expect("node 1 is a candidate").bytes
@@ -99,9 +97,7 @@ fn two_nodes_with_one_id_do_not_share_a_vote() {
 fn responses_for_an_earlier_board(planted: Option<Planted>) {
     let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::new(VOTERS) });
     let replace = |cluster: &mut Cluster| {
-        cluster.crash(node(2), 0, 0);
-        cluster.node(node(2)).disk = Disk::default();
-        cluster.start(node(2));
+        cluster.replace(node(2));
         cluster.run(ms(3000));
     };
     replace(&mut cluster);
@@ -143,9 +139,7 @@ fn replace_both_boards(planted: Option<Planted>) {
     let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::new(NodeSet::first(2)) });
     let entry = cluster.propose(node(0), b"x").expect("the node leads");
     cluster.run(ms(1000));
-    cluster.crash(node(1), 0, 0);
-    cluster.node(node(1)).disk = Disk::default();
-    cluster.start(node(1));
+    cluster.replace(node(1));
     cluster.run_with_losses(ms(3000), |frame| frame.kind(CLUSTER) == "append");
 
     cluster.crash(node(0), 0, 0);
@@ -192,13 +186,10 @@ fn late_entries_for_blank_nodes(planted: Option<Planted>) {
         let frame = cluster.sent.iter().find(|frame| frame.summary(CLUSTER).starts_with(start));
         frame.expect("node 0 has sent it").bytes.clone()
     });
-    cluster.crash(node(0), 0, 0);
-    cluster.start(node(0));
+    cluster.restart(node(0));
     let late = [(); 2].map(|()| lose_first_entry(&mut cluster));
     for entry in &late {
-        cluster.crash(node(1), 0, 0);
-        cluster.node(node(1)).disk = Disk::default();
-        cluster.start(node(1));
+        cluster.replace(node(1));
         repeated.iter().chain([entry]).for_each(|frame| cluster.deliver_bytes(node(1), frame));
         // Node 0 does not get the first entry of term 4.
         cluster.run_with_losses(ms(5000), |frame| frame.summary(CLUSTER).contains("append 4-3"));
@@ -216,9 +207,7 @@ fn lose_first_entry(cluster: &mut Cluster) -> Vec<u8> {
     cluster.elect(node(0), cluster.settings.voters).expect("a deadline");
     // The vote becomes durable.
     cluster.flush(node(0), 1);
-    for kind in ["request-vote", "vote-granted"] {
-        cluster.of_kind(kind).into_iter().for_each(|frame| cluster.deliver(frame).expect("it is in flight"));
-    }
+    ["request-vote", "vote-granted"].into_iter().for_each(|kind| cluster.deliver_kind(kind));
     let frames = std::mem::take(&mut cluster.network.frames);
     cluster.crash(node(0), 0, 0);
     cluster.held_disks = NodeSet::EMPTY;

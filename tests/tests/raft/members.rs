@@ -2,32 +2,21 @@
 //! change is interrupted.
 
 use quoring_core::wire::{Message, TimeoutNow};
-use quoring_core::{LogIndex, Members, MembersError, NodeId, NodeSet, Refused, Role, Term};
+use quoring_core::{LogIndex, Members, MembersError, NodeSet, Refused, Role, Term};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::disk::Disk;
 use quoring_tests::memory::RingSize;
 use quoring_tests::script::status_line;
-use quoring_tests::short::{ms, node, send, status};
-
-/// Returns the set of these nodes.
-fn set(nodes: &[u8]) -> NodeSet {
-    nodes.iter().map(|&id| node(id)).collect()
-}
+use quoring_tests::short::{leader, ms, node, send, set, status};
 
 /// Returns members that all vote.
-fn voters(nodes: &[u8]) -> Members {
+pub(super) fn voters(nodes: &[u8]) -> Members {
     Members::voters(set(nodes))
 }
 
 /// Returns the settings of a cluster with these voters and spares.
 fn places(voters: &[u8], spares: &[u8]) -> Settings {
     Settings { spares: set(spares), ..Settings::new(set(voters)) }
-}
-
-/// Returns the leader with the highest term.
-fn leader(cluster: &Cluster) -> Option<NodeId> {
-    let leaders = cluster.nodes.values().filter(|node| node.is_leader());
-    leaders.max_by_key(|node| node.status().map(|status| status.term)).map(|node| node.id)
 }
 
 /// Asks the leader for these members, again after each change of leadership, until they are in
@@ -303,7 +292,7 @@ fn bad_changes_are_refused_before_anything_is_stored() {
     cluster.run(ms(500));
     cluster.crash(node(2), 0, 0);
     cluster.run(ms(3000));
-    let before = cluster.nodes[&node(0)].status().expect("the node runs").last;
+    let before = status(&cluster, 0).last;
     let joint = Members { outgoing: set(&[0]), ..voters(&[1]) };
     for (target, error) in [
         (voters(&[0, 1, 5]), MembersError::UnknownNodes(set(&[5]))),
@@ -315,7 +304,7 @@ fn bad_changes_are_refused_before_anything_is_stored() {
     }
     let follower = cluster.with_raft(node(1), |raft, now| raft.set_members(now, &voters(&[0, 1])));
     assert_eq!(follower, Some(Err(MembersError::Refused(Refused::NotLeader { leader: node(0) }))));
-    assert_eq!(cluster.nodes[&node(0)].status().expect("the node runs").last, before);
+    assert_eq!(status(&cluster, 0).last, before);
 }
 
 /// covers: M5
@@ -345,9 +334,7 @@ fn the_id_of_a_removed_node_can_be_used_again() {
         change(&mut cluster, voters(&[0, 1]));
         work(&mut cluster);
         if blank {
-            cluster.crash(node(2), 0, 0);
-            cluster.node(node(2)).disk = Disk::default();
-            cluster.start(node(2));
+            cluster.replace(node(2));
             cluster.run(ms(20_000));
             let status = cluster.nodes[&node(2)].status().expect("the node runs");
             assert!(status.is_recovering && status.role == Role::Follower && status.term <= Term(2), "{status:?}");
@@ -388,8 +375,7 @@ fn a_snapshot_carries_the_members_as_of_its_last_entry() {
     let snapshot = cluster.save(leader, 0, 0).expect("entries were applied");
     let status = cluster.nodes[&leader].status().expect("the node runs");
     assert_eq!((snapshot.members, snapshot.last.index), (status.members, status.applied));
-    cluster.crash(leader, 0, 0);
-    cluster.start(leader);
+    cluster.restart(leader);
     assert_eq!(members_of(&cluster, leader.get()), snapshot.members);
 }
 
@@ -429,15 +415,12 @@ fn a_snapshot_does_not_hide_a_newer_configuration_of_the_log() {
     change(&mut cluster, voters(&[0, 1, 2, 3]));
     for id in 0..3 {
         cluster.purge(node(id), 99);
-        cluster.crash(node(id), 0, 0);
-        cluster.start(node(id));
+        cluster.restart(node(id));
         assert_eq!(members_of(&cluster, id), voters(&[0, 1, 2, 3]));
     }
     // A node that needs the snapshot gets the newer configuration after it.
     cluster.run(ms(10_000));
-    cluster.crash(node(3), 0, 0);
-    cluster.node(node(3)).disk = Disk::default();
-    cluster.start(node(3));
+    cluster.replace(node(3));
     cluster.run(ms(20_000));
     assert_eq!(members_of(&cluster, 3), voters(&[0, 1, 2, 3]));
     work(&mut cluster);

@@ -1,31 +1,18 @@
 //! Changes of members together with losses of power and replaced boards. The simulator found each
 //! of these cases.
 
-use quoring_core::{HardState, Members, NodeId, NodeSet};
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
+use quoring_core::{HardState, Members, NodeSet};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
-use quoring_tests::disk::Disk;
 use quoring_tests::network::InFlight;
-use quoring_tests::short::{ms, node};
+use quoring_tests::short::{leader, ms, node, set, status, vote_record};
 
-fn set(nodes: &[u8]) -> NodeSet {
-    nodes.iter().map(|&id| node(id)).collect()
-}
-
-fn voters(nodes: &[u8]) -> Members {
-    Members::voters(set(nodes))
-}
+use super::members::voters;
 
 /// Returns a cluster with these voters and spares. The first voter leads.
 fn cluster(voters: &[u8], spares: &[u8]) -> Cluster {
     let mut cluster = Cluster::with_leader(Settings { spares: set(spares), ..Settings::new(set(voters)) });
     cluster.run(ms(3000));
     cluster
-}
-
-fn leader(cluster: &Cluster) -> Option<NodeId> {
-    let leaders = cluster.nodes.values().filter(|node| node.is_leader());
-    leaders.max_by_key(|node| node.status().map(|status| status.term)).map(|node| node.id)
 }
 
 /// Asks the leader for these members. No time passes.
@@ -52,10 +39,10 @@ fn change(cluster: &mut Cluster, target: Members) {
     panic!("the members do not change to {target}");
 }
 
-fn replace_board(cluster: &mut Cluster, id: u8, disk: Disk) {
-    cluster.crash(node(id), 0, 0);
-    cluster.node(node(id)).disk = disk;
-    cluster.start(node(id));
+/// Cuts or restores the link between two nodes in both directions.
+fn cut(cluster: &mut Cluster, one: u8, other: u8, is_cut: bool) {
+    cluster.network.set_cut(node(one), node(other), is_cut);
+    cluster.network.set_cut(node(other), node(one), is_cut);
 }
 
 /// The leader sends the final configuration and loses power before it is durable. If only the
@@ -69,11 +56,10 @@ fn a_removed_node_does_not_get_the_final_configuration_before_it_is_committed() 
     ask(&mut cluster, voters(&[0]));
     cluster.flush(node(0), usize::MAX);
     cluster.settle(set(&[0, 1]));
-    let is_joint = |id| cluster.nodes[&node(id)].status().expect("it runs").members.is_joint();
+    let is_joint = |id| status(&cluster, id).members.is_joint();
     assert!(!is_joint(0) && is_joint(1), "only the leader has the final configuration");
     cluster.held_disks = NodeSet::EMPTY;
-    cluster.crash(node(0), 0, 0);
-    cluster.start(node(0));
+    cluster.restart(node(0));
     cluster.run(ms(20_000));
     assert!(leader(&cluster).is_some());
     change(&mut cluster, voters(&[0]));
@@ -89,7 +75,7 @@ fn a_new_voter_can_lead_with_a_joint_configuration() {
     change(&mut cluster, voters(&[0]).with_learner(node(1)));
     cluster.held_disks = set(&[0]);
     ask(&mut cluster, voters(&[1]));
-    assert!(!cluster.nodes[&node(1)].status().expect("it runs").members.is_joint(), "the old voter has it first");
+    assert!(!status(&cluster, 1).members.is_joint(), "the old voter has it first");
     cluster.network.set_cut(node(1), node(0), true);
     cluster.flush(node(0), usize::MAX);
     cluster.propose(node(0), b"x").expect("the node leads");
@@ -120,7 +106,7 @@ fn a_read_round_that_waits_for_an_outgoing_voter_ends_with_the_change() {
         let (number, is_read) = (frame.number, frame.kind(CLUSTER).contains("leadership"));
         let _ = if is_read { cluster.network.take(number).map(|_| ()) } else { cluster.deliver(number) };
     }
-    assert_eq!(cluster.nodes[&node(0)].status().expect("it runs").members, voters(&[0]));
+    assert_eq!(status(&cluster, 0).members, voters(&[0]));
     cluster.run(ms(1000));
     assert_eq!(cluster.clients.waiting(node(0)), 0);
 }
@@ -134,10 +120,10 @@ fn a_recovering_voter_does_not_wait_for_entries_that_only_a_learner_has() {
     cluster.propose(node(0), b"x").expect("the node leads");
     cluster.settle(set(&[0, 1, 2]));
     cluster.network.set_cut(node(0), node(1), false);
-    replace_board(&mut cluster, 0, Disk::default());
+    cluster.replace(node(0));
     cluster.run(ms(30_000));
     assert_eq!(leader(&cluster), Some(node(1)));
-    assert!(!cluster.nodes[&node(0)].status().expect("it runs").is_recovering);
+    assert!(!status(&cluster, 0).is_recovering);
 }
 
 /// Entries that are not durable can be lost after the response to a recovering node.
@@ -149,12 +135,10 @@ fn a_recovering_voter_does_not_wait_for_entries_that_were_never_durable() {
     cluster.held_disks = set(&[0]);
     cluster.crash(node(1), 0, 0);
     cluster.propose(node(0), b"x").expect("the node leads");
-    replace_board(&mut cluster, 1, Disk::default());
-    while !cluster.nodes[&node(1)].status().expect("it runs").unanswered.is_empty() {
+    cluster.replace(node(1));
+    while !status(&cluster, 1).unanswered.is_empty() {
         cluster.time_out(node(1));
-        for kind in ["recover", "recover-response"] {
-            cluster.of_kind(kind).into_iter().for_each(|frame| _ = cluster.deliver(frame));
-        }
+        ["recover", "recover-response"].into_iter().for_each(|kind| cluster.deliver_kind(kind));
         // The entry does not arrive.
         cluster.settle(NodeSet::EMPTY);
     }
@@ -174,12 +158,11 @@ fn a_former_only_voter_that_recovers_begins_no_second_cluster() {
     let mut cluster = cluster(&[0], &[1, 2]);
     let mut old = cluster.nodes[&node(0)].disk.clone();
     change(&mut cluster, voters(&[1, 2]));
-    let header =
-        Header { checksum: 0, term: 9, index_low: 0, len: 0, kind: Kind::Vote, flags: HardState::BLANK.flags() };
-    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, &[]);
-    old.push(Header { checksum, ..header }.encode().to_vec());
+    old.push(vote_record(9, 0, &HardState::BLANK));
     cluster.set_isolated(node(0), true);
-    replace_board(&mut cluster, 0, old);
+    cluster.crash(node(0), 0, 0);
+    cluster.node(node(0)).disk = old;
+    cluster.start(node(0));
     cluster.run(ms(30_000));
     let status = cluster.nodes[&node(0)].status().expect("it runs");
     assert_eq!((status.members, status.is_recovering), (voters(&[0]), true));
@@ -194,11 +177,11 @@ fn replaced_boards_with_the_beginning_of_the_log_begin_no_second_cluster() {
     let mut cluster = cluster(&[0, 1, 2], &[3]);
     (0..40).for_each(|_| _ = cluster.propose(node(0), &[7; 100]).expect("the node leads"));
     change(&mut cluster, voters(&[3]));
-    (0..3).for_each(|id| replace_board(&mut cluster, id, Disk::default()));
+    (0..3).for_each(|id| cluster.replace(node(id)));
     cluster.run(ms(5000));
     ask(&mut cluster, voters(&[3]).with_learner(node(0)));
     let last = |cluster: &Cluster, id| cluster.nodes[&node(id)].status().expect("it runs").last;
-    replace_board(&mut cluster, 0, Disk::default());
+    cluster.replace(node(0));
     while last(&cluster, 0) == last(&cluster, 1) {
         match cluster.network.frames.first().map(|frame| frame.number) {
             Some(frame) => _ = cluster.deliver(frame),
@@ -207,8 +190,7 @@ fn replaced_boards_with_the_beginning_of_the_log_begin_no_second_cluster() {
     }
     assert!(last(&cluster, 0) < last(&cluster, 3));
     cluster.set_isolated(node(3), true);
-    cluster.crash(node(0), 0, 0);
-    cluster.start(node(0));
+    cluster.restart(node(0));
     cluster.run(ms(60_000));
     assert!((0..3).all(|id| cluster.nodes[&node(id)].status().expect("it runs").is_recovering));
 }
@@ -226,7 +208,7 @@ fn a_learner_recovers_although_its_leader_knows_an_earlier_read() {
         cluster.read(node(1)).expect("it has a leader");
         let request = cluster.of_kind("read-index").pop().expect("a request");
         let request = cluster.network.take(request).expect("it is in flight");
-        replace_board(&mut cluster, 1, Disk::default());
+        cluster.replace(node(1));
         cluster.clear_history();
         while cluster.count_sent("recover") == 0 {
             cluster.time_out(node(1));
@@ -237,7 +219,7 @@ fn a_learner_recovers_although_its_leader_knows_an_earlier_read() {
         cluster.settle(NodeSet::EMPTY);
         cluster.deliver_bytes(node(0), &request.bytes);
         cluster.run(ms(20_000));
-        assert!(!cluster.nodes[&node(1)].status().expect("it runs").is_recovering, "seed {seed}");
+        assert!(!status(&cluster, 1).is_recovering, "seed {seed}");
     }
 }
 
@@ -254,12 +236,12 @@ fn a_witness_that_does_not_vote_has_no_influence_on_recovery() {
         change(&mut cluster, voters(&[0]).with_learner(node(1)));
         cluster.held_disks = set(&[0]);
         ask(&mut cluster, voters(&[1]));
-        replace_board(&mut cluster, 1, Disk::default());
+        cluster.replace(node(1));
         cluster.flush(node(0), usize::MAX);
         cluster.crash(node(0), 0, 0);
         cluster.held_disks = NodeSet::EMPTY;
         cluster.start(node(0));
-        assert!(cluster.nodes[&node(0)].status().expect("it runs").members.is_joint());
+        assert!(status(&cluster, 0).members.is_joint());
         cluster.run(ms(20_000));
         assert!(leader(&cluster).is_some(), "witness: {witness:?}");
     }
@@ -280,7 +262,7 @@ fn a_witness_votes_before_it_becomes_a_voter() {
     cluster.restart_witness(1, true);
     cluster.held_disks = set(&[0]);
     ask(&mut cluster, voters(&[0, 1, 2]));
-    replace_board(&mut cluster, 1, Disk::default());
+    cluster.replace(node(1));
     cluster.flush(node(0), usize::MAX);
     cluster.held_disks = NodeSet::EMPTY;
     change(&mut cluster, voters(&[0, 1, 2]));
@@ -298,7 +280,7 @@ fn a_blank_witness_votes_before_the_others_are_removed() {
     let [lost, removed] = [1, 2].map(|step| node((stays.get() + step) % 4));
     // The replaced node does not recover before the other one responds.
     cluster.network.set_cut(removed, lost, true);
-    replace_board(&mut cluster, lost.get(), Disk::default());
+    cluster.replace(lost);
     cluster.restart_witness(1, true);
     cluster.run(ms(1000));
     let target = Members::voters([stays, lost, node(4)].into_iter().collect());
@@ -315,10 +297,6 @@ fn a_blank_witness_votes_before_the_others_are_removed() {
 /// covers: N2
 #[test]
 fn boards_that_are_replaced_one_after_the_other_do_not_found_a_new_cluster() {
-    let cut = |cluster: &mut Cluster, one: u8, other: u8, is_cut| {
-        cluster.network.set_cut(node(one), node(other), is_cut);
-        cluster.network.set_cut(node(other), node(one), is_cut);
-    };
     let mut cluster = cluster(&[0, 1, 2], &[]);
     change(&mut cluster, voters(&[1]).with_learner(node(0)).with_learner(node(2)));
     cluster.propose(node(1), b"x").expect("the node leads");
@@ -326,8 +304,8 @@ fn boards_that_are_replaced_one_after_the_other_do_not_found_a_new_cluster() {
     // Nodes 0 and 2 are blank, and hear only each other.
     cut(&mut cluster, 1, 0, true);
     cut(&mut cluster, 1, 2, true);
-    replace_board(&mut cluster, 0, Disk::default());
-    replace_board(&mut cluster, 2, Disk::default());
+    cluster.replace(node(0));
+    cluster.replace(node(2));
     cluster.run(ms(3000));
     // Node 2 gets the log and becomes the only voter. Then node 1 is blank, too.
     cut(&mut cluster, 0, 2, true);
@@ -335,10 +313,10 @@ fn boards_that_are_replaced_one_after_the_other_do_not_found_a_new_cluster() {
     cluster.run(ms(3000));
     change(&mut cluster, voters(&[2]));
     cut(&mut cluster, 1, 2, true);
-    replace_board(&mut cluster, 1, Disk::default());
+    cluster.replace(node(1));
     cut(&mut cluster, 0, 1, false);
     cluster.run(ms(20_000));
-    let is_recovering = |id| cluster.nodes[&node(id)].status().expect("it runs").is_recovering;
+    let is_recovering = |id| status(&cluster, id).is_recovering;
     assert_eq!([0, 1, 2].map(is_recovering), [true, true, false]);
     assert_eq!(leader(&cluster), Some(node(2)));
 }
@@ -350,12 +328,6 @@ fn boards_that_are_replaced_one_after_the_other_do_not_found_a_new_cluster() {
 /// covers: N2
 #[test]
 fn a_replaced_voter_that_could_change_the_members_alone_asks_all_nodes() {
-    let cut_off = |cluster: &mut Cluster, id: u8, is_cut| {
-        for other in (0..3).filter(|other| *other != id) {
-            cluster.network.set_cut(node(id), node(other), is_cut);
-            cluster.network.set_cut(node(other), node(id), is_cut);
-        }
-    };
     let mut cluster = cluster(&[2], &[0, 1]);
     change(&mut cluster, voters(&[2]).with_learner(node(0)).with_learner(node(1)));
     let members = |cluster: &Cluster, id| cluster.nodes[&node(id)].status().expect("it runs").members;
@@ -366,7 +338,7 @@ fn a_replaced_voter_that_could_change_the_members_alone_asks_all_nodes() {
         cluster.flush(node(1), usize::MAX);
         cluster.run(ms(1));
     }
-    cut_off(&mut cluster, 2, true);
+    cluster.set_isolated(node(2), true);
     cluster.held_disks = NodeSet::EMPTY;
     cluster.flush(node(1), usize::MAX);
     change(&mut cluster, voters(&[0, 1]));
@@ -375,12 +347,12 @@ fn a_replaced_voter_that_could_change_the_members_alone_asks_all_nodes() {
     cluster.run(ms(3000));
     let last = cluster.nodes[&node(0)].status().expect("it runs").last;
     // Now nodes 1 and 2 hear each other, but not node 0.
-    cut_off(&mut cluster, 2, false);
-    cut_off(&mut cluster, 0, true);
-    replace_board(&mut cluster, 1, Disk::default());
+    cluster.set_isolated(node(2), false);
+    cluster.set_isolated(node(0), true);
+    cluster.replace(node(1));
     cluster.run(ms(20_000));
     assert!(cluster.nodes.values().all(|node| !node.is_leader()));
-    cut_off(&mut cluster, 0, false);
+    cluster.set_isolated(node(0), false);
     cluster.run(ms(20_000));
     assert!(leader(&cluster).is_some());
     assert!(cluster.nodes[&node(1)].status().expect("it runs").committed >= last);
@@ -394,11 +366,6 @@ fn a_replaced_voter_that_could_change_the_members_alone_asks_all_nodes() {
 #[test]
 fn a_replaced_voter_asks_the_outgoing_voters_until_the_change_is_complete() {
     let mut cluster = cluster(&[0, 1, 2], &[3]);
-    let status = |cluster: &Cluster, id| cluster.nodes[&node(id)].status().expect("it runs");
-    let cut = |cluster: &mut Cluster, one: u8, other: u8, is_cut| {
-        cluster.network.set_cut(node(one), node(other), is_cut);
-        cluster.network.set_cut(node(other), node(one), is_cut);
-    };
     change(&mut cluster, voters(&[0, 1, 2]).with_learner(node(3)));
     assert_eq!(leader(&cluster), Some(node(0)));
     cluster.held_disks = set(&[1, 2, 3]);
@@ -423,7 +390,7 @@ fn a_replaced_voter_asks_the_outgoing_voters_until_the_change_is_complete() {
     assert_eq!([1, 2, 3].map(|id| status(&cluster, id).term.0), [2, 2, 1]);
     // The board of node 2 is replaced. It hears nodes 0 and 3, which do not know of term 2.
     cut(&mut cluster, 1, 2, true);
-    replace_board(&mut cluster, 2, Disk::default());
+    cluster.replace(node(2));
     cut(&mut cluster, 0, 2, false);
     for _ in 0..100 {
         cluster.time_out(node(2));
@@ -451,9 +418,8 @@ fn a_replaced_voter_does_not_wait_for_a_removed_one_after_a_restart() {
     let mut cluster = cluster(&[0, 1, 2], &[]);
     cluster.crash(node(2), 0, 0);
     change(&mut cluster, voters(&[0, 1]));
-    cluster.crash(node(0), 0, 0);
-    cluster.start(node(0));
-    replace_board(&mut cluster, 1, Disk::default());
+    cluster.restart(node(0));
+    cluster.replace(node(1));
     cluster.run(ms(20_000));
-    assert!(leader(&cluster).is_some() && !cluster.nodes[&node(1)].status().expect("it runs").is_recovering);
+    assert!(leader(&cluster).is_some() && !status(&cluster, 1).is_recovering);
 }

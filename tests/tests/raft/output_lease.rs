@@ -1,6 +1,7 @@
 //! The output lease: at most one node holds it at any instant.
 
 use quoring_core::{Instant, Members, NodeSet, Planted};
+use quoring_kit::short_or_full;
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::isolations::{Disturbance, Isolations};
 use quoring_tests::network::InFlight;
@@ -21,12 +22,10 @@ fn disturb(count: u64, planted: Option<Planted>) -> Result<Vec<(Disturbance, f64
     Ok(gaps)
 }
 
-/// One million takes ten minutes: `ISOLATIONS=1000000 cargo test --profile sim ..`.
-///
 /// covers: K1
 #[test]
 fn two_nodes_never_hold_the_lease_at_once() {
-    let count = std::env::var("ISOLATIONS").map_or(1_000, |count| count.parse().expect("a number"));
+    let count = short_or_full(1_000, 100_000);
     let all = disturb(count, None).unwrap_or_else(|error| panic!("{error}"));
     println!("{count} disturbances; time without a holder, in election timeouts:");
     for disturbance in Disturbance::ALL {

@@ -2,6 +2,7 @@
 //! checks the safety properties.
 
 use quoring_core::{NodeSet, Planted, Raft};
+use quoring_kit::short_or_full;
 use quoring_ring::Position;
 use quoring_tests::cluster::Settings;
 use quoring_tests::memory::RingSize;
@@ -45,13 +46,13 @@ fn check(seeds: std::ops::Range<u64>, reference: Reference, settings: impl Fn(u6
 /// covers: S1, S2, S3, S5, R1, R2, R4, R8, R10, R11, R12, R15
 #[test]
 fn the_core_agrees_with_the_reference_model() {
-    check(0..1000, Reference::Model, roomy);
+    check(0..short_or_full(140, 1000), Reference::Model, roomy);
 }
 
 /// covers: C1, C4, C12, P4, P5, P8, P9, P11, L1, L11, L12, S3, S4, R5, R6, R13
 #[test]
 fn full_rings_and_small_limits_are_safe() {
-    check(0..1000, Reference::Oracle, tight);
+    check(0..short_or_full(140, 1000), Reference::Oracle, tight);
 }
 
 /// Hosts have the steady state, and microcontrollers only the general rules.
@@ -69,7 +70,7 @@ fn the_steady_state_has_the_same_effect_as_the_general_rules() {
             .collect();
         (frames, nodes)
     };
-    for seed in 0..200 {
+    for seed in 0..short_or_full(40, 200) {
         let steady =
             Settings { shares_appends: false, ..if seed % 2 == 0 { roomy(seed / 2) } else { tight(seed / 2) } };
         // Any fault turns the steady state off. This one is in the drivers, which are not here.
@@ -127,12 +128,10 @@ fn every_planted_fault_is_detected() {
     for fault in Planted::OF_REPLICATION.into_iter().filter(|fault| !elsewhere.contains(fault)) {
         let detects = |reference| {
             let broken = |seed| Settings { planted: Some(fault), ..roomy(seed) };
-            (0..250).find(|&seed| failure(broken(seed), reference, &generate(seed, LENGTH)).is_some())
+            (0..250).any(|seed| failure(broken(seed), reference, &generate(seed, LENGTH)).is_some())
         };
-        let (model, oracles) = (detects(Reference::Model), detects(Reference::Oracle));
-        println!("{fault:?}: detected by the model with seed {model:?}, by the oracle with seed {oracles:?}");
         // The model has no read rounds; only the oracle checks them.
-        assert!(model.is_some() || fault == Planted::StaleLease, "the model does not detect {fault:?}");
+        assert!(fault == Planted::StaleLease || detects(Reference::Model), "the model does not detect {fault:?}");
         // The first fault alone is harmless, because the commit index that a leader sends is
         // limited as well (L6). The second one is harmless here, because the ring buffer refuses a
         // reset below the commit index.
@@ -140,6 +139,6 @@ fn every_planted_fault_is_detected() {
         // This needs a voter that restarts just before a late candidate asks for its vote. The
         // simulator produces that situation on purpose.
         let is_rare = fault == Planted::ForgetLease;
-        assert!(oracles.is_some() || is_harmless || is_rare, "the oracle does not detect {fault:?}");
+        assert!(is_harmless || is_rare || detects(Reference::Oracle), "the oracle does not detect {fault:?}");
     }
 }

@@ -4,7 +4,7 @@
 use quoring_core::wire::{Message, ReadIndexRequest, ReadIndexResponse};
 use quoring_core::{LogIndex, NodeSet, Refused};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
-use quoring_tests::short::{ms, node, send, settle, three_nodes};
+use quoring_tests::short::{ms, node, refusals, send, settle, status, three_nodes};
 
 /// The clock drift that leases allow for, in parts per million. It is large, so that the heartbeat
 /// interval, by which leases are shorter as well, does not hide errors.
@@ -43,12 +43,8 @@ fn a_leader_completes_no_read_before_it_has_committed_an_entry_of_its_term() {
     let mut cluster = Cluster::with_leader(three_nodes());
     cluster.propose(node(0), b"x").expect("there is a leader");
     // Node 1 gets the entry, but not the new commit index.
-    for number in cluster.of_kind("append") {
-        cluster.deliver(number).expect("a frame in flight");
-    }
-    for number in cluster.of_kind("append-ok") {
-        cluster.deliver(number).expect("a frame in flight");
-    }
+    cluster.deliver_kind("append");
+    cluster.deliver_kind("append-ok");
     cluster.network.frames.clear();
     assert_eq!(cluster.oracle.committed(), LogIndex(2));
     cluster.set_isolated(node(0), true);
@@ -97,8 +93,7 @@ fn responses_to_an_earlier_round_or_incarnation_complete_no_read() {
     // The response belongs to the same round number of an earlier incarnation: after a restart, the
     // follower counts its rounds from the beginning.
     cluster.network.frames.clear();
-    cluster.crash(node(1), 0, 0);
-    cluster.start(node(1));
+    cluster.restart(node(1));
     cluster.run(ms(300));
     request(&mut cluster);
     let (incarnation, before) = (cluster.nodes[&node(1)].disk.hard_state().incarnation, refused(&cluster));
@@ -116,9 +111,7 @@ fn responses_to_an_earlier_round_or_incarnation_complete_no_read() {
 fn confirmations_of_an_earlier_round_complete_no_later_one() {
     let mut cluster = Cluster::with_leader(three_nodes());
     cluster.read(node(0)).expect("the node leads");
-    for number in cluster.of_kind("confirm-leadership") {
-        cluster.deliver(number).expect("a frame in flight");
-    }
+    cluster.deliver_kind("confirm-leadership");
     let late: Vec<_> =
         cluster.network.frames.iter().filter(|frame| frame.kind(CLUSTER) == "leadership-confirmed").cloned().collect();
     assert_eq!(late.len(), 2);
@@ -135,10 +128,10 @@ fn confirmations_of_an_earlier_round_complete_no_later_one() {
     settle(&mut cluster);
     assert!(cluster.nodes[&node(0)].is_leader() && cluster.oracle.committed() > LogIndex(1));
     cluster.read(node(0)).expect("the node still believes that it leads");
-    let before = cluster.nodes[&node(0)].refusals().expect("the node runs").stale_response;
+    let before = refusals(&cluster, 0).stale_response;
     late.iter().for_each(|frame| cluster.deliver_bytes(node(0), &frame.bytes));
     assert_eq!(cluster.clients.completed, 1);
-    assert_eq!(cluster.nodes[&node(0)].refusals().expect("the node runs").stale_response, before + 2);
+    assert_eq!(refusals(&cluster, 0).stale_response, before + 2);
 }
 
 /// The leader does not respond to a late request of an earlier round. Otherwise the follower could
@@ -158,55 +151,17 @@ fn late_requests_of_earlier_rounds_and_incarnations_are_ignored() {
     settle(&mut cluster);
     for restarts in [false, true] {
         if restarts {
-            cluster.crash(node(1), 0, 0);
-            cluster.start(node(1));
+            cluster.restart(node(1));
             cluster.run(ms(300));
         }
         cluster.read(node(1)).expect("there is a leader");
         settle(&mut cluster);
         cluster.clear_history();
-        let before = cluster.nodes[&node(0)].refusals().expect("the node runs").stale_response;
+        let before = refusals(&cluster, 0).stale_response;
         cluster.deliver_bytes(node(0), &late.bytes);
         settle(&mut cluster);
         assert_eq!((cluster.count_sent("confirm-leadership"), cluster.count_sent("read-index-response")), (0, 0));
-        assert_eq!(cluster.nodes[&node(0)].refusals().expect("the node runs").stale_response, before + 1);
-    }
-}
-
-/// covers: C12
-#[test]
-fn a_round_completes_although_frames_are_lost() {
-    for kind in ["confirm-leadership", "leadership-confirmed", "read-index", "read-index-response"] {
-        for id in [0, 1].map(node) {
-            let mut cluster = Cluster::with_leader(three_nodes());
-            cluster.read(id).expect("there is a leader");
-            // The first three frames of this kind are lost.
-            let (start, mut lost) = (cluster.now, 0);
-            while lost < 3 && cluster.clients.completed == 0 {
-                match cluster.network.frames.first().map(|frame| (frame.number, frame.kind(CLUSTER))) {
-                    Some((number, lost_kind)) if lost_kind == kind => {
-                        cluster.network.take(number);
-                        lost += 1;
-                    }
-                    Some((number, _)) => cluster.deliver(number).expect("a frame in flight"),
-                    None => {
-                        let all = cluster.settings.voters;
-                        let next = all.iter().min_by_key(|&id| cluster.deadline(id)).expect("nodes");
-                        assert!(
-                            cluster.deadline(next).is_some_and(|at| at - start < ms(5000)),
-                            "{kind} is not repeated"
-                        );
-                        cluster.time_out(next).expect("a deadline");
-                    }
-                }
-            }
-            cluster.run(ms(300));
-            assert_eq!(
-                cluster.clients.completed, 1,
-                "{kind} was lost {lost} times, and a read at {id} does not complete"
-            );
-            assert!(cluster.nodes[&node(0)].is_leader());
-        }
+        assert_eq!(refusals(&cluster, 0).stale_response, before + 1);
     }
 }
 
@@ -296,6 +251,17 @@ fn a_lease_needs_followers_with_leases() {
     assert_eq!((cluster.clients.completed, cluster.count_sent("confirm-leadership")), (0, 2), "the read needs a round");
 }
 
+/// Lets 5 ms pass for these two nodes. The third one does not notice.
+fn tick(cluster: &mut Cluster, nodes: [u8; 2]) {
+    cluster.now = cluster.now + ms(5);
+    for id in nodes.map(node) {
+        if cluster.deadline(id).is_some_and(|at| at <= cluster.now) {
+            cluster.time_out(id).expect("a deadline");
+        }
+    }
+    settle(cluster);
+}
+
 /// Isolates a leader, waits until another node is elected, and returns whether a read at the old
 /// leader was stale. The clock of the leader is slow by `drift`, and all others are fast by as
 /// much.
@@ -309,13 +275,7 @@ fn is_stale(drift: i64, seed: u64) -> bool {
     cluster.set_isolated(node(0), true);
     let end = cluster.now + ms(3000);
     while cluster.now < end {
-        cluster.now = cluster.now + ms(5);
-        for id in [1, 2].map(node) {
-            if cluster.deadline(id).is_some_and(|at| at <= cluster.now) {
-                cluster.time_out(id).expect("a deadline");
-            }
-        }
-        settle(&mut cluster);
+        tick(&mut cluster, [1, 2]);
         // This bypasses the oracle, which would end the test.
         let now = cluster.clock(node(0));
         let read = cluster.node(node(0)).with_raft(|raft| raft.begin_read(now).map(|round| raft.poll_read(round)));
@@ -350,18 +310,11 @@ fn leases_are_safe_up_to_the_configured_clock_drift() {
 fn a_voter_respects_a_forgotten_lease_after_a_restart() {
     // The restart may also switch leases off.
     for without_leases in [NodeSet::EMPTY, NodeSet::EMPTY.with(node(1))] {
-        let pair = NodeSet::EMPTY.with(node(0)).with(node(1));
         let mut cluster = Cluster::with_leader(Settings { lease_drift: Some(DRIFT), ..three_nodes() });
         cluster.set_isolated(node(2), true);
         let start = cluster.now;
         while cluster.now < start + ms(3000) {
-            cluster.now = cluster.now + ms(1);
-            for id in
-                pair.iter().filter(|&id| cluster.deadline(id).is_some_and(|at| at <= cluster.now)).collect::<Vec<_>>()
-            {
-                cluster.time_out(id).expect("a deadline");
-            }
-            cluster.settle(pair);
+            tick(&mut cluster, [0, 1]);
         }
         cluster.read(node(0)).expect("the node leads");
         assert_eq!(cluster.clients.completed, 1, "the leader has a lease");
@@ -373,13 +326,7 @@ fn a_voter_respects_a_forgotten_lease_after_a_restart() {
         cluster.set_isolated(node(0), true);
         cluster.clear_history();
         while !cluster.nodes[&node(2)].is_leader() && !cluster.nodes[&node(1)].is_leader() {
-            cluster.now = cluster.now + ms(5);
-            for id in [2, 1].map(node) {
-                if cluster.deadline(id).is_some_and(|at| at <= cluster.now) {
-                    cluster.time_out(id).expect("a deadline");
-                }
-            }
-            settle(&mut cluster);
+            tick(&mut cluster, [2, 1]);
             // The oracle checks that the old leader completes no stale read.
             let _ = cluster.read(node(0));
         }
@@ -414,9 +361,9 @@ fn a_response_to_a_node_without_a_request_is_refused() {
     let mut cluster = Cluster::with_leader(three_nodes());
     let read = ReadIndexRequest { incarnation: 0, round: 0 };
     let message = Message::ReadIndexResponse(ReadIndexResponse { read, index: LogIndex(9) });
-    let term = cluster.nodes[&node(0)].status().expect("the node runs").term;
+    let term = status(&cluster, 0).term;
     send(&mut cluster, (0, 1), term.0, &message);
-    assert_eq!(cluster.nodes[&node(1)].refusals().expect("the node runs").stale_response, 1);
+    assert_eq!(refusals(&cluster, 1).stale_response, 1);
     cluster.read(node(1)).expect("there is a leader");
     assert_eq!(cluster.clients.completed, 0, "the late response has no effect on the next read");
 }
@@ -431,13 +378,7 @@ fn an_expired_lease_does_not_come_back_with_an_earlier_time() {
     let stalled = cluster.now;
     cluster.set_isolated(node(0), true);
     while !cluster.nodes[&node(1)].is_leader() && !cluster.nodes[&node(2)].is_leader() {
-        cluster.now = cluster.now + ms(5);
-        for id in [1, 2].map(node) {
-            if cluster.deadline(id).is_some_and(|at| at <= cluster.now) {
-                cluster.time_out(id).expect("a deadline");
-            }
-        }
-        settle(&mut cluster);
+        tick(&mut cluster, [1, 2]);
     }
     // The old leader has not checked its clock yet.
     assert!(cluster.nodes[&node(0)].is_leader());

@@ -6,25 +6,19 @@ use quoring_core::{
     Bootstrap, Capabilities, Config, EntryId, Event, Fingerprint, HardState, Instant, LogIndex, Members, NodeId,
     NodeSet, Role, Status, StepDownReason, Term,
 };
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record};
+use quoring_ring::{DEFAULT_CRC32C, Kind, Record};
 use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
 use quoring_tests::disk::Disk;
 use quoring_tests::memory::RingSize;
 use quoring_tests::node::{ForwardBuffer, Node};
-use quoring_tests::short::node;
+use quoring_tests::short::{append, encode, envelope, ms, node, record, vote_record};
 
 const VOTERS: NodeSet = NodeSet::first(3);
-
-fn record(kind: Kind, term: u32, index: u64, payload: &[u8], flags: u8) -> Vec<u8> {
-    let header = Header { checksum: 0, term, index_low: index as u32, len: payload.len() as u16, kind, flags };
-    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, payload);
-    let mut bytes = [&Header { checksum, ..header }.encode()[..], payload].concat();
-    bytes.resize(header.size(), 0);
-    bytes
-}
+const CONFIRM: Message<'_> =
+    Message::ConfirmLeadership(ConfirmLeadership { round: 1, capabilities: Capabilities::ALL, promise: 0 });
 
 fn command(term: u32, index: u64, text: &str) -> Vec<u8> {
-    record(Kind::Command, term, index, text.as_bytes(), 0)
+    record(Kind::Command, term, index, text.as_bytes())
 }
 
 fn fingerprint(record: &[u8]) -> Fingerprint {
@@ -34,16 +28,7 @@ fn fingerprint(record: &[u8]) -> Fingerprint {
 
 /// Returns a heartbeat whose previous entry, 2, was acknowledged by the node.
 fn heartbeat_after_acknowledged(second: &[u8]) -> Message<'static> {
-    Message::Append(Append {
-        prev: LogIndex(2),
-        prev_fingerprint: fingerprint(second),
-        is_acknowledged: true,
-        commit: LogIndex(0),
-        pipeline: 1,
-        respond: true,
-        bytes: 0,
-        records: &[],
-    })
+    Message::Append(Append { prev_fingerprint: fingerprint(second), is_acknowledged: true, ..append(2, 1, &[]) })
 }
 
 /// Node 2 as a follower. The test plays its leader, node 1.
@@ -56,7 +41,7 @@ impl Follower {
     /// Starts the node with this log on its disk.
     fn new(log: &[Vec<u8>]) -> Self {
         let mut disk = Disk::after(EntryId::ZERO, VOTERS);
-        disk.push(record(Kind::Vote, 1, 0, &[], HardState { is_voter: true, ..HardState::BLANK }.flags()));
+        disk.push(vote_record(1, 0, &HardState { is_voter: true, ..HardState::BLANK }));
         log.iter().for_each(|record| disk.push(record.clone()));
         Self::on(disk)
     }
@@ -72,36 +57,21 @@ impl Follower {
         self.node.start(Config::new(node(2), CLUSTER, VOTERS), size, 512, buffer, self.now);
     }
 
-    fn receive(&mut self, from: u8, term: u32, message: &Message<'_>, records: &[u8]) {
-        self.receive_from(from, 0, term, message, records);
+    fn receive(&mut self, from: u8, term: u32, message: &Message<'_>) {
+        self.receive_from(from, 0, term, message);
     }
 
     /// Receives a frame from the instance of a node with this number.
-    fn receive_from(&mut self, from: u8, instance: u8, term: u32, message: &Message<'_>, records: &[u8]) {
-        let envelope =
-            Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(from), instance, crc: DEFAULT_CRC32C };
-        let mut frame = vec![0; 512];
-        let len = envelope.encode(node(2), Term(term), message, &mut frame).expect("it fits");
-        frame.truncate(len);
-        frame.extend(records);
-        self.node.receive(self.now, &frame);
+    fn receive_from(&mut self, from: u8, instance: u8, term: u32, message: &Message<'_>) {
+        self.node.receive(self.now, &encode(Envelope { instance, ..envelope(from) }, 2, term, message));
         self.node.flush(self.now, usize::MAX);
     }
 
     /// Receives entries of the leader of term 1 after entry `prev`.
     fn append(&mut self, prev: u64, prev_fingerprint: Fingerprint, commit: u64, records: &[Vec<u8>]) {
         let records = records.concat();
-        let append = Append {
-            prev: LogIndex(prev),
-            prev_fingerprint,
-            is_acknowledged: false,
-            commit: LogIndex(commit),
-            pipeline: 1,
-            respond: true,
-            bytes: records.len() as u16,
-            records: &[],
-        };
-        self.receive(1, 1, &Message::Append(append), &records);
+        let append = Append { prev_fingerprint, commit: LogIndex(commit), ..append(prev, 1, &records) };
+        self.receive(1, 1, &Message::Append(append));
     }
 
     /// Returns the messages that the node sends.
@@ -181,17 +151,8 @@ fn a_conflict_with_a_committed_entry_halts_the_node() {
         // The leader is of a later term, so no entry is known to match.
         let records = if overlaps { other.clone() } else { command(2, 3, "third") };
         let (prev, prev_fingerprint) = if overlaps { (1, fingerprint(&first)) } else { (2, fingerprint(&other)) };
-        let append = Append {
-            prev: LogIndex(prev),
-            prev_fingerprint,
-            is_acknowledged: false,
-            commit: LogIndex(0),
-            pipeline: 1,
-            respond: true,
-            bytes: records.len() as u16,
-            records: &[],
-        };
-        follower.receive(1, 2, &Message::Append(append), &records);
+        let append = Append { prev_fingerprint, ..append(prev, 1, &records) };
+        follower.receive(1, 2, &Message::Append(append));
         assert_eq!(follower.status().role, Role::Halted);
         assert_eq!(follower.sent(1), vec![]);
     }
@@ -205,7 +166,7 @@ fn a_node_that_lacks_an_acknowledged_entry_does_not_vote_until_it_has_recovered(
     let (first, second) = (command(1, 1, "first"), command(1, 2, "second"));
     let mut follower = Follower::new(std::slice::from_ref(&first));
     assert!(!follower.status().is_recovering);
-    follower.receive(1, 1, &heartbeat_after_acknowledged(&second), &[]);
+    follower.receive(1, 1, &heartbeat_after_acknowledged(&second));
     assert!(
         follower.status().is_recovering && !follower.node.disk.hard_state().is_voter,
         "a restart must not end the recovery"
@@ -225,14 +186,14 @@ fn a_recovering_node_confirms_no_leader() {
     let (first, second) = (command(1, 1, "first"), command(1, 2, "second"));
     let confirm = ConfirmLeadership { round: 7, capabilities: Capabilities::default(), promise: 0 };
     let confirms = |follower: &mut Follower| {
-        follower.receive(1, 1, &Message::ConfirmLeadership(confirm), &[]);
+        follower.receive(1, 1, &Message::ConfirmLeadership(confirm));
         follower.sent(1).iter().any(|(_, text, _)| text.contains("ConfirmLeadershipResponse"))
     };
     let mut follower = Follower::new(std::slice::from_ref(&first));
     assert!(confirms(&mut follower));
     // The same if a confirmation was scheduled before.
-    follower.receive(1, 1, &Message::ConfirmLeadership(confirm), &[]);
-    follower.receive(1, 1, &heartbeat_after_acknowledged(&second), &[]);
+    follower.receive(1, 1, &Message::ConfirmLeadership(confirm));
+    follower.receive(1, 1, &heartbeat_after_acknowledged(&second));
     let sent = follower.sent(1);
     assert!(sent.iter().all(|(_, text, _)| !text.contains("ConfirmLeadershipResponse")), "{sent:?}");
     assert!(follower.status().is_recovering && !confirms(&mut follower));
@@ -255,15 +216,15 @@ fn recovery_responses_of_other_instances_voters_and_clusters_do_not_count() {
     let unknown_members = Members::voters(NodeSet::first(5));
     for refused in [Recover { nonce: response.nonce ^ 2, ..response }, Recover { members: unknown_members, ..response }]
     {
-        follower.receive(1, 1, &Message::RecoverResponse(refused), &[]);
+        follower.receive(1, 1, &Message::RecoverResponse(refused));
         assert_eq!(unanswered(&follower), VOTERS.without(node(2)), "{refused:?}");
     }
     // An empty node of another cluster responds, too. When all have responded, the node asks again.
     let other_cluster = BOOTSTRAP_ID ^ 1;
     let blank = Recover { bootstrap_id: other_cluster, last: EntryId::ZERO, is_recovering: true, ..response };
-    follower.receive(0, 1, &Message::RecoverResponse(blank), &[]);
+    follower.receive(0, 1, &Message::RecoverResponse(blank));
     assert_eq!(unanswered(&follower), NodeSet::EMPTY.with(node(1)));
-    follower.receive(1, 1, &Message::RecoverResponse(response), &[]);
+    follower.receive(1, 1, &Message::RecoverResponse(response));
     assert_eq!(unanswered(&follower), VOTERS.without(node(2)));
     let response = Recover { nonce: follower.recovery_request(), ..response };
 
@@ -273,31 +234,29 @@ fn recovery_responses_of_other_instances_voters_and_clusters_do_not_count() {
         0,
         Fingerprint::default(),
         0,
-        &[record(Kind::Configuration, 1, 1, &Bootstrap { id: BOOTSTRAP_ID, voters: VOTERS }.encode(), 0)],
+        &[record(Kind::Configuration, 1, 1, &Bootstrap { id: BOOTSTRAP_ID, voters: VOTERS }.encode())],
     );
     assert_eq!(follower.status().last, LogIndex(1));
     assert_eq!(unanswered(&follower), VOTERS.without(node(2)));
-    follower.receive(1, 1, &Message::RecoverResponse(response), &[]);
-    follower.receive(0, 1, &Message::RecoverResponse(Recover { bootstrap_id: other_cluster, ..response }), &[]);
+    follower.receive(1, 1, &Message::RecoverResponse(response));
+    follower.receive(0, 1, &Message::RecoverResponse(Recover { bootstrap_id: other_cluster, ..response }));
     assert_eq!(unanswered(&follower), NodeSet::EMPTY.with(node(0)));
     assert_eq!(follower.node.refusals().expect("the node runs").voters, 2);
-    follower.receive(0, 1, &Message::RecoverResponse(response), &[]);
+    follower.receive(0, 1, &Message::RecoverResponse(response));
     assert!(!follower.status().is_recovering);
 }
 
 /// covers: N5
 #[test]
 fn the_later_of_two_nodes_with_one_id_is_told_to_stop() {
-    const CONFIRM: Message<'_> =
-        Message::ConfirmLeadership(ConfirmLeadership { round: 1, capabilities: Capabilities::ALL, promise: 0 });
     let mut follower = Follower::new(&[]);
-    let heartbeat = quoring_core::Duration::from_millis(100);
+    let heartbeat = ms(100);
     // Each restart is followed by some seconds with delayed frames of the previous instance.
     for start in 1..200 {
         for _ in 0..40 {
             follower.now = follower.now + heartbeat;
-            follower.receive_from(1, start, 1, &CONFIRM, &[]);
-            follower.receive_from(1, start - 1, 1, &CONFIRM, &[]);
+            follower.receive_from(1, start, 1, &CONFIRM);
+            follower.receive_from(1, start - 1, 1, &CONFIRM);
         }
         assert_eq!(follower.told_to_stop(), None, "start {start}");
     }
@@ -305,8 +264,8 @@ fn the_later_of_two_nodes_with_one_id_is_told_to_stop() {
     let mut instance = None;
     for _ in 0..100 {
         follower.now = follower.now + heartbeat;
-        follower.receive_from(1, 201, 1, &CONFIRM, &[]);
-        follower.receive_from(1, 202, 1, &CONFIRM, &[]);
+        follower.receive_from(1, 201, 1, &CONFIRM);
+        follower.receive_from(1, 202, 1, &CONFIRM);
         instance = instance.or(follower.told_to_stop());
     }
     assert_eq!(instance, Some(202));
@@ -318,8 +277,6 @@ fn the_later_of_two_nodes_with_one_id_is_told_to_stop() {
 /// covers: N5
 #[test]
 fn of_two_nodes_with_one_id_the_one_without_a_log_is_told_to_stop() {
-    const CONFIRM: Message<'_> =
-        Message::ConfirmLeadership(ConfirmLeadership { round: 1, capabilities: Capabilities::ALL, promise: 0 });
     let mut follower = Follower::on(Disk::default());
     follower.now = Instant(2_000_000);
     let response = Recover {
@@ -332,12 +289,12 @@ fn of_two_nodes_with_one_id_the_one_without_a_log_is_told_to_stop() {
     };
     // The node learns to which cluster it belongs.
     let last = EntryId { term: Term(1), index: LogIndex(1) };
-    follower.receive(0, 1, &Message::RecoverResponse(Recover { last, is_recovering: false, ..response }), &[]);
+    follower.receive(0, 1, &Message::RecoverResponse(Recover { last, is_recovering: false, ..response }));
     let mut instance = None;
     for _ in 0..100 {
-        follower.now = follower.now + quoring_core::Duration::from_millis(100);
-        follower.receive_from(1, 202, 1, &Message::RecoverResponse(response), &[]);
-        follower.receive_from(1, 201, 1, &CONFIRM, &[]);
+        follower.now = follower.now + ms(100);
+        follower.receive_from(1, 202, 1, &Message::RecoverResponse(response));
+        follower.receive_from(1, 201, 1, &CONFIRM);
         instance = instance.or(follower.told_to_stop());
     }
     assert_eq!(instance, Some(202));
@@ -346,8 +303,6 @@ fn of_two_nodes_with_one_id_the_one_without_a_log_is_told_to_stop() {
 /// covers: N5
 #[test]
 fn a_node_does_not_recover_while_another_one_with_its_id_is_active() {
-    const CONFIRM: Message<'_> =
-        Message::ConfirmLeadership(ConfirmLeadership { round: 1, capabilities: Capabilities::ALL, promise: 0 });
     let request = Message::Recover(Recover {
         nonce: 5,
         bootstrap_id: BOOTSTRAP_ID,
@@ -357,14 +312,14 @@ fn a_node_does_not_recover_while_another_one_with_its_id_is_active() {
         may_be_joint: false,
     });
     let mut follower = Follower::new(&[command(1, 1, "x")]);
-    let heartbeat = quoring_core::Duration::from_millis(100);
+    let heartbeat = ms(100);
     let mut answers_after = |beats: usize, is_heard: bool| {
         let responses = (0..beats).filter(|_| {
             follower.now = follower.now + heartbeat;
             if is_heard {
-                follower.receive_from(1, 1, 1, &CONFIRM, &[]);
+                follower.receive_from(1, 1, 1, &CONFIRM);
             }
-            follower.receive_from(1, 2, 1, &request, &[]);
+            follower.receive_from(1, 2, 1, &request);
             follower.sent(1).iter().any(|(_, text, _)| text.contains("nonce: 5,"))
         });
         responses.count()
@@ -381,7 +336,7 @@ fn a_node_halts_only_if_its_own_instance_is_told_to_stop() {
         .filter(|&start| {
             let mut follower = Follower::new(&[]);
             // The message counts in any term.
-            follower.receive(1, 0, &Message::DuplicateId(start), &[]);
+            follower.receive(1, 0, &Message::DuplicateId(start));
             follower.status().role == Role::Halted
         })
         .collect();
@@ -396,18 +351,11 @@ fn a_node_halts_only_if_its_own_instance_is_told_to_stop() {
 /// covers: N8
 #[test]
 fn status_shows_silent_peers_foreign_clusters_and_swapped_addresses() {
-    const CONFIRM: Message<'_> =
-        Message::ConfirmLeadership(ConfirmLeadership { round: 1, capabilities: Capabilities::ALL, promise: 0 });
     let mut follower = Follower::new(&[]);
-    follower.receive(1, 1, &CONFIRM, &[]);
+    follower.receive(1, 1, &CONFIRM);
     follower.now = Instant(700_001);
-    let own =
-        Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(0), instance: 1, crc: DEFAULT_CRC32C };
-    let frame = |envelope: Envelope, to: u8| {
-        let mut frame = vec![0; 64];
-        let len = envelope.encode(node(to), Term(1), &CONFIRM, &mut frame).expect("it fits");
-        frame[..len].to_vec()
-    };
+    let own = Envelope { instance: 1, ..envelope(0) };
+    let frame = |envelope, to| encode(envelope, to, 1, &CONFIRM);
     let mut damaged = frame(own, 2);
     damaged[9] ^= 1;
     let foreign = Envelope { cluster: quoring_core::ClusterId(CLUSTER.0 + 1), ..own };
@@ -433,7 +381,7 @@ fn a_leader_with_a_slow_store_stays_unless_a_follower_is_faster() {
         let mut cluster = Cluster::with_leader(Settings::new(VOTERS));
         cluster.held_disks = slow;
         cluster.propose(node(0), b"x").expect("the node leads");
-        cluster.run(quoring_core::Duration::from_millis(3000));
+        cluster.run(ms(3000));
         assert_eq!(cluster.nodes[&node(0)].is_leader(), slow == VOTERS);
     }
 }
@@ -448,7 +396,7 @@ fn a_leader_that_commits_nothing_for_eight_timeouts_steps_down() {
     cluster.propose(node(0), b"x").expect("the node leads");
     let began = cluster.now;
     while cluster.nodes[&node(0)].is_leader() {
-        cluster.run(quoring_core::Duration::from_millis(100));
+        cluster.run(ms(100));
         assert!(cluster.now.0 - began.0 < 10_000_000, "the leader does not step down");
     }
     assert!(cluster.now.0 - began.0 > 8_000_000);

@@ -6,6 +6,7 @@
 //!
 //! covers: N2
 
+use quoring_kit::short_or_full;
 use quoring_tests::rules::{Budget, Ids, Rule, Setup, Walk, assert_needed, walk};
 
 fn setup(nodes: usize) -> Setup {
@@ -33,26 +34,11 @@ fn some_random_schedule_needs_the_nonce() {
 fn random_schedules_with_delays_are_safe() {
     for nodes in 2..=5 {
         let mut sum = Walk::default();
-        for seed in 0..3_000 {
+        for seed in 0..short_or_full(3_000, 300_000) {
             let walk = walk(seed, &setup(nodes), false, None);
             sum += walk.unwrap_or_else(|violation| panic!("{nodes} nodes, seed {seed}: {violation}"));
         }
         println!("{nodes} nodes: {sum:?}");
         assert!(sum.committed > 1_000 && sum.recovered > 1_000, "{nodes} nodes: {sum:?}");
-    }
-}
-
-#[test]
-#[ignore = "takes a minute; for changes of the recovery rules"]
-fn many_random_schedules_are_safe() {
-    let begun = std::time::Instant::now();
-    for seed in 0.. {
-        if let Err(violation) = walk(seed, &setup(2 + seed as usize % 4), false, None) {
-            panic!("seed {seed}: {violation}");
-        }
-        if begun.elapsed().as_secs() >= 60 {
-            println!("{seed} schedules");
-            return;
-        }
     }
 }

@@ -1,12 +1,11 @@
 //! Replication in situations that scripts cannot express: many wraps, many terms, long times.
 
-use quoring_core::wire::{Append, AppendResponse, Envelope, Message};
-use quoring_core::{Duration, Fingerprint, Instant, LogIndex, NodeSet, Term};
-use quoring_ring::DEFAULT_CRC32C;
-use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
+use quoring_core::wire::{Append, AppendResponse, Message};
+use quoring_core::{Duration, Instant, LogIndex, NodeSet};
+use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::replicator::Built;
 use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::{ms, node, send, three_nodes};
+use quoring_tests::short::{append, ms, node, send, three_nodes};
 
 /// Advances the time until `until`. Returns when node 1 sent entries to node 3.
 fn appends_to_3(cluster: &mut Cluster, until: Instant) -> Vec<Instant> {
@@ -48,27 +47,6 @@ fn the_backoff_for_a_silent_follower_grows_and_ends_with_its_response() {
     assert_eq!(cluster.nodes[&node(3)].status().map(|status| status.last), Some(LogIndex(3)));
 }
 
-/// Returns a heartbeat from node 1, the leader of term 1, to node 2 in this pipeline.
-fn heartbeat(pipeline: u32) -> Vec<u8> {
-    let prev = LogIndex(1);
-    let append = Append {
-        prev,
-        prev_fingerprint: Fingerprint { term: Term(1), checksum: 0 },
-        is_acknowledged: false,
-        commit: prev,
-        pipeline,
-        respond: true,
-        bytes: 0,
-        records: &[],
-    };
-    let mut bytes = vec![0; 128];
-    let envelope =
-        Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(1), instance: 0, crc: DEFAULT_CRC32C };
-    let len = envelope.encode(node(2), Term(1), &Message::Append(append), &mut bytes).expect("it fits");
-    bytes.truncate(len);
-    bytes
-}
-
 /// Scenario 30. A follower compares pipeline numbers across the wrap.
 /// covers: L8, L15
 #[test]
@@ -79,7 +57,7 @@ fn pipeline_numbers_are_compared_across_the_wrap() {
         [(u32::MAX - 1, true), (u32::MAX, true), (0, true), (u32::MAX, false), (1, true), (0, false)]
     {
         cluster.sent.clear();
-        cluster.deliver_bytes(node(2), &heartbeat(pipeline));
+        send(cluster, (1, 2), 1, &Message::Append(Append { commit: LogIndex(1), ..append(1, pipeline, &[]) }));
         let responses =
             cluster.sent.iter().filter_map(|frame| frame.decode(CLUSTER)).filter_map(|frame| match frame.message {
                 Message::AppendResponse(response) => Some(response.pipeline),
@@ -112,26 +90,10 @@ fn an_append_far_below_the_commit_index_matches() {
         let records: Vec<u8> =
             (prev + 1..=(prev + 3).min(41)).filter_map(|index| disk.read(LogIndex(index))).flatten().copied().collect();
         let pipeline = cluster.pipelines[&(node(1), node(2))].1;
-        let (prev_fingerprint, bytes) =
-            (disk.fingerprint(LogIndex(prev)).expect("the entry is on the disk"), records.len() as u16);
-        let append = Append {
-            prev: LogIndex(prev),
-            prev_fingerprint,
-            is_acknowledged: false,
-            commit: before.committed,
-            pipeline,
-            respond: true,
-            bytes,
-            records: &records,
-        };
-        let mut frame = vec![0; 128];
-        let envelope =
-            Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(1), instance: 0, crc: DEFAULT_CRC32C };
-        let len = envelope.encode(node(2), before.term, &Message::Append(append), &mut frame).expect("it fits");
-        frame.truncate(len);
-        frame.extend(&records);
+        let prev_fingerprint = disk.fingerprint(LogIndex(prev)).expect("the entry is on the disk");
+        let append = Append { prev_fingerprint, commit: before.committed, ..append(prev, pipeline, &records) };
         cluster.sent.clear();
-        cluster.deliver_bytes(node(2), &frame);
+        send(cluster, (1, 2), before.term.0, &Message::Append(append));
         let kinds: Vec<_> = cluster
             .sent
             .iter()

@@ -12,12 +12,13 @@ use embassy_futures::{block_on, poll_once};
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
 use quoring::{
-    Clock, Config, Halt, Instant, LogIndex, Node, NodeId, NodeSet, Platform, Resources, Role, Tasks, Term, Transport,
+    Clock, Config, Halt, Instant, LogIndex, Node, NodeSet, Platform, Resources, Role, Tasks, Term, Transport,
 };
 use quoring_core::wire::{Append, AppendRefusal, AppendResponse, Envelope, Message, VoteResponse};
 use quoring_core::{Bootstrap, Fingerprint};
 use quoring_kit::{CLUSTER, Fault, Store, VirtualClock, log};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record, Records};
+use quoring_tests::short::{append, node as id};
 
 const BOOTSTRAP_ID: u32 = 7;
 const FRAME: usize = 256;
@@ -44,10 +45,6 @@ impl Platform for TestPlatform {
     type Store = Store;
     type Transport = MemoryTransport<'static, NoopRawMutex, FRAME, 64>;
     type Clock = ManualClock;
-}
-
-fn id(node: u8) -> NodeId {
-    NodeId::new(node).expect("0..=31")
 }
 
 fn record(kind: Kind, term: u32, index: u64) -> Vec<u8> {
@@ -171,16 +168,8 @@ impl TestNode {
 
     /// Makes node 2 the leader of term 3. Its no-op replaces all entries after `prev`.
     fn depose(&self, prev: u64) {
-        let append = Append {
-            prev: LogIndex(prev),
-            prev_fingerprint: Fingerprint { term: Term(1 + u32::from(prev > STORED)), checksum: 0 },
-            is_acknowledged: false,
-            commit: LogIndex(0),
-            pipeline: 7,
-            respond: true,
-            bytes: 16,
-            records: &[],
-        };
+        let prev_fingerprint = Fingerprint { term: Term(1 + u32::from(prev > STORED)), checksum: 0 };
+        let append = Append { prev_fingerprint, ..append(prev, 7, &[0; 16]) };
         self.receive(2, Term(3), &Message::Append(append), &record(Kind::NoOp, 3, prev + 1));
         assert_eq!((self.node.status().last, self.node.status().role), (LogIndex(prev + 1), Role::Follower));
     }
@@ -271,16 +260,8 @@ fn a_missing_checksum_is_not_searched_among_unwritten_entries() {
     let test = TestNode::new_after(false, |test| {
         let bytes = record(Kind::NoOp, 1, 15);
         let header = Record::parse(&bytes).expect("a record").header;
-        let append = Append {
-            prev: LogIndex(15),
-            prev_fingerprint: Fingerprint { term: Term(1), checksum: header.checksum },
-            is_acknowledged: false,
-            commit: LogIndex(0),
-            pipeline: 7,
-            respond: true,
-            bytes: 0,
-            records: &[],
-        };
+        let append =
+            Append { prev_fingerprint: Fingerprint { term: Term(1), checksum: header.checksum }, ..append(15, 7, &[]) };
         test.receive(2, Term(1), &Message::Append(append), &[]);
     });
     let (_, prev, _) = *test.appends_to(1).last().expect("an append");

@@ -1,16 +1,16 @@
 //! Snapshot transfers that are interrupted at any point, and recovery from any combination of
 //! snapshot and log.
 
-use quoring_core::wire::{Envelope, InstallSnapshot, Message};
+use quoring_core::wire::{InstallSnapshot, Message};
 use quoring_core::{
     Capacity, Config, ConfigError, EntryId, HardState, Instant, Late, LogIndex, Members, NodeSet, Progress, Raft,
     Recovered, Recovery, RecoveryError, Snapshot, Term,
 };
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Handles, Header, Kind, Record, record_size};
-use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER};
+use quoring_ring::{Checksum, DEFAULT_CRC32C, Handles, Kind, Record};
+use quoring_tests::cluster::CLUSTER;
 use quoring_tests::memory::{RingSize, ring};
 use quoring_tests::script::{ScriptPlayer, status_line};
-use quoring_tests::short::{ms, node};
+use quoring_tests::short::{ms, node, record, send};
 use quoring_tests::snapshots::AppState;
 
 /// The size of a chunk in these tests.
@@ -179,19 +179,6 @@ fn snapshot(term: u32, index: u64) -> Snapshot {
     state.describe(&state.encode(0, 0), Members::voters(VOTERS))
 }
 
-fn record(kind: Kind, term: u32, index: u64, payload: &[u8]) -> Vec<u8> {
-    let header = Header { checksum: 0, term, index_low: index as u32, len: payload.len() as u16, kind, flags: 0 };
-    let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(
-        &header,
-        if kind == Kind::Reset { 0 } else { (index >> 32) as u32 },
-        payload,
-    );
-    let mut bytes = Header { checksum, ..header }.encode().to_vec();
-    bytes.extend(payload);
-    bytes.resize(record_size(payload.len()), 0);
-    bytes
-}
-
 /// Recovers from a snapshot and a log that begins after `start` with entries of these terms.
 fn recover(snapshot: Option<Snapshot>, start: (u32, u64), terms: &[u32]) -> Result<Recovered, RecoveryError> {
     let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
@@ -320,11 +307,7 @@ fn a_snapshot_with_unknown_members_is_refused() {
     for (voters, taken) in [(NodeSet::first(3), false), (NodeSet::EMPTY, false), (cluster.settings.voters, true)] {
         let snapshot = Snapshot { members: Members::voters(voters), ..chunk.snapshot };
         let message = Message::InstallSnapshot(InstallSnapshot { snapshot, ..chunk });
-        let mut bytes = frame.bytes.clone();
-        let envelope =
-            Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(1), instance: 0, crc: DEFAULT_CRC32C };
-        envelope.encode(node(3), Term(1), &message, &mut bytes).expect("it fits");
-        cluster.deliver_bytes(node(3), &bytes);
+        send(cluster, (1, 3), 1, &message);
         let three = &cluster.nodes[&node(3)];
         assert_eq!(three.running.as_ref().map(|running| running.holds_chunk()), Some(taken), "{voters:?}");
         assert_eq!(three.refusals().map(|refusals| refusals.invalid > 0), Some(true));
@@ -345,12 +328,7 @@ fn a_snapshot_of_known_entries_commits_them() {
 
     // The pipeline is newer than any other.
     let chunk = InstallSnapshot { snapshot: saved.snapshot, offset: 0, pipeline: u32::MAX / 2, data: &saved.bytes };
-    let envelope =
-        Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(1), instance: 0, crc: DEFAULT_CRC32C };
-    let mut bytes = [0; 512];
-    let len = envelope.encode(node(3), Term(1), &Message::InstallSnapshot(chunk), &mut bytes).expect("it fits");
-    bytes[len..][..saved.bytes.len()].copy_from_slice(&saved.bytes);
-    player.cluster().deliver_bytes(node(3), &bytes[..len + saved.bytes.len()]);
+    send(player.cluster(), (1, 3), 1, &Message::InstallSnapshot(chunk));
     let three = &player.cluster().nodes[&node(3)];
     assert_eq!(three.running.as_ref().map(|running| running.holds_chunk()), Some(false));
     let after = status(&mut player, 3);

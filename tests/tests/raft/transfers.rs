@@ -1,20 +1,10 @@
 //! Leadership transfer (Raft thesis 3.10): to which node, when, and what happens if the successor
 //! does not take over.
 
-use quoring_core::{NodeId, NodeSet, Refused, Role, TransferError};
+use quoring_core::{NodeSet, Refused, Role, TransferError};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
-use quoring_tests::short::{ms, node, settle, three_nodes};
+use quoring_tests::short::{leader, ms, node, settle, three_nodes};
 
-fn leader(cluster: &Cluster) -> Option<NodeId> {
-    cluster
-        .nodes
-        .values()
-        .filter(|node| node.is_leader())
-        .max_by_key(|node| node.status().map(|s| s.term))
-        .map(|node| node.id)
-}
-
-/// Delivers all frames. No time passes.
 /// covers: E10
 #[test]
 fn an_up_to_date_successor_takes_over_at_once() {

@@ -2,7 +2,6 @@
 
 use quoring_core::NodeSet;
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
-use quoring_tests::disk::Disk;
 use quoring_tests::network::InFlight;
 use quoring_tests::random::Random;
 use quoring_tests::short::{ms, node, settle, three_nodes};
@@ -12,12 +11,6 @@ fn change_version(cluster: &mut Cluster, id: u8) {
     cluster.crash(node(id), 0, 0);
     let released = &mut cluster.settings.released;
     *released = if released.contains(node(id)) { released.without(node(id)) } else { released.with(node(id)) };
-    cluster.start(node(id));
-}
-
-/// Starts a node that is down with a blank board.
-fn replace(cluster: &mut Cluster, id: u8) {
-    cluster.node(node(id)).disk = Disk::default();
     cluster.start(node(id));
 }
 
@@ -63,12 +56,11 @@ fn boards_are_replaced_while_a_cluster_is_taken_back_and_updated() {
     for seed in 0..20 {
         let mut random = Random::new(seed);
         let mut cluster = Cluster::new(Settings { seed, ..three_nodes() });
-        (0..3).for_each(|id| replace(&mut cluster, id));
+        (0..3).for_each(|id| cluster.replace(node(id)));
         run_with_commands(&mut cluster, 20);
         for changed in [0, 1, 2, 0, 1, 2] {
             let (committed, replaced) = (cluster.oracle.committed(), random.below(3) as u8);
-            cluster.crash(node(replaced), 0, 0);
-            replace(&mut cluster, replaced);
+            cluster.replace(node(replaced));
             // The new board may have recovered or not when the other node gets its version.
             run_with_commands(&mut cluster, random.below(8));
             change_version(&mut cluster, changed);
@@ -93,8 +85,7 @@ fn lose_an_entry_on_two_nodes(released: NodeSet) {
     settle(&mut cluster);
     cluster.network.set_cut(node(0), node(2), false);
 
-    cluster.crash(node(1), 0, 0);
-    replace(&mut cluster, 1);
+    cluster.replace(node(1));
     let is_lost =
         |frame: &InFlight| frame.kind(CLUSTER) == "append" || [frame.from, frame.to].iter().all(|&id| id != node(2));
     cluster.run_with_losses(ms(900), is_lost);

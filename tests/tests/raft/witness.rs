@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use quoring_core::{Event, Members, MembersError, NodeId, NodeSet, Raft, Refused, Wait, Witness};
 use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
 use quoring_tests::disk::Disk;
-use quoring_tests::short::{ms, node};
+use quoring_tests::short::{leader, ms, node};
 
 /// The id of the witness. Nodes 0 and 1 have logs.
 const WITNESS: u8 = 2;
@@ -23,11 +23,6 @@ fn pair() -> Cluster {
 /// Returns whether the witness is not blank.
 fn has_voted(cluster: &Cluster) -> bool {
     cluster.witness.as_ref().and_then(Witness::vote).is_some()
-}
-
-fn leader(cluster: &Cluster) -> Option<NodeId> {
-    let leaders = cluster.nodes.values().filter(|node| node.is_leader());
-    leaders.max_by_key(|node| node.status().map(|status| status.term)).map(|node| node.id)
 }
 
 /// Returns the node with a log that does not lead.
@@ -288,8 +283,7 @@ fn an_earlier_response_of_the_witness_does_not_count() {
     cluster.node(replaced).disk = Disk::default();
     let mut earlier = Vec::new();
     for _ in 0..2 {
-        cluster.crash(replaced, 0, 0);
-        cluster.start(replaced);
+        cluster.restart(replaced);
         earlier = responses.take();
         cluster.run_with_losses(ms(3000), |frame| {
             let is_response = (frame.from, frame.to) == (node(WITNESS), replaced);
