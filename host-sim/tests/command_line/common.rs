@@ -34,6 +34,14 @@ pub(crate) fn folder(name: &str) -> PathBuf {
     folder
 }
 
+/// Waits until a closed log is unlocked. A process that another test is starting holds all open
+/// files of this one for a moment, and so their locks.
+pub(crate) fn wait_for_locks(folder: &Path) {
+    for file in ["lock", "log"].map(|name| fs::File::open(folder.join(name)).unwrap()) {
+        file.lock().and_then(|()| file.unlock()).unwrap();
+    }
+}
+
 /// Returns three addresses whose ports are free for both UDP and TCP.
 pub(crate) fn addresses() -> Vec<String> {
     let mut sockets = Vec::new();

@@ -338,6 +338,7 @@ fn a_folder_with_small_pages_is_read_and_continued_as_a_folder_or_as_its_file() 
         let (folder, size) = (path("node"), FileSize { page, log_pages: 6, snapshot_pages: 1 });
         let open = || FileLog::<128>::open(&folder, CLUSTER, node_id(2), size).unwrap();
         fill(&mut open(), 420);
+        common::wait_for_locks(&folder);
         let (log, report) = (folder.join("log"), inspect(&folder, &[]));
         assert_eq!((&report["state"]["last"], &report["state"]["snapshot"]), (&420.into(), &400.into()), "{page}");
         assert_eq!(inspect(&log, &[]), report);
@@ -347,6 +348,7 @@ fn a_folder_with_small_pages_is_read_and_continued_as_a_folder_or_as_its_file() 
         let (changed, _) = recover(&log, "new", &[]).unwrap();
         assert_eq!(quoring("recover", &folder, &["--voters", "2", "--force"]).0, 0);
         assert_eq!(start(&mut open()).last, LogIndex(421));
+        common::wait_for_locks(&folder);
         fs::write(&log, changed).unwrap();
         assert_eq!(start(&mut open()).last, LogIndex(421));
     }

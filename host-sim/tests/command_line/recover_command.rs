@@ -13,7 +13,7 @@ use quoring_core::{Event, LogIndex, Members, NodeId, NodeSet, Term};
 use quoring_kit::{Cluster, node_id, numbers};
 use quoring_ring::DEFAULT_CRC32C;
 
-use super::common::{CLUSTER, FIRST, entry, folder, quoring, save, start};
+use super::common::{CLUSTER, FIRST, entry, folder, quoring, save, start, wait_for_locks};
 
 const LAYOUT: Layout = Layout { log_pages: 4, snapshot_pages: 1 };
 const FLASH: Geometry = Geometry { word: 8, page: 4096, pages: 6, erased: Some(0xFF), ordered: true };
@@ -106,6 +106,7 @@ fn the_log_in_a_folder_is_changed_there_unless_a_node_uses_it() {
     let (code, text) = recover(&folder, &["--force"]);
     assert!(code == 2 && text.contains("is in use by another process"), "{text}");
     drop(running);
+    wait_for_locks(&folder);
     let (code, text) = recover(&folder, &[]);
     assert!(code == 0 && text.contains("Nothing was written") && text.contains("may be alive: 0, 1"), "{text}");
     assert!(fs::read(folder.join("log")).unwrap() == before);

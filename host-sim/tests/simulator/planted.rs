@@ -80,8 +80,8 @@ const OF_LOST_COPIES: [Core; 4] =
     [Core::AdoptUnconfirmed, Core::RecoverWithoutWitness, Core::RecoverWithoutVotedNode, Core::KeepLostWitness];
 
 /// Faults that are too rare for a few hundred seeds. Models and scenarios with denser schedules
-/// must find them: `output_lease.rs` and `lost_log.rs` in `tests/tests/raft` have one for each fault
-/// of leases and recovery.
+/// must find them: `output_lease.rs` and `lost_log.rs` in `tests/tests/raft` have one for each
+/// fault of leases and recovery.
 const TOO_RARE: [Core; 10] = [
     Core::ConfirmUncommitted,
     Core::AnnounceEarly,
