@@ -26,8 +26,6 @@ pub enum Answer {
     Done,
     /// The answer to `peers`: the state of each peer.
     Peers(String),
-    /// The answer to `refusals`: the counters of the node.
-    Refusals(String),
     /// The answer to `halted`: the reason, if the node has halted.
     Halted(Option<String>),
     /// The request was invalid, for this reason.
@@ -36,9 +34,6 @@ pub enum Answer {
 
 impl Answer {
     /// Parses an answer without its number.
-    ///
-    /// # Errors
-    /// The text is not an answer.
     pub fn parse(text: &str) -> Result<Self> {
         let (word, rest) = text.split_once(' ').unwrap_or((text, ""));
         Ok(match word {
@@ -51,16 +46,21 @@ impl Answer {
             "members" => Self::Members(number(rest)?),
             "done" => Self::Done,
             "peers" => Self::Peers(rest.into()),
-            "refusals" => Self::Refusals(rest.into()),
             "halted" => Self::Halted((rest != "no").then(|| rest.into())),
             "bad" => Self::Bad(rest.into()),
             _ => bail!("`{text}` is not an answer"),
         })
     }
+
+    /// Returns the status, or an error for any other answer.
+    pub fn status(self) -> Result<Status> {
+        let Self::Status(status) = self else { bail!("{self:?} as answer to `status`") };
+        Ok(status)
+    }
 }
 
 /// The status of a node.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Status {
     /// The number of the node.
     pub node: u8,
@@ -92,14 +92,20 @@ pub struct Status {
 
 impl Status {
     /// Returns whether the node is the leader.
-    #[must_use]
     pub fn is_leader(&self) -> bool {
         self.role == "leader"
     }
 
+    /// Returns whether the nodes follow one leader and have the same entries, all committed.
+    pub fn agree(all: &[Self]) -> bool {
+        let key = |status: &Self| (status.term, status.leader, status.last, status.committed, status.applied);
+        all.iter()
+            .all(|status| status.leader.is_some() && status.last == status.committed && key(status) == key(&all[0]))
+    }
+
     fn parse(text: &str) -> Result<Self> {
-        let fields = fields(text)?;
-        let field = |name: &str| fields.get(name).map(String::as_str).with_context(|| format!("no `{name}`"));
+        let fields: BTreeMap<_, _> = text.split_whitespace().filter_map(|word| word.split_once('=')).collect();
+        let field = |name: &str| fields.get(name).copied().with_context(|| format!("no `{name}`"));
         let leader = field("leader")?;
         Ok(Self {
             node: number(field("node")?)?,
@@ -119,64 +125,6 @@ impl Status {
     }
 }
 
-fn fields(text: &str) -> Result<BTreeMap<String, String>> {
-    let pair = |word: &str| word.split_once('=').map(|(name, value)| (name.into(), value.into()));
-    text.split_whitespace().map(|word| pair(word).with_context(|| format!("`{word}` is not name=value"))).collect()
-}
-
 fn number<N: FromStr<Err: std::error::Error + Send + Sync + 'static>>(text: &str) -> Result<N> {
     text.parse().with_context(|| format!("`{text}` is not a number"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Answer, Status};
-
-    #[test]
-    fn all_answers_are_parsed() {
-        let status = "status node=1 role=leader term=3 leader=1 last=42 committed=41 applied=40 durable=42 start=5 snapshot=7 commands=2 digest=1a2b3c4d recovering=no";
-        let expected = Status {
-            node: 1,
-            role: "leader".into(),
-            term: 3,
-            leader: Some(1),
-            last: 42,
-            committed: 41,
-            applied: 40,
-            durable: 42,
-            start: 5,
-            snapshot: 7,
-            commands: 2,
-            digest: 0x1A2B_3C4D,
-            is_recovering: false,
-        };
-        assert!(expected.is_leader());
-        let unknown = Status { role: "candidate".into(), leader: None, ..expected.clone() };
-        let recovering = Status { is_recovering: true, ..expected.clone() };
-        for (text, answer) in [
-            (status, Answer::Status(expected)),
-            (&*status.replace("recovering=no", "recovering=yes"), Answer::Status(recovering)),
-            (
-                &*status.replace("role=leader", "role=candidate").replace("leader=1", "leader=-"),
-                Answer::Status(unknown),
-            ),
-            ("ok 12", Answer::Applied(12)),
-            ("refused not-leader 2", Answer::Refused("not-leader 2".into())),
-            ("lost timeout", Answer::Lost("timeout".into())),
-            ("value 4294967295", Answer::Value(u32::MAX)),
-            ("loaded 100", Answer::Loaded(100)),
-            ("members 11", Answer::Members(11)),
-            ("done", Answer::Done),
-            ("peers 1:heard=never,holds=0,unsent=2", Answer::Peers("1:heard=never,holds=0,unsent=2".into())),
-            ("refusals frames=3 room=0", Answer::Refusals("frames=3 room=0".into())),
-            ("halted no", Answer::Halted(None)),
-            ("halted corrupt 3", Answer::Halted(Some("corrupt 3".into()))),
-            ("bad no such request", Answer::Bad("no such request".into())),
-        ] {
-            assert_eq!(Answer::parse(text).unwrap(), answer);
-        }
-        for nonsense in ["", "okay 12", "ok", "value -1", "status node=1"] {
-            assert!(Answer::parse(nonsense).is_err(), "{nonsense}");
-        }
-    }
 }

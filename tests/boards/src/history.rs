@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail, ensure};
 
-use crate::answer::Status;
+use crate::answer::{Answer, Status};
 
 /// The number of registers that the history checks. The request `load` writes the next one.
 pub const REGISTERS: u8 = 63;
@@ -17,11 +17,9 @@ pub const REGISTERS: u8 = 63;
 const ATTEMPTS: u32 = 1 << 24;
 
 /// The results of clients, and everything that the nodes of a cluster said.
-#[derive(Debug)]
+#[derive(Default, Debug)]
 pub struct History {
-    registers: Vec<Register>,
-    /// The number of acknowledged writes.
-    acknowledged: u64,
+    registers: BTreeMap<u8, Register>,
     /// The log indices of acknowledged writes.
     indices: BTreeSet<u64>,
     /// Digests by the index of the last applied entry.
@@ -45,10 +43,8 @@ struct Register {
 /// A write without a result yet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Put {
-    /// The register.
-    pub key: u8,
-    /// The new value.
-    pub value: u32,
+    key: u8,
+    value: u32,
     /// The last index that was acknowledged before the write began.
     acknowledged_before: u64,
 }
@@ -62,28 +58,27 @@ pub struct Get {
     oldest: u32,
 }
 
-impl History {
-    /// Creates an empty history.
-    #[must_use]
-    pub fn new() -> Self {
-        Self {
-            registers: vec![Register::default(); usize::from(REGISTERS)],
-            acknowledged: 0,
-            indices: BTreeSet::new(),
-            digests: BTreeMap::new(),
-            leaders: BTreeMap::new(),
-            terms: BTreeMap::new(),
-        }
+impl Put {
+    /// Returns the request for the board.
+    pub fn request(self) -> String {
+        format!("put {} {}", self.key, self.value)
     }
+}
 
+impl Get {
+    /// Returns the request for the board.
+    pub fn request(self) -> String {
+        format!("get {}", self.key)
+    }
+}
+
+impl History {
     /// Returns the number of acknowledged writes.
-    #[must_use]
-    pub const fn acknowledged(&self) -> u64 {
-        self.acknowledged
+    pub fn acknowledged(&self) -> u64 {
+        self.indices.len() as u64
     }
 
     /// Returns the highest index of an acknowledged write.
-    #[must_use]
     pub fn newest(&self) -> u64 {
         self.indices.last().copied().unwrap_or_default()
     }
@@ -97,44 +92,43 @@ impl History {
     /// its board has lost power.
     pub fn put(&mut self, key: u8) -> Put {
         let acknowledged_before = self.newest();
-        let register = &mut self.registers[usize::from(key)];
+        let register = self.registers.entry(key).or_default();
         register.attempts += 1;
         Put { key, value: u32::from(key) * ATTEMPTS + register.attempts, acknowledged_before }
     }
 
-    /// Notes that a write was applied at this index.
-    ///
-    /// # Errors
-    /// This contradicts earlier results.
-    pub fn applied(&mut self, put: Put, index: u64) -> Result<()> {
-        ensure!(
-            index > put.acknowledged_before,
-            "{put:?} was acknowledged at {index}, before an index that was acknowledged earlier"
-        );
-        ensure!(self.indices.insert(index), "{put:?} was acknowledged at {index}, which belongs to another write");
-        self.acknowledged += 1;
-        let register = &mut self.registers[usize::from(put.key)];
-        register.oldest = register.oldest.max(put.value % ATTEMPTS);
-        Ok(())
-    }
-
-    /// Notes that nothing of a write was stored.
-    pub fn refused(&mut self, put: Put) {
-        self.registers[usize::from(put.key)].refused.insert(put.value % ATTEMPTS);
+    /// Checks the answer to a write. Returns whether it is acknowledged.
+    pub fn written(&mut self, put: Put, answer: &Answer) -> Result<bool> {
+        let register = self.registers.entry(put.key).or_default();
+        match *answer {
+            Answer::Applied(index) => {
+                ensure!(
+                    index > put.acknowledged_before,
+                    "{put:?} was acknowledged at {index}, before an earlier write"
+                );
+                ensure!(self.indices.insert(index), "{put:?} was acknowledged at {index}, like another write");
+                register.oldest = register.oldest.max(put.value % ATTEMPTS);
+            }
+            Answer::Refused(_) => drop(register.refused.insert(put.value % ATTEMPTS)),
+            Answer::Lost(_) => {}
+            _ => bail!("{answer:?} as answer to {put:?}"),
+        }
+        Ok(matches!(answer, Answer::Applied(_)))
     }
 
     /// Begins a read.
-    #[must_use]
     pub fn get(&self, key: u8) -> Get {
-        Get { key, oldest: self.registers[usize::from(key)].oldest }
+        Get { key, oldest: self.registers.get(&key).map_or(0, |register| register.oldest) }
     }
 
-    /// Checks the result of a read.
-    ///
-    /// # Errors
-    /// The value is too old, or was never written to this register.
-    pub fn read(&mut self, get: Get, value: u32) -> Result<()> {
-        let register = &mut self.registers[usize::from(get.key)];
+    /// Checks the answer to a read. Returns whether it is a value.
+    pub fn read(&mut self, get: Get, answer: &Answer) -> Result<bool> {
+        let value = match *answer {
+            Answer::Value(value) => value,
+            Answer::Refused(_) | Answer::Lost(_) => return Ok(false),
+            _ => bail!("{answer:?} as answer to {get:?}"),
+        };
+        let register = self.registers.entry(get.key).or_default();
         let attempt = value % ATTEMPTS;
         ensure!(
             value == 0 || value / ATTEMPTS == u32::from(get.key),
@@ -147,13 +141,10 @@ impl History {
         );
         ensure!(!register.refused.contains(&attempt), "{get:?} returned attempt {attempt}, which was refused");
         register.oldest = register.oldest.max(attempt);
-        Ok(())
+        Ok(true)
     }
 
     /// Checks the status of a node.
-    ///
-    /// # Errors
-    /// The status contradicts itself, an earlier one, or that of another node.
     pub fn status(&mut self, status: &Status) -> Result<()> {
         let Status { node, term, last, committed, applied, start, snapshot, digest, .. } = *status;
         if !(applied <= committed && committed <= last && start <= snapshot && status.durable <= last) {
@@ -172,62 +163,51 @@ impl History {
     }
 }
 
-impl Default for History {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::History;
-    use crate::answer::{Answer, Status};
+    use crate::answer::Answer::{Applied, Refused, Value};
+    use crate::answer::Status;
 
     #[test]
     fn a_register_holds_the_last_acknowledged_value_or_a_later_one() {
-        let mut history = History::new();
+        let mut history = History::default();
         let never = history.get(5);
-        history.read(never, 0).unwrap();
+        history.read(never, &Value(0)).unwrap();
         let (first, second, third, fourth) = (history.put(5), history.put(5), history.put(5), history.put(5));
-        history.applied(second, 7).unwrap();
-        history.refused(third);
+        history.written(second, &Applied(7)).unwrap();
+        history.written(third, &Refused("full".into())).unwrap();
         assert_eq!((history.acknowledged(), history.newest()), (1, 7));
         let get = history.get(5);
         for wrong in [0, first.value, third.value, fourth.value + 1, history.put(6).value] {
-            assert!(history.read(get, wrong).is_err(), "{wrong:#x}");
+            assert!(history.read(get, &Value(wrong)).is_err(), "{wrong:#x}");
         }
-        history.read(get, second.value).unwrap();
-        history.read(get, fourth.value).unwrap();
+        history.read(get, &Value(second.value)).unwrap();
+        history.read(get, &Value(fourth.value)).unwrap();
         // After a read, no later read may return an older value.
         let later = history.get(5);
-        assert!(history.read(later, second.value).is_err());
-        history.read(get, second.value).unwrap();
+        assert!(history.read(later, &Value(second.value)).is_err());
+        history.read(get, &Value(second.value)).unwrap();
     }
 
     #[test]
     fn acknowledged_indices_are_unique_and_rise() {
-        let mut history = History::new();
+        let mut history = History::default();
         let (one, other) = (history.put(1), history.put(2));
-        history.applied(one, 7).unwrap();
+        history.written(one, &Applied(7)).unwrap();
         let later = history.put(3);
-        assert!(history.applied(other, 7).is_err());
-        history.applied(other, 6).unwrap();
-        assert!(history.applied(later, 5).is_err());
+        assert!(history.written(other, &Applied(7)).is_err());
+        history.written(other, &Applied(6)).unwrap();
+        assert!(history.written(later, &Applied(5)).is_err());
     }
 
     fn status(node: u8, role: &str, term: u64, applied: u64, digest: u32) -> Status {
-        let text = format!(
-            "status node={node} role={role} term={term} leader=- last=20 committed=15 applied={applied} durable=20 start=2 snapshot=3 digest={digest:x} recovering=no"
-        );
-        match Answer::parse(&text).unwrap() {
-            Answer::Status(status) => status,
-            other => panic!("{other:?}"),
-        }
+        Status { node, role: role.into(), term, last: 20, committed: 15, applied, digest, ..Status::default() }
     }
 
     #[test]
     fn contradictory_statuses_are_detected() {
-        let mut history = History::new();
+        let mut history = History::default();
         history.status(&status(1, "leader", 3, 10, 77)).unwrap();
         history.status(&status(2, "follower", 3, 10, 77)).unwrap();
         history.status(&status(2, "leader", 4, 11, 78)).unwrap();

@@ -9,7 +9,7 @@
 //!
 //! The boards run the images of `tests/firmware`. `.ci/setup` installs everything that is needed
 //! besides Rust. Without it, the tests of boards are skipped, or fail if the environment variable
-//! `CI` is set: see [`setup::ready`].
+//! `CI` is set: see [`setup::has`].
 
 pub mod answer;
 pub mod board;
@@ -29,5 +29,4 @@ pub mod qemu;
 pub mod serial;
 pub mod setup;
 pub mod switch;
-
-mod wait;
+pub mod wait;

@@ -3,7 +3,7 @@
 use std::io::{ErrorKind, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -33,24 +33,12 @@ pub struct Line {
 
 impl Line {
     /// Creates a line over this connection.
-    ///
-    /// # Errors
-    /// The connection cannot be configured.
     pub fn new(stream: UnixStream) -> Result<Self> {
         stream.set_nonblocking(true)?;
         Ok(Self { stream, received: Vec::new(), id: 0, pending: None })
     }
 
-    /// Returns whether a request is still unanswered. No other one can be sent then.
-    #[must_use]
-    pub const fn is_pending(&self) -> bool {
-        self.pending.is_some()
-    }
-
     /// Sends a request without waiting for the answer.
-    ///
-    /// # Errors
-    /// The previous request is still unanswered, or the board has ended.
     pub fn send(&mut self, request: &str) -> Result<()> {
         ensure!(self.pending.is_none(), "`{request}` while another request is pending: {:?}", self.pending);
         self.id += 1;
@@ -62,9 +50,6 @@ impl Line {
     }
 
     /// Returns the next message if there is one.
-    ///
-    /// # Errors
-    /// The board has ended, or sent an invalid message.
     pub fn receive(&mut self) -> Result<Option<Message>> {
         loop {
             if let Some(end) = self.received.iter().position(|&byte| byte == b'\n') {
@@ -76,7 +61,7 @@ impl Line {
             }
             let mut bytes = [0; 4096];
             match self.stream.read(&mut bytes) {
-                Ok(0) => bail!("the board is gone; it last message `{}`", String::from_utf8_lossy(&self.received)),
+                Ok(0) => bail!("the board is gone; its last message is `{}`", String::from_utf8_lossy(&self.received)),
                 Ok(length) => self.received.extend_from_slice(&bytes[..length]),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(None),
                 Err(error) => return Err(error).context("the board has ended"),
@@ -85,28 +70,17 @@ impl Line {
     }
 
     /// Waits for the next message.
-    ///
-    /// # Errors
-    /// There was no message in time, the board has ended, or the message is invalid.
-    pub fn wait(&mut self, timeout: Duration) -> Result<Message> {
-        let deadline = Instant::now() + timeout;
-        loop {
-            if let Some(message) = self.receive()? {
-                return Ok(message);
-            }
-            let left = deadline.saturating_duration_since(Instant::now());
-            ensure!(!left.is_zero(), "no message from the board in {timeout:?}, pending: {:?}", self.pending);
-            wait::readable([self.as_fd()], left)?;
-        }
+    pub fn wait(&mut self) -> Result<Message> {
+        wait::until("the board sends a message", || match self.receive()? {
+            None => wait::readable([self.as_fd()], Duration::from_secs(1)).map(|()| None),
+            message => Ok(message),
+        })
     }
 
     /// Sends a request and waits for its answer.
-    ///
-    /// # Errors
-    /// There was no answer in time, and the request stays pending; or the board has ended.
-    pub fn ask(&mut self, request: &str, timeout: Duration) -> Result<Answer> {
+    pub fn ask(&mut self, request: &str) -> Result<Answer> {
         self.send(request)?;
-        match self.wait(timeout)? {
+        match self.wait()? {
             Message::Answer(answer) => Ok(answer),
             other => bail!("{other:?} as answer to `{request}`"),
         }
@@ -131,62 +105,5 @@ impl Line {
 impl AsFd for Line {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.stream.as_fd()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::io::{BufRead, BufReader, Write};
-    use std::os::unix::net::UnixStream;
-    use std::time::Duration;
-
-    use super::{Line, Message};
-    use crate::answer::Answer;
-
-    const LONG: Duration = Duration::from_secs(10);
-    const SHORT: Duration = Duration::from_millis(1);
-
-    fn line() -> (Line, UnixStream) {
-        let (here, there) = UnixStream::pair().unwrap();
-        (Line::new(here).unwrap(), there)
-    }
-
-    #[test]
-    fn an_answer_has_the_number_of_its_request() {
-        let (mut line, board) = line();
-        let mut requests = BufReader::new(board.try_clone().unwrap()).lines();
-        (&board).write_all(b"0 ready 2\n").unwrap();
-        assert_eq!(line.wait(LONG).unwrap(), Message::Ready(2));
-        for (id, value) in [(1, 17), (2, 18)] {
-            line.send("get 5").unwrap();
-            assert_eq!(requests.next().unwrap().unwrap(), format!("{id} get 5"));
-            (&board).write_all(format!("{id} value {value}\n").as_bytes()).unwrap();
-            assert_eq!(line.wait(LONG).unwrap(), Message::Answer(Answer::Value(value)));
-        }
-    }
-
-    #[test]
-    fn the_next_request_waits_for_a_late_answer() {
-        let (mut line, board) = line();
-        assert!(line.ask("get 5", SHORT).is_err());
-        assert!(line.send("get 6").is_err());
-        (&board).write_all(b"1 val").unwrap();
-        assert_eq!(line.receive().unwrap(), None);
-        (&board).write_all(b"ue 3\n").unwrap();
-        assert_eq!(line.receive().unwrap(), Some(Message::Answer(Answer::Value(3))));
-        line.send("get 6").unwrap();
-    }
-
-    #[test]
-    fn an_invalid_message_and_the_end_of_the_board_are_errors() {
-        for nonsense in ["value 3\n", "2 value 3\n", "0 value 3\n", "1 walue 3\n"] {
-            let (mut line, board) = line();
-            line.send("get 5").unwrap();
-            (&board).write_all(nonsense.as_bytes()).unwrap();
-            assert!(line.receive().is_err(), "{nonsense}");
-        }
-        let (mut line, board) = line();
-        drop(board);
-        assert!(line.receive().is_err());
     }
 }

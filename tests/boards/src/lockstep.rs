@@ -5,8 +5,7 @@
 //! effect on what the boards do.
 
 use std::collections::VecDeque;
-use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -16,10 +15,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
-use crate::board::START_TIMEOUT;
 use crate::c;
-use crate::qemu::{Qemu, connected, listen};
+use crate::flash::Flash;
+use crate::qemu::{Qemu, Socket};
 use crate::setup::QEMU_ARM;
+use crate::wait::TIMEOUT;
 
 /// The number of boards.
 pub const BOARDS: usize = 3;
@@ -43,7 +43,8 @@ pub struct Rack {
     /// `None` for a board without power.
     boards: [Option<SteppedBoard>; BOARDS],
     image: PathBuf,
-    folder: TempDir,
+    /// The flash of each board.
+    pub flashes: [Flash; BOARDS],
     random: fastrand::Rng,
     now: Duration,
     /// The board whose two cables are unplugged.
@@ -53,6 +54,7 @@ pub struct Rack {
 #[derive(Debug)]
 struct SteppedBoard {
     _qemu: Qemu,
+    _folder: TempDir,
     uarts: Vec<Uart>,
     /// One more UART, on which the steps begin and end.
     test: UnixStream,
@@ -73,37 +75,19 @@ struct Uart {
 
 impl Rack {
     /// Starts all boards with blank flash. `seed` determines their random numbers.
-    ///
-    /// # Errors
-    /// A board does not start.
     pub fn start(image: PathBuf, seed: u64) -> Result<Self> {
-        let (folder, random) = (tempfile::tempdir()?, fastrand::Rng::with_seed(seed));
+        let (flashes, random) =
+            ([Flash::zeroed()?, Flash::zeroed()?, Flash::zeroed()?], fastrand::Rng::with_seed(seed));
         let mut rack =
-            Self { boards: [const { None }; BOARDS], image, folder, random, now: Duration::ZERO, unplugged: None };
-        for id in 0..BOARDS {
-            rack.blank_flash(id)?;
-            rack.power_on(id)?;
-        }
+            Self { boards: [const { None }; BOARDS], image, flashes, random, now: Duration::ZERO, unplugged: None };
+        (0..BOARDS).try_for_each(|id| rack.power_on(id))?;
         Ok(rack)
     }
 
-    /// Replaces the flash of a board that has no power by a blank one.
-    ///
-    /// # Errors
-    /// Its file cannot be written.
-    pub fn blank_flash(&self, id: usize) -> Result<()> {
-        let folder = self.folder.path().join(id.to_string());
-        fs::create_dir_all(&folder)?;
-        Ok(File::create(folder.join("flash"))?.set_len(16 << 20)?)
-    }
-
     /// Starts a board.
-    ///
-    /// # Errors
-    /// It does not start.
     pub fn power_on(&mut self, id: usize) -> Result<()> {
         let identity = [id as u64, self.random.u64(..), 0xC41B + id as u64];
-        self.boards[id] = Some(SteppedBoard::start(&self.image, &self.folder.path().join(id.to_string()), &identity)?);
+        self.boards[id] = Some(SteppedBoard::start(&self.image, &self.flashes[id], &identity)?);
         Ok(())
     }
 
@@ -118,22 +102,16 @@ impl Rack {
     }
 
     /// Returns the board that drove the relays in the last step, and those that were on.
-    #[must_use]
     pub fn output(&self) -> Option<(usize, u8)> {
         self.outputs().next()
     }
 
     /// Returns what a board has logged since its start; nothing if it has no power.
-    #[must_use]
     pub fn console(&self, id: usize) -> &str {
         self.boards[id].as_ref().map_or("", |board| &board.console)
     }
 
     /// Runs until `condition` holds, and returns how much of the boards' time that took.
-    ///
-    /// # Errors
-    /// It takes longer than `limit`, two boards drive the relays in the same step, or a board
-    /// misuses its flash.
     pub fn run_until(&mut self, what: &str, limit: Duration, condition: impl Fn(&Self) -> bool) -> Result<Duration> {
         let start = self.now;
         while !condition(self) {
@@ -178,26 +156,23 @@ impl Rack {
 
 impl SteppedBoard {
     /// Starts QEMU, and waits for the end of the first step.
-    fn start(image: &Path, folder: &Path, identity: &[u64]) -> Result<Self> {
-        let flash = format!("memory-backend-file,id=nvm,size=16M,share=on,mem-path={}/flash", folder.display());
-        // An instruction takes 64 ns, which is 1.6 cycles of the board.
-        let fixed = ["-M", "mps2-an385,memory-backend=nvm", "-object", &flash, "-icount", "shift=6,sleep=off"];
-        let mut arguments = [&fixed.map(OsString::from)[..], &["-kernel".into(), image.into()]].concat();
-        arguments.extend(c::load(identity));
-        let mut uarts = Vec::new();
+    fn start(image: &Path, flash: &Flash, identity: &[u64]) -> Result<Self> {
+        let (folder, socket, mut uarts) = (tempfile::tempdir()?, Socket::new()?, Vec::new());
+        let mut options = [&flash.machine()[..], &c::load(identity)].concat();
         for name in (0..UARTS).map(|uart| format!("uart{uart}")) {
-            let path = folder.join(&name);
+            let path = folder.path().join(&name);
             uarts.push(Uart::create(&path)?);
-            let device = format!("pipe,id={name},path={}", path.display());
-            arguments.extend(["-chardev", &device, "-serial", &format!("chardev:{name}")].map(OsString::from));
+            options.extend([
+                format!("-chardev pipe,id={name},path={}", path.display()),
+                format!("-serial chardev:{name}"),
+            ]);
         }
-        let socket = folder.join("test");
-        let listener = listen(&socket)?;
-        arguments.extend(["-chardev".into(), connected("test", &socket), "-serial".into(), "chardev:test".into()]);
-        let mut qemu = Qemu::start(QEMU_ARM, folder, arguments)?;
-        let test = qemu.accept(&listener)?;
-        test.set_read_timeout(Some(START_TIMEOUT))?;
-        let mut board = Self { _qemu: qemu, uarts, test, leds: 0, clock: 0, console: String::new() };
+        options.extend([socket.chardev("test"), "-serial chardev:test".into()]);
+        // An instruction takes 64 ns, which is 1.6 cycles of the board.
+        let mut qemu = Qemu::start(QEMU_ARM, image, &["-icount shift=6,sleep=off"], &options)?;
+        let test = qemu.accept(&socket)?;
+        test.set_read_timeout(Some(TIMEOUT))?;
+        let mut board = Self { _qemu: qemu, _folder: folder, uarts, test, leds: 0, clock: 0, console: String::new() };
         board.end_step()?;
         Ok(board)
     }
@@ -224,7 +199,7 @@ impl Uart {
     /// Creates the two files that QEMU opens for `path`.
     fn create(path: &Path) -> Result<Self> {
         let (input, output) = (path.with_extension("in"), path.with_extension("out"));
-        ensure!(input.exists() || Command::new("mkfifo").arg(&input).status()?.success(), "cannot create a pipe");
+        ensure!(Command::new("mkfifo").arg(&input).status()?.success(), "cannot create a pipe");
         File::create(&output)?;
         // Only for writing, it would not open before QEMU has started.
         let input = File::options().read(true).write(true).open(input)?;

@@ -1,10 +1,9 @@
-//! The outputs of boards with the image [`Firmware::MPS2_OUTPUT`](crate::firmware::Firmware).
+//! The outputs of boards with the image [`Firmware::MPS2_EXTRAS`](crate::firmware::Firmware).
 //!
 //! QEMU logs when the firmware writes to the timer that drives the output, with the time of the
 //! host. So the outputs of several boards can be compared to a microsecond, however late this
 //! program runs.
 
-use std::ffi::OsString;
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -31,16 +30,14 @@ pub struct Pulse {
 }
 
 /// Returns the time since 1970.
-#[must_use]
 pub fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// Returns the arguments that let QEMU log the output to this file.
-pub(crate) fn arguments(log: &Path) -> [OsString; 8] {
-    let trace = |event: &str| [OsString::from("-trace"), format!("cmsdk_apb_dualtimer_{event}").into()];
-    let ([trace_1, write], [trace_2, reset]) = (trace("write"), trace("reset"));
-    [trace_1, write, trace_2, reset, "-msg".into(), "timestamp=on".into(), "-D".into(), log.into()]
+/// Returns the options that let QEMU log the output to this file.
+pub(crate) fn options(log: &Path) -> [String; 4] {
+    let trace = |event| format!("-trace cmsdk_apb_dualtimer_{event}");
+    [trace("write"), trace("reset"), "-msg timestamp=on".into(), format!("-D {}", log.display())]
 }
 
 /// Returns all pulses in the log of a board. The last one may lie partly in the future. If the
@@ -84,7 +81,6 @@ fn parse(line: &str) -> Result<(Duration, Option<(u64, u64)>)> {
 }
 
 /// Returns two pulses of different boards that overlap.
-#[must_use]
 pub fn overlap(pulses: &[Pulse]) -> Option<(Pulse, Pulse)> {
     let others = |pulse: &Pulse| pulses.iter().find(|other| other.node != pulse.node && overlaps(pulse, other));
     pulses.iter().find_map(|pulse| Some((*pulse, *others(pulse)?)))

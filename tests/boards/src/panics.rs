@@ -1,109 +1,127 @@
-//! Finds the code of a linked image that can panic, and the folder of the project that it belongs
-//! to.
+//! Finds the code of a linked image for a Cortex-M that can panic, and the part that it belongs to.
 //!
 //! The search looks at all branches to the panic handler. A branch belongs to the innermost
 //! function of this project that it was inlined into, so a panic in `core` counts for its caller.
 //! If there is no such function, the callers of the function with the branch are searched in the
 //! same way.
 //!
-//! The image must be built with [`UNMERGED`]. Otherwise the compiler merges equal branches, their
-//! origin is lost, and the search fails. Merging is the last step of the compiler, so the shipped
-//! image can panic for the same reasons.
+//! The image must be [unmerged](crate::firmware::Firmware::unmerged). Otherwise the compiler merges
+//! equal branches, their origin is lost, and the search fails. Merging is the last step of the
+//! compiler, so the shipped image can panic for the same reasons.
 //!
 //! The search has two limits. A function that is only called through a table, such as a waker's or
 //! that of a `dyn` trait, counts where it is defined. And of several functions with equal code, the
-//! linker keeps one, which counts for its own folder only.
+//! linker keeps one, which counts for its own part only.
 
-mod code;
-mod origin;
 mod thumb;
 
-use std::collections::HashSet;
-use std::fmt;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
+use object::{Object, ObjectSection, ObjectSymbol, SectionKind, SymbolKind};
 
-pub use self::code::Code;
-pub use self::origin::InlinedFrame;
-use self::origin::Origins;
+use self::thumb::Operand;
+use crate::image::{Frame, Image, Part, name_of};
 
-/// Arguments for `rustc` that keep equal branches apart, and inline enough to remove branches that
-/// are never taken.
-pub const UNMERGED: [&str; 4] = ["-C", "opt-level=s", "-C", "llvm-args=-enable-tail-merge=0"];
-
-/// A branch that leads to the panic handler.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// A branch in code of this project that leads to the panic handler.
+#[derive(Debug)]
 pub struct Call {
-    /// The address of the branch.
-    pub address: u32,
-    /// The function that it calls. If several functions have equal code, this may be the name of
-    /// another one.
+    /// The part that the branch belongs to.
+    pub part: Part,
+    /// The function that it calls, or another one with equal code.
     pub target: String,
     /// The functions that the branch was inlined into, innermost first. The last one contains it.
-    pub frames: Vec<InlinedFrame>,
-    /// The folder of this project that the branch belongs to, such as `core`.
-    pub folder: String,
+    pub frames: Vec<Frame>,
 }
 
-impl fmt::Display for Call {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {:#x} calls {}", self.folder, self.address, self.target)?;
-        self.frames.iter().try_for_each(|frame| write!(f, "\n    {frame}"))
+/// A function. Several functions with equal code are one.
+struct Function {
+    end: u64,
+    name: String,
+    /// Whether the function only panics or handles panics.
+    panics: bool,
+}
+
+impl Image {
+    /// Returns the symbols of an allocator, and of code that uses one.
+    pub fn allocator(&self) -> Vec<String> {
+        let marks = ["__rust_alloc", "__rust_dealloc", "__rust_realloc", "__rg_", "__rdl_", "GlobalAlloc"];
+        let allocates = |name: &String| {
+            name.trim_start_matches('<').starts_with("alloc::")
+                || marks.iter().any(|mark| name.contains(mark))
+                || ["malloc", "calloc", "realloc", "free", "_sbrk"].contains(&&**name)
+        };
+        self.file.symbols().map(|symbol| name_of(&symbol)).filter(allocates).collect()
     }
-}
 
-impl Code {
-    /// Returns the calls in code of this project that lead to the panic handler.
-    ///
-    /// # Errors
-    /// The image has no panic handler, its debug information cannot be read, or branches were
-    /// merged.
+    /// Returns the calls that lead to the panic handler.
     pub fn panicking_calls(&self) -> Result<Vec<Call>> {
-        let origins = Origins::of(self)?;
-        let references = self.references();
-        let mut leading: Vec<_> = self.functions().filter(|function| function.panics).collect();
+        let (functions, references) = (self.functions(), self.references()?);
+        let mut leading: Vec<_> = functions.iter().filter(|(_, it)| it.panics).map(|(start, _)| *start).collect();
         ensure!(!leading.is_empty(), "the image has no panic handler");
-        let mut seen: HashSet<u32> = leading.iter().map(|function| function.start).collect();
-        let mut calls = Vec::new();
+        let (mut seen, mut calls) = (BTreeSet::new(), Vec::new());
         while let Some(target) = leading.pop() {
-            for reference in references.iter().filter(|reference| reference.target == target.start) {
-                let Some(within) = self.function_at(reference.address).filter(|within| !within.panics) else {
-                    continue;
-                };
-                let frames = origins.frames(reference.address)?;
-                let folder = frames.iter().find_map(|frame| frame.folder.clone());
+            for &(address, _) in references.iter().filter(|(_, to)| *to == target) {
+                let within = functions.range(..=address).next_back();
+                let Some((&start, _)) = within.filter(|(_, it)| address < it.end && !it.panics) else { continue };
+                let frames = self.frames(address);
+                let is_ours = |frame: &&Frame| frame.part.is_project() && frame.location.is_some();
                 // Only the frames inside the innermost function of the project must be known. The
                 // compiler's own functions, such as division, come without some lines, but contain
                 // no code of the project.
-                let merged = frames
-                    .iter()
-                    .take_while(|frame| frame.folder.is_none())
-                    .any(|frame| frame.location.is_none() && !frame.function.starts_with("compiler_builtins::"));
-                let (address, target) = (reference.address, target.name.clone());
-                let call = Call { address, target, frames, folder: folder.unwrap_or_default() };
-                ensure!(!merged, "the origin of this call is unknown; build the image with {UNMERGED:?}\n{call}");
-                if !call.folder.is_empty() {
-                    calls.push(call);
-                } else if seen.insert(within.start) {
-                    leading.push(within);
+                let is_merged =
+                    |frame: &Frame| frame.location.is_none() && !frame.function.starts_with("compiler_builtins::");
+                let merged = frames.iter().take_while(|frame| !is_ours(frame)).any(is_merged);
+                ensure!(!merged, "the origin of the call at {address:#x} is unknown: {frames:#?}");
+                match frames.iter().find(is_ours).map(|frame| frame.part) {
+                    Some(part) => calls.push(Call { part, target: functions[&target].name.clone(), frames }),
+                    None if seen.insert(start) => leading.push(start),
+                    None => {}
                 }
             }
         }
-        calls.sort_by_key(|call| call.address);
         Ok(calls)
     }
 
-    /// Returns how many functions of this folder were not inlined.
-    ///
-    /// # Errors
-    /// The debug information cannot be read.
-    pub fn functions_of(&self, folder: &str) -> Result<usize> {
-        let origins = Origins::of(self)?;
-        let mut count = 0;
-        for function in self.functions() {
-            let frames = origins.frames(function.start)?;
-            count += usize::from(frames.last().is_some_and(|frame| frame.folder.as_deref() == Some(folder)));
+    /// Returns how many functions of this part were not inlined.
+    pub fn functions_of(&self, part: Part) -> usize {
+        let is_of_part = |start: &u64| self.frames(*start).last().is_some_and(|frame| frame.part == part);
+        self.functions().into_keys().filter(is_of_part).count()
+    }
+
+    /// Returns the functions by their addresses.
+    fn functions(&self) -> BTreeMap<u64, Function> {
+        let mut functions = BTreeMap::new();
+        for symbol in self.file.symbols().filter(|symbol| symbol.kind() == SymbolKind::Text && symbol.size() > 0) {
+            let (start, name) = (symbol.address() & !1, name_of(&symbol));
+            let panics = name.contains("rust_begin_unwind") || name.starts_with("core::panicking::");
+            functions.entry(start).or_insert(Function { end: start + symbol.size(), name, panics }).panics |= panics;
         }
-        Ok(count)
+        functions
+    }
+
+    /// Returns the address of each instruction that may refer to a function, with that address.
+    fn references(&self) -> Result<Vec<(u64, u64)>> {
+        // The lowest bit of a function pointer is 1 for Thumb code.
+        let pointer = |value: u32| (value & 1 == 1).then_some(value & !1);
+        let target = |operand| match operand {
+            Operand::Branch(target) => Some(target),
+            Operand::Value(value) => pointer(value),
+            Operand::Word(at) => pointer(u32::from_le_bytes(self.read(at.into())?)),
+        };
+        let mut references = Vec::new();
+        for section in self.loaded().filter(|section| section.kind() == SectionKind::Text) {
+            // The symbols `$t` and `$d` mark where code and data begin.
+            let symbols = self.file.symbols().filter(|symbol| symbol.section_index() == Some(section.index()));
+            let marks = symbols.filter_map(|symbol| Some((symbol.address(), symbol.name().ok()?.strip_prefix('$')?)));
+            let mut marks: Vec<_> = marks.chain([(section.address() + section.size(), "d")]).collect();
+            marks.sort_unstable();
+            for run in marks.windows(2).filter(|run| run[0].1.starts_with('t')) {
+                let code = section.data_range(run[0].0, run[1].0 - run[0].0)?.unwrap_or_default();
+                let operands = thumb::decode(run[0].0 as u32, code).into_iter();
+                references.extend(operands.filter_map(|(at, operand)| Some((at.into(), target(operand)?.into()))));
+            }
+        }
+        Ok(references)
     }
 }

@@ -1,104 +1,71 @@
-//! The QEMU plugin in `tests/boards/plugin`, which counts instructions and simulates power cuts:
-//! its options and its reports.
+//! The QEMU plugin in `tests/boards/plugin`, which counts instructions and simulates power cuts.
+//! Its documentation describes its options and its report.
 
-use std::ffi::OsString;
-use std::fmt::Write as _;
-use std::ops::Range;
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::sync::Mutex;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::LazyLock;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context, Result, bail};
+use tempfile::TempDir;
 
-mod calls;
-mod profile;
-mod report;
-mod trace;
-
-pub use calls::{CallTree, FunctionTree};
-pub use profile::{Lengths, Profile};
-pub use report::Report;
-pub use trace::{Block, Trace};
+use crate::setup;
 
 /// The marker that an image executes after each applied entry.
 pub const APPLIED: u8 = 0x51;
 
-/// The options of the plugin.
-#[derive(Clone, Debug, Default)]
-pub struct Probe {
-    options: String,
-    report: Option<PathBuf>,
+/// The files of the plugin for one run of a board.
+#[derive(Debug)]
+pub struct Probe(TempDir);
+
+/// What the plugin has seen.
+#[derive(Default, Debug)]
+pub struct Report {
+    /// The markers in the order of their execution, each with the number of instructions before it.
+    pub markers: Vec<(u8, u64)>,
+    /// The lengths of runs of stores to consecutive words of the window.
+    pub runs: Vec<u64>,
+    /// The address and the number of instructions of each block.
+    pub blocks: Vec<(u64, u64)>,
+    /// The numbers of the blocks in the order of their execution.
+    pub trace: Vec<u32>,
 }
 
 impl Probe {
-    /// Counts instructions. The plugin writes its report to `file` when QEMU quits normally.
-    #[must_use]
-    pub fn reporting(file: &Path) -> Self {
-        Self { options: String::new(), report: Some(file.into()) }
+    /// Creates a folder for the files.
+    pub fn new() -> Result<Self> {
+        Ok(Self(tempfile::tempdir()?))
     }
 
-    /// Also writes a trace of the executed blocks to `file`, between these two markers [`APPLIED`].
-    /// The first marker has the number 0.
-    #[must_use]
-    pub fn tracing(mut self, file: &Path, markers: Range<u64>) -> Self {
-        self.option(format_args!("trace={},from={},to={}", file.display(), markers.start, markers.end));
-        self
+    /// Returns the option of QEMU that loads the plugin. Each of `options` begins with a comma.
+    pub fn option(&self, options: &str) -> String {
+        static PLUGIN: LazyLock<PathBuf> = LazyLock::new(|| build().expect("the plugin can be built"));
+        let (plugin, folder) = (PLUGIN.display(), self.0.path().display());
+        let trace = if options.contains(",to=") { format!(",trace={folder}/trace") } else { String::new() };
+        format!("-plugin file={plugin},out={folder}/report{trace}{options}")
     }
 
-    /// Kills QEMU, like a power cut, directly after store number `cut` to `window`.
-    #[must_use]
-    pub fn cutting(window: Range<u64>, cut: u64) -> Self {
-        let mut probe = Self::default();
-        probe.window(window, cut);
-        probe
-    }
-
-    /// Also counts the stores to `window`.
-    #[must_use]
-    pub fn counting_stores(mut self, window: Range<u64>) -> Self {
-        self.window(window, 0);
-        self
-    }
-
-    /// Returns the arguments for QEMU. Builds the plugin if necessary.
-    ///
-    /// # Errors
-    /// The plugin cannot be built.
-    pub fn arguments(&self) -> Result<[OsString; 2]> {
-        let mut plugin = OsString::from("file=");
-        plugin.push(build()?);
-        if let Some(report) = &self.report {
-            plugin.push(",out=");
-            plugin.push(report);
+    /// Reads the report after QEMU has quit normally.
+    pub fn report(&self) -> Result<Report> {
+        let trace = fs::read(self.0.path().join("trace")).unwrap_or_default();
+        let trace = trace.as_chunks().0.iter().map(|number| u32::from_le_bytes(*number)).collect();
+        let mut report = Report { trace, ..Report::default() };
+        let hexadecimal = |word| u64::from_str_radix(word, 16);
+        for line in fs::read_to_string(self.0.path().join("report")).context("there is no report")?.lines() {
+            match line.split(' ').collect::<Vec<_>>()[..] {
+                ["marker", hint, total] => report.markers.push((hexadecimal(hint)?.try_into()?, total.parse()?)),
+                ["run", stores] => report.runs.push(stores.parse()?),
+                ["block", address, length] => report.blocks.push((hexadecimal(address)?, length.parse()?)),
+                _ => bail!("the report has the line `{line}`"),
+            }
         }
-        plugin.push(&self.options);
-        Ok(["-plugin".into(), plugin])
-    }
-
-    fn window(&mut self, window: Range<u64>, cut: u64) {
-        self.option(format_args!("window={},size={},cut={cut}", window.start, window.end - window.start));
-    }
-
-    fn option(&mut self, option: std::fmt::Arguments<'_>) {
-        let _ = write!(self.options, ",{option}");
+        Ok(report)
     }
 }
 
-/// Builds the plugin once per process, and returns its path.
 fn build() -> Result<PathBuf> {
-    static BUILT: Mutex<Option<PathBuf>> = Mutex::new(None);
-    let mut built = BUILT.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-    if let Some(plugin) = &*built {
-        return Ok(plugin.clone());
-    }
     // Use a separate folder: cargo may hold the lock of the one in which it built this program.
-    let target = crate::firmware::target_folder().join("probe");
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/plugin"));
-    cargo.args(["build", "--quiet", "--release", "--locked"]).env("CARGO_TARGET_DIR", &target);
-    let output = cargo.output().context("cargo cannot be started")?;
-    if !output.status.success() {
-        bail!("the plugin cannot be built:\n{}", String::from_utf8_lossy(&output.stderr));
-    }
-    Ok(built.insert(target.join("release/libquoring_probe.so")).clone())
+    let folder = setup::built("probe");
+    let host = setup::run(std::process::Command::new("rustc").args(["--print", "host-tuple"]))?;
+    setup::run(setup::cargo("build", "tests/boards/plugin", host.trim(), &folder)?.arg("--locked"))?;
+    Ok(folder.join(host.trim()).join("release/libquoring_probe.so"))
 }

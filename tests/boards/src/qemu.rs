@@ -1,229 +1,195 @@
-//! A QEMU process that ends with the process that started it.
+//! A QEMU process that ends with the thread that started it.
 
-use std::ffi::{OsStr, OsString};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
+use std::os::fd::AsFd;
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::OnceLock;
-use std::sync::mpsc::{Sender, channel};
-use std::time::{Duration, Instant};
+use std::sync::LazyLock;
+use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
+use tempfile::{NamedTempFile, TempDir};
 
-use crate::wait;
+use crate::wait::{self, TIMEOUT};
 
-/// The time in which QEMU must connect to its sockets and answer commands. It takes about 20 ms,
-/// but longer on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
-/// A QEMU process. Dropping it kills the process.
+/// A QEMU process. Dropping it kills the process, like a power cut.
 #[derive(Debug)]
 pub struct Qemu {
     child: Child,
-    /// The file with its standard error.
-    messages: PathBuf,
-    /// The socket for its monitor.
-    listener: UnixListener,
+    /// The folder with the files `output` and `errors`.
+    folder: TempDir,
+    socket: Socket,
     monitor: Option<BufReader<UnixStream>>,
 }
 
+/// A socket that QEMU connects to.
+#[derive(Debug)]
+pub struct Socket(NamedTempFile<UnixListener>);
+
 impl Qemu {
-    /// Starts `emulator` with sockets and messages in `folder`, which no other process may use. If
-    /// the program `setpriv` exists, the kernel kills QEMU when this process ends in any way.
-    ///
-    /// # Errors
-    /// The emulator cannot be started.
-    pub fn start<A: AsRef<OsStr>>(
-        emulator: &str,
-        folder: &Path,
-        arguments: impl IntoIterator<Item = A>,
-    ) -> Result<Self> {
-        let (messages, socket) = (folder.join("messages"), folder.join("monitor"));
-        let listener = listen(&socket)?;
+    /// Starts `emulator` with an image. Each option has its value after a space: `-M microbit`.
+    pub fn start(emulator: &str, image: &Path, fixed: &[&str], more: &[String]) -> Result<Self> {
+        let (folder, socket) = (tempfile::tempdir()?, Socket::new()?);
+        let own = ["-nodefaults", "-display none", "-mon chardev=monitor,mode=control", &socket.chardev("monitor")];
+        let options = own.iter().chain(fixed).copied().chain(more.iter().map(String::as_str));
         let mut command = killed_with_this_thread(emulator);
-        command.args(["-nodefaults", "-display", "none", "-mon", "chardev=monitor,mode=control", "-chardev"]);
-        command.arg(connected("monitor", &socket)).args(arguments);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&messages)?);
-        let child = spawn(command).with_context(|| format!("cannot start {emulator}"))?;
-        Ok(Self { child, messages, listener, monitor: None })
+        command.arg("-kernel").arg(image).args(options.flat_map(|option| option.splitn(2, ' ')));
+        let file = |name| File::create(folder.path().join(name));
+        command.stdin(Stdio::null()).stdout(file("output")?).stderr(file("errors")?);
+        let child = command.spawn().with_context(|| format!("cannot start {emulator}"))?;
+        Ok(Self { child, folder, socket, monitor: None })
+    }
+
+    /// Starts a board whose first serial line goes to the [output](Self::output).
+    pub fn printing(emulator: &str, image: &Path, fixed: &[&str], more: &[String]) -> Result<Self> {
+        Self::start(emulator, image, &[fixed, &["-serial file:/dev/stdout"]].concat(), more)
     }
 
     /// Returns the process id.
-    #[must_use]
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// Waits until QEMU connects to one of its sockets.
-    ///
-    /// # Errors
-    /// QEMU has ended, with its messages in the error, or does not connect in time.
-    pub fn accept(&mut self, listener: &UnixListener) -> Result<UnixStream> {
-        let (child, messages) = (&mut self.child, &self.messages);
-        wait::accept(listener, Instant::now() + TIMEOUT, || alive(child, messages))
+    /// Returns the standard output so far.
+    pub fn output(&self) -> Result<String> {
+        Ok(fs::read_to_string(self.folder.path().join("output"))?)
     }
 
-    /// Checks that QEMU is running.
-    ///
-    /// # Errors
-    /// QEMU has ended. The error contains its status and messages.
+    /// Waits until QEMU connects to a socket.
+    pub fn accept(&mut self, socket: &Socket) -> Result<UnixStream> {
+        wait::until("QEMU connects", || {
+            socket.accept().map_or_else(|| self.alive().map(|()| None), |new| Ok(Some(new)))
+        })
+    }
+
+    /// Fails with the status and the messages of QEMU if it has ended.
     pub fn alive(&mut self) -> Result<()> {
-        alive(&mut self.child, &self.messages)
-    }
-
-    /// Kills QEMU with SIGKILL, like a power cut.
-    ///
-    /// # Errors
-    /// The process cannot be killed.
-    pub fn kill(&mut self) -> Result<()> {
-        self.child.kill()?;
-        self.child.wait()?;
-        Ok(())
+        let Some(status) = self.child.try_wait()? else { return Ok(()) };
+        bail!("QEMU ended: {status}: {}{}", self.output()?, fs::read_to_string(self.folder.path().join("errors"))?)
     }
 
     /// Waits until QEMU ends by itself.
-    ///
-    /// # Errors
-    /// QEMU does not end in time in time.
-    pub fn wait(&mut self, timeout: Duration) -> Result<ExitStatus> {
-        let deadline = Instant::now() + timeout;
-        loop {
-            if let Some(status) = self.child.try_wait()? {
-                return Ok(status);
-            }
-            ensure!(Instant::now() < deadline, "QEMU does not end in time");
-            std::thread::sleep(Duration::from_millis(2));
-        }
+    pub fn wait(&mut self) -> Result<ExitStatus> {
+        wait::until("QEMU ends", || {
+            std::thread::sleep(Duration::from_millis(5));
+            Ok(self.child.try_wait()?)
+        })
     }
 
-    /// Executes a command of the QEMU Machine Protocol (QMP) and returns the answer.
-    ///
-    /// # Errors
-    /// QEMU refused the command or has ended.
-    pub fn execute(&mut self, command: &str, arguments: Value) -> Result<Value> {
+    /// Waits until QEMU ends with success, and returns its output.
+    pub fn wait_for_output(mut self) -> Result<String> {
+        if !self.wait().with_context(|| self.output().unwrap_or_default())?.success() {
+            self.alive()?;
+        }
+        self.output()
+    }
+
+    /// Ends QEMU normally, so that its plugin writes a report.
+    pub fn quit(&mut self) -> Result<()> {
+        // QEMU may end before it has answered.
+        let _ = self.order("quit");
+        self.wait().map(drop)
+    }
+
+    /// Returns memory of the board.
+    pub fn memory(&mut self, address: u64, size: u64) -> Result<Vec<u8>> {
+        let file = self.folder.path().join("memory");
+        // Use virtual addresses: the RAM of a micro:bit is not in QEMU's physical memory.
+        self.execute("memsave", json!({ "val": address, "size": size, "filename": file }))?;
+        Ok(fs::read(file)?)
+    }
+
+    /// Executes a command without arguments: `stop` pauses the processor and the clock until
+    /// `cont`, and `system_reset` restarts the machine.
+    pub fn order(&mut self, command: &str) -> Result<()> {
+        self.execute(command, json!({}))
+    }
+
+    /// Executes a command of the QEMU Machine Protocol (QMP).
+    pub fn execute(&mut self, command: &str, arguments: Value) -> Result<()> {
         if self.monitor.is_none() {
-            let stream = {
-                let (child, messages) = (&mut self.child, &self.messages);
-                wait::accept(&self.listener, Instant::now() + TIMEOUT, || alive(child, messages))?
-            };
-            stream.set_nonblocking(false)?;
+            let stream = wait::until("QEMU connects its monitor", || Ok(self.socket.accept()))?;
             stream.set_read_timeout(Some(TIMEOUT))?;
-            let mut monitor = BufReader::new(stream);
-            message(&mut monitor).context("no greeting from QEMU's monitor")?;
-            self.monitor = Some(monitor);
-            self.execute("qmp_capabilities", json!({}))?;
+            self.monitor = Some(BufReader::new(stream));
+            self.order("qmp_capabilities")?;
         }
         let monitor = self.monitor.as_mut().context("no monitor")?;
         writeln!(monitor.get_mut(), "{}", json!({ "execute": command, "arguments": arguments }))?;
-        loop {
-            // Events may arrive before the answer.
-            let mut message = message(monitor).with_context(|| format!("no answer to {command}"))?;
-            if let Some(error) = message.get("error") {
-                bail!("QEMU refused {command}: {error}");
-            }
-            if let Some(answer) = message.get_mut("return") {
-                return Ok(answer.take());
+        // A greeting and events may arrive before the answer.
+        for line in monitor.lines() {
+            let message: Value = serde_json::from_str(&line?)?;
+            match (message.get("return"), message.get("error")) {
+                (Some(_), _) => return Ok(()),
+                (_, Some(error)) => bail!("QEMU refused {command}: {error}"),
+                _ => {}
             }
         }
-    }
-
-    /// Pauses the processors and the clock.
-    ///
-    /// # Errors
-    /// QEMU has ended.
-    pub fn stop(&mut self) -> Result<()> {
-        self.execute("stop", json!({})).map(drop)
-    }
-
-    /// Continues after [`Qemu::stop`].
-    ///
-    /// # Errors
-    /// QEMU has ended.
-    pub fn resume(&mut self) -> Result<()> {
-        self.execute("cont", json!({})).map(drop)
-    }
-
-    /// Resets the machine. Memory keeps its content, except for the part that the image covers.
-    ///
-    /// # Errors
-    /// QEMU has ended.
-    pub fn reset(&mut self) -> Result<()> {
-        self.execute("system_reset", json!({})).map(drop)
-    }
-
-    /// Writes memory of the board to a file.
-    ///
-    /// # Errors
-    /// The address is invalid, or the file cannot be written.
-    pub fn save_memory(&mut self, address: u32, length: u32, file: &Path) -> Result<()> {
-        self.execute("pmemsave", json!({ "val": address, "size": length, "filename": file })).map(drop)
+        bail!("QEMU ended without an answer to {command}")
     }
 }
 
 impl Drop for Qemu {
     fn drop(&mut self) {
-        let _ = self.kill();
+        let _ = self.child.kill().and_then(|()| self.child.wait());
     }
 }
 
-/// Creates a socket for QEMU to connect to, and replaces an existing one.
-///
-/// # Errors
-/// The socket cannot be created, for example because its path is too long.
-pub fn listen(socket: &Path) -> Result<UnixListener> {
-    let _ = std::fs::remove_file(socket);
-    UnixListener::bind(socket).with_context(|| format!("cannot create the socket {}", socket.display()))
+impl Socket {
+    /// Creates a socket in the folder for temporary files.
+    pub fn new() -> Result<Self> {
+        let socket = tempfile::Builder::new().make(|path| UnixListener::bind(path))?;
+        socket.as_file().set_nonblocking(true)?;
+        Ok(Self(socket))
+    }
+
+    /// Returns the option for a character device of this name that connects to the socket.
+    pub fn chardev(&self, name: &str) -> String {
+        format!("-chardev socket,id={name},server=off,path={}", self.0.path().display())
+    }
+
+    /// Returns the same for a network device.
+    pub fn netdev(&self, name: &str) -> String {
+        format!("-netdev stream,id={name},server=off,addr.type=unix,addr.path={}", self.0.path().display())
+    }
+
+    /// Waits a moment for a connection.
+    fn accept(&self) -> Option<UnixStream> {
+        wait::readable([self.0.as_file().as_fd()], Duration::from_millis(50)).ok()?;
+        let (stream, _) = self.0.as_file().accept().ok()?;
+        stream.set_nonblocking(false).ok().map(|()| stream)
+    }
 }
 
-/// Returns the value of QEMU's option `-chardev` for a character device that connects to this
-/// socket.
-#[must_use]
-pub fn connected(name: &str, socket: &Path) -> OsString {
-    let mut value = OsString::from(format!("socket,id={name},server=off,path="));
-    value.push(socket);
-    value
-}
-
-fn message(monitor: &mut BufReader<UnixStream>) -> Result<Value> {
-    let mut line = String::new();
-    ensure!(monitor.read_line(&mut line)? != 0, "QEMU closed its monitor");
-    Ok(serde_json::from_str(&line)?)
-}
-
-fn alive(child: &mut Child, messages: &Path) -> Result<()> {
-    let Some(status) = child.try_wait()? else { return Ok(()) };
-    bail!("QEMU ended: {status}: {}", std::fs::read_to_string(messages).unwrap_or_default().trim())
-}
-
-/// Returns a command that the kernel kills when the thread that spawned it ends.
+/// Returns a command that the kernel kills when the thread that spawned it ends in any way, if the
+/// program `setpriv` exists.
 fn killed_with_this_thread(program: &str) -> Command {
-    static HAS_SETPRIV: OnceLock<bool> = OnceLock::new();
-    let probe = || Command::new("setpriv").args(["--pdeathsig", "KILL", "true"]).stderr(Stdio::null()).status();
-    if *HAS_SETPRIV.get_or_init(|| probe().is_ok_and(|status| status.success())) {
+    fn guarded(program: &str) -> Command {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", program]);
         command
-    } else {
-        Command::new(program)
     }
+    static WORKS: LazyLock<bool> = LazyLock::new(|| guarded("true").output().is_ok_and(|ran| ran.status.success()));
+    if *WORKS { guarded(program) } else { Command::new(program) }
 }
 
-/// Spawns the command from a thread that lives as long as this process. Otherwise the end of a
-/// test's thread would kill QEMU.
-fn spawn(command: Command) -> Result<Child> {
-    type SpawnRequest = (Command, Sender<std::io::Result<Child>>);
-    static SPAWNER: OnceLock<Sender<SpawnRequest>> = OnceLock::new();
-    let spawner = SPAWNER.get_or_init(|| {
-        let (requests, received) = channel::<SpawnRequest>();
-        std::thread::spawn(move || {
-            received.iter().for_each(|(mut command, answer)| drop(answer.send(command.spawn())))
-        });
-        requests
-    });
-    let (answer, spawned) = channel();
-    spawner.send((command, answer)).ok().context("the spawning thread has ended")?;
-    Ok(spawned.recv().context("the spawning thread has ended")??)
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::setup::{self, QEMU_ARM};
+
+    #[test]
+    fn the_emulator_ends_with_its_thread() -> Result<()> {
+        let start = || {
+            let image = setup::source("tests/boards/images/mps2-first.elf");
+            let mut qemu = Qemu::start(QEMU_ARM, &image, &["-M mps2-an385", "-S"], &[])?;
+            qemu.order("stop").map(|()| qemu)
+        };
+        if setup::has(&[QEMU_ARM])? {
+            assert_eq!(std::thread::spawn(start).join().unwrap()?.wait()?.code(), None, "a signal ends it");
+        }
+        Ok(())
+    }
 }

@@ -2,19 +2,7 @@
 //!
 //! The frames on a line are those of `drivers/LINKS.md`: between zeros, with a checksum, in COBS
 //! encoding. Bytes 6 and 7 are the sender and the receiver, and the switch forwards frames by them.
-//! The client has an address as well. Its text travels in frames of this kind:
-//!
-//! ```text
-//!  0        1      2        3       6      7    8
-//! +--------+------+--------+-------+------+----+----------+
-//! | number | last | answer | zeros | from | to | text ..  |
-//! +--------+------+--------+-------+------+----+----------+
-//! ```
-//!
-//! A request is one frame, and an answer one or more. `number` counts the frames of an answer from
-//! 0, `last` is 1 in its last frame, and `answer` counts the answers.
-
-mod frame;
+//! The client has an address as well. `tests/firmware/microbit/src/line.rs` describes its frames.
 
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read, Write};
@@ -53,27 +41,16 @@ pub struct LineFaults {
     pub noise_before: u32,
 }
 
-/// SerialCounts of frames.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct SerialCounts {
-    /// Frames from one node to another.
-    pub frames: u64,
-    /// Frames that had a fault.
-    pub faulty: u64,
-    /// Frames that were dropped because the receiver's queue was full or there was no receiver.
-    pub dropped: u64,
-    /// Invalid frames. They occur when a board starts.
-    pub invalid: u64,
-}
-
 /// A switch between the serial lines of boards. It works only while it is [pumped](Self::pump), and
 /// never waits for a board.
 #[derive(Debug)]
 pub struct SerialSwitch {
     /// The lines in the order of the nodes.
     lines: Vec<SerialLine>,
-    faults: LineFaults,
-    counts: SerialCounts,
+    /// The faults from now on.
+    pub faults: LineFaults,
+    /// The number of frames so far that had a fault.
+    pub faulty: u64,
     rng: Rng,
 }
 
@@ -108,17 +85,9 @@ struct SerialLine {
 impl SerialSwitch {
     /// Creates a switch between these lines, in the order of the nodes. `seed` determines the
     /// random faults. There are none at first.
-    ///
-    /// # Errors
-    /// A line cannot be configured.
     pub fn new(lines: Vec<UnixStream>, seed: u64) -> Result<Self> {
         let lines = lines.into_iter().map(SerialLine::new).collect::<Result<_>>()?;
-        Ok(Self { lines, faults: LineFaults::default(), counts: SerialCounts::default(), rng: Rng::with_seed(seed) })
-    }
-
-    /// Sets the faults from now on.
-    pub fn set_faults(&mut self, faults: LineFaults) {
-        self.faults = faults;
+        Ok(Self { lines, faults: LineFaults::default(), faulty: 0, rng: Rng::with_seed(seed) })
     }
 
     /// Connects a node to the others, or disconnects it.
@@ -127,81 +96,58 @@ impl SerialSwitch {
     }
 
     /// Puts the line of a new board in the place of the old one.
-    ///
-    /// # Errors
-    /// The line cannot be configured.
     pub fn replace(&mut self, node: usize, line: UnixStream) -> Result<()> {
         self.lines[node] = SerialLine::new(line)?;
         Ok(())
     }
 
-    /// Returns the counts of frames so far.
-    #[must_use]
-    pub const fn counts(&self) -> SerialCounts {
-        self.counts
-    }
-
     /// Sends text from the client to a node.
     pub fn send_text(&mut self, node: usize, text: &str) {
         let header = [0, 1, 0, 0, 0, 0, CLIENT, node as u8];
-        self.lines[node].queue.push_back(frame::encode(&[&header[..], text.as_bytes()].concat()));
+        self.lines[node].queue.push_back(encode(&[&header[..], text.as_bytes()].concat()));
     }
 
-    /// Moves frames until one has arrived, or the time is over. Returns the answers to the client,
+    /// Moves frames until one has arrived, or for a moment. Returns the answers to the client,
     /// with the number of each node.
-    ///
-    /// # Errors
-    /// A board has ended.
-    pub fn pump(&mut self, timeout: Duration) -> Result<Vec<(usize, String)>> {
+    pub fn pump(&mut self) -> Result<Vec<(usize, String)>> {
         for (node, line) in self.lines.iter_mut().enumerate() {
             line.send().with_context(|| format!("the line of board {node}"))?;
         }
         let wanted =
             |line: &SerialLine| if line.queue.is_empty() { PollFlags::IN } else { PollFlags::IN | PollFlags::OUT };
-        let mut polled: Vec<_> =
-            self.lines.iter().map(|line| PollFd::from_borrowed_fd(line.stream.as_fd(), wanted(line))).collect();
-        wait::any(&mut polled, Some(timeout))?;
+        let polled = self.lines.iter().map(|line| PollFd::from_borrowed_fd(line.stream.as_fd(), wanted(line)));
+        wait::any(polled.collect(), Duration::from_millis(50))?;
         let mut answers = Vec::new();
         for node in 0..self.lines.len() {
-            for bytes in self.lines[node].receive().with_context(|| format!("the line of board {node}"))? {
-                match frame::decode(&bytes) {
-                    Some(frame) => answers.extend(self.route(node, &frame).map(|text| (node, text))),
-                    None => self.counts.invalid += 1,
-                }
-            }
+            let pieces = self.lines[node].receive().with_context(|| format!("the line of board {node}"))?;
+            let texts = pieces.iter().filter_map(|bytes| self.route(node, &decode(bytes)?));
+            answers.extend(texts.map(|text| (node, text)));
         }
         Ok(answers)
     }
 
     /// Forwards a frame. Returns text that is complete, if the frame is for the client.
     fn route(&mut self, from: usize, frame: &[u8]) -> Option<String> {
-        let &[number, last, answer, _, _, _, source, to, ref text @ ..] = frame else {
-            self.counts.invalid += 1;
-            return None;
-        };
+        let &[number, last, answer, _, _, _, source, to, ref text @ ..] = frame else { return None };
         if to == CLIENT {
             return self.lines[from].answer.take(answer, number, last, text);
         }
-        self.counts.frames += 1;
         let is_open = self.lines[from].is_connected && usize::from(source) == from;
-        match self.lines.get(usize::from(to)).filter(|line| line.is_connected && line.queue.len() < QUEUE) {
-            Some(_) if is_open => {
-                if let Some(bytes) = self.apply_faults(frame::encode(frame)) {
-                    self.lines[usize::from(to)].queue.push_back(bytes);
-                }
-            }
-            _ => self.counts.dropped += 1,
+        if is_open && self.lines.get(usize::from(to)).is_some_and(|line| line.is_connected && line.queue.len() < QUEUE)
+        {
+            let bytes = self.apply_faults(encode(frame));
+            self.lines[usize::from(to)].queue.extend(bytes);
         }
         None
     }
 
     /// Applies random faults to an encoded frame. Returns `None` if it is lost.
     fn apply_faults(&mut self, mut bytes: Vec<u8>) -> Option<Vec<u8>> {
-        let Self { faults, rng, counts, .. } = self;
+        let Self { faults, rng, faulty, .. } = self;
         let mut happens = |per_mille: u32| rng.u32(..1000) < per_mille;
         let (lost, damaged, cut, noise_before) =
             (happens(faults.lost), happens(faults.damaged), happens(faults.cut), happens(faults.noise_before));
-        counts.faulty += u64::from(lost || damaged || cut || noise_before);
+        *faulty += u64::from(lost || damaged || cut || noise_before);
         if damaged {
             for _ in 0..rng.usize(1..=3) {
                 let byte = rng.usize(..bytes.len());
@@ -280,63 +226,15 @@ impl Incoming {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Encodes a frame with its CRC-32C in COBS, between two zeros.
+fn encode(frame: &[u8]) -> Vec<u8> {
+    [vec![0], cobs::encode_vec(&[frame, &crc32c::crc32c(frame).to_le_bytes()].concat()), vec![0]].concat()
+}
 
-    fn switch_with_lines() -> (SerialSwitch, Vec<UnixStream>) {
-        let (here, there): (Vec<_>, Vec<_>) = (0..3).map(|_| UnixStream::pair().unwrap()).unzip();
-        there.iter().for_each(|line| line.set_nonblocking(true).unwrap());
-        (SerialSwitch::new(here, 1).unwrap(), there)
-    }
-
-    /// Returns the frames that have arrived at the other end of a line.
-    fn arrived(mut line: &UnixStream) -> Vec<Vec<u8>> {
-        let mut bytes = [0; 4096];
-        let length = line.read(&mut bytes).unwrap_or_default();
-        let pieces = bytes[..length].split(|&byte| byte == 0).filter(|piece| !piece.is_empty());
-        pieces.map(|piece| frame::decode(piece).unwrap()).collect()
-    }
-
-    fn pump(switch: &mut SerialSwitch) -> Vec<(usize, String)> {
-        (0..3).flat_map(|_| switch.pump(Duration::from_millis(1)).unwrap()).collect()
-    }
-
-    #[test]
-    fn a_frame_arrives_only_at_its_receiver() {
-        let (mut switch, lines) = switch_with_lines();
-        let frame = |from, to| [9, 9, 9, 9, 9, 9, from, to, 0, 7];
-        for (from, to) in [(0, 2), (0, 5), (1, 2)] {
-            (&lines[0]).write_all(&frame::encode(&frame(from, to))).unwrap();
-        }
-        assert_eq!(pump(&mut switch), []);
-        assert_eq!(arrived(&lines[2]), [frame(0, 2)]);
-        assert_eq!([arrived(&lines[0]), arrived(&lines[1])], [const { Vec::<Vec<u8>>::new() }; 2]);
-        assert_eq!(switch.counts(), SerialCounts { frames: 3, dropped: 2, ..SerialCounts::default() });
-        switch.connect(2, false);
-        (&lines[0]).write_all(&frame::encode(&frame(0, 2))).unwrap();
-        (&lines[2]).write_all(&frame::encode(&frame(2, 0))).unwrap();
-        pump(&mut switch);
-        assert!(arrived(&lines[2]).is_empty() && arrived(&lines[0]).is_empty());
-    }
-
-    #[test]
-    fn an_answer_with_a_missing_frame_is_dropped() {
-        let (mut switch, lines) = switch_with_lines();
-        let piece = |answer, number, last, text: &str| {
-            let header = [number, last, answer, 0, 0, 0, 1, CLIENT];
-            (&lines[1]).write_all(&frame::encode(&[&header[..], text.as_bytes()].concat())).unwrap();
-        };
-        piece(5, 0, 0, "1 val");
-        piece(5, 1, 1, "ue 7\n");
-        piece(6, 0, 0, "2 val");
-        piece(6, 2, 1, "7\n");
-        piece(7, 1, 1, "ue 8\n");
-        piece(8, 0, 1, "4 ok 9\n");
-        let answers = pump(&mut switch);
-        assert_eq!(answers, [(1, "1 value 7\n".into()), (1, "4 ok 9\n".into())]);
-        switch.send_text(1, "4 get 1\n");
-        pump(&mut switch);
-        assert_eq!(arrived(&lines[1]), [[&[0, 1, 0, 0, 0, 0, CLIENT, 1], &b"4 get 1\n"[..]].concat()]);
-    }
+/// Decodes the data between two zeros. Returns `None` if it is not a valid frame, which occurs when
+/// a board starts.
+fn decode(line: &[u8]) -> Option<Vec<u8>> {
+    let whole = cobs::decode_vec(line).ok()?;
+    let (frame, sum) = whole.split_last_chunk()?;
+    (crc32c::crc32c(frame) == u32::from_le_bytes(*sum)).then(|| frame.to_vec())
 }

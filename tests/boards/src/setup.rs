@@ -1,87 +1,68 @@
-//! Checks whether this machine can build and run the firmware.
+//! The tools of this machine, and the settings of a run.
 
 use std::io::{Write, stderr};
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::sync::Once;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 
 /// The emulator of the Cortex-M boards.
 pub const QEMU_ARM: &str = "qemu-system-arm";
 
-/// Returns whether `emulator` and the Rust `target` are installed. If not, it writes a line to
-/// standard error, and the test should return without an error.
-///
-/// # Errors
-/// Something is missing, and the environment variable `CI` is set. No test may be skipped there.
-pub fn ready(emulator: &str, target: &str) -> Result<bool> {
-    let Err(missing) = emulator_is_there(emulator).and_then(|()| target_is_there(target).map(drop)) else {
-        return Ok(true);
-    };
-    if std::env::var_os("CI").is_some() {
-        return Err(missing);
-    }
-    static REPORTED: Once = Once::new();
-    // The test harness would hide the output of `println!`.
-    REPORTED.call_once(|| drop(writeln!(stderr(), "\nSKIPPED: tests of emulated boards: {missing:#}\n")));
+/// Returns whether `QUORING_LONG=1` asks for all images and all repetitions.
+pub fn is_long() -> bool {
+    std::env::var_os("QUORING_LONG").is_some_and(|value| value == "1")
+}
+
+/// Returns the number in an environment variable, or `usual` if it is not set.
+pub fn number(variable: &str, usual: u64) -> u64 {
+    std::env::var(variable).map_or(usual, |text| text.parse().unwrap_or_else(|_| panic!("{variable} is not a number")))
+}
+
+/// Returns whether the programs are installed. If not, a test should return without an error. It
+/// fails instead if the environment variable `CI` is set: no test may be skipped there.
+pub fn has(programs: &[&str]) -> Result<bool> {
+    let is_missing = |program: &&&str| Command::new(program).arg("--version").output().is_err();
+    let Some(missing) = programs.iter().find(is_missing) else { return Ok(true) };
+    ensure!(std::env::var_os("CI").is_none(), "{missing} is missing: run .ci/setup");
+    // The test harness would hide the output of `eprintln!`.
+    writeln!(stderr(), "SKIPPED: {missing} is missing: run .ci/setup")?;
     Ok(false)
 }
 
-/// Checks that the emulator can be started.
-///
-/// # Errors
-/// The emulator is missing. The error says what to do.
-pub fn emulator_is_there(emulator: &str) -> Result<()> {
-    let status = Command::new(emulator).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-    match status {
-        Ok(status) if status.success() => Ok(()),
-        _ => bail!("{emulator} is missing: run .ci/setup"),
-    }
+/// Returns a path in this repository.
+pub fn source(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the crate is tests/boards").join(path)
 }
 
-/// The source of the `core` library for a target.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Core {
-    /// The compiled library is installed.
-    Installed,
-    /// The library must be built from its sources, which are installed.
-    FromSource,
+/// Returns a path in the folder in which cargo built this program.
+pub fn built(path: &str) -> PathBuf {
+    let program = std::env::current_exe().unwrap_or_default();
+    let marked = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
+    marked.map_or_else(|| source("target"), Path::to_path_buf).join(path)
 }
 
-/// Returns the source of the `core` library for this target.
-///
-/// # Errors
-/// There is none. The error says what to do.
-pub fn target_is_there(target: &str) -> Result<Core> {
-    let has_files = |folder: PathBuf| std::fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some());
-    if has_files(rustc(&["--print", "target-libdir", "--target", target])?) {
-        return Ok(Core::Installed);
+/// Returns a cargo command for a release build of the package in `folder`. It builds `core` from
+/// its source if the library for the target is not installed.
+pub fn cargo(command: &str, folder: &str, target: &str, target_folder: &Path) -> Result<Command> {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.current_dir(source(folder)).args([command, "--quiet", "--release", "--target", target]);
+    cargo.env("CARGO_TARGET_DIR", target_folder);
+    let libraries = run(Command::new("rustc").args(["--print", "target-libdir", "--target", target]))?;
+    if !std::fs::read_dir(libraries.trim()).is_ok_and(|mut files| files.next().is_some()) {
+        cargo.arg("-Zbuild-std=core,alloc").env("RUSTC_BOOTSTRAP", "1");
     }
-    let known = rustc(&["--print", "cfg", "--target", target])?;
-    if !known.as_os_str().is_empty() && has_files(rustc(&["--print", "sysroot"])?.join("lib/rustlib/src/rust/library"))
-    {
-        return Ok(Core::FromSource);
-    }
-    bail!("the Rust target {target} is missing: run .ci/setup")
+    Ok(cargo)
 }
 
-/// Runs the compiler and returns its output.
-fn rustc(arguments: &[&str]) -> Result<PathBuf> {
-    let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
-    let output = Command::new(rustc).args(arguments).output().context("rustc cannot be started")?;
-    Ok(PathBuf::from(String::from_utf8_lossy(&output.stdout).trim()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{emulator_is_there, target_is_there};
-
-    #[test]
-    fn an_error_names_what_is_missing_and_what_to_do() {
-        let emulator = emulator_is_there("qemu-system-abacus").unwrap_err().to_string();
-        assert_eq!(emulator, "qemu-system-abacus is missing: run .ci/setup");
-        let target = target_is_there("thumbv1m-none-eabi").unwrap_err().to_string();
-        assert_eq!(target, "the Rust target thumbv1m-none-eabi is missing: run .ci/setup");
+/// Runs a tool, and returns its output. If it fails, the error contains its messages.
+pub fn run(command: &mut Command) -> Result<String> {
+    // These flags are meant for the code of the tests.
+    for flags in ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS", "CARGO_BUILD_TARGET", "CFLAGS", "LDFLAGS"] {
+        command.env_remove(flags);
     }
+    let output = command.output().with_context(|| format!("cannot start {command:?}: run .ci/setup"))?;
+    let [printed, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    ensure!(output.status.success(), "{command:?} failed:\n{printed}{errors}");
+    Ok(printed.into())
 }

@@ -1,111 +1,85 @@
-//! An Ethernet switch between boards. It speaks the protocol of QEMU's option `-netdev stream` over
-//! Unix sockets: each frame follows its length in 4 bytes, big-endian.
+//! An Ethernet switch between boards. It speaks the protocol of QEMU's option `-netdev stream`:
+//! each frame follows its length in 4 bytes, big-endian.
 //!
-//! Each port has a fixed Ethernet address. Frames go to the port with their destination address,
-//! and broadcasts to all other ports. The switch never waits for a board: frames are queued, and
-//! lost if the queue is full.
+//! The last byte of an Ethernet address is the number of the port, and broadcasts go to all other
+//! ports. The switch never waits for a board: frames are queued, and lost if the queue is full.
 
-mod faults;
-mod port;
-
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
-use std::io::Read;
-use std::os::fd::AsFd;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
-use std::thread::JoinHandle;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use fastrand::Rng;
-use rustix::event::{PollFd, PollFlags};
 
-use self::faults::Connections;
-pub use self::faults::{Counts, Faults};
-use self::port::Port;
-use crate::board::Mac;
-use crate::qemu::listen;
-use crate::wait;
+/// The largest number of frames that wait for a board.
+const QUEUE: usize = 256;
 
-/// A switch. Dropping it ends its thread.
-#[derive(Debug)]
-pub struct Switch {
-    sockets: Vec<PathBuf>,
-    shared: Arc<Shared>,
-    /// Closing this socket ends the thread.
-    wake: Option<UnixStream>,
-    thread: Option<JoinHandle<()>>,
+/// The faults of a switch, as probabilities per 1000 frames.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Faults {
+    /// Frames that are lost.
+    pub lost: u32,
+    /// Frames that arrive twice.
+    pub duplicated: u32,
+    /// Frames that arrive with one to three flipped bits.
+    pub corrupted: u32,
+    /// Frames that the next one overtakes.
+    pub reordered: u32,
+    /// The largest delay. It does not change the order of frames.
+    pub delay: Duration,
 }
 
-#[derive(Debug)]
-struct Shared {
-    state: Mutex<State>,
-    connected: Condvar,
-}
+/// A switch. Its threads end with the boards.
+#[derive(Clone, Debug)]
+pub struct Switch(Arc<Mutex<State>>);
 
-#[derive(Debug)]
+#[derive(Default, Debug)]
 struct State {
+    /// The queue of each port: frames with their times of delivery.
+    ports: BTreeMap<usize, SyncSender<(Instant, Vec<u8>)>>,
+    /// For each port, the frame that waits to be overtaken.
+    held: BTreeMap<usize, Vec<u8>>,
+    /// The senders and receivers that are not connected.
+    cut: BTreeSet<(usize, usize)>,
     faults: Faults,
-    connected_ports: Connections,
-    counts: Counts,
-    /// The number of connections that each port has had.
-    connections: Vec<u64>,
+    counts: [u64; 4],
     rng: Rng,
 }
 
 impl Switch {
-    /// Starts a switch with a port for each address, and with sockets in `folder`. `seed`
-    /// determines the random faults. There are none at first.
-    ///
-    /// # Errors
-    /// The sockets cannot be created.
-    pub fn start(folder: &Path, stations: &[Mac], seed: u64) -> Result<Self> {
-        let sockets: Vec<_> = (0..stations.len()).map(|port| folder.join(format!("port-{port}"))).collect();
-        let port = |(&mac, socket): (&Mac, &PathBuf)| Port::new(mac, listen(socket)?);
-        let ports = stations.iter().zip(&sockets).map(port).collect::<Result<Vec<_>>>()?;
-        let state = State {
-            faults: Faults::default(),
-            connected_ports: Connections::new(ports.len()),
-            counts: Counts::default(),
-            connections: vec![0; ports.len()],
-            rng: Rng::with_seed(seed),
-        };
-        let shared = Arc::new(Shared { state: Mutex::new(state), connected: Condvar::new() });
-        let (wake, woken) = UnixStream::pair()?;
-        woken.set_nonblocking(true)?;
-        let switch =
-            SwitchThread { ports, delayed: BinaryHeap::new(), latest: vec![Instant::now(); stations.len()], number: 0 };
-        let thread = std::thread::spawn({
-            let shared = Arc::clone(&shared);
-            move || switch.run(&shared, &woken)
+    /// Creates a switch. `seed` determines the random faults. There are none at first.
+    pub fn new(seed: u64) -> Self {
+        Self(Arc::new(Mutex::new(State { rng: Rng::with_seed(seed), ..State::default() })))
+    }
+
+    /// Plugs the cable of a board into a port, in the place of any other one.
+    pub fn plug(&self, port: usize, cable: &UnixStream) -> Result<()> {
+        let (queue, queued) = sync_channel(QUEUE);
+        self.state().ports.insert(port, queue);
+        let (switch, received, mut cable) = (self.clone(), frames(cable)?, cable.try_clone()?);
+        std::thread::spawn(move || received.for_each(|frame| switch.send(port, &frame)));
+        std::thread::spawn(move || {
+            queued.iter().try_for_each(|(due, frame)| {
+                std::thread::sleep(due.saturating_duration_since(Instant::now()));
+                write_frame(&mut cable, &frame)
+            })
         });
-        Ok(Self { sockets, shared, wake: Some(wake), thread: Some(thread) })
-    }
-
-    /// Returns the socket of a port.
-    #[must_use]
-    pub fn socket(&self, port: usize) -> &Path {
-        &self.sockets[port]
-    }
-
-    /// Returns how many connections a port has had.
-    #[must_use]
-    pub fn connections(&self, port: usize) -> u64 {
-        self.state().connections[port]
-    }
-
-    /// Waits until a port has had more connections than `before`.
-    ///
-    /// # Errors
-    /// There is no new connection in time.
-    pub fn connected(&self, port: usize, before: u64, timeout: Duration) -> Result<()> {
-        let (connected, state) = (&self.shared.connected, self.state());
-        let waited = connected.wait_timeout_while(state, timeout, |state| state.connections[port] <= before);
-        let (state, _) = waited.unwrap_or_else(|poisoned| poisoned.into_inner());
-        ensure!(state.connections[port] > before, "no connection to port {port} of the switch in time");
         Ok(())
+    }
+
+    /// Forwards a frame that has arrived at a port.
+    pub fn send(&self, from: usize, frame: &[u8]) {
+        let &[first, _, _, _, _, last, ..] = frame else { return };
+        let mut state = self.state();
+        let goes_to = |to: &usize| *to != from && (first & 1 == 1 || *to == usize::from(last));
+        for to in Vec::from_iter(state.ports.keys().copied().filter(goes_to)) {
+            if !state.cut.contains(&(from, to)) {
+                state.deliver(to, frame.to_vec());
+            }
+        }
     }
 
     /// Sets the faults from now on.
@@ -115,167 +89,91 @@ impl Switch {
 
     /// Drops all frames from port `from` to port `to` from now on.
     pub fn cut(&self, from: usize, to: usize) {
-        self.state().connected_ports.cut(from, to);
+        self.state().cut.insert((from, to));
     }
 
-    /// Connects only ports of the same group. A port without a group is isolated.
-    pub fn partition(&self, groups: &[&[usize]]) {
+    /// Cuts the ports of a group off from the others, and ends all other cuts.
+    pub fn isolate(&self, group: &[usize]) {
         let mut state = self.state();
-        let group = |port: usize| groups.iter().position(|group| group.contains(&port));
-        state.connected_ports.connect_all();
-        for (from, to) in (0..self.sockets.len()).flat_map(|from| (0..self.sockets.len()).map(move |to| (from, to))) {
-            if group(from).is_none() || group(from) != group(to) {
-                state.connected_ports.cut(from, to);
-            }
-        }
+        let pairs = state.ports.keys().flat_map(|&from| state.ports.keys().map(move |&to| (from, to)));
+        state.cut = pairs.filter(|(from, to)| group.contains(from) != group.contains(to)).collect();
     }
 
     /// Connects all ports again and ends the faults. Delayed frames still arrive.
     pub fn heal(&self) {
-        let mut state = self.state();
-        state.connected_ports.connect_all();
-        state.faults = Faults::default();
+        self.isolate(&[]);
+        self.set_faults(Faults::default());
     }
 
-    /// Returns the counts of frames so far.
-    #[must_use]
-    pub fn counts(&self) -> Counts {
-        self.state().counts
+    /// Returns how often the rarest of the four faults has occurred.
+    pub fn rarest_fault(&self) -> u64 {
+        self.state().counts.into_iter().min().unwrap_or_default()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.shared.lock()
+        self.0.lock().expect("no thread of the switch panics")
     }
 }
 
-impl Drop for Switch {
-    fn drop(&mut self) {
-        self.wake = None;
-        self.thread.take().map(JoinHandle::join);
+impl State {
+    /// Applies random faults to a frame, and queues it.
+    fn deliver(&mut self, to: usize, mut frame: Vec<u8>) {
+        let Self { ports, held, faults, counts, rng, .. } = self;
+        let drawn =
+            [faults.lost, faults.duplicated, faults.corrupted, faults.reordered].map(|rate| rng.u32(..1000) < rate);
+        counts.iter_mut().zip(drawn).for_each(|(count, occurs)| *count += u64::from(occurs));
+        let [false, is_duplicated, is_corrupted, is_reordered] = drawn else { return };
+        let copy = is_duplicated.then(|| frame.clone());
+        for _ in 0..if is_corrupted { rng.usize(1..=3) } else { 0 } {
+            let byte = rng.usize(..frame.len());
+            frame[byte] ^= 1 << rng.u32(..8);
+        }
+        let frames = if is_reordered { [held.insert(to, frame), None] } else { [Some(frame), held.remove(&to)] };
+        for frame in frames.into_iter().chain([copy]).flatten() {
+            let _ = ports[&to].try_send((Instant::now() + faults.delay.mul_f64(rng.f64()), frame));
+        }
     }
 }
 
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
-    }
+/// Returns the frames that a board sends, until it ends.
+pub fn frames(cable: &UnixStream) -> Result<impl Iterator<Item = Vec<u8>> + use<>> {
+    let mut cable = BufReader::new(cable.try_clone()?);
+    Ok(std::iter::from_fn(move || {
+        let mut length = [0; 4];
+        cable.read_exact(&mut length).ok()?;
+        let mut frame = vec![0; u32::from_be_bytes(length) as usize];
+        cable.read_exact(&mut frame).ok().map(|()| frame)
+    }))
 }
 
-/// The data of the switch's thread.
-struct SwitchThread {
-    ports: Vec<Port>,
-    delayed: BinaryHeap<Reverse<DelayedFrame>>,
-    /// For each port, the delivery time of the last frame that is not reordered.
-    latest: Vec<Instant>,
-    /// The number of frames so far that were delayed.
-    number: u64,
+/// Sends a frame to a board.
+pub fn write_frame(mut cable: impl Write, frame: &[u8]) -> io::Result<()> {
+    cable.write_all(&[&(frame.len() as u32).to_be_bytes(), frame].concat())
 }
 
-/// A delayed frame: its delivery time, its number, its port, and its bytes.
-type DelayedFrame = (Instant, u64, usize, Vec<u8>);
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl SwitchThread {
-    /// Moves frames until the other end of `woken` is closed.
-    fn run(mut self, shared: &Shared, mut woken: &UnixStream) {
-        while !matches!(woken.read(&mut [0]), Ok(0)) {
-            if self.wait(woken).is_err() {
-                return;
-            }
-            let mut state = shared.lock();
-            for port in 0..self.ports.len() {
-                if self.ports[port].accept() {
-                    state.connections[port] += 1;
-                    shared.connected.notify_all();
-                }
-                for frame in self.ports[port].receive() {
-                    self.route(&mut state, port, &frame);
-                }
-            }
-            self.release(&mut state);
-            for port in &mut self.ports {
-                state.counts.delivered += port.send();
-            }
-        }
+    /// Sends 100 frames through a switch with these faults, and returns the numbers that arrive.
+    fn arrived(faults: Faults) -> Vec<u8> {
+        let (switch, (cable, board)) = (Switch::new(1), UnixStream::pair().unwrap());
+        let frame = |number| vec![2, 0, 0, 0, 0, 1, number];
+        switch.plug(1, &cable).unwrap();
+        switch.set_faults(faults);
+        (0..100).for_each(|number| switch.send(0, &frame(number)));
+        switch.heal();
+        switch.send(0, b"\xFF\xFF\xFF\xFF\xFF\xFF the end");
+        frames(&board).unwrap().take_while(|frame| frame.len() == 7).map(|frame| frame[6]).collect()
     }
 
-    /// Waits until there is something to do.
-    fn wait(&self, woken: &UnixStream) -> Result<()> {
-        let mut polled = vec![PollFd::new(woken, PollFlags::IN)];
-        for port in &self.ports {
-            polled.push(PollFd::new(&port.listener, PollFlags::IN));
-            let events = if port.has_to_send() { PollFlags::IN | PollFlags::OUT } else { PollFlags::IN };
-            polled.extend(port.stream.as_ref().map(|stream| PollFd::from_borrowed_fd(stream.as_fd(), events)));
-        }
-        let next = self.delayed.peek().map(|Reverse((due, ..))| due.saturating_duration_since(Instant::now()));
-        wait::any(&mut polled, next)
-    }
-
-    fn route(&mut self, state: &mut State, from: usize, frame: &[u8]) {
-        state.counts.received += 1;
-        let Some(destination) = frame.first_chunk::<6>() else { return };
-        let is_group = destination[0] & 1 == 1;
-        let goes_to = |to: &usize| *to != from && (is_group || self.ports[*to].mac == *destination);
-        let receivers: Vec<_> = (0..self.ports.len()).filter(goes_to).collect();
-        if receivers.is_empty() {
-            state.counts.undeliverable += 1;
-        }
-        for to in receivers {
-            if state.connected_ports.is_connected(from, to) {
-                self.apply_faults(state, to, frame.to_vec());
-            } else {
-                state.counts.cut += 1;
-            }
-        }
-    }
-
-    /// Applies random faults to a frame.
-    fn apply_faults(&mut self, state: &mut State, to: usize, mut frame: Vec<u8>) {
-        let State { faults, rng, counts, .. } = state;
-        let mut happens = |per_mille: u32| rng.u32(..1000) < per_mille;
-        if happens(faults.lost) {
-            counts.lost += 1;
-            return;
-        }
-        let (twice, corrupted, overtaken) =
-            (happens(faults.duplicated), happens(faults.corrupted), happens(faults.reordered));
-        if twice {
-            counts.duplicated += 1;
-            self.delay(faults, rng, to, overtaken, frame.clone());
-        }
-        if corrupted {
-            counts.corrupted += 1;
-            for _ in 0..rng.usize(1..=3) {
-                let byte = rng.usize(..frame.len());
-                frame[byte] ^= 1 << rng.u32(..8);
-            }
-        }
-        counts.reordered += u64::from(overtaken);
-        self.delay(faults, rng, to, overtaken, frame);
-    }
-
-    fn delay(&mut self, faults: &Faults, rng: &mut Rng, to: usize, overtaken: bool, frame: Vec<u8>) {
-        let mut random_delay = || faults.delay.mul_f64(rng.f64());
-        let due = (Instant::now() + random_delay()).max(self.latest[to]);
-        let due = if overtaken {
-            due + random_delay() + Duration::from_millis(1)
-        } else {
-            self.latest[to] = due;
-            due
-        };
-        self.number += 1;
-        self.delayed.push(Reverse((due, self.number, to, frame)));
-    }
-
-    /// Queues the frames whose delivery time has come.
-    fn release(&mut self, state: &mut State) {
-        let now = Instant::now();
-        while self.delayed.peek().is_some_and(|Reverse((due, ..))| *due <= now) {
-            let Some(Reverse((_, _, to, frame))) = self.delayed.pop() else { return };
-            if self.ports[to].stream.is_none() {
-                state.counts.undeliverable += 1;
-            } else if !self.ports[to].queue(&frame) {
-                state.counts.overflowed += 1;
-            }
-        }
+    #[test]
+    fn each_fault_has_its_effect() {
+        let (none, all) = (Faults::default(), Vec::from_iter(0..100));
+        assert_eq!(arrived(Faults { delay: Duration::from_millis(5), ..none }), all);
+        assert!(arrived(Faults { lost: 200, ..none }).len() < 95);
+        assert!(arrived(Faults { duplicated: 200, ..none }).len() > 105);
+        assert_ne!(arrived(Faults { corrupted: 200, ..none }), all);
+        assert!(!arrived(Faults { reordered: 200, ..none }).is_sorted());
     }
 }

@@ -1,30 +1,20 @@
 //! The code of the transport for CAN on a Cortex-M3: its size, and that no input makes it panic.
 
 use anyhow::{Result, ensure};
-use quoring_boards::firmware::{self, Firmware};
-use quoring_boards::image::Image;
-use quoring_boards::panics::{Code, UNMERGED};
-use quoring_boards::setup::{QEMU_ARM, ready};
+use quoring_boards::firmware::Firmware;
+use quoring_boards::image::{Image, Part};
 
-const fn with(features: &'static str) -> Firmware {
-    Firmware { package: "quoring-can", target: "thumbv7m-none-eabi", features }
-}
+const CAN: Firmware = Firmware::cortex_m3("quoring-can");
 
 /// What remains is as in all drivers: a future that is polled after its end, and a lock that is
 /// taken twice. Each of them is a mistake of the program, whatever the bus does.
 #[test]
 fn the_transport_has_no_allocator_and_no_panic_for_any_input() -> Result<()> {
-    let firmware = with("can,sealed");
-    if !ready(QEMU_ARM, firmware.target)? {
-        return Ok(());
-    }
-    let code = Code::open(&firmware::build_as(&firmware, "unmerged", &UNMERGED)?)?;
-    ensure!(code.allocator().is_empty(), "an allocator: {:?}", code.allocator());
-    ensure!(code.functions_of("drivers")? >= 20, "there is too little code of the transport");
-    let mut calls = code.panicking_calls()?;
-    calls.retain(|call| !["async_fn_resumed", "already_borrowed"].iter().any(|name| call.target.contains(name)));
-    let calls: Vec<_> = calls.iter().filter(|call| call.folder == "drivers").map(ToString::to_string).collect();
-    ensure!(calls.is_empty(), "{} calls:\n{}", calls.len(), calls.join("\n"));
+    let Some((image, mut calls)) = crate::panics::check(CAN.with("can,sealed"))? else { return Ok(()) };
+    ensure!(image.functions_of(Part::Drivers) >= 20, "there is too little code of the transport");
+    let remains = |target: &str| target.contains("async_fn_resumed") || target.contains("already_borrowed");
+    calls.retain(|call| call.part == Part::Drivers && !remains(&call.target));
+    ensure!(calls.is_empty(), "{calls:#?}");
     Ok(())
 }
 
@@ -33,7 +23,7 @@ fn the_transport_has_no_allocator_and_no_panic_for_any_input() -> Result<()> {
 #[ignore = "links six images"]
 fn the_sizes_are_those_of_the_guide() -> Result<()> {
     let measure = |features| {
-        let sizes = Image::open(&firmware::build(&with(features))?)?.sizes();
+        let sizes = Image::open(&CAN.with(features).build()?)?.sizes();
         anyhow::Ok((sizes.flash(), sizes.data + sizes.bss))
     };
     let rows = [

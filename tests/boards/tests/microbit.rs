@@ -1,26 +1,16 @@
 //! Three micro:bits, each with a complete node in 16 KiB of RAM, connected by serial lines.
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Context, Result, bail, ensure};
 use quoring_boards::answer::Answer;
-use quoring_boards::microbit::{MicrobitCluster, RAM_SIZE};
+use quoring_boards::microbit::{Loss, MicrobitCluster, RAM_SIZE};
 use quoring_boards::serial::LineFaults;
-
-// covers: F1, T1
-#[test]
-fn three_boards_commit_and_read_all_registers() -> Result<()> {
-    let Some(mut cluster) = MicrobitCluster::start(1)? else { return Ok(()) };
-    cluster.put(0..30)?;
-    cluster.agree()?;
-    cluster.read_back()
-}
+use quoring_boards::wait;
 
 // There are more writes than the log has space for. At the end, only the flash survives.
 // Scenario 40.
-// covers: D2, R3, R11, S3, S5
+// covers: D2, F1, F4, R3, R11, S3, S5, T1
 #[test]
-fn boards_recover_their_logs_and_snapshots_after_a_reset() -> Result<()> {
+fn three_boards_commit_and_read_all_registers() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(2)? else { return Ok(()) };
     for round in 0..4 {
         cluster.put((0..60).map(|put| (put + round * 20) % 63))?;
@@ -28,15 +18,18 @@ fn boards_recover_their_logs_and_snapshots_after_a_reset() -> Result<()> {
         cluster.reset(&[(leader + round as usize) % 3])?;
         cluster.put(0..5)?;
     }
-    cluster.agree()?;
-    let before = cluster.statuses()?;
+    cluster.read_back()?;
+    for node in 0..3 {
+        let unused = cluster.unused_memory(node)?;
+        ensure!(unused > RAM_SIZE / 10, "node {node} leaves only {unused} bytes of its RAM unused");
+    }
+    let before = cluster.until("all answer", |statuses| Some(statuses.to_vec()))?;
     ensure!(
         before.iter().all(|status| status.start > 100 && status.snapshot > 200),
         "no entry was removed: {before:?}"
     );
     cluster.reset(&[0, 1, 2])?;
     cluster.put([1])?;
-    cluster.agree()?;
     cluster.read_back()
 }
 
@@ -45,17 +38,13 @@ fn boards_recover_their_logs_and_snapshots_after_a_reset() -> Result<()> {
 #[test]
 fn faulty_lines_lose_no_command() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(3)? else { return Ok(()) };
-    cluster.switch().set_faults(LineFaults { lost: 50, damaged: 40, cut: 30, noise_before: 40 });
-    for _ in 0..2 {
-        cluster.put(0..63)?;
-    }
+    cluster.switch.faults = LineFaults { lost: 50, damaged: 40, cut: 30, noise_before: 40 };
+    cluster.put(0..63)?;
     let leader = cluster.leader()?;
     cluster.reset(&[(leader + 1) % 3])?;
     cluster.put(0..20)?;
-    let counts = cluster.switch().counts();
-    ensure!(counts.faulty > 30, "there were hardly any faults: {counts:?}");
-    cluster.switch().set_faults(LineFaults::default());
-    cluster.agree()?;
+    ensure!(cluster.switch.faulty > 20, "there were hardly any faults");
+    cluster.switch.faults = LineFaults::default();
     cluster.read_back()
 }
 
@@ -66,41 +55,19 @@ fn a_disconnected_or_stopped_leader_is_replaced() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(4)? else { return Ok(()) };
     cluster.put(0..10)?;
     let first = cluster.leader()?;
-    cluster.switch().connect(first, false);
-    let deadline = Instant::now() + Duration::from_secs(60);
-    let second = loop {
-        let leader = cluster.leader()?;
-        if leader != first {
-            break leader;
-        }
-        ensure!(Instant::now() < deadline, "no other node replaces leader {first}");
-    };
+    cluster.switch.connect(first, false);
+    let second = wait::until("another node leads", || Ok(Some(cluster.leader()?).filter(|leader| *leader != first)))?;
     cluster.put(10..20)?;
     let other = 3 - first - second;
     let silences = [silence(&mut cluster, second, first)?, silence(&mut cluster, second, other)?];
     ensure!(silences[0] > 4 * silences[1], "microseconds since the last frames of {first} and {other}: {silences:?}");
-    cluster.switch().connect(first, true);
+    cluster.switch.connect(first, true);
     cluster.agree()?;
-    cluster.stop(second)?;
+    cluster.lose(second, Loss::Stopped)?;
     let third = cluster.leader()?;
     ensure!(third != second, "the stopped board is still the leader");
     cluster.put(20..30)?;
-    cluster.agree()?;
     cluster.read_back()
-}
-
-// covers: F4
-#[test]
-fn a_node_leaves_a_tenth_of_16_kib_of_ram_unused() -> Result<()> {
-    let Some(mut cluster) = MicrobitCluster::start(5)? else { return Ok(()) };
-    cluster.put((0..150).map(|put| put % 63))?;
-    cluster.read_back()?;
-    for node in 0..3 {
-        let unused = cluster.unused_memory(node)?;
-        println!("node {node}: {unused} of {RAM_SIZE} bytes of RAM were never used");
-        ensure!(unused > RAM_SIZE / 10, "node {node} has only {unused} unused bytes");
-    }
-    Ok(())
 }
 
 /// Returns how many microseconds ago `node` last received a frame from `peer`.

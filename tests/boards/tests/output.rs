@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use quoring_boards::board::Cable;
-use quoring_boards::cluster::Cluster;
+use quoring_boards::cluster::{Cable, Cluster};
 use quoring_boards::firmware::Firmware;
 use quoring_boards::output::{Pulse, now, overlap};
 
@@ -42,9 +41,8 @@ fn next_pulse(cluster: &mut Cluster, former: Option<usize>) -> Result<Pulse> {
 /// covers: K1
 #[test]
 fn at_most_one_board_drives_the_output() -> Result<()> {
-    let Some(mut cluster) = Cluster::with_firmware(&Firmware::MPS2_OUTPUT, 3, 41)? else { return Ok(()) };
-    let rounds = std::env::var("ROUNDS").map_or(Ok(2), |text| text.parse())?;
-    for _ in 0..rounds {
+    let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 41)? else { return Ok(()) };
+    for _ in 0..crate::rounds(1, 2) {
         for fault in [Fault::Transfer, Fault::Unplugged, Fault::Hang, Fault::PowerCut] {
             let holder = next_pulse(&mut cluster, None)?.node;
             match fault {
@@ -55,7 +53,7 @@ fn at_most_one_board_drives_the_output() -> Result<()> {
                 }
                 Fault::Unplugged => cluster.connect(holder, Cable::Unplugged)?,
                 Fault::Hang => cluster.command(holder, "hang 1500")?,
-                Fault::PowerCut => cluster.power_off(holder)?,
+                Fault::PowerCut => cluster.power_off(holder),
             }
             let next = next_pulse(&mut cluster, Some(holder))?;
             let pulses = cluster.outputs()?;
@@ -68,7 +66,7 @@ fn at_most_one_board_drives_the_output() -> Result<()> {
                 Fault::PowerCut => cluster.power_on(holder)?,
                 Fault::Transfer | Fault::Hang => {}
             }
-            cluster.run_until("all boards answer", |cluster| (0..3).all(|node| cluster.status(node).is_some()))?;
+            cluster.run_until_all(0..3, "all boards answer", |_| true)?;
             cluster.run_until_acknowledged(10)?;
             let overlap = overlap(&cluster.outputs()?);
             ensure!(overlap.is_none(), "{fault:?}: two boards drive the output: {overlap:?}");
@@ -81,7 +79,7 @@ fn at_most_one_board_drives_the_output() -> Result<()> {
 /// drives its output beside another board. This also shows that the test above can fail.
 #[test]
 fn a_board_whose_clock_stood_still_is_found() -> Result<()> {
-    let Some(mut cluster) = Cluster::with_firmware(&Firmware::MPS2_OUTPUT, 3, 42)? else { return Ok(()) };
+    let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 42)? else { return Ok(()) };
     let holder = next_pulse(&mut cluster, None)?.node;
     cluster.connect(holder, Cable::Unplugged)?;
     cluster.pause(holder)?;

@@ -2,40 +2,34 @@
 //! everything. The image `quoring-priorities` describes each number of its report.
 
 use std::collections::HashMap;
-use std::ffi::OsString;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use quoring_boards::firmware::{self, Firmware};
+use quoring_boards::firmware::Firmware;
 use quoring_boards::qemu::Qemu;
-use quoring_boards::setup::{self, QEMU_ARM};
+use quoring_boards::setup::QEMU_ARM;
 
-const PRIORITIES: Firmware = Firmware { package: "quoring-priorities", target: "thumbv7m-none-eabi", features: "" };
-
-/// The time limit for a run. It takes some seconds, but longer on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(120);
-
-/// The report of the image: the numbers of each line by their names.
+/// The report of the image: its numbers by the names of their line and their own.
 #[derive(Debug)]
-struct Report(HashMap<String, HashMap<String, u32>>);
+struct Report(HashMap<String, u32>);
 
 impl Report {
-    fn parse(text: &str) -> Self {
-        let line = |line: &str| {
-            let mut words = line.split(' ');
-            let name = words.next().unwrap_or_default().to_owned();
-            let number = |word: &str| {
-                let (name, number) = word.split_once('=')?;
-                Some((name.to_owned(), number.parse().ok()?))
-            };
-            (name, words.filter_map(number).collect())
-        };
-        Self(text.lines().map(line).collect())
+    /// Runs the image until it ends. It fails if the image found an error, and returns `None` if
+    /// the test must be skipped.
+    fn of_run(timing: &[String]) -> Result<Option<Self>> {
+        let Some(image) = Firmware::cortex_m3("quoring-priorities").for_test()? else { return Ok(None) };
+        let options = ["-M mps2-an385", "-semihosting-config enable=on,target=native"];
+        let mut numbers = HashMap::new();
+        for line in Qemu::printing(QEMU_ARM, &image, &options, timing)?.wait_for_output()?.lines() {
+            let (line, words) = line.split_once(' ').context("a line without numbers")?;
+            for (name, number) in words.split(' ').filter_map(|word| word.split_once('=')) {
+                numbers.insert(format!("{line} {name}"), number.parse()?);
+            }
+        }
+        Ok(Some(Self(numbers)))
     }
 
     fn get(&self, line: &str, name: &str) -> Result<u32> {
-        let number = self.0.get(line).and_then(|numbers| numbers.get(name));
-        number.copied().with_context(|| format!("no {name} of {line} in {self:?}"))
+        self.0.get(&format!("{line} {name}")).copied().with_context(|| format!("no {name} of {line} in {self:?}"))
     }
 
     /// Checks that each of these numbers is greater than `least`.
@@ -48,32 +42,8 @@ impl Report {
     }
 
     fn interrupts(&self) -> Result<u32> {
-        Ok(self.get("watermarks", "interrupts")?
-            + self.get("readers", "interrupts")?
-            + self.get("writers", "interrupts")?)
+        ["watermarks", "readers", "writers"].into_iter().map(|line| self.get(line, "interrupts")).sum()
     }
-}
-
-/// Runs the image until it ends, and checks that it found no errors.
-fn run(timing: &[&str]) -> Result<Report> {
-    let image = firmware::build(&PRIORITIES)?;
-    let folder = tempfile::tempdir()?;
-    let line = folder.path().join("line");
-    let mut file = OsString::from("file,id=line,path=");
-    file.push(&line);
-    let mut arguments: Vec<OsString> = vec!["-M".into(), "mps2-an385".into(), "-kernel".into(), image.into()];
-    arguments.extend(["-chardev".into(), file, "-serial".into(), "chardev:line".into()]);
-    arguments.extend(["-semihosting-config".into(), "enable=on,target=native".into()]);
-    arguments.extend(timing.iter().map(OsString::from));
-    let mut qemu = Qemu::start(QEMU_ARM, folder.path(), arguments)?;
-    if !qemu.wait(TIMEOUT)?.success() {
-        qemu.alive()?;
-    }
-    let output = std::fs::read_to_string(line)?;
-    print!("{output}");
-    let report = Report::parse(&output);
-    ensure!(report.get("violations", "count")? == 0, "{output}");
-    Ok(report)
 }
 
 /// Converts ticks of the 25 MHz counter to instructions. With `-icount shift=6`, an instruction
@@ -90,11 +60,8 @@ const fn instructions(ticks: u32) -> u32 {
 /// covers: F2, P2, P3
 #[test]
 fn an_interrupt_at_any_instruction_sees_a_consistent_ring() -> Result<()> {
-    if !setup::ready(QEMU_ARM, PRIORITIES.target)? {
-        return Ok(());
-    }
     // The run is deterministic, instruction for instruction.
-    let report = run(&["-icount", "shift=6,sleep=off"])?;
+    let Some(report) = Report::of_run(&["-icount shift=6,sleep=off".into()])? else { return Ok(()) };
     assert!(report.interrupts()? > 50_000, "{report:?}");
     report.all_above(500, "watermarks", &["in_sections", "unflushed", "unapplied", "moved"])?;
     report.all_above(200, "readers", &["nested", "appended", "replaced", "copied", "missing"])?;
@@ -126,10 +93,7 @@ fn an_interrupt_at_any_instruction_sees_a_consistent_ring() -> Result<()> {
 /// covers: F2
 #[test]
 fn an_interrupt_at_any_time_sees_a_consistent_ring() -> Result<()> {
-    if !setup::ready(QEMU_ARM, PRIORITIES.target)? {
-        return Ok(());
-    }
-    let report = run(&[])?;
+    let Some(report) = Report::of_run(&[])? else { return Ok(()) };
     assert!(report.interrupts()? > 100, "{report:?}");
     Ok(())
 }

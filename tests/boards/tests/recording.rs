@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
-use quoring_boards::board::Cable;
-use quoring_boards::cluster::Cluster;
+use quoring_boards::cluster::{Cable, Cluster};
 use quoring_boards::firmware::Firmware;
 use quoring_sim::{Happening, NodeRole, repeat};
 
@@ -13,7 +12,7 @@ use quoring_sim::{Happening, NodeRole, repeat};
 /// covers: X4
 #[test]
 fn the_host_repeats_what_three_boards_have_recorded() -> Result<()> {
-    let Some(mut cluster) = Cluster::with_firmware(&Firmware::MPS2_RECORDING, 3, 51)? else { return Ok(()) };
+    let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 51)? else { return Ok(()) };
     cluster.run_until_acknowledged(50)?;
     let former = cluster.leader()?;
     cluster.connect(former, Cable::Unplugged)?;
@@ -26,7 +25,7 @@ fn the_host_repeats_what_three_boards_have_recorded() -> Result<()> {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
     let files = [0, 1, 2].map(|node| folder.join(format!("board-{node}.ram")));
     for (node, file) in files.iter().enumerate() {
-        cluster.save_ram(node, file)?;
+        std::fs::write(file, cluster.ram(node)?)?;
     }
     let repetition = repeat(&files)?;
     println!("{} inputs, {} events", repetition.inputs, repetition.events.len());

@@ -1,13 +1,13 @@
 //! The C library on emulated Cortex-M3 boards: the example `relays`, and the macros for memory.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use quoring_boards::board::START_TIMEOUT;
-use quoring_boards::c::{self, Features};
+use quoring_boards::flash::Flash;
 use quoring_boards::lockstep::{BOARDS, Rack};
 use quoring_boards::qemu::Qemu;
-use quoring_boards::setup::QEMU_ARM;
+use quoring_boards::setup::{QEMU_ARM, number};
+use quoring_boards::{c, wait};
 
 /// The boards' time in which another one must drive the relays.
 const TAKEOVER: Duration = Duration::from_secs(1);
@@ -60,11 +60,8 @@ impl Plant {
 
 #[test]
 fn another_board_drives_the_relays_within_a_second() -> Result<()> {
-    if !c::ready()? {
-        return Ok(());
-    }
-    let seed = std::env::var("SEED").map_or(Ok(1), |text| text.parse())?;
-    let mut plant = Plant { rack: Rack::start(c::build("lockstep", Features::Both)?, seed)?, relays: 0 };
+    let Some(image) = c::for_test("lockstep")? else { return Ok(()) };
+    let mut plant = Plant { rack: Rack::start(image, number("SEED", 1))?, relays: 0 };
     for id in 0..BOARDS {
         plant.switch(id, id as u8)?;
     }
@@ -85,7 +82,7 @@ fn another_board_drives_the_relays_within_a_second() -> Result<()> {
         plant.switch(count % BOARDS, (count % 4) as u8)?;
     }
     let lost = plant.lose_driver("loses power and flash", Rack::power_off)?;
-    plant.rack.blank_flash(lost)?;
+    plant.rack.flashes[lost] = Flash::zeroed()?;
     plant.rack.power_on(lost)?;
     plant.is_known_to(lost)?;
     plant.switch(lost, 1)?;
@@ -102,29 +99,18 @@ fn another_board_drives_the_relays_within_a_second() -> Result<()> {
 /// The image as a user builds it, which sleeps between interrupts and follows the host's clock.
 #[test]
 fn a_board_without_cables_says_what_it_waits_for() -> Result<()> {
-    if !c::ready()? {
-        return Ok(());
-    }
-    let (image, folder) = (c::build("relays", Features::Both)?, tempfile::tempdir()?);
-    let console = folder.path().join("console");
-    let (image, serial) = (image.display().to_string(), format!("file:{}", console.display()));
-    let mut qemu = Qemu::start(QEMU_ARM, folder.path(), ["-M", "mps2-an385", "-kernel", &image, "-serial", &serial])?;
-    let deadline = Instant::now() + START_TIMEOUT;
-    loop {
-        let logged = std::fs::read_to_string(&console).unwrap_or_default();
-        if logged.contains("waits for nodes 1, 2") {
-            return Ok(());
-        }
-        qemu.alive()?;
-        ensure!(Instant::now() < deadline, "the board has logged only this:\n{logged}");
+    let Some(image) = c::for_test("relays")? else { return Ok(()) };
+    let mut qemu = Qemu::printing(QEMU_ARM, &image, &["-M mps2-an385"], &[])?;
+    wait::until("the board logs it", || {
         std::thread::sleep(Duration::from_millis(50));
-    }
+        qemu.alive()?;
+        Ok(qemu.output()?.find("waits for nodes 1, 2").map(drop))
+    })
 }
 
 #[test]
 fn the_macros_of_the_header_bound_the_memory_of_a_node() -> Result<()> {
-    if c::ready()? {
-        println!("the least values: {:#?}", c::measure(&c::build("sizes", Features::Both)?, &[])?);
-    }
+    let Some(image) = c::for_test("sizes")? else { return Ok(()) };
+    println!("the least values: {:#?}", c::measure(&image, &[])?);
     Ok(())
 }

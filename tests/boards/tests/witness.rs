@@ -2,11 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use quoring_boards::history::REGISTERS;
-use quoring_boards::microbit::{Loss, MicrobitCluster};
-
-const WITNESS: usize = MicrobitCluster::WITNESS;
+use quoring_boards::microbit::{Loss, MicrobitCluster, WITNESS};
 
 /// How long a board is lost: longer than the longest election timeout.
 const OUTAGE: Duration = Duration::from_millis(1500);
@@ -14,19 +12,19 @@ const OUTAGE: Duration = Duration::from_millis(1500);
 /// The limit for each write, from its first attempt to its acknowledgement.
 const LIMIT: Duration = Duration::from_secs(5);
 
-// Leader, follower and witness are lost in turn, and each in three ways. Once, a new board takes
-// the place of the witness. Use `ROUNDS=50` for a long test.
+// Leader, follower and witness are lost in turn, in a long run each in three ways. Once, a new
+// board takes the place of the witness.
 // covers: M1
 #[test]
 fn two_boards_and_a_witness_survive_the_loss_of_any_one() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::with_witness(6)? else { return Ok(()) };
-    let rounds = std::env::var("ROUNDS").map_or(Ok(9), |text| text.parse()).context("ROUNDS is not a number")?;
+    let rounds = crate::rounds(3, 9);
     let mut keys = (0..REGISTERS).cycle();
     let mut longest = Duration::ZERO;
     for round in 0..rounds {
         let leader = cluster.leader()?;
         let lost = [leader, 1 - leader, WITNESS][round % 3];
-        let loss = [Loss::Off, Loss::Stopped, Loss::Disconnected][round / 3 % 3];
+        let loss = [Loss::Off, Loss::Disconnected, Loss::Stopped][(round + round / 3) % 3];
         let mut write_for = |cluster: &mut MicrobitCluster, time: Duration| -> Result<()> {
             let start = Instant::now();
             while start.elapsed() < time {
@@ -45,12 +43,11 @@ fn two_boards_and_a_witness_survive_the_loss_of_any_one() -> Result<()> {
         ensure!(!is_alone || !cluster.try_get(lost, 0)?, "round {round}: board {lost} read without a quorum");
         cluster.restore(lost)?;
         if round == rounds / 2 {
-            cluster.replace(WITNESS)?;
+            cluster.replace_witness()?;
         }
         write_for(&mut cluster, Duration::from_millis(100))?;
         cluster.wait_for_redundancy()?;
     }
-    println!("{} writes, the longest took {longest:?}", cluster.history().acknowledged());
     cluster.read_back()
 }
 
@@ -60,7 +57,7 @@ fn two_boards_and_a_witness_survive_the_loss_of_any_one() -> Result<()> {
 #[test]
 fn the_witness_elects_no_board_without_the_last_entries() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::with_witness(7)? else { return Ok(()) };
-    for loss in [Loss::Off, Loss::Stopped] {
+    for loss in [Loss::Off, Loss::Stopped].into_iter().take(crate::rounds(1, 2)) {
         let leader = cluster.leader()?;
         cluster.lose(1 - leader, loss)?;
         cluster.put(0..10)?;

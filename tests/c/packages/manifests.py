@@ -23,7 +23,8 @@ packer = [Path(sys.executable).with_name("compote"), "component", "pack", "--nam
 subprocess.run(packer, cwd=packages / "esp-idf/quoring", check=True, stdout=subprocess.DEVNULL)
 with tarfile.open(scratch / f"quoring_{version}.tgz") as archive:
     packed = [Path(name).name for name in archive.getnames()]
-assert packed.count("libquoring.a") == 2 and "quoring.c" in packed, packed
+libraries = list(packages.glob("cmake/quoring/lib/riscv*"))
+assert packed.count("libquoring.a") == len(libraries) > 0 and "quoring.c" in packed, packed
 
 module = packages / "zephyr/quoring"
 build = YAML().load(module / "zephyr/module.yml")["build"]

@@ -123,16 +123,14 @@ impl Counts {
         }
         let Some(path) = &self.options.out else { return Ok(()) };
         let mut out = BufWriter::new(File::create(path)?);
-        writeln!(out, "instructions {}", self.total.load(Relaxed))?;
-        writeln!(out, "stores {}", self.stores.load(Relaxed))?;
         for (hint, total) in &noted.markers {
             writeln!(out, "marker {hint:x} {total}")?;
         }
-        for (address, stores) in &noted.runs {
-            writeln!(out, "run {address:x} {stores}")?;
+        for (_, stores) in &noted.runs {
+            writeln!(out, "run {stores}")?;
         }
-        for (number, (address, instructions)) in noted.blocks.iter().enumerate() {
-            writeln!(out, "block {number} {address:x} {instructions}")?;
+        for (address, instructions) in &noted.blocks {
+            writeln!(out, "block {address:x} {instructions}")?;
         }
         out.flush()
     }

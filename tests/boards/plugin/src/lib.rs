@@ -3,7 +3,7 @@
 //!
 //! Load it with `-plugin libquoring_probe.so,NAME=VALUE,...` (QEMU 7.2 and others with plugin
 //! interface 1). The counts are exact, and the program on the board notices nothing. Numbers in
-//! options are decimal or `0x..`:
+//! options are decimal:
 //!
 //! | option | meaning |
 //! |---|---|
@@ -22,10 +22,9 @@
 //!
 //! | line | meaning |
 //! |---|---|
-//! | `instructions N`, `stores N` | the total counts |
-//! | `marker HINT INSTRUCTIONS` | a marker, and the number of instructions before it |
-//! | `run ADDRESS STORES` | stores to consecutive words of the window |
-//! | `block NUMBER ADDRESS INSTRUCTIONS` | a block |
+//! //! | `marker HINT INSTRUCTIONS` | a marker, and the number of instructions before it |
+//! | `run STORES` | stores to consecutive words of the window |
+//! | `block ADDRESS INSTRUCTIONS` | a block; the first one has the number 0 |
 //!
 //! The trace consists of block numbers in 4 bytes each, little-endian.
 #![cfg(target_os = "linux")]

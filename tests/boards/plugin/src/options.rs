@@ -24,7 +24,7 @@ impl Options {
             let Some((name, value)) = argument.split_once('=') else {
                 return Err(format!("`{argument}` is not NAME=VALUE"));
             };
-            let number = || number(value).ok_or_else(|| format!("`{value}` is not a number"));
+            let number = || value.parse().map_err(|_| format!("`{value}` is not a number"));
             match name {
                 "out" => options.out = Some(value.into()),
                 "trace" => options.trace = Some(value.into()),
@@ -42,12 +42,5 @@ impl Options {
     /// Returns the addresses whose stores are counted.
     pub(crate) fn window(&self) -> Range<u64> {
         self.window..self.window.saturating_add(self.size)
-    }
-}
-
-fn number(text: &str) -> Option<u64> {
-    match text.strip_prefix("0x") {
-        Some(digits) => u64::from_str_radix(digits, 16).ok(),
-        None => text.parse().ok(),
     }
 }

@@ -11,6 +11,7 @@ use crate::board::Board;
 use crate::flash::Flash;
 use crate::history::{Get, History, Put, REGISTERS};
 use crate::line::Message;
+use crate::wait::TIMEOUT;
 
 /// The pause between two requests to a follower. Emulated boards share the processors of the host.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -42,7 +43,6 @@ enum Request {
 pub(super) struct Node {
     pub(super) id: u8,
     pub(super) flash: Flash,
-    pub(super) folder: PathBuf,
     /// The firmware.
     pub(super) image: PathBuf,
     pub(super) board: Option<Board>,
@@ -68,12 +68,10 @@ pub(super) struct Node {
 }
 
 impl Node {
-    pub(super) fn new(id: u8, boards: u8, image: &Path, folder: &Path) -> Result<Self> {
-        std::fs::create_dir_all(folder)?;
+    pub(super) fn new(id: u8, boards: u8, image: &Path) -> Result<Self> {
         Ok(Self {
             id,
-            flash: Flash::erased(&folder.join("flash"))?,
-            folder: folder.into(),
+            flash: Flash::erased()?,
             image: image.into(),
             board: None,
             is_ready: false,
@@ -94,33 +92,22 @@ impl Node {
         self.board.as_mut().with_context(|| format!("board {} has no power", self.id))
     }
 
-    pub(super) fn start(&mut self, board: Board) {
-        self.reset();
-        self.board = Some(board);
-    }
-
-    pub(super) fn kill(&mut self) -> Result<()> {
-        self.board()?.qemu.kill()?;
-        self.reset();
-        Ok(())
-    }
-
     /// Resets everything that ends with the power. An unanswered write may have been stored or not.
-    fn reset(&mut self) {
-        (self.board, self.failed, self.status, self.request) = (None, None, None, None);
+    pub(super) fn set_board(&mut self, board: Option<Board>) {
+        (self.board, self.failed, self.status, self.request) = (board, None, None, None);
         (self.is_ready, self.is_paused, self.may_fail) = (false, false, false);
     }
 
     pub(super) fn pause(&mut self) -> Result<()> {
         self.is_paused = true;
         self.status = None;
-        self.board()?.qemu.stop()
+        self.board()?.qemu.order("stop")
     }
 
     pub(super) fn resume(&mut self) -> Result<()> {
         self.is_paused = false;
         self.request.iter_mut().for_each(|(_, asked)| *asked = Instant::now());
-        self.board()?.qemu.resume()
+        self.board()?.qemu.order("cont")
     }
 
     /// Returns the time of the next request, if one can be sent.
@@ -136,8 +123,8 @@ impl Node {
         let request = self.next(work, history, rng);
         let text = match request {
             Request::Status => "status".into(),
-            Request::Put(put) => format!("put {} {}", put.key, put.value),
-            Request::Get(get) => format!("get {}", get.key),
+            Request::Put(put) => put.request(),
+            Request::Get(get) => get.request(),
             Request::Halted => "halted".into(),
             Request::Members(voters) => format!("members {voters}"),
             Request::Command(command) => command.into(),
@@ -176,7 +163,11 @@ impl Node {
         let message = match board.line.receive() {
             // If QEMU has ended, its own message explains more.
             Err(error) => return board.qemu.alive().and(Err(error)),
-            Ok(None) => return Ok(()),
+            Ok(None) => {
+                let is_late = !self.is_paused && self.request.is_some_and(|(_, asked)| asked.elapsed() > TIMEOUT);
+                ensure!(!is_late, "there is no answer");
+                return Ok(());
+            }
             Ok(Some(message)) => message,
         };
         match message {
@@ -207,17 +198,14 @@ impl Node {
                 history.status(&status)?;
                 self.status = Some(status);
             }
-            (Request::Put(put), Answer::Applied(index)) => history.applied(put, index)?,
-            (Request::Put(put), Answer::Refused(_)) => {
-                history.refused(put);
-                self.status = None;
+            (Request::Put(put), answer) => {
+                if !history.written(put, &answer)? {
+                    self.status = None;
+                }
             }
-            (Request::Put(_), Answer::Lost(_)) => self.status = None,
-            (Request::Get(get), Answer::Value(value)) => {
-                history.read(get, value)?;
-                self.next_read = self.next_read.saturating_add(u8::from(get.key == self.next_read));
+            (Request::Get(get), answer) => {
+                self.next_read += u8::from(history.read(get, &answer)? && get.key == self.next_read)
             }
-            (Request::Get(_), Answer::Refused(_) | Answer::Lost(_)) => {}
             (Request::Members(_), Answer::Members(_)) => self.target = None,
             (Request::Command(_), Answer::Done | Answer::Refused(_) | Answer::Lost(_) | Answer::Bad(_)) => {
                 (self.command, self.status) = (None, None);
@@ -227,14 +215,6 @@ impl Node {
             (request, answer) => bail!("{answer:?} as answer to {request:?}"),
         }
         Ok(())
-    }
-
-    /// Fails if a request is unanswered for longer than `timeout`.
-    pub(super) fn check_timeout(&self, timeout: Duration) -> Result<()> {
-        match self.request {
-            Some((request, asked)) if !self.is_paused && asked.elapsed() > timeout => bail!("no answer to {request:?}"),
-            _ => Ok(()),
-        }
     }
 
     pub(super) fn describe(&self) -> String {

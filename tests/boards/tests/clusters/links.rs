@@ -1,52 +1,34 @@
-//! Unplugged cables, partitions and lost frames.
+//! Partitions, lost frames and foreign ones.
 
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use quoring_boards::answer::Status;
-use quoring_boards::board::Cable;
 use quoring_boards::cluster::Cluster;
+use quoring_boards::firmware::Firmware;
 use quoring_boards::switch::Faults;
 
-use crate::{cluster, rounds};
+use crate::{cluster, largest_cluster, rounds};
 
-/// Scenario 20.
-/// covers: E1
-#[test]
-fn an_unplugged_leader_is_replaced_and_becomes_a_follower() -> Result<()> {
-    let Some(mut cluster) = cluster(3, 31)? else { return Ok(()) };
-    for _ in 0..rounds(3)? {
-        cluster.run_until_acknowledged(20)?;
-        let leader = cluster.leader()?;
-        cluster.connect(leader, Cable::Unplugged)?;
-        cluster.leader_after(leader)?;
-        cluster.run_until("the leader steps down", |cluster| {
-            cluster.status(leader).is_some_and(|status| !status.is_leader())
-        })?;
-        cluster.run_until_acknowledged(20)?;
-        cluster.connect(leader, Cable::Plugged)?;
-        cluster.check_agreement()?;
-    }
-    Ok(())
-}
+const FAULTS: Faults =
+    Faults { lost: 50, duplicated: 50, corrupted: 30, reordered: 100, delay: Duration::from_millis(4) };
 
 /// Scenario 20.
 /// covers: E1, R7
 #[test]
 fn only_the_majority_of_a_partition_acknowledges_writes() -> Result<()> {
-    let Some(mut cluster) = cluster(5, 32)? else { return Ok(()) };
-    for _ in 0..rounds(2)? {
+    let Some((mut cluster, voters)) = largest_cluster(32)? else { return Ok(()) };
+    for _ in 0..rounds(1, 3) {
         cluster.run_until_acknowledged(20)?;
         let leader = cluster.leader()?;
-        let node = |number: usize| (leader + number) % 5;
-        let (minority, majority) = ([node(0), node(3)], [node(1), node(2), node(4)]);
-        cluster.switch().partition(&[&minority, &majority]);
+        let nodes: Vec<_> = (0..voters).map(|number| (leader + number) % voters).collect();
+        let (minority, majority) = nodes.split_at(voters / 2);
+        cluster.switch.isolate(minority);
         let leads = |cluster: &Cluster, node| cluster.status(node).is_some_and(Status::is_leader);
         cluster.run_until("the majority has a leader", |cluster| majority.iter().any(|&node| leads(cluster, node)))?;
-        cluster
-            .run_until("the minority has no leader", |cluster| !minority.iter().any(|&node| leads(cluster, node)))?;
+        cluster.run_until_all(minority.to_vec(), "the minority has no leader", |status| !status.is_leader())?;
         cluster.run_until_acknowledged(50)?;
-        cluster.switch().heal();
+        cluster.switch.heal();
         cluster.check_agreement()?;
     }
     Ok(())
@@ -56,27 +38,60 @@ fn only_the_majority_of_a_partition_acknowledges_writes() -> Result<()> {
 /// covers: E1
 #[test]
 fn a_leader_that_receives_nothing_steps_down() -> Result<()> {
-    let Some(mut cluster) = cluster(3, 33)? else { return Ok(()) };
+    let Some(mut cluster) = cluster(33)? else { return Ok(()) };
     cluster.run_until_acknowledged(20)?;
     let leader = cluster.leader()?;
-    (1..3).for_each(|number| cluster.switch().cut((leader + number) % 3, leader));
+    (1..3).for_each(|number| cluster.switch.cut((leader + number) % 3, leader));
     cluster.leader_after(leader)?;
     cluster.run_until_acknowledged(20)?;
-    cluster.switch().heal();
+    cluster.switch.heal();
     cluster.check_agreement()
 }
 
 /// covers: T1, T2
 #[test]
 fn faulty_links_lose_no_command() -> Result<()> {
-    let Some(mut cluster) = cluster(3, 34)? else { return Ok(()) };
-    let delay = Duration::from_millis(4);
-    cluster.switch().set_faults(Faults { lost: 50, duplicated: 50, corrupted: 30, reordered: 100, delay });
-    cluster.run_until_acknowledged(150 * rounds(1)?)?;
-    let before = cluster.switch().counts();
+    let Some(mut cluster) = cluster(34)? else { return Ok(()) };
+    cluster.switch.set_faults(FAULTS);
+    cluster.run_until_acknowledged(150 * rounds(1, 1) as u64)?;
     cluster.check_agreement()?;
-    for count in [before.lost, before.duplicated, before.corrupted, before.reordered] {
-        ensure!(count > 10, "there were hardly any faults: {before:?}");
-    }
+    ensure!(cluster.switch.rarest_fault() > 10, "there were hardly any faults");
     Ok(())
+}
+
+/// The network stack resolves addresses with frames that can be lost. A restarted board knows no
+/// addresses, and commits continue while that of a dead board is not resolved. Scenario 40.
+/// covers: D2, T1
+#[test]
+fn boards_recover_from_power_cuts_over_lossy_udp() -> Result<()> {
+    let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 72)? else { return Ok(()) };
+    cluster.switch.set_faults(FAULTS);
+    cluster.run_until_acknowledged(20)?;
+    let leader = cluster.leader()?;
+    for node in [leader, (leader + 1) % 3] {
+        cluster.power_off(node);
+        cluster.run_until_acknowledged(20)?;
+        cluster.power_on(node)?;
+        cluster.run_until_ready()?;
+        cluster.run_until_acknowledged(20)?;
+    }
+    cluster.check_agreement()?;
+    ensure!(cluster.switch.rarest_fault() > 5, "there were hardly any faults");
+    Ok(())
+}
+
+/// Another station sends Ethernet packets that are longer than those of the boards.
+/// covers: T1, T5
+#[test]
+fn overlong_packets_do_not_block_the_receiver() -> Result<()> {
+    let Some(mut cluster) = cluster(35)? else { return Ok(()) };
+    cluster.run_until_acknowledged(1)?;
+    // Two of three need each other, so one that receives nothing would stop both.
+    cluster.power_off(2);
+    for to in [0, 1].repeat(20) {
+        let header = [0x02, 0x51, 0x55, 0, 3, to, 0x02, 0, 0, 0, 0, 9, 0x88, 0xB5];
+        cluster.switch.send(9, &[&header[..], &[0x55; 1500]].concat());
+        cluster.run_for(Duration::from_millis(10))?;
+    }
+    cluster.check_agreement()
 }

@@ -17,14 +17,20 @@ const HEADERS: usize = 144;
 
 /// Returns the first bit of each written byte, except for the first `without` bytes and the tail of
 /// each page.
-fn written(flash: &Flash, without: usize) -> Result<Vec<u64>> {
+fn written(flash: &Flash, without: usize) -> Result<Vec<usize>> {
     let bytes = flash.read()?;
     let mut written = Vec::new();
     for (number, page) in bytes.chunks(PAGE).enumerate() {
         let end = page.iter().rposition(|&byte| byte != 0xFF).unwrap_or_default();
-        written.extend((without..end.saturating_sub(TAIL)).map(|offset| 8 * (number * PAGE + offset) as u64));
+        written.extend((without..end.saturating_sub(TAIL)).map(|offset| 8 * (number * PAGE + offset)));
     }
     Ok(written)
+}
+
+fn flip(flash: &Flash, bit: usize) -> Result<()> {
+    let mut bytes = flash.read()?;
+    bytes[bit / 8] ^= 1 << (bit % 8);
+    flash.write(&bytes)
 }
 
 /// In the first round, the log is one page, and all of it is needed. Later, snapshots and newer
@@ -32,18 +38,16 @@ fn written(flash: &Flash, without: usize) -> Result<Vec<u64>> {
 /// covers: D5
 #[test]
 fn a_flipped_bit_is_detected_or_harmless() -> Result<()> {
-    let Some(mut cluster) = cluster(3, 41)? else { return Ok(()) };
-    for round in 0..rounds(12)? {
+    let Some(mut cluster) = cluster(41)? else { return Ok(()) };
+    for round in 0..rounds(4, 12) {
         cluster.run_until_acknowledged(20)?;
         let follower = (cluster.leader()? + 1) % 3;
-        let newest = cluster.history().newest();
-        cluster.run_until("the follower has caught up", |cluster| {
-            cluster.status(follower).is_some_and(|status| status.applied >= newest)
-        })?;
-        cluster.power_off(follower)?;
+        let newest = cluster.history.newest();
+        cluster.run_until_all([follower], "the follower has caught up", |status| status.applied >= newest)?;
+        cluster.power_off(follower);
         let written = written(cluster.flash(follower), if round == 0 { HEADERS } else { 0 })?;
-        let bit = *cluster.rng().choice(&written).context("the flash is empty")? + cluster.rng().u64(..8);
-        cluster.flash(follower).flip(bit)?;
+        let bit = *cluster.rng.choice(&written).context("the flash is empty")? + cluster.rng.usize(..8);
+        flip(cluster.flash(follower), bit)?;
         if let Some(reason) = cluster.try_power_on(follower)? {
             // The damage is in the log, or in a snapshot that the log needs.
             ensure!(
@@ -52,7 +56,7 @@ fn a_flipped_bit_is_detected_or_harmless() -> Result<()> {
             );
             // The other boards continue, and so does this one after its flash is repaired.
             cluster.run_until_acknowledged(20)?;
-            cluster.flash(follower).flip(bit)?;
+            flip(cluster.flash(follower), bit)?;
             cluster.power_on(follower)?;
             cluster.run_until_ready()?;
         } else {

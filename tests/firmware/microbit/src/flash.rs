@@ -9,9 +9,7 @@ use quoring::{NodeId, NodeSet};
 
 use quoring_mmio::Register;
 
-use crate::mmio::registers;
-
-registers! {
+quoring_mmio::registers! {
     READY = 0x4001_E400,
     CONFIG = 0x4001_E504,
     ERASEPAGE = 0x4001_E508,

@@ -1,4 +1,4 @@
-//! Drivers for the BBC micro:bit.
+//! Drivers for the BBC micro:bit, after the nRF51 Series Reference Manual, version 3.
 #![no_std]
 
 #[cfg(feature = "node")]
@@ -7,7 +7,6 @@ mod flash;
 mod interrupts;
 #[cfg(feature = "node")]
 mod line;
-mod mmio;
 mod random;
 mod sleep;
 #[cfg(feature = "node")]

@@ -1,8 +1,6 @@
 //! Driver for the chip's random number generator.
 
-use crate::mmio::registers;
-
-registers! {
+quoring_mmio::registers! {
     START = 0x4000_D000,
     STOP = 0x4000_D004,
     VALRDY = 0x4000_D100,

@@ -9,9 +9,8 @@ use embassy_time_driver::Driver;
 use embassy_time_queue_utils::Queue;
 
 use crate::interrupts::Interrupt;
-use crate::mmio::registers;
 
-registers! {
+quoring_mmio::registers! {
     HFCLKSTART = 0x4000_0000,
     START = 0x4000_8000,
     CAPTURE_1 = 0x4000_8044,

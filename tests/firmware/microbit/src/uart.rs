@@ -11,9 +11,8 @@ use embedded_io_async::{ErrorType, Read, Write};
 use heapless::Deque;
 
 use crate::interrupts::Interrupt;
-use crate::mmio::registers;
 
-registers! {
+quoring_mmio::registers! {
     STARTRX = 0x4000_2000,
     STARTTX = 0x4000_2008,
     RXDRDY = 0x4000_2108,

@@ -3,6 +3,18 @@
 
 use core::ptr;
 
+/// Declares registers at addresses from the manual of a chip. Only one module may use each of them,
+/// and none may access memory.
+#[macro_export]
+macro_rules! registers {
+    ($($name:ident = $address:literal,)*) => {
+        $(
+            // SAFETY: the register exists, only one module uses it, and it does not access memory.
+            const $name: $crate::Register = unsafe { $crate::Register::at($address) };
+        )*
+    };
+}
+
 /// A 32-bit register at a fixed address.
 #[derive(Clone, Copy, Debug)]
 pub struct Register(usize);

@@ -4,16 +4,12 @@ use core::cell::UnsafeCell;
 use core::sync::atomic::{AtomicBool, Ordering};
 
 use crate::interrupts::Interrupt;
-use quoring_mmio::Register;
 
-const BASE: usize = 0x4000_2000;
-
-// SAFETY: the register exists, and only this module uses it.
-const LOAD: Register = unsafe { Register::at(BASE) };
-// SAFETY: as above.
-const CONTROL: Register = unsafe { Register::at(BASE + 8) };
-// SAFETY: as above.
-const CLEAR: Register = unsafe { Register::at(BASE + 12) };
+quoring_mmio::registers! {
+    LOAD = 0x4000_2000,
+    CONTROL = 0x4000_2008,
+    CLEAR = 0x4000_200C,
+}
 
 /// Bits of [`CONTROL`].
 const ONE_SHOT: u32 = 1;

@@ -8,34 +8,21 @@ use embassy_sync::waitqueue::AtomicWaker;
 use static_cell::ConstStaticCell;
 
 use crate::interrupts::Interrupt;
-use quoring_mmio::Register;
 
-const BASE: usize = 0x4020_0000;
-
-// SAFETY: the register exists, and only this module uses it.
-const RECEIVE_DATA: Register = unsafe { Register::at(BASE) };
-// SAFETY: as above.
-const TRANSMIT_DATA: Register = unsafe { Register::at(BASE + 0x20) };
-// SAFETY: as above.
-const RECEIVE_STATUS: Register = unsafe { Register::at(BASE + 0x40) };
-// SAFETY: as above.
-const INTERRUPT_CONFIG: Register = unsafe { Register::at(BASE + 0x54) };
-// SAFETY: as above.
-const INTERRUPT_STATUS: Register = unsafe { Register::at(BASE + 0x58) };
-// SAFETY: as above.
-const INTERRUPT_ENABLE: Register = unsafe { Register::at(BASE + 0x5C) };
-// SAFETY: as above.
-const FIFO_INTERRUPTS: Register = unsafe { Register::at(BASE + 0x68) };
-// SAFETY: as above.
-const TRANSMIT_CONFIG: Register = unsafe { Register::at(BASE + 0x70) };
-// SAFETY: as above.
-const RECEIVE_USED: Register = unsafe { Register::at(BASE + 0x7C) };
-// SAFETY: as above.
-const TRANSMIT_FREE: Register = unsafe { Register::at(BASE + 0x80) };
-// SAFETY: as above.
-const MAC_COMMAND: Register = unsafe { Register::at(BASE + 0xA4) };
-// SAFETY: as above.
-const MAC_DATA: Register = unsafe { Register::at(BASE + 0xA8) };
+quoring_mmio::registers! {
+    RECEIVE_DATA = 0x4020_0000,
+    TRANSMIT_DATA = 0x4020_0020,
+    RECEIVE_STATUS = 0x4020_0040,
+    INTERRUPT_CONFIG = 0x4020_0054,
+    INTERRUPT_STATUS = 0x4020_0058,
+    INTERRUPT_ENABLE = 0x4020_005C,
+    FIFO_INTERRUPTS = 0x4020_0068,
+    TRANSMIT_CONFIG = 0x4020_0070,
+    RECEIVE_USED = 0x4020_007C,
+    TRANSMIT_FREE = 0x4020_0080,
+    MAC_COMMAND = 0x4020_00A4,
+    MAC_DATA = 0x4020_00A8,
+}
 
 /// Interrupts: a frame was received; there is space for a frame to send.
 const RECEIVED: u32 = 1 << 3;

@@ -3,14 +3,10 @@
 //! On a chip, the timer switches a pin. This board has no such pin, and tests observe the registers
 //! of the timer instead. It is the second one of the dual timer.
 
-use quoring_mmio::Register;
-
-const BASE: usize = 0x4000_2020;
-
-// SAFETY: the register exists, and only this module uses it.
-const LOAD: Register = unsafe { Register::at(BASE) };
-// SAFETY: as above.
-const CONTROL: Register = unsafe { Register::at(BASE + 8) };
+quoring_mmio::registers! {
+    LOAD = 0x4000_2020,
+    CONTROL = 0x4000_2028,
+}
 
 /// Bits of [`CONTROL`].
 const ONE_SHOT: u32 = 1;

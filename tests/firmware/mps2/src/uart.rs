@@ -11,20 +11,14 @@ use embassy_sync::waitqueue::AtomicWaker;
 use embedded_io_async::{ErrorType, Read, Write};
 
 use crate::interrupts::Interrupt;
-use quoring_mmio::Register;
 
-const BASE: usize = 0x4000_4000;
-
-// SAFETY: the register exists, and only this module uses it.
-const DATA: Register = unsafe { Register::at(BASE) };
-// SAFETY: as above.
-const STATE: Register = unsafe { Register::at(BASE + 4) };
-// SAFETY: as above.
-const CONTROL: Register = unsafe { Register::at(BASE + 8) };
-// SAFETY: as above.
-const INTERRUPTS: Register = unsafe { Register::at(BASE + 12) };
-// SAFETY: as above.
-const DIVISOR: Register = unsafe { Register::at(BASE + 16) };
+quoring_mmio::registers! {
+    DATA = 0x4000_4000,
+    STATE = 0x4000_4004,
+    CONTROL = 0x4000_4008,
+    INTERRUPTS = 0x4000_400C,
+    DIVISOR = 0x4000_4010,
+}
 
 /// Bits of [`STATE`].
 const TRANSMIT_FULL: u32 = 1;

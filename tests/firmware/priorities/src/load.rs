@@ -1,15 +1,12 @@
 //! Clients in thread mode, each with one command in flight.
 
-use core::fmt;
-
 use embassy_executor::Spawner;
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_sync::channel::Channel;
-use quoring_mps2::{interrupt_executor, ticks};
+use quoring_mps2::interrupt_executor;
 use quoring_registers::Command;
 
 use crate::node::{FRAME, OneNode, REGISTERS, take_longest_apply};
-use crate::violations::{Violation, check};
 use crate::{expect, sections};
 
 const CLIENTS: usize = 3;
@@ -20,34 +17,22 @@ const COMMANDS: u32 = 500;
 /// Receives a message from each client that has finished.
 static FINISHED: Channel<CriticalSectionRawMutex, (), CLIENTS> = Channel::new();
 
-/// The measurements of a run, in ticks of 25 MHz.
-pub(crate) struct Measurements {
-    commands: u32,
-    ticks: u32,
-    sections: u32,
-    longest_section: u32,
-    longest_wait: u32,
-    longest_apply: u32,
-}
-
-/// Runs all clients and waits for their last response.
-pub(crate) async fn run(node: OneNode, spawner: Spawner) -> Measurements {
-    reset();
-    let start = ticks();
+/// Runs all clients and waits for their last response. Returns the [longest times](take_longest).
+pub(crate) async fn run(node: OneNode, spawner: Spawner) -> [u32; 3] {
+    take_longest();
     for key in 0..CLIENTS as u8 {
         spawner.spawn(expect(propose(node, key)));
     }
     for _ in 0..CLIENTS {
         FINISHED.receive().await;
     }
-    let ticks = ticks().wrapping_sub(start);
-    let (sections, longest_section) = sections::take();
-    let (longest_wait, longest_apply) = (interrupt_executor::take_longest_wait(), take_longest_apply());
-    Measurements { commands: CLIENTS as u32 * COMMANDS, ticks, sections, longest_section, longest_wait, longest_apply }
+    take_longest()
 }
 
-fn reset() {
-    let _ = (sections::take(), interrupt_executor::take_longest_wait(), take_longest_apply());
+/// Returns the ticks of the longest critical section, of the longest wait of a woken task, and of
+/// the longest time until an entry was applied, and resets them.
+fn take_longest() -> [u32; 3] {
+    [sections::take_longest(), interrupt_executor::take_longest_wait(), take_longest_apply()]
 }
 
 #[embassy_executor::task(pool_size = CLIENTS)]
@@ -59,18 +44,8 @@ async fn propose(node: OneNode, key: u8) {
         let mut command = [0; FRAME];
         command[..Command::SIZE].copy_from_slice(&Command { key, value }.encode());
         let answer = node.propose(command.get(..len).unwrap_or_default()).await;
-        check(answer.is_ok(), Violation::NoResponse);
-        check(REGISTERS.with(|registers| registers.get(key)) == value, Violation::NoEffect);
+        assert!(answer.is_ok(), "the only voter refused or lost a command");
+        assert!(REGISTERS.with(|registers| registers.get(key)) == value, "a command with a response had no effect");
     }
     FINISHED.send(()).await;
-}
-
-impl fmt::Display for Measurements {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { commands, ticks, sections, longest_section, longest_wait, longest_apply } = self;
-        write!(
-            f,
-            "commands={commands} ticks={ticks} sections={sections} longest_section={longest_section} longest_wait={longest_wait} longest_apply={longest_apply}"
-        )
-    }
 }

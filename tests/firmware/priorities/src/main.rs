@@ -10,15 +10,13 @@
 //!        thread mode: log writer, ticker, receiver, clients
 //! ```
 //!
-//! The image prints these lines and ends. Times are in ticks of 25 MHz.
+//! The image prints these lines and ends, or panics at an error. Times are in ticks of 25 MHz.
 //!
 //! ```text
 //!  quiet ...            the node under load without the dual timer, with its longest times
-//!  watched ...          the same with the dual timer, which reads the node's watermarks
-//!  watermarks ...         the moments at which it read them
+//!  watermarks ...       the same with the dual timer: the moments at which it read watermarks
 //!  readers ...          a ring without a node: thread mode writes, the interrupt reads
 //!  writers ...          the same with exchanged roles
-//!  violations count=0   the number of errors
 //! ```
 #![no_std]
 #![no_main]
@@ -28,7 +26,6 @@ mod node;
 mod records;
 mod ring;
 mod sections;
-mod violations;
 mod watch;
 
 use core::fmt::{self, Write};
@@ -36,7 +33,7 @@ use core::panic::PanicInfo;
 
 use cortex_m::peripheral::NVIC;
 use embassy_executor::{SpawnError, SpawnToken, Spawner};
-use quoring_mps2::{Board, Uart, interrupt_executor};
+use quoring_mps2::{Board, interrupt_executor};
 
 /// The priority of the dual timer.
 const HIGHEST: u8 = 0x00;
@@ -61,27 +58,17 @@ fn prioritize() {
 async fn start(spawner: Spawner) {
     let Board { flash, mut line, .. } = Board::take();
     let application = interrupt_executor::start(EXECUTOR);
-    let node = match node::start(flash, spawner, application).await {
-        Ok(node) => node,
-        Err(error) => return end(&mut line, format_args!("failed {error}")).await,
-    };
+    let node = node::start(flash, spawner, application).await;
 
-    let quiet = load::run(node, spawner).await;
-    line.print(format_args!("quiet {quiet}")).await;
+    let [section, wait, apply] = load::run(node, spawner).await;
+    line.print(format_args!("quiet longest_section={section} longest_wait={wait} longest_apply={apply}")).await;
     watch::start(node.watermarks(), HIGHEST);
-    let watched = load::run(node, spawner).await;
+    load::run(node, spawner).await;
     let watch = watch::stop().await;
-    line.print(format_args!("watched {watched}")).await;
     line.print(format_args!("watermarks {watch}")).await;
 
     line.print(format_args!("readers {}", ring::read_in_interrupts(HIGHEST))).await;
     line.print(format_args!("writers {}", ring::write_in_interrupts(HIGHEST))).await;
-    end(&mut line, format_args!("violations {}", violations::Found)).await;
-}
-
-/// Prints the last line and ends the emulator.
-async fn end(line: &mut Uart, last: fmt::Arguments<'_>) {
-    line.print(last).await;
     ask_host(END, ENDED);
 }
 

@@ -8,18 +8,17 @@ use embassy_time::Timer;
 use embedded_storage::nor_flash::{ErrorType, NorFlash, ReadNorFlash};
 use quoring::clock::embassy::EmbassyClock;
 use quoring::store::nor::Nor;
-use quoring::store::paged::{Error, Layout, Owner, PagedLog};
+use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
 use quoring::{
     ClusterId, Committed, Config, LogWriter, Node, NodeId, NodeSet, Platform, Position, Receiver, Replicator,
-    Resources, Role, StartError, Tasks, Ticker,
+    Resources, Role, Tasks, Ticker,
 };
 use quoring_mps2::{Flash, FlashError, ticks};
 use quoring_registers::Application;
 use static_cell::ConstStaticCell;
 
 use crate::expect;
-use crate::violations::{Violation, check};
 
 /// The parts that the node uses.
 pub(crate) struct Priorities;
@@ -60,11 +59,7 @@ pub(crate) fn take_longest_apply() -> u32 {
 
 /// Erases the flash, starts the only voter, and waits until it is the leader. `application` spawns
 /// tasks with the higher priority.
-pub(crate) async fn start(
-    mut flash: Flash,
-    spawner: Spawner,
-    application: SendSpawner,
-) -> Result<OneNode, StartError<Error<FlashError>>> {
+pub(crate) async fn start(mut flash: Flash, spawner: Spawner, application: SendSpawner) -> OneNode {
     let end = flash.capacity() as u32;
     flash.erase(0, end).expect("whole pages");
     let config = Config {
@@ -77,7 +72,8 @@ pub(crate) async fn start(
     let store = PagedLog::new(Nor::new(TimedFlash(flash)).with_ordered_writes(), owner, LAYOUT)
         .expect("the layout fits this flash");
     let transport = NETWORK.endpoint(ID).expect("it is the only one");
-    let (node, committed, runner) = quoring::new(config, store, transport, EmbassyClock, MEMORY.take()).await?;
+    let (node, committed, runner) =
+        quoring::new(config, store, transport, EmbassyClock, MEMORY.take()).await.expect("the flash is erased");
 
     let Tasks { log_writer, replicators, receiver, ticker } = runner.split();
     spawner.spawn(expect(write_log(log_writer)));
@@ -88,7 +84,7 @@ pub(crate) async fn start(
     application.spawn(expect(check_watermarks(node)));
     let mut watch = node.watch();
     while watch.changed().await.role != Role::Leader {}
-    Ok(node)
+    node
 }
 
 #[embassy_executor::task]
@@ -127,11 +123,11 @@ async fn check_watermarks(node: OneNode) {
     loop {
         let status = node.status();
         let is_behind = watermarks.applied() < status.applied || watermarks.committed() < status.committed;
-        check(!is_behind, Violation::BehindStatus);
+        assert!(!is_behind, "a watermark is behind an earlier status");
         let committed = watermarks.committed();
         // Reads fail until there is a leader.
         if node.read().await.is_ok() {
-            check(watermarks.applied() >= committed, Violation::BehindStatus);
+            assert!(watermarks.applied() >= committed, "a watermark is behind an earlier status");
         }
         Timer::after_micros(700).await;
     }

@@ -3,6 +3,7 @@
 use core::fmt;
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
+use cortex_m::singleton;
 use quoring_mps2::dual_timer::{self, Work};
 use quoring_mps2::ticks;
 use quoring_ring::{
@@ -12,7 +13,6 @@ use quoring_ring::{
 use static_cell::{ConstStaticCell, StaticCell};
 
 use crate::records::{LARGEST, Random, is_payload, payload};
-use crate::violations::{Violation, check};
 
 /// The number of interrupts in each test, if they occur within `TICKS`.
 const INTERRUPTS: u32 = 40_000;
@@ -39,29 +39,30 @@ static COMMITTED: [AtomicU32; 1024] = [const { AtomicU32::new(0) }; 1024];
 pub(crate) fn read_in_interrupts(priority: u8) -> &'static Counts {
     static MEMORY: ConstStaticCell<Memory> = ConstStaticCell::new(Memory::new());
     static READER: StaticCell<RingReader> = StaticCell::new();
-    static COUNTS: Counts = Counts::new();
-    let (mut writing, reading) = split(MEMORY.take(), &COUNTS);
+    let counts = singleton!(: Counts = Counts::default()).expect("it runs once");
+    let (mut writing, reading) = split(MEMORY.take(), counts);
     dual_timer::start(priority, READER.init(reading));
     while dual_timer::is_busy() {
         writing.step();
     }
-    &COUNTS
+    counts
 }
 
 /// Interrupts write the ring, and thread mode reads it.
 pub(crate) fn write_in_interrupts(priority: u8) -> &'static Counts {
     static MEMORY: ConstStaticCell<Memory> = ConstStaticCell::new(Memory::new());
     static WRITER: StaticCell<RingWriter> = StaticCell::new();
-    static COUNTS: Counts = Counts::new();
-    let (writing, mut reading) = split(MEMORY.take(), &COUNTS);
+    let counts = singleton!(: Counts = Counts::default()).expect("it runs once");
+    let (writing, mut reading) = split(MEMORY.take(), counts);
     dual_timer::start(priority, WRITER.init(writing));
     while dual_timer::is_busy() {
         reading.read();
     }
-    &COUNTS
+    counts
 }
 
 /// Counts of events in a test.
+#[derive(Default)]
 pub(crate) struct Counts {
     interrupts: AtomicU32,
     /// Interrupts during an append or a copy.
@@ -144,14 +145,12 @@ impl RingWriter {
         self.counts.in_progress.store(false, Ordering::Relaxed);
         match appended {
             Ok(_) => {
-                if let Some(term) = self.terms.get_mut(index as usize % 128) {
-                    *term = self.term;
-                }
+                self.terms[index as usize % 128] = self.term;
                 count(&self.counts.appended, true);
                 count(&self.counts.replaced, replaces);
             }
             Err(error) => {
-                check(error == AppendError::Full, Violation::NotAppended);
+                assert!(error == AppendError::Full, "the ring refused a record");
                 self.flush();
             }
         }
@@ -165,8 +164,7 @@ impl RingWriter {
 
     fn commit(&mut self, to: u64) {
         for index in self.writer.committed() + 1..=to {
-            let term = self.terms.get(index as usize % 128).copied().unwrap_or_default();
-            committed_term(index).store(term, Ordering::Relaxed);
+            committed_term(index).store(self.terms[index as usize % 128], Ordering::Relaxed);
         }
         self.writer.commit(to);
     }
@@ -214,14 +212,14 @@ impl RingReader {
             Ok(copied) => {
                 let term = copied.header.term;
                 let payload = record.get(HEADER..HEADER + usize::from(copied.header.len)).unwrap_or_default();
-                check(is_payload(payload, term, index), Violation::Torn);
+                assert!(is_payload(payload, term, index), "a copy is not a whole record of its entry");
                 let committed = index <= self.watermarks.committed;
                 let right = !committed || committed_term(index).load(Ordering::Relaxed) == term;
                 // While one node stays the leader, there are no entries of later terms.
                 let is_same_leader = leading != 0 && self.reader.leading() == leading;
-                check(right && !(is_same_leader && term > leading), Violation::WrongEntry);
+                assert!(right && !(is_same_leader && term > leading), "a copy is not the committed entry");
             }
-            Err(error) => check(error == CopyError::Gone, Violation::TooSmall),
+            Err(error) => assert!(error == CopyError::Gone, "a record is larger than the largest one"),
         }
         count(if copied.is_ok() { &self.counts.copied } else { &self.counts.missing }, true);
         count(if copied.is_ok() { &self.counts.interrupted } else { &self.counts.discarded }, preempted);
@@ -241,12 +239,12 @@ impl Work for RingReader {
 
 /// The watermarks. They are read in this order, so that the second one of a pair can never be
 /// behind the first.
-#[derive(Clone, Copy)]
-struct Watermarks {
-    flushed: Position,
-    accepted: Position,
-    applied: u64,
-    committed: u64,
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Watermarks {
+    pub(crate) flushed: Position,
+    pub(crate) accepted: Position,
+    pub(crate) applied: u64,
+    pub(crate) committed: u64,
 }
 
 impl Watermarks {
@@ -259,33 +257,18 @@ impl Watermarks {
         }
     }
 
-    fn check(&self, before: &Self) {
-        check(!self.accepted.precedes(self.flushed), Violation::FlushedBeforeAccepted);
-        check(self.applied <= self.committed, Violation::AppliedBeforeCommitted);
+    pub(crate) fn check(&self, before: &Self) {
+        assert!(!self.accepted.precedes(self.flushed), "a record was flushed before it was accepted");
+        assert!(self.applied <= self.committed, "an entry was applied before it was committed");
         let forward = !self.flushed.precedes(before.flushed) && !self.accepted.precedes(before.accepted);
-        check(forward && self.applied >= before.applied && self.committed >= before.committed, Violation::MovedBack);
+        assert!(
+            forward && self.applied >= before.applied && self.committed >= before.committed,
+            "a watermark moved backwards"
+        );
     }
 }
 
 impl Counts {
-    const fn new() -> Self {
-        const fn zero() -> AtomicU32 {
-            AtomicU32::new(0)
-        }
-        Self {
-            interrupts: zero(),
-            nested: zero(),
-            appended: zero(),
-            replaced: zero(),
-            copied: zero(),
-            missing: zero(),
-            interrupted: zero(),
-            discarded: zero(),
-            in_progress: AtomicBool::new(false),
-            begun: zero(),
-        }
-    }
-
     fn interrupt(&self) {
         count(&self.interrupts, true);
         count(&self.nested, self.in_progress.load(Ordering::Relaxed));
@@ -312,10 +295,9 @@ impl fmt::Display for Counts {
 
 /// Returns the place for the term of a committed entry.
 fn committed_term(index: u64) -> &'static AtomicU32 {
-    let [first, ..] = &COMMITTED;
-    COMMITTED.get(index as usize % COMMITTED.len()).unwrap_or(first)
+    &COMMITTED[index as usize % COMMITTED.len()]
 }
 
-fn count(counter: &AtomicU32, happened: bool) {
+pub(crate) fn count(counter: &AtomicU32, happened: bool) {
     counter.fetch_add(u32::from(happened), Ordering::Relaxed);
 }

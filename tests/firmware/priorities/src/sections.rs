@@ -14,7 +14,6 @@ const HELD_BACK: u8 = 0x20;
 
 static BEGUN: AtomicU32 = AtomicU32::new(0);
 static LONGEST: AtomicU32 = AtomicU32::new(0);
-static COUNT: AtomicU32 = AtomicU32::new(0);
 
 struct Sections;
 
@@ -36,7 +35,6 @@ unsafe impl Impl for Sections {
         if before == 0 {
             let lasted = ticks().wrapping_sub(BEGUN.load(Ordering::Relaxed));
             LONGEST.fetch_max(lasted, Ordering::Relaxed);
-            COUNT.fetch_add(1, Ordering::Relaxed);
         }
         // SAFETY: this restores the previous value.
         unsafe { basepri::write(before) };
@@ -48,7 +46,7 @@ pub(crate) fn is_open() -> bool {
     basepri::read() != 0
 }
 
-/// Returns the number of sections and the length of the longest one in ticks, and resets them.
-pub(crate) fn take() -> (u32, u32) {
-    (COUNT.swap(0, Ordering::Relaxed), LONGEST.swap(0, Ordering::Relaxed))
+/// Returns the length of the longest section in ticks, and resets it.
+pub(crate) fn take_longest() -> u32 {
+    LONGEST.swap(0, Ordering::Relaxed)
 }

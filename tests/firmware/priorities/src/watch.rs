@@ -4,13 +4,13 @@ use core::fmt;
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use embassy_time::Timer;
-use quoring::{LogIndex, Position, Term, Watermarks};
+use quoring::{Term, Watermarks};
 use quoring_mps2::dual_timer::{self, Work};
 use static_cell::StaticCell;
 
 use crate::records::Random;
+use crate::ring::{self, count};
 use crate::sections;
-use crate::violations::{Violation, check};
 
 /// The longest time between two interrupts, in ticks. The node needs a few of these times for a
 /// command.
@@ -30,8 +30,8 @@ static OVER: AtomicBool = AtomicBool::new(false);
 /// Starts to observe at this priority. Call it once.
 pub(crate) fn start(mut watermarks: Watermarks<'static>, priority: u8) {
     static PLACE: StaticCell<Watch> = StaticCell::new();
-    let last = WatermarkValues::of(&mut watermarks);
-    dual_timer::start(priority, PLACE.init(Watch { watermarks, last, random: Random(1) }));
+    let (leading, last) = (watermarks.leading(), values(&mut watermarks));
+    dual_timer::start(priority, PLACE.init(Watch { watermarks, leading, last, random: Random(1) }));
 }
 
 /// Prints the counts of interrupts.
@@ -48,14 +48,17 @@ pub(crate) async fn stop() -> Watched {
 
 struct Watch {
     watermarks: Watermarks<'static>,
-    last: WatermarkValues,
+    leading: Option<Term>,
+    last: ring::Watermarks,
     random: Random,
 }
 
 impl Work for Watch {
     fn run(&mut self) -> Option<u32> {
         for _ in 0..2 {
-            let values = WatermarkValues::of(&mut self.watermarks);
+            let before = core::mem::replace(&mut self.leading, self.watermarks.leading());
+            assert!(self.leading.is_some() && self.leading >= before, "the only voter does not lead, or its term fell");
+            let values = values(&mut self.watermarks);
             values.check(&self.last);
             count(&MOVED, values != self.last);
             self.last = values;
@@ -68,41 +71,9 @@ impl Work for Watch {
     }
 }
 
-/// The values of all watermarks. They are read in this order, so that the second one of a pair can
-/// never be behind the first.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct WatermarkValues {
-    leading: Option<Term>,
-    flushed: Position,
-    accepted: Position,
-    applied: LogIndex,
-    committed: LogIndex,
-}
-
-impl WatermarkValues {
-    fn of(watermarks: &mut Watermarks<'_>) -> Self {
-        Self {
-            leading: watermarks.leading(),
-            flushed: watermarks.flushed(),
-            accepted: watermarks.accepted(),
-            applied: watermarks.applied(),
-            committed: watermarks.committed(),
-        }
-    }
-
-    /// Checks the values, and compares them with those before.
-    fn check(&self, before: &Self) {
-        let Self { leading, flushed, accepted, applied, committed } = *self;
-        check(!accepted.precedes(flushed), Violation::FlushedBeforeAccepted);
-        check(applied <= committed, Violation::AppliedBeforeCommitted);
-        check(leading.is_some() && leading >= before.leading, Violation::NotLeading);
-        let forward = !flushed.precedes(before.flushed) && !accepted.precedes(before.accepted);
-        check(forward && applied >= before.applied && committed >= before.committed, Violation::MovedBack);
-    }
-}
-
-fn count(counter: &AtomicU32, happened: bool) {
-    counter.fetch_add(u32::from(happened), Ordering::Relaxed);
+fn values(watermarks: &mut Watermarks<'_>) -> ring::Watermarks {
+    let (flushed, accepted) = (watermarks.flushed(), watermarks.accepted());
+    ring::Watermarks { flushed, accepted, applied: watermarks.applied().0, committed: watermarks.committed().0 }
 }
 
 impl fmt::Display for Watched {

@@ -1,14 +1,12 @@
 //! The costs of a node in C: the image `count`, and the flash of the example `relays`.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-
 use anyhow::{Context as _, Result, ensure};
 use quoring_boards::c::{self, Features};
 use quoring_boards::image::Image;
 use quoring_boards::probe::{APPLIED, Probe, Report};
 
-use crate::run::{ENTRIES, Intervals};
+use crate::Extent;
+use crate::run::{ENTRIES, median};
 use crate::table::Row;
 
 /// The limits for the instructions per command of 64 bytes, one at a time and without a key.
@@ -24,18 +22,21 @@ const FOLLOWERS: [u8; 2] = [0x53, 0x54];
 const IDLE: u8 = 0x55;
 
 /// Returns the rows of the table.
-pub(crate) fn rows() -> Result<Vec<Row>> {
+pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     let image = c::build("count", Features::Both)?;
     let mut rows = Vec::new();
     for (with, key) in [("", [0, 0]), ("with a key: ", [0x0123_4567_89AB_CDEF, 0x0F1E_2D3C_4B5A_6978])] {
-        let (values, report) = run(&image, &key)?;
+        let probe = Probe::new()?;
+        let values = c::measure(&image, &[c::load(&key), vec![probe.option("")]].concat())?;
+        let report = probe.report()?;
         let value = |name: &str| values.get(name).copied().with_context(|| format!("the image printed no `{name}`"));
         let row = |name: &str, value| Row::new(format!("{with}{name}"), value);
         let limit_if_open = |row: Row, limit| if key == [0, 0] { row.limit(limit) } else { row };
         let (leader, [one, other]) = (per_command(&report, LEADER)?, FOLLOWERS.map(|hint| per_command(&report, hint)));
-        let follower = std::cmp::max_by_key(one?, other?, Intervals::mean);
+        let follower = std::cmp::max_by_key(one?, other?, |counts| counts.iter().sum::<u64>());
         for (role, counts, limit) in [("leader", leader, LEADER_LIMIT), ("follower", follower, FOLLOWER_LIMIT)] {
-            for (kind, count) in [("median", counts.median()), ("average", counts.mean())] {
+            for (kind, count) in [("median", median(&counts)), ("average", counts.iter().sum::<u64>() / ENTRIES as u64)]
+            {
                 rows.push(limit_if_open(row(&format!("instructions per command, {role}: {kind}"), count), limit));
             }
         }
@@ -47,17 +48,12 @@ pub(crate) fn rows() -> Result<Vec<Row>> {
             rows.push(row(&format!("deepest stack of {during}"), value(name)?).limit(STACK_LIMIT));
         }
     }
-    for (with, features) in [("with", Features::Both), ("without", Features::Neither)] {
+    let without = (extent == Extent::All).then_some(("without", Features::Neither));
+    for (with, features) in [("with", Features::Both)].into_iter().chain(without) {
         let flash = Image::open(&c::build("relays", features)?)?.sizes().flash();
         rows.push(Row::new(format!("`relays` {with} keys and changes of members: all flash"), flash));
     }
     Ok(rows)
-}
-
-fn run(image: &Path, key: &[u64]) -> Result<(BTreeMap<String, u64>, Report)> {
-    let report = tempfile::NamedTempFile::new()?;
-    let values = c::measure(image, &[c::load(key), Probe::reporting(report.path()).arguments()?.into()].concat())?;
-    Ok((values, Report::read(report.path())?))
 }
 
 /// Returns each marker with the instructions from it to the next one.
@@ -66,11 +62,11 @@ fn spans(report: &Report) -> impl Iterator<Item = (u8, u64)> {
 }
 
 /// Returns the instructions of a node for each measured command.
-fn per_command(report: &Report, node: u8) -> Result<Intervals> {
+fn per_command(report: &Report, node: u8) -> Result<Vec<u64>> {
     let spans: Vec<_> = spans(report).collect();
     let of_node = |spans: &[(u8, u64)]| spans.iter().filter(|(hint, _)| *hint == node).map(|(_, count)| count).sum();
     let sums: Vec<u64> = spans.split(|(hint, _)| *hint == APPLIED).map(of_node).collect();
-    ensure!(sums.len() as u64 == ENTRIES + 2, "the image has marked another number of commands");
+    ensure!(sums.len() == ENTRIES + 2, "the image has marked another number of commands");
     // The first and the last are the work before and after the measured commands.
-    Ok(Intervals::new(sums[1..sums.len() - 1].to_vec()))
+    Ok(sums[1..=ENTRIES].to_vec())
 }

@@ -2,14 +2,13 @@
 //! at the same time, and do the same in each run, even on a busy machine.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::os::unix::net::UnixStream;
+use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
-use quoring_boards::qemu;
+use anyhow::Result;
+use quoring_boards::board::Board;
+use quoring_boards::switch;
 
 /// The time between two checks of the boards.
 const GAP: Duration = Duration::from_micros(50);
@@ -18,60 +17,24 @@ const GAP: Duration = Duration::from_micros(50);
 /// an election.
 const LONG: Duration = Duration::from_millis(10);
 
-/// The sockets of boards that will connect. Each frame follows its length in 4 bytes, big-endian.
-#[derive(Debug)]
-pub(crate) struct Ethernet {
-    ports: Vec<(PathBuf, UnixListener)>,
+/// Delivers the frames of the boards until they end.
+pub(crate) fn connect(boards: &[Board]) -> Result<()> {
+    let ((sender, frames), mut cables) = (channel(), Vec::new());
+    for board in boards {
+        let (mut sent, sender) = (switch::frames(&board.cable)?, sender.clone());
+        std::thread::spawn(move || sent.try_for_each(|frame| sender.send(frame)));
+        cables.push(board.cable.try_clone()?);
+    }
+    let processes: Vec<_> = boards.iter().map(|board| board.qemu.id()).collect();
+    std::thread::spawn(move || carry(&frames, &cables, &processes));
+    Ok(())
 }
 
-impl Ethernet {
-    /// Creates a socket for each board. The last byte of an Ethernet address is the number of the
-    /// board.
-    pub(crate) fn new(folder: &Path, boards: u8) -> Result<Self> {
-        let port = |board: u8| {
-            let socket = folder.join(format!("port-{board}"));
-            let listener = qemu::listen(&socket)?;
-            Ok((socket, listener))
-        };
-        Ok(Self { ports: (0..boards).map(port).collect::<Result<_>>()? })
-    }
-
-    /// Returns the socket of a board.
-    pub(crate) fn socket(&self, board: u8) -> &Path {
-        &self.ports[usize::from(board)].0
-    }
-
-    /// Starts to deliver frames when all boards have connected, until they end. `processes` are the
-    /// process ids of the boards.
-    pub(crate) fn start(self, processes: Vec<u32>) -> Result<()> {
-        let (sender, frames) = channel();
-        let mut ends = Vec::new();
-        for (socket, listener) in self.ports {
-            let (stream, _) = listener.accept().with_context(|| format!("no connection at {}", socket.display()))?;
-            let (reader, sender) = (stream.try_clone()?, sender.clone());
-            std::thread::spawn(move || receive(reader, &sender));
-            ends.push(stream);
-        }
-        std::thread::spawn(move || carry(&frames, &ends, &processes));
-        Ok(())
-    }
-}
-
-fn receive(mut board: UnixStream, frames: &Sender<Vec<u8>>) {
-    let mut length = [0; 4];
-    while board.read_exact(&mut length).is_ok() {
-        let mut frame = length.to_vec();
-        frame.resize(4 + u32::from_be_bytes(length) as usize, 0);
-        if board.read_exact(&mut frame[4..]).is_err() || frames.send(frame).is_err() {
-            return;
-        }
-    }
-}
-
-fn carry(frames: &Receiver<Vec<u8>>, ends: &[UnixStream], processes: &[u32]) {
+fn carry(frames: &Receiver<Vec<u8>>, cables: &[UnixStream], processes: &[u32]) {
     for frame in frames {
-        if let Some(mut end) = frame.get(9).and_then(|board| ends.get(usize::from(*board))) {
-            let _ = end.write_all(&frame);
+        // The last byte of an Ethernet address is the number of the board.
+        if let Some(cable) = frame.get(5).and_then(|board| cables.get(usize::from(*board))) {
+            let _ = switch::write_frame(cable, &frame);
         }
         // Check twice: a running thread may have just woken one that was already checked.
         let (mut looks, began) = (0, Instant::now());

@@ -1,123 +1,90 @@
-//! Prints the instructions per entry and the code size of each part and function.
+//! Prints the instructions per entry and the code size of each function.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use quoring_boards::image::{Image, Owner};
-use quoring_boards::probe::Profile;
+use quoring_boards::image::Image;
 
+use crate::profile::{Profile, Sections};
 use crate::run::{ENTRIES, Run};
-use crate::sections;
 
-/// The number of functions to print.
-const FUNCTIONS: usize = 100;
+/// The number of sections to print.
+const SECTIONS: usize = 15;
 
 /// The smallest number of instructions per entry that is printed for a call.
 const CALLS: u64 = 15;
 
-/// The number of stack frames to print.
-const FRAMES: usize = 15;
-
-/// The cost of a function: executed instructions on leader and follower, and bytes of code.
-#[derive(Clone, Copy, Default)]
-struct Cost {
-    leader: u64,
-    follower: u64,
-    code: u64,
+/// Prints the costs of each part and function, and the longest sections.
+pub(crate) fn print(run: &Run) {
+    let (image, profiles) = (&run.image, run.profiles());
+    let mut costs: BTreeMap<String, [u64; 3]> = BTreeMap::new();
+    let mut add = |(part, function), column: usize, count| {
+        for name in [format!("{part:?}"), format!("{part:?} {function}")] {
+            costs.entry(name).or_default()[column] += count;
+        }
+    };
+    for (column, profile) in profiles[..2].iter().enumerate() {
+        profile.executed().for_each(|(_, address, times)| add(image.owner(address), column, times));
+    }
+    image.code().into_iter().for_each(|(owner, bytes)| add(owner, 2, bytes));
+    let mut costs = Vec::from_iter(costs);
+    costs.sort_by_key(|(_, [leader, follower, code])| Reverse((leader + follower, *code)));
+    println!("Instructions per entry on the leader and on a follower, and bytes of code:");
+    for (name, [leader, follower, code]) in costs {
+        let [leader, follower] = [leader, follower].map(|count| count as f64 / ENTRIES as f64);
+        println!("{leader:8.1} {follower:8.1} {code:7}  {name}");
+    }
+    println!("\nThe longest steps under the lock of the node: instructions, count");
+    print_sections(image, &profiles, |profile| &profile.steps);
+    println!("\nThe longest sections with disabled interrupts: instructions, count");
+    print_sections(image, &profiles, |profile| &profile.masked);
 }
 
-pub(crate) fn print(image: &Image, run: &Run, profiles: &[Profile<'_>]) {
-    let [leader, follower, ..] = profiles else { return };
-    println!("{run}");
-    println!("Instructions per entry on the leader and on a follower, and bytes of code, by part:");
-    let by_owner = costs(image, [&leader.own, &follower.own]);
-    let mut parts: BTreeMap<String, Cost> = BTreeMap::new();
-    for (owner, cost) in &by_owner {
-        let part = parts.entry(owner.part.to_string()).or_default();
-        part.leader += cost.leader;
-        part.follower += cost.follower;
-        part.code += cost.code;
+fn print_sections(image: &Image, profiles: &[Profile], of: fn(&Profile) -> &Sections) {
+    let mut all: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
+    for (address, length) in profiles.iter().flat_map(|profile| &of(profile).ended) {
+        let (longest, count) = all.entry(*address).or_default();
+        (*longest, *count) = (*length.max(longest), *count + 1);
     }
-    list(parts.into_iter().collect());
+    let mut all = Vec::from_iter(all);
+    all.sort_by_key(|(_, lengths)| Reverse(*lengths));
+    for (address, (longest, count)) in all.into_iter().take(SECTIONS) {
+        let frames = image.frames(address).into_iter().filter(|frame| frame.part.is_project());
+        println!("{longest:7} {count:7}  {}", Vec::from_iter(frames.map(|frame| frame.function)).join(" < "));
+    }
+}
 
-    println!(
-        "\nBy function of the project, including the code of other crates and libraries that it calls (mostly copies):"
-    );
-    list(named(costs(image, [&leader.charged, &follower.charged])));
-
-    println!("\nBy function, without the code that it calls:");
-    list(named(by_owner));
-
-    println!("\nThe longest steps under the lock of the node: instructions, count, average");
-    sections::print(image, profiles, |profile| &profile.steps);
-    println!("\nThe longest sections with disabled interrupts: instructions, count, average");
-    sections::print(image, profiles, |profile| &profile.masked);
-
-    println!("\nThe largest stack frames in bytes (the deepest stack has {} bytes):", run.stack);
-    print_frames(image);
+/// A function with the instructions of all that it called or that was inlined into it.
+#[derive(Default)]
+struct Tree {
+    instructions: u64,
+    functions: BTreeMap<String, Tree>,
 }
 
 /// Prints the tree of calls on the leader and on a follower.
-pub(crate) fn print_calls(image: &Image, profiles: &[Profile<'_>]) {
-    for (board, profile) in ["leader", "follower"].into_iter().zip(profiles) {
-        println!("{board}:\n{}", profile.calls.functions(image).to_text(ENTRIES, CALLS));
+pub(crate) fn print_calls(run: &Run) {
+    for (board, profile) in ["leader", "follower"].into_iter().zip(run.profiles()) {
+        let mut root = Tree::default();
+        for (call, address, times) in profile.executed() {
+            let frames: Vec<_> = profile.callers(call, address).flat_map(|address| run.image.frames(address)).collect();
+            frames.into_iter().rev().fold(&mut root, |caller, frame| {
+                let function = caller.functions.entry(frame.function).or_default();
+                function.instructions += times;
+                function
+            });
+        }
+        println!("{board}:");
+        root.print(0);
     }
 }
 
-/// Prints the functions with the largest stack frames. It finds the instructions that lower the
-/// stack pointer by a constant (ARMv7-M Architecture Reference Manual, A7.7.175 and A7.7.176).
-fn print_frames(image: &Image) {
-    let mut frames = Vec::new();
-    for address in (0..image.code_end()).step_by(2) {
-        let [first, second] = [address, address + 2].map(|half| u32::from(image.code_at(half).unwrap_or_default()));
-        let immediate = (first >> 10 & 1) << 11 | (second >> 12 & 7) << 8 | second & 0xFF;
-        let bytes = match first & 0xFBFF {
-            _ if first & 0xFF80 == 0xB080 => (first & 0x7F) * 4,
-            0xF2AD if second & 0x8F00 == 0x0D00 => immediate,
-            0xF1AD if second & 0x8F00 == 0x0D00 => expanded(immediate),
-            _ => 0,
-        };
-        frames.push((bytes, address));
-    }
-    frames.sort_unstable_by_key(|(bytes, _)| Reverse(*bytes));
-    for (bytes, address) in frames.into_iter().take(FRAMES) {
-        // The last function is the one that contains the code. The others were inlined into it.
-        println!("{bytes:7}  {}", image.frames(address).pop().map(|owner| owner.function).unwrap_or_default());
-    }
-}
-
-/// Expands an immediate value of Thumb-2 (A5.3.2).
-const fn expanded(immediate: u32) -> u32 {
-    let byte = immediate & 0xFF;
-    match immediate >> 8 {
-        0 => byte,
-        1 => byte << 16 | byte,
-        2 => byte << 24 | byte << 8,
-        3 => byte << 24 | byte << 16 | byte << 8 | byte,
-        _ => (0x80 | immediate & 0x7F).rotate_right(immediate >> 7),
-    }
-}
-
-fn costs<'i>(image: &'i Image, executed: [&BTreeMap<&'i Owner, u64>; 2]) -> BTreeMap<&'i Owner, Cost> {
-    let mut costs: BTreeMap<&Owner, Cost> = BTreeMap::new();
-    for (owner, code) in image.code() {
-        costs.entry(owner).or_default().code = code;
-    }
-    let [leader, follower] = executed;
-    leader.iter().for_each(|(owner, count)| costs.entry(owner).or_default().leader = *count);
-    follower.iter().for_each(|(owner, count)| costs.entry(owner).or_default().follower = *count);
-    costs
-}
-
-fn named(costs: BTreeMap<&Owner, Cost>) -> Vec<(String, Cost)> {
-    let name = |owner: &Owner| format!("{:22} {}", owner.part.to_string(), owner.function);
-    costs.into_iter().map(|(owner, cost)| (name(owner), cost)).collect()
-}
-
-fn list(mut costs: Vec<(String, Cost)>) {
-    costs.sort_by_key(|(_, cost)| Reverse(cost.leader + cost.follower));
-    let per_entry = |count: u64| count as f64 / ENTRIES as f64;
-    for (name, Cost { leader, follower, code }) in costs.into_iter().take(FUNCTIONS) {
-        println!("{:8.1} {:8.1} {code:7}  {name}", per_entry(leader), per_entry(follower));
+impl Tree {
+    fn print(&self, depth: usize) {
+        let mut functions = Vec::from_iter(&self.functions);
+        functions.sort_by_key(|(_, function)| Reverse(function.instructions));
+        for (name, function) in functions.into_iter().filter(|(_, it)| it.instructions >= CALLS * ENTRIES as u64) {
+            println!("{:7} {:depth$}{name}", function.instructions / ENTRIES as u64, "");
+            function.print(depth + 1);
+        }
     }
 }

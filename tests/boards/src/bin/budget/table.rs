@@ -4,6 +4,8 @@ use std::fmt;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
+use crate::Extent;
+
 /// A measured number. Smaller is better.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Row {
@@ -14,7 +16,7 @@ pub(crate) struct Row {
 
 /// The rows in the order of the page.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Table(Vec<Row>);
+pub(crate) struct Table(pub(crate) Vec<Row>);
 
 impl Row {
     pub(crate) fn new(name: impl Into<String>, value: u64) -> Self {
@@ -29,10 +31,6 @@ impl Row {
 }
 
 impl Table {
-    pub(crate) fn new(rows: Vec<Row>) -> Self {
-        Self(rows)
-    }
-
     /// Parses the table of a page, which is between two comments with the command that writes it.
     pub(crate) fn of(page: &str, command: &str) -> Result<Self> {
         let (_, table, _) = split(page, command)?;
@@ -45,12 +43,9 @@ impl Table {
         Ok(format!("{before}{self}{after}"))
     }
 
-    /// Compares this measurement with the `expected` table.
-    ///
-    /// # Errors
-    /// A number is more than 2 % above the expected one, or newly above its limit; or the tables
-    /// have different rows.
-    pub(crate) fn check(&self, expected: &Self) -> Result<()> {
+    /// Compares this measurement with the `expected` table. It fails if a number is more than 2 %
+    /// above the expected one, or newly above its limit, or if a row is missing.
+    pub(crate) fn check(&self, expected: &Self, extent: Extent) -> Result<()> {
         let mut faults = Vec::new();
         for Row { name, value, limit } in &self.0 {
             match expected.0.iter().find(|row| row.name == *name) {
@@ -64,7 +59,7 @@ impl Table {
                 None => faults.push(format!("{name}: not in RESULTS.md")),
             }
         }
-        let gone = |row: &&Row| self.0.iter().all(|other| other.name != row.name);
+        let gone = |row: &&Row| extent == Extent::All && self.0.iter().all(|other| other.name != row.name);
         faults.extend(expected.0.iter().filter(gone).map(|row| format!("{}: in RESULTS.md only", row.name)));
         ensure!(
             faults.is_empty(),
@@ -105,7 +100,7 @@ fn row(line: &str) -> Result<Row> {
 }
 
 /// Formats a number with a comma before each group of three digits.
-pub(crate) fn grouped(number: u64) -> String {
+fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (position, digit) in digits.chars().enumerate() {
@@ -122,12 +117,12 @@ mod tests {
     use super::*;
 
     fn table(values: &[(&str, u64)]) -> Table {
-        Table::new(values.iter().map(|(name, value)| Row::new(*name, *value)).collect())
+        Table(values.iter().map(|(name, value)| Row::new(*name, *value)).collect())
     }
 
     #[test]
     fn a_table_is_written_into_a_page_and_read_back() {
-        let table = Table::new(vec![Row::new("code", 1_234_567), Row::new("stack", 0).limit(8_192)]);
+        let table = Table(vec![Row::new("code", 1_234_567), Row::new("stack", 0).limit(8_192)]);
         let page = "Before\n<!-- budget -->\nold\n<!-- /budget -->\nBehind\n";
         let page = table.put_into(page, "budget").unwrap();
         assert_eq!(Table::of(&page, "budget").unwrap(), table);
@@ -139,8 +134,8 @@ mod tests {
     #[test]
     fn an_increase_above_two_percent_is_an_error() {
         let page = table(&[("code", 1000), ("stack", 500)]);
-        assert!(table(&[("code", 1020), ("stack", 1)]).check(&page).is_ok());
-        let message = table(&[("code", 1021), ("stack", 500)]).check(&page).unwrap_err().to_string();
+        assert!(table(&[("code", 1020), ("stack", 1)]).check(&page, Extent::All).is_ok());
+        let message = table(&[("code", 1021), ("stack", 500)]).check(&page, Extent::All).unwrap_err().to_string();
         assert!(
             message.starts_with("code: 1021 is more than 2 % above 1000 in RESULTS.md\nUpdate the table"),
             "{message}"
@@ -149,16 +144,17 @@ mod tests {
 
     #[test]
     fn exceeding_a_limit_is_an_error() {
-        let code = |value| Table::new(vec![Row::new("code", value).limit(1000)]);
-        assert!(code(1001).check(&code(1000)).is_err());
-        assert!(code(1000).check(&code(1000)).is_ok());
-        assert!(code(1001).check(&code(1002)).is_ok(), "it was above the limit before");
-        assert!(code(1000).check(&code(1002)).is_ok());
+        let code = |value| Table(vec![Row::new("code", value).limit(1000)]);
+        assert!(code(1001).check(&code(1000), Extent::All).is_err());
+        assert!(code(1000).check(&code(1000), Extent::All).is_ok());
+        assert!(code(1001).check(&code(1002), Extent::All).is_ok(), "it was above the limit before");
+        assert!(code(1000).check(&code(1002), Extent::All).is_ok());
     }
 
     #[test]
     fn a_missing_row_is_an_error() {
         let (one, two) = (table(&[("code", 1)]), table(&[("code", 1), ("stack", 1)]));
-        assert!(one.check(&two).is_err() && two.check(&one).is_err());
+        assert!(one.check(&two, Extent::All).is_err() && two.check(&one, Extent::Shared).is_err());
+        assert!(one.check(&two, Extent::Shared).is_ok());
     }
 }

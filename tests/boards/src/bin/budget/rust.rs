@@ -1,0 +1,101 @@
+//! The costs of a node in Rust, and of a witness.
+
+use anyhow::{Context as _, Result};
+use quoring_boards::firmware::Firmware;
+use quoring_boards::image::{Image, Part};
+use quoring_boards::microbit::{MicrobitCluster, RAM_SIZE, WITNESS};
+
+use crate::Extent;
+use crate::profile::{Profile, Sections};
+use crate::run::{ENTRIES, Run};
+use crate::table::Row;
+
+/// The limit for the code of ring, core and wire format together, in bytes.
+const CODE_LIMIT: u64 = 41_668;
+/// The limit for the flash of the whole image, in bytes.
+const IMAGE_LIMIT: u64 = 105_800;
+const RAM_LIMIT: u64 = 20_000;
+/// The limit for the memory of a node in a cluster of three, in bytes.
+const MEMORY_LIMIT: u64 = 8 << 10;
+/// The limits for the instructions per entry of 64 bytes, with one entry in flight.
+const LEADER_LIMIT: u64 = 11_500;
+const FOLLOWER_LIMIT: u64 = 7000;
+/// The limit for the additional instructions per entry with authenticated links.
+const SEALED_PERCENT: u64 = 25;
+
+/// The optional features, with the names of their rows for flash and for `.bss`.
+const OPTIONS: [(&str, &str, Option<&str>); 5] = [
+    ("members,open", "changes of members", Some("changes of members and a place for a fourth node")),
+    ("open,witness", "support for a witness", None),
+    ("open,versions", "versions of commands", None),
+    ("open,time", "versions and time stamps", None),
+    ("open,digests", "a comparison of the states", Some("a comparison of the states")),
+];
+
+/// Measures the node without authentication.
+pub(crate) fn open_run() -> Result<Run> {
+    Run::of(Firmware::MPS2.with("open"))
+}
+
+/// Returns the rows of the table.
+pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
+    let (open, sealed) = (open_run()?, Run::of(Firmware::MPS2)?);
+    let mut rows = sizes(&open)?;
+    for (features, flash, bss) in OPTIONS.into_iter().filter(|it| extent == Extent::All || it.0 == "open,versions") {
+        let sizes = Image::open(&Firmware::MPS2.with(features).build()?)?.sizes();
+        rows.push(Row::new(format!("with {flash}: all flash"), sizes.flash()));
+        rows.extend(bss.map(|name| Row::new(format!("with {name}: `.bss`"), sizes.bss)));
+    }
+    let witness = Image::open(&Firmware::WITNESS.build()?)?.sizes();
+    // When the cluster has started, the witness has stored a vote. This needs the most stack.
+    let unused = MicrobitCluster::with_witness(1)?.context("QEMU is missing")?.unused_memory(WITNESS)?;
+    let profiles = open.profiles();
+    let with_seals = |count| count * (100 + SEALED_PERCENT) / 100;
+    rows.extend([
+        Row::new("the witness itself, on a Cortex-M0: all flash", witness.flash()),
+        Row::new("the witness itself: all RAM, the deepest stack included", RAM_SIZE - unused),
+        Row::new("instructions per entry, leader", open.leader()).limit(LEADER_LIMIT),
+        Row::new("instructions per entry, follower", open.follower()).limit(FOLLOWER_LIMIT),
+        Row::new("instructions of the longest step of the core", longest(&profiles, |it| &it.steps)),
+        Row::new("instructions of the longest time without interrupts", longest(&profiles, |it| &it.masked)),
+        Row::new("with sealed links: all flash", sealed.image.sizes().flash()),
+        Row::new("with sealed links: all RAM, the deepest stack included", sealed.ram()),
+        Row::new("with sealed links: instructions per entry, leader", sealed.leader()).limit(with_seals(open.leader())),
+        Row::new("with sealed links: instructions per entry, follower", sealed.follower())
+            .limit(with_seals(open.follower())),
+    ]);
+    Ok(rows)
+}
+
+/// Returns the rows for code by part, and for the other contents of flash and RAM.
+fn sizes(run: &Run) -> Result<Vec<Row>> {
+    let (code, sizes) = (run.image.code(), run.image.sizes());
+    let of = |parts: &[Part]| code.iter().filter(|((part, _), _)| parts.contains(part)).map(|(_, bytes)| bytes).sum();
+    Ok(vec![
+        Row::new("code: ring", of(&[Part::Ring])),
+        Row::new("code: core", of(&[Part::Core])),
+        Row::new("code: wire format", of(&[Part::Wire])),
+        Row::new("code: ring, core and wire format", of(&[Part::Ring, Part::Core, Part::Wire])).limit(CODE_LIMIT),
+        Row::new("code: drivers", of(&[Part::Drivers])),
+        Row::new("code: application and board", of(&[Part::Application])),
+        Row::new("code: other crates", of(&[Part::Dependency])),
+        Row::new("code: compiler's libraries", of(&[Part::Library, Part::Unknown])),
+        Row::new("code: all", sizes.text),
+        Row::new("constants (`.rodata`)", sizes.rodata),
+        Row::new("initialized variables (`.data`)", sizes.data),
+        Row::new("zero-initialized variables (`.bss`)", sizes.bss),
+        Row::new("of which all memory of the node, one static", run.image.symbol("MEMORY")?.1).limit(MEMORY_LIMIT),
+        Row::new("stack, deepest seen", run.stack),
+        Row::new("image: all flash", sizes.flash()).limit(IMAGE_LIMIT),
+        Row::new("all RAM, the deepest stack included", run.ram()).limit(RAM_LIMIT),
+    ])
+}
+
+/// Returns the length of the longest section of all boards, without one in 100 entries. Such
+/// coincidences do not occur in every run.
+fn longest(profiles: &[Profile], of: fn(&Profile) -> &Sections) -> u64 {
+    let mut lengths: Vec<_> =
+        profiles.iter().flat_map(|profile| &of(profile).ended).map(|(_, length)| *length).collect();
+    lengths.sort_unstable();
+    lengths.into_iter().nth_back(ENTRIES / 100).expect("each entry has sections")
+}

@@ -1,0 +1,51 @@
+//! The tests with emulated boards. They are one program, so that they share images and overlap.
+//!
+//! `QUORING_LONG=1` adds images and repetitions. The environment variable `ROUNDS` sets the number
+//! of repetitions, and `SEED` the random faults.
+
+mod budget;
+mod can;
+mod chips;
+mod cold_start;
+mod microbit;
+mod output;
+mod panics;
+mod power_cut;
+mod priorities;
+mod recording;
+mod relays;
+mod riscv;
+mod updates;
+mod witness;
+
+/// Clusters with faults. Clients write and read all the time, and their results are checked.
+mod clusters {
+    mod agreement;
+    mod crashes;
+    mod links;
+    mod members;
+    mod mixture;
+    mod replaced;
+    mod rot;
+}
+
+use anyhow::Result;
+use quoring_boards::cluster::Cluster;
+use quoring_boards::firmware::Firmware;
+use quoring_boards::setup::{is_long, number};
+
+/// Starts a cluster of three.
+fn cluster(seed: u64) -> Result<Option<Cluster>> {
+    Cluster::start(Firmware::MPS2, 3, seed)
+}
+
+/// Starts a cluster of five in a long run, which needs another image, and else one of three.
+fn largest_cluster(seed: u64) -> Result<Option<(Cluster, usize)>> {
+    let (firmware, voters) = if is_long() { (Firmware::MPS2.with("five"), 5) } else { (Firmware::MPS2, 3) };
+    Ok(Cluster::start(firmware, voters, seed)?.map(|cluster| (cluster, voters.into())))
+}
+
+/// Returns the number of repetitions.
+fn rounds(short: u64, long: u64) -> usize {
+    number("ROUNDS", if is_long() { long } else { short }) as usize
+}
