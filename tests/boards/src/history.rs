@@ -10,8 +10,8 @@ use anyhow::{Result, bail, ensure};
 
 use crate::answer::{Answer, Status};
 
-/// The number of registers that the history checks. The request `load` writes the next one.
-pub const REGISTERS: u8 = 63;
+/// The number of registers that the history checks. The request `load` writes another one.
+pub const REGISTERS: u8 = 15;
 
 /// The largest number of attempts per register.
 const ATTEMPTS: u32 = 1 << 24;

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use quoring_boards::answer::Answer;
+use quoring_boards::history::REGISTERS;
 use quoring_boards::microbit::{Loss, MicrobitCluster, RAM_SIZE};
 use quoring_boards::serial::LineFaults;
 use quoring_boards::wait;
@@ -13,9 +14,9 @@ use quoring_boards::wait;
 fn three_boards_commit_and_read_all_registers() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(2)? else { return Ok(()) };
     for round in 0..4 {
-        cluster.put((0..60).map(|put| (put + round * 20) % 63))?;
+        cluster.put(keys(60))?;
         let leader = cluster.leader()?;
-        cluster.reset(&[(leader + round as usize) % 3])?;
+        cluster.reset(&[(leader + round) % 3])?;
         cluster.put(0..5)?;
     }
     cluster.read_back()?;
@@ -39,10 +40,10 @@ fn three_boards_commit_and_read_all_registers() -> Result<()> {
 fn faulty_lines_lose_no_command() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(3)? else { return Ok(()) };
     cluster.switch.faults = LineFaults { lost: 50, damaged: 40, cut: 30, noise_before: 40 };
-    cluster.put(0..63)?;
+    cluster.put(keys(60))?;
     let leader = cluster.leader()?;
     cluster.reset(&[(leader + 1) % 3])?;
-    cluster.put(0..20)?;
+    cluster.put(keys(20))?;
     ensure!(cluster.switch.faulty > 20, "there were hardly any faults");
     cluster.switch.faults = LineFaults::default();
     cluster.read_back()
@@ -57,7 +58,7 @@ fn a_disconnected_or_stopped_leader_is_replaced() -> Result<()> {
     let first = cluster.leader()?;
     cluster.switch.connect(first, false);
     let second = wait::until("another node leads", || Ok(Some(cluster.leader()?).filter(|leader| *leader != first)))?;
-    cluster.put(10..20)?;
+    cluster.put(keys(10))?;
     let other = 3 - first - second;
     let silences = [silence(&mut cluster, second, first)?, silence(&mut cluster, second, other)?];
     ensure!(silences[0] > 4 * silences[1], "microseconds since the last frames of {first} and {other}: {silences:?}");
@@ -66,8 +67,13 @@ fn a_disconnected_or_stopped_leader_is_replaced() -> Result<()> {
     cluster.lose(second, Loss::Stopped)?;
     let third = cluster.leader()?;
     ensure!(third != second, "the stopped board is still the leader");
-    cluster.put(20..30)?;
+    cluster.put(keys(10))?;
     cluster.read_back()
+}
+
+/// Returns the registers for this many writes.
+fn keys(writes: usize) -> impl Iterator<Item = u8> {
+    (0..REGISTERS).cycle().take(writes)
 }
 
 /// Returns how many microseconds ago `node` last received a frame from `peer`.

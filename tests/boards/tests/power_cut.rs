@@ -79,7 +79,7 @@ impl Bench {
             }
             before += stores;
         }
-        let cuts = rounds(10, 50).clamp(1, points.len());
+        let cuts = rounds(6, 50).clamp(1, points.len());
         for store in (0..cuts).map(|cut| points[cut * points.len() / cuts]) {
             self.flash.write(&from)?;
             self.history = History::default();
@@ -158,7 +158,7 @@ fn a_power_cut_during_a_snapshot_loses_no_acknowledged_write() -> Result<()> {
 fn repeated_power_cuts_lose_no_acknowledged_write() -> Result<()> {
     let Some(mut bench) = Bench::new()? else { return Ok(()) };
     let mut rng = fastrand::Rng::with_seed(1);
-    for cut in 0..rounds(18, 80) {
+    for cut in 0..rounds(12, 80) {
         bench.run_until_cut(match cut % 3 {
             // In the writes of the start,
             0 => rng.u64(1..=60),

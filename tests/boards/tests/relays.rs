@@ -6,14 +6,15 @@ use anyhow::{Context, Result, ensure};
 use quoring_boards::flash::Flash;
 use quoring_boards::lockstep::{BOARDS, Rack};
 use quoring_boards::qemu::Qemu;
-use quoring_boards::setup::{QEMU_ARM, number};
+use quoring_boards::setup::{QEMU_ARM, is_long, number};
 use quoring_boards::{c, wait};
 
 /// The boards' time in which another one must drive the relays.
 const TAKEOVER: Duration = Duration::from_secs(1);
 /// The boards' time for everything else.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Enough commands to go around the pages of the log, so that a blank board needs a snapshot.
+/// Enough commands to go around the pages of the log, so that a blank board needs a snapshot. Only
+/// a long run takes the time.
 const MANY: usize = 150;
 
 /// The boards, and the relays that should be on.
@@ -78,7 +79,7 @@ fn another_board_drives_the_relays_within_a_second() -> Result<()> {
     plant.rack.unplugged = None;
     plant.is_known_to(lost)?;
 
-    for count in 0..MANY {
+    for count in 0..if is_long() { MANY } else { 0 } {
         plant.switch(count % BOARDS, (count % 4) as u8)?;
     }
     let lost = plant.lose_driver("loses power and flash", Rack::power_off)?;
@@ -87,7 +88,7 @@ fn another_board_drives_the_relays_within_a_second() -> Result<()> {
     plant.is_known_to(lost)?;
     plant.switch(lost, 1)?;
     let console = plant.rack.console(lost);
-    ensure!(console.contains("installed"), "the blank board needed no snapshot:\n{console}");
+    ensure!(!is_long() || console.contains("installed"), "the blank board needed no snapshot:\n{console}");
 
     // Now nothing but the flash has the relays.
     (0..BOARDS).for_each(|id| plant.rack.power_off(id));

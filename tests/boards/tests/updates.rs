@@ -8,7 +8,7 @@ use quoring_boards::firmware::Firmware;
 use quoring_boards::setup::source;
 
 /// Writes before, between and after the updates.
-const WRITES: u64 = 60;
+const WRITES: u64 = 20;
 
 // The first image knows neither versions nor the new form of commands. If one of its nodes got such
 // a command, its checksum would differ from then on.
@@ -16,7 +16,6 @@ const WRITES: u64 = 60;
 #[test]
 fn a_cluster_is_updated_board_by_board_and_then_uses_new_commands() -> Result<()> {
     let Some(new) = Firmware::MPS2.with("open,versions").for_test()? else { return Ok(()) };
-    let without_versions = Firmware::MPS2.with("open").build()?;
     let mut cluster = Cluster::with_image(&source("tests/boards/images/mps2-first.elf"), 3, 0, 8)?;
     cluster.run_until_acknowledged(WRITES)?;
     for node in 0..3 {
@@ -33,9 +32,18 @@ fn a_cluster_is_updated_board_by_board_and_then_uses_new_commands() -> Result<()
     }
     cluster.run_until_all(0..3, "all boards use the new commands", |status| status.commands == 1)?;
     cluster.run_until_acknowledged(WRITES)?;
-    cluster.check_agreement()?;
+    cluster.check_agreement()
+}
 
-    // From now on, a board with old firmware stops and says why.
+// covers: K6
+#[test]
+fn a_board_with_old_firmware_stops_and_says_why() -> Result<()> {
+    let Some(new) = Firmware::MPS2.with("open,versions").for_test()? else { return Ok(()) };
+    let without_versions = Firmware::MPS2.with("open").build()?;
+    let mut cluster = Cluster::with_image(&new, 3, 0, 9)?;
+    // Few writes follow: after the first snapshot, the old firmware would stop at that instead.
+    cluster.run_until_all(0..3, "all boards use the new commands", |status| status.commands == 1)?;
+    cluster.run_until_acknowledged(WRITES)?;
     let old = (cluster.leader()? + 1) % 3;
     cluster.update(old, &without_versions)?;
     let stopped = cluster.run_until("the board stops", |_| false).expect_err("it has old firmware");

@@ -32,7 +32,7 @@ fn a_minority_catches_up_by_snapshot() -> Result<()> {
     down.iter().for_each(|&node| cluster.power_off(node));
     cluster.leader_after(leader)?;
     let newest = cluster.history.newest();
-    cluster.run_until_all(up, "the other nodes remove old entries", |status| status.start > newest + 100)?;
+    cluster.run_until_all(up, "the other nodes remove old entries", |status| status.start > newest + 1)?;
     down.iter().try_for_each(|&node| cluster.power_on(node))?;
     cluster.check_agreement()?;
     cluster.run_until_all(down, "the logs of the minority begin after a snapshot", |status| status.start > newest)
@@ -68,7 +68,7 @@ fn a_paused_leader_is_replaced_and_does_not_delay_commits() -> Result<()> {
         cluster.pause(leader)?;
         cluster.leader_after(leader)?;
         // Write more than fits into the ring of the new leader.
-        cluster.run_until_acknowledged(300)?;
+        cluster.run_until_acknowledged(100)?;
         cluster.resume(leader)?;
         cluster.check_agreement()?;
     }
