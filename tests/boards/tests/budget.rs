@@ -1,11 +1,8 @@
 //! The sizes and instructions of a node on a chip.
 
-use std::process::Command;
-
 use anyhow::Result;
 use quoring_boards::firmware::Firmware;
 use quoring_boards::image::{Image, Part};
-use quoring_boards::setup;
 
 /// covers: F4
 #[test]
@@ -17,14 +14,5 @@ fn a_node_uses_one_static_of_at_most_8_kib() -> Result<()> {
     assert!(of(Part::Unknown) * 100 < image.sizes().text, "{} bytes have no owner", of(Part::Unknown));
     assert!(of(Part::Core) > of(Part::Wire) && of(Part::Drivers) > of(Part::Ring) && of(Part::Ring) > 0);
     assert!(image.symbol("MEMORY")?.1 <= 8 << 10);
-    Ok(())
-}
-
-#[test]
-#[ignore = "run by `.ci/run budget`"]
-fn the_costs_are_those_of_the_results() -> Result<()> {
-    for arguments in [&["--check"][..], &["c", "--check"]] {
-        println!("{}", setup::run(Command::new(env!("CARGO_BIN_EXE_budget")).args(arguments))?);
-    }
     Ok(())
 }

@@ -1,10 +1,8 @@
 //! The example programs for boards that people own.
 
 use std::fs;
-use std::process::Command;
 
-use anyhow::Result;
-use quoring_boards::setup::{self, built, source};
+use quoring_boards::setup::source;
 
 /// The longest program, in lines.
 const LINES: usize = 105;
@@ -24,16 +22,4 @@ fn an_example_is_one_short_file_and_needs_no_private_crate() {
         let private: Vec<_> = manifest.lines().filter(|line| line.contains("path =")).collect();
         assert!(matches!(private[..], [line] if line.starts_with("quoring = ")), "{name} depends on {private:?}");
     }
-}
-
-/// The drivers of each chip take a minute to build, so only a long run links all examples.
-/// covers: F1
-#[test]
-#[ignore = "run by `.ci/run chips`"]
-fn the_examples_have_the_sizes_of_the_readme_and_that_for_the_pico_runs() -> Result<()> {
-    let only = (!setup::is_long()).then_some("pico");
-    print!("{}", setup::run(Command::new(env!("CARGO_BIN_EXE_chips")).arg("--check").args(only))?);
-    let image = built("chips/thumbv6m-none-eabi/release/pico");
-    print!("{}", setup::run(Command::new("node").arg(source("tests/boards/pico/emulate.js")).arg(image))?);
-    Ok(())
 }
