@@ -31,6 +31,19 @@ impl<const UNITS: usize, const SLOTS: usize> Shared<UNITS, SLOTS> {
     fn ends(&self) -> Handles<'_> {
         self.storage.rejoin(self.origin, checksum())
     }
+
+    /// Appends the entries 1 and 2 of term 1.
+    fn with_two_entries(&self) -> Handles<'_> {
+        let mut ends = self.ends();
+        (1..=2).for_each(|index| put(&mut ends.writer, 1, index));
+        ends
+    }
+
+    /// Starts a thread with a reader.
+    fn read(self: &Arc<Self>, read: impl FnOnce(Reader<'_>) + 'static) -> thread::JoinHandle<()> {
+        let ring = self.clone();
+        thread::spawn(move || read(ring.ends().reader))
+    }
 }
 
 fn checksum() -> Checksum {
@@ -49,6 +62,15 @@ fn term_of(reader: Reader<'_>, index: u64) -> Option<u32> {
     checksum().verify(&record, 0).expect("the copy is torn: wrong checksum");
     assert_eq!(record.header, copied.header, "the copy is torn");
     Some(copied.header.term)
+}
+
+/// Checks that the bytes are entries of term 1, from index 1 on.
+fn assert_whole(bytes: &[u8]) {
+    for (record, index) in Records::new(bytes).zip(1..) {
+        let record = record.expect("the copy is torn: not a record");
+        checksum().verify(&record, 0).expect("the copy is torn: wrong checksum");
+        assert_eq!((record.header.term, record.header.index_low), (1, index), "the copy is torn");
+    }
 }
 
 /// Runs a model with one step weakened, or with none.
@@ -81,10 +103,7 @@ macro_rules! model {
 
 fn publish_and_copy() {
     let ring = Shared::<4, 4>::new();
-    let reader = thread::spawn({
-        let ring = ring.clone();
-        move || assert!(matches!(term_of(ring.ends().reader, 1), None | Some(7)))
-    });
+    let reader = ring.read(move |reader| assert!(matches!(term_of(reader, 1), None | Some(7))));
     let mut ends = ring.ends();
     put(&mut ends.writer, 7, 1);
     reader.join().unwrap();
@@ -137,14 +156,9 @@ model! { gather_and_flush():
 
 fn copy_against_reclaim() {
     let ring = Shared::<4, 4>::new();
-    let mut ends = ring.ends();
-    put(&mut ends.writer, 1, 1);
-    put(&mut ends.writer, 1, 2);
+    let mut ends = ring.with_two_entries();
     ends.flusher.publish(ends.writer.accepted());
-    let reader = thread::spawn({
-        let ring = ring.clone();
-        move || assert!(matches!(term_of(ring.ends().reader, 1), None | Some(1)))
-    });
+    let reader = ring.read(move |reader| assert!(matches!(term_of(reader, 1), None | Some(1))));
     put(&mut ends.writer, 2, 3);
     reader.join().unwrap();
     assert_eq!(term_of(ends.reader, 1), None);
@@ -159,23 +173,14 @@ model! { copy_against_reclaim():
 
 fn copy_span_against_reclaim() {
     let ring = Shared::<4, 4>::new();
-    let mut ends = ring.ends();
-    put(&mut ends.writer, 1, 1);
-    put(&mut ends.writer, 1, 2);
+    let mut ends = ring.with_two_entries();
     ends.flusher.publish(ends.writer.accepted());
     let span = ends.writer.span(1, 2, 32).expect("in the ring");
     assert_eq!((span.count, span.bytes), (2, 32));
-    let reader = thread::spawn({
-        let ring = ring.clone();
-        move || {
-            let mut buf = [0; 32];
-            if ring.ends().reader.copy_span(span.start, &mut buf).is_ok() {
-                for (record, index) in Records::new(&buf).zip(1..) {
-                    let record = record.expect("the copy is torn: not a record");
-                    checksum().verify(&record, 0).expect("the copy is torn: wrong checksum");
-                    assert_eq!((record.header.term, record.header.index_low), (1, index), "the copy is torn");
-                }
-            }
+    let reader = ring.read(move |reader| {
+        let mut buf = [0; 32];
+        if reader.copy_span(span.start, &mut buf).is_ok() {
+            assert_whole(&buf);
         }
     });
     put(&mut ends.writer, 2, 3);
@@ -193,26 +198,17 @@ model! { copy_span_against_reclaim():
 /// The writer reuses the slot of entry 1. In a ring of four units, it also overwrites its bytes.
 fn copy_durable_against_reclaim<const UNITS: usize, const ROOM: usize>() {
     let ring = Shared::<UNITS, 2>::new();
-    let mut ends = ring.ends();
-    put(&mut ends.writer, 1, 1);
-    put(&mut ends.writer, 1, 2);
+    let mut ends = ring.with_two_entries();
     ends.writer.commit(2);
     ends.flusher.publish(ends.writer.accepted());
-    let applier = thread::spawn({
-        let ring = ring.clone();
-        move || {
-            let mut buf = [0; ROOM];
-            let span = match ring.ends().reader.copy_durable(1, 2, &mut buf) {
-                Ok(span) => span,
-                Err(error) => return assert_eq!(error, CopyError::Gone),
-            };
-            assert!(span.count > 0, "durable entries are missing");
-            for (record, index) in Records::new(&buf[..span.bytes]).zip(1..) {
-                let record = record.expect("the copy is torn: not a record");
-                checksum().verify(&record, 0).expect("the copy is torn: wrong checksum");
-                assert_eq!((record.header.term, record.header.index_low), (1, index), "the copy is torn");
-            }
-        }
+    let applier = ring.read(move |reader| {
+        let mut buf = [0; ROOM];
+        let span = match reader.copy_durable(1, 2, &mut buf) {
+            Ok(span) => span,
+            Err(error) => return assert_eq!(error, CopyError::Gone),
+        };
+        assert!(span.count > 0, "durable entries are missing");
+        assert_whole(&buf[..span.bytes]);
     });
     put(&mut ends.writer, 2, 3);
     applier.join().unwrap();
@@ -239,17 +235,11 @@ model! { copy_one_of_two_durable_entries(): }
 
 fn truncate_and_append_again() {
     let ring = Shared::<8, 2>::new();
-    let mut ends = ring.ends();
-    put(&mut ends.writer, 1, 1);
-    put(&mut ends.writer, 1, 2);
+    let mut ends = ring.with_two_entries();
     ends.flusher.publish(ends.writer.accepted());
-    let replicator = thread::spawn({
-        let ring = ring.clone();
-        move || {
-            let reader = ring.ends().reader;
-            assert!(matches!(term_of(reader, 1), None | Some(1 | 2)), "this is an entry of another index");
-            assert!(matches!(term_of(reader, 2), None | Some(1 | 2)), "this is an entry of another index");
-        }
+    let replicator = ring.read(move |reader| {
+        assert!(matches!(term_of(reader, 1), None | Some(1 | 2)), "this is an entry of another index");
+        assert!(matches!(term_of(reader, 2), None | Some(1 | 2)), "this is an entry of another index");
     });
     put(&mut ends.writer, 2, 1); // This clears the slot of entry 2.
     put(&mut ends.writer, 2, 2);
@@ -269,17 +259,11 @@ model! { truncate_and_append_again():
 
 fn reset_log() {
     let ring = Shared::<8, 2>::new();
-    let mut ends = ring.ends();
-    put(&mut ends.writer, 1, 1);
-    put(&mut ends.writer, 1, 2);
+    let mut ends = ring.with_two_entries();
     ends.writer.commit(1);
-    let applier = thread::spawn({
-        let ring = ring.clone();
-        move || {
-            let reader = ring.ends().reader;
-            if reader.committed(0) >= 2 {
-                assert_eq!(term_of(reader, 2), None, "this entry was never committed");
-            }
+    let applier = ring.read(move |reader| {
+        if reader.committed(0) >= 2 {
+            assert_eq!(term_of(reader, 2), None, "this entry was never committed");
         }
     });
     ends.flusher.publish(ends.writer.accepted());
@@ -316,10 +300,7 @@ fn message_of_one_log(fault: Fault) {
     ends.writer.lead(1);
     put(&mut ends.writer, 1, 1);
     put(&mut ends.writer, 1, 2);
-    let replicator = thread::spawn({
-        let ring = ring.clone();
-        move || replicate(ring.ends().reader, fault)
-    });
+    let replicator = ring.read(move |reader| replicate(reader, fault));
     if fault != Fault::FollowsLate {
         ends.writer.follow();
     }
@@ -363,10 +344,7 @@ model! { message_of_one_log(Fault::None):
 fn move_lease() {
     const ENDS: [u64; 3] = [0, u32::MAX as u64, 1 << 32 | 5];
     let ring = Shared::<4, 4>::new();
-    let reader = thread::spawn({
-        let ring = ring.clone();
-        move || assert!(ENDS.contains(&ring.ends().reader.lease()), "mixed halves")
-    });
+    let reader = ring.read(move |reader| assert!(ENDS.contains(&reader.lease()), "mixed halves"));
     let mut writer = ring.ends().writer;
     ENDS.into_iter().skip(1).for_each(|end| writer.set_lease(end));
     reader.join().unwrap();

@@ -1,22 +1,21 @@
 //! Tests with real threads: a core that wins and loses leadership, a log writer, a replicator and
 //! an applier.
 //!
-//! Miri runs a shorter version: `cargo +nightly miri test -p quoring-ring`.
+//! Miri runs a shorter version, in which loads may see old values.
+//!
 //! covers: P3, P5, P7, P8, R9
 #![cfg(not(loom))]
 
-mod common;
-
-use common::{Random, checksum, verified};
-use quoring_ring::*;
 use std::collections::BTreeMap;
-use std::future::Future;
-use std::pin::pin;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::*};
-use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll, Waker};
+use std::task::Waker;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use fastrand::Rng;
+use futures_lite::future::block_on;
+use quoring_ring::*;
 
 /// The maximum number of elections, and the length of a term.
 const TERMS: usize = if cfg!(miri) { 6 } else { 200_000 };
@@ -72,41 +71,22 @@ impl WakerCell for Cell {
     }
 }
 
-struct Unpark(thread::Thread);
-
-impl std::task::Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
-    }
-}
-
-fn block_on<T>(future: impl Future<Output = T>) -> T {
-    let waker = Waker::from(Arc::new(Unpark(thread::current())));
-    let mut future = pin!(future);
-    loop {
-        match future.as_mut().poll(&mut Context::from_waker(&waker)) {
-            Poll::Ready(output) => return output,
-            Poll::Pending => thread::park(),
-        }
-    }
+fn checksum() -> Checksum {
+    Checksum::new(0xC1, DEFAULT_CRC32C)
 }
 
 fn chained(bytes: &[u8], index: u64) -> Chained {
-    let record = verified(bytes, index);
+    let record = Record::parse(bytes).expect("a whole record");
+    assert_eq!((checksum().verify(&record, 0), record.header.index_low), (Ok(()), index as u32));
     let before = record.payload.first_chunk().expect("a payload with a term");
     (record.header.term, u32::from_le_bytes(*before))
-}
-
-/// Returns whether `next` can follow `entry`.
-fn chains(entry: Chained, next: Chained) -> bool {
-    next.1 == entry.0
 }
 
 /// Appends as a leader in every second term, and as a follower in the others. Returns the committed
 /// entries.
 fn core(mut writer: Writer<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
     let _alarm = Alarm(cluster);
-    let mut random = Random(3);
+    let mut random = Rng::with_seed(3);
     let (mut log, mut committed) = (BTreeMap::from([(0, 0_u32)]), BTreeMap::new());
     let start = Instant::now();
     for term in 1..TERMS as u32 {
@@ -120,11 +100,11 @@ fn core(mut writer: Writer<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
         } else {
             writer.follow();
             let uncommitted = writer.last() - writer.committed();
-            log.split_off(&(writer.last() + 1 - random.below(uncommitted + 1)));
+            log.split_off(&(writer.last() + 1 - random.u64(..uncommitted + 1)));
         }
-        for _ in 0..random.below(12) {
+        for _ in 0..random.u64(..12) {
             let (&last, &before) = log.last_key_value().expect("entry 0");
-            let mut payload = vec![term as u8; 4 + random.below(30) as usize];
+            let mut payload = vec![term as u8; 4 + random.u64(..30) as usize];
             payload[..4].copy_from_slice(&before.to_le_bytes());
             loop {
                 // Load this before the append: a flush right after the refusal already counts as
@@ -140,7 +120,7 @@ fn core(mut writer: Writer<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
             }
             cluster.accepted.notify();
             log.insert(last + 1, term);
-            let index = writer.committed() + random.below(last + 1 - writer.committed());
+            let index = writer.committed() + random.u64(..last + 1 - writer.committed());
             committed_by.store(index.max(writer.committed()), Release);
             writer.commit(index);
         }
@@ -155,13 +135,13 @@ fn core(mut writer: Writer<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
 /// Stores the records in order, in writes of random size.
 fn log_writer(mut flusher: Flusher<'_>, cluster: &Cluster) {
     let _alarm = Alarm(cluster);
-    let mut random = Random(4);
+    let mut random = Rng::with_seed(4);
     let mut page = [0; 512];
     loop {
         let over = || cluster.done.load(Acquire) || cluster.failed.load(Acquire);
         block_on(cluster.accepted.until(|| (flusher.pending() || over()).then_some(())));
         cluster.alive();
-        let room = 64 + random.below(448) as usize;
+        let room = 64 + random.u64(..448) as usize;
         let batch = flusher.gather(&mut page[..room]);
         if batch.bytes == 0 && cluster.done.load(Acquire) && !flusher.pending() {
             return;
@@ -198,7 +178,7 @@ fn replicator(reader: Reader<'_>, cluster: &Cluster) -> (u32, u32) {
             stale += 1;
         } else if !entries.is_empty() {
             sent += 1;
-            assert!(entries.is_sorted_by(|&a, &b| chains(a, b)), "the logs are mixed: {entries:?}");
+            assert!(entries.is_sorted_by(|entry, next| next.1 == entry.0), "the logs are mixed: {entries:?}");
             assert!(entries.iter().all(|entry| entry.0 <= term), "an entry is of a later leader");
             assert!(committed <= cluster.commits[term as usize].load(Acquire), "by a later leader");
         }
@@ -212,14 +192,14 @@ fn applier(mut applier: Applier<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
     let _alarm = Alarm(cluster);
     let reader = applier.reader();
     let mut applied = BTreeMap::new();
-    let (mut buf, mut random) = ([0; 192], Random(7));
+    let (mut buf, mut random) = ([0; 192], Rng::with_seed(7));
     loop {
         cluster.alive();
         let done = cluster.done.load(Acquire);
         let committed = reader.committed(applier.applied());
         while applier.applied() < committed {
             let first = applier.applied() + 1;
-            let room = 64 + random.below(128) as usize;
+            let room = 64 + random.u64(..128) as usize;
             match reader.copy_durable(first, committed, &mut buf[..room]) {
                 Ok(span) if span.count == 0 => break,
                 Ok(span) => {

@@ -16,7 +16,6 @@ fn skip(writer: &mut Writer<'_>, units: u32) {
 /// there.
 /// covers: L15
 #[test]
-#[cfg_attr(miri, ignore = "goes around the whole axis")]
 fn an_old_slot_is_cleared_before_positions_wrap() {
     const STRIDE: u32 = 4096;
     let mut storage = Box::new(Storage::<8192, 65536>::new());
@@ -31,7 +30,6 @@ fn an_old_slot_is_cleared_before_positions_wrap() {
 
 /// With few and large appends, one slot for each append is not enough.
 #[test]
-#[cfg_attr(miri, ignore = "goes around the whole axis")]
 fn large_appends_clear_several_slots() {
     const STRIDE: u32 = 1 << 20;
     let mut storage = Box::new(Storage::<{ 1 << 21 }, 65536>::new());
@@ -51,7 +49,6 @@ fn large_appends_clear_several_slots() {
 /// that end.
 /// covers: L15
 #[test]
-#[cfg_attr(miri, ignore = "goes around the whole axis")]
 fn records_that_end_with_the_arena_clear_slots() {
     const UNITS: u32 = 8192;
     let mut storage = Box::new(Storage::<{ UNITS as usize }, 4096>::new());

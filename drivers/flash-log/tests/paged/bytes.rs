@@ -1,17 +1,16 @@
 //! Tests that the bytes on the medium are those that `STORE.md` describes.
 
+use quoring_flash_log::paged::find_page_header;
+
 use super::*;
 
 /// covers: D7
 #[test]
 fn the_bytes_match_the_golden_images() {
     for (geometry, expected) in [(NOR, GOLDEN_8), (geometry(32, Some(0)), GOLDEN_32)] {
-        let mut log = fresh(geometry, LAYOUT);
+        let mut log = fresh(geometry);
         append(&mut log, &[vote(2, 0x81), entry(2, 1, b"valve 3 open")].concat());
-        let state = snapshot((2, 1), b"state");
-        for op in [Op::Begin(state), Op::Chunk(state, 0, b"state".to_vec()), Op::Finish(state, Vec::new())] {
-            op.run(&mut log).unwrap();
-        }
+        let state = save(&mut log, (2, 1), b"state").unwrap();
         let written = 2 * 64 + 96;
         let slot = LAYOUT.log_pages as usize * geometry.page as usize;
         let image = log.medium().image();
@@ -22,7 +21,7 @@ fn the_bytes_match_the_golden_images() {
         let mut image = vec![geometry.erased.unwrap(); image.len()];
         image[..written].copy_from_slice(&bytes[..written]);
         image[slot..slot + 96].copy_from_slice(&bytes[written..]);
-        let found = recover(&mut open(MockFlash::from_image(geometry, &image), LAYOUT)).unwrap();
+        let found = recover(&mut open(MockFlash::from_image(geometry, &image))).unwrap();
         assert_eq!((found.term, found.vote, found.last, found.snapshot), (2, 0x81, 1, Some(state)));
     }
 }
@@ -30,12 +29,10 @@ fn the_bytes_match_the_golden_images() {
 /// covers: D7, R15
 #[test]
 fn the_header_of_a_later_page_matches_its_golden_image() {
-    let mut log = open(MockFlash::new(NOR), LAYOUT).with_salt(0xA1B2_C3D4);
+    let mut log = open(MockFlash::new(NOR)).with_salt(0xA1B2_C3D4);
     recover(&mut log).unwrap();
-    append(
-        &mut log,
-        &[vote_with_incarnation(2, 0x81, 0x0708_090A), vote_with_incarnation(1, 0x82, 0x0708_090B)].concat(),
-    );
+    let votes = [vote_with_incarnation(2, 0x81, 0x0708_090A), vote_with_incarnation(1, 0x82, 0x0708_090B)];
+    append(&mut log, &votes.concat());
     (1..9).for_each(|index| append(&mut log, &entry(2, index, &[1; 48])));
     let (page, mut batches) = (NOR.page as usize, Vec::new());
     log.inspect(|finding| match finding {
@@ -58,12 +55,14 @@ fn the_header_of_a_later_page_matches_its_golden_image() {
 fn a_log_with_the_largest_pages_is_recovered() {
     let (size, layout) = (1 << 20, Layout { log_pages: 3, snapshot_pages: 0 });
     let geometry = Geometry { page: size, pages: 3, ..NOR };
-    let mut log = fresh(geometry, layout);
+    let open = |flash| Log::new(flash, owner(), layout).unwrap();
+    let mut log = open(MockFlash::new(geometry));
+    scan(&mut log).unwrap();
     append(&mut log, &entry(1, 1, b"on a large page"));
     let mut flash = log.into_medium();
     let header = find_page_header(&mut flash, DEFAULT_CRC32C).unwrap().unwrap();
     assert_eq!((header.page, header.previous_batches, &flash.image()[12..16]), (size, 0, &[0; 4][..]));
-    assert_eq!(recover(&mut open(flash, layout)).unwrap().last, 1);
+    assert_eq!(recover(&mut open(flash)).unwrap().last, 1);
     let refused = Log::new(MockFlash::new(Geometry { page: size + 16, ..geometry }), owner(), layout).unwrap_err();
     assert_eq!(refused, LayoutError::PageSize(size + 16));
 }

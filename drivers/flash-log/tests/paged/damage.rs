@@ -1,5 +1,7 @@
 //! Tests of recovery from torn, aged and random media.
 
+use quoring_flash_log::paged::Damage;
+
 use super::*;
 
 /// After a flip of any bit, the node recovers the whole log or reports an error. Only a flip in the
@@ -11,13 +13,7 @@ use super::*;
 #[test]
 fn a_flipped_bit_is_detected() {
     for word in [1, 4, 8, 16, 32] {
-        let mut generator = OpGenerator::new(random(u64::from(word)));
-        let (mut log, mut model) = (fresh(geometry(word, Some(0xFF)), LAYOUT), Model::default());
-        for _ in 0..120 {
-            let op = generator.next(&model, log.capacity().free);
-            op.run(&mut log).unwrap();
-            op.apply(&mut model);
-        }
+        let (mut log, mut model) = random_history(geometry(word, Some(0xFF)), word.into(), 120);
         // The last batch has more than one word.
         let mut before = vec![model.clone()];
         let last =
@@ -34,14 +30,11 @@ fn a_flipped_bit_is_detected() {
         for offset in 0..flash.image().len() as u32 {
             let mut flash = flash.clone();
             flash.flip_bit(offset, (offset.wrapping_mul(7) % 8) as u8);
-            match recover(&mut open(flash, LAYOUT)) {
+            match recover(&mut open(flash)) {
                 Ok(found) if model.agrees(&found).is_ok() => same += 1,
                 Ok(found) => {
-                    let sound = |snapshot: Snapshot| snapshot.checksum == DEFAULT_CRC32C(0, &found.snapshot_bytes);
-                    assert!(
-                        found.snapshot.is_none_or(sound),
-                        "word {word}: a snapshot that is damaged at {offset} is accepted"
-                    );
+                    let checksum = DEFAULT_CRC32C(0, &found.snapshot_bytes);
+                    assert!(found.snapshot.is_none_or(|it| it.checksum == checksum), "word {word}, offset {offset}");
                     // If the newest snapshot is damaged, the older one counts, provided that the
                     // log covers the rest.
                     let older = Model { snapshot: None, ..model.clone() };
@@ -59,9 +52,6 @@ fn a_flipped_bit_is_detected() {
                 Err(other) => panic!("{other:?}"),
             }
         }
-        println!(
-            "word {word}: {same} flips change nothing, {refused} are reported, {explained} look like a torn write"
-        );
         assert!(same > 0 && refused > 100 && explained <= word.max(4));
     }
 }
@@ -88,32 +78,20 @@ fn newest_batch(log: &mut Log) -> (u32, u32) {
 /// covers: D5
 #[test]
 fn damage_before_acknowledged_records_is_reported_with_its_page() {
-    let mut log = fresh(NOR, LAYOUT);
-    for index in 1..=3 {
-        append(&mut log, &entry(1, index, &[1; 32]));
-    }
-    let flash = log.into_medium();
+    let mut log = fresh(NOR);
+    append_each(&mut log, 1, 1..=3, &[1; 32]);
     for (offset, expected) in [(144, Damage::Number), (156, Damage::Batch)] {
-        let mut damaged = flash.clone();
+        let mut damaged = log.medium().clone();
         damaged.flip_bit(offset, 0);
-        let refusal = recover(&mut open(damaged, LAYOUT)).unwrap_err();
+        let refusal = recover(&mut open(damaged)).unwrap_err();
         let Refusal::Store(Error::Corrupt { page: 0, damage, .. }) = refusal else { panic!("{refusal:?}") };
         assert!(damage == expected || damage == Damage::Header, "{damage:?}");
     }
     // Erase a page in the middle.
-    let mut log = open(flash, LAYOUT);
-    recover(&mut log).unwrap();
-    let mut index = 3;
-    while log.capacity().free >= 64 {
-        index += 1;
-        append(&mut log, &entry(1, index, &[1; 48]));
-    }
-    let mut flash = log.into_medium();
-    flash.erase_now(NOR.page).unwrap();
-    assert!(matches!(
-        recover(&mut open(flash, LAYOUT)),
-        Err(Refusal::Store(Error::Corrupt { damage: Damage::Order | Damage::Missing, .. }))
-    ));
+    fill(&mut log, 1, 3);
+    log.medium_mut().erase_now(NOR.page).unwrap();
+    let refusal = after_restart(&log).unwrap_err();
+    assert!(matches!(refusal, Refusal::Store(Error::Corrupt { damage: Damage::Order | Damage::Missing, .. })));
 }
 
 /// A batch is interrupted before its last word. After the restart, another batch with the same last
@@ -124,26 +102,24 @@ fn damage_before_acknowledged_records_is_reported_with_its_page() {
 /// Scenario 35
 #[test]
 fn a_torn_batch_is_never_completed_by_a_later_one() {
-    for geometry in [NOR, geometry(4, None), Geometry { ordered: false, ..geometry(16, None) }] {
+    for geometry in [NOR, geometry(4, None), unordered(16, None)] {
         let first = [vote(5, 0x80), entry(5, 1, &[1; 40])].concat();
         let second = [vote(5, 0x81), entry(5, 1, &[1; 40])].concat();
         let words = 96 / u64::from(geometry.word);
         for cut in 0..words {
             for again in 0..words {
-                let mut log = fresh(geometry, LAYOUT);
+                let mut log = fresh(geometry);
                 append(&mut log, &vote(4, 0));
-                log.medium_mut().cut_after(cut, mock::Tear::Partial);
+                log.medium_mut().cut_after(cut, Tear::Partial);
                 assert!(now(log.append(&first)).is_err());
-                log.medium_mut().restore_power();
-                let mut log = restarted(log);
+                let mut log = restarted(log.medium());
                 let found = recover(&mut log).unwrap();
                 if found.term == 5 {
                     continue;
                 }
-                log.medium_mut().cut_after(again, mock::Tear::Whole);
+                log.medium_mut().cut_after(again, Tear::Whole);
                 let _ = now(log.append(&second));
-                log.medium_mut().restore_power();
-                let found = recover(&mut restarted(log)).unwrap();
+                let found = after_restart(&log).unwrap();
                 assert!(found.vote != 0x80, "{geometry:?} {cut} {again}: {found:?}");
             }
         }
@@ -158,17 +134,17 @@ fn a_torn_batch_is_never_completed_by_a_later_one() {
 /// Scenario 35
 #[test]
 fn a_batch_without_a_page_header_never_counts_later() {
-    let geometry = Geometry { ordered: false, ..geometry(16, None) };
+    let geometry = unordered(16, None);
     let mut lost = 0;
     for seed in 0..2000 {
-        let mut log = open(MockFlash::new(geometry).with_seed(seed), LAYOUT);
+        let mut log = open(MockFlash::new(geometry).with_seed(seed));
         recover(&mut log).unwrap();
         let mut whole = log.clone();
         append(&mut whole, &vote(5, 0x80));
         let operations = whole.medium().operations() - log.medium().operations();
-        log.medium_mut().cut_after(operations - 1, mock::Tear::Whole);
+        log.medium_mut().cut_after(operations - 1, Tear::Whole);
         assert!(now(log.append(&vote(5, 0x80))).is_err());
-        let mut log = restarted(log);
+        let mut log = restarted(log.medium());
         if recover(&mut log).unwrap().term == 5 {
             continue;
         }
@@ -176,9 +152,9 @@ fn a_batch_without_a_page_header_never_counts_later() {
         for again in 0..operations + 16 {
             let mut log = log.clone();
             log.medium_mut().set_seed(seed + again);
-            log.medium_mut().cut_after(again, mock::Tear::Whole);
+            log.medium_mut().cut_after(again, Tear::Whole);
             let _ = now(log.append(&vote(5, 0x81)));
-            let found = recover(&mut restarted(log)).unwrap();
+            let found = after_restart(&log).unwrap();
             assert!(found.vote != 0x80, "seed {seed} again {again}: {found:?}");
         }
     }
@@ -190,18 +166,11 @@ fn a_batch_without_a_page_header_never_counts_later() {
 /// Scenario 36
 #[test]
 fn batches_from_an_earlier_use_of_a_page_are_ignored() {
-    let mut log = fresh(geometry(8, None), LAYOUT);
-    let mut model = Model::default();
+    let mut log = fresh(geometry(8, None));
     for lap in 0..300_u64 {
-        let batch = entry(1, lap + 1, &lap.to_le_bytes());
-        append(&mut log, &batch);
-        model.apply(&batch);
-        model.allowed = lap;
+        append(&mut log, &entry(1, lap + 1, &lap.to_le_bytes()));
         log.purge(LogIndex(lap));
-        let mut again = open(log.medium().clone(), LAYOUT);
-        let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-        now(again.recover(&mut recovery)).unwrap();
-        assert_eq!(recovery.last(), LogIndex(lap + 1));
+        assert_eq!(scan(&mut open(log.medium().clone())).unwrap().last(), LogIndex(lap + 1));
     }
     assert!(log.capacity().start > LogIndex(200));
 }
@@ -211,14 +180,7 @@ fn batches_from_an_earlier_use_of_a_page_are_ignored() {
 /// covers: D5
 #[test]
 fn random_bytes_are_recovered_or_refused() {
-    let mut generator = OpGenerator::new(random(77));
-    let (mut log, mut model) = (fresh(NOR, LAYOUT), Model::default());
-    for _ in 0..100 {
-        let op = generator.next(&model, log.capacity().free);
-        op.run(&mut log).unwrap();
-        op.apply(&mut model);
-    }
-    let image = log.medium().image().to_vec();
+    let image = random_history(NOR, 77, 100).0.medium().image().to_vec();
     let mut random = random(78);
     let mut refused = 0;
     for round in 0..3000 {
@@ -235,7 +197,7 @@ fn random_bytes_are_recovered_or_refused() {
                 bytes[(at + i) % length] = value;
             }
         }
-        let mut log = open(MockFlash::from_image(NOR, &bytes), LAYOUT);
+        let mut log = open(MockFlash::from_image(NOR, &bytes));
         let mut findings = 0;
         log.inspect(|_| findings += 1).unwrap();
         assert!(findings >= 4);

@@ -1,10 +1,7 @@
 //! Tests with a power cut at each word, and a second one after it: no acknowledged record is lost,
 //! and no record appears that was not written.
 
-use super::rig::*;
-use quoring_flash_log::mock::{MockFlash, Tear};
-use quoring_flash_log::paged::{Finding, Origin};
-use quoring_ports::{Geometry, LogStore};
+use super::*;
 
 /// The results of one run.
 #[derive(Default, Debug)]
@@ -32,11 +29,9 @@ fn find(log: &mut Log, models: &[Model], context: &dyn Fn() -> String) -> usize 
     })
 }
 
-fn sweep(geometry: Geometry, seed: u64, steps: usize) -> Tally {
-    let mut tally = Tally::default();
-    let mut generator = OpGenerator::new(random(seed));
-    let mut model = Model::default();
-    let mut log = open(MockFlash::new(geometry).with_seed(seed), LAYOUT);
+fn sweep(geometry: Geometry, seed: u64, steps: usize, tally: &mut Tally) {
+    let (mut generator, mut model, earlier_cuts) = (OpGenerator::new(random(seed)), Model::default(), tally.cuts);
+    let mut log = open(MockFlash::new(geometry).with_seed(seed));
     recover(&mut log).unwrap();
     for step in 0..steps {
         let op = generator.next(&model, log.capacity().free);
@@ -48,7 +43,7 @@ fn sweep(geometry: Geometry, seed: u64, steps: usize) -> Tally {
             for tear in Tear::ALL {
                 tally.cuts += 1;
                 let context = || format!("{geometry:?} seed {seed} step {step} {op:?} cut {cut} {tear:?}");
-                let seed = seed ^ tally.cuts;
+                let seed = seed ^ (tally.cuts - earlier_cuts);
                 let mut cut_log = log.clone();
                 cut_log.medium_mut().cut_after(cut, tear);
                 cut_log.medium_mut().set_seed(seed);
@@ -57,32 +52,27 @@ fn sweep(geometry: Geometry, seed: u64, steps: usize) -> Tally {
                 assert_eq!(cut_log.medium().counters().violations, 0, "{}", context());
                 let mut flash = cut_log.into_medium();
                 flash.restore_power();
-                let mut log = open(flash, LAYOUT);
+                let mut log = open(flash);
                 let outcome = find(&mut log, &outcomes, &context);
                 match outcome {
                     0 => tally.before += 1,
                     last if last + 1 == outcomes.len() => tally.after += 1,
                     _ => tally.within += 1,
                 }
-                go_on(log, outcomes[outcome].clone(), seed, &mut tally, &context);
+                go_on(log, outcomes[outcome].clone(), seed, tally, &context);
             }
         }
         op.apply(&mut model);
         log = done;
         log.assert_invariants();
-        let merged = |finding| matches!(finding, Finding::Page { header, .. } if header.origin == Origin::Merged);
-        log.inspect(|finding| tally.merged += u64::from(merged(finding))).unwrap();
+        tally.merged += merged_pages(&mut log).len() as u64;
         if step % 7 == 0 {
             // Restart without a cut from time to time.
             generator.restart(&model);
-            let mut flash = log.into_medium();
-            flash.cut_now();
-            flash.restore_power();
-            log = open(flash, LAYOUT);
+            log = restarted(log.medium());
             find(&mut log, std::slice::from_ref(&model), &|| format!("{geometry:?} seed {seed} step {step}"));
         }
     }
-    tally
 }
 
 /// Continues to write after a power cut, sometimes with a second cut, and checks the log again.
@@ -102,36 +92,21 @@ fn go_on(mut log: Log, mut model: Model, seed: u64, tally: &mut Tally, context: 
             let cut = (seed / 18) % count;
             log.medium_mut().cut_after(cut, tear);
             assert!(op.run(&mut log).is_err(), "{}", context());
-            let mut flash = log.into_medium();
-            flash.restore_power();
-            assert_eq!(flash.counters().violations, 0, "{}", context());
+            assert_eq!(log.medium().counters().violations, 0, "{}", context());
             let context = || format!("{} cut again at {cut} {tear:?}", context());
-            let mut log = open(flash, LAYOUT);
-            let outcomes = op.outcomes(&model);
-            find(&mut log, &outcomes, &context);
+            find(&mut restarted(log.medium()), &op.outcomes(&model), &context);
             return;
         }
         op.apply(&mut model);
         log = done;
     }
     assert_eq!(log.medium().counters().violations, 0, "{}", context());
-    let mut flash = log.into_medium();
-    flash.cut_now();
-    flash.restore_power();
-    find(&mut open(flash, LAYOUT), std::slice::from_ref(&model), context);
+    find(&mut restarted(log.medium()), std::slice::from_ref(&model), context);
 }
 
 fn sweeps(geometry: Geometry, seeds: std::ops::Range<u64>, steps: usize) {
     let mut sum = Tally::default();
-    for seed in seeds {
-        let tally = sweep(geometry, seed, steps);
-        sum.cuts += tally.cuts;
-        sum.again += tally.again;
-        sum.before += tally.before;
-        sum.within += tally.within;
-        sum.after += tally.after;
-        sum.merged += tally.merged;
-    }
+    seeds.for_each(|seed| sweep(geometry, seed, steps, &mut sum));
     let Geometry { word, erased, ordered, .. } = geometry;
     println!("word size {word}, erased {erased:?}, ordered {ordered}: {sum:?}");
     assert!(sum.cuts > 1000 && sum.again > 100 && sum.before > 0 && sum.after > 0 && sum.merged > 0);
@@ -155,7 +130,7 @@ macro_rules! every_cut {
 every_cut! {
     words_of_1_byte: geometry(1, Some(0xFF)), 0..1, 100;
     words_of_4_bytes: geometry(4, Some(0xFF)), 2..3, 150;
-    words_of_8_bytes: geometry(8, Some(0xFF)), 4..6, 150;
+    words_of_8_bytes: NOR, 4..6, 150;
     words_of_16_bytes: geometry(16, Some(0xFF)), 7..9, 250;
     words_of_32_bytes: geometry(32, Some(0xFF)), 11..14, 250;
     words_of_256_bytes: geometry(256, Some(0xFF)), 14..18, 250;
@@ -163,9 +138,9 @@ every_cut! {
     words_erased_to_another_value: geometry(4, Some(0xA5)), 21..22, 150;
     words_without_erase: geometry(8, None), 25..26, 250;
     words_of_1_byte_without_erase: geometry(1, None), 26..27, 100;
-    bytes_programmed_together: Geometry { ordered: false, ..geometry(1, Some(0xFF)) }, 30..33, 250;
-    words_of_4_bytes_programmed_together: Geometry { ordered: false, ..geometry(4, Some(0xFF)) }, 33..36, 250;
-    words_of_32_bytes_programmed_together: Geometry { ordered: false, ..geometry(32, Some(0)) }, 36..39, 250;
-    words_of_256_bytes_without_order: Geometry { ordered: false, ..geometry(256, Some(0xFF)) }, 39..42, 250;
-    words_with_a_cache: Geometry { ordered: false, ..geometry(16, None) }, 28..30, 250;
+    bytes_programmed_together: unordered(1, Some(0xFF)), 30..33, 250;
+    words_of_4_bytes_programmed_together: unordered(4, Some(0xFF)), 33..36, 250;
+    words_of_32_bytes_programmed_together: unordered(32, Some(0)), 36..39, 250;
+    words_of_256_bytes_without_order: unordered(256, Some(0xFF)), 39..42, 250;
+    words_with_a_cache: unordered(16, None), 28..30, 250;
 }

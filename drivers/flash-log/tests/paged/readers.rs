@@ -11,18 +11,13 @@ use super::*;
 fn a_log_contradicts_a_newer_snapshot_until_it_is_reset() {
     let mut dropped = 0;
     for length in 5..22 {
-        let mut log = fresh(geometry(8, Some(0xFF)), LAYOUT);
-        (1..=length).for_each(|index| append(&mut log, &entry(1, index, &[1; 20])));
-        (length - 2..length + 3).for_each(|index| append(&mut log, &entry(2, index, &[2; 20])));
-        let snapshot = snapshot((3, length - 3), b"else");
-        now(log.begin_snapshot(snapshot.last)).unwrap();
-        now(log.write_snapshot(snapshot.last, 0, b"else")).unwrap();
-        now(log.finish_snapshot(&snapshot)).unwrap();
+        let mut log = fresh(NOR);
+        append_each(&mut log, 1, 1..=length, &[1; 20]);
+        append_each(&mut log, 2, length - 2..=length + 2, &[2; 20]);
+        save(&mut log, (3, length - 3), b"else").unwrap();
         for _ in 0..60 {
-            log = restarted(log);
-            let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-            now(log.recover(&mut recovery)).unwrap();
-            let recovered = recovery.finish().unwrap();
+            log = restarted(log.medium());
+            let recovered = scan(&mut log).unwrap().finish().unwrap();
             assert!(recovered.needs_reset, "{} of {length} entries are left", length - log.capacity().start.0);
             log.purge(recovered.purgeable());
             (0..4).for_each(|_| append(&mut log, &vote(9, 0x80)));
@@ -38,11 +33,11 @@ fn a_log_contradicts_a_newer_snapshot_until_it_is_reset() {
 /// covers: L2
 #[test]
 fn a_read_after_a_start_record_finds_the_new_entries() {
-    let mut log = fresh(geometry(8, Some(0xFF)), LAYOUT);
-    (1..=5).for_each(|index| append(&mut log, &entry(1, index, b"old")));
+    let mut log = fresh(NOR);
+    append_each(&mut log, 1, 1..=5, b"old");
     assert_eq!(read(&mut log, 3), Ok(entry(1, 3, b"old")));
     append(&mut log, &start(2, 2));
-    (3..=5).for_each(|index| append(&mut log, &entry(2, index, b"new")));
+    append_each(&mut log, 2, 3..=5, b"new");
     for index in [4, 3, 5] {
         assert_eq!(read(&mut log, index), Ok(entry(2, index, b"new")));
     }
@@ -60,14 +55,13 @@ fn a_read_skips_torn_batches() {
         let batch = [entry(1, 3, b"torn"), entry(1, 4, b"torn")].concat();
         let words = (batch.len() as u64 + 16) / u64::from(geometry.word);
         for cut in words - 4..words {
-            let mut log = fresh(geometry, LAYOUT);
-            (1..=2).for_each(|index| append(&mut log, &entry(1, index, b"kept")));
-            log.medium_mut().cut_after(cut, mock::Tear::Unchanged);
+            let mut log = fresh(geometry);
+            append_each(&mut log, 1, 1..=2, b"kept");
+            log.medium_mut().cut_after(cut, Tear::Unchanged);
             assert!(now(log.append(&batch)).is_err());
-            log.medium_mut().restore_power();
-            let mut log = restarted(log);
+            let mut log = restarted(log.medium());
             assert_eq!(recover(&mut log).unwrap().last, 2);
-            (3..=6).for_each(|index| append(&mut log, &entry(2, index, b"new")));
+            append_each(&mut log, 2, 3..=6, b"new");
             assert_eq!(recover(&mut log).unwrap().last, 6, "the torn and the new batches are on one page");
             for index in [4, 6, 3, 5] {
                 assert_eq!(read(&mut log, index), Ok(entry(2, index, b"new")), "{geometry:?} cut at {cut}");
@@ -82,8 +76,8 @@ fn a_read_skips_torn_batches() {
 /// covers: D4, P8
 #[test]
 fn three_readers_continue_at_their_own_positions() {
-    let mut log = fresh(NOR, LAYOUT);
-    (1..=36).for_each(|index| append(&mut log, &entry(1, index, &[7; 10])));
+    let mut log = fresh(NOR);
+    append_each(&mut log, 1, 1..=36, &[7; 10]);
     // Each reader finds its first entry.
     let firsts = [1, 10, 19];
     firsts.iter().for_each(|&first| assert!(read(&mut log, first).is_ok()));
@@ -109,9 +103,9 @@ fn three_readers_continue_at_their_own_positions() {
 #[test]
 fn a_reader_keeps_its_position_after_entries_are_replaced() {
     let geometry = Geometry { page: 8192, ..NOR };
-    let mut log = fresh(geometry, LAYOUT);
-    (1..=60).for_each(|index| append(&mut log, &entry(1, index, b"first")));
-    (31..=90).for_each(|index| append(&mut log, &entry(2, index, b"second")));
+    let mut log = fresh(geometry);
+    append_each(&mut log, 1, 1..=60, b"first");
+    append_each(&mut log, 2, 31..=90, b"second");
     assert_eq!(read(&mut log, 1), Ok(entry(1, 1, b"first")));
     let before = log.medium().counters().reads;
     for index in 2..=70 {
@@ -122,12 +116,12 @@ fn a_reader_keeps_its_position_after_entries_are_replaced() {
     assert!(reads <= 69 * 6, "{reads} reads of the medium for 69 entries");
 
     // Replace entries after the reader's position, then entries that it has read.
-    (81..=85).for_each(|index| append(&mut log, &entry(3, index, b"third")));
+    append_each(&mut log, 3, 81..=85, b"third");
     for index in 71..=85 {
         let expected = if index <= 80 { entry(2, index, b"second") } else { entry(3, index, b"third") };
         assert_eq!(read(&mut log, index), Ok(expected), "entry {index}");
     }
-    (80..=87).for_each(|index| append(&mut log, &entry(4, index, b"fourth")));
+    append_each(&mut log, 4, 80..=87, b"fourth");
     for index in [86, 80, 87, 81, 85] {
         assert_eq!(read(&mut log, index), Ok(entry(4, index, b"fourth")), "entry {index}");
     }

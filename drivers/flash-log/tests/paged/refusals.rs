@@ -1,5 +1,11 @@
 //! Tests of the errors that the log returns.
 
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+
+use quoring_flash_log::paged::find_page_header;
+
 use super::*;
 
 /// covers: D6, D9
@@ -7,28 +13,23 @@ use super::*;
 fn after_a_failed_or_cancelled_write_the_log_must_be_recovered() {
     let batch = [entry(1, 2, &[1; 40]), entry(1, 3, &[2; 40])].concat();
     for polls in 1..40 {
-        let mut log: PagedLog<Slow, 8, 256, RECORD> =
-            PagedLog::new(Slow { flash: MockFlash::new(NOR), written: VecDeque::new() }, owner(), LAYOUT).unwrap();
-        drive(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C)), 10_000).unwrap().unwrap();
-        drive(log.append(&entry(1, 1, b"first")), 10_000).unwrap().unwrap();
+        let mut log = open(Slow { flash: MockFlash::new(NOR), written: VecDeque::new() });
+        scan(&mut log).unwrap();
+        now(log.append(&entry(1, 1, b"first"))).unwrap();
         let done = drive(log.append(&batch), polls);
         if done.is_none() {
-            assert_eq!(drive(log.append(&batch), 10_000), Some(Err(Error::Halted)));
-            assert_eq!(drive(log.maintain(), 10_000), Some(Err(Error::Halted)));
-            assert_eq!(drive(log.begin_snapshot(snapshot((1, 1), b"").last), 10_000), Some(Err(Error::Halted)));
+            assert_eq!(now(log.append(&batch)), Err(Error::Halted));
+            assert_eq!(now(log.maintain()), Err(Error::Halted));
+            assert_eq!(now(log.begin_snapshot(snapshot((1, 1), b"").last)), Err(Error::Halted));
             if polls % 2 == 0 {
                 // Discard the remaining words. Otherwise they are written during recovery.
                 log.medium_mut().written.clear();
             }
         }
-        let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-        drive(log.recover(&mut recovery), 10_000).unwrap().unwrap();
-        let last = recovery.last().0;
-        assert!(if done.is_some() { last == 3 } else { last == 1 || last == 3 }, "{polls}: {last}");
-        drive(log.append(&entry(2, last + 1, b"more")), 10_000).unwrap().unwrap();
-        let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-        drive(log.recover(&mut recovery), 10_000).unwrap().unwrap();
-        assert_eq!(recovery.last().0, last + 1);
+        let last = scan(&mut log).unwrap().last().0;
+        assert!(last == 3 || last == 1 && done.is_none(), "{polls}: {last}");
+        now(log.append(&entry(2, last + 1, b"more"))).unwrap();
+        assert_eq!(scan(&mut log).unwrap().last().0, last + 1);
         if polls > 12 && done.is_some() {
             return;
         }
@@ -76,8 +77,7 @@ impl Medium for Slow {
     async fn sync(&mut self) -> Result<(), mock::Error> {
         while let Some((at, word)) = self.written.pop_front() {
             self.flash.write(at, &word)?;
-            let mut polled = false;
-            poll_fn(|_| if replace(&mut polled, true) { Poll::Ready(()) } else { Poll::Pending }).await;
+            embassy_futures::yield_now().await;
         }
         self.flash.sync_now()
     }
@@ -86,19 +86,16 @@ impl Medium for Slow {
 /// covers: D7
 #[test]
 fn a_log_of_another_node_version_or_geometry_is_refused() {
-    let mut log = fresh(NOR, LAYOUT);
+    let mut log = fresh(NOR);
     append(&mut log, &entry(1, 1, b"mine"));
     let mut flash = log.into_medium();
     let theirs = Owner { cluster: ClusterId(1), node: owner().node };
-    let recover_as = |owner, layout| {
-        let mut log: Log = PagedLog::new(flash.clone(), owner, layout).unwrap();
-        now(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C)))
-    };
-    assert_eq!(recover_as(theirs, LAYOUT), Err(Error::WrongOwner(owner())));
-    assert_eq!(recover_as(owner(), Layout { snapshot_pages: 1, ..LAYOUT }), Err(Error::WrongGeometry));
+    let refusal = |owner, layout| scan(&mut Log::new(flash.clone(), owner, layout).unwrap()).err();
+    assert_eq!(refusal(theirs, LAYOUT), Some(Error::WrongOwner(owner())));
+    assert_eq!(refusal(owner(), Layout { snapshot_pages: 1, ..LAYOUT }), Some(Error::WrongGeometry));
     // With another word order, batches begin at other offsets after a restart.
     let unordered = Geometry { ordered: false, ..NOR };
-    let mut log = open(MockFlash::from_image(unordered, flash.image()), LAYOUT);
+    let mut log = open(MockFlash::from_image(unordered, flash.image()));
     assert_eq!(recover(&mut log).unwrap_err(), Refusal::Store(Error::WrongGeometry));
     assert_eq!(find_page_header(&mut flash, DEFAULT_CRC32C).unwrap().map(|header| header.owner), Some(owner()));
     let mut image = flash.image().to_vec();
@@ -107,13 +104,13 @@ fn a_log_of_another_node_version_or_geometry_is_refused() {
         let sum = DEFAULT_CRC32C(0, &image[at..at + 60]);
         image[at + 60..at + 64].copy_from_slice(&sum.to_le_bytes());
     }
-    let mut log = open(MockFlash::from_image(NOR, &image), LAYOUT);
+    let mut log = open(MockFlash::from_image(NOR, &image));
     assert_eq!(recover(&mut log).unwrap_err(), Refusal::Store(Error::Version(3)));
-    let mut log = fresh(NOR, LAYOUT);
+    let mut log = fresh(NOR);
     assert_eq!(now(log.append(&entry(1, 1, &[0; 49]))), Err(Error::TooLarge(80)));
     assert!(matches!(now(log.append(&entry(1, 2, b"gap"))), Err(Error::Record(_))));
     append(&mut log, &entry(1, 1, b"still works"));
-    let never = now(open(MockFlash::new(NOR), LAYOUT).append(&vote(1, 0)));
+    let never = now(open(MockFlash::new(NOR)).append(&vote(1, 0)));
     assert_eq!(never, Err(Error::NotRecovered));
 }
 
@@ -135,7 +132,7 @@ fn an_invalid_layout_is_refused() {
 /// covers: S1, S3
 #[test]
 fn only_the_snapshot_that_was_begun_last_is_written_and_only_as_a_whole() {
-    let mut log = fresh(NOR, LAYOUT);
+    let mut log = fresh(NOR);
     let [first, second] = [3, 5].map(|index| snapshot((1, index), b"state"));
     now(log.begin_snapshot(first.last)).unwrap();
     now(log.begin_snapshot(second.last)).unwrap();
@@ -148,21 +145,14 @@ fn only_the_snapshot_that_was_begun_last_is_written_and_only_as_a_whole() {
     now(log.finish_snapshot(&second)).unwrap();
     assert_eq!(now(log.write_snapshot(second.last, 5, b"more")), Err(SnapshotError::Superseded));
     // Only a newer snapshot replaces it.
-    for snapshot in [first, second] {
-        now(log.begin_snapshot(snapshot.last)).unwrap();
-        now(log.write_snapshot(snapshot.last, 0, b"state")).unwrap();
-        assert_eq!(now(log.finish_snapshot(&snapshot)), Err(SnapshotError::Superseded));
-    }
-    assert_eq!(recover(&mut restarted(log)).unwrap().snapshot, Some(second));
+    assert_eq!([3, 5].map(|index| save(&mut log, (1, index), b"state")), [Err(SnapshotError::Superseded); 2]);
+    assert_eq!(after_restart(&log).unwrap().snapshot, Some(second));
 }
 
 #[test]
 fn the_snapshot_of_another_node_does_not_count() {
-    let mut log = fresh(NOR, LAYOUT);
-    let saved = snapshot((1, 3), b"state");
-    now(log.begin_snapshot(saved.last)).unwrap();
-    now(log.write_snapshot(saved.last, 0, b"state")).unwrap();
-    now(log.finish_snapshot(&saved)).unwrap();
+    let mut log = fresh(NOR);
+    let saved = save(&mut log, (1, 3), b"state").unwrap();
     let (with_snapshot, slots) = (log.into_medium(), LAYOUT.log_pages as usize * NOR.page as usize);
     for (node, expected) in [(owner().node, Some(saved)), (NodeId::new(31).unwrap(), None)] {
         let open = |flash| Log::new(flash, Owner { node, ..owner() }, LAYOUT).unwrap();

@@ -12,7 +12,7 @@ fn all_entries_that_must_be_kept_can_be_read() {
         for erased in [Some(0xFF), None] {
             let mut random_read = random(seed);
             let mut generator = OpGenerator::new(random(seed + 100));
-            let (mut log, mut model) = (fresh(geometry(word, erased), LAYOUT), Model::default());
+            let (mut log, mut model) = (fresh(geometry(word, erased)), Model::default());
             for step in 0..1500 {
                 let op = generator.next(&model, log.capacity().free);
                 op.run(&mut log).unwrap_or_else(|error| panic!("word {word} step {step} {op:?}: {error}"));
@@ -27,7 +27,7 @@ fn all_entries_that_must_be_kept_can_be_read() {
                     assert_eq!(read(&mut log, index), expected, "word {word} step {step} index {index}");
                 }
                 if step % 50 == 0 {
-                    log = restarted(log);
+                    log = restarted(log.medium());
                     generator.restart(&model);
                     model.agrees(&recover(&mut log).unwrap()).unwrap();
                 }
@@ -46,7 +46,7 @@ fn the_free_capacity_can_be_used_with_any_batches() {
     for seed in 0..60 {
         let word = [1, 4, 8, 16, 32, 256][seed as usize % 6];
         let mut random = random(seed);
-        let (mut log, mut model) = (fresh(geometry(word, Some(0xFF)), LAYOUT), Model::default());
+        let (mut log, mut model) = (fresh(geometry(word, Some(0xFF))), Model::default());
         for _ in 0..3 {
             // Create some history, then fill the log up to its guaranteed capacity.
             for _ in 0..random(40) {
@@ -54,8 +54,7 @@ fn the_free_capacity_can_be_used_with_any_batches() {
                 let batch =
                     if random(3) == 0 { vote(model.term + 1, 0) } else { entry(model.term + 1, kept + 1, &[7; 20]) };
                 if batch.len() as u64 <= log.capacity().free {
-                    append(&mut log, &batch);
-                    model.apply(&batch);
+                    model.append(&mut log, &batch);
                 }
             }
             if random(2) == 0 {
@@ -82,8 +81,7 @@ fn the_free_capacity_can_be_used_with_any_batches() {
                     model.last = next.last;
                 }
                 left -= batch.len() as u64;
-                model.apply(&batch);
-                append(&mut log, &batch);
+                model.append(&mut log, &batch);
             }
             assert!(read(&mut log, model.last).is_ok());
         }
@@ -98,10 +96,8 @@ fn the_free_capacity_can_be_used_with_any_batches() {
             refusal
         });
         assert_eq!(refused, Some(Error::Full));
-        let mut log = restarted(log);
-        let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-        now(log.recover(&mut recovery)).unwrap();
-        assert_eq!(recovery.last().0, model.last);
+        let mut log = restarted(log.medium());
+        assert_eq!(scan(&mut log).unwrap().last().0, model.last);
         append(&mut log, &vote(model.term + 1, 0x81));
     }
 }
@@ -113,15 +109,12 @@ fn the_free_capacity_can_be_used_with_any_batches() {
 fn the_free_capacity_leaves_space_for_votes() {
     for word in [1, 8, 32, 256] {
         for share in 1..40 {
-            let mut log = fresh(geometry(word, Some(0xFF)), LAYOUT);
+            let mut log = fresh(geometry(word, Some(0xFF)));
             let mut index = 0;
             while log.capacity().free >= 16 {
-                let mut batch = Vec::new();
-                for _ in 0..(log.capacity().free / 16).min(share) {
-                    index += 1;
-                    batch.extend(entry(1, index, b""));
-                }
-                append(&mut log, &batch);
+                let count = (log.capacity().free / 16).min(share);
+                append(&mut log, &Vec::from_iter((1..=count).flat_map(|more| entry(1, index + more, b""))));
+                index += count;
             }
             for term in 2..60 {
                 append(&mut log, &vote(term, 0x80));
@@ -136,55 +129,40 @@ fn the_free_capacity_leaves_space_for_votes() {
 #[test]
 fn a_full_log_stores_the_votes_of_a_thousand_elections() {
     for word in [1, 8, 32, 256] {
-        let mut log = fresh(geometry(word, Some(0xFF)), LAYOUT);
+        let mut log = fresh(geometry(word, Some(0xFF)));
         let mut model = Model::default();
-        while log.capacity().free >= 64 {
-            let batch = entry(1, model.last + 1, &[9; 48]);
-            append(&mut log, &batch);
-            model.apply(&batch);
-        }
+        model.apply(&fill(&mut log, 1, 0));
         let full = log.capacity();
         for term in 2..1002 {
-            append(&mut log, &vote(term, 0x82));
-            model.apply(&vote(term, 0x82));
+            model.append(&mut log, &vote(term, 0x82));
             if term % 97 == 0 {
-                log = restarted(log);
+                log = restarted(log.medium());
                 model.agrees(&recover(&mut log).unwrap()).unwrap();
             }
         }
         assert_eq!((log.capacity().start, log.capacity().total), (full.start, full.total));
         append(&mut log, &[vote(1002, 0), start(1002, 5000)].concat());
-        assert!(
-            log.capacity().free >= full.total / 2,
-            "a reset record frees all space before it: {:?}",
-            log.capacity()
-        );
+        assert!(log.capacity().free >= full.total / 2, "a reset record frees all space before it");
     }
 }
 
 /// covers: P12
 #[test]
 fn merges_remove_the_entries_of_a_thousand_truncations() {
-    let mut log = fresh(NOR, LAYOUT);
-    let mut model = Model::default();
-    let mut random = random(5);
-    let mut merged = 0;
+    let (mut log, mut model, mut random, mut merged) = (fresh(NOR), Model::default(), random(5), 0);
     for step in 0..1000 {
         // Keep one more entry from time to time, so that there are dead entries everywhere.
         let keep = (step / 100).min(model.last);
-        let mut batch = Vec::new();
-        for index in keep + 1..keep + 3 + random(3) {
-            batch.extend(entry(model.term + 1, index, &[step as u8; 30]));
-        }
+        let indices = keep + 1..keep + 3 + random(3);
+        let batch = Vec::from_iter(indices.flat_map(|index| entry(model.term + 1, index, &[step as u8; 30])));
         if batch.len() as u64 > log.capacity().free {
             while now(log.maintain()).unwrap() {}
         }
-        append(&mut log, &batch);
-        model.apply(&batch);
-        merged += merged_pages(&mut log);
+        model.append(&mut log, &batch);
+        merged += merged_pages(&mut log).len();
     }
     assert!(merged > 0);
-    let mut log = restarted(log);
+    let mut log = restarted(log.medium());
     model.agrees(&recover(&mut log).unwrap()).unwrap();
 }
 
@@ -194,59 +172,44 @@ fn merges_remove_the_entries_of_a_thousand_truncations() {
 /// covers: D2, D5
 #[test]
 fn the_sources_of_a_merged_page_do_not_come_back() {
-    let mut log = fresh(NOR, LAYOUT);
+    let mut log = fresh(NOR);
     let mut term = 1;
-    let mut index = 0;
-    while log.capacity().free >= 64 {
-        index += 1;
-        append(&mut log, &entry(1, index, &[9; 48]));
-    }
+    fill(&mut log, 1, 0);
     // Vote until that needs a merge.
     let merges = loop {
         term += 1;
         let mut next = log.clone();
         append(&mut next, &vote(term, 0x81));
-        if merged_pages(&mut next) > 0 {
+        if !merged_pages(&mut next).is_empty() {
             break next.medium().operations() - log.medium().operations();
         }
         log = next;
     };
-    let (mut stood, mut refused) = (0, 0);
+    let mut refused = 0;
     for cut in 0..=merges {
         let mut log = log.clone();
         if cut < merges {
-            log.medium_mut().cut_after(cut, mock::Tear::Whole);
+            log.medium_mut().cut_after(cut, Tear::Whole);
             assert!(now(log.append(&vote(term, 0x81))).is_err());
-            log.medium_mut().restore_power();
-            log = restarted(log);
+            log = restarted(log.medium());
             recover(&mut log).unwrap();
         }
         append(&mut log, &vote(term + 1, 0x82));
-        let mut merged = None;
-        log.inspect(|finding| match finding {
-            Finding::Page { number, header } if header.origin == Origin::Merged => merged = Some(number),
-            _ => {}
-        })
-        .unwrap();
-        log.medium_mut().flip_bit(merged.expect("a merged page") * NOR.page + 150, 3);
-        match recover(&mut restarted(log)) {
-            Ok(found) => {
-                assert_eq!((found.term, found.vote), (term + 1, 0x82), "cut {cut}");
-                stood += 1;
-            }
+        let merged = merged_pages(&mut log).pop().expect("a merged page");
+        log.medium_mut().flip_bit(merged * NOR.page + 150, 3);
+        match after_restart(&log) {
+            Ok(found) => assert_eq!((found.term, found.vote), (term + 1, 0x82), "cut {cut}"),
             Err(_) => refused += 1,
         }
     }
-    assert!(refused > 0, "{stood} logs were recovered, {refused} were refused");
+    assert!(refused > 0);
 }
 
 /// covers: P9
 #[test]
 fn entries_are_kept_until_their_space_is_needed() {
-    let mut log = fresh(NOR, LAYOUT);
-    for index in 1..=20 {
-        append(&mut log, &entry(1, index, &[1; 32]));
-    }
+    let mut log = fresh(NOR);
+    append_each(&mut log, 1, 1..=20, &[1; 32]);
     log.purge(LogIndex(20));
     assert_eq!((log.capacity().start, read(&mut log, 1).is_ok()), (LogIndex::ZERO, true));
     for index in 21..=200 {
@@ -264,7 +227,7 @@ fn entries_are_kept_until_their_space_is_needed() {
 #[test]
 fn a_page_is_cleared_and_a_batch_written_in_few_writes() {
     let geometry = Geometry { page: 8192, ..geometry(1, None) };
-    let mut log = fresh(geometry, LAYOUT);
+    let mut log = fresh(geometry);
     let (mut index, mut most) = (0, 0);
     while index < 1000 {
         let before = log.medium().counters().writes;
@@ -281,9 +244,9 @@ fn a_page_is_cleared_and_a_batch_written_in_few_writes() {
 #[test]
 fn the_wear_estimate_matches_the_counters_of_the_medium() {
     for (word, payload) in [(1, 16), (4, 16), (8, 0), (8, 16), (16, 48), (32, 20), (256, 48)] {
-        let mut log = fresh(geometry(word, Some(0xFF)), LAYOUT);
+        let mut log = fresh(geometry(word, Some(0xFF)));
         while now(log.maintain()).unwrap() {}
-        let plan: WearEstimate = log.wear_estimate();
+        let plan = log.wear_estimate();
         let (start, size) = (log.medium().counters(), 16 + u32::from(payload as u16).next_multiple_of(16));
         let flushes = 3 * u64::from(plan.batches_per_page(size)) / 2;
         for index in 1..=flushes {
@@ -311,52 +274,49 @@ fn the_wear_estimate_matches_the_counters_of_the_medium() {
 /// covers: D8
 #[test]
 fn the_cost_of_an_entry_is_bounded() {
-    let geometry = Geometry { word: 8, page: 2048, pages: 8, erased: Some(0xFF), ordered: true };
     let layout = Layout { log_pages: 8, snapshot_pages: 0 };
-    for (name, batch) in [("alone", 1), ("in batches of eight", 8)] {
-        let mut log = fresh(geometry, layout);
-        let mut index = 0;
-        while index < 4000 {
-            let mut bytes = Vec::new();
-            for _ in 0..batch {
-                index += 1;
-                bytes.extend(entry(1, index, &[1; 32]));
-            }
-            append(&mut log, &bytes);
-            log.purge(LogIndex(index));
+    for batch in [1, 8] {
+        let mut log = Log::new(MockFlash::new(Geometry { page: 2048, ..NOR }), owner(), layout).unwrap();
+        scan(&mut log).unwrap();
+        for first in (1..=4000).step_by(batch as usize) {
+            append(&mut log, &Vec::from_iter((first..first + batch).flat_map(|index| entry(1, index, &[1; 32]))));
+            log.purge(LogIndex(first + batch - 1));
         }
-        let count = log.medium().counters();
-        println!(
-            "32-byte entries flushed {name}: {:.1} bytes programmed, {:.2} writes, {:.4} erases each",
-            (count.words * 8) as f64 / index as f64,
-            count.writes as f64 / index as f64,
-            count.erases as f64 / index as f64,
-        );
         let before = log.medium().counters();
-        let mut again = open(log.medium().clone(), layout);
-        let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-        now(again.recover(&mut recovery)).unwrap();
-        let after = again.medium().counters();
-        println!(
-            "recovery of 8 pages of 2 KiB: {} reads, {} bytes",
-            after.reads - before.reads,
-            after.bytes_read - before.bytes_read
-        );
-        assert!(count.words * 8 <= index * 72);
-        assert!(after.bytes_read - before.bytes_read < 6 * 16384);
+        assert!(before.words * 8 <= 4000 * 72, "{before:?}");
+        scan(&mut log).unwrap();
+        assert!(log.medium().counters().bytes_read - before.bytes_read < 6 * 16384);
     }
 }
 
 /// covers: D1
 #[test]
 fn snapshots_of_several_pages_take_turns_in_their_slots() {
-    let mut log = fresh(NOR, LAYOUT);
+    let mut log = fresh(NOR);
     for index in 1..=4 {
         let bytes = vec![index as u8; NOR.page as usize + 1];
-        let saved = snapshot((1, index), &bytes);
-        now(log.begin_snapshot(saved.last)).unwrap();
-        now(log.write_snapshot(saved.last, 0, &bytes)).unwrap();
-        now(log.finish_snapshot(&saved)).unwrap();
+        let saved = save(&mut log, (1, index), &bytes).unwrap();
         assert_eq!(read_snapshot(&mut log, &saved), bytes);
     }
+}
+
+/// An erase takes as long as a hundred appends. The log does it in advance if it gets the time
+/// whenever it asks for maintenance.
+///
+/// covers: D4
+#[test]
+fn no_append_waits_for_an_erase_after_maintenance() {
+    let (mut log, mut calls) = (fresh(NOR), 0);
+    for index in 1..=500 {
+        log.purge(LogIndex(index - 1));
+        while log.needs_maintenance() {
+            now(log.maintain()).unwrap();
+            calls += 1;
+        }
+        let before = log.medium().counters().erases;
+        now(log.append(&entry(1, index, &[7; 20]))).unwrap();
+        assert_eq!(log.medium().counters().erases, before, "entry {index}");
+    }
+    let erases = log.medium().counters().erases;
+    assert!(erases > 50 && calls <= 2 * erases, "{erases} erases in {calls} calls");
 }

@@ -1,20 +1,15 @@
 //! Tests of boards that restart again and again, because of a weak battery or a watchdog.
 
-use super::rig::{CLUSTER, entry, now, owner, vote_with_incarnation};
-use quoring_core::Recovery;
-use quoring_flash_log::mock::{MockFlash, Tear};
-use quoring_flash_log::paged::{Layout, PagedLog, WearEstimate};
-use quoring_ports::{Geometry, LogStore};
-use quoring_ring::DEFAULT_CRC32C;
+use quoring_flash_log::paged::WearEstimate;
+
+use super::*;
 
 type Log = PagedLog<MockFlash, 12, 32, 256>;
 
 /// Starts a board, which writes a vote, does its maintenance, and loses power.
 fn start(flash: MockFlash, layout: Layout, number: u32) -> MockFlash {
     let mut log: Log = PagedLog::new(flash, owner(), layout).unwrap();
-    let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-    now(log.recover(&mut recovery)).unwrap();
-    let found = recovery.finish().unwrap();
+    let found = scan(&mut log).unwrap().finish().unwrap();
     assert_eq!(found.hard.incarnation, number);
     log.purge(found.purgeable());
     while log.needs_maintenance() && now(log.maintain()).unwrap() {}
@@ -39,7 +34,7 @@ fn starts_wear_all_pages_alike() {
     ] {
         let layout = Layout { log_pages, snapshot_pages: 2 };
         let mut log: Log = PagedLog::new(MockFlash::new(geometry), owner(), layout).unwrap();
-        now(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C))).unwrap();
+        scan(&mut log).unwrap();
         (1..=entries).for_each(|index| now(log.append(&entry(1, index, &[7; 40]))).unwrap());
         let mut flash = log.into_medium();
         let before = flash.wear().to_vec();
@@ -72,7 +67,7 @@ fn formatting_continues_after_each_reset() {
     let mut resets = 0;
     loop {
         let mut log: Log = PagedLog::new(flash, owner(), layout).unwrap();
-        if now(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C))).is_ok() {
+        if scan(&mut log).is_ok() {
             now(log.append(&entry(1, 1, b"first"))).unwrap();
             flash = log.into_medium();
             break;

@@ -1,11 +1,7 @@
-//! Tests of flash that wears out: bits that no erase brings back, of which the driver says nothing.
+//! Tests of flash that wears out, of which the driver says nothing: bits that no erase brings back,
+//! and cells that fail when they are written.
 
-use super::rig::{CLUSTER, entry, now, owner, snapshot, vote};
-use quoring_core::{LogIndex, Recovery};
-use quoring_flash_log::mock::MockFlash;
-use quoring_flash_log::paged::{Error, Layout, PagedLog};
-use quoring_ports::{Geometry, LogStore, SnapshotError};
-use quoring_ring::DEFAULT_CRC32C;
+use super::*;
 
 type Log = PagedLog<MockFlash, 8, 32, 256>;
 
@@ -18,9 +14,8 @@ fn geometry(word: u32, ordered: bool) -> Geometry {
 /// Recovers the log. Returns it and its last entry.
 fn start(flash: MockFlash) -> (Log, u64) {
     let mut log: Log = PagedLog::new(flash, owner(), LAYOUT).unwrap();
-    let mut found = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-    now(log.recover(&mut found)).expect("no acknowledged entry is damaged");
-    (log, found.last().0)
+    let last = scan(&mut log).expect("no acknowledged entry is damaged").last().0;
+    (log, last)
 }
 
 /// covers: D5, D8
@@ -79,12 +74,7 @@ fn a_snapshot_on_a_worn_page_does_not_count() {
     let (mut log, _) = start(MockFlash::new(geometry(4, true)));
     now(log.append(&vote(1, 0x80))).unwrap();
     (1..=10).for_each(|index| now(log.append(&entry(1, index, b"x"))).unwrap());
-    let save = |log: &mut Log, index| {
-        let saved = snapshot((1, index), &[0xFF; 300]);
-        now(log.begin_snapshot(saved.last)).unwrap();
-        now(log.write_snapshot(saved.last, 0, &[0xFF; 300])).unwrap();
-        now(log.finish_snapshot(&saved)).map(|()| saved)
-    };
+    let save = |log: &mut Log, index| save(log, (1, index), &[0xFF; 300]);
     let first = save(&mut log, 3).unwrap();
     log.medium_mut().wear_out_bit(9 * 1024 + 100, 2);
     assert_eq!(save(&mut log, 6), Err(SnapshotError::Mismatch));
@@ -98,4 +88,72 @@ fn a_snapshot_on_a_worn_page_does_not_count() {
         index += 1;
     }
     assert_eq!(save(&mut log, 8), Err(SnapshotError::Store(Error::WornOut)));
+}
+
+const SIX_PAGES: Layout = Layout { log_pages: 6, snapshot_pages: 1 };
+
+/// One write to a log page loses a bit.
+struct Weak {
+    /// The number of writes before that one. Below 0 when it has happened.
+    writes_left: i32,
+}
+
+impl Quirk for Weak {
+    const WEARS_OUT: bool = true;
+
+    fn after_write(&mut self, flash: &mut MockFlash, offset: u32, bytes: &[u8]) {
+        if offset < u32::from(SIX_PAGES.log_pages) * flash.geometry().page {
+            if self.writes_left == 0 {
+                flash.flip_bit(offset + bytes.len() as u32 / 2, 3);
+            }
+            self.writes_left -= 1;
+        }
+    }
+}
+
+/// Runs a random history with one weak write, and restarts a copy after each later operation.
+/// Returns the number of worn pages; `None` if the history has fewer writes.
+fn run_history(geometry: Geometry, seed: u64, weak_write: i32) -> Option<u16> {
+    let medium = Quirky(MockFlash::new(geometry), Weak { writes_left: i32::MAX });
+    let mut log = PagedLog::<_, 8, 256, RECORD>::new(medium, owner(), SIX_PAGES).unwrap();
+    scan(&mut log).unwrap();
+    log.medium_mut().1.writes_left = weak_write;
+    let (mut ops, mut model, mut worn, mut checks) = (OpGenerator::new(random(seed)), Model::default(), 0, 0);
+    for _ in 0..250 {
+        let op = ops.next(&model, log.capacity().free);
+        let (result, place) = (op.run(&mut log), format!("seed {seed}, write {weak_write}, {op:?}"));
+        let restart =
+            || recover(&mut PagedLog::new(log.medium().0.clone(), owner(), SIX_PAGES).unwrap()).expect(&place);
+        if let Err(error) = result {
+            // The log has less space now. It may stop, but must not lose anything.
+            assert_eq!((&*error, log.worn_pages()), ("WornOut", 1), "{place}");
+            let found = restart();
+            assert!(op.outcomes(&model).iter().any(|model| model.agrees(&found).is_ok()), "{place}");
+            return Some(1);
+        }
+        op.apply(&mut model);
+        log.assert_invariants();
+        assert!(log.worn_pages() >= worn, "a worn page is used again: {place}");
+        worn = log.worn_pages();
+        if log.medium().1.writes_left < 0 {
+            if checks < 4 || checks % 32 == 0 {
+                model.agrees(&restart()).expect(&place);
+            }
+            checks += 1;
+        }
+    }
+    (checks > 0).then_some(worn)
+}
+
+/// The weak write may belong to a batch, to the header of a page, or to a merge.
+///
+/// covers: D5
+#[test]
+fn a_write_that_loses_a_bit_costs_one_page_and_no_record() {
+    for (geometry, seed) in [(NOR, 1), (NOR, 2), (rig::geometry(8, None), 3)] {
+        let worn: Vec<_> = (0..).step_by(3).map_while(|write| run_history(geometry, seed, write)).collect();
+        assert!(worn.iter().all(|&pages| pages <= 1), "seed {seed}: {worn:?}");
+        // A bit of padding may flip unnoticed.
+        assert!(2 * worn.iter().sum::<u16>() > worn.len() as u16, "seed {seed}: {worn:?}");
+    }
 }

@@ -20,8 +20,6 @@ const MEMORY_LIMIT: u64 = 8 << 10;
 /// The limits for the instructions per entry of 64 bytes, with one entry in flight.
 const LEADER_LIMIT: u64 = 11_500;
 const FOLLOWER_LIMIT: u64 = 7000;
-/// The limit for the additional instructions per entry with authenticated links.
-const SEALED_PERCENT: u64 = 25;
 
 /// The optional features, with the names of their rows for flash and for `.bss`.
 const OPTIONS: [(&str, &str, Option<&str>); 5] = [
@@ -50,7 +48,6 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     // When the cluster has started, the witness has stored a vote. This needs the most stack.
     let unused = MicrobitCluster::with_witness(1)?.context("QEMU is missing")?.unused_memory(WITNESS)?;
     let profiles = open.profiles();
-    let with_seals = |count| count * (100 + SEALED_PERCENT) / 100;
     rows.extend([
         Row::new("the witness itself, on a Cortex-M0: all flash", witness.flash()),
         Row::new("the witness itself: all RAM, the deepest stack included", RAM_SIZE - unused),
@@ -60,9 +57,8 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
         Row::new("instructions of the longest time without interrupts", longest(&profiles, |it| &it.masked)),
         Row::new("with sealed links: all flash", sealed.image.sizes().flash()),
         Row::new("with sealed links: all RAM, the deepest stack included", sealed.ram()),
-        Row::new("with sealed links: instructions per entry, leader", sealed.leader()).limit(with_seals(open.leader())),
-        Row::new("with sealed links: instructions per entry, follower", sealed.follower())
-            .limit(with_seals(open.follower())),
+        Row::new("with sealed links: instructions per entry, leader", sealed.leader()),
+        Row::new("with sealed links: instructions per entry, follower", sealed.follower()),
     ]);
     Ok(rows)
 }

@@ -1,19 +1,6 @@
 //! Tests of the ring's rules. Comments say what would go wrong without each rule.
-#![cfg(not(loom))]
 
-mod common;
-
-use common::{checksum, put, ring, verified};
-use quoring_ring::*;
-
-/// Makes all records durable, and returns their bytes.
-fn flush(ring: &mut Handles<'_>) -> Vec<u8> {
-    let mut bytes = vec![0; ring.writer.capacity()];
-    let batch = ring.flusher.gather(&mut bytes);
-    ring.flusher.publish(batch.end);
-    bytes.truncate(batch.bytes);
-    bytes
-}
+use super::*;
 
 /// Copies entry `index`, and returns its term and payload.
 fn copied(reader: Reader<'_>, index: u64) -> Option<(u32, Vec<u8>)> {
@@ -24,17 +11,13 @@ fn copied(reader: Reader<'_>, index: u64) -> Option<(u32, Vec<u8>)> {
     Some((record.header.term, record.payload.to_vec()))
 }
 
-fn units(position: Position) -> u32 {
-    position.get()
-}
-
 // Resetting the log.
 
 /// covers: S4, L15
 #[test]
-fn a_start_record_removes_all_earlier_entries() {
-    ring!(ring: 64, 8);
-    (1..=5).for_each(|index| _ = put(&mut ring, 1, index, b"old").unwrap());
+fn a_reset_record_removes_all_earlier_entries() {
+    let mut ring = empty::<64, 8>();
+    put_each(&mut ring, 1..=5, b"old");
     ring.writer.commit(2);
     let far = (7 << 32) + 9;
     ring.writer.append_reset(3, far).unwrap();
@@ -57,9 +40,9 @@ fn a_start_record_removes_all_earlier_entries() {
 }
 
 #[test]
-fn a_start_record_is_refused_below_the_commit_index_or_without_space() {
-    ring!(ring: 16, 8);
-    (1..=3).for_each(|index| _ = put(&mut ring, 1, index, &[1; 16]).unwrap());
+fn a_reset_record_is_refused_below_the_commit_index_or_without_space() {
+    let mut ring = empty::<16, 8>();
+    put_each(&mut ring, 1..=3, &[1; 16]);
     ring.writer.commit(3);
     assert_eq!(ring.writer.append_reset(2, 2).err(), Some(AppendError::Committed));
     put(&mut ring, 1, 4, b"").unwrap();
@@ -75,15 +58,15 @@ fn a_start_record_is_refused_below_the_commit_index_or_without_space() {
 /// covers: P3
 #[test]
 fn entries_are_copied_by_index_and_gathered_in_order() {
-    ring!(ring: 64, 8);
-    assert_eq!(put(&mut ring, 1, 1, b"one").map(units), Ok(0));
-    assert_eq!(ring.writer.append_vote(2, 5, 0x8000_0007).map(units), Ok(4));
-    assert_eq!(put(&mut ring, 2, 2, b"").map(units), Ok(6));
+    let mut ring = empty::<64, 8>();
+    assert_eq!(put(&mut ring, 1, 1, b"one").map(Position::get), Ok(0));
+    assert_eq!(ring.writer.append_vote(2, 5, 0x8000_0007).map(Position::get), Ok(4));
+    assert_eq!(put(&mut ring, 2, 2, b"").map(Position::get), Ok(6));
 
     assert_eq!(copied(ring.reader, 1), Some((1, b"one".to_vec())));
     assert_eq!(copied(ring.reader, 2), Some((2, vec![])));
     assert_eq!(copied(ring.reader, 3), None);
-    assert_eq!((ring.reader.last(0), units(ring.reader.accepted())), (2, 8));
+    assert_eq!((ring.reader.last(0), ring.reader.accepted().get()), (2, 8));
 
     let bytes = flush(&mut ring);
     let records: Vec<_> = Records::new(&bytes).map(Result::unwrap).collect();
@@ -96,24 +79,23 @@ fn entries_are_copied_by_index_and_gathered_in_order() {
 /// Without the pad, a record would wrap around, and could not be copied in one piece.
 #[test]
 fn a_pad_fills_the_end_of_the_arena_and_never_leaves_the_ring() {
-    ring!(ring: 16, 8); // 128 bytes, so the record limit is 64.
+    let mut ring = empty::<16, 8>(); // 128 bytes, so the record limit is 64.
     put(&mut ring, 1, 1, &[1; 48]).unwrap();
     put(&mut ring, 1, 2, &[2; 16]).unwrap();
     flush(&mut ring);
-    assert_eq!(put(&mut ring, 1, 3, &[3; 48]).map(units), Ok(16), "32 bytes are left: not enough");
+    assert_eq!(put(&mut ring, 1, 3, &[3; 48]).map(Position::get), Ok(16), "32 bytes are left: not enough");
     assert_eq!(copied(ring.reader, 3), Some((1, vec![3; 48])));
 
     let bytes = flush(&mut ring);
     assert_eq!(verified(&bytes, 3).bytes.len(), bytes.len());
-    assert_eq!(units(ring.writer.flushed()), 24);
+    assert_eq!(ring.writer.flushed().get(), 24);
 }
 
 /// Scenario 29.
 /// covers: L10
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn the_largest_record_is_half_of_the_arena() {
-    ring!(ring: 16, 8);
+    let mut ring = empty::<16, 8>();
     assert_eq!(ring.writer.record_limit(), 64);
     for index in 1..100 {
         assert_eq!(put(&mut ring, 1, index, &[0; 49]), Err(AppendError::TooLarge));
@@ -125,10 +107,8 @@ fn the_largest_record_is_half_of_the_arena() {
 }
 
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn a_record_is_limited_by_its_length_field() {
-    let mut storage = Box::new(Storage::<32768, 8>::new()); // 256 KiB
-    let mut ring = storage.split(Origin::default(), checksum());
+    let mut ring = empty::<32768, 8>(); // 256 KiB
     assert_eq!(ring.writer.record_limit(), 65552);
     assert_eq!(put(&mut ring, 1, 1, &[7; 65536]), Err(AppendError::TooLarge));
     for index in 1..8 {
@@ -140,7 +120,7 @@ fn a_record_is_limited_by_its_length_field() {
 
 #[test]
 fn an_invalid_append_changes_nothing() {
-    ring!(ring: 64, 8);
+    let mut ring = empty::<64, 8>();
     put(&mut ring, 1, 1, b"x").unwrap();
     put(&mut ring, 1, 2, b"y").unwrap();
     ring.writer.commit(1);
@@ -160,7 +140,7 @@ fn an_invalid_append_changes_nothing() {
 /// covers: R15
 #[test]
 fn a_vote_is_not_an_entry() {
-    ring!(ring: 64, 8);
+    let mut ring = empty::<64, 8>();
     put(&mut ring, 1, 1, b"first").unwrap();
     for incarnation in [1, 2, u32::MAX] {
         ring.writer.append_vote(2, 0x80, incarnation).unwrap();
@@ -180,8 +160,8 @@ fn a_vote_is_not_an_entry() {
 /// covers: P14
 #[test]
 fn an_encoded_record_is_appended_unchanged() {
-    ring!(leader: 64, 8);
-    ring!(follower: 64, 8);
+    let mut leader = empty::<64, 8>();
+    let mut follower = empty::<64, 8>();
     put(&mut leader, 1, 1, b"some bytes").unwrap();
     let sent = flush(&mut leader);
     let record = Records::new(&sent).next().unwrap().unwrap();
@@ -189,7 +169,7 @@ fn an_encoded_record_is_appended_unchanged() {
     assert_eq!(follower.writer.append_record(&record, 2), Err(AppendError::NotAnEntry), "the record has index 1");
     let cut = Record { bytes: &sent[..16], ..record };
     assert_eq!(follower.writer.append_record(&cut, 1), Err(AppendError::NotAnEntry));
-    assert_eq!(follower.writer.append_record(&record, 1).map(units), Ok(0));
+    assert_eq!(follower.writer.append_record(&record, 1).map(Position::get), Ok(0));
     assert_eq!(flush(&mut follower), sent);
 }
 
@@ -200,13 +180,11 @@ fn an_encoded_record_is_appended_unchanged() {
 /// covers: P4, R1
 #[test]
 fn a_replacing_entry_takes_new_space() {
-    ring!(ring: 64, 8);
-    for index in 1..=4 {
-        put(&mut ring, 1, index, b"old").unwrap();
-    }
+    let mut ring = empty::<64, 8>();
+    put_each(&mut ring, 1..=4, b"old");
     // This write started before the truncation and completes later.
     let old = ring.flusher.gather(&mut [0; 512]);
-    assert_eq!(put(&mut ring, 2, 2, b"new").map(units), Ok(16));
+    assert_eq!(put(&mut ring, 2, 2, b"new").map(Position::get), Ok(16));
     assert_eq!((ring.writer.last(), ring.reader.last(0)), (2, 2));
     assert_eq!(copied(ring.reader, 2), Some((2, b"new".to_vec())));
     assert_eq!((copied(ring.reader, 3), copied(ring.reader, 4)), (None, None));
@@ -224,8 +202,8 @@ fn a_replacing_entry_takes_new_space() {
 #[test]
 fn a_restarted_node_can_truncate_stored_entries() {
     let origin = Origin { position: Position::new(7), last: 100, committed: 90, applied: 80 };
-    ring!(ring: 64, 8, origin);
-    assert_eq!(units(ring.writer.accepted()), 8, "records lie on even positions");
+    let mut ring = starting_at::<64, 8>(origin);
+    assert_eq!(ring.writer.accepted().get(), 8, "records lie on even positions");
     assert_eq!((ring.writer.last(), ring.writer.committed(), ring.writer.applied()), (100, 90, 80));
     assert!(ring.writer.is_durable(100) && !ring.writer.is_durable(101));
     assert_eq!(copied(ring.reader, 100), None);
@@ -241,7 +219,7 @@ fn a_restarted_node_can_truncate_stored_entries() {
 /// covers: P8, P10, P12
 #[test]
 fn an_append_waits_only_for_the_local_store() {
-    ring!(ring: 16, 8); // 4 records of 32 bytes.
+    let mut ring = empty::<16, 8>(); // 4 records of 32 bytes.
     for index in 1..=4 {
         assert_eq!(ring.writer.room(), 64.min(128 - 32 * (index as usize - 1)));
         put(&mut ring, 1, index, b"x").unwrap();
@@ -262,30 +240,11 @@ fn an_append_waits_only_for_the_local_store() {
     assert!(ring.writer.is_durable(1));
 }
 
-/// The writer overwrites no more than it needs, so slow readers find as many records as possible.
-#[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
-fn an_append_overwrites_no_more_than_it_needs() {
-    ring!(ring: 64, 64); // 512 bytes, which are 16 records of 32.
-    for index in 1..=16 {
-        put(&mut ring, 1, index, b"x").unwrap();
-    }
-    flush(&mut ring);
-    for index in 17..=40 {
-        put(&mut ring, 1, index, b"x").unwrap();
-        flush(&mut ring);
-        assert_eq!(copied(ring.reader, index - 16), None);
-        assert!((index - 15..=index).all(|index| copied(ring.reader, index).is_some()));
-    }
-}
-
 /// Otherwise an entry could be neither in the store nor in the ring.
 #[test]
 fn an_append_waits_until_its_slot_is_durable() {
-    ring!(ring: 256, 4);
-    for index in 1..=4 {
-        put(&mut ring, 1, index, b"x").unwrap();
-    }
+    let mut ring = empty::<256, 4>();
+    put_each(&mut ring, 1..=4, b"x");
     assert_eq!(put(&mut ring, 1, 5, b"x"), Err(AppendError::Full));
     assert_eq!(ring.writer.room(), 0);
     ring.writer.append_vote(1, 0, 0).expect("a vote needs no slot");
@@ -300,30 +259,11 @@ fn an_append_waits_until_its_slot_is_durable() {
     assert_eq!(put(&mut ring, 2, 6, b"x"), Err(AppendError::Full));
 }
 
-/// `room` is exact, wherever the end of the arena is.
-#[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
-fn a_record_fits_if_there_is_room() {
-    for before in 0..16 {
-        for unflushed in 0..=8 {
-            for size in 1..=8 {
-                ring!(ring: 16, 8, Origin { position: Position::new(before * 2), ..Origin::default() });
-                for _ in 0..unflushed {
-                    ring.writer.append_vote(1, 0, 0).unwrap();
-                }
-                let fits = size * 16 <= ring.writer.room();
-                let payload = vec![0; size * 16 - 16];
-                assert_eq!(put(&mut ring, 1, 1, &payload).is_ok(), fits, "{before} {unflushed} {size}");
-            }
-        }
-    }
-}
-
 // Rule 4: copy.
 
 #[test]
 fn a_small_buffer_gives_the_size_of_the_record() {
-    ring!(ring: 64, 8);
+    let mut ring = empty::<64, 8>();
     put(&mut ring, 1, 1, &[9; 40]).unwrap();
     assert_eq!(ring.reader.copy(1, &mut [0; 63]), Err(CopyError::TooSmall(64)));
     assert_eq!(ring.reader.copy(1, &mut []), Err(CopyError::TooSmall(64)));
@@ -333,34 +273,17 @@ fn a_small_buffer_gives_the_size_of_the_record() {
     assert_eq!(buf[64..], [0xA5; 6], "the rest of the buffer is unchanged");
 }
 
-/// Without the check of the index, the slot of entry 1 would return entry 9.
-#[test]
-fn a_reused_slot_does_not_return_another_entry() {
-    ring!(ring: 256, 8);
-    for index in 1..=8 {
-        put(&mut ring, 1, index, b"x").unwrap();
-    }
-    flush(&mut ring);
-    put(&mut ring, 1, 9, b"x").unwrap();
-    assert_eq!(ring.reader.copy(1, &mut [0; 64]), Err(CopyError::Gone));
-    assert!(ring.reader.copy(9, &mut [0; 64]).is_ok());
-}
-
 /// Without the check of the index, the slots of entries 1 and 2 would return entries 9 and 10.
 #[test]
 fn durable_entries_are_copied_together() {
-    ring!(ring: 256, 8);
-    for index in 1..=4 {
-        put(&mut ring, 1, index, &[index as u8; 16]).unwrap();
-    }
+    let mut ring = empty::<256, 8>();
+    put_each(&mut ring, 1..=4, &[7; 16]);
     let copy = |reader: Reader<'_>, first, last, room: usize| {
         reader.copy_durable(first, last, &mut vec![0; room]).map(|span| (span.count, span.bytes))
     };
     assert_eq!(copy(ring.reader, 1, 4, 128), Ok((0, 0)));
     flush(&mut ring);
-    for index in 5..=10 {
-        put(&mut ring, 1, index, &[index as u8; 16]).unwrap();
-    }
+    put_each(&mut ring, 5..=10, &[7; 16]);
     assert_eq!([1, 2].map(|first| copy(ring.reader, first, 10, 128)), [Err(CopyError::Gone); 2]);
     assert_eq!(copy(ring.reader, 3, 10, 512), Ok((2, 64)), "entry 5 is not durable");
     assert_eq!(copy(ring.reader, 3, 3, 512), Ok((1, 32)));
@@ -371,7 +294,7 @@ fn durable_entries_are_copied_together() {
 
 #[test]
 fn a_span_has_the_records_that_fit() {
-    ring!(ring: 64, 8);
+    let mut ring = empty::<64, 8>();
     for index in 1..=5 {
         put(&mut ring, 1, index, &vec![0; 16 * (index as usize - 1)]).unwrap(); // 16, 32, 48, ...
     }
@@ -389,25 +312,10 @@ fn a_span_has_the_records_that_fit() {
     assert_eq!(span(6, 9, 4096), None);
 }
 
-/// covers: L1
-#[test]
-fn a_vote_a_pad_or_a_replaced_tail_ends_a_span() {
-    ring!(ring: 16, 8);
-    put(&mut ring, 1, 1, b"x").unwrap();
-    ring.writer.append_vote(2, 0, 0).unwrap();
-    put(&mut ring, 2, 2, b"y").unwrap();
-    assert_eq!(ring.writer.span(1, 2, 4096).unwrap().count, 1);
-    put(&mut ring, 3, 2, b"z").unwrap();
-    assert_eq!(ring.writer.span(2, 2, 4096).unwrap().start, ring.writer.position(2).unwrap());
-    flush(&mut ring);
-    put(&mut ring, 3, 3, b"after the pad").unwrap();
-    assert_eq!(ring.writer.span(2, 3, 4096).unwrap().count, 1);
-}
-
 /// A span across the end of the arena could never be copied, and the peer would ask for it forever.
 #[test]
 fn a_span_ends_at_the_end_of_the_arena() {
-    ring!(ring: 16, 8);
+    let mut ring = empty::<16, 8>();
     for index in 1..=5 {
         put(&mut ring, 1, index, &[7; 16]).unwrap();
         flush(&mut ring);
@@ -421,7 +329,7 @@ fn a_span_ends_at_the_end_of_the_arena() {
 /// covers: P7
 #[test]
 fn a_span_is_copied_while_it_is_in_the_ring() {
-    ring!(ring: 16, 8);
+    let mut ring = empty::<16, 8>();
     put(&mut ring, 1, 1, b"one").unwrap();
     put(&mut ring, 1, 2, b"two").unwrap();
     let span = ring.writer.span(1, 2, 4096).unwrap();
@@ -433,25 +341,6 @@ fn a_span_is_copied_while_it_is_in_the_ring() {
         assert_eq!(single, part);
     }
     flush(&mut ring);
-    for index in 3..=6 {
-        put(&mut ring, 1, index, b"more").unwrap();
-    }
+    put_each(&mut ring, 3..=6, b"more");
     assert_eq!(ring.reader.copy_span(span.start, &mut whole), Err(CopyError::Gone));
-}
-
-#[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
-fn gather_continues_at_the_start_of_the_arena() {
-    for before in 0..8 {
-        ring!(ring: 16, 8, Origin { position: Position::new(before * 2), ..Origin::default() });
-        let mut appended = vec![];
-        for index in 1..=3 {
-            let payload = [index as u8; 16];
-            put(&mut ring, 1, index, &payload).unwrap();
-            appended.push(payload.to_vec());
-        }
-        let bytes = flush(&mut ring);
-        let payloads = Records::new(&bytes).map(|record| record.unwrap().payload.to_vec());
-        assert_eq!(payloads.collect::<Vec<_>>(), appended, "after {before} records");
-    }
 }

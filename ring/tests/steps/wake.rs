@@ -1,9 +1,8 @@
 //! Tests of wake-ups, step by step. `loom.rs` explores their concurrency.
 //!
 //! covers: P2, R9
-#![cfg(not(loom))]
 
-use quoring_ring::{Wake, WakerCell};
+use super::*;
 use std::cell::Cell;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

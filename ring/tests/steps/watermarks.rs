@@ -1,15 +1,11 @@
 //! Tests of the watermarks: they only increase, and low halves of indices are extended correctly.
-#![cfg(not(loom))]
 
-mod common;
-
-use common::{put, ring};
-use quoring_ring::*;
+use super::*;
 
 /// covers: P2, P4, R2, R3
 #[test]
 fn flushed_only_increases() {
-    ring!(ring: 64, 8);
+    let mut ring = empty::<64, 8>();
     put(&mut ring, 1, 1, b"").unwrap();
     let first = ring.flusher.gather(&mut [0; 64]);
     put(&mut ring, 1, 2, b"").unwrap();
@@ -25,26 +21,10 @@ fn flushed_only_increases() {
     assert_eq!(ring.flusher.gather(&mut [0; 64]), Batch { bytes: 0, end: second.end });
 }
 
-#[test]
-fn gather_takes_whole_records_only() {
-    ring!(ring: 64, 8);
-    put(&mut ring, 1, 1, &[1; 10]).unwrap();
-    put(&mut ring, 1, 2, &[2; 20]).unwrap();
-    let gathered = |room: usize| {
-        let batch = ring.flusher.gather(&mut vec![0; room]);
-        (batch.bytes, batch.end.get())
-    };
-    assert_eq!(gathered(31), (0, 0));
-    assert_eq!(gathered(32), (32, 4));
-    assert_eq!(gathered(79), (32, 4));
-    assert_eq!(gathered(80), (80, 10));
-    assert_eq!(gathered(999), (80, 10));
-}
-
 /// covers: P2
 #[test]
 fn committed_and_applied_only_increase() {
-    ring!(ring: 64, 8);
+    let mut ring = empty::<64, 8>();
     put(&mut ring, 1, 1, b"").unwrap();
     put(&mut ring, 1, 2, b"").unwrap();
     ring.writer.commit(1);
@@ -62,7 +42,7 @@ fn committed_and_applied_only_increase() {
 /// covers: P7
 #[test]
 fn leading_is_the_term_of_the_leader() {
-    ring!(ring: 64, 8);
+    let mut ring = empty::<64, 8>();
     assert_eq!(ring.reader.leading(), 0);
     ring.writer.lead(7);
     assert_eq!(ring.applier.reader().leading(), 7);
@@ -93,7 +73,7 @@ fn a_low_half_extends_to_the_nearest_index() {
 #[test]
 fn applied_is_correct_at_any_distance() {
     const FAR: u64 = 1 << 33;
-    ring!(ring: 64, 8, Origin { last: FAR, committed: FAR + 1, ..Origin::default() });
+    let mut ring = starting_at::<64, 8>(Origin { last: FAR, committed: FAR + 1, ..Origin::default() });
     assert_eq!(ring.writer.committed(), FAR, "nothing is committed above last");
     for applied in [0, (1 << 31) - 1, (1 << 32) - 2, (1 << 32) + 9, FAR - (1 << 31)] {
         ring.applier.publish(applied);

@@ -1,10 +1,6 @@
 //! Tests of appending several records at once.
-#![cfg(not(loom))]
 
-mod common;
-
-use common::{checksum, ring, verified};
-use quoring_ring::{AppendError, Handles, Kind, Origin, Storage};
+use super::*;
 
 fn put(ring: &mut Handles<'_>, size: usize) -> Result<(), AppendError> {
     let index = ring.writer.last() + 1;
@@ -13,22 +9,19 @@ fn put(ring: &mut Handles<'_>, size: usize) -> Result<(), AppendError> {
 
 /// covers: P12
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn a_batch_fits_if_each_of_its_records_fits() {
     let mut outcomes = [0; 2];
     for (filled, pending, count) in
         (0..20).flat_map(|filled| (0..6).flat_map(move |pending| (1..=9).map(move |count| (filled, pending, count))))
     {
         for size in [16, 24, 48] {
-            let mut storage = Storage::<32, 8>::new();
-            let mut ring = storage.split(Origin::default(), checksum());
+            let mut ring = empty::<32, 8>();
             for place in 0..filled + pending {
                 if put(&mut ring, 24).is_err() {
                     break;
                 }
                 if place < filled {
-                    let accepted = ring.writer.accepted();
-                    ring.flusher.publish(accepted);
+                    flush(&mut ring);
                 }
             }
             let (bytes, room) = (size * count as usize, ring.writer.room());
@@ -44,36 +37,24 @@ fn a_batch_fits_if_each_of_its_records_fits() {
 
 /// Bug: a batch was compared with the limit for one record, so a large one never fitted.
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn a_batch_may_be_larger_than_the_largest_record() {
-    let mut storage = Box::new(Storage::<32768, 128>::new());
-    let mut ring = storage.split(Origin::default(), checksum());
+    let mut ring = empty::<32768, 128>();
     assert!(ring.writer.takes(64 * 1040, 64) && 64 * 1040 > ring.writer.record_limit());
     assert!((0..64).all(|_| put(&mut ring, 1040).is_ok()));
 }
 
 /// Returns encoded entries from index `first` on, each of `size` bytes.
 fn records(first: u64, count: u32, size: usize) -> Vec<u8> {
-    let mut storage = Storage::<256, 32>::new();
-    let mut other = storage.split(Origin { last: first - 1, ..Origin::default() }, checksum());
-    (0..count).for_each(|_| put(&mut other, size).unwrap());
-    let mut bytes = vec![0; size * count as usize];
-    assert_eq!(other.flusher.gather(&mut bytes).bytes, bytes.len(), "a buffer is filled to its end");
-    bytes
+    (first..).take(count as usize).flat_map(|index| encoded(Kind::Command, 1, index, &vec![1; size - 16])).collect()
 }
 
 /// Returns how many of `count` encoded entries are appended at once after `filled` ones, of which
 /// `flushed` are durable. All have 32 bytes.
 fn taken<const UNITS: usize, const SLOTS: usize>(filled: u64, flushed: u64, count: u32) -> u32 {
-    let mut storage = Storage::<UNITS, SLOTS>::new();
-    let mut ring = storage.split(Origin::default(), checksum());
-    for place in 1..=filled {
-        put(&mut ring, 32).unwrap();
-        if place <= flushed {
-            let accepted = ring.writer.accepted();
-            ring.flusher.publish(accepted);
-        }
-    }
+    let mut ring = empty::<UNITS, SLOTS>();
+    put_each(&mut ring, 1..=flushed, &[1; 16]);
+    flush(&mut ring);
+    put_each(&mut ring, flushed + 1..=filled, &[1; 16]);
     ring.writer.append_span(&records(filled + 1, count, 32), filled + 1, |_| true).unwrap().count
 }
 
@@ -94,8 +75,7 @@ fn encoded_entries_are_appended_at_once_if_they_fit() {
 /// Without the checks, a damaged entry or one of a wrong term would get into the log.
 #[test]
 fn a_span_ends_before_an_entry_that_is_damaged_or_not_accepted() {
-    let mut storage = Storage::<64, 8>::new();
-    let mut ring = storage.split(Origin::default(), checksum());
+    let mut ring = empty::<64, 8>();
     let mut bytes = records(1, 4, 32);
     bytes[2 * 32 + 20] ^= 1;
     let span = ring.writer.append_span(&bytes, 1, |_| true).unwrap();
@@ -111,10 +91,9 @@ fn a_span_ends_before_an_entry_that_is_damaged_or_not_accepted() {
 
 /// Each size of a copy and of a checksum has code of its own on hosts.
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn commands_of_every_size_arrive_unchanged() {
-    ring!(leader: 2048, 8);
-    ring!(follower: 2048, 8);
+    let mut leader = empty::<2048, 8>();
+    let mut follower = empty::<2048, 8>();
     for (index, len) in (1..).zip(0..=1700) {
         let (command, mut frame, mut copy) =
             (Vec::from_iter((0..len).map(|at| (at * 7 + len) as u8)), [0; 2048], [0; 2048]);
@@ -134,10 +113,9 @@ fn commands_of_every_size_arrive_unchanged() {
 
 /// covers: L15
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn commands_are_appended_up_to_the_first_that_needs_more_care() {
     let appended = |last: u64, records: &[u8], term| {
-        ring!(ring: 256, 32, Origin { last, ..Origin::default() });
+        let mut ring = starting_at::<256, 32>(Origin { last, ..Origin::default() });
         let rest = ring.writer.append_commands(records, term);
         (ring.writer.last() - last, rest)
     };
@@ -147,7 +125,7 @@ fn commands_are_appended_up_to_the_first_that_needs_more_care() {
     assert_eq!(appended(0, &records(1, 3, 32), 2), (0, 96), "another term");
     assert_eq!(appended(0, &records(2, 3, 32), 1), (0, 96), "a gap");
 
-    ring!(leader: 256, 32);
+    let mut leader = empty::<256, 32>();
     for (index, kind) in (1..).zip([Kind::Session, Kind::Stream, Kind::Configuration]) {
         leader.writer.append(kind, 1, index, b"padded").unwrap();
     }
@@ -163,7 +141,7 @@ fn commands_are_appended_up_to_the_first_that_needs_more_care() {
 
 #[test]
 fn commands_take_no_slot_of_an_entry_that_is_not_durable() {
-    ring!(ring: 256, 4);
+    let mut ring = empty::<256, 4>();
     assert_eq!(ring.writer.append_commands(&records(1, 4, 16), 1), 0);
     assert_eq!(ring.writer.append_commands(&records(5, 1, 16), 1), 16);
     ring.flusher.publish(ring.writer.accepted());

@@ -1,25 +1,9 @@
 //! Tests of records and their checksums.
-#![cfg(not(loom))]
 
-mod common;
+use super::*;
 
-use common::{CLUSTER, Random, checksum};
-use quoring_ring::*;
-
-/// Returns a record with its checksum.
-fn encoded(index: u64, payload: &[u8]) -> Vec<u8> {
-    let mut header = Header {
-        checksum: 0,
-        term: 3,
-        index_low: index as u32,
-        len: payload.len() as u16,
-        kind: Kind::Command,
-        flags: 0,
-    };
-    header.checksum = checksum().of(&header, (index >> 32) as u32, payload);
-    let mut bytes = [&header.encode(), payload].concat();
-    bytes.resize(record_size(payload.len()), 0);
-    bytes
+fn command(index: u64, payload: &[u8]) -> Vec<u8> {
+    encoded(Kind::Command, 3, index, payload)
 }
 
 #[test]
@@ -38,12 +22,11 @@ fn crc32c_has_its_known_values_and_can_be_continued() {
 }
 
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn the_software_checksum_matches_the_default_one() {
-    let mut random = Random(1);
-    let bytes: Vec<u8> = (0..1700).map(|_| random.next() as u8).collect();
+    let mut random = Rng::with_seed(1);
+    let bytes: Vec<u8> = (0..1700).map(|_| random.u8(..)).collect();
     for len in 0..bytes.len() {
-        let start = random.next() as u32;
+        let start = random.u32(..);
         assert_eq!(software_crc32c(start, &bytes[..len]), DEFAULT_CRC32C(start, &bytes[..len]));
     }
 }
@@ -68,14 +51,13 @@ fn a_record_is_padded_to_sixteen_bytes() {
 }
 
 #[test]
-fn a_record_of_any_length_is_in_the_ring_as_it_was_encoded() {
-    let mut random = Random(2);
-    let bytes: Vec<u8> = (0..if cfg!(miri) { 18 } else { 300 }).map(|_| random.next() as u8).collect();
-    let mut storage = Storage::<128, 4>::new();
-    let mut ring = storage.split(Origin::default(), checksum());
+fn a_record_of_any_length_is_in_the_ring_as_it_was_command() {
+    let mut random = Rng::with_seed(2);
+    let bytes: Vec<u8> = (0..300).map(|_| random.u8(..)).collect();
+    let mut ring = empty::<128, 4>();
     let (mut copy, mut gathered) = ([0xFF; 512], [0xFF; 512]);
     for (len, index) in (0..=bytes.len()).zip(1..) {
-        let (payload, expected) = (&bytes[..len], encoded(index, &bytes[..len]));
+        let (payload, expected) = (&bytes[..len], command(index, &bytes[..len]));
         match payload.split_first_chunk() {
             Some((head, body)) if index % 3 == 0 => ring.writer.append_parts(Kind::Command, 3, index, head, body),
             _ if index % 3 == 1 => ring.writer.append_record(&Record::parse(&expected).unwrap(), index),
@@ -93,7 +75,7 @@ fn a_record_of_any_length_is_in_the_ring_as_it_was_encoded() {
 /// covers: T3, L15
 #[test]
 fn a_record_of_another_cluster_or_index_is_refused() {
-    let bytes = encoded(7, b"command");
+    let bytes = command(7, b"command");
     let record = Record::parse(&bytes).unwrap();
     assert_eq!(checksum().verify(&record, 0), Ok(()));
     assert_eq!(checksum().verify(&record, 1), Err(RecordError::BadChecksum));
@@ -101,30 +83,16 @@ fn a_record_of_another_cluster_or_index_is_refused() {
     assert_eq!(other.verify(&record, 0), Err(RecordError::BadChecksum));
 }
 
-/// covers: T2
-#[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
-fn one_flipped_bit_is_detected() {
-    let bytes = encoded(7, b"command");
-    for bit in 0..bytes.len() * 8 {
-        let mut flipped = bytes.clone();
-        flipped[bit / 8] ^= 1 << (bit % 8);
-        let passed = Record::parse(&flipped).is_ok_and(|record| checksum().verify(&record, 0).is_ok());
-        assert!(!passed, "bit {bit}");
-    }
-}
-
 /// A damaged data line flips the same bit in two words.
 /// covers: T2
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
-fn two_flipped_bits_are_detected() {
-    let bytes = encoded(7, b"command");
+fn one_or_two_flipped_bits_are_detected() {
+    let bytes = command(7, b"command");
     for first in 0..bytes.len() * 8 {
-        for second in 0..first {
+        for second in 0..=first {
             let mut flipped = bytes.clone();
             flipped[first / 8] ^= 1 << (first % 8);
-            flipped[second / 8] ^= 1 << (second % 8);
+            flipped[second / 8] ^= u8::from(second != first) << (second % 8);
             let passed = Record::parse(&flipped).is_ok_and(|record| checksum().verify(&record, 0).is_ok());
             assert!(!passed, "bits {second} and {first}");
         }
@@ -138,7 +106,6 @@ fn zeroed_memory_is_not_a_record() {
 }
 
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn only_entries_have_an_index() {
     use Kind::{Capabilities, Command, Configuration, NoOp, Session, Stream, Time};
     let entries = [Command, NoOp, Configuration, Session, Stream, Capabilities, Time];
@@ -151,10 +118,9 @@ fn only_entries_have_an_index() {
 }
 
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn an_error_ends_the_records() {
-    let first = encoded(1, b"");
-    let second = encoded(2, &[7; 100]);
+    let first = command(1, b"");
+    let second = command(2, &[7; 100]);
     let both = [&first[..], &second].concat();
 
     let split: Vec<_> = Records::new(&both).map(Result::unwrap).collect();
@@ -175,11 +141,10 @@ fn an_error_ends_the_records() {
 
 /// covers: T5
 #[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
 fn random_bytes_cause_no_panic() {
-    let mut random = Random(5);
+    let mut random = Rng::with_seed(5);
     for _ in 0..20_000 {
-        let bytes: Vec<u8> = (0..random.below(100)).map(|_| random.next() as u8 & 0x1F).collect();
+        let bytes: Vec<u8> = (0..random.u64(..100)).map(|_| random.u8(..) & 0x1F).collect();
         let split = Records::new(&bytes).filter_map(Result::ok).map(|record| record.bytes.len());
         assert!(split.sum::<usize>() <= bytes.len());
     }

@@ -2,13 +2,9 @@
 //! never forgets.
 //!
 //! covers: P2, P4, P8, L15, R2, R3
-#![cfg(not(loom))]
 
-mod common;
-
-use common::{Random, checksum, verified};
-use quoring_ring::*;
-use std::collections::BTreeMap;
+use super::*;
+use std::collections::{BTreeMap, BTreeSet};
 
 const UNITS: usize = 64;
 const SLOTS: usize = 8;
@@ -42,6 +38,10 @@ struct Written {
 impl Written {
     fn size(&self) -> u64 {
         record_size(self.payload.len()) as u64
+    }
+
+    fn encoded(&self) -> Vec<u8> {
+        encoded(self.kind, self.term, self.index, &self.payload)
     }
 }
 
@@ -125,12 +125,12 @@ impl Model {
 struct Pair<'r> {
     ring: Handles<'r>,
     model: Model,
-    random: Random,
+    random: Rng,
     term: u32,
     /// The ends of the batches that are being written. They complete in any order, or twice.
     in_flight: Vec<(u64, Position)>,
-    /// How often each event happened. A run without one of them proves nothing about it.
-    seen: BTreeMap<&'static str, u32>,
+    /// The events that have happened. A run without one of them proves nothing about it.
+    seen: BTreeSet<&'static str>,
 }
 
 /// Returns the wrapped position for this number of bytes.
@@ -140,12 +140,12 @@ fn position(at: u64) -> Position {
 
 impl Pair<'_> {
     fn step(&mut self) {
-        match self.random.below(12) {
-            5 if self.random.once_in(4) => self.start(),
+        match self.random.u64(..12) {
+            5 if self.random.u8(..4) == 0 => self.start(),
             0..=1 => self.append(self.model.last + 1),
             2..=3 => self.append_span(),
             4 => {
-                let behind = self.random.below(6);
+                let behind = self.random.u64(..6);
                 self.append((self.model.last + 2).saturating_sub(behind));
             }
             5 => self.vote(),
@@ -163,22 +163,22 @@ impl Pair<'_> {
     }
 
     fn saw(&mut self, what: &'static str) {
-        *self.seen.entry(what).or_default() += 1;
+        self.seen.insert(what);
     }
 
     fn append(&mut self, index: u64) {
         self.term += u32::from(index <= self.model.last);
-        let len = if self.random.once_in(3) { self.random.below(260) } else { self.random.below(24) };
-        let payload: Vec<u8> = (0..len).map(|_| self.random.next() as u8).collect();
+        let len = if self.random.u8(..3) == 0 { self.random.u64(..260) } else { self.random.u64(..24) };
+        let payload: Vec<u8> = (0..len).map(|_| self.random.u8(..)).collect();
         let kinds = [Kind::Command, Kind::NoOp, Kind::Configuration, Kind::Session];
-        let kind = kinds[self.random.below(4) as usize];
+        let kind = kinds[self.random.u64(..4) as usize];
         let record = Written { kind, term: self.term, index, payload };
 
         let room = self.ring.writer.room() as u64;
-        let appended = if self.random.once_in(2) {
+        let appended = if self.random.u8(..2) == 0 {
             self.ring.writer.append(kind, self.term, index, &record.payload)
         } else {
-            let bytes = encoded(&record);
+            let bytes = record.encoded();
             self.ring.writer.append_record(&Record::parse(&bytes).unwrap(), index)
         };
         let refusal = self.model.refusal(&record);
@@ -194,20 +194,20 @@ impl Pair<'_> {
             Some(AppendError::Gap) => "gap",
             Some(_) => "too large",
         });
-        self.check_appended(appended, refusal, record);
+        self.check_appended(appended, record);
     }
 
     /// The records of a span are placed as if they were appended one by one. If there is no space
     /// for all of them in one piece, only the first one is appended.
     fn append_span(&mut self) {
         let first = self.model.last + 1;
-        let records: Vec<Written> = (first..first + 1 + self.random.below(6))
+        let records: Vec<Written> = (first..first + 1 + self.random.u64(..6))
             .map(|index| {
-                let payload = (0..self.random.below(60)).map(|_| self.random.next() as u8).collect();
+                let payload = (0..self.random.u64(..60)).map(|_| self.random.u8(..)).collect();
                 Written { kind: Kind::Command, term: self.term, index, payload }
             })
             .collect();
-        let bytes: Vec<u8> = records.iter().flat_map(encoded).collect();
+        let bytes: Vec<u8> = records.iter().flat_map(Written::encoded).collect();
         let appended = self.ring.writer.append_span(&bytes, first, |_| true);
         let Ok(span) = appended else {
             self.saw("appended no span");
@@ -231,36 +231,29 @@ impl Pair<'_> {
         // The incarnation of a vote may look like the index of the next entry.
         let incarnation = (self.model.last as u32).wrapping_add(1);
         let record = Written { kind: Kind::Vote, term: self.term, index: incarnation.into(), payload: vec![] };
-        let refusal = self.model.refusal(&record);
         let appended = self.ring.writer.append_vote(self.term, 0, incarnation);
-        self.check_appended(appended, refusal, record);
+        self.check_appended(appended, record);
     }
 
     /// Resets the log to start after an entry that a snapshot covers, in the log or after its end.
     fn start(&mut self) {
         self.term += 1;
-        let index = (self.model.last + self.random.below(20)).saturating_sub(self.random.below(8));
+        let index = (self.model.last + self.random.u64(..20)).saturating_sub(self.random.u64(..8));
         let record = Written { kind: Kind::Reset, term: self.term, index, payload: index.to_le_bytes().to_vec() };
-        let refusal = self.model.refusal(&record);
-        self.saw(if refusal.is_none() { "reset" } else { "reset refused" });
+        self.saw(if self.model.refusal(&record).is_none() { "reset" } else { "reset refused" });
         let appended = self.ring.writer.append_reset(self.term, index);
-        self.check_appended(appended, refusal, record);
+        self.check_appended(appended, record);
     }
 
-    fn check_appended(
-        &mut self,
-        appended: Result<Position, AppendError>,
-        refusal: Option<AppendError>,
-        record: Written,
-    ) {
-        match refusal {
+    fn check_appended(&mut self, appended: Result<Position, AppendError>, record: Written) {
+        match self.model.refusal(&record) {
             Some(refusal) => assert_eq!(appended, Err(refusal)),
             None => assert_eq!(appended, Ok(position(self.model.append(record)))),
         }
     }
 
     fn gather(&mut self) {
-        let room = self.random.below(2 * W);
+        let room = self.random.u64(..2 * W);
         let mut buf = vec![0; room as usize];
         let batch = self.ring.flusher.gather(&mut buf);
         let (expected, end) = self.model.pending(room);
@@ -282,9 +275,9 @@ impl Pair<'_> {
         if self.in_flight.is_empty() {
             return;
         }
-        let which = self.random.below(self.in_flight.len() as u64) as usize;
+        let which = self.random.u64(..self.in_flight.len() as u64) as usize;
         let (end, at) = self.in_flight[which];
-        if !self.random.once_in(4) {
+        if self.random.u8(..4) > 0 {
             self.in_flight.swap_remove(which);
         }
         self.saw(if end < self.model.flushed { "late completion" } else { "completion" });
@@ -293,13 +286,13 @@ impl Pair<'_> {
     }
 
     fn commit(&mut self) {
-        let index = (self.model.last + 2).saturating_sub(self.random.below(8));
+        let index = (self.model.last + 2).saturating_sub(self.random.u64(..8));
         self.ring.writer.commit(index);
         self.model.committed = self.model.committed.max(index.min(self.model.last));
     }
 
     fn apply(&mut self) {
-        let index = self.model.committed.saturating_sub(self.random.below(4));
+        let index = self.model.committed.saturating_sub(self.random.u64(..4));
         self.ring.applier.publish(index);
         self.model.applied = self.model.applied.max(index);
     }
@@ -338,8 +331,8 @@ impl Pair<'_> {
     }
 
     fn compare_span(&mut self) {
-        let first = self.model.last.saturating_sub(self.random.below(SLOTS as u64));
-        let (last, limit) = (first + self.random.below(9), self.random.below(2 * W));
+        let first = self.model.last.saturating_sub(self.random.u64(..SLOTS as u64));
+        let (last, limit) = (first + self.random.u64(..9), self.random.u64(..2 * W));
         let Some(span) = self.ring.writer.span(first, last, limit as usize) else {
             return assert_eq!(self.model.find(first), None);
         };
@@ -367,8 +360,8 @@ impl Pair<'_> {
 
     fn compare_durable(&mut self) {
         let committed = self.model.committed;
-        let first = committed.saturating_sub(self.random.below(SLOTS as u64));
-        let mut buf = vec![0xA5; self.random.below(2 * W) as usize];
+        let first = committed.saturating_sub(self.random.u64(..SLOTS as u64));
+        let mut buf = vec![0xA5; self.random.u64(..2 * W) as usize];
         let (model, copied) = (&self.model, self.ring.reader.copy_durable(first, committed, &mut buf));
         let Some(start) = model.find(first) else { return assert_eq!(copied, Err(CopyError::Gone)) };
         // The entries that follow each other in the same round of the arena.
@@ -395,77 +388,21 @@ impl Pair<'_> {
     }
 }
 
-/// Returns the bytes of a record, as another node would encode them.
-fn encoded(record: &Written) -> Vec<u8> {
-    let Written { kind, term, index, ref payload } = *record;
-    let len = payload.len() as u16;
-    let mut header = Header { checksum: 0, term, index_low: index as u32, len, kind, flags: 0 };
-    header.checksum = checksum().of(&header, (index >> 32) as u32, payload);
-    let mut bytes = [&header.encode(), &payload[..]].concat();
-    bytes.resize(header.size(), 0);
-    bytes
-}
-
-/// Runs `seeds` seeds of `steps` steps each. The ring starts at position `units`, with last entry
-/// `last`.
-fn run(seeds: u64, steps: u32, units: u32, last: u64) {
-    let mut seen = BTreeMap::new();
-    for seed in 0..if cfg!(miri) { 1 } else { seeds } {
-        let mut storage = Storage::<UNITS, SLOTS>::new();
-        let committed = last - last.min(3);
+/// Each run starts at a position and a last entry that are zero, or that wrap soon.
+#[test]
+fn the_ring_matches_its_model() {
+    let positions = [0, 0_u32.wrapping_sub(1000), (1 << 31) - 1000];
+    let indices: [u64; 4] = [0, 5, (1 << 32) - 100, (7 << 32) + (1 << 31) - 100];
+    for (units, last) in positions.into_iter().flat_map(|units| indices.map(|last| (units, last))) {
+        let committed = last.saturating_sub(3);
         let origin = Origin { position: Position::new(units), last, committed, applied: committed };
-        let ring = storage.split(origin, checksum());
-        let model = Model::new(u64::from(units) * 8, &origin);
-        let mut pair = Pair { ring, model, random: Random(seed), term: 1, in_flight: vec![], seen: BTreeMap::new() };
-        for _ in 0..if cfg!(miri) { 20 } else { steps } {
-            pair.step();
+        let mut seen = BTreeSet::new();
+        for seed in 0..30 {
+            let (ring, model) = (starting_at::<UNITS, SLOTS>(origin), Model::new(u64::from(units) * 8, &origin));
+            let mut pair = Pair { ring, model, random: Rng::with_seed(seed + last), term: 1, in_flight: vec![], seen };
+            (0..2000).for_each(|_| pair.step());
+            seen = pair.seen;
         }
-        for (what, times) in pair.seen {
-            *seen.entry(what).or_insert(0) += times;
-        }
+        assert_eq!(seen.len(), 14, "not each kind of event has happened: {seen:?}");
     }
-    if !cfg!(miri) {
-        let all = [
-            "appended",
-            "appended a span",
-            "appended a span of one",
-            "appended no span",
-            "committed",
-            "completion",
-            "full",
-            "gap",
-            "late completion",
-            "padded",
-            "reset",
-            "reset refused",
-            "too large",
-            "truncated",
-        ];
-        assert_eq!(seen.into_keys().collect::<Vec<_>>(), all, "everything must have happened");
-    }
-}
-
-#[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
-fn the_ring_matches_its_model_from_zero() {
-    run(100, 2000, 0, 0);
-}
-
-#[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
-fn the_ring_matches_its_model_when_positions_wrap() {
-    run(100, 2000, 0u32.wrapping_sub(1000), 5);
-    run(20, 2000, (1 << 31) - 1000, 5);
-}
-
-#[test]
-#[cfg_attr(miri, ignore = "slow, and without concurrency")]
-fn the_ring_matches_its_model_when_indices_wrap() {
-    run(100, 2000, 0, (1 << 32) - 100);
-    run(20, 2000, 0, (7 << 32) + (1 << 31) - 100);
-}
-
-#[test]
-fn the_ring_matches_its_model_when_both_wrap() {
-    run(100, 2000, 0u32.wrapping_sub(1000), (1 << 32) - 100);
 }
