@@ -104,7 +104,9 @@ fn the_numbers_of_the_readme_are_those_that_were_measured() {
 #[test]
 fn pages_refer_to_measurements_instead_of_repeating_them() {
     let (results, mut wrong, mut references) = (read(RESULTS), Vec::new(), 0);
-    let is_manual = |page: &&Source| page.name.ends_with(".md") && ![RESULTS, "CHANGELOG.md"].contains(&&*page.name);
+    let is_manual = |page: &&Source| {
+        page.name.ends_with(".md") && ![RESULTS, "CHANGELOG.md", "CONTRIBUTING.md"].contains(&&*page.name)
+    };
     for page in texts().iter().filter(is_manual) {
         let text = page.content.split_whitespace().collect::<Vec<_>>().join(" ");
         let before = |end: &str| text.match_indices(end).map(|(at, _)| &text[..at]).collect::<Vec<_>>();

@@ -15,17 +15,17 @@ pub(crate) struct Profile {
     /// The instructions of each block.
     blocks: Vec<Vec<Instruction>>,
     /// For each call, the call that made it and the address at which it did. `None` is the root.
-    calls: Vec<(Call, u64)>,
-    numbers: BTreeMap<(Call, u64), usize>,
+    calls: Vec<(CallNumber, u64)>,
+    numbers: BTreeMap<(CallNumber, u64), usize>,
     /// How often each call has executed each block.
-    counts: BTreeMap<(Call, u32), u64>,
+    counts: BTreeMap<(CallNumber, u32), u64>,
     stack: Vec<Unfinished>,
     /// How often interrupts were disabled and not enabled again.
     masks: u32,
 }
 
 /// The number of a call in a [`Profile`], or `None` outside of all calls.
-type Call = Option<usize>;
+type CallNumber = Option<usize>;
 
 /// Sections of code, each with its first address and its number of instructions.
 #[derive(Default)]
@@ -51,7 +51,7 @@ struct Unfinished {
     to: Option<u64>,
     in_step: bool,
     in_interrupt: bool,
-    call: Call,
+    call: CallNumber,
 }
 
 /// The effect of an instruction on the flow of control or on interrupts.
@@ -92,14 +92,14 @@ impl Profile {
     }
 
     /// Returns calls, addresses, and how often the call has executed the instruction there.
-    pub(crate) fn executed(&self) -> impl Iterator<Item = (Call, u64, u64)> {
+    pub(crate) fn executed(&self) -> impl Iterator<Item = (CallNumber, u64, u64)> {
         self.counts.iter().flat_map(|(&(call, block), &times)| {
             self.blocks[block as usize].iter().map(move |instruction| (call, instruction.address, times))
         })
     }
 
     /// Returns an address in a call, and then the addresses of the calls that led to it.
-    pub(crate) fn callers(&self, call: Call, address: u64) -> impl Iterator<Item = u64> {
+    pub(crate) fn callers(&self, call: CallNumber, address: u64) -> impl Iterator<Item = u64> {
         std::iter::successors(Some((call, address)), |(call, _)| Some(self.calls[(*call)?])).map(|(_, address)| address)
     }
 
