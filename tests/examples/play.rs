@@ -4,7 +4,7 @@
 fn main() {
     for path in std::env::args().skip(1) {
         match std::fs::read_to_string(&path) {
-            Ok(script) => print!("{}", quoring_tests::script::play(&script, &path)),
+            Ok(script) => print!("{}", quoring_tests::script::play(&script)),
             Err(error) => eprintln!("{path}: {error}"),
         }
     }

@@ -1,52 +1,41 @@
 //! An explorer of all schedules of a small cluster.
 //!
-//! [`search`] visits every state that a cluster of real cores can reach within [`Bounds`], the
-//! nearest first. [`walk`] follows random schedules beyond them. Both check the safety properties
-//! of Raft in each state, and that each transition follows the proved rules ([`proof`]).
+//! A search visits every state that a cluster of real cores can reach within [`Bounds`], the
+//! nearest first. A walk follows a random schedule beyond them. Both check the safety properties
+//! of Raft in each state, and that each transition follows the proved rules (`proof.rs`).
 //!
 //! These rules keep the number of states small:
 //! - Nodes are deterministic. Each state of a node has a number, and a core runs only when a node
-//!   gets a new input in a state ([`table`]).
+//!   gets a new input in a state (`table.rs`).
 //! - Time is not part of the state. Any timeout may end at any moment, and frames may arrive after
 //!   the voters have stopped to wait for an old leader.
 //! - A frame is built when it is delivered, from the sender's present state. Only a limited number
 //!   of frames are delayed: they are delivered later, repeatedly or never.
 //! - A witness responds at once. The response arrives, or is delayed or lost.
-//! - States that differ only in the ids of the nodes count as one ([`symmetry`]).
+//! - States that differ only in the ids of the nodes count as one (`symmetry.rs`).
 //!
 //! Snapshots, reads, leases, forwarded commands, pre-votes, flow control, the recovery of learners
 //! and appends with several entries are not explored.
 //!
-//! To add an action, add a variant to [`Input`], pass it to the core in [`play`], and offer it in
-//! [`Explorer::transitions`]. If it contains ids, rename them in [`symmetry`].
+//! To add an action, add a variant to [`Input`], pass it to the core in `table.rs`, and offer it in
+//! `steps`. If it contains ids, rename them in `symmetry.rs`.
 
-pub mod dead_end;
-pub mod frames;
-pub mod history;
-pub mod logs;
-pub mod play;
-pub mod proof;
-pub mod search;
-mod show;
-pub mod symmetry;
-pub mod table;
-pub mod walk;
-mod witness;
+mod history;
+mod proof;
+mod symmetry;
+mod table;
+mod walk;
 
-use quoring_core::{NodeId, NodeSet, Planted, Role};
+use quoring_core::{NodeSet, Planted, Role};
 
-use self::frames::{Cause, FrameId};
 use self::history::History;
-use self::play::{Input, Player};
 use self::proof::{Change, ProofState};
-use self::table::{Facts, StateId, Table};
-use crate::short::node;
+use self::table::{Facts, FrameId, StateId, Table};
+use crate::search::{Coverage, Space, search};
+use crate::{Id, Settings, catch, hash, node};
 
 /// The largest number of nodes.
 const IDS: usize = 5;
-
-/// The largest number of frames that are delayed at a time.
-const DELAYED: usize = 2;
 
 /// The number in place of a delayed frame if there is none.
 const NO_FRAME: FrameId = FrameId::MAX;
@@ -54,12 +43,10 @@ const NO_FRAME: FrameId = FrameId::MAX;
 /// The limits of an exploration. Within them, all schedules are explored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Bounds {
-    /// The number of nodes that vote at first.
+    /// The numbers of nodes that vote at first, and of others, which may become voters.
     pub voters: u8,
-    /// The number of other nodes, which may become voters.
     pub spares: u8,
-    /// The node that is a witness.
-    pub witness: Option<u8>,
+    pub witness: Option<Id>,
     /// Whether node 0 leads term 2 at first, and all nodes have its first entry. Otherwise all
     /// nodes are followers in term 1.
     pub has_leader: bool,
@@ -67,9 +54,8 @@ pub struct Bounds {
     pub last_term: u32,
     /// The number of commands in a log.
     pub commands: u8,
-    /// The number of frames that are delayed.
+    /// The number of frames that are delayed; at most two.
     pub delays: u8,
-    /// The number of power cuts.
     pub crashes: u8,
     /// The number of nodes that are replaced by blank ones. They must be a minority of the voters,
     /// otherwise committed entries are lost.
@@ -78,11 +64,10 @@ pub struct Bounds {
     pub changes: u8,
 }
 
-/// The state of a cluster.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct ClusterState {
     nodes: [StateId; IDS],
-    delayed: [FrameId; DELAYED],
+    delayed: [FrameId; 2],
     history: History,
     /// The state of the proof. It has more to remember than the safety checks.
     proof: ProofState,
@@ -97,309 +82,320 @@ pub struct ClusterState {
 /// A step of the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Transition {
-    /// A node gets an input.
-    Input(u8, Input),
-    /// A node sends a frame, which arrives at once. So does the response of a witness.
-    Deliver(u8, u8, Cause),
-    /// A node sends a frame, which is delayed.
-    Delay(u8, u8, Cause),
-    /// A node sends a frame to the witness, whose response is lost.
-    LoseResponse(u8, Cause),
-    /// A node sends a frame to the witness, whose response is delayed.
-    DelayResponse(u8, Cause),
+    Input(Id, Input),
+    /// A node sends a frame to another one.
+    Send(Id, Id, Cause, Fate),
     /// A delayed frame arrives. It may arrive again.
-    DeliverDelayed(FrameId),
+    Late(FrameId),
 }
 
-/// An exploration.
-#[derive(Debug)]
+/// An input of a node.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Input {
+    /// The election timeout ends, and a quorum grants the pre-vote.
+    Campaign,
+    /// The leader hears no quorum.
+    StepDown,
+    Propose,
+    ChangeVoters(NodeSet),
+    /// The node sends the next frame to a peer, if it has one.
+    Send(Id, Cause),
+    Receive(FrameId),
+    /// The next record becomes durable.
+    Flush,
+    /// The power fails and returns. Records that are not durable are lost.
+    Crash,
+    /// A node with a blank disk takes its place.
+    Replace,
+}
+
+/// The reason why a node sends a frame.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Cause {
+    Pending,
+    /// A tick: the node repeats its requests, and a leader sends entries or a heartbeat.
+    Tick,
+    /// A tick after the other nodes were silent for a while: the node asks for the witness's vote.
+    Silence,
+    /// The leader's tick while entries are in flight, so it sends a heartbeat without any.
+    Heartbeat,
+    /// A candidate or a recovering node repeated its request.
+    VoteRequest,
+    RecoveryRequest,
+    /// An outdated request, which the node responds to with its term.
+    OutdatedRequest,
+}
+
+/// What happens to a frame, and to the response if its receiver is the witness.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fate {
+    Arrives,
+    Delayed,
+    ResponseLost,
+    ResponseDelayed,
+}
+
 pub struct Explorer {
-    /// The states of the nodes.
-    pub table: Table,
+    table: Table,
     bounds: Bounds,
     /// The inputs of the nodes in the last transition.
-    inputs: Vec<(u8, Input)>,
+    inputs: Vec<(Id, Input)>,
 }
 
-impl Bounds {
-    /// Three nodes with a leader, without any other action.
-    pub const THREE_NODES: Self = Self {
-        voters: 3,
-        spares: 0,
-        witness: None,
-        has_leader: true,
-        last_term: 2,
-        commands: 0,
-        delays: 0,
-        crashes: 0,
-        replacements: 0,
-        changes: 0,
-    };
+impl Space for Explorer {
+    type State = ClusterState;
+    type Step = Transition;
 
-    const fn ids(&self) -> u8 {
-        self.voters + self.spares
+    fn steps(&self, state: &ClusterState) -> Vec<Transition> {
+        let (bounds, mut steps) = (&self.bounds, Vec::new());
+        for id in self.ids() {
+            let (facts, has_log) = (self.facts(state, id), bounds.witness != Some(id));
+            let is_leader = facts.role == Role::Leader;
+            let mut offer =
+                |is_possible: bool, input| steps.extend(is_possible.then_some(Transition::Input(id, input)));
+            // A recovering node starts none. Its timeout makes it forget the leader, which then
+            // begins another pipeline. This could go on without end.
+            offer(has_log && !is_leader && !facts.is_recovering && facts.term.0 < bounds.last_term, Input::Campaign);
+            offer(is_leader, Input::StepDown);
+            offer(is_leader && facts.commands < bounds.commands, Input::Propose);
+            offer(facts.has_pending, Input::Flush);
+            offer(state.crashes[usize::from(id)] > 0, Input::Crash);
+            offer(state.replacements > 0, Input::Replace);
+            for voters in
+                (1..1 << self.ids().end).take_while(|_| is_leader && state.changes > 0).map(NodeSet::from_bits)
+            {
+                let has_witness = bounds.witness.is_some_and(|witness| voters.contains(node(witness)));
+                offer(
+                    voters.len() > 2 * u32::from(bounds.replacements.max(has_witness.into())),
+                    Input::ChangeVoters(voters),
+                );
+            }
+            for to in self.ids().filter(|&to| has_log && to != id) {
+                let (delays, responds) = (state.delays > 0, bounds.witness == Some(to));
+                let fates = [
+                    (true, Fate::Arrives),
+                    (delays, Fate::Delayed),
+                    (responds, Fate::ResponseLost),
+                    (delays && responds, Fate::ResponseDelayed),
+                ];
+                for cause in possible(self.causes(facts, self.facts(state, to), responds)) {
+                    steps.extend(possible(fates).map(|fate| Transition::Send(id, to, cause, fate)));
+                }
+            }
+        }
+        steps.extend(state.delayed.into_iter().filter(|&frame| frame != NO_FRAME).map(Transition::Late));
+        steps
     }
 
-    fn is_witness(&self, id: u8) -> bool {
-        self.witness == Some(id)
+    fn after(&mut self, state: &ClusterState, step: Transition) -> Result<Option<ClusterState>, String> {
+        catch(|| Some(self.take(*state, step)).filter(|after| after != state))
     }
 
-    /// Returns whether a leader may be told to change to these voters.
-    fn allows(&self, voters: NodeSet) -> bool {
-        let has_witness = self.witness.is_some_and(|witness| voters.contains(node(witness)));
-        voters.len() > 2 * u32::from(self.replacements) && (!has_witness || voters.len() > 2)
+    fn key(&mut self, state: &ClusterState) -> u64 {
+        hash(self.representative(state))
     }
+}
+
+fn possible<T, const N: usize>(choices: [(bool, T); N]) -> impl Iterator<Item = T> {
+    choices.into_iter().filter_map(|(is_possible, choice)| is_possible.then_some(choice))
 }
 
 impl Explorer {
     /// Returns an explorer of a cluster whose nodes all have the planted fault.
-    #[must_use]
     pub fn new(bounds: Bounds, planted: Option<Planted>) -> Self {
-        let voters = NodeSet::first(bounds.voters.into());
-        let spares = NodeSet::first(bounds.ids().into()).difference(voters);
-        let witness: Option<NodeId> = bounds.witness.map(node);
-        Self { table: Table::new(Player { voters, spares, witness, planted }), bounds, inputs: Vec::new() }
+        let nodes = Settings::of(bounds.voters.into(), bounds.spares.into());
+        let settings = Settings { witness: bounds.witness, planted, frame: 256, forward_buffer: 0, ..nodes };
+        Self { table: Table::new(settings), bounds, inputs: Vec::new() }
     }
 
-    fn ids(&self) -> std::ops::Range<u8> {
-        0..self.bounds.ids()
+    /// Visits all states, or the nearest ones if there are more than `limit`. Fails with a shortest
+    /// schedule that violates safety or ends in a state that `is_bad`.
+    pub fn search(&mut self, limit: usize, is_bad: fn(&mut Self, &ClusterState) -> bool) -> Result<Coverage, String> {
+        let first = self.first_states();
+        search(self, &first, limit, is_bad).map_err(|schedule| self.describe(&schedule))
     }
 
-    fn facts(&self, state: &ClusterState, id: u8) -> &Facts {
+    fn ids(&self) -> std::ops::Range<Id> {
+        0..self.bounds.voters + self.bounds.spares
+    }
+
+    fn facts(&self, state: &ClusterState, id: Id) -> &Facts {
         self.table.facts(state.nodes[usize::from(id)])
     }
 
     /// Returns the first states. They differ in the nodes whose power will be cut.
-    ///
-    /// # Errors
-    /// A node violates a rule.
-    pub fn first_states(&mut self) -> Result<Vec<ClusterState>, String> {
-        let Bounds { delays, replacements, changes, .. } = self.bounds;
-        let mut first = ClusterState {
-            nodes: [0; IDS],
-            delayed: [NO_FRAME; DELAYED],
-            history: History::default(),
-            proof: ProofState::default(),
-            crashes: [0; IDS],
-            delays,
-            replacements,
-            changes,
-        };
-        for id in self.ids() {
-            first.nodes[usize::from(id)] = self.table.first(id)?;
-        }
-        let log = self.ids().map(|id| self.facts(&first, id).log).max().unwrap_or_default();
-        (first.history, first.proof) = (History::after(log), ProofState::first(log, self.bounds.witness));
+    fn first_states(&mut self) -> Vec<ClusterState> {
+        let Bounds { delays, replacements, changes, witness, .. } = self.bounds;
+        let mut first = ClusterState { delayed: [NO_FRAME; 2], delays, replacements, changes, ..Default::default() };
+        self.ids().for_each(|id| first.nodes[usize::from(id)] = self.table.first(id));
+        let log = self.facts(&first, 0).log;
+        (first.history, first.proof) = (History::after(log), ProofState::first(log, witness));
         if self.bounds.has_leader {
-            first = self.take(&first, Transition::Input(0, Input::Campaign))?;
-            first = self.settle(first)?;
+            first = self.settle_after(first, Transition::Input(0, Input::Campaign));
         }
-        let mut all = vec![first];
-        for _ in 0..self.bounds.crashes {
-            let with_another = |state: &ClusterState| {
-                let (state, witness) = (*state, self.bounds.witness);
-                self.ids().filter(move |id| witness != Some(*id)).map(move |id| {
-                    let mut state = state;
-                    state.crashes[usize::from(id)] += 1;
-                    state
-                })
-            };
-            all = all.iter().flat_map(with_another).collect();
-        }
-        Ok(all)
+        let with_crash = |mut state: ClusterState, id: Id| {
+            state.crashes[usize::from(id)] += 1;
+            state
+        };
+        let crashing = self.ids().filter(|&id| witness != Some(id));
+        let with_another = |state| crashing.clone().map(move |id| with_crash(state, id));
+        (0..self.bounds.crashes).fold(vec![first], |all, _| all.into_iter().flat_map(with_another).collect())
     }
 
-    /// Delivers all frames until they change nothing.
-    fn settle(&mut self, mut state: ClusterState) -> Result<ClusterState, String> {
-        loop {
-            let before = state;
-            for transition in self.transitions(&state) {
-                if matches!(transition, Transition::Deliver(_, _, cause) if cause != Cause::Silence) {
-                    state = self.take(&state, transition)?;
-                }
-            }
-            if state == before {
-                return Ok(state);
-            }
-        }
-    }
-
-    /// Returns everything that may happen next.
-    #[must_use]
-    pub fn transitions(&self, state: &ClusterState) -> Vec<Transition> {
-        let mut transitions = Vec::new();
-        for id in self.ids() {
-            if self.bounds.is_witness(id) {
-                if state.replacements > 0 {
-                    transitions.push(Transition::Input(id, Input::Replace));
-                }
-                continue;
-            }
-            let facts = self.facts(state, id);
-            let mut offer = |is_possible: bool, input| {
-                if is_possible {
-                    transitions.push(Transition::Input(id, input));
-                }
-            };
-            let is_leader = facts.role == Role::Leader;
-            // A recovering node starts none. Its timeout makes it forget the leader, which then
-            // begins another pipeline. This could go on without end.
-            let may_campaign = !is_leader && !facts.is_recovering;
-            offer(may_campaign && facts.term.0 < self.bounds.last_term, Input::Campaign);
-            offer(is_leader, Input::StepDown);
-            offer(is_leader && facts.commands < self.bounds.commands, Input::Propose);
-            offer(facts.has_pending, Input::Flush);
-            offer(state.crashes[usize::from(id)] > 0, Input::Crash);
-            offer(state.replacements > 0, Input::Replace);
-            if is_leader && state.changes > 0 {
-                for voters in (1..1 << self.bounds.ids()).map(NodeSet::from_bits) {
-                    offer(self.bounds.allows(voters), Input::ChangeVoters(voters));
-                }
-            }
-            for to in self.ids().filter(|&to| to != id) {
-                for cause in self.causes(facts, to, self.facts(state, to)) {
-                    transitions.push(Transition::Deliver(id, to, cause));
-                    if state.delays > 0 {
-                        transitions.push(Transition::Delay(id, to, cause));
-                    }
-                    if self.bounds.is_witness(to) {
-                        transitions.push(Transition::LoseResponse(id, cause));
-                        if state.delays > 0 {
-                            transitions.push(Transition::DelayResponse(id, cause));
-                        }
-                    }
-                }
-            }
-        }
-        let delayed = state.delayed.iter().filter(|&&frame| frame != NO_FRAME);
-        transitions.extend(delayed.map(|&frame| Transition::DeliverDelayed(frame)));
-        transitions
-    }
-
-    /// Returns the state after a transition.
-    ///
-    /// # Errors
-    /// It violates a safety property, or a node panics.
-    pub fn take(&mut self, state: &ClusterState, transition: Transition) -> Result<ClusterState, String> {
-        let mut state = *state;
-        self.inputs.clear();
-        match transition {
-            Transition::Input(id, input) => {
-                match input {
-                    Input::Crash => state.crashes[usize::from(id)] -= 1,
-                    Input::Replace => state.replacements -= 1,
-                    Input::ChangeVoters(_) => state.changes -= 1,
-                    _ => {}
-                }
-                self.input(&mut state, id, input)?;
-            }
-            Transition::Deliver(from, to, cause) => {
-                let frame = self.input(&mut state, from, Input::Send(to, cause))?;
-                if let Some(response) = self.receive(&mut state, frame)? {
-                    self.receive(&mut state, Some(response))?;
-                }
-            }
-            Transition::Delay(from, to, cause) => {
-                let frame = self.input(&mut state, from, Input::Send(to, cause))?;
-                delay(&mut state, frame);
-            }
-            Transition::LoseResponse(from, cause) | Transition::DelayResponse(from, cause) => {
-                let witness = self.bounds.witness.expect("the witness that responds");
-                let frame = self.input(&mut state, from, Input::Send(witness, cause))?;
-                let response = self.receive(&mut state, frame)?;
-                if let Transition::DelayResponse(..) = transition {
-                    delay(&mut state, response);
-                }
-            }
-            Transition::DeliverDelayed(frame) => {
-                let response = self.receive(&mut state, Some(frame))?;
-                self.receive(&mut state, response)?;
-            }
-        }
-        self.drop_outdated(&mut state);
-        Ok(state)
-    }
-
-    /// Gives a frame to its receiver. Returns the response if that is the witness.
-    fn receive(&mut self, state: &mut ClusterState, frame: Option<FrameId>) -> Result<Option<FrameId>, String> {
-        let Some(frame) = frame else { return Ok(None) };
-        let sent = self.table.frames.get(frame);
-        let (to, starts_election) = (sent.frame.to.get(), sent.starts_election);
-        if starts_election && self.facts(state, to).term.0 > self.bounds.last_term {
-            return Ok(None);
-        }
-        self.input(state, to, Input::Receive(frame))
-    }
-
-    /// Gives a node an input, and checks the result. Returns the frame that the node sends.
-    fn input(&mut self, state: &mut ClusterState, id: u8, input: Input) -> Result<Option<FrameId>, String> {
-        let place = usize::from(id);
-        let before = state.nodes[place];
-        self.inputs.push((id, input));
-        let outcome = self.table.step(before, input)?;
-        if outcome.state != before {
-            state.nodes[place] = outcome.state;
-            self.check(state, id, input, before)?;
-            if state.crashes[place] == 0 && self.facts(state, id).has_pending {
-                self.input(state, id, Input::Flush)?;
-            }
-        }
-        Ok(outcome.sent)
-    }
-
-    /// Checks the rules of the proof and the safety properties after an input. The node was in the
-    /// state `before`.
-    fn check(&self, state: &mut ClusterState, id: u8, input: Input, before: StateId) -> Result<(), String> {
-        let nodes = state.nodes.map(|state| *self.table.facts(state));
-        let (nodes, before) = (&nodes[..usize::from(self.bounds.ids())], self.table.facts(before));
-        let received = if let Input::Receive(frame) = input { Some(self.table.frames.get(frame)) } else { None };
-        let answer = received.filter(|sent| sent.is_answer);
-        let answer = answer.map(|sent| (sent.frame.from.get(), self.table.facts(sent.sender)));
-        let (witness, history, logs) = (self.bounds.witness, &state.history, &self.table.logs);
-        state.proof.follow(&Change { id, input, before, nodes, answer, witness, history, logs })?;
-        state.history.check(id, before, nodes, logs)
-    }
-
-    /// Drops the delayed frames that can have no effect any more.
-    fn drop_outdated(&self, state: &mut ClusterState) {
-        if state.replacements > 0 {
-            // A blank node takes frames of any term.
-            return;
-        }
-        for slot in state.delayed.iter_mut().filter(|frame| **frame != NO_FRAME) {
-            let to = self.table.frames.get(*slot).frame.to.get();
-            if self.table.frames.is_outdated(*slot, self.table.facts(state.nodes[usize::from(to)])) {
-                *slot = NO_FRAME;
-            }
-        }
-        state.delayed.sort_unstable();
-    }
-
-    /// Returns why a node may send a frame to the node `to` now.
-    fn causes(&self, sender: &Facts, to: u8, receiver: &Facts) -> impl Iterator<Item = Cause> + use<> {
+    /// Returns why a node may send a frame to another one now.
+    fn causes(&self, sender: &Facts, receiver: &Facts, is_witness: bool) -> [(bool, Cause); 7] {
         let (is_leader, is_candidate) = (sender.role == Role::Leader, sender.role == Role::Candidate);
-        let is_asked = receiver.role == Role::Candidate && receiver.term == sender.term;
-        let (has_witness, is_witness) = (self.bounds.witness.is_some(), self.bounds.is_witness(to));
         [
             (!is_leader && !is_witness, Cause::Pending),
             (is_leader || is_candidate && !is_witness || sender.is_recovering, Cause::Tick),
             // Without a response, a leader does not hand over.
-            (has_witness && is_leader || is_witness && is_candidate, Cause::Silence),
+            (self.bounds.witness.is_some() && is_leader || is_witness && is_candidate, Cause::Silence),
             (is_leader && !is_witness, Cause::Heartbeat),
-            (is_asked, Cause::VoteRequest),
+            (receiver.role == Role::Candidate && receiver.term == sender.term, Cause::VoteRequest),
             (receiver.is_recovering && !is_witness, Cause::RecoveryRequest),
             (!is_leader && !is_witness && receiver.term < sender.term, Cause::OutdatedRequest),
         ]
-        .into_iter()
-        .filter_map(|(is_possible, cause)| is_possible.then_some(cause))
     }
-}
 
-/// Delays a frame.
-fn delay(state: &mut ClusterState, frame: Option<FrameId>) {
-    if let Some(frame) = frame {
-        let free = state.delayed.iter_mut().find(|slot| **slot == NO_FRAME);
-        *free.expect("fewer frames than `DELAYED`") = frame;
-        state.delays -= 1;
+    /// Returns the state after a transition. A violation is a panic.
+    fn take(&mut self, mut state: ClusterState, transition: Transition) -> ClusterState {
+        self.inputs.clear();
+        let (mut frame, fate) = match transition {
+            Transition::Input(id, input) => (self.input(&mut state, id, input), Fate::Arrives),
+            Transition::Send(from, to, cause, fate) => (self.input(&mut state, from, Input::Send(to, cause)), fate),
+            Transition::Late(frame) => (Some(frame), Fate::Arrives),
+        };
+        if fate != Fate::Delayed {
+            frame = frame.and_then(|frame| self.receive(&mut state, frame));
+        }
+        match (frame, fate) {
+            (None, _) | (_, Fate::ResponseLost) => {}
+            (Some(response), Fate::Arrives) => _ = self.receive(&mut state, response),
+            (Some(frame), Fate::Delayed | Fate::ResponseDelayed) => {
+                *state.delayed.iter_mut().find(|slot| **slot == NO_FRAME).expect("at most two delays") = frame;
+                state.delays -= 1;
+            }
+        }
+        // Frames without any further effect are dropped. A blank node takes those of any term.
+        let is_outdated = |frame: FrameId| {
+            let sent = &self.table.frames[frame as usize];
+            state.replacements == 0 && sent.is_outdated(self.facts(&state, sent.frame.to))
+        };
+        state.delayed =
+            state.delayed.map(|frame| if frame == NO_FRAME || is_outdated(frame) { NO_FRAME } else { frame });
+        state.delayed.sort_unstable();
+        state
+    }
+
+    /// Gives a frame to its receiver. Returns the response if that is the witness.
+    fn receive(&mut self, state: &mut ClusterState, id: FrameId) -> Option<FrameId> {
+        let frame = &self.table.frames[id as usize].frame;
+        let is_beyond = frame.kind == "timeout-now" && self.facts(state, frame.to).term.0 > self.bounds.last_term;
+        if is_beyond { None } else { self.input(state, frame.to, Input::Receive(id)) }
+    }
+
+    /// Gives a node an input, and checks the rules of the proof and the safety properties. Returns
+    /// the frame that the node sends.
+    fn input(&mut self, state: &mut ClusterState, id: Id, input: Input) -> Option<FrameId> {
+        let (place, mut answer) = (usize::from(id), None);
+        self.inputs.push((id, input));
+        let (before, (after, sent)) = (state.nodes[place], self.table.step(state.nodes[place], input));
+        match input {
+            Input::Crash => state.crashes[place] -= 1,
+            Input::Replace => state.replacements -= 1,
+            Input::ChangeVoters(_) => state.changes -= 1,
+            Input::Receive(frame) => answer = Some(&self.table.frames[frame as usize]).filter(|sent| sent.is_answer()),
+            _ => {}
+        }
+        if after != before {
+            state.nodes[place] = after;
+            let all = state.nodes.map(|state| *self.table.facts(state));
+            let (nodes, before, after) = (&all[..self.ids().len()], self.table.facts(before), &all[place]);
+            let answer = answer.map(|sent| (sent.frame.from, self.table.facts(sent.sender)));
+            let (witness, history, logs) = (self.bounds.witness, state.history, &self.table.logs);
+            let change = Change { id, place, input, before, after, nodes, answer, witness, history, logs };
+            state.proof.follow(&change);
+            state.history.check(&change);
+            if state.crashes[place] == 0 && after.has_pending {
+                self.input(state, id, Input::Flush);
+            }
+        }
+        sent
+    }
+
+    /// Takes a transition, and then delivers all frames until they change nothing.
+    fn settle_after(&mut self, state: ClusterState, transition: Transition) -> ClusterState {
+        let state = self.take(state, transition);
+        self.settle(state)
+    }
+
+    fn settle(&mut self, state: ClusterState) -> ClusterState {
+        let arrives = |step: &Transition| matches!(step, Transition::Send(_, _, cause, Fate::Arrives) if *cause != Cause::Silence);
+        let after = self.steps(&state).into_iter().filter(arrives).fold(state, |state, step| self.take(state, step));
+        if after == state { state } else { self.settle(after) }
+    }
+
+    /// Returns whether no node can lead any more, although all nodes run, all frames arrive from
+    /// now on, and no majority of the first voters has lost its log.
+    pub fn is_dead_end(&mut self, state: &ClusterState) -> bool {
+        // The log of the witness is lost with that of the node it voted for, until another node has
+        // an entry of a later term.
+        let is_lost = |&id: &Id| {
+            let node = self.facts(state, id);
+            let is_newest = self.ids().all(|other| self.facts(state, other).last_term <= node.term);
+            let voted_for = node.vote.filter(|_| self.bounds.witness == Some(id) && is_newest);
+            node.is_recovering || voted_for.is_some_and(|id| self.facts(state, id).is_recovering)
+        };
+        let has_lost_majority = 2 * (0..self.bounds.voters).filter(is_lost).count() > usize::from(self.bounds.voters);
+        let last_term = std::mem::replace(&mut self.bounds.last_term, 13);
+        let is_dead_end = !has_lost_majority && !self.continues(ClusterState { crashes: [0; IDS], ..*state });
+        self.bounds.last_term = last_term;
+        is_dead_end
+    }
+
+    /// Returns whether a leader commits its whole log if each node starts two elections.
+    fn continues(&mut self, mut state: ClusterState) -> bool {
+        let (witness, ids) = (self.bounds.witness, self.ids());
+        let any = |this: &Self, state, is: fn(&Facts) -> bool| this.ids().any(|id| is(this.facts(&state, id)));
+        let is_active = |node: &Facts| node.role == Role::Leader && node.committed == node.log;
+        for id in ids.clone() {
+            while self.facts(&state, id).has_pending {
+                state = self.take(state, Transition::Input(id, Input::Flush));
+            }
+        }
+        state = self.settle(state);
+        for id in ids.clone().chain(ids).filter(|&id| witness != Some(id)) {
+            if any(self, state, is_active) {
+                break;
+            }
+            if self.facts(&state, id).role == Role::Leader {
+                state = self.take(state, Transition::Input(id, Input::StepDown));
+            }
+            state = self.settle_after(state, Transition::Input(id, Input::Campaign));
+            // The candidate asks the witness only if other nodes do not respond.
+            let asks = self.facts(&state, id).role == Role::Candidate && any(self, state, |node| node.is_recovering);
+            if let Some(witness) = witness.filter(|_| asks) {
+                state = self.settle_after(state, Transition::Send(id, witness, Cause::Silence, Fate::Arrives));
+            }
+        }
+        any(self, state, is_active)
+    }
+
+    /// Describes a schedule: each transition with the frames that arrive and the nodes that change,
+    /// and the violation at the end, if there is one.
+    fn describe(&mut self, schedule: &[(ClusterState, Transition)]) -> String {
+        let mut lines = vec!["after these steps:".to_string()];
+        for (number, &(state, transition)) in (1..).zip(schedule) {
+            let result = catch(|| self.take(state, transition).nodes);
+            lines.push(format!("{number:3}. {transition:?}"));
+            for (_, input) in &self.inputs {
+                let Input::Receive(frame) = input else { continue };
+                lines.push(format!("     {}", self.table.frames[*frame as usize].frame));
+            }
+            let changed = result.iter().flatten().zip(state.nodes).filter(|&(&after, before)| after != before);
+            lines.extend(changed.map(|(&after, _)| format!("       {}", self.table.describe(after))));
+            lines.extend(result.err());
+        }
+        lines.join("\n")
     }
 }

@@ -3,27 +3,25 @@
 //! every step.
 //!
 //! ```text
-//!   scenarios/*.txt --> script --+                       +--> node: core, ring buffer, disk
-//!                                +--> cluster (one step) +--> network: frames in flight
-//!   random actions --> trace ----+         |             +--> replicator: builds frames
-//!                        |                 v
-//!                        +--> model      oracle: safety checks
-//!                             (Raft as    clients: reads and forwarded commands
-//!                             in the paper)
+//!   scenarios, tests --> script --+                       +--> node: core, ring buffer, disk
+//!   delays and leases -> timed ---+--> cluster (one step) +--> network: frames in flight
+//!   random actions ----> trace ---+         |             +--> replicator: builds frames
+//!                          |                v
+//!                        model            oracle: safety checks
+//!                (Raft as in the paper)
 //! ```
+//!
+//! [`explore`] and [`rules`] try all schedules: of real cores, and of an abstract model.
 
-#[cfg(feature = "planted-faults")]
-pub mod accidents;
-pub mod clients;
+// A normal build of the workspace must not plant faults in the core.
+#![cfg(feature = "planted-faults")]
+#![allow(missing_docs, reason = "only tests use this crate, and a comment should say more than a name")]
+
 pub mod cluster;
 pub mod disk;
-#[cfg(feature = "planted-faults")]
 pub mod explore;
-#[cfg(feature = "planted-faults")]
-pub mod isolations;
-pub mod lease;
-pub mod memory;
-pub mod model;
+pub mod log;
+mod model;
 pub mod network;
 pub mod node;
 pub mod oracle;
@@ -31,8 +29,13 @@ pub mod random;
 pub mod replicator;
 pub mod rules;
 pub mod script;
-pub mod short;
-pub mod snapshots;
+pub mod search;
+mod short;
 pub mod sources;
 pub mod timed;
 pub mod trace;
+
+pub use cluster::{Cluster, Settings, THREE};
+pub use network::InFlight;
+pub use random::Random;
+pub use short::*;

@@ -1,199 +1,174 @@
-//! The network of a test cluster: the frames in flight, and how scripts show them.
+//! The network of a test cluster: the frames in flight, and how scripts select and show them.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
+use std::fmt;
 
-use quoring_core::wire::{Envelope, Frame, Message};
-use quoring_core::{ClusterId, NodeId};
+use quoring_core::wire::{Envelope, Frame, Items, Message};
 use quoring_ring::{DEFAULT_CRC32C, Records};
 
-/// A frame in flight.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct InFlight {
-    /// Its number in scripts: `f7`.
-    pub number: u32,
-    /// The sender.
-    pub from: NodeId,
-    /// The receiver.
-    pub to: NodeId,
-    /// The bytes of the frame.
-    pub bytes: Vec<u8>,
-}
+use crate::{CLUSTER, Id};
 
 /// The frames in flight and the cut links of a cluster.
 #[derive(Default)]
 pub struct Network {
-    /// The frames in flight, the oldest first.
+    /// The oldest frame is the first.
     pub frames: Vec<InFlight>,
+    /// The links that lose all frames. Those in flight are not affected.
+    pub cut: BTreeSet<(Id, Id)>,
     last_number: u32,
-    cut: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl Network {
-    /// Returns the number for the next frame.
-    pub const fn next_number(&mut self) -> u32 {
+    /// Gives a frame the next number and sends it. Returns whether the link was not cut.
+    pub fn send(&mut self, frame: &mut InFlight) -> bool {
         self.last_number += 1;
-        self.last_number
-    }
-
-    /// Sends a frame. Returns whether the link was not cut.
-    pub fn send(&mut self, frame: InFlight) -> bool {
-        let open = !self.cut.contains(&(frame.from, frame.to));
-        if open {
-            self.frames.push(frame);
-        }
-        open
+        frame.number = self.last_number;
+        let is_open = !self.cut.contains(&(frame.from, frame.to));
+        self.frames.extend(is_open.then(|| frame.clone()));
+        is_open
     }
 
     /// Adds a copy of a frame behind all others, and returns it.
-    pub fn duplicate(&mut self, number: u32) -> Option<&InFlight> {
-        let frame = self.frames.iter().find(|frame| frame.number == number)?.clone();
-        let number = self.next_number();
-        self.frames.push(InFlight { number, ..frame });
-        self.frames.last()
+    pub fn duplicate(&mut self, frame: &InFlight) -> &InFlight {
+        self.last_number += 1;
+        self.frames.push(InFlight { number: self.last_number, ..frame.clone() });
+        &self.frames[self.frames.len() - 1]
     }
 
-    /// Cuts or restores the link in one direction. Frames in flight are not affected.
-    pub fn set_cut(&mut self, from: NodeId, to: NodeId, cut: bool) {
-        if cut {
-            self.cut.insert((from, to))
-        } else {
-            self.cut.remove(&(from, to))
-        };
-    }
-
-    /// Removes a frame from the network.
     pub fn take(&mut self, number: u32) -> Option<InFlight> {
         let place = self.frames.iter().position(|frame| frame.number == number)?;
         Some(self.frames.remove(place))
     }
 }
 
+/// Whether a word names a link: `1>2`, `*>2`, `1<>2` for both directions, or `1` for all links of
+/// that node.
+pub(crate) fn names_link(word: &str, from: Id, to: Id) -> bool {
+    let is = |word: &str, id| word == "*" || word.parse() == Ok(id);
+    match (word.split_once("<>"), word.split_once('>')) {
+        (Some((one, other)), _) => is(one, from) && is(other, to) || is(one, to) && is(other, from),
+        (_, Some((sender, receiver))) => is(sender, from) && is(receiver, to),
+        _ => is(word, from) || is(word, to),
+    }
+}
+
+/// A frame that a node has sent.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct InFlight {
+    /// Its number in scripts: `f7`.
+    pub number: u32,
+    pub from: Id,
+    pub to: Id,
+    /// Its kind, as scripts name it.
+    pub kind: &'static str,
+    pub bytes: Vec<u8>,
+}
+
 impl InFlight {
-    /// Decodes the frame, or returns `None` if its receiver would refuse it.
-    #[must_use]
-    pub fn decode(&self, cluster: ClusterId) -> Option<Frame<'_>> {
-        Envelope::for_receiver(cluster, DEFAULT_CRC32C, &self.bytes)?.decode(&self.bytes).ok()
+    pub fn new(from: Id, to: Id, bytes: Vec<u8>) -> Self {
+        let frame = Self { number: 0, from, to, kind: "", bytes };
+        Self { kind: kind(&frame.decode().message), ..frame }
     }
 
-    /// Returns the kind of the frame, as scripts name it.
-    #[must_use]
-    pub fn kind(&self, cluster: ClusterId) -> &'static str {
-        match self.decode(cluster).map(|frame| frame.message) {
-            None => "unreadable",
-            Some(Message::PreVote(_)) => "request-pre-vote",
-            Some(Message::Vote(_)) => "request-vote",
-            Some(Message::PreVoteResponse(response)) if response.granted => "pre-vote-granted",
-            Some(Message::PreVoteResponse(_)) => "pre-vote-refused",
-            Some(Message::VoteResponse(response)) if response.granted => "vote-granted",
-            Some(Message::VoteResponse(_)) => "vote-refused",
-            Some(Message::Append(append)) if append.bytes > 0 => "append",
-            Some(Message::Append(append)) if append.respond => "heartbeat",
-            Some(Message::Append(_)) => "commit",
-            Some(Message::AppendResponse(_)) => "append-ok",
-            Some(Message::AppendRefusal(_)) => "append-refused",
-            Some(Message::InstallSnapshot(_)) => "install-snapshot",
-            Some(Message::SnapshotResponse(_)) => "snapshot-ok",
-            Some(Message::ConfirmLeadership(_)) => "confirm-leadership",
-            Some(Message::ConfirmLeadershipResponse(_)) => "leadership-confirmed",
-            Some(Message::ReadIndex(_)) => "read-index",
-            Some(Message::ReadIndexResponse(_)) => "read-index-response",
-            Some(Message::TimeoutNow(_)) => "timeout-now",
-            Some(Message::TransferVote(_)) => "request-transfer-vote",
-            Some(Message::Forward(_)) => "forward",
-            Some(Message::ForwardResponse(_)) => "forward-response",
-            Some(Message::Recover(_)) => "recover",
-            Some(Message::RecoverResponse(_)) => "recover-response",
-            Some(Message::DuplicateId(_)) => "duplicate-id",
-            Some(Message::WitnessRequest(_)) => "witness-request",
-            Some(Message::WitnessResponse(_)) => "witness-response",
-        }
+    pub fn decode(&self) -> Frame<'_> {
+        let envelope = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, &self.bytes).expect("a header");
+        envelope.decode(&self.bytes).expect("a node sends an unreadable frame")
     }
 
-    /// Returns the line for this frame in scripts: `f7 1>2 term 3: append 3-5 3-6 after 1-4, commit
-    /// 4`. The term is that of the sender.
-    #[must_use]
-    pub fn describe(&self, cluster: ClusterId) -> String {
-        format!("f{} {}", self.number, self.summary(cluster))
+    /// Whether each of the words names its link, its kind or its number.
+    pub fn is(&self, words: &str) -> bool {
+        let is_number = |word: &str| word.strip_prefix('f').is_some_and(|number| number.parse() == Ok(self.number));
+        words.split(' ').all(|word| word == self.kind || is_number(word) || names_link(word, self.from, self.to))
     }
 
-    /// Returns the same text without the number of the frame.
-    #[must_use]
-    pub fn summary(&self, cluster: ClusterId) -> String {
-        let (from, to) = (self.from, self.to);
-        match self.decode(cluster) {
-            Some(frame) => {
-                format!("{from}>{to} term {}: {}{}", frame.term, self.kind(cluster), details(&frame.message))
+    /// Returns its line in scripts: `f7 1>2 term 3: append 3-5 3-6 after 1-4, commit 4`.
+    pub fn line(&self) -> String {
+        format!("f{} {self}", self.number)
+    }
+}
+
+impl fmt::Display for InFlight {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Frame { term, message, .. } = self.decode();
+        write!(f, "{}>{} term {term}: {}", self.from, self.to, self.kind)?;
+        match message {
+            Message::PreVote(request) | Message::Vote(request) | Message::TransferVote(request) => {
+                write!(f, " for term {}, last entry {}-{}", request.term, request.last_term, request.last)
             }
-            None => format!("{from}>{to} unreadable"),
+            Message::PreVoteResponse(vote) | Message::VoteResponse(vote) => write!(f, " for term {}", vote.term),
+            Message::Append(append) if self.kind == "commit" => {
+                write!(f, " up to {}, after {}-{}", append.commit, append.prev_fingerprint.term, append.prev)
+            }
+            Message::Append(append) => {
+                for (index, record) in (append.prev.0 + 1..).zip(Records::new(append.records).flatten()) {
+                    write!(f, " {}-{index}", record.header.term)?;
+                }
+                let respond = if append.respond && append.bytes > 0 { ", response requested" } else { "" };
+                write!(f, " after {}-{}, commit {}{respond}", append.prev_fingerprint.term, append.prev, append.commit)
+            }
+            Message::AppendResponse(ok) if ok.matched == ok.received => write!(f, " up to {}", ok.matched),
+            Message::AppendResponse(ok) => write!(f, " up to {}, received up to {}", ok.matched, ok.received),
+            Message::AppendRefusal(no) => write!(f, " at {}, hint {}-{}", no.refused, no.hint_term, no.hint),
+            Message::InstallSnapshot(chunk) => {
+                let (last, end) = (chunk.snapshot.last, chunk.offset + chunk.data.len() as u64);
+                write!(
+                    f,
+                    " up to {}-{}, bytes {}..{end} of {}",
+                    last.term, last.index, chunk.offset, chunk.snapshot.length
+                )
+            }
+            Message::SnapshotResponse(ok) => write!(f, " up to {}, received {} bytes", ok.last, ok.received),
+            Message::ConfirmLeadership(it) | Message::ConfirmLeadershipResponse(it) => write!(f, " round {}", it.round),
+            Message::ReadIndex(read) => write!(f, " round {} of incarnation {}", read.round, read.incarnation),
+            Message::ReadIndexResponse(ok) => {
+                write!(f, " round {} of incarnation {}: {}", ok.read.round, ok.read.incarnation, ok.index)
+            }
+            Message::TimeoutNow(transfer) => write!(f, " with last entry {}", transfer.last),
+            Message::Forward(it) => {
+                write!(f, " {} commands from number {}, client {}", Items::new(it.items).count(), it.first, it.client)
+            }
+            Message::ForwardResponse(ok) => write!(f, " next number {}, client {}, {:?}", ok.next, ok.client, ok.state),
+            Message::Recover(state) | Message::RecoverResponse(state) => {
+                let role = if state.is_recovering { "recovering node" } else { "voter" };
+                write!(f, " from a {role}, last entry {}-{}", state.last.term, state.last.index)
+            }
+            Message::DuplicateId(instance) => write!(f, " to the node with instance number {instance}"),
+            Message::WitnessRequest(request) => write!(f, " adopts {}", request.adopted),
+            Message::WitnessResponse(response) => match response.vote {
+                Some(node) => write!(f, " voted for {node} in term {}", response.term),
+                None => write!(f, " is blank"),
+            },
         }
     }
 }
 
-/// Returns the text after the kind of a message.
-fn details(message: &Message<'_>) -> String {
+const fn kind(message: &Message<'_>) -> &'static str {
     match message {
-        Message::PreVote(request) | Message::Vote(request) | Message::TransferVote(request) => {
-            format!(" for term {}, last entry {}-{}", request.term, request.last_term, request.last)
-        }
-        Message::PreVoteResponse(response) | Message::VoteResponse(response) => format!(" for term {}", response.term),
-        Message::Append(append) => {
-            let prev = format!(" after {}-{}", append.prev_fingerprint.term, append.prev);
-            if append.bytes == 0 && !append.respond {
-                return format!(" up to {},{prev}", append.commit);
-            }
-            let mut text = String::new();
-            for (index, record) in (append.prev.0 + 1..).zip(Records::new(append.records)) {
-                let term = record.map_or("?".into(), |record| record.header.term.to_string());
-                let _ = write!(text, " {term}-{index}");
-            }
-            let _ = write!(text, "{prev}, commit {}", append.commit);
-            if append.respond && append.bytes > 0 {
-                text.push_str(", response requested");
-            }
-            text
-        }
-        Message::AppendResponse(response) if response.matched == response.received => {
-            format!(" up to {}", response.matched)
-        }
-        Message::AppendResponse(response) => {
-            format!(" up to {}, received up to {}", response.matched, response.received)
-        }
-        Message::AppendRefusal(refusal) => {
-            format!(" at {}, hint {}-{}", refusal.refused, refusal.hint_term, refusal.hint)
-        }
-        Message::InstallSnapshot(chunk) => {
-            let (last, end) = (chunk.snapshot.last, chunk.offset + chunk.data.len() as u64);
-            format!(" up to {}-{}, bytes {}..{end} of {}", last.term, last.index, chunk.offset, chunk.snapshot.length)
-        }
-        Message::SnapshotResponse(response) => {
-            format!(" up to {}, received {} bytes", response.last, response.received)
-        }
-        Message::ConfirmLeadership(confirm) | Message::ConfirmLeadershipResponse(confirm) => {
-            format!(" round {}", confirm.round)
-        }
-        Message::ReadIndex(read) => format!(" round {} of incarnation {}", read.round, read.incarnation),
-        Message::ReadIndexResponse(response) => {
-            format!(" round {} of incarnation {}: {}", response.read.round, response.read.incarnation, response.index)
-        }
-        Message::TimeoutNow(transfer) => format!(" with last entry {}", transfer.last),
-        Message::Forward(forward) => {
-            let count = quoring_core::wire::Items::new(forward.items).count();
-            format!(" {count} commands from number {}, client {}", forward.first, forward.client)
-        }
-        Message::ForwardResponse(response) => {
-            format!(" next number {}, client {}, {:?}", response.next, response.client, response.state)
-        }
-        Message::Recover(state) | Message::RecoverResponse(state) => {
-            let role = if state.is_recovering { "recovering node" } else { "voter" };
-            format!(" from a {role}, last entry {}-{}", state.last.term, state.last.index)
-        }
-        Message::DuplicateId(instance) => format!(" to the node with instance number {instance}"),
-        Message::WitnessRequest(request) if request.adopted > 0 => format!(" adopts {}", request.adopted),
-        Message::WitnessRequest(_) => String::new(),
-        Message::WitnessResponse(response) => match response.vote {
-            Some(node) => format!(" voted for {node} in term {}", response.term),
-            None => " is blank".into(),
-        },
+        Message::PreVote(_) => "request-pre-vote",
+        Message::Vote(_) => "request-vote",
+        Message::PreVoteResponse(response) if response.granted => "pre-vote-granted",
+        Message::PreVoteResponse(_) => "pre-vote-refused",
+        Message::VoteResponse(response) if response.granted => "vote-granted",
+        Message::VoteResponse(_) => "vote-refused",
+        Message::Append(append) if append.bytes > 0 => "append",
+        Message::Append(append) if append.respond => "heartbeat",
+        Message::Append(_) => "commit",
+        Message::AppendResponse(_) => "append-ok",
+        Message::AppendRefusal(_) => "append-refused",
+        Message::InstallSnapshot(_) => "install-snapshot",
+        Message::SnapshotResponse(_) => "snapshot-ok",
+        Message::ConfirmLeadership(_) => "confirm-leadership",
+        Message::ConfirmLeadershipResponse(_) => "leadership-confirmed",
+        Message::ReadIndex(_) => "read-index",
+        Message::ReadIndexResponse(_) => "read-index-response",
+        Message::TimeoutNow(_) => "timeout-now",
+        Message::TransferVote(_) => "request-transfer-vote",
+        Message::Forward(_) => "forward",
+        Message::ForwardResponse(_) => "forward-response",
+        Message::Recover(_) => "recover",
+        Message::RecoverResponse(_) => "recover-response",
+        Message::DuplicateId(_) => "duplicate-id",
+        Message::WitnessRequest(_) => "witness-request",
+        Message::WitnessResponse(_) => "witness-response",
     }
 }

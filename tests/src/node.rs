@@ -1,441 +1,379 @@
 //! A test node: a core with its ring buffer, the records that wait to be written, and the disk.
 
-mod observed;
-mod start;
-
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
 
 use quoring_core::{
-    Changes, Chunk, ChunkResult, EntryId, Event, Handled, Instant, LogIndex, NodeId, NodeSet, Raft, Refusals, Refused,
-    Role, Snapshot, Status, Term,
+    Changes, Chunk, ChunkResult, Handled, Instant, Late, LogIndex, NodeSet, Progress, Raft, Role, Snapshot, Status,
 };
-use quoring_ring::{Applier, Flusher, Position, Reader, Record, Records};
+use quoring_ring::{Applier, Checksum, Flusher, Handles, Origin, Position, Reader, Record, Records, Storage};
 
-use self::observed::Observed;
-pub use self::start::NodeMemory;
-use crate::disk::{Disk, Log, chain, describe_record};
-use crate::snapshots::{self, AppState};
-
-/// The buffer of a follower for commands that it forwards to the leader.
-#[derive(Clone, Copy, Debug)]
-pub struct ForwardBuffer {
-    /// Its size in bytes.
-    pub bytes: usize,
-    /// Whether the follower may send a second frame before the first one has a response.
-    pub pipelines: bool,
-}
+use crate::disk::Disk;
+use crate::log::{AppState, Log};
+use crate::{Id, Settings};
 
 /// A node, which is running or down.
+#[derive(Default)]
 pub struct Node<'m> {
-    /// The id of the node.
-    pub id: NodeId,
+    pub id: Id,
     /// What survives a power cut.
     pub disk: Disk,
-    /// What does not; `None` while the node is down.
+    /// What does not.
     pub running: Option<Running<'m>>,
+    /// The drift of its clock in parts per million. Set it before the node starts.
+    pub drift: i64,
+    /// Whether it flushes, applies and stores snapshot chunks only when the test says so.
+    pub holds_disk: bool,
+    pub holds_application: bool,
+    pub holds_chunks: bool,
 }
 
 /// The volatile state of a running node.
 pub struct Running<'m> {
-    /// The Raft core.
     pub raft: &'m mut Raft<'m>,
-    /// A reader of its ring buffer.
     pub reader: Reader<'m>,
-    /// Peers for which the core has reported frames that were not sent yet.
-    pub pending_peers: NodeSet,
-    /// How often the core has reported changes for its own clients.
-    pub client_changes: u32,
-    /// How often the core has reported changes of the forwarder.
-    pub forwarder_changes: u32,
-    /// What the core showed after the previous input.
-    observed: Observed,
     flusher: Flusher<'m>,
     applier: Applier<'m>,
-    /// The log with everything that was accepted.
-    log: Log,
-    /// The accepted records that the core does not know to be durable, the oldest first.
-    pending: VecDeque<Vec<u8>>,
+    /// The log with everything that was accepted, durable or not.
+    pub log: Log,
+    /// The accepted records that the core does not know to be durable. Entries have an index.
+    pub pending: VecDeque<(Vec<u8>, Option<LogIndex>)>,
     /// The number of records flushed since the start, which is the number of the first pending one.
-    flushed: u64,
-    writes: Vec<Write>,
-    /// A chunk of the leader's snapshot whose result the core waits for.
-    chunk: Option<PendingChunk>,
-    scratch: Vec<u8>,
-    /// The state of the application.
+    flushed: usize,
+    /// The disk writes that are not complete: the ring position and the record at which each ends.
+    writes: BTreeMap<u32, (Position, usize)>,
+    /// A chunk of the leader's snapshot, with the result of its write. The core accepts no frame
+    /// until it gets that result.
+    pub chunk: Option<(Chunk, Vec<u8>, Option<ChunkResult>)>,
     application: AppState,
     /// The number of entries that the application had to read from the disk.
-    read_from_store: u64,
-    /// The number of snapshots that the application has restored.
-    restored: u64,
+    pub read_from_store: u64,
+    /// Peers for which the core has reported frames that were not sent yet.
+    pub pending_peers: NodeSet,
+    /// How often the core has reported changes for its own clients, and of the forwarder.
+    pub client_changes: u32,
+    pub forwarder_changes: u32,
+    /// The status and the deadline after the previous input.
+    observed: (Status, Option<Instant>),
+    scratch: Vec<u8>,
 }
 
-/// A received snapshot chunk. The core hands it out, the disk stores it, and then the core gets the
-/// result.
-struct PendingChunk {
-    chunk: Chunk,
-    bytes: Vec<u8>,
-    stored: Option<ChunkResult>,
+/// The memory of a running node.
+pub struct NodeMemory<'m> {
+    ring: Box<dyn Ring>,
+    peers: Vec<Progress>,
+    forward_buffer: Vec<u8>,
+    raft: Late<Raft<'m>>,
 }
 
-/// A disk write that is not completed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Write {
-    /// Its number in scripts: `w3`.
-    pub number: u32,
-    /// The ring position up to which it makes records durable.
-    pub end: Position,
-    /// The number of the first record after it.
-    end_record: u64,
+/// A ring buffer whose size is chosen at run time.
+trait Ring {
+    fn handles(&mut self, origin: Origin, checksum: Checksum) -> Handles<'_>;
 }
 
-/// One step of the application.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Applied {
-    /// The state after it.
-    pub state: AppState,
-    /// Whether the application restored a snapshot instead of applying an entry.
-    pub restored: bool,
+impl<const UNITS: usize, const SLOTS: usize> Ring for Storage<UNITS, SLOTS> {
+    fn handles(&mut self, origin: Origin, checksum: Checksum) -> Handles<'_> {
+        self.split(origin, checksum)
+    }
+}
+
+impl NodeMemory<'_> {
+    pub fn new(settings: &Settings) -> Self {
+        let ring: Box<dyn Ring> = match settings.ring {
+            (16, 8) => Box::new(Storage::<16, 8>::new()),
+            (32, 8) => Box::new(Storage::<32, 8>::new()),
+            (64, 8) => Box::new(Storage::<64, 8>::new()),
+            (64, 16) => Box::new(Storage::<64, 16>::new()),
+            (128, 32) => Box::new(Storage::<128, 32>::new()),
+            (256, 64) => Box::new(Storage::<256, 64>::new()),
+            (1024, 256) => Box::new(Storage::<1024, 256>::new()),
+            size => panic!("add {size:?} to the sizes of rings"),
+        };
+        let peers = vec![Progress::EMPTY; settings.nodes().len() as usize - 1];
+        Self { ring, peers, forward_buffer: vec![0; settings.forward_buffer], raft: Late::Empty }
+    }
 }
 
 impl<'m> Node<'m> {
-    /// Returns a node that is down.
-    #[must_use]
-    pub const fn new(id: NodeId, disk: Disk) -> Self {
-        Self { id, disk, running: None }
-    }
-
-    /// Returns the last entry that a restart finds: the last one of the log, or of the snapshot if
-    /// the log does not reach it.
-    fn recovers(&self) -> LogIndex {
-        let (log, covered) = (self.disk.log(), self.disk.snapshots().covered());
-        let goes_on = log.base() >= covered.index || log.term(covered.index) == Some(covered.term);
-        if goes_on { log.last() } else { covered.index }
+    /// Starts the node from what its disk holds.
+    pub fn start(&mut self, memory: &'m mut NodeMemory<'m>, settings: &Settings, now: Instant) {
+        let (config, recovered) = (settings.config(self.id), self.disk.recover());
+        let (origin, checksum) = (recovered.origin(config.origin), Checksum::new(config.cluster.0, config.crc));
+        let Handles { writer, flusher, applier, reader } = memory.ring.handles(origin, checksum);
+        let raft = Raft::new(&mut memory.raft, config, settings.frame, recovered, writer, &mut memory.peers, now);
+        let raft = raft.expect("a valid configuration");
+        raft.handle_capacity(&self.disk.capacity());
+        self.running = Some(Running {
+            observed: (raft.status(), raft.poll_timeout()),
+            raft,
+            reader,
+            flusher,
+            applier,
+            log: self.disk.log.clone(),
+            pending: VecDeque::new(),
+            flushed: 0,
+            writes: BTreeMap::new(),
+            chunk: None,
+            application: AppState::default(),
+            read_from_store: 0,
+            pending_peers: NodeSet::EMPTY,
+            client_changes: 0,
+            forwarder_changes: 0,
+            scratch: vec![0; settings.ring.0 * 8 + 64],
+        });
+        self.call(|raft| raft.set_forward_buffer(&mut memory.forward_buffer, settings.pipelines_forwarding));
     }
 
     /// Cuts the power. Of the records that the core does not know to be durable, the first `kept`
     /// are durable all the same, and `torn` bytes of the next one.
     pub fn crash(&mut self, kept: usize, torn: usize) {
         let Some(running) = self.running.take() else { return };
-        let mut pending = running.pending.into_iter();
+        let mut pending = running.pending.into_iter().map(|(bytes, _)| bytes);
         pending.by_ref().take(kept).for_each(|record| self.disk.push(record));
-        let next = pending.next().unwrap_or_default();
-        self.disk.tear(&next[..torn.min(next.len().saturating_sub(1))]);
+        assert!(pending.next().is_none_or(|next| Record::parse(&next[..torn]).is_err()), "the torn record is whole");
+        self.disk.unfinished = None;
+    }
+
+    /// Calls the core, and checks what it reports.
+    pub fn call<T>(&mut self, call: impl FnOnce(&mut Raft<'m>) -> T) -> T {
+        let running = self.running.as_mut().expect("the node runs");
+        let result = call(running.raft);
+        running.take_changes();
+        running.take_records(&self.disk);
+        result
     }
 
     /// Passes a frame to the core. Reads the terms that the core has forgotten from the disk. A
     /// snapshot chunk waits for [`store_chunk`](Self::store_chunk).
-    ///
-    /// # Panics
-    /// The core asks for a term that the disk lacks, or asks without end.
     pub fn receive(&mut self, now: Instant, bytes: &[u8]) {
         let Some(running) = &mut self.running else { return };
         for _ in 0..bytes.len() + 2 {
             match running.raft.handle_message(now, bytes) {
-                Ok(Handled::NeedsFingerprint(index)) => match self.disk.fingerprint(index) {
-                    Some(fingerprint) => running.raft.provide_fingerprint(index, fingerprint),
-                    None => assert!(
-                        index <= running.raft.log_start(),
-                        "the disk lacks entry {index}, whose term the core needs"
-                    ),
-                },
-                Ok(Handled::CommittedConflict(_) | Handled::DuplicateId) => {
-                    running.raft.halt();
-                    return running.absorb(&self.disk);
+                Ok(Handled::NeedsFingerprint(index)) => {
+                    match self.disk.fingerprint(index) {
+                        Some(fingerprint) => running.raft.provide_fingerprint(index, fingerprint),
+                        None => assert!(index <= running.raft.log_start(), "the disk lacks entry {index}"),
+                    }
+                    continue;
                 }
-                Ok(Handled::Chunk(chunk)) => {
-                    let bytes = bytes[chunk.at..][..chunk.len].to_vec();
-                    running.chunk = Some(PendingChunk { chunk, bytes, stored: None });
-                    return running.absorb(&self.disk);
-                }
-                _ => return running.absorb(&self.disk),
+                Ok(Handled::CommittedConflict(_) | Handled::DuplicateId) => running.raft.halt(),
+                Ok(Handled::Chunk(chunk)) => running.chunk = Some((chunk, bytes[chunk.at..][..chunk.len].into(), None)),
+                Ok(Handled::Done) | Err(_) => {}
             }
+            return self.call(|_| ());
         }
         panic!("node {} asks for terms without end", self.id);
     }
 
-    /// Writes the received snapshot chunk to the disk. Returns `None` if there is none to write.
+    /// Writes the received snapshot chunk to the disk, if there is one to write.
     pub fn store_chunk(&mut self) -> Option<ChunkResult> {
-        let held = self.running.as_mut()?.chunk.as_mut().filter(|held| held.stored.is_none())?;
-        let written = self.disk.write_chunk(&held.chunk.snapshot, held.chunk.offset, &held.bytes);
-        let stored = match written {
-            Ok(()) => ChunkResult::Stored,
-            Err(snapshots::WriteError::Superseded | snapshots::WriteError::Mismatch) => ChunkResult::Discarded,
-        };
-        held.stored = Some(stored);
-        held.stored
+        let (chunk, bytes, result @ None) = self.running.as_mut()?.chunk.as_mut()? else { return None };
+        Some(*result.insert(self.disk.write_chunk(&chunk.snapshot, chunk.offset, bytes)))
     }
 
-    /// Reports the result of the chunk write to the core. Returns the chunk, or `None` if none was
-    /// written.
+    /// Reports the result of that write to the core, if there is one.
     pub fn report_chunk(&mut self, now: Instant) -> Option<(Chunk, ChunkResult)> {
-        let running = self.running.as_mut()?;
-        let stored = running.chunk.as_ref()?.stored?;
-        let PendingChunk { chunk, .. } = running.chunk.take()?;
-        running.raft.handle_chunk(now, &chunk, stored);
-        running.absorb(&self.disk);
-        Some((chunk, stored))
+        let (chunk, _, result) = self.running.as_mut()?.chunk.take_if(|(.., result)| result.is_some())?;
+        let result = result?;
+        self.call(|raft| raft.handle_chunk(now, &chunk, result));
+        Some((chunk, result))
     }
 
     /// Saves a snapshot of the application, padded with `filler` to at least `length` bytes.
     /// Returns `None` if nothing was applied since the last one.
     pub fn save(&mut self, length: usize, filler: u8) -> Option<Snapshot> {
-        let running = self.running.as_mut()?;
-        let state = running.application;
-        if state.after.index <= self.disk.snapshots().covered().index {
-            return None;
-        }
-        let members = running.raft.members_at(state.after.index)?;
-        let snapshot = self.disk.save(&state, members, &state.encode(length, filler)).ok()?;
-        running.raft.handle_snapshot_saved(&snapshot);
-        running.absorb(&self.disk);
+        let state =
+            Some(self.running.as_ref()?.application).filter(|new| new.after.index > self.disk.covered().index)?;
+        let (snapshot, bytes) = state.save(self.raft().members_at(state.after.index)?, length, filler);
+        self.disk.write_chunk(&snapshot, 0, &bytes);
+        self.call(|raft| raft.handle_snapshot_saved(&snapshot));
         Some(snapshot)
     }
 
-    /// Removes up to `count` purgeable records from the disk.
-    pub fn purge(&mut self, count: usize) {
-        let Some(running) = &mut self.running else { return };
-        self.disk.purge(running.raft.purgeable(), count);
-        running.raft.handle_capacity(&self.disk.capacity());
-        running.absorb(&self.disk);
+    /// Removes up to `count` purgeable records from the disk. Returns where its log now begins.
+    pub fn purge(&mut self, count: usize) -> LogIndex {
+        self.disk.purge(self.raft().purgeable(), count);
+        let capacity = self.disk.capacity();
+        self.call(|raft| raft.handle_capacity(&capacity));
+        capacity.start
     }
 
-    /// Fires the deadline of the core.
-    pub fn time_out(&mut self, now: Instant) {
-        if let Some(running) = &mut self.running {
-            running.raft.handle_timeout(now);
-            running.absorb(&self.disk);
-        }
-    }
-
-    /// Proposes a command.
-    ///
-    /// # Errors
-    /// Those of the core, and `Halted` if the node is down.
-    pub fn propose(&mut self, now: Instant, command: &[u8]) -> Result<EntryId, Refused> {
-        let Some(running) = &mut self.running else { return Err(Refused::Halted) };
-        let result = running.raft.propose(now, command);
-        running.absorb(&self.disk);
-        result
-    }
-
-    /// Calls the core. Returns `None` if the node is down.
-    pub fn with_raft<T>(&mut self, call: impl FnOnce(&mut Raft<'m>) -> T) -> Option<T> {
+    /// Starts a disk write of up to `records` pending records, if there are any.
+    pub fn write(&mut self, number: u32, records: usize) -> Option<()> {
         let running = self.running.as_mut()?;
-        let result = call(running.raft);
-        running.absorb(&self.disk);
-        Some(result)
-    }
-
-    /// Starts a disk write of up to `records` pending records. Returns `None` if there are none.
-    pub fn write(&mut self, number: u32, records: usize) -> Option<Write> {
-        let running = self.running.as_mut()?;
-        let bytes: usize = running.pending.iter().take(records).map(Vec::len).sum();
+        let records = Some(records.min(running.pending.len())).filter(|&records| records > 0)?;
+        let bytes = running.pending.iter().take(records).map(|(bytes, _)| bytes.len()).sum();
         let batch = running.flusher.gather(&mut running.scratch[..bytes]);
         assert_eq!(batch.bytes, bytes, "the flusher gathers part of a record");
-        let gathered = records.min(running.pending.len());
-        if gathered == 0 {
-            return None;
-        }
-        let write = Write { number, end: batch.end, end_record: running.flushed + gathered as u64 };
-        running.writes.push(write);
-        Some(write)
+        running.writes.insert(number, (batch.end, running.flushed + records));
+        Some(())
     }
 
-    /// Completes a disk write and reports it to the core. Returns how many records became durable
-    /// by it, or `None` if there is no such write.
-    pub fn complete(&mut self, now: Instant, number: u32) -> Option<usize> {
-        let done = self.complete_unreported(number)?;
-        let running = self.running.as_mut()?;
-        running.raft.handle_capacity(&self.disk.capacity());
-        running.raft.handle_flushed(now);
-        running.absorb(&self.disk);
-        Some(done)
+    /// Completes a disk write and reports it to the core. Returns how many records became durable.
+    pub fn complete(&mut self, now: Instant, number: u32) -> usize {
+        let (done, capacity) = (self.complete_unreported(number), self.disk.capacity());
+        self.call(|raft| {
+            raft.handle_capacity(&capacity);
+            raft.handle_flushed(now);
+        });
+        done
     }
 
     /// Completes a disk write and moves `flushed`, but does not call the core.
-    pub fn complete_unreported(&mut self, number: u32) -> Option<usize> {
-        let running = self.running.as_mut()?;
-        let place = running.writes.iter().position(|write| write.number == number)?;
-        let write = running.writes.remove(place);
-        let before = running.reader.flushed();
-        running.flusher.publish(write.end);
-        let done = write.end_record.saturating_sub(running.flushed);
-        assert_eq!(
-            running.reader.flushed() != before,
-            done > 0,
-            "`flushed` moves if and only if records became durable"
-        );
+    pub fn complete_unreported(&mut self, number: u32) -> usize {
+        let running = self.running.as_mut().expect("the node runs");
+        let (end, end_record) = running.writes.remove(&number).expect("a write that is not complete");
+        let (before, done) = (running.reader.flushed(), end_record.saturating_sub(running.flushed));
+        running.flusher.publish(end);
+        assert_eq!(running.reader.flushed() != before, done > 0, "`flushed` moves only if records became durable");
         running.flushed += done;
-        running.pending.drain(..done as usize).for_each(|record| self.disk.push(record));
-        Some(done as usize)
+        running.pending.drain(..done).for_each(|(bytes, _)| self.disk.push(bytes));
+        done
     }
 
     /// Writes up to `records` pending records at once. Returns how many.
     pub fn flush(&mut self, now: Instant, records: usize) -> usize {
-        const AT_ONCE: u32 = u32::MAX;
-        self.write(AT_ONCE, records).and_then(|_| self.complete(now, AT_ONCE)).unwrap_or(0)
+        self.write(0, records).map_or(0, |()| self.complete(now, 0))
     }
 
-    /// Makes the application restore the newest snapshot if it covers more than was applied, and
-    /// then apply all entries that are committed and durable. Returns the steps.
-    ///
-    /// # Panics
-    /// An entry is neither in the ring nor on the disk.
-    pub fn apply(&mut self) -> Vec<Applied> {
-        let Some(running) = &mut self.running else { return Vec::new() };
-        let mut applied = Vec::new();
-        while let Some(next) = running.next_applied(&self.disk) {
-            applied.push(next);
+    /// Restores the newest snapshot if it covers more than was applied, and then applies all
+    /// entries that are committed and durable. Returns the state after each step.
+    pub fn apply(&mut self) -> Vec<AppState> {
+        let states: Vec<_> = std::iter::from_fn(|| self.running.as_mut()?.apply_next(&self.disk)).collect();
+        if !states.is_empty() {
+            self.call(Raft::handle_applied);
         }
-        if !applied.is_empty() {
-            running.raft.handle_applied();
-            running.absorb(&self.disk);
-        }
-        applied
+        states
     }
 
-    /// Returns the status of the core, or `None` if the node is down.
-    #[must_use]
-    pub fn status(&self) -> Option<Status> {
-        self.running.as_ref().map(|running| running.raft.status())
+    pub fn running(&self) -> &Running<'m> {
+        self.running.as_ref().expect("the node runs")
     }
 
-    /// Returns the counters of what the core refused, or `None` if the node is down.
-    #[must_use]
-    pub fn refusals(&self) -> Option<Refusals> {
-        self.running.as_ref().map(|running| *running.raft.refusals())
+    pub fn raft(&self) -> &Raft<'m> {
+        self.running().raft
     }
 
-    /// Whether the node leads and does not know yet that this peer has recovered. Such a peer may
-    /// commit what it has received.
-    #[must_use]
-    pub fn sees_recovering(&self, peer: NodeId) -> bool {
-        let status = self.running.as_ref().and_then(|running| running.raft.peer_status(Instant(0), peer));
-        status.is_some_and(|status| status.is_recovering)
+    pub fn status(&self) -> Status {
+        self.raft().status()
     }
 
-    /// Whether the node is running and is the leader.
-    #[must_use]
+    pub const fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
     pub fn is_leader(&self) -> bool {
-        self.status().is_some_and(|status| status.role == Role::Leader)
+        self.is_running() && self.raft().leads().is_some()
+    }
+
+    pub fn has_chunk(&self) -> bool {
+        self.is_running() && self.running().chunk.is_some()
+    }
+
+    /// Returns the time that its clock shows.
+    pub fn clock(&self, true_time: Instant) -> Instant {
+        Instant((i128::from(true_time.0) * i128::from(1_000_000 + self.drift) / 1_000_000) as u64)
+    }
+
+    /// Returns the first true time at which its clock shows `time`.
+    pub fn true_time(&self, time: Instant) -> Instant {
+        Instant((u128::from(time.0) * 1_000_000).div_ceil((1_000_000 + self.drift) as u128) as u64)
+    }
+
+    /// Returns the true time of its next deadline.
+    pub fn deadline(&self) -> Option<Instant> {
+        Some(self.true_time(self.running.as_ref()?.raft.poll_timeout()?))
+    }
+
+    /// Returns the true time at which the output lease ends that its application sees.
+    pub fn lease_end(&self) -> Instant {
+        self.true_time(Instant(self.running.as_ref().map_or(0, |running| running.reader.lease())))
     }
 }
 
 impl Running<'_> {
-    /// Returns the log with everything that was accepted, durable or not.
-    #[must_use]
-    pub const fn log(&self) -> &Log {
-        &self.log
-    }
-
-    /// Returns the number of accepted records that the core does not know to be durable.
-    #[must_use]
-    pub fn pending(&self) -> usize {
-        self.pending.len()
-    }
-
-    /// Returns these records as scripts show them.
-    #[must_use]
-    pub fn describe_pending(&self, disk: &Disk) -> Vec<String> {
-        let mut log = disk.log().clone();
-        let describe = |bytes: &Vec<u8>| {
-            let record = Record::parse(bytes).expect("whole records");
-            if let Some(state) = disk.reset_state(&record) {
-                log = Log::after(state);
-            }
-            describe_record(&record, log.insert(&record))
-        };
-        self.pending.iter().map(describe).collect()
-    }
-
-    /// Returns the bytes of these records.
-    pub fn pending_records(&self) -> impl Iterator<Item = &[u8]> {
-        self.pending.iter().map(Vec::as_slice)
-    }
-
-    /// Returns the number of entries that the application had to read from the disk.
-    #[must_use]
-    pub const fn read_from_store(&self) -> u64 {
-        self.read_from_store
-    }
-
-    /// Returns the number of snapshots that the application has restored.
-    #[must_use]
-    pub const fn restored(&self) -> u64 {
-        self.restored
-    }
-
-    /// Returns the state of the application.
-    #[must_use]
-    pub const fn application(&self) -> &AppState {
-        &self.application
-    }
-
-    /// Whether a snapshot chunk waits for its result. The core accepts no frame until then.
-    #[must_use]
-    pub const fn holds_chunk(&self) -> bool {
-        self.chunk.is_some()
-    }
-
-    /// Takes the events of the core.
-    pub fn events(&mut self) -> Vec<Event> {
-        std::iter::from_fn(|| self.raft.poll_event()).collect()
-    }
-
-    /// Restores the newest snapshot or applies the next entry. Returns `None` if neither is
-    /// possible.
-    fn next_applied(&mut self, disk: &Disk) -> Option<Applied> {
-        let before = self.application;
-        if let Some(snapshot) = self.raft.snapshot().copied().filter(|newest| newest.last.index > before.after.index) {
-            let bytes = disk.snapshots().read(&snapshot).expect("the disk lacks the newest snapshot");
-            self.application = AppState::decode(bytes).expect("a snapshot of this application");
+    /// Restores the newest snapshot or applies the next entry, if one of these is possible.
+    fn apply_next(&mut self, disk: &Disk) -> Option<AppState> {
+        let index = self.application.after.index.next();
+        if let Some(snapshot) = self.raft.snapshot().copied().filter(|newest| newest.last.index >= index) {
+            let bytes = disk.read_snapshot(&snapshot).expect("the disk lacks the newest snapshot");
+            self.application = AppState::restore(bytes).expect("a snapshot of this application");
             self.raft.handle_snapshot_restored(snapshot.last.index);
-            self.applier.publish(snapshot.last.index.0);
-            self.restored += 1;
-            return Some(Applied { state: self.application, restored: true });
-        }
-        let (index, mut buffer) = (before.after.index.next(), [0; 8192]);
-        if self.reader.committed(index.0) < index.0 {
+        } else if self.reader.committed(index.0) >= index.0 {
+            let bytes = match self.applier.reader().copy(index.0, &mut self.scratch) {
+                Ok(copied) if copied.position.precedes(self.reader.flushed()) => &self.scratch[..copied.size],
+                Ok(_) => return None,
+                Err(_) => {
+                    self.read_from_store += 1;
+                    disk.read(index).expect("an entry is neither in the ring nor on the disk")
+                }
+            };
+            self.application = self.application.apply(&Record::parse(bytes).expect("a whole record"));
+        } else {
             return None;
         }
-        let record = match self.applier.reader().copy(index.0, &mut buffer) {
-            Ok(copied) if copied.position.precedes(self.reader.flushed()) => &buffer[..copied.size],
-            Ok(_) => return None,
-            Err(_) => {
-                self.read_from_store += 1;
-                disk.read(index).expect("an entry is neither in the ring nor on the disk")
-            }
-        };
-        let record = Record::parse(record).expect("a whole record");
-        let after = EntryId { term: Term(record.header.term), index };
-        self.application = AppState { after, chain: chain(before.chain, &record) };
-        self.applier.publish(index.0);
-        Some(Applied { state: self.application, restored: false })
+        self.applier.publish(self.application.after.index.0);
+        Some(self.application)
+    }
+
+    /// Checks that the core reports each change of what drivers read only after a report.
+    fn take_changes(&mut self) {
+        let (changes, new, deadline) = (self.raft.take_changes(), self.raft.status(), self.raft.poll_timeout());
+        let (old, armed) = std::mem::replace(&mut self.observed, (new, deadline));
+        let shown =
+            |status: Status| (status.role, status.leader.zip(Some(status.term)), status.members, status.is_recovering);
+        for (what, flag, has_changed) in [
+            ("an earlier deadline", Changes::DEADLINE, deadline.is_some() && deadline < armed),
+            ("lost leadership", Changes::RESIGNED, old.role == Role::Leader && self.raft.leads() != Some(old.term)),
+            ("another leader", Changes::LEADER, (old.term, old.leader) != (new.term, new.leader)),
+            ("another status", Changes::STATUS, shown(old) != shown(new)),
+            ("accepted records", Changes::ACCEPTED, old.accepted != new.accepted),
+            ("committed entries", Changes::COMMITTED, old.committed != new.committed),
+        ] {
+            assert!(!has_changed || changes.has(flag), "the core does not report {what}: {changes:?}");
+        }
+        self.pending_peers = self.pending_peers.union(changes.peers);
+        self.client_changes += u32::from(changes.has(Changes::CLIENTS));
+        self.forwarder_changes += u32::from(changes.has(Changes::FORWARDER));
     }
 
     /// Adds newly accepted records to the log, and checks that earlier ones did not change.
-    fn absorb(&mut self, disk: &Disk) {
-        let changes = self.raft.take_changes();
-        self.pending_peers = NodeSet::from_bits(self.pending_peers.bits() | changes.peers.bits());
-        let observed = Observed::of(self.raft);
-        observed.assert_reported(&self.observed, changes);
-        self.observed = observed;
-        self.client_changes += u32::from(changes.has(Changes::CLIENTS));
-        self.forwarder_changes += u32::from(changes.has(Changes::FORWARDER));
+    fn take_records(&mut self, disk: &Disk) {
         let batch = self.flusher.gather(&mut self.scratch);
         for (place, record) in Records::new(&self.scratch[..batch.bytes]).enumerate() {
             let record = record.expect("the ring holds whole records");
-            match self.pending.get(place) {
-                Some(known) => assert_eq!(known, record.bytes, "an accepted record changed before it was durable"),
-                None => {
-                    if let Some(state) = disk.reset_state(&record) {
-                        self.log = Log::after(state);
-                    }
-                    self.log.insert(&record);
-                    self.pending.push_back(record.bytes.to_vec());
-                }
+            if let Some((known, _)) = self.pending.get(place) {
+                assert_eq!(known, record.bytes, "an accepted record changed before it was durable");
+                continue;
             }
+            if let Some(log) = disk.reset_log(&record) {
+                self.log = log;
+            }
+            self.pending.push_back((record.bytes.to_vec(), self.log.insert(&record)));
         }
-        assert_eq!(self.log.last(), self.raft.status().last, "the ring lacks a record that the core has accepted");
+        assert_eq!(self.log.last(), self.observed.0.last, "the ring lacks a record that the core has accepted");
+    }
+}
+
+/// The status line of scripts: `1 leads term 3: .. 1-2 | 3-3, committed 2, snapshot 1`.
+impl fmt::Display for Node<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let snapshot = |last: LogIndex| if last.0 > 0 { format!(", snapshot {last}") } else { String::new() };
+        let Some(running) = &self.running else {
+            let log = self.disk.log.show(self.disk.start(), self.disk.log.last());
+            return write!(f, "{} is down: {log}{}", self.id, snapshot(self.disk.covered().index));
+        };
+        let status @ Status { id, term, committed, applied, .. } = self.status();
+        let role = match (status.role, status.leader) {
+            (Role::Leader, _) => "leads",
+            (Role::Follower, Some(leader)) => &format!("follows {leader} in"),
+            (Role::Follower, None) => "follows no leader in",
+            (Role::PreCandidate, _) => "is a pre-candidate in",
+            (Role::Candidate, _) => "is a candidate in",
+            (Role::Halted, _) => "has halted in",
+        };
+        let log = running.log.show(status.start, status.durable);
+        let applied = if applied == committed { String::new() } else { format!(", applied {applied}") };
+        write!(f, "{id} {role} term {term}: {log}, committed {committed}{applied}{}", snapshot(status.snapshot))
     }
 }

@@ -1,500 +1,292 @@
 //! The oracle: the safety properties of Raft and of Quoring, checked after every step of a test,
-//! whatever the network, the disks and the clocks did.
+//! whatever the network, the disks and the clocks did. A violation is a panic.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use quoring_core::wire::{Append, AppendResponse, InstallSnapshot, Message};
-use quoring_core::{
-    ClientId, ClusterId, ForwarderStatus, HardState, LogIndex, Members, NodeId, NodeSet, Role, Status, Term,
-};
-use quoring_ring::{Header, Records};
+use quoring_core::wire::{Append, Message};
+use quoring_core::{ClientId, EntryId, ForwarderStatus, Instant, LogIndex, Members, NodeSet, Role, Status, Term};
+use quoring_ring::Records;
+use rustc_hash::FxHashMap;
 
-use crate::disk::{Disk, Log, LogEntry};
-use crate::network::InFlight;
-use crate::node::{Applied, Node};
+use crate::disk::Disk;
+use crate::log::{AppState, Log};
+use crate::node::Node;
+use crate::{Id, InFlight, node};
+
+type Nodes = BTreeMap<Id, Node<'static>>;
 
 /// The checks, with everything that they must remember.
+#[derive(Default)]
 pub struct Oracle {
-    cluster: ClusterId,
     /// The voters of the new cluster.
     voters: NodeSet,
-    /// Log matching: the hash of the log up to each entry, by index and term.
-    chains: HashMap<(LogIndex, Term), u64>,
+    /// Log matching: the hash of the log up to each entry.
+    chains: FxHashMap<EntryId, u64>,
     /// State machine safety: the entries that were committed on any node.
-    committed: Vec<LogEntry>,
-    base: LogIndex,
+    committed: Log,
     /// Election safety: the leader of each term, with its log when it last led.
-    leaders: BTreeMap<Term, (NodeId, Log)>,
-    /// The previous status of each running node. Most of its fields may only grow.
-    seen: BTreeMap<NodeId, Status>,
-    /// The beginning of each node's log, and the last entry that its newest snapshot covers. Both
-    /// may only grow, also across power cuts.
-    disks: BTreeMap<NodeId, (LogIndex, LogIndex)>,
-    /// The commands that each forwarder sent: a hash, and whether the next command belongs to the
-    /// same batch.
-    submitted: HashMap<(ClientId, u32), (u64, bool)>,
+    pub leaders: BTreeMap<Term, (Id, Log)>,
+    /// The commands that each forwarder sent, by client and number: a hash, and whether the next
+    /// command belongs to the same batch.
+    pub submitted: FxHashMap<(ClientId, u32), (u64, bool)>,
+    /// The previous status of each running node.
+    seen: BTreeMap<Id, Status>,
+    /// The beginning of each node's log, and the last entry that its newest snapshot covers.
+    disks: BTreeMap<Id, (LogIndex, LogIndex)>,
 }
 
 impl Oracle {
     /// Returns the oracle of a new cluster whose logs begin after `base`.
-    #[must_use]
-    pub fn new(cluster: ClusterId, voters: NodeSet, base: LogIndex) -> Self {
-        let (chains, leaders, seen, disks) = Default::default();
-        Self { cluster, voters, chains, committed: Vec::new(), base, leaders, seen, disks, submitted: HashMap::new() }
+    pub fn new(voters: NodeSet, base: EntryId) -> Self {
+        Self { voters, committed: Log::after(AppState { after: base, chain: 0 }), ..Self::default() }
     }
 
     /// Returns the index of the last entry that is committed on any node.
-    #[must_use]
-    pub const fn committed(&self) -> LogIndex {
-        LogIndex(self.base.0 + self.committed.len() as u64)
+    pub fn committed(&self) -> LogIndex {
+        self.committed.last()
     }
 
-    /// Returns the leaders of all terms so far.
-    pub fn leaders(&self) -> impl Iterator<Item = (Term, NodeId)> {
-        self.leaders.iter().map(|(&term, &(node, _))| (term, node))
+    /// Returns the newest committed members.
+    pub fn members(&self) -> Members {
+        self.committed.members().unwrap_or(Members::voters(self.voters))
     }
 
-    /// Checks a node after a step. If it has committed an entry, checks the disks of all nodes as
-    /// well.
-    ///
-    /// # Panics
-    /// The node violates a property.
-    pub fn check_node(&mut self, id: NodeId, nodes: &BTreeMap<NodeId, Node<'_>>) {
-        let node = &nodes[&id];
-        self.check_disk(id, &node.disk);
+    /// Checks a node after a step. If its status has changed, checks the disks of all nodes, too.
+    pub fn check_node(&mut self, id: Id, nodes: &Nodes) {
+        let node @ Node { disk, .. } = &nodes[&id];
+        self.check_disk(id, disk);
         let Some(running) = &node.running else {
             self.seen.remove(&id);
             return;
         };
         running.raft.assert_invariants();
-        let covered = node.disk.snapshots().covered();
-        let contradicts = node.disk.log().get(covered.index).is_some_and(|entry| entry.term != covered.term);
-        assert!(
-            !contradicts || running.raft.purgeable() < covered.index,
-            "node {id}: entry {} shows that the log contradicts the snapshot, and may be purged before the log is reset",
-            covered.index
-        );
-        let (status, log) = (running.raft.status(), running.log());
+        let (status, log, covered) = (node.status(), &running.log, disk.covered());
+        let check = |holds: bool, what: &str| assert!(holds, "{what}: {status:?}");
+        let contradicts = disk.log.get(covered.index).is_some_and(|entry| entry.state.after != covered);
+        let may_purge = running.raft.purgeable() >= covered.index;
+        check(!contradicts || !may_purge, "the entry that contradicts the snapshot may be purged before the reset");
         let before = self.seen.insert(id, status);
         if before == Some(status) {
             return;
         }
         self.check_log_matching(log);
-        if let Some(before) = before {
-            check_monotonic(&before, &status);
+        before.inspect(|before| check_monotonic(before, &status));
+        let Status { committed, durable, snapshot, .. } = status;
+        let may_apply = committed.min(durable).max(snapshot);
+        check(status.applied <= may_apply, "applied entries are not committed and durable (P5), nor restored (S4)");
+        // The disk may hold a snapshot that contradicts the log and that the core does not know.
+        let is_in_log = node.has_chunk() && self.state(&disk.log, durable) == self.state(log, durable);
+        check(self.is_durable(disk, log, durable) || is_in_log, "the disk lacks entries that the core calls durable");
+        let knows_snapshot = snapshot == covered.index || snapshot < covered.index && node.has_chunk();
+        check(knows_snapshot, "the core does not know the newest snapshot on the disk");
+        while self.committed() < committed {
+            self.committed.entries.push(*log.get(self.committed().next()).expect("the log lacks a committed entry"));
         }
-        assert!(
-            status.applied <= status.committed.min(status.durable).max(status.snapshot),
-            "applied entries are not committed and durable (P5), nor restored (S4): {status:?}"
-        );
-        let own = self.chain(log, status.durable);
-        assert!(
-            // The disk may hold a snapshot that contradicts the log and that the core does not know
-            // yet.
-            self.is_durable(&node.disk, status.durable, own)
-                || running.holds_chunk() && self.chain(node.disk.log(), status.durable) == own,
-            "node {id}: the disk lacks entries that the core calls durable: {status:?}"
-        );
-        let covered = node.disk.snapshots().covered().index;
-        assert!(
-            status.snapshot == covered || status.snapshot < covered && running.holds_chunk(),
-            "node {id}: the core does not know the newest snapshot on the disk, up to {covered}: {status:?}"
-        );
-        self.check_commit(id, status.committed, log, nodes);
+        let agrees = self.state(log, committed) == self.state(&self.committed, committed);
+        check(agrees, "other nodes have committed a different entry (state machine safety)");
+        self.check_quorum_durability(nodes);
         if status.role == Role::Leader {
-            let commits =
-                before.is_some_and(|before| before.role == Role::Leader && before.committed < status.committed);
+            let commits = before.is_some_and(|before| before.role == Role::Leader && before.committed < committed);
             // With two voters, it is enough that the leader has an entry of its term.
-            let is_pair = status.members.electorate().len() <= 2;
-            let last = if is_pair { status.durable } else { status.committed };
-            assert!(
-                !commits || self.term(log, last) == Some(status.term),
-                "entry {} of an earlier term is committed by counting replicas (L5)",
-                status.committed
-            );
+            let last = if status.members.electorate().len() <= 2 { durable } else { committed };
+            let is_own = self.term(log, last) == Some(status.term);
+            check(!commits || is_own, "an entry of an earlier term is committed by counting replicas (L5)");
             self.check_leader(id, status.term, log);
         }
     }
 
-    /// Records a command that a forwarder sends, with its hash and whether the next one belongs to
-    /// the same batch.
-    pub fn record_forwarded(&mut self, client: ClientId, number: u32, digest: u64, more: bool) {
-        self.submitted.insert((client, number), (digest, more));
+    /// Checks that the snapshot of a disk is the state of the committed log, and that it covers
+    /// everything that was purged. Neither goes back, also across power cuts.
+    fn check_disk(&mut self, id: Id, disk: &Disk) {
+        let now @ (start, covered) = (disk.start(), disk.covered().index);
+        assert!(start <= covered, "node {id} has purged up to {start}, but its snapshot ends at {covered} (S3)");
+        let before = self.disks.insert(id, now).unwrap_or_default();
+        assert!(before.0 <= start && before.1 <= covered, "node {id}: log or snapshot went back: {before:?} {now:?}");
+        if let Some((snapshot, bytes)) = disk.snapshot.as_ref().filter(|_| before != now) {
+            let state = AppState::restore(bytes).filter(|state| state.after == snapshot.last);
+            self.check_applied(state.expect("the bytes of a snapshot do not match its description"));
+        }
+    }
+
+    fn check_log_matching(&mut self, log: &Log) {
+        let (mut streams, is_whole) = (BTreeMap::new(), log.start() == self.committed.start());
+        for entry in &log.entries {
+            let AppState { after, chain } = entry.state;
+            assert_eq!(
+                *self.chains.entry(after).or_insert(chain),
+                chain,
+                "two logs differ up to {after:?} (log matching)"
+            );
+            let Some((client, number, digest)) = entry.forwarded else { continue };
+            let expected = streams.insert(client, number.wrapping_add(1)).unwrap_or(if is_whole { 0 } else { number });
+            assert_eq!(number, expected, "{after:?}: stream {client} has a gap or a duplicate (C1)");
+            let submitted = self.submitted.get(&(client, number)).map(|submitted| submitted.0);
+            assert_eq!(submitted, Some(digest), "{after:?}: client {client} did not send this command");
+        }
+    }
+
+    fn check_leader(&mut self, id: Id, term: Term, log: &Log) {
+        if let Some((leader, before)) = self.leaders.insert(term, (id, log.clone())) {
+            assert_eq!(leader, id, "term {term} has two leaders (election safety)");
+            assert_eq!(
+                log.state(before.last()),
+                Some(before.end()),
+                "the leader of term {term} has overwritten an entry"
+            );
+        } else {
+            let is_complete = self.state(log, self.committed()) == Some(self.committed.end());
+            assert!(is_complete, "the leader of term {term} lacks a committed entry (leader completeness)");
+        }
+        let last = log.entries.last().and_then(|entry| entry.forwarded);
+        let is_half = last.is_some_and(|(client, number, _)| self.submitted[&(client, number)].1);
+        assert!(!is_half, "the leader of term {term} has appended only part of a batch (C4)");
+    }
+
+    /// Checks that a quorum holds every committed entry durably, in its log or in a snapshot. Nodes
+    /// that are recovering do not vote, so they cannot elect a leader without the entry.
+    pub fn check_quorum_durability(&self, nodes: &Nodes) {
+        let (last, members) = (self.committed(), self.members());
+        let lacks = |disk: &Disk| disk.hard_state().is_voter && !self.is_durable(disk, &self.committed, last);
+        let lacking: NodeSet = nodes.values().filter(|each| lacks(&each.disk)).map(|each| node(each.id)).collect();
+        let holding = members.electorate().difference(lacking);
+        // A leader whose log ends a change of voters no longer asks the outgoing ones.
+        let ended = Some(Members { outgoing: NodeSet::EMPTY, ..members });
+        let is_ending = || self.leaders.values().any(|(_, log)| log.members() == ended);
+        let is_held = members.is_quorum(holding) || holding.is_quorum_of(members.voters) && is_ending();
+        assert!(is_held, "entry {last} is committed, but nodes {lacking} lack it; {members}");
+    }
+
+    /// Checks a state that an application has reached by an entry or a snapshot.
+    pub fn check_applied(&self, state: AppState) {
+        let committed = self.committed.state(state.after.index);
+        assert_eq!(Some(state), committed, "the state of an application is not that of the committed log (S4)");
     }
 
     /// Checks a read that began when everything up to `committed` was committed, and that sees
     /// everything up to `index`.
-    ///
-    /// # Panics
-    /// The read is stale, or sees entries that are not committed.
-    pub fn check_read(&self, id: NodeId, committed: LogIndex, index: LogIndex) {
+    pub fn check_read(&self, node: &Node<'_>, committed: LogIndex, index: LogIndex) {
+        let status @ Status { id, .. } = node.status();
         assert!(
             committed <= index,
             "node {id}: stale read at {index}: {committed} was committed before it began (C12)"
         );
         assert!(index <= self.committed(), "node {id}: read at {index}, which is not committed");
+        let knows_commit = !node.is_leader() || self.term(&node.running().log, status.committed) == Some(status.term);
+        assert!(knows_commit, "a leader reads before it has committed an entry of its term (section 8): {status:?}");
     }
 
-    /// Whether a leader has committed an entry of its own term. Only then does it know which
-    /// earlier entries are committed.
-    #[must_use]
-    pub fn has_committed_in_term(&self, log: &Log, status: &Status) -> bool {
-        self.term(log, status.committed) == Some(status.term)
-    }
-
-    /// Checks that the commands from `before` up to `accepted` are in the log of the leader, as the
-    /// forwarder says.
-    ///
-    /// # Panics
-    /// The log lacks one of them.
-    pub fn check_forwarded(&self, term: Term, forwarder: &ForwarderStatus, before: u32) {
-        let new = forwarder.accepted.wrapping_sub(before);
-        let Some((_, log)) = self.leaders.get(&term).filter(|_| new > 0) else {
-            assert_eq!(new, 0, "commands of client {} are accepted without a leader", forwarder.client);
-            return;
-        };
-        let commands =
-            log.iter().filter_map(|(_, entry)| entry.forwarded).filter(|command| command.0 == forwarder.client);
-        let last = commands.map(|command| command.1).last();
+    /// Checks that the commands that a forwarder calls accepted are in the log of the leader.
+    pub fn check_forwarded(&self, term: Term, forwarder: &ForwarderStatus) {
+        let (_, log) = self.leaders.get(&term).expect("commands are accepted without a leader");
+        let last = log.entries.iter().filter_map(|entry| entry.forwarded).rfind(|found| found.0 == forwarder.client);
         // The forwarder may also have sent commands of sessions, which have numbers of their own.
         // Then there is nothing to compare.
-        let is_correct = last.is_none_or(|last| forwarder.accepted.wrapping_sub(last) as i32 <= 1);
-        assert!(
-            is_correct || log.base() > self.base,
-            "{forwarder:?}, but the last of its commands in the leader's log is {last:?}"
-        );
+        let is_correct = last.is_none_or(|(_, last, _)| forwarder.accepted.wrapping_sub(last) as i32 <= 1);
+        assert!(is_correct || log.start() > self.committed.start(), "{forwarder:?}, but the leader has only {last:?}");
     }
 
-    /// Checks the steps of an application.
-    ///
-    /// # Panics
-    /// Its state is not that of the committed log.
-    pub fn check_applied(&self, steps: &[Applied]) {
-        for Applied { state, restored } in steps {
-            let known = self.committed_entry(state.after.index).map(|entry| (entry.term, entry.chain));
-            let is_correct =
-                known.map_or(state.after.index == self.base, |known| known == (state.after.term, state.chain));
-            let what = if *restored {
-                "the snapshot is not the state of the committed log (S4)"
-            } else {
-                "an entry was applied that is not committed"
-            };
-            assert!(is_correct, "{what}: {state:?}, expected {known:?}");
-        }
-    }
-
-    /// Checks that a quorum holds every committed entry durably, in its log or in a snapshot. Nodes
-    /// that are recovering do not vote, so they cannot elect a leader without the entry.
-    ///
-    /// # Panics
-    /// Too many voters lack a committed entry.
-    pub fn check_quorum_durability(&self, nodes: &BTreeMap<NodeId, Node<'_>>) {
-        let (last, chain) = (self.committed(), self.committed_chain(self.committed()));
-        let lacks = |node: &&Node<'_>| node.disk.hard_state().is_voter && !self.is_durable(&node.disk, last, chain);
-        let lacking: NodeSet = nodes.values().filter(lacks).map(|node| node.id).collect();
-        let members = self.members();
-        let holding = members.electorate().difference(lacking);
-        // A leader whose log ends a change of voters no longer asks the outgoing ones.
-        let ends = |log: &Log| log.members() == Some(Members { outgoing: NodeSet::EMPTY, ..members });
-        let is_ending = self.leaders.values().any(|(_, log)| ends(log));
-        assert!(
-            members.is_quorum(holding) || is_ending && holding.is_quorum_of(members.voters),
-            "entry {last} is committed, but nodes {lacking} lack it; {members}"
-        );
-    }
-
-    /// Returns the newest committed members.
-    #[must_use]
-    pub fn members(&self) -> Members {
-        self.committed.iter().rev().find_map(|entry| entry.members).unwrap_or(Members::voters(self.voters))
-    }
-
-    /// Checks a frame that a node sends.
-    ///
-    /// # Panics
-    /// The frame says something that is wrong or not durable yet.
-    pub fn check_frame(&self, frame: &InFlight, nodes: &BTreeMap<NodeId, Node<'_>>) {
-        let decoded = frame.decode(self.cluster).expect("a node sends an unreadable frame");
-        let (term, HardState { term: durable_term, vote, .. }) = (decoded.term, nodes[&frame.from].disk.hard_state());
-        if !matches!(decoded.message, Message::PreVote(_) | Message::PreVoteResponse(_)) {
-            assert_eq!(durable_term, term, "the term of the frame is not durable: {}", frame.describe(self.cluster));
-        }
-        match &decoded.message {
+    /// Checks that a frame says nothing that is wrong or not durable yet.
+    pub fn check_frame(&self, frame: &InFlight, term: Term, message: &Message<'_>, nodes: &Nodes) {
+        let check = |holds: bool, what: &str| assert!(holds, "{what}: {frame}");
+        let log_of_leader = |id: Id| match self.leaders.get(&term) {
+            Some((leader, log)) if *leader == id => log,
+            _ => panic!("node {id} does not lead: {frame}"),
+        };
+        let sender = &nodes[&frame.from];
+        let hard = sender.disk.hard_state();
+        // Otherwise the next incarnation could have the same number.
+        let check_incarnation =
+            |sent: u32| check(hard.incarnation.wrapping_sub(sent) as i32 >= 0, "the incarnation is not durable (R15)");
+        let is_pre_vote = matches!(message, Message::PreVote(_) | Message::PreVoteResponse(_));
+        check(is_pre_vote || hard.term == term, "the term is not durable");
+        match message {
             Message::Vote(request) | Message::TransferVote(request) => {
-                assert_eq!(
-                    (request.term, vote),
-                    (term, Some(frame.from)),
-                    "the candidate's own vote is not durable (E3)"
-                )
+                check((request.term, hard.vote) == (term, Some(node(frame.from))), "the own vote is not durable (E3)");
             }
             Message::VoteResponse(response) if response.granted => {
-                assert_eq!((response.term, vote), (term, Some(frame.to)), "the granted vote is not durable (E2)");
+                check((response.term, hard.vote) == (term, Some(node(frame.to))), "the vote is not durable (E2)");
             }
-            Message::Append(append) => self.check_append(term, append, frame, nodes),
-            Message::AppendResponse(response) => self.check_append_response(term, response, frame, nodes),
-            Message::InstallSnapshot(chunk) => self.check_chunk(term, chunk, frame, nodes),
-            Message::SnapshotResponse(_) => {
-                assert_eq!(
-                    self.leaders.get(&term).map(|leader| leader.0),
-                    Some(frame.to),
-                    "a response goes to a node that does not lead"
+            Message::Append(append) => self.check_append(frame, append, log_of_leader(frame.from), nodes),
+            Message::AppendResponse(response) => {
+                let log = log_of_leader(frame.to);
+                check(
+                    self.is_durable(&sender.disk, log, response.matched),
+                    "acknowledged entries are not durable (L4)",
                 );
+                let [own, leaders] = [&sender.running().log, log].map(|log| self.state(log, response.received));
+                check(own == leaders && own.is_some(), "the received entries are not those of the leader");
             }
-            Message::ReadIndex(read) => self.check_incarnation(read.incarnation, frame, nodes),
+            Message::InstallSnapshot(chunk) => {
+                log_of_leader(frame.from);
+                let bytes = sender.disk.read_snapshot(&chunk.snapshot);
+                let is_part = bytes.is_some_and(|bytes| bytes[chunk.offset as usize..].starts_with(chunk.data));
+                check(is_part, "the chunk is no part of a durable snapshot");
+                check(chunk.snapshot.last.index <= self.committed(), "the snapshot is not committed");
+            }
+            Message::ReadIndex(read) => check_incarnation(read.incarnation),
             Message::Forward(forward) => {
-                assert_eq!(
-                    forward.client.node(),
-                    Some(frame.from),
-                    "a node forwards for the client of another node (C10)"
-                );
-                self.check_incarnation(forward.client.incarnation(), frame, nodes);
+                check(forward.client.node() == Some(node(frame.from)), "the client belongs to another node (C10)");
+                check_incarnation(forward.client.incarnation());
             }
             Message::ReadIndexResponse(response) => {
-                assert!(
-                    response.index <= self.committed(),
-                    "the read index is not committed: {}",
-                    frame.describe(self.cluster)
-                );
-                self.check_sender_leads(term, frame);
+                log_of_leader(frame.from);
+                check(response.index <= self.committed(), "the read index is not committed");
             }
             Message::ConfirmLeadership(_) | Message::TimeoutNow(_) | Message::ForwardResponse(_) => {
-                self.check_sender_leads(term, frame)
+                _ = log_of_leader(frame.from)
             }
-            Message::ConfirmLeadershipResponse(_) => {
-                assert_eq!(
-                    self.leaders.get(&term).map(|leader| leader.0),
-                    Some(frame.to),
-                    "a response goes to a node that does not lead"
-                );
-            }
+            Message::SnapshotResponse(_) | Message::ConfirmLeadershipResponse(_) => _ = log_of_leader(frame.to),
             _ => {}
         }
     }
 
-    /// Checks that the incarnation in a request is durable. Otherwise the next incarnation could
-    /// have the same number.
-    fn check_incarnation(&self, incarnation: u32, frame: &InFlight, nodes: &BTreeMap<NodeId, Node<'_>>) {
-        let durable = nodes[&frame.from].disk.hard_state().incarnation;
-        assert!(
-            durable.wrapping_sub(incarnation) as i32 >= 0,
-            "incarnation {incarnation} is not durable (R15): {}",
-            frame.describe(self.cluster)
-        );
-    }
-
-    fn check_sender_leads(&self, term: Term, frame: &InFlight) {
-        let leader = self.leaders.get(&term).map(|leader| leader.0);
-        assert_eq!(leader, Some(frame.from), "the sender does not lead: {}", frame.describe(self.cluster));
-    }
-
     /// Checks that an append has entries of the leader's log only, and a commit index up to which
     /// entries are committed and the peer holds them.
-    fn check_append(&self, term: Term, append: &Append<'_>, frame: &InFlight, nodes: &BTreeMap<NodeId, Node<'_>>) {
-        let what = || frame.describe(self.cluster);
-        let (leader, log) = self.leaders.get(&term).unwrap_or_else(|| panic!("term {term} has no leader: {}", what()));
-        assert_eq!(*leader, frame.from, "the sender does not lead: {}", what());
-        assert_eq!(
-            self.term(log, append.prev).filter(|_| append.prev != LogIndex::ZERO).unwrap_or_default(),
-            append.prev_fingerprint.term,
-            "the term of the previous entry is wrong: {}",
-            what()
-        );
-        for (index, record) in (append.prev.0 + 1..).map(LogIndex).zip(Records::new(append.records)) {
-            let Header { term, index_low, .. } = record.expect("the frame has part of a record").header;
-            assert_eq!(
-                (Some(Term(term)), index_low),
-                (self.term(log, index), index.0 as u32),
-                "the leader's log has another entry: {}",
-                what()
-            );
+    fn check_append(&self, frame: &InFlight, append: &Append<'_>, log: &Log, nodes: &Nodes) {
+        let check = |holds: bool, what: &str| assert!(holds, "{what}: {frame}");
+        let mut last = append.prev;
+        check(self.term(log, last).unwrap_or_default() == append.prev_fingerprint.term, "the previous term is wrong");
+        for record in Records::new(append.records) {
+            let header = record.expect("the frame has part of a record").header;
+            last = last.next();
+            let is_own = (self.term(log, last), last.0 as u32) == (Some(Term(header.term)), header.index_low);
+            check(is_own, "the leader's log has another entry");
         }
-        assert!(append.commit <= self.committed(), "the commit index is too high: {}", what());
-        let recovers = nodes[&frame.to].status().is_some_and(|status| status.is_recovering)
-            || nodes[&frame.from].sees_recovering(frame.to);
-        let last = LogIndex(append.prev.0 + Records::new(append.records).count() as u64);
-        let is_in_frame = !append.records.is_empty() && append.commit <= last;
-        assert!(
-            recovers
-                || is_in_frame
-                || self.is_durable(&nodes[&frame.to].disk, append.commit, self.chain(log, append.commit)),
-            "the peer lacks entries that it is told to commit (L6): {}",
-            what()
-        );
+        check(append.commit <= self.committed(), "the commit index is too high");
+        // A peer that has not recovered, or not as far as the leader knows, may commit what it has
+        // received.
+        let (peer, seen) = (&nodes[&frame.to], nodes[&frame.from].raft().peer_status(Instant(0), node(frame.to)));
+        let recovers = peer.is_running() && peer.status().is_recovering || seen.is_some_and(|seen| seen.is_recovering);
+        let is_in_frame = last > append.prev && append.commit <= last;
+        let has_entries = is_in_frame || self.is_durable(&peer.disk, log, append.commit);
+        check(recovers || has_entries, "the peer lacks entries that it is told to commit (L6)");
     }
 
-    /// Checks that acknowledged entries are those of the leader, and durable.
-    fn check_append_response(
-        &self,
-        term: Term,
-        response: &AppendResponse,
-        frame: &InFlight,
-        nodes: &BTreeMap<NodeId, Node<'_>>,
-    ) {
-        let Some((leader, log)) = self.leaders.get(&term) else {
-            panic!("a response in a term without a leader: {}", frame.describe(self.cluster))
-        };
-        assert_eq!(*leader, frame.to, "a response goes to a node that does not lead");
-        let node = &nodes[&frame.from];
-        assert!(
-            self.is_durable(&node.disk, response.matched, self.chain(log, response.matched)),
-            "acknowledged entries are not durable (L4): {}",
-            frame.describe(self.cluster)
-        );
-        let received = node.running.as_ref().and_then(|running| self.chain(running.log(), response.received));
-        let own = self.chain(log, response.received);
-        assert!(
-            received == own && own.is_some(),
-            "the received entries are not those of the leader: {}",
-            frame.describe(self.cluster)
-        );
+    /// Whether a node that starts from this disk has the entries of `log` up to `index`.
+    fn is_durable(&self, disk: &Disk, log: &Log, index: LogIndex) -> bool {
+        let held =
+            if index <= disk.covered().index { self.state(&self.committed, index) } else { disk.log.state(index) };
+        held.is_some() && held == self.state(log, index)
     }
 
-    /// Checks that a chunk is part of a snapshot that is durable at the leader.
-    fn check_chunk(
-        &self,
-        term: Term,
-        chunk: &InstallSnapshot<'_>,
-        frame: &InFlight,
-        nodes: &BTreeMap<NodeId, Node<'_>>,
-    ) {
-        let what = || frame.describe(self.cluster);
-        assert_eq!(
-            self.leaders.get(&term).map(|leader| leader.0),
-            Some(frame.from),
-            "the sender does not lead: {}",
-            what()
-        );
-        let bytes = nodes[&frame.from]
-            .disk
-            .snapshots()
-            .read(&chunk.snapshot)
-            .unwrap_or_else(|| panic!("the snapshot is not durable: {}", what()));
-        assert_eq!(
-            &bytes[chunk.offset as usize..][..chunk.data.len()],
-            chunk.data,
-            "the chunk differs from the snapshot: {}",
-            what()
-        );
-        assert!(
-            chunk.snapshot.last.index <= self.committed(),
-            "the snapshot covers entries that are not committed: {}",
-            what()
-        );
-    }
-
-    /// Checks that the snapshot of a disk is the state of the committed log, and that it covers
-    /// everything that was purged.
-    fn check_disk(&mut self, id: NodeId, disk: &Disk) {
-        let now = (disk.start(), disk.snapshots().covered().index);
-        assert!(
-            now.0 <= now.1,
-            "node {id} has purged entries up to {}, but its snapshot covers only entries up to {} (S3)",
-            now.0,
-            now.1
-        );
-        let before = self.disks.insert(id, now);
-        if before == Some(now) {
-            return;
-        }
-        let fell = before.is_some_and(|before| now.0 < before.0 || now.1 < before.1);
-        assert!(!fell, "node {id}: the beginning of the log or the snapshot went back: {before:?} {now:?}");
-        if let Some(saved) = disk.snapshots().newest() {
-            let state = disk.saved().filter(|state| state.after == saved.snapshot.last);
-            let state = state.unwrap_or_else(|| {
-                panic!("node {id}: the bytes of the snapshot do not match its description: {:?}", saved.snapshot)
-            });
-            self.check_applied(&[Applied { state, restored: true }]);
-        }
-    }
-
-    /// Whether a node that starts from this disk has the log up to `index` with this hash.
-    fn is_durable(&self, disk: &Disk, index: LogIndex, chain: Option<u64>) -> bool {
-        let covered = disk.snapshots().covered().index;
-        let held = if index <= covered { self.committed_chain(index) } else { disk.log().chain(index) };
-        held.is_some() && held == chain
-    }
-
-    /// Returns the hash of a log up to `index`. Everything below the base of the log is committed.
-    fn chain(&self, log: &Log, index: LogIndex) -> Option<u64> {
-        if index < log.base() { self.committed_chain(index) } else { log.chain(index) }
+    /// Returns the state of a log at `index`. Everything before the log is committed, and nothing
+    /// is known about entries before the cluster began.
+    fn state(&self, log: &Log, index: LogIndex) -> Option<AppState> {
+        let first = self.committed.start();
+        if index < log.start().max(first) { self.committed.state(index.max(first)) } else { log.state(index) }
     }
 
     fn term(&self, log: &Log, index: LogIndex) -> Option<Term> {
-        if index < log.base() { self.committed_entry(index).map(|entry| entry.term) } else { log.term(index) }
-    }
-
-    fn committed_chain(&self, index: LogIndex) -> Option<u64> {
-        if index <= self.base { Some(0) } else { self.committed_entry(index).map(|entry| entry.chain) }
-    }
-
-    fn check_log_matching(&mut self, log: &Log) {
-        let (mut streams, is_whole) = (HashMap::new(), log.base() == self.base);
-        for (index, entry) in log.iter() {
-            let known = *self.chains.entry((index, entry.term)).or_insert(entry.chain);
-            assert_eq!(known, entry.chain, "two logs differ at or below {}-{index} (log matching)", entry.term);
-            let Some((client, number, digest)) = entry.forwarded else { continue };
-            let expected = streams.get(&client).copied().unwrap_or(if is_whole { 0 } else { number });
-            assert_eq!(number, expected, "entry {index}: stream {client} has a gap or a duplicate (C1)");
-            let submitted = self.submitted.get(&(client, number)).map(|submitted| submitted.0);
-            assert_eq!(submitted, Some(digest), "entry {index}: client {client} did not send this command");
-            streams.insert(client, number.wrapping_add(1));
-        }
-    }
-
-    fn check_commit(&mut self, id: NodeId, committed: LogIndex, log: &Log, nodes: &BTreeMap<NodeId, Node<'_>>) {
-        while self.committed() < committed {
-            let entry = *log.get(self.committed().next()).expect("the log lacks an entry that the node has committed");
-            self.committed.push(entry);
-        }
-        assert_eq!(
-            self.chain(log, committed),
-            self.committed_chain(committed),
-            "node {id} has committed a different entry {committed} than other nodes (state machine safety)"
-        );
-        self.check_quorum_durability(nodes);
-    }
-
-    fn check_leader(&mut self, id: NodeId, term: Term, log: &Log) {
-        if let Some((leader, before)) = self.leaders.get(&term) {
-            assert_eq!(*leader, id, "term {term} has two leaders (election safety)");
-            assert_eq!(
-                log.chain(before.last()),
-                before.chain(before.last()),
-                "the leader of term {term} has overwritten an entry"
-            );
-        } else {
-            assert_eq!(
-                self.chain(log, self.committed()),
-                self.committed_chain(self.committed()),
-                "the leader of term {term} lacks a committed entry (leader completeness)"
-            );
-        }
-        let last = log.get(log.last()).and_then(|entry| entry.forwarded);
-        let half = last
-            .and_then(|(client, number, _)| self.submitted.get(&(client, number)))
-            .is_some_and(|submitted| submitted.1);
-        assert!(!half, "the leader of term {term} has appended only part of a batch (C4)");
-        self.leaders.insert(term, (id, log.clone()));
-    }
-
-    fn committed_entry(&self, index: LogIndex) -> Option<&LogEntry> {
-        self.committed.get(usize::try_from(index.0.checked_sub(self.base.0 + 1)?).ok()?)
+        self.state(log, index).filter(|state| state.after.index == index).map(|state| state.after.term)
     }
 }
 
 /// Checks that terms and indices did not go back. Only `last` and `durable` may, when the log is
 /// truncated.
-fn check_monotonic(before: &Status, now: &Status) {
-    let ahead = |a: quoring_ring::Position, b: quoring_ring::Position| !b.precedes(a);
-    assert!(ahead(before.accepted, now.accepted), "`accepted` went back: {before:?} {now:?}");
-    assert!(ahead(before.flushed, now.flushed), "`flushed` went back: {before:?} {now:?}");
-    assert!(ahead(now.flushed, now.accepted), "`flushed` is ahead of `accepted`: {now:?}");
-    assert!(
-        before.committed <= now.committed
-            && before.applied <= now.applied
-            && before.snapshot <= now.snapshot
-            && before.start <= now.start,
-        "an index went back: {before:?} {now:?}"
-    );
-    assert!(before.term <= now.term, "the term went back: {before:?} {now:?}");
+fn check_monotonic(old: &Status, new: &Status) {
+    let positions = [(old.accepted, new.accepted), (old.flushed, new.flushed), (new.flushed, new.accepted)];
+    assert!(positions.iter().all(|(first, next)| !next.precedes(*first)), "positions out of order: {old:?} {new:?}");
+    let indices = |status: &Status| [status.committed, status.applied, status.snapshot, status.start];
+    let grows = old.term <= new.term && indices(old).into_iter().zip(indices(new)).all(|(old, new)| old <= new);
+    assert!(grows, "the term or an index went back: {old:?} {new:?}");
 }

@@ -3,31 +3,22 @@
 //! cluster. Each [`Rule`] can be left out, to see what it is for.
 //!
 //! ```text
-//!   search: all schedules  --+
-//!   random: with delays    --+--> steps --> System: Replicas, safety checks
-//!   a list of steps        --+
+//!   explore: all schedules     --+
+//!   Walks: random, with delays --+--> steps --> System: Replicas, safety checks
+//!   a list of steps            --+
 //! ```
 //!
-//! The tests `recovery_model`, `members_model` and `witness_model` use it. Try a change of these
-//! rules here first, before it goes into `core`.
+//! Try a change of these rules here first, before it goes into `core`.
 
-mod check;
-mod ids;
-mod random;
 mod recovery;
 mod replica;
-mod search;
+mod schedules;
 mod step;
 mod system;
-mod witness;
 
-pub use check::{assert_breaks, assert_needed, assert_safe};
-pub use ids::Ids;
-pub use random::{Walk, walk};
-pub use replica::{Configuration, Item, Last, Replica};
-pub use search::{Budget, Search, Violation};
-pub use step::{Setup, Step, play};
-pub use system::{Frame, Message, System};
+pub use replica::Ids;
+pub use schedules::{Budget, Walks, explore};
+pub use step::{Setup, Step};
 
 /// A rule that a model can leave out. The comment is the rule.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]

@@ -1,94 +1,94 @@
-//! A test cluster in true time: frames take a while, and processors may stand still.
+//! A test cluster in true time: frames take a while, and processors may stand still. At any instant
+//! at most one node may hold the output lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quoring_core::{Duration, Instant, NodeId};
+use quoring_core::{Duration, Instant};
 
-use crate::cluster::Cluster;
-use crate::random::Random;
+use crate::{Cluster, Id, Random, Settings, THREE};
+
+/// The minimum election timeout of [`HASTY`] in ticks.
+pub const TIMEOUT: u64 = 60;
+
+/// An election timeout of a few ticks, so that the most unfavourable moments are frequent.
+pub const HASTY: Settings =
+    Settings { election_timeout: Duration(TIMEOUT), heartbeat_interval: Duration(10), lease_drift: Some(0), ..THREE };
 
 /// A cluster whose frames and timers wait for their time.
+#[derive(Default)]
 pub struct TimedCluster {
-    /// The cluster.
     pub cluster: Cluster,
-    /// The source of all random choices.
     pub random: Random,
-    /// The shortest time that a frame takes, which is also the most frequent one, and the longest.
-    pub delay: (Duration, Duration),
+    /// The shortest time that a frame takes, which half of them do, and the longest, in ticks.
+    pub delay: (u64, u64),
     /// Nodes whose processors stand still, and until when.
-    pub stalled: BTreeMap<NodeId, Instant>,
-    /// The frames in flight, by time of arrival.
-    arrivals: BTreeSet<(Instant, u32)>,
-    /// The newest frame whose time of arrival is known.
+    pub stalled: BTreeMap<Id, Instant>,
+    /// The node that holds the output lease now.
+    pub holder: Option<Id>,
+    /// The times without a holder between two different ones.
+    pub gaps: Vec<Duration>,
+    /// The node that held the lease last, and when that lease ended or will end.
+    held: Option<(Id, Instant)>,
+    /// When the timer of each node switches its output off, also if it gives up the lease before.
+    outputs: BTreeMap<Id, Instant>,
+    /// The frames in flight, by time of arrival, and the newest of them.
+    arrivals: BTreeSet<(Instant, u32, Id)>,
     newest: u32,
 }
 
 impl TimedCluster {
-    /// Returns a cluster whose frames take between `delay.0` and `delay.1`.
-    #[must_use]
-    pub const fn new(cluster: Cluster, seed: u64, delay: (Duration, Duration)) -> Self {
-        let random = Random::new(seed);
-        Self { cluster, random, delay, stalled: BTreeMap::new(), arrivals: BTreeSet::new(), newest: 0 }
+    pub fn new(cluster: Cluster, seed: u64, delay: (u64, u64)) -> Self {
+        Self { cluster, random: Random(seed), delay, ..Self::default() }
+    }
+
+    pub fn run(&mut self, ticks: u64) {
+        let end = self.cluster.now + Duration(ticks);
+        while self.step(end) {}
     }
 
     /// Goes on to the next frame or timer, if one is due until `end`. Returns whether it was.
-    /// `observe` sees the cluster at that time, before and after it.
-    ///
-    /// # Errors
-    /// Those of `observe`.
-    pub fn step<E>(&mut self, end: Instant, mut observe: impl FnMut(&Cluster) -> Result<(), E>) -> Result<bool, E> {
-        self.schedule_frames();
-        let timer = self.next_timer();
-        let arrival = self.arrivals.first().copied();
-        let next = [timer.map(|timer| timer.0), arrival.map(|arrival| arrival.0)].into_iter().flatten().min();
-        let is_due = next.is_some_and(|next| next <= end);
-        self.cluster.now = self.cluster.now.max(next.filter(|_| is_due).unwrap_or(end));
-        observe(&self.cluster)?;
-        if !is_due {
-            return Ok(false);
+    pub fn step(&mut self, end: Instant) -> bool {
+        let (now, newest, (shortest, longest)) = (self.cluster.now, self.newest, self.delay);
+        for frame in self.cluster.network.frames.iter().filter(|frame| frame.number > newest) {
+            let more = self.random.below(longest - shortest + 1) * self.random.below(2);
+            self.arrivals.insert((now + Duration(shortest + more), frame.number, frame.to));
+            self.newest = frame.number;
         }
-        match arrival.filter(|&(at, _)| at <= self.cluster.now) {
-            Some((at, number)) => {
-                self.arrivals.remove(&(at, number));
-                self.arrive(number);
+        let awake = |id: Id| self.stalled.get(&id).copied().unwrap_or_default().max(now);
+        let timer =
+            self.cluster.running().filter_map(|node| Some((node.deadline()?.max(awake(node.id)), node.id))).min();
+        let arrival = self.arrivals.first().map(|&(at, number, to)| (at, number, to, awake(to)));
+        let next = timer.map(|timer| timer.0).into_iter().chain(arrival.map(|arrival| arrival.0)).min();
+        self.cluster.now = next.unwrap_or(end).clamp(now, end);
+        self.observe_lease();
+        match (arrival, timer) {
+            (Some((at, number, to, awake)), _) if at <= self.cluster.now => {
+                self.arrivals.pop_first();
+                match awake > self.cluster.now {
+                    true => _ = self.arrivals.insert((awake, number, to)),
+                    false => self.cluster.deliver(number),
+                }
             }
-            None => drop(timer.map(|(_, id)| self.cluster.time_out(id))),
+            (_, Some((at, id))) if at <= end => self.cluster.time_out(id),
+            _ => return false,
         }
-        observe(&self.cluster).map(|()| true)
+        self.observe_lease();
+        true
     }
 
-    /// Runs the cluster until this time.
-    pub fn run_until(&mut self, end: Instant) {
-        while self.step::<()>(end, |_| Ok(())) == Ok(true) {}
-    }
-
-    fn schedule_frames(&mut self) {
-        let (shortest, longest) = self.delay;
-        for frame in self.cluster.network.frames.iter().filter(|frame| frame.number > self.newest) {
-            // Half of them take the shortest time.
-            let more = self.random.below(longest.0 - shortest.0 + 1) * self.random.below(2);
-            let delay = shortest.0 + more;
-            self.arrivals.insert((self.cluster.now + Duration(delay), frame.number));
+    fn observe_lease(&mut self) {
+        let now = self.cluster.now;
+        self.holder = None;
+        for holder in self.cluster.running().filter(|node| node.lease_end() > now) {
+            self.outputs.insert(holder.id, holder.lease_end());
+            self.gaps.extend(self.held.filter(|(last, _)| *last != holder.id).map(|(_, until)| now - until));
+            (self.holder, self.held) = (Some(holder.id), Some((holder.id, holder.lease_end())));
         }
-        self.newest = self.cluster.network.frames.iter().map(|frame| frame.number).fold(self.newest, u32::max);
-    }
-
-    fn next_timer(&self) -> Option<(Instant, NodeId)> {
-        let deadline = |id: NodeId| {
-            let stall = self.stalled.get(&id).copied().unwrap_or_default();
-            Some((self.cluster.deadline(id)?.max(stall).max(self.cluster.now), id))
-        };
-        self.cluster.settings.nodes_with_log().iter().filter_map(deadline).min()
-    }
-
-    /// Delivers a frame, or keeps it until its receiver goes on.
-    fn arrive(&mut self, number: u32) {
-        let receiver = self.cluster.network.frames.iter().find(|frame| frame.number == number).map(|frame| frame.to);
-        let stall = receiver.and_then(|receiver| self.stalled.get(&receiver).copied()).unwrap_or_default();
-        if stall > self.cluster.now {
-            self.arrivals.insert((stall, number));
-        } else {
-            self.cluster.deliver(number);
+        self.outputs.retain(|_, until| *until > now);
+        assert!(self.outputs.len() <= 1, "at {now:?}, two nodes hold the lease: {:?}", self.outputs);
+        if self.holder.is_none() {
+            // A lease may be given up early.
+            self.held = self.held.map(|(last, until)| (last, until.min(now)));
         }
     }
 }

@@ -1,40 +1,95 @@
 //! Random traces. A trace is a list of actions, so a failing one can be shortened by removing
 //! actions.
 
-mod action;
-mod shrink;
-
 use std::collections::BTreeMap;
 
 use quoring_core::wire::Message;
-use quoring_core::{CloseReason, Duration, EntryId, Event, ForwarderState, LogIndex, NodeId, NodeSet, Role};
-use quoring_ring::{Kind, Record};
+use quoring_core::{CloseReason, EntryId, Event, ForwarderState, HardState, Instant, LogIndex, Raft, Role, Term};
+use quoring_ring::Record;
 
-pub use self::action::{Action, generate};
-pub use self::shrink::{failure, shrink};
-use crate::cluster::{CLUSTER, Cluster, Settings};
-use crate::disk::{Disk, Log};
 use crate::model::{Entry, Model, Written};
-use crate::short::{envelope, leader};
+use crate::node::Node;
+use crate::{Cluster, Id, Random, Settings, catch, ids, ms, node};
 
-/// The description of a difference between core and model, or of a failed check.
-pub type Mismatch = String;
+/// What happens in a trace, mostly to a random node or frame.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Verb {
+    Deliver,
+    Lose,
+    /// A frame arrives, and a copy stays in flight.
+    Duplicate,
+    /// The next deadline fires, or sometimes a later one, as if all other clocks stood still.
+    TimeOut,
+    /// The time advances, and no node acts.
+    Wait,
+    Propose,
+    ProposeAtLeader,
+    Flush,
+    /// A node loses power. Some of the pending records are durable, and the next one is torn.
+    Crash,
+    Start,
+    /// A link is cut, or all links of a node.
+    Cut,
+    Heal,
+    Save,
+    Purge,
+    /// From now on, a node does not store the snapshot chunks that it receives.
+    HoldChunks,
+    /// A node stores the received chunk, or reports it to its core if it is stored.
+    ContinueChunk,
+    HoldApplication,
+    Apply,
+    /// A client reads, often at the leader of the lowest term, which may have been replaced.
+    Read,
+    Transfer,
+    OpenForwarder,
+    Forward,
+    CloseForwarder,
+    /// The leader is isolated and its deadlines do not fire until `Heal`. Clients still reach it.
+    StallLeader,
+}
 
-/// A player of random actions. With [`Reference::Model`] it gives the same inputs to a model of
-/// each node and compares the results.
-pub struct TracePlayer {
-    /// The cluster of cores.
-    pub cluster: Cluster,
-    models: Option<BTreeMap<NodeId, Model>>,
-    /// How often a leader's snapshot replaced the log of a node.
-    pub installs: usize,
-    /// How often a `TimeoutNow` message started an election.
-    pub transfers: usize,
-    /// Nodes that store snapshot chunks only in [`Action::ContinueChunk`]. All others store them at
-    /// once.
-    held_chunks: NodeSet,
-    /// Nodes whose deadlines do not fire.
-    stalled: NodeSet,
+/// A verb and three numbers. They select the frame, the node and the rest among what exists at that
+/// moment, so every action is valid after any other.
+pub type Action = (Verb, [u32; 3]);
+
+/// Returns the trace of a seed. Each seed has its own weights for the verbs, and some are 0.
+pub fn generate(seed: u64) -> Vec<Action> {
+    let mut random = Random(seed);
+    let mut weight = |usual: u64| if random.below(4) == 0 { 0 } else { usual * (1 + random.below(4)) };
+    let verbs = [
+        (Verb::Deliver, 140),
+        (Verb::Lose, weight(6)),
+        (Verb::Duplicate, weight(6)),
+        (Verb::TimeOut, 6 + weight(2)),
+        (Verb::Wait, weight(2)),
+        (Verb::Propose, weight(2)),
+        (Verb::ProposeAtLeader, 3 + weight(8)),
+        (Verb::Flush, 40 + weight(20)),
+        (Verb::Crash, weight(1)),
+        (Verb::Start, 4),
+        (Verb::Cut, weight(2)),
+        (Verb::Heal, 1 + weight(1)),
+        (Verb::Save, weight(3)),
+        (Verb::Purge, weight(3)),
+        (Verb::HoldChunks, weight(1)),
+        (Verb::ContinueChunk, weight(6)),
+        (Verb::HoldApplication, weight(1)),
+        (Verb::Apply, weight(4)),
+        (Verb::Read, weight(8)),
+        (Verb::Transfer, weight(1)),
+        (Verb::OpenForwarder, weight(4)),
+        (Verb::Forward, weight(12)),
+        (Verb::CloseForwarder, weight(1) / 2),
+        (Verb::StallLeader, weight(2)),
+    ];
+    let action = |_| {
+        let verb = random.weighted(&verbs).expect("a weight");
+        // In most cases the oldest frame, as on a real network.
+        let frame = if random.below(3) == 0 { random.word() as u32 } else { 0 };
+        (verb, [frame, random.word() as u32, random.word() as u32])
+    };
+    (0..3200).map(action).collect()
 }
 
 /// What the cores are checked against.
@@ -47,420 +102,249 @@ pub enum Reference {
     Oracle,
 }
 
+/// Plays a trace, then restores the cluster and checks that it works again. Returns the failure, if
+/// there is one.
+pub fn failure(settings: Settings, reference: Reference, actions: &[Action]) -> Option<String> {
+    let mut player = TracePlayer::new(settings, reference);
+    let mut steps = actions.iter().enumerate();
+    let play = |(step, &action)| Some(format!("step {step}, {action:?}: {}", catch(|| player.play(action)).err()?));
+    steps.find_map(play).or_else(|| catch(|| player.heal()).err())
+}
+
+/// A player of random actions. It gives the same inputs to the cores and their models.
+#[derive(Default)]
+pub struct TracePlayer {
+    pub cluster: Cluster,
+    /// How often a `TimeoutNow` message started an election.
+    pub transfers: u64,
+    models: BTreeMap<Id, Model>,
+    /// The number of sent frames that were compared with a model.
+    compared: usize,
+    /// Nodes that store snapshot chunks only in [`Verb::ContinueChunk`].
+    slow_chunks: Vec<Id>,
+    /// Nodes whose deadlines do not fire.
+    stalled: Vec<Id>,
+}
+
 impl TracePlayer {
-    /// Starts a cluster whose disks flush only in [`Action::Flush`].
-    #[must_use]
+    /// Starts a cluster whose disks flush only in [`Verb::Flush`].
     pub fn new(settings: Settings, reference: Reference) -> Self {
-        let mut cluster = Cluster::new(settings);
-        // The clocks drift as far as the leases allow.
-        let drift = i64::from(settings.lease_drift.unwrap_or(0));
-        cluster.drift = settings.nodes().iter().zip([drift, -drift].into_iter().cycle()).collect();
-        settings.nodes().iter().for_each(|id| cluster.start(id));
-        (cluster.held_disks, cluster.held_chunks) = (settings.nodes(), settings.nodes());
-        cluster.shows_details = false;
-        let model = |id| {
-            let mut model = Model::new(settings.config(id));
+        let (mut cluster, mut models) = (Cluster::new(settings), BTreeMap::new());
+        for id in ids(settings.nodes()) {
+            // The clocks drift as far as the leases allow.
+            cluster[id].drift = i64::from(settings.lease_drift.unwrap_or(0)) * if id % 2 == 0 { 1 } else { -1 };
+            cluster.start(id);
+            let mut model = Model::new(&settings.config(id));
             model.start(cluster.clock(id));
-            // Up to here the disks of the cluster flushed at once.
-            model.flush(cluster.clock(id), model.written().len());
-            model
-        };
-        let models = || settings.nodes().iter().map(|id| (id, model(id))).collect();
-        let models = (reference == Reference::Model).then(models);
-        Self { cluster, models, installs: 0, transfers: 0, held_chunks: NodeSet::EMPTY, stalled: NodeSet::EMPTY }
+            model.flush(cluster.clock(id), model.written.len());
+            models.extend((reference == Reference::Model).then_some((id, model)));
+        }
+        cluster.play("hold disk; hold chunks");
+        Self { cluster, models, ..Self::default() }
     }
 
-    /// Plays one action.
-    ///
-    /// # Errors
-    /// The core differs from the model.
-    pub fn play(&mut self, action: Action) -> Result<(), Mismatch> {
-        match action {
-            Action::Deliver(frame) => self.deliver(frame)?,
-            Action::Drop(frame) => drop(self.frame(frame).and_then(|name| self.cluster.network.take(name))),
-            Action::Duplicate(frame) => self.duplicate(frame)?,
-            Action::TimeOut(node) => {
-                if let Some(id) = Some(self.due(node)).filter(|&id| !self.stalled.contains(id)) {
-                    self.time_out(id)?;
-                }
-            }
-            Action::Wait(ms) => self.cluster.now = self.cluster.now + Duration::from_millis(ms.into()),
-            Action::Propose(node, size) => self.propose(self.choose(node), size)?,
-            Action::ProposeAtLeader(size) => {
-                if let Some(id) = leader(&self.cluster) {
-                    self.propose(id, size)?;
-                }
-            }
-            Action::Read(node) => {
-                let id = self.oldest_leader().filter(|_| node.is_multiple_of(2)).unwrap_or(self.choose(node / 2));
-                let asks = self.cluster.read(id).is_ok() && !self.cluster.nodes[&id].is_leader();
-                if let Some(model) = self.model(id).filter(|_| asks) {
-                    model.incarnation();
-                }
-                self.compare(id)?;
-            }
+    /// Plays an action. The history of the cluster then has what happened in it.
+    pub fn play(&mut self, (verb, [frame, a, b]): Action) {
+        let cluster = &mut self.cluster;
+        cluster.clear_history();
+        self.compared = 0;
+        let count = cluster.nodes.len() as u32;
+        let choose = |number: u32| (number % count) as Id;
+        let place = frame as usize % cluster.network.frames.len().max(1);
+        let target = match verb {
+            Verb::Deliver | Verb::Lose | Verb::Duplicate => cluster.network.frames.get(place).map(|frame| frame.to),
+            Verb::ProposeAtLeader | Verb::StallLeader => cluster.leader(),
             // This is rare: a cluster that transfers leadership all the time does no work.
-            Action::Transfer(to) => {
-                if let Some(id) = leader(&self.cluster).filter(|_| to.is_multiple_of(8)) {
-                    let to = to.is_multiple_of(16).then(|| self.choose(to / 16));
-                    let (successor, now) = (self.cluster.transfer(id, to), self.cluster.clock(id));
-                    if let (Ok(to), Some(model)) = (successor, self.model(id)) {
-                        model.transfer(now, to)?;
-                    }
-                    self.compare(id)?;
-                }
+            Verb::Transfer => cluster.leader().filter(|_| a % 8 == 0),
+            Verb::Read => {
+                let oldest = cluster.running().filter_map(|node| Some((node.raft().leads()?, node.id))).min();
+                Some(oldest.filter(|_| a % 2 == 0).map_or(choose(a / 2), |(_, id)| id))
             }
-            Action::OpenForwarder(node) => {
-                let id = self.choose(node);
-                let opens = self.cluster.open_forwarder(id).is_ok();
-                if let Some(model) = self.model(id).filter(|_| opens) {
-                    model.incarnation();
-                }
-                self.compare(id)?;
+            Verb::TimeOut => {
+                let deadline = |id: Id| Some((cluster[id].deadline()?, id)).filter(|_| !self.stalled.contains(&id));
+                let next =
+                    if a % 4 == 0 { deadline(choose(a / 4)) } else { (0..count as Id).filter_map(deadline).min() };
+                next.map(|(_, id)| id)
             }
-            Action::Forward(node, count) => {
-                let Some(id) = self.node_with_forwarder(node) else { return Ok(()) };
-                let command = [count as u8; 20];
-                let batch = &[&command[..], &command[..count as usize % 20], &[]][..count as usize % 4 % 3 + 1];
-                let _ = self.cluster.forward(id, batch);
-                self.compare(id)?;
+            Verb::Forward => {
+                let open = Vec::from_iter(
+                    cluster.running().filter(|node| node.raft().forwarder().state == ForwarderState::Open),
+                );
+                open.get(a as usize % open.len().max(1)).map(|node| node.id)
             }
-            Action::CloseForwarder(node) => {
-                let id = self.choose(node);
-                self.cluster.with_raft(id, |raft, _| raft.close_forwarder(CloseReason::ByClient));
-                self.compare(id)?;
-            }
-            Action::Flush(node, records) => self.flush(self.choose(node), 1 + records as usize)?,
-            Action::Crash(node, kept) => self.crash(self.choose(node), kept),
-            Action::Start(node) => self.start(self.choose(node)),
-            Action::Save(node, size) => self.save(self.choose(node), size)?,
-            Action::Purge(node, records) => self.purge(self.choose(node), records)?,
-            Action::HoldChunks(node) => self.held_chunks.insert(self.choose(node)),
-            Action::ContinueChunk(node) => {
-                let id = self.choose(node);
-                self.continue_chunk(id)?;
-                self.held_chunks.remove(id);
-            }
-            Action::HoldApplication(node) => self.cluster.held_applications.insert(self.choose(node)),
-            Action::Apply(node) => {
-                let id = self.choose(node);
-                self.cluster.held_applications.remove(id);
-                self.cluster.apply(id);
-            }
-            Action::Cut(from, to) => {
-                let (from, peer) = (self.choose(from), self.choose(to));
-                if to.is_multiple_of(4) {
-                    self.cluster.set_isolated(from, true);
-                } else {
-                    self.cluster.network.set_cut(from, peer, true);
-                }
-            }
-            Action::StallLeader => {
-                if let Some(id) = leader(&self.cluster) {
-                    self.stalled.insert(id);
-                    self.cluster.set_isolated(id, true);
-                }
-            }
-            Action::Heal => {
-                self.stalled = NodeSet::EMPTY;
-                let all = self.cluster.settings.nodes();
-                all.iter()
-                    .flat_map(|from| all.iter().map(move |to| (from, to)))
-                    .for_each(|(from, to)| self.cluster.network.set_cut(from, to, false));
-            }
-        }
-        self.installs +=
-            self.cluster.events.iter().filter(|(_, event)| matches!(event, Event::SnapshotInstalled { .. })).count();
-        self.cluster.lines.clear();
-        self.cluster.sent.clear();
-        self.cluster.events.clear();
-        Ok(())
-    }
-
-    /// Restores all links, nodes and disks, and lets the time go on. The cluster must then elect a
-    /// leader, commit a new entry and apply it on every node.
-    ///
-    /// # Errors
-    /// It does not.
-    pub fn heal(&mut self) -> Result<(), Mismatch> {
-        self.models = None;
-        self.play(Action::Heal)?;
-        let all = self.cluster.settings.nodes();
-        (self.cluster.held_disks, self.cluster.held_chunks) = (NodeSet::EMPTY, NodeSet::EMPTY);
-        self.cluster.held_applications = NodeSet::EMPTY;
-        for id in all.iter() {
-            self.start(id);
-            self.cluster.store_chunk(id);
-            self.cluster.report_chunk(id);
-        }
-        all.iter().for_each(|id| drop(self.flush(id, usize::MAX)));
-        self.cluster.run(Duration::from_millis(30_000));
-        let leader = self.cluster.nodes.values().find(|node| node.is_leader()).map(|node| node.id);
-        let leader = leader.ok_or_else(|| format!("no leader is elected{}", self.lines()))?;
-        let entry = self.cluster.propose(leader, b"new").map_err(|error| format!("{error}{}", self.lines()))?;
-        self.cluster.run(Duration::from_millis(10_000));
-        let behind = |node: &crate::node::Node<'_>| node.status().is_none_or(|status| status.applied < entry.index);
-        if self.cluster.nodes.values().any(behind) {
-            return Err(format!("{entry:?} is not applied{}", self.lines()));
-        }
-        let waits = |id: &NodeId| self.cluster.clients.waiting(*id) > 0;
-        match all.iter().find(waits) {
-            Some(id) => Err(format!("reads at node {id} do not finish{}", self.lines())),
-            None => Ok(()),
-        }
-    }
-
-    /// Returns a node whose forwarder is open.
-    fn node_with_forwarder(&self, number: u32) -> Option<NodeId> {
-        let open = |node: &&crate::node::Node<'_>| {
-            node.running.as_ref().is_some_and(|running| running.raft.forwarder().state == ForwarderState::Open)
+            _ => Some(choose(a)),
         };
-        let nodes: Vec<_> = self.cluster.nodes.values().filter(open).map(|node| node.id).collect();
-        nodes.get(number as usize % nodes.len().max(1)).copied()
-    }
-
-    /// Returns the leader of the lowest term, which may not know yet that it was replaced.
-    fn oldest_leader(&self) -> Option<NodeId> {
-        let leaders = self.cluster.nodes.values().filter(|node| node.is_leader());
-        leaders.min_by_key(|node| node.status().map(|status| status.term)).map(|node| node.id)
-    }
-
-    fn lines(&self) -> String {
-        self.cluster.nodes.values().map(|node| format!("\n{}", crate::script::status_line(node))).collect()
-    }
-
-    fn choose(&self, number: u32) -> NodeId {
-        let all = self.cluster.settings.nodes();
-        all.iter().nth((number % all.len()) as usize).unwrap_or_default()
-    }
-
-    fn due(&self, number: u32) -> NodeId {
-        let deadline = |id: NodeId| self.cluster.deadline(id).filter(|_| !self.stalled.contains(id));
-        let chosen = self.choose(number / 4);
-        let first =
-            self.cluster.settings.nodes().iter().filter(|&id| deadline(id).is_some()).min_by_key(|&id| deadline(id));
-        if number.is_multiple_of(4) { chosen } else { first.unwrap_or(chosen) }
-    }
-
-    fn frame(&self, number: u32) -> Option<u32> {
-        let frames = &self.cluster.network.frames;
-        frames.get(number as usize % frames.len().max(1)).map(|frame| frame.number)
-    }
-
-    fn duplicate(&mut self, number: u32) -> Result<(), Mismatch> {
-        self.frame(number).and_then(|name| self.cluster.network.duplicate(name).map(drop));
-        self.deliver(number)
-    }
-
-    fn deliver(&mut self, number: u32) -> Result<(), Mismatch> {
-        let Some(frame) = self
-            .frame(number)
-            .and_then(|name| self.cluster.network.frames.iter().find(|frame| frame.number == name))
-            .cloned()
-        else {
-            return Ok(());
-        };
-        if self.holds_chunk(frame.to) {
-            // The receiver accepts no frame until the disk has stored the chunk.
-            return Ok(());
+        let Some(id) = target else { return };
+        match verb {
+            Verb::Deliver => self.deliver(place),
+            Verb::Lose => _ = cluster.network.frames.remove(place),
+            Verb::Duplicate => {
+                cluster.network.duplicate(&cluster.network.frames[place].clone());
+                self.deliver(frame as usize % self.cluster.network.frames.len());
+            }
+            Verb::Wait => cluster.now = cluster.now + ms(u64::from(a % 400)),
+            Verb::Cut if b % 4 == 0 => cluster.set_cut(id, true),
+            Verb::Cut => _ = cluster.network.cut.insert((id, choose(b))),
+            Verb::Heal => (self.stalled, cluster.network.cut) = Default::default(),
+            Verb::StallLeader => {
+                self.stalled.push(id);
+                cluster.set_cut(id, true);
+            }
+            Verb::HoldChunks => self.slow_chunks.push(id),
+            Verb::ContinueChunk => {
+                self.continue_chunk(id);
+                self.slow_chunks.retain(|&slow| slow != id);
+            }
+            Verb::HoldApplication => cluster[id].holds_application = true,
+            Verb::Apply => cluster.play(&format!("release application {id}")),
+            Verb::Start if !cluster[id].is_running() => {
+                cluster.start(id);
+                self.models.entry(id).and_modify(|model| model.start(cluster.clock(id)));
+            }
+            _ if cluster[id].is_running() => self.input(verb, id, b, (a % 16 == 0).then(|| choose(a / 16))),
+            _ => {}
         }
-        let role = |player: &Self| player.cluster.nodes[&frame.to].status().map(|status| status.role);
-        let starts_transfer = frame.kind(CLUSTER) == "timeout-now" && role(self) != Some(Role::Candidate);
-        let before = self.cluster.nodes[&frame.to].refusals();
-        let last = self.last(frame.to);
-        self.cluster.deliver(frame.number);
-        let (now, after) = (self.cluster.clock(frame.to), self.cluster.nodes[&frame.to].refusals());
-        let appended = self.last(frame.to).wrapping_sub(last);
-        if let (Some(model), Some(before), Some(after)) = (self.model(frame.to), before, after) {
-            let decoded = frame.decode(CLUSTER).ok_or("the frame is unreadable")?;
-            model.receive(
-                now,
-                frame.from,
-                decoded.term,
-                &decoded.message,
-                before.stale_response != after.stale_response,
-            )?;
+    }
+
+    /// Gives a running node an input of its clients, its clock or its disk.
+    fn input(&mut self, verb: Verb, id: Id, number: u32, successor: Option<Id>) {
+        let (size, now, cluster) = (number as usize, self.cluster.clock(id), &mut self.cluster);
+        let model = self.models.get_mut(&id).into_iter();
+        match verb {
+            Verb::TimeOut => {
+                cluster.time_out(id);
+                let asks = cluster.events.iter().any(|event| matches!(event, Event::PreVoteStarted { .. }));
+                model.for_each(|model| model.time_out(cluster.clock(id), &cluster[id].status(), asks));
+            }
+            Verb::Propose | Verb::ProposeAtLeader => {
+                let command = vec![number as u8 % 64; size % 64];
+                model.zip(cluster.propose(id, &command)).for_each(|(model, _)| model.propose(&command));
+            }
+            Verb::Read if cluster.read(id).is_ok() && !cluster[id].is_leader() => {
+                model.for_each(Model::new_incarnation)
+            }
+            Verb::OpenForwarder if cluster.call(id, Raft::open_forwarder).is_ok() => {
+                model.for_each(Model::new_incarnation)
+            }
+            Verb::CloseForwarder => cluster.call(id, |raft, _| raft.close_forwarder(CloseReason::ByClient)),
+            Verb::Forward => {
+                let command = [number as u8; 20];
+                _ = cluster.forward(id, &[&command[..], &command[..size % 20], &[]][..=size % 4 % 3]);
+            }
+            Verb::Transfer => {
+                let to = cluster.call(id, |raft, now| raft.transfer(now, successor.map(node)));
+                model.zip(to).for_each(|(model, to)| model.transfer(now, to));
+            }
+            Verb::Flush => {
+                let done = cluster.flush(id, 1 + size % 6);
+                model.for_each(|model| model.flush(now, done));
+            }
+            Verb::Crash => {
+                let kept = size % (cluster[id].running().pending.len() + 1);
+                cluster.crash(id, kept, 8);
+                model.for_each(|model| model.crash(kept));
+            }
+            Verb::Save => {
+                // Most snapshots of an entry have equal bytes on all nodes, so another leader can
+                // continue to send them.
+                let saved = cluster.input(id, |node, _| node.save(size % 1200 / 300 * 300, u8::from(size % 300 == 0)));
+                model.zip(saved).for_each(|(model, snapshot)| model.save(snapshot));
+            }
+            Verb::Purge => {
+                let start = cluster.input(id, |node, _| node.purge(if size % 2 == 0 { usize::MAX } else { size % 16 }));
+                model.for_each(|model| model.purge(start));
+            }
+            _ => {}
+        }
+        self.compare(id);
+    }
+
+    fn deliver(&mut self, place: usize) {
+        let (frame, cluster) = (self.cluster.network.frames[place].clone(), &mut self.cluster);
+        let observe =
+            |node: &Node<'_>| node.is_running().then(|| (node.status(), node.raft().refusals().stale_response));
+        let (id, before) = (frame.to, observe(&cluster[frame.to]));
+        if cluster[id].has_chunk() {
+            return;
+        }
+        cluster.deliver(frame.number);
+        let Some(((old, stale), (new, now_stale))) = before.zip(observe(&cluster[id])) else { return };
+        self.transfers += u64::from(frame.kind == "timeout-now" && old.role != new.role && new.role == Role::Candidate);
+        if let Some(model) = self.models.get_mut(&id) {
+            let decoded = frame.decode();
+            model.receive(cluster.clock(id), decoded.from, decoded.term, &decoded.message, stale != now_stale);
             if let Message::Forward(forward) = &decoded.message {
-                model.forwarded(frame.from, forward, appended)?;
+                model.append_forwarded(decoded.from, forward, new.last.0 - old.last.0);
             }
         }
-        self.transfers += usize::from(starts_transfer && role(self) == Some(Role::Candidate));
-        self.compare(frame.to)?;
-        if !self.held_chunks.contains(frame.to) {
-            self.continue_chunk(frame.to)?;
-            self.continue_chunk(frame.to)?;
+        self.compare(id);
+        if !self.slow_chunks.contains(&id) {
+            (0..2).for_each(|_| self.continue_chunk(id));
         }
-        Ok(())
-    }
-
-    fn last(&self, id: NodeId) -> u64 {
-        self.cluster.nodes[&id].status().map_or(0, |status| status.last.0)
     }
 
     /// Stores the received snapshot chunk of a node, or reports it to the core if it is stored.
-    fn continue_chunk(&mut self, id: NodeId) -> Result<(), Mismatch> {
-        if let Some(stored) = self.cluster.store_chunk(id) {
-            if let Some(model) = self.model(id) {
-                model.store_chunk(stored);
-            }
-        } else if let Some((_, stored)) = self.cluster.report_chunk(id) {
-            let now = self.cluster.clock(id);
-            if let Some(model) = self.model(id) {
-                model.report_chunk(now, stored);
-            }
+    fn continue_chunk(&mut self, id: Id) {
+        let (now, model) = (self.cluster.clock(id), self.models.get_mut(&id).into_iter());
+        if let Some(result) = self.cluster.input(id, |node, _| node.store_chunk()) {
+            model.for_each(|model| model.store_chunk(result));
+        } else if let Some((_, result)) = self.cluster.input(id, Node::report_chunk) {
+            model.for_each(|model| model.report_chunk(now, result));
         }
-        self.compare(id)
-    }
-
-    fn save(&mut self, id: NodeId, size: u32) -> Result<(), Mismatch> {
-        // Most snapshots of an entry have equal bytes on all nodes, so another leader can continue
-        // to send them.
-        let saved = self.cluster.save(id, size as usize / 300 * 300, u8::from(size.is_multiple_of(300)));
-        match (saved, self.model(id)) {
-            (Some(snapshot), Some(model)) => model.save(snapshot)?,
-            _ => return Ok(()),
-        }
-        self.compare(id)
-    }
-
-    fn purge(&mut self, id: NodeId, records: u32) -> Result<(), Mismatch> {
-        let count = if records.is_multiple_of(2) { usize::MAX } else { records as usize % 16 };
-        let start = self.cluster.purge(id, count);
-        if let Some(model) = self.model(id) {
-            model.purge(start)?;
-        }
-        self.compare(id)
-    }
-
-    fn holds_chunk(&self, id: NodeId) -> bool {
-        self.cluster.nodes[&id].running.as_ref().is_some_and(|running| running.holds_chunk())
-    }
-
-    fn time_out(&mut self, id: NodeId) -> Result<(), Mismatch> {
-        if self.cluster.time_out(id).is_none() {
-            return Ok(());
-        }
-        let asks = self
-            .cluster
-            .events
-            .iter()
-            .any(|&(node, event)| node == id && matches!(event, Event::PreVoteStarted { .. }));
-        let now = self.cluster.clock(id);
-        let status = self.cluster.nodes[&id].status();
-        let (role, leader) = (status.map(|status| status.role), status.and_then(|status| status.leader));
-        if let Some(model) = self.model(id) {
-            match model.role {
-                Role::Leader => model.leader_tick(now),
-                // The deadline may also be a retry: of a candidate's request for votes, or of a
-                // follower's request to its leader.
-                Role::Follower if leader.is_none() => model.election_timeout(now),
-                Role::Follower => {}
-                _ if asks || role == Some(Role::Follower) => model.election_timeout(now),
-                _ => {}
-            }
-        }
-        self.compare(id)
-    }
-
-    fn propose(&mut self, id: NodeId, size: u32) -> Result<(), Mismatch> {
-        let command = vec![size as u8; size as usize];
-        let taken = self.cluster.propose(id, &command).is_ok();
-        if let Some(model) = self.model(id).filter(|_| taken) {
-            model.propose(&command);
-        }
-        self.compare(id)
-    }
-
-    fn flush(&mut self, id: NodeId, records: usize) -> Result<(), Mismatch> {
-        let done = self.cluster.flush(id, records);
-        let now = self.cluster.clock(id);
-        if let Some(model) = self.model(id) {
-            model.flush(now, done);
-        }
-        self.compare(id)
-    }
-
-    fn crash(&mut self, id: NodeId, kept: u32) {
-        let Some(running) = &self.cluster.nodes[&id].running else { return };
-        let kept = kept as usize % (running.pending() + 1);
-        self.cluster.crash(id, kept, 8);
-        if let Some(model) = self.models.as_mut().and_then(|models| models.get_mut(&id)) {
-            model.restart(kept);
-        }
-    }
-
-    fn start(&mut self, id: NodeId) {
-        if self.cluster.nodes[&id].running.is_none() {
-            self.cluster.start(id);
-            let now = self.cluster.clock(id);
-            if let Some(model) = self.model(id) {
-                model.start(now);
-            }
-        }
-    }
-
-    /// Returns the model of a node if the node is running.
-    fn model(&mut self, id: NodeId) -> Option<&mut Model> {
-        let running = self.cluster.nodes[&id].running.is_some();
-        self.models.as_mut()?.get_mut(&id).filter(|_| running)
+        self.compare(id);
     }
 
     /// Compares the core with the model after a step: state, written records, and sent frames.
-    fn compare(&mut self, id: NodeId) -> Result<(), Mismatch> {
-        let sent = std::mem::take(&mut self.cluster.sent);
-        let Some(model) = self.models.as_mut().and_then(|models| models.get_mut(&id)) else { return Ok(()) };
-        let node = &self.cluster.nodes[&id];
-        let Some(running) = &node.running else { return Ok(()) };
+    fn compare(&mut self, id: Id) {
+        let (node, sent) = (&self.cluster[id], &self.cluster.sent);
+        let new = &sent[std::mem::replace(&mut self.compared, sent.len())..];
+        let Some(model) = self.models.get_mut(&id).filter(|_| node.is_running()) else { return };
         // The model does not know when its lease ends. A former leader elects no other node before.
-        model.note_lease(running.raft.lease_end());
-        let status = running.raft.status();
-        let core = (status.role, status.term, status.leader, status.last.0, status.committed.0, status.durable.0);
-        let expected = (model.role, model.term, model.leader, model.last(), model.committed, model.durable());
-        let what = "(role, term, leader, last, committed, durable)";
-        if core != expected {
-            return Err(format!("node {id}, {what}\n core:  {core:?}\n model: {expected:?}"));
+        model.lock_out(node.raft().lease_end().unwrap_or(Instant(0)));
+        model.assert_status(&node.status(), node.has_chunk());
+        assert_eq!(model.written, written(node), "node {id} writes other records than the model");
+        for frame in new {
+            let decoded = frame.decode();
+            assert!(
+                model.may_send(crate::node(frame.to), decoded.term, &decoded.message),
+                "the model would not send {frame}"
+            );
         }
-        let (core, expected) = ((status.snapshot, running.holds_chunk()), (model.covered(), model.holds_chunk()));
-        if core != expected {
-            return Err(format!(
-                "node {id}, (last entry of the snapshot, receives a chunk)\n core:  {core:?}\n model: {expected:?}"
-            ));
-        }
-        let (core, expected) = (written(running.pending_records(), &node.disk), model.written());
-        if !core.iter().eq(expected) {
-            return Err(format!("node {id}, records to write\n core:  {core:?}\n model: {expected:?}"));
-        }
-        for frame in &sent {
-            let decoded = envelope(frame.to.get()).decode(&frame.bytes).map_err(|error| format!("{error}"))?;
-            model
-                .sends(frame.to, decoded.term, &decoded.message)
-                .map_err(|error| format!("node {id} {error}\n{}", frame.describe(CLUSTER)))?;
-        }
-        Ok(())
+    }
+
+    /// Restores all links, nodes and disks, and lets the time go on. The cluster must then elect a
+    /// leader, finish all reads, and apply a new entry on every node.
+    fn heal(&mut self) {
+        let cluster = &mut self.cluster;
+        cluster.play("heal; release application; release chunks; release disk");
+        let down: Vec<_> = ids(cluster.settings.nodes()).filter(|&id| !cluster[id].is_running()).collect();
+        down.into_iter().for_each(|id| cluster.start(id));
+        cluster.run(30_000);
+        let leader = cluster.leader().unwrap_or_else(|| panic!("no leader is elected:{cluster}"));
+        let entry = cluster.propose(leader, b"new").expect("the leader takes commands");
+        cluster.run(10_000);
+        assert!(
+            cluster.applied() >= entry.index && cluster.clients.reads.is_empty(),
+            "the work does not end:{cluster}"
+        );
     }
 }
 
 /// Returns the pending records of a node in the form of the model.
-fn written<'b>(records: impl Iterator<Item = &'b [u8]>, disk: &Disk) -> Vec<Written> {
-    let (mut log, mut incarnation) = (disk.log().clone(), disk.hard_state().incarnation);
-    let read = |bytes: &'b [u8]| {
-        let record = Record::parse(bytes).expect("whole records");
-        let (term, flags) = (quoring_core::Term(record.header.term), record.header.flags);
-        match log.insert(&record) {
-            Some(index) => {
-                Written::Entry(index, Entry { term, kind: record.header.kind, command: record.payload.to_vec() })
+fn written(node: &Node<'_>) -> Vec<Written> {
+    let mut incarnation = node.disk.hard_state().incarnation;
+    let read = |(bytes, index): &(Vec<u8>, Option<LogIndex>)| {
+        let record = Record::parse(bytes).expect("a whole record");
+        let (header, term) = (record.header, Term(record.header.term));
+        let vote = HardState::decode(term, header.flags, header.index_low).vote;
+        match (index, record.reset_index()) {
+            (Some(index), _) => {
+                Written::Entry(index.0, Entry { term, kind: header.kind, command: record.payload.into() })
             }
-            None if record.header.kind == Kind::Vote => {
-                let vote = NodeId::new(flags & 0x1F).filter(|_| flags & 0x80 != 0);
-                let before = std::mem::replace(&mut incarnation, record.header.index_low);
-                if incarnation == before { Written::Vote(term, vote) } else { Written::Incarnation(term, vote) }
-            }
-            None => {
-                let index = LogIndex(record.reset_index().expect("an unknown kind of record"));
-                log = disk.reset_state(&record).map(Log::after).unwrap_or_default();
-                Written::Reset(EntryId { term, index })
-            }
+            (_, Some(index)) => Written::Reset(EntryId { term, index: LogIndex(index) }),
+            _ if std::mem::replace(&mut incarnation, header.index_low) == header.index_low => Written::Vote(term, vote),
+            _ => Written::Incarnation(term, vote),
         }
     };
-    records.map(read).collect()
+    node.running().pending.iter().map(read).collect()
 }

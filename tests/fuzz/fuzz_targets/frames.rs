@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use libfuzzer_sys::arbitrary::{self, Arbitrary};
 use libfuzzer_sys::fuzz_target;
-use quoring_core::wire::{HEADER, VERSION};
+use quoring_core::wire::VERSION;
 use quoring_core::{
     Capacity, ChunkResult, CloseReason, ClusterId, Config, EntryId, Fingerprint, Handled, HardState, Instant, Late,
     LogIndex, NodeId, NodeSet, Progress, Raft, ReadRound, Recovered, RequestId, Status, Term, Transmit,
@@ -20,6 +20,7 @@ use quoring_ring::{Applier, Checksum, Flusher, Handles, Kind, Origin, Records, S
 
 const CLUSTER: ClusterId = ClusterId(7);
 const FRAME: usize = 256;
+const CHUNK_RESULTS: [ChunkResult; 3] = [ChunkResult::Stored, ChunkResult::Discarded, ChunkResult::TooLarge];
 
 /// An input of the node.
 #[derive(Arbitrary, Debug)]
@@ -48,16 +49,8 @@ enum Step<'i> {
     Transmit,
     /// The store reports this much free space.
     Capacity(u16),
-    /// From now on, this is the result of storing a snapshot chunk.
-    StoreResult(StoreResult),
-}
-
-/// The result of storing a snapshot chunk.
-#[derive(Arbitrary, Clone, Copy, Debug)]
-enum StoreResult {
-    Stored,
-    Discarded,
-    TooLarge,
+    /// From now on, this number selects the result of storing a snapshot chunk.
+    StoreResult(u8),
 }
 
 /// The node and the expected contents of its log.
@@ -66,7 +59,7 @@ struct Node<'a> {
     flusher: Flusher<'a>,
     applier: Applier<'a>,
     log: Log,
-    store_result: StoreResult,
+    chunk_result: ChunkResult,
     now: Instant,
     /// The reads that have no result yet.
     reads: Vec<ReadRound>,
@@ -86,35 +79,20 @@ fuzz_target!(|steps: Vec<Step<'_>>| {
         Config { crc, snapshot_after: 16, lease_drift: Some(100), ..Config::new(id, CLUSTER, NodeSet::first(3)) };
     let mut storage = Storage::<64, 16>::new();
     let Handles { writer, flusher, applier, .. } = storage.split(Origin::default(), Checksum::new(CLUSTER.0, crc));
-    let mut peers = [Progress::EMPTY; 2];
-    let mut forward_buffer = [0; 200];
-    let recovered = Recovered {
-        hard: HardState { is_voter: true, ..HardState::default() },
-        bootstrap_id: 1,
-        ..Recovered::default()
-    };
-    let mut place = Late::Empty;
-    let raft = Raft::new(&mut place, config, FRAME, recovered, writer, &mut peers, Instant(0))
-        .expect("the configuration is valid");
+    let (mut place, mut peers, mut forward_buffer) = (Late::Empty, [Progress::EMPTY; 2], [0; 200]);
+    let (hard, now) = (HardState { is_voter: true, ..HardState::default() }, Instant(0));
+    let recovered = Recovered { hard, bootstrap_id: 1, ..Recovered::default() };
+    let raft = Raft::new(&mut place, config, FRAME, recovered, writer, &mut peers, now).expect("a valid configuration");
     raft.set_forward_buffer(&mut forward_buffer, true);
-    let mut node = Node {
-        raft,
-        flusher,
-        applier,
-        log: Log::default(),
-        store_result: StoreResult::Stored,
-        now: Instant(0),
-        reads: Vec::new(),
-    };
-    for step in &steps {
-        node.run(step);
-    }
+    let (log, reads) = Default::default();
+    let mut node = Node { raft, flusher, applier, log, chunk_result: ChunkResult::Stored, now, reads };
+    steps.iter().for_each(|step| node.run(step));
 });
 
 impl Node<'_> {
     fn run(&mut self, step: &Step<'_>) {
         let before = self.raft.status();
-        let committed = self.log.terms_up_to(before.committed);
+        let committed = Vec::from_iter(self.log.terms.range(..=before.committed.0).map(|(&at, &term)| (at, term)));
         self.execute(step, &before);
         self.log.read_ring(&self.flusher);
         self.raft.assert_invariants();
@@ -123,15 +101,12 @@ impl Node<'_> {
         assert!(!after.accepted.precedes(before.accepted), "{before:?} {after:?}");
         assert_eq!(self.log.last(), after.last, "the last entry differs from the ring");
         let forwarder = self.raft.forwarder();
-        let (left, unsent) =
-            (forwarder.next.wrapping_sub(forwarder.accepted), forwarder.next.wrapping_sub(forwarder.sent));
+        let [left, unsent] = [forwarder.accepted, forwarder.sent].map(|done| forwarder.next.wrapping_sub(done));
         assert!(unsent <= left, "an item was accepted but never sent: {forwarder:?}");
         self.reads.retain(|&round| self.raft.poll_read(round).is_none());
         for (index, term) in committed {
-            assert!(
-                index <= self.log.start.index.0 || self.log.terms.get(&index) == Some(&term),
-                "committed entry {index} has changed"
-            );
+            let is_kept = index <= self.log.start.index.0 || self.log.terms.get(&index) == Some(&term);
+            assert!(is_kept, "committed entry {index} has changed");
         }
         while self.raft.poll_event().is_some() {}
     }
@@ -140,12 +115,8 @@ impl Node<'_> {
         match *step {
             Step::Frame { kind, from, term, body } => {
                 let term = status.term.0.wrapping_add_signed(term.into());
-                let mut frame = vec![0, 0, 0, 0, VERSION << 5 | kind % 21, 0, from % 4, 1];
-                frame.extend(CLUSTER.0.to_le_bytes());
-                frame.extend(term.to_le_bytes());
-                assert_eq!(frame.len(), HEADER);
-                frame.extend(body);
-                self.receive(&frame);
+                let start = [0, 0, 0, 0, VERSION << 5 | kind % 21, 0, from % 4, 1];
+                self.receive(&[&start[..], &CLUSTER.0.to_le_bytes(), &term.to_le_bytes(), body].concat());
             }
             Step::Bytes(bytes) => self.receive(bytes),
             Step::Time(millis) => {
@@ -164,8 +135,7 @@ impl Node<'_> {
             }
             Step::Transfer { to } => drop(self.raft.transfer(self.now, NodeId::new(to % 4))),
             Step::Flush => {
-                let end = self.raft.accepted();
-                self.flusher.publish(end);
+                self.flusher.publish(self.raft.accepted());
                 self.raft.handle_flushed(self.now);
             }
             Step::Apply => self.apply(status),
@@ -174,7 +144,7 @@ impl Node<'_> {
                 let start = self.raft.purgeable().min(status.applied);
                 self.raft.handle_capacity(&Capacity { total: 1 << 16, free: free.into(), start });
             }
-            Step::StoreResult(result) => self.store_result = result,
+            Step::StoreResult(number) => self.chunk_result = CHUNK_RESULTS[usize::from(number) % 3],
         }
     }
 
@@ -185,14 +155,7 @@ impl Node<'_> {
                     let term = self.log.term(index).expect("the node asks only for entries of its log");
                     self.raft.provide_fingerprint(index, Fingerprint { term, checksum: 0 });
                 }
-                Ok(Handled::Chunk(chunk)) => {
-                    let stored = match self.store_result {
-                        StoreResult::Stored => ChunkResult::Stored,
-                        StoreResult::Discarded => ChunkResult::Discarded,
-                        StoreResult::TooLarge => ChunkResult::TooLarge,
-                    };
-                    return self.raft.handle_chunk(self.now, &chunk, stored);
-                }
+                Ok(Handled::Chunk(chunk)) => return self.raft.handle_chunk(self.now, &chunk, self.chunk_result),
                 Ok(Handled::Done | Handled::CommittedConflict(_) | Handled::DuplicateId) | Err(_) => return,
             }
         }
@@ -258,9 +221,5 @@ impl Log {
 
     fn term(&self, index: LogIndex) -> Option<Term> {
         if index == self.start.index { Some(self.start.term) } else { self.terms.get(&index.0).copied() }
-    }
-
-    fn terms_up_to(&self, index: LogIndex) -> Vec<(u64, Term)> {
-        self.terms.range(..=index.0).map(|(&index, &term)| (index, term)).collect()
     }
 }

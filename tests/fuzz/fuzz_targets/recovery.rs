@@ -28,26 +28,20 @@ struct Input<'i> {
     pages: u8,
     slots: bool,
     page: u8,
-    medium: Medium,
+    /// Whether and to what it is erased, and whether its writes are in order: flash of three kinds,
+    /// FRAM or a file.
+    medium: u8,
     /// All checksums have the same value, so that the fuzzer gets past them. Nothing is expected of
     /// such a log but that it causes no panic.
     has_weak_checksums: bool,
     history: Vec<Operation>,
-    /// Power fails after this many operations of the medium, during the last operation.
-    power_cut: Option<(u8, PowerCut)>,
+    /// Power fails after this many operations of the medium, during the last operation. The second
+    /// number selects how the word is torn.
+    power_cut: Option<(u8, u8)>,
     /// Bytes to change, with the bits to flip.
     flips: Vec<(u16, u8)>,
     /// Bytes to write over the image, from an offset on.
     overwrite: (u16, &'i [u8]),
-}
-
-#[derive(Arbitrary, Clone, Copy, Debug)]
-enum Medium {
-    Flash,
-    FlashErasedToZeros,
-    SpiFlash,
-    Fram,
-    File,
 }
 
 #[derive(Arbitrary, Clone, Copy, Debug)]
@@ -61,21 +55,11 @@ enum Operation {
     Restart,
 }
 
-#[derive(Arbitrary, Clone, Copy, Debug)]
-enum PowerCut {
-    Unchanged,
-    Partial,
-    Slow,
-    Whole,
-    Random,
-    Unreadable,
-}
-
 /// The expected result of a recovery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Expected {
     /// Only power failed: the log has at least this entry and this incarnation.
-    All(u64, u32),
+    All((u64, u32)),
     /// The medium was damaged: the result is a usable log or an error.
     Some,
     /// The checksums mean nothing: there is no panic.
@@ -90,11 +74,9 @@ struct Writer {
     last_term: u32,
     /// The last entry that the newest snapshot covers. Entries up to here are not replaced.
     covered: u64,
-    /// The lowest possible last entry after a power cut.
-    acknowledged: u64,
-    /// The newest incarnation, followed by the newest acknowledged one.
     incarnation: u32,
-    acknowledged_incarnation: u32,
+    /// The lowest possible last entry and incarnation after a power cut.
+    acknowledged: (u64, u32),
 }
 
 fuzz_target!(|input: Input<'_>| {
@@ -102,7 +84,8 @@ fuzz_target!(|input: Input<'_>| {
     let (geometry, layout) = (input.geometry(), input.layout());
     let mut writer = Writer::new(open(MockFlash::new(geometry), layout, crc, 1));
     writer.run(&input, crc);
-    let flash = writer.log.into_medium();
+    let mut flash = writer.log.into_medium();
+    flash.restore_power();
     let mut image = flash.image().to_vec();
     let size = image.len();
     for (at, change) in &input.flips {
@@ -112,19 +95,14 @@ fuzz_target!(|input: Input<'_>| {
     image.iter_mut().skip(usize::from(at) * 16 % size).zip(bytes).for_each(|(to, &byte)| *to = byte);
     // Torn words stay unreadable only if the image was not changed.
     let whole = image == flash.image();
-    let flash = if whole { with_power(flash) } else { MockFlash::from_image(geometry, &image) };
+    let flash = if whole { flash } else { MockFlash::from_image(geometry, &image) };
     let expected = match (input.has_weak_checksums, whole) {
         (true, _) => Expected::Nothing,
-        (false, true) => Expected::All(writer.acknowledged, writer.acknowledged_incarnation),
+        (false, true) => Expected::All(writer.acknowledged),
         (false, false) => Expected::Some,
     };
     check_recovery(flash, layout, crc, expected);
 });
-
-fn with_power(mut flash: MockFlash) -> MockFlash {
-    flash.restore_power();
-    flash
-}
 
 /// Recovers the log, reads it, appends an entry, and recovers it again.
 fn check_recovery(flash: MockFlash, layout: Layout, crc: Crc32c, expected: Expected) {
@@ -140,13 +118,9 @@ fn check_recovery(flash: MockFlash, layout: Layout, crc: Crc32c, expected: Expec
     let Some(recovered) = recovered else {
         return assert!(!matches!(expected, Expected::All(..)), "the log is not recovered after a power cut");
     };
-    if let Expected::All(last, incarnation) = expected {
+    if let Expected::All((last, incarnation)) = expected {
         assert!(recovered.last.0 >= last, "entry {last} was acknowledged, but the log ends at {}", recovered.last);
-        assert!(
-            recovered.hard.incarnation >= incarnation,
-            "incarnation {incarnation} was acknowledged, but {} was recovered",
-            recovered.hard.incarnation
-        );
+        assert!(recovered.hard.incarnation >= incarnation, "{incarnation} was acknowledged: {:?}", recovered.hard);
         log.assert_invariants();
     }
     if !recovered.needs_reset && expected != Expected::Nothing {
@@ -188,18 +162,9 @@ fn open(flash: MockFlash, layout: Layout, crc: Crc32c, salt: u32) -> Log {
 /// Recovers the log. Returns `None` if it reports an error.
 fn recover(log: &mut Log, crc: Crc32c) -> Option<Recovered> {
     let mut recovery = Recovery::new(CLUSTER, crc);
-    match block_on(log.recover(&mut recovery)) {
-        Ok(()) => {
-            let recovered = recovery.finish().ok()?;
-            // A node does this when it starts.
-            log.purge(recovered.purgeable());
-            Some(recovered)
-        }
-        Err(error) => {
-            assert!(!error.to_string().is_empty());
-            None
-        }
-    }
+    block_on(log.recover(&mut recovery)).inspect_err(|error| assert!(!error.to_string().is_empty())).ok()?;
+    // A node purges when it starts.
+    recovery.finish().ok().inspect(|recovered| log.purge(recovered.purgeable()))
 }
 
 impl Input<'_> {
@@ -211,42 +176,15 @@ impl Input<'_> {
         let Layout { log_pages, snapshot_pages } = self.layout();
         let word = WORDS[usize::from(self.word) % WORDS.len()];
         let page = if word == 256 { 4096 } else { 768 + 256 * u32::from(self.page % 4) };
-        let (erased, ordered) = match self.medium {
-            Medium::Flash => (Some(0xFF), true),
-            Medium::FlashErasedToZeros => (Some(0x00), true),
-            Medium::SpiFlash => (Some(0xFF), false),
-            Medium::Fram => (None, true),
-            Medium::File => (None, false),
-        };
+        let media = [(Some(0xFF), true), (Some(0x00), true), (Some(0xFF), false), (None, true), (None, false)];
+        let (erased, ordered) = media[usize::from(self.medium) % media.len()];
         Geometry { word, page, pages: u32::from(log_pages + 2 * snapshot_pages), erased, ordered }
-    }
-}
-
-impl PowerCut {
-    const fn tear(self) -> Tear {
-        match self {
-            Self::Unchanged => Tear::Unchanged,
-            Self::Partial => Tear::Partial,
-            Self::Slow => Tear::AllButOneBit,
-            Self::Whole => Tear::Whole,
-            Self::Random => Tear::Random,
-            Self::Unreadable => Tear::Unreadable,
-        }
     }
 }
 
 impl Writer {
     const fn new(log: Log) -> Self {
-        Self {
-            log,
-            term: 1,
-            last: 0,
-            last_term: 0,
-            covered: 0,
-            acknowledged: 0,
-            incarnation: 0,
-            acknowledged_incarnation: 0,
-        }
+        Self { log, term: 1, last: 0, last_term: 0, covered: 0, incarnation: 0, acknowledged: (0, 0) }
     }
 
     /// Executes the history, until an operation fails.
@@ -254,16 +192,13 @@ impl Writer {
         recover(&mut self.log, crc);
         for (number, operation) in input.history.iter().take(200).enumerate() {
             if let Some((operations, cut)) = input.power_cut.filter(|_| number + 1 == input.history.len()) {
-                self.log.medium_mut().cut_after(operations.into(), cut.tear());
+                self.log.medium_mut().cut_after(operations.into(), Tear::ALL[usize::from(cut) % Tear::ALL.len()]);
             }
-            let before = self.acknowledged;
-            let done = self.execute(*operation, crc);
-            self.acknowledged = if done.is_some() { self.last } else { self.last.min(before) };
-            self.acknowledged_incarnation =
-                if done.is_some() { self.incarnation } else { self.acknowledged_incarnation };
-            if done.is_none() {
+            if self.execute(*operation, crc).is_none() {
+                self.acknowledged.0 = self.acknowledged.0.min(self.last);
                 return;
             }
+            self.acknowledged = (self.last, self.incarnation);
         }
     }
 
@@ -303,13 +238,8 @@ impl Writer {
     fn snapshot(&mut self, bytes: u8, crc: Crc32c) -> Option<()> {
         let state = vec![bytes; bytes.into()];
         let last = EntryId { term: Term(self.last_term), index: LogIndex(self.last) };
-        let snapshot = Snapshot {
-            last,
-            length: bytes.into(),
-            checksum: crc(0, &state),
-            bootstrap_id: std::num::NonZeroU32::MIN,
-            members: Members::voters(NodeSet::first(3)),
-        };
+        let (bootstrap_id, members) = (std::num::NonZeroU32::MIN, Members::voters(NodeSet::first(3)));
+        let snapshot = Snapshot { last, length: bytes.into(), checksum: crc(0, &state), bootstrap_id, members };
         block_on(async {
             self.log.begin_snapshot(last).await.ok()?;
             self.log.write_snapshot(last, 0, &state).await.ok()?;

@@ -1,172 +1,158 @@
 //! What happens after each input to a node: its events, frames, disk writes and applied entries are
 //! handled, and the oracle checks every step.
 
-use quoring_core::wire::{Frame, Message};
-use quoring_core::{Event, NodeId, NodeSet, RingBatch, Transmit};
+use quoring_core::wire::{Envelope, Frame, Message, Recover};
+use quoring_core::{Event, RingBatch, Transmit};
 
-use super::{CLUSTER, Cluster, Settings, released};
-use crate::network::InFlight;
-use crate::replicator::{Built, FrameBuilder};
+use crate::replicator::FrameBuilder;
+use crate::{Cluster, Id, InFlight, Settings, encode, envelope, ids, node};
 
 impl Cluster {
-    /// Handles the outputs of a node after an input, with the checks of the oracle in between.
-    pub(super) fn process_outputs(&mut self, id: NodeId) {
-        self.oracle.check_node(id, &self.nodes);
+    pub(super) fn process_outputs(&mut self, id: Id) {
+        let now = self.clock(id);
         loop {
+            self.oracle.check_node(id, &self.nodes);
             self.take_events(id);
             self.replicate(id);
-            let now = self.clock(id);
-            if self.held_disks.contains(id) || self.node(id).flush(now, usize::MAX) == 0 {
+            if self[id].holds_disk || self[id].flush(now, usize::MAX) == 0 {
                 break;
             }
-            self.oracle.check_node(id, &self.nodes);
         }
-        if !self.held_applications.contains(id) {
+        if !self[id].holds_application {
             self.apply(id);
         }
         self.oracle.check_quorum_durability(&self.nodes);
         self.check_leases();
-        let changes = self.clients.process_changes(id, &self.nodes[&id], &self.oracle);
-        self.lines.extend(changes);
+        self.notify_clients(id);
     }
 
     /// Checks that no leader was elected while an earlier one still holds a lease. Does nothing if
     /// clocks drift by more than the leases allow for.
     fn check_leases(&self) {
-        let bound = u64::from(self.settings.lease_drift.unwrap_or(0));
-        let newest = self.oracle.leaders().last();
-        if self.drift.values().any(|drift| drift.unsigned_abs() > bound) {
-            return;
-        }
-        for (&id, node) in &self.nodes {
-            let Some(running) = &node.running else { continue };
-            let is_over = running.raft.lease_end().is_none_or(|end| end <= self.clock(id));
-            let is_newest = newest.is_none_or(|(term, _)| term <= running.raft.term());
-            assert!(is_over || is_newest, "node {id} still holds a lease, but {newest:?} was elected");
+        let bound = i64::from(self.settings.lease_drift.unwrap_or(0));
+        let newest = self.oracle.leaders.keys().next_back();
+        for old in self.running().filter(|node| Some(&node.raft().term()) < newest) {
+            let is_over = old.raft().lease_end().is_none_or(|end| end <= old.clock(self.now));
+            let is_excused = self.nodes.values().any(|node| node.drift.abs() > bound);
+            assert!(is_over || is_excused, "node {} still holds a lease, but {newest:?} has a leader", old.id);
         }
     }
 
-    fn take_events(&mut self, id: NodeId) {
-        let Some(running) = &mut self.node(id).running else { return };
+    fn take_events(&mut self, id: Id) {
+        use Event::{BecameFollower, ElectionStarted, PreVoteStarted, VoteGranted};
+        let Some(running) = self.nodes.get_mut(&id).and_then(|node| node.running.as_mut()) else { return };
         // Some tests use the smallest frames on purpose.
-        for event in running.events().into_iter().filter(|event| *event != Event::NoSpaceForSessions) {
-            let is_major = !matches!(
+        for event in
+            std::iter::from_fn(|| running.raft.poll_event()).filter(|event| *event != Event::NoSpaceForSessions)
+        {
+            let is_minor = matches!(
                 event,
-                Event::BecameFollower { .. }
-                    | Event::PreVoteStarted { .. }
-                    | Event::ElectionStarted { .. }
-                    | Event::VoteGranted { .. }
+                BecameFollower { .. } | PreVoteStarted { .. } | ElectionStarted { .. } | VoteGranted { .. }
             );
-            if self.shows_details || is_major {
-                self.lines.push(format!("{id} {event}"));
-            }
-            self.events.push((id, event));
+            self.lines.extend((self.shows_details || !is_minor).then(|| format!("{id} {event}")));
+            self.events.push(event);
         }
     }
 
     /// Sends all frames that the core of a node has scheduled. Like the replicators of the drivers,
     /// it asks the core once for each peer that the core reports, and again only if the core
     /// reports the peer again.
-    pub(super) fn replicate(&mut self, id: NodeId) {
-        let Some(running) = &mut self.node(id).running else { return };
-        let pending_peers = std::mem::take(&mut running.pending_peers);
+    pub(super) fn replicate(&mut self, id: Id) {
+        let Some(running) = &mut self[id].running else { return };
         let mut shareable = None;
-        for peer in pending_peers.iter() {
+        for peer in ids(std::mem::take(&mut running.pending_peers)) {
             if self.held_replicators.contains(&(id, peer)) {
                 self.unpolled.insert((id, peer));
                 continue;
             }
             self.unpolled.remove(&(id, peer));
-            // More frames than one call may yield.
-            for round in 0.. {
-                assert!(round < 200, "the replicator {id}>{peer} sends without end");
-                match self.next_frame(id, peer, &mut shareable) {
-                    None => break,
-                    Some(Built::Frame(bytes)) => self.send(id, peer, bytes),
-                    Some(Built::Stale | Built::LeftRing) => {}
-                }
-                if !self.has_more(id, peer) {
-                    break;
-                }
-            }
+            let has_ended = (0..200).any(|_| !self.send_next(id, peer, &mut shareable) || !self.has_more(id, peer));
+            assert!(has_ended, "the replicator {id}>{peer} sends without end");
         }
-        self.assert_no_unreported_frame(id);
+        // The core must have nothing for a peer that it did not report. But if a snapshot has just
+        // replaced entries, a peer may wait for it until the next tick.
+        let (raft, reported) = (self[id].raft(), self[id].running().pending_peers);
+        let is_checked = raft.snapshot().is_none();
+        for peer in ids(raft.config().peers().difference(reported)).filter(|_| is_checked) {
+            let is_held = self.held_replicators.contains(&(id, peer)) || self.unpolled.contains(&(id, peer));
+            assert!(
+                is_held || self.plan(id, peer).is_none(),
+                "node {id} has a frame for {peer}, but did not report it"
+            );
+        }
     }
 
     /// Whether the core reports that it has more for this peer.
-    fn has_more(&mut self, id: NodeId, peer: NodeId) -> bool {
-        let Some(running) = &mut self.node(id).running else { return false };
-        let mut peers = running.raft.take_changes().peers;
-        let has_more = peers.contains(peer);
-        peers.remove(peer);
-        running.pending_peers = NodeSet::from_bits(running.pending_peers.bits() | peers.bits());
-        has_more
+    fn has_more(&mut self, id: Id, peer: Id) -> bool {
+        let running = self[id].running.as_mut().expect("the node runs");
+        let peers = running.raft.take_changes().peers;
+        running.pending_peers = running.pending_peers.union(peers.without(node(peer)));
+        peers.contains(node(peer))
     }
 
-    /// Checks that the core has nothing for a peer that it did not report: no replicator would ask
-    /// for it.
-    fn assert_no_unreported_frame(&mut self, id: NodeId) {
-        // If a snapshot has just replaced entries, a peer may wait for it until the next tick.
-        let Some(running) = self.node(id).running.as_ref().filter(|running| running.raft.snapshot().is_none()) else {
-            return;
-        };
-        let unreported = running.raft.config().peers().bits() & !running.pending_peers.bits();
-        for peer in NodeSet::from_bits(unreported).iter() {
-            if !self.held_replicators.contains(&(id, peer)) && !self.unpolled.contains(&(id, peer)) {
-                let frame = self.build_frame(id, peer);
-                assert!(frame.is_none(), "node {id} has a frame for {peer}, but did not report it: {frame:?}");
-            }
-        }
-    }
-
-    /// Builds the next frame, or takes the last one with entries from the ring if the peer can
-    /// share it.
-    fn next_frame(&mut self, id: NodeId, peer: NodeId, last: &mut Option<(RingBatch, Vec<u8>)>) -> Option<Built> {
-        let Settings { frame: size, shares_appends, .. } = self.settings;
-        let (now, node) = (self.clock(id), self.node(id));
-        let running = node.running.as_mut()?;
-        if let Some((batch, frame)) = last
-            && shares_appends
-            && running.raft.share_append(batch, peer, frame)
-        {
-            let frame = Built::Frame(frame.clone());
-            self.shared_appends += 1;
-            return Some(frame);
-        }
-        let builder = FrameBuilder::plan(running, now, peer, size)?;
-        let (plan, built) = (builder.plan, builder.finish(node, now));
-        if let (Transmit::FromRing(batch), Built::Frame(frame)) = (plan, &built) {
-            *last = Some((batch, frame.clone()));
-        }
-        Some(built)
-    }
-
-    fn build_frame(&mut self, id: NodeId, peer: NodeId) -> Option<Built> {
+    pub(crate) fn plan(&mut self, id: Id, peer: Id) -> Option<FrameBuilder> {
         let (now, size) = (self.clock(id), self.settings.frame);
-        let node = self.node(id);
-        Some(FrameBuilder::plan(node.running.as_mut()?, now, peer, size)?.finish(node, now))
+        FrameBuilder::plan(&mut self[id], now, peer, size)
     }
 
-    pub(super) fn send(&mut self, from: NodeId, to: NodeId, bytes: Vec<u8>) {
-        assert!(bytes.len() <= self.settings.frame, "the frame is larger than the transport allows");
-        let number = self.network.next_number();
-        let frame = InFlight { number, from, to, bytes };
-        let pipeline = match frame.decode(CLUSTER) {
-            Some(Frame { term, message: Message::Append(append), .. }) => Some((term, append.pipeline)),
-            Some(Frame { term, message: Message::InstallSnapshot(chunk), .. }) => Some((term, chunk.pipeline)),
-            _ => None,
-        };
-        self.pipelines.extend(pipeline.map(|pipeline| ((from, to), pipeline)));
-        self.oracle.check_frame(&frame, &self.nodes);
-        let frame = if self.settings.released.contains(from) || self.settings.released.contains(to) {
-            let Some(bytes) = released::translate(&frame) else { return };
-            InFlight { bytes, ..frame }
-        } else {
-            frame
-        };
-        if self.network.send(frame.clone()) && self.shows_details {
-            self.lines.push(frame.describe(CLUSTER));
+    /// Builds and sends the next frame, or the last one with entries from the ring if the peer can
+    /// share it. Returns whether the core had a plan.
+    fn send_next(&mut self, id: Id, peer: Id, last: &mut Option<(RingBatch, Vec<u8>)>) -> bool {
+        if let Some((batch, frame)) = last.as_mut().filter(|_| self.settings.shares_appends)
+            && self[id].running.as_mut().is_some_and(|running| running.raft.share_append(batch, node(peer), frame))
+        {
+            self.shared_appends += 1;
+            self.send(id, peer, frame.clone());
+            return true;
+        }
+        let Some(builder) = self.plan(id, peer) else { return false };
+        let (plan, now) = (builder.plan, self.clock(id));
+        if let Ok(frame) = builder.finish(&mut self[id], now) {
+            if let Transmit::FromRing(batch) = plan {
+                *last = Some((batch, frame.clone()));
+            }
+            self.send(id, peer, frame);
+        }
+        true
+    }
+
+    pub(crate) fn send(&mut self, from: Id, to: Id, bytes: Vec<u8>) {
+        let Settings { frame: size, released, .. } = self.settings;
+        assert!(bytes.len() <= size, "the frame is larger than the transport allows");
+        let mut frame = InFlight::new(from, to, bytes);
+        let Frame { term, message, .. } = frame.decode();
+        match message {
+            Message::Append(append) => _ = self.pipelines.insert((from, to), (term, append.pipeline)),
+            Message::InstallSnapshot(chunk) => _ = self.pipelines.insert((from, to), (term, chunk.pipeline)),
+            _ => {}
+        }
+        self.oracle.check_frame(&frame, term, &message, &self.nodes);
+        if released.contains(node(from)) || released.contains(node(to)) {
+            let Some(bytes) = as_released(&frame) else { return };
+            frame.bytes = bytes;
+        }
+        if self.network.send(&mut frame) && self.shows_details {
+            self.lines.push(frame.line());
         }
         self.sent.push(frame);
     }
+}
+
+/// Returns a frame from or to a node of version 0.1.0 as that version sends or understands it, if
+/// it does. Such a node runs the present core, but asks the others only once what it has lost. This
+/// is true to that version in clusters with a log and at least three voters.
+///
+/// In version 0.1.0, instance numbers are odd, and no vote names the log of the candidate. The
+/// present core sends votes without a log to nodes with odd numbers, and counts those that it gets
+/// from them. So a core that plays version 0.1.0 receives only odd numbers.
+fn as_released(frame: &InFlight) -> Option<Vec<u8>> {
+    const VOTE_FOR_LOG: u8 = 23;
+    let Frame { term, message, .. } = frame.decode();
+    // A response without a number only tells that the cluster has a log.
+    if frame.bytes[4] & 31 == VOTE_FOR_LOG || matches!(message, Message::RecoverResponse(Recover { nonce: 0, .. })) {
+        return None;
+    }
+    let Envelope { bootstrap_id, .. } = Envelope::for_receiver(crate::CLUSTER, envelope(0).crc, &frame.bytes)?;
+    let sender = Envelope { instance: frame.bytes[5] | 1, bootstrap_id, ..envelope(frame.from) };
+    Some(encode(sender, frame.to, term.0, &message))
 }

@@ -1,21 +1,25 @@
-//! The safety checks, and what they must remember of a schedule.
+//! The safety checks (Raft paper, figure 3), what they must remember of a schedule, and logs as
+//! numbers, so that a state can contain them.
 
-use quoring_core::Role;
+use std::ops::Index;
 
-use super::logs::{LogId, Logs};
+use quoring_core::{Members, NodeSet, Role};
+use rustc_hash::FxHashMap;
+
+use super::proof::Change;
 use super::table::Facts;
+use crate::Id;
+use crate::log::LogEntry;
 
 /// The number of terms that are told apart.
 pub(super) const TERMS: usize = 16;
 
-/// What is remembered of a schedule: its leaders and the committed entries.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
-pub struct History {
+pub(super) struct History {
     /// The id of the leader of each term plus one; 0 if there was none.
-    leaders: [u8; TERMS],
-    /// The longest log that any node knew to be committed.
-    committed: LogId,
-    /// The term in which its last entry was committed.
+    pub(super) leaders: [Id; TERMS],
+    /// The longest log that any node knew to be committed, and the term in which that happened.
+    pub(super) committed: LogId,
     commit_term: u8,
 }
 
@@ -25,65 +29,86 @@ impl History {
         Self { committed, commit_term: 1, ..Self::default() }
     }
 
-    /// Returns the longest log that any node knew to be committed.
-    pub(super) const fn committed(&self) -> LogId {
-        self.committed
-    }
-
-    /// Returns the leader of a term.
-    pub(super) fn leader(&self, term: u8) -> Option<u8> {
-        self.leaders[usize::from(term)].checked_sub(1)
-    }
-
-    /// Checks a step of node `id`. `nodes` are the facts about all nodes after it.
-    ///
-    /// # Errors
-    /// The step violates a safety property (Raft paper, figure 3).
-    pub(super) fn check(&mut self, id: u8, before: &Facts, nodes: &[Facts], logs: &Logs) -> Result<(), String> {
-        let after = &nodes[usize::from(id)];
-        let is_elected = after.role == Role::Leader && (before.role, before.term) != (Role::Leader, after.term);
-        if is_elected {
-            self.elect(id, after, logs)?;
+    /// Checks election safety, leader completeness and state machine safety.
+    pub(super) fn check(&mut self, change: &Change<'_>) {
+        let Change { id, before, after, logs, .. } = *change;
+        let term = after.term.0 as u8;
+        if change.is_elected() {
+            let other = std::mem::replace(&mut self.leaders[usize::from(term)], id + 1);
+            assert_eq!(other, 0, "node {id} is the second leader of term {term}");
+            let is_complete = term <= self.commit_term || logs.has_prefix(after.log, self.committed);
+            assert!(is_complete, "node {id} leads term {term} without all committed entries");
         }
-        if after.committed != before.committed { self.commit(id, nodes, logs) } else { Ok(()) }
-    }
-
-    /// Election safety, and leader completeness for a new leader.
-    fn elect(&mut self, id: u8, leader: &Facts, logs: &Logs) -> Result<(), String> {
-        let term = leader.term.0 as u8;
-        match std::mem::replace(&mut self.leaders[usize::from(term)], id + 1) {
-            0 if term > self.commit_term && !logs.has_prefix(leader.log, self.committed) => {
-                Err(format!("node {id} leads term {term} without all committed entries"))
-            }
-            0 => Ok(()),
-            other => Err(format!("nodes {} and {id} were both elected in term {term}", other - 1)),
+        if after.committed != before.committed && !logs.has_prefix(self.committed, after.committed) {
+            assert!(
+                logs.has_prefix(after.committed, self.committed),
+                "node {id} commits another entry than an earlier node"
+            );
+            (self.committed, self.commit_term) = (after.committed, term);
+            let is_later = |other: &&Facts| other.role == Role::Leader && other.term > after.term;
+            let have_it =
+                change.nodes.iter().filter(is_later).all(|leader| logs.has_prefix(leader.log, after.committed));
+            assert!(have_it, "node {id} commits an entry that a later leader lacks");
         }
     }
+}
 
-    /// State machine safety, and leader completeness for the leaders of later terms.
-    fn commit(&mut self, id: u8, nodes: &[Facts], logs: &Logs) -> Result<(), String> {
-        let node = &nodes[usize::from(id)];
-        if logs.length(node.committed) <= logs.length(self.committed) {
-            let is_same = logs.has_prefix(self.committed, node.committed);
-            return if is_same { Ok(()) } else { Err(format!("node {id} commits another entry than an earlier node")) };
-        }
-        if !logs.has_prefix(node.committed, self.committed) {
-            return Err(format!("node {id} commits a log without an entry that was committed before"));
-        }
-        (self.committed, self.commit_term) = (node.committed, node.term.0 as u8);
-        let lacks = |other: &Facts| {
-            other.role == Role::Leader && other.term > node.term && !logs.has_prefix(other.log, node.committed)
-        };
-        match nodes.iter().position(lacks) {
-            Some(leader) => Err(format!("node {id} commits an entry that node {leader}, a later leader, lacks")),
-            None => Ok(()),
-        }
+/// The number of a log. 0 is the empty log.
+pub(super) type LogId = u32;
+
+/// All logs that any node had, and the number of each by its hash.
+pub(super) struct Logs(Vec<KnownLog>, FxHashMap<u64, LogId>);
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct KnownLog {
+    /// The term and the index of the last entry, by which voters compare logs.
+    pub(super) last: (u8, u8),
+    /// The log without that entry.
+    before: LogId,
+    /// The latest configuration, without learners, and the log up to it.
+    pub(super) members: Members,
+    pub(super) up_to_members: LogId,
+}
+
+impl Logs {
+    pub(super) fn new(voters: NodeSet) -> Self {
+        Self(vec![KnownLog { members: Members::voters(voters), ..KnownLog::default() }], FxHashMap::default())
     }
 
-    /// Renames the leaders.
-    pub(super) fn rename(&mut self, renaming: &[u8]) {
-        for leader in self.leaders.iter_mut().filter(|leader| **leader > 0) {
-            *leader = renaming[usize::from(*leader) - 1] + 1;
+    pub(super) fn id(&mut self, entries: &[LogEntry]) -> LogId {
+        let Some((entry, earlier)) = entries.split_last() else { return 0 };
+        if let Some(id) = self.1.get(&entry.state.chain) {
+            return *id;
         }
+        let before = self.id(earlier);
+        let (id, old, last) =
+            (self.0.len() as LogId, self[before], (entry.state.after.term.0 as u8, entries.len() as u8));
+        let members = entry.members.map_or(old.members, |members| Members { learners: NodeSet::EMPTY, ..members });
+        let up_to_members = if members == old.members { old.up_to_members } else { id };
+        self.0.push(KnownLog { last, before, members, up_to_members });
+        self.1.insert(entry.state.chain, id);
+        id
+    }
+
+    /// Returns the log and all its beginnings, the longest first.
+    pub(super) fn prefixes(&self, log: LogId) -> impl Iterator<Item = LogId> {
+        std::iter::successors(Some(log), |&log| (log != 0).then(|| self[log].before))
+    }
+
+    pub(super) fn has_prefix(&self, log: LogId, prefix: LogId) -> bool {
+        self.prefixes(log).any(|log| log == prefix)
+    }
+
+    /// Returns the longest log with which both logs begin.
+    pub(super) fn common(&self, one: LogId, other: LogId) -> LogId {
+        self.prefixes(one).find(|&prefix| self.has_prefix(other, prefix)).unwrap_or(0)
+    }
+}
+
+impl Index<LogId> for Logs {
+    type Output = KnownLog;
+
+    fn index(&self, log: LogId) -> &KnownLog {
+        &self.0[log as usize]
     }
 }

@@ -4,186 +4,122 @@
 //! node, it reaches a state that corresponds to the old one, its *image*. Three voters can be
 //! renamed in six ways, which leaves about a sixth of the states.
 
-use quoring_core::{NodeId, NodeSet};
+use quoring_core::NodeSet;
 
-use super::frames::FrameId;
-use super::play::Input;
-use super::table::{Origin, StateId, Table};
-use super::{ClusterState, Explorer, IDS, NO_FRAME};
-use crate::short::node;
+use super::table::{FrameId, StateId, Table};
+use super::{ClusterState, Explorer, IDS, Input, NO_FRAME};
+use crate::{Id, Settings, ids, node, set};
 
 /// The new id of each node.
-pub(super) type Renaming = [u8; IDS];
+#[derive(Clone, Copy)]
+pub(super) struct Renaming([Id; IDS]);
 
-/// The images that are known so far.
-#[derive(Debug)]
-pub(super) struct Images {
-    /// All renamings after which the first voters are the same set, and the witness is the same.
-    /// The first one changes nothing.
-    renamings: Vec<Renaming>,
-    states: Known,
-    frames: Known,
-    /// The lowest image of each state.
-    classes: Known,
+impl Renaming {
+    pub(super) fn id(self, id: Id) -> Id {
+        self.0[usize::from(id)]
+    }
+
+    pub(super) fn set(self, nodes: NodeSet) -> NodeSet {
+        ids(nodes).map(|id| node(self.id(id))).collect()
+    }
+
+    /// Moves the value of each node to the place of its new id.
+    pub(super) fn places<T: Copy>(self, values: [T; IDS]) -> [T; IDS] {
+        let mut renamed = values;
+        self.0.into_iter().zip(values).for_each(|(id, value)| renamed[usize::from(id)] = value);
+        renamed
+    }
 }
 
-/// The image of each number for each renaming.
-#[derive(Default, Debug)]
-struct Known(Vec<u32>);
-
-impl Known {
-    const UNKNOWN: u32 = u32::MAX;
-
-    fn get(&self, place: usize) -> Option<u32> {
-        self.0.get(place).copied().filter(|&image| image != Self::UNKNOWN)
-    }
-
-    fn set(&mut self, place: usize, image: u32) -> u32 {
-        if self.0.len() <= place {
-            self.0.resize(place + 1, Self::UNKNOWN);
-        }
-        self.0[place] = image;
-        image
-    }
+pub(super) struct Images {
+    /// All renamings after which the first voters, the spares and the witness are the same.
+    renamings: Vec<Renaming>,
+    /// The images of each state and of each frame for each renaming, as far as they are known.
+    states: Vec<Option<StateId>>,
+    frames: Vec<Option<FrameId>>,
 }
 
 impl Images {
-    pub(super) fn new(voters: NodeSet, spares: NodeSet, witness: Option<NodeId>) -> Self {
-        let mut renamings = Vec::new();
-        let ids: Vec<u8> = voters.union(spares).iter().map(|id| id.get()).collect();
-        let unchanged = std::array::from_fn(|id| id as u8);
-        add_renamings(&ids, 0, unchanged, &mut renamings);
-        let witness: NodeSet = witness.into_iter().collect();
-        renamings.retain(|renaming| [voters, witness].iter().all(|nodes| rename_all(renaming, *nodes) == *nodes));
-        Self { renamings, states: Known::default(), frames: Known::default(), classes: Known::default() }
+    pub(super) fn new(settings: &Settings) -> Self {
+        let mut groups = vec![settings.voters, settings.spares, set(settings.witness.as_slice())];
+        groups.extend((settings.nodes().len() as Id..IDS as Id).map(|unused| set(&[unused])));
+        let digits =
+            |number: usize| Renaming(std::array::from_fn(|place| (number / IDS.pow(place as u32) % IDS) as Id));
+        let keeps_groups = |renaming: &Renaming| groups.iter().all(|&group| renaming.set(group) == group);
+        let renamings = (0..IDS.pow(IDS as u32)).map(digits).filter(keeps_groups).collect();
+        Self { renamings, states: Vec::new(), frames: Vec::new() }
     }
 }
 
-/// Adds all renamings that exchange `ids[place..]` with each other.
-fn add_renamings(ids: &[u8], place: usize, renaming: Renaming, all: &mut Vec<Renaming>) {
-    if place == ids.len() {
-        return all.push(renaming);
-    }
-    for other in place..ids.len() {
-        let mut renaming = renaming;
-        renaming.swap(usize::from(ids[place]), usize::from(ids[other]));
-        add_renamings(ids, place + 1, renaming, all);
-    }
-}
-
-fn rename_all(renaming: &Renaming, nodes: NodeSet) -> NodeSet {
-    nodes.iter().map(|id| node(renaming[usize::from(id.get())])).collect()
+fn remember(known: &mut Vec<Option<u32>>, place: usize, image: u32) -> u32 {
+    known.resize(known.len().max(place + 1), None);
+    *known[place].insert(image)
 }
 
 impl Table {
     /// Returns the state that a node reaches if all ids in its history are renamed.
-    fn image(&mut self, state: StateId, number: usize) -> Result<StateId, String> {
+    fn image(&mut self, state: StateId, number: usize) -> StateId {
         let place = state as usize * self.images.renamings.len() + number;
-        if let Some(image) = self.images.states.get(place) {
-            return Ok(image);
-        }
-        let image = match self.origin(state) {
-            Origin::First(id) => self.first(self.images.renamings[number][usize::from(id)])?,
-            Origin::Input(before, input) => {
-                let before = self.image(before, number)?;
-                let input = self.input_image(input, number)?;
-                self.step(before, input)?.state
-            }
+        let image = match (self.images.states.get(place), self.origin(state)) {
+            (Some(&Some(known)), _) => return known,
+            (_, Ok((before, input))) => self.renamed_step(before, input, number).0,
+            (_, Err(id)) => self.first(self.images.renamings[number].id(id)),
         };
-        Ok(self.images.states.set(place, image))
+        remember(&mut self.images.states, place, image)
     }
 
-    fn input_image(&mut self, input: Input, number: usize) -> Result<Input, String> {
-        let renaming = &self.images.renamings[number];
-        Ok(match input {
-            Input::Send(to, cause) => Input::Send(renaming[usize::from(to)], cause),
-            Input::ChangeVoters(voters) => Input::ChangeVoters(rename_all(renaming, voters)),
-            Input::Receive(frame) => Input::Receive(self.frame_image(frame, number)?),
+    fn frame_image(&mut self, frame: FrameId, number: usize) -> FrameId {
+        let (place, sent) = (frame as usize * self.images.renamings.len() + number, &self.frames[frame as usize]);
+        if let Some(&Some(known)) = self.images.frames.get(place) {
+            return known;
+        }
+        let image = self.renamed_step(sent.sender, sent.input, number).1;
+        remember(&mut self.images.frames, place, image.expect("a renamed node sends the renamed frame"))
+    }
+
+    fn renamed_step(&mut self, state: StateId, input: Input, number: usize) -> (StateId, Option<FrameId>) {
+        let (state, renaming) = (self.image(state, number), self.images.renamings[number]);
+        let input = match input {
+            Input::Send(to, cause) => Input::Send(renaming.id(to), cause),
+            Input::ChangeVoters(voters) => Input::ChangeVoters(renaming.set(voters)),
+            Input::Receive(frame) => Input::Receive(self.frame_image(frame, number)),
             _ => input,
-        })
-    }
-
-    fn frame_image(&mut self, frame: FrameId, number: usize) -> Result<FrameId, String> {
-        let place = frame as usize * self.images.renamings.len() + number;
-        if let Some(image) = self.images.frames.get(place) {
-            return Ok(image);
-        }
-        let sent = self.frames.get(frame);
-        let (sender, input) = (sent.sender, sent.input);
-        let sender = self.image(sender, number)?;
-        let input = self.input_image(input, number)?;
-        let image = self.step(sender, input)?.sent.expect("a renamed node sends the renamed frame");
-        Ok(self.images.frames.set(place, image))
-    }
-
-    /// Returns the lowest number among the images of a state.
-    fn class(&mut self, state: StateId) -> Result<StateId, String> {
-        if let Some(class) = self.images.classes.get(state as usize) {
-            return Ok(class);
-        }
-        let mut lowest = state;
-        for number in 0..self.images.renamings.len() {
-            lowest = lowest.min(self.image(state, number)?);
-        }
-        Ok(self.images.classes.set(state as usize, lowest))
+        };
+        self.step(state, input)
     }
 }
 
 impl Explorer {
-    /// Returns the representative of all states that differ from this one only in the ids of the
-    /// nodes.
-    ///
-    /// # Errors
-    /// A node panics.
-    pub fn representative(&mut self, state: &ClusterState) -> Result<ClusterState, String> {
-        let mut classes = [0; IDS];
-        for id in self.ids() {
-            classes[usize::from(id)] = self.table.class(state.nodes[usize::from(id)])?;
-        }
-        // Few renamings sort the classes, so few images are compared.
-        let mut lowest: Option<([StateId; IDS], ClusterState)> = None;
+    /// Returns the lowest of the states that differ from this one only in the ids of the nodes.
+    pub fn representative(&mut self, state: &ClusterState) -> ClusterState {
+        // The nodes are compared first, so the rest is rarely renamed.
+        let mut lowest = *state;
         for number in 0..self.table.images.renamings.len() {
-            let sorted = rename_places(&self.table.images.renamings[number], classes);
-            if lowest.as_ref().is_none_or(|(best, _)| sorted <= *best) {
-                let image = (sorted, self.image(state, number)?);
-                lowest = Some(lowest.map_or(image, |lowest| lowest.min(image)));
+            if self.renamed_nodes(state, number) <= lowest.nodes {
+                lowest = lowest.min(self.image(state, number));
             }
         }
-        Ok(lowest.expect("a renaming").1)
+        lowest
     }
 
-    /// Returns all states that differ from this one only in the ids of the nodes.
-    ///
-    /// # Errors
-    /// A node panics.
-    pub fn images(&mut self, state: &ClusterState) -> Result<Vec<ClusterState>, String> {
+    /// Returns all those states.
+    pub fn images(&mut self, state: &ClusterState) -> Vec<ClusterState> {
         (0..self.table.images.renamings.len()).map(|number| self.image(state, number)).collect()
     }
 
-    /// Returns the state after all nodes were renamed.
-    fn image(&mut self, state: &ClusterState, number: usize) -> Result<ClusterState, String> {
-        let renaming = self.table.images.renamings[number];
-        let mut image = *state;
-        for node in &mut image.nodes[..usize::from(self.bounds.ids())] {
-            *node = self.table.image(*node, number)?;
-        }
-        for frame in image.delayed.iter_mut().filter(|frame| **frame != NO_FRAME) {
-            *frame = self.table.frame_image(*frame, number)?;
-        }
-        image.delayed.sort_unstable();
-        image.nodes = rename_places(&renaming, image.nodes);
-        image.crashes = rename_places(&renaming, image.crashes);
-        image.history.rename(&renaming);
-        image.proof = image.proof.renamed(&renaming);
-        Ok(image)
+    fn renamed_nodes(&mut self, state: &ClusterState, number: usize) -> [StateId; IDS] {
+        let mut nodes = state.nodes;
+        nodes[..self.ids().len()].iter_mut().for_each(|node| *node = self.table.image(*node, number));
+        self.table.images.renamings[number].places(nodes)
     }
-}
 
-/// Moves the value of each node to the place of its new id.
-pub(super) fn rename_places<T: Copy>(renaming: &Renaming, values: [T; IDS]) -> [T; IDS] {
-    let mut renamed = values;
-    for (id, value) in renaming.iter().zip(values) {
-        renamed[usize::from(*id)] = value;
+    fn image(&mut self, state: &ClusterState, number: usize) -> ClusterState {
+        let (renaming, nodes) = (self.table.images.renamings[number], self.renamed_nodes(state, number));
+        let mut image = ClusterState { nodes, crashes: renaming.places(state.crashes), ..*state };
+        image.delayed = state.delayed.map(|id| if id == NO_FRAME { id } else { self.table.frame_image(id, number) });
+        image.delayed.sort_unstable();
+        image.history.leaders = state.history.leaders.map(|id| if id == 0 { 0 } else { renaming.id(id - 1) + 1 });
+        image.proof = state.proof.renamed(renaming);
+        image
     }
-    renamed
 }

@@ -1,325 +1,324 @@
-//! The states of single nodes as numbers. Each step from one state to another is computed once.
+//! The states of single nodes and their frames as numbers. Each step from one state to another is
+//! computed once, by running a core through its inputs since its last start.
+//!
+//! The witness is one more node. Its inputs are frames only, and it responds to each of them at
+//! once. Its vote is durable at once, so restarts change nothing.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use quoring_core::{Bootstrap, HardState, LogIndex, NodeId, NodeSet, Role, Term};
+use quoring_core::{
+    Bootstrap, HardState, Instant, LogIndex, NodeId, NodeSet, Role, Term, Witness, WitnessAction, WitnessVote,
+};
 use quoring_ring::{DEFAULT_CRC32C, Kind, Record, Records};
 use rustc_hash::FxHashMap;
 
-use super::frames::{FrameId, Frames};
-use super::logs::{LogId, Logs};
-use super::play::{Input, Player, Start};
+use super::history::{LogId, Logs};
 use super::symmetry::Images;
-use crate::cluster::{BOOTSTRAP_ID, CLUSTER};
-use crate::disk::{Disk, Log, LogEntry};
-use crate::network::InFlight;
-use crate::node::Node;
-use crate::script::status_line;
-use crate::short::node;
+use super::{Cause, Input};
+use crate::disk::Disk;
+use crate::log::LogEntry;
+use crate::node::{Node, NodeMemory};
+use crate::replicator::FrameBuilder;
+use crate::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, Settings, hash, node};
 
-/// The number of a node's state.
-pub type StateId = u32;
+/// The time of all inputs except for election timeouts. Normalized nodes do not notice that it
+/// stands still.
+const NOW: Instant = Instant(10_000_000);
+
+/// A time at which every timeout has ended.
+const LATER: Instant = Instant(20_000_000);
+
+pub(super) type StateId = u32;
+pub(super) type FrameId = u32;
+
+/// The state of a node after an input, and the frame that it sends.
+type Outcome = (StateId, Option<FrameId>);
 
 /// What the explorer needs to know about a node's state.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Facts {
-    /// The role of the node.
-    pub role: Role,
-    /// Its term.
-    pub term: Term,
-    /// The term on its disk.
-    pub durable_term: Term,
-    /// The vote on its disk in that term.
-    pub vote: Option<NodeId>,
-    /// The term of its last entry.
-    pub last_term: Term,
-    /// Whether it recovers its log.
-    pub is_recovering: bool,
-    /// Whether it has records that are not durable.
-    pub has_pending: bool,
-    /// Its log.
-    pub log: LogId,
-    /// The part of its log that it knows to be committed.
-    pub committed: LogId,
-    /// The log on its disk.
-    pub durable_log: LogId,
-    /// The number of commands in its log.
-    pub commands: u8,
+#[derive(Clone, Copy, Default)]
+pub(super) struct Facts {
+    pub(super) role: Role,
+    pub(super) term: Term,
+    /// The term and the vote on its disk.
+    pub(super) durable_term: Term,
+    pub(super) vote: Option<Id>,
     /// Its vote in its term, durable or not.
-    pub new_vote: Option<NodeId>,
+    pub(super) new_vote: Option<Id>,
     /// Whether it knows the leader of its term, or leads, and its term and vote are durable.
-    pub has_leader: bool,
-    /// The nodes that have answered its present recovery request.
-    pub answered: NodeSet,
-    /// Those of them that are recovering, too.
-    pub answered_blank: NodeSet,
-    /// Whether that is the second request.
-    pub asks_again: bool,
+    pub(super) has_leader: bool,
+    /// Whether it has records that are not durable.
+    pub(super) has_pending: bool,
+    /// Its log, the part that it knows to be committed, and the log on its disk.
+    pub(super) log: LogId,
+    pub(super) committed: LogId,
+    pub(super) durable_log: LogId,
+    /// The term of its last entry, and the number of commands in its log.
+    pub(super) last_term: Term,
+    pub(super) commands: u8,
+    pub(super) is_recovering: bool,
+    /// The nodes that have answered its present recovery request, and whether that is the second.
+    pub(super) answered: NodeSet,
+    pub(super) asks_again: bool,
 }
 
-/// The result of an input.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Outcome {
-    /// The state of the node after it.
-    pub state: StateId,
-    /// The frame that the node sends.
-    pub sent: Option<FrameId>,
+/// A frame, and a state and an input that make its sender send it.
+pub(super) struct SentFrame {
+    pub(super) frame: InFlight,
+    pub(super) sender: StateId,
+    pub(super) input: Input,
+    term: Term,
+    is_from_witness: bool,
 }
 
-/// How a state was reached first.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Origin {
-    /// It is the first state of the node with this id.
-    First(u8),
-    /// By this input in another state.
-    Input(StateId, Input),
+impl SentFrame {
+    /// Whether it answers a recovery request.
+    pub(super) fn is_answer(&self) -> bool {
+        matches!(self.frame.kind, "recover-response" | "witness-response")
+    }
+
+    /// Whether the receiver ignores it from now on, as long as it does not lose its disk.
+    pub(super) fn is_outdated(&self, receiver: &Facts) -> bool {
+        let (is_leader, is_candidate) = (receiver.role == Role::Leader, receiver.role == Role::Candidate);
+        let is_useful_in_term = match self.frame.kind {
+            // A recovering node also takes frames of earlier terms.
+            "recover" | "recover-response" | "witness-request" | "witness-response" => return false,
+            "append-ok" | "append-refused" => is_leader,
+            "vote-granted" | "vote-refused" => is_candidate || is_leader && self.is_from_witness,
+            "request-vote" => receiver.vote.is_none(),
+            _ => true,
+        };
+        self.term < receiver.durable_term || self.term == receiver.durable_term && !is_useful_in_term
+    }
 }
 
-/// All states of single nodes that were reached, and the steps between them.
-#[derive(Debug)]
-pub struct Table {
-    /// All logs.
-    pub logs: Logs,
-    /// All frames.
-    pub frames: Frames,
-    pub(super) images: Images,
-    player: Player,
-    states: Vec<Reached>,
-    ids: FxHashMap<u64, StateId>,
-    outcomes: FxHashMap<(StateId, Input), Outcome>,
-    starts: Vec<Start>,
-}
+/// A start of a node: its id, how often it has started before, and its disk.
+struct Start(Id, u8, Disk);
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 struct Reached {
-    origin: Origin,
-    /// The index of the last start in `starts`.
+    /// The state and the input that led here first; `None` for the first state of a node.
+    origin: Option<(StateId, Input)>,
+    /// The place of the last start in `starts`.
     start: usize,
     facts: Facts,
 }
 
-/// What a test node shows.
-pub(super) struct Seen {
-    pub(super) hash: u64,
-    pub(super) facts: Facts,
-    pub(super) log: Vec<LogEntry>,
-    pub(super) committed: usize,
-    pub(super) durable_log: Vec<LogEntry>,
-    pub(super) sent: Option<Vec<u8>>,
+/// What a node shows after some inputs.
+#[derive(Default)]
+struct Seen {
+    hash: u64,
+    facts: Facts,
+    /// The logs of the facts.
+    logs: [Vec<LogEntry>; 3],
+    sent: Option<Vec<u8>>,
+}
+
+pub(super) struct Table {
+    pub(super) logs: Logs,
+    pub(super) images: Images,
+    pub(super) frames: Vec<SentFrame>,
+    frame_ids: FxHashMap<Vec<u8>, FrameId>,
+    states: Vec<Reached>,
+    state_ids: FxHashMap<u64, StateId>,
+    outcomes: FxHashMap<(StateId, Input), Outcome>,
+    starts: Vec<Start>,
+    settings: Settings,
 }
 
 impl Table {
-    /// Returns an empty table for these nodes.
-    #[must_use]
-    pub fn new(player: Player) -> Self {
-        Self {
-            logs: Logs::new(player.voters),
-            frames: Frames::new(player.witness),
-            images: Images::new(player.voters, player.spares, player.witness),
-            player,
-            states: Vec::new(),
-            ids: FxHashMap::default(),
-            outcomes: FxHashMap::default(),
-            starts: Vec::new(),
-        }
+    pub(super) fn new(settings: Settings) -> Self {
+        let (frames, frame_ids, states, state_ids, outcomes, starts) = Default::default();
+        let (logs, images) = (Logs::new(settings.voters), Images::new(&settings));
+        Self { logs, images, frames, frame_ids, states, state_ids, outcomes, starts, settings }
     }
 
-    /// Returns what is known about a state.
-    #[must_use]
-    pub fn facts(&self, state: StateId) -> &Facts {
+    pub(super) fn facts(&self, state: StateId) -> &Facts {
         &self.states[state as usize].facts
     }
 
-    /// Returns the number of states and of steps.
-    #[must_use]
-    pub fn size(&self) -> (usize, usize) {
-        (self.states.len(), self.outcomes.len())
-    }
-
-    pub(super) fn origin(&self, state: StateId) -> Origin {
-        self.states[state as usize].origin
+    /// Returns how a state was reached first, or the id of the node if it is its first state.
+    pub(super) fn origin(&self, state: StateId) -> Result<(StateId, Input), Id> {
+        let Reached { origin, start, .. } = self.states[state as usize];
+        origin.ok_or(self.starts[start].0)
     }
 
     /// Returns the first state of a node. Its log has one entry, the configuration.
-    ///
-    /// # Errors
-    /// The node panics.
-    pub fn first(&mut self, id: u8) -> Result<StateId, String> {
+    pub(super) fn first(&mut self, id: Id) -> StateId {
         let mut disk = Disk::default();
-        let records = Bootstrap { id: BOOTSTRAP_ID, voters: self.player.voters }.records(CLUSTER, DEFAULT_CRC32C);
-        Records::new(&records).for_each(|record| disk.push(record.expect("whole records").bytes.to_vec()));
-        self.start(Origin::First(id), Start { id, restarts: 0, disk })
+        let records = Bootstrap { id: BOOTSTRAP_ID, voters: self.settings.voters }.records(CLUSTER, DEFAULT_CRC32C);
+        Records::new(&records).flatten().for_each(|record| disk.push(record.bytes.to_vec()));
+        self.start(None, Start(id, 0, disk))
     }
 
-    /// Returns the result of an input.
-    ///
-    /// # Errors
-    /// The node panics, or halts because it finds a conflict with a committed entry.
-    pub fn step(&mut self, state: StateId, input: Input) -> Result<Outcome, String> {
+    pub(super) fn step(&mut self, state: StateId, input: Input) -> Outcome {
         if let Some(outcome) = self.outcomes.get(&(state, input)) {
-            return Ok(*outcome);
+            return *outcome;
         }
-        let outcome = match input {
-            Input::Crash | Input::Replace => Outcome { state: self.restart(state, input)?, sent: None },
-            _ => self.compute(state, input)?,
-        };
-        self.outcomes.insert((state, input), outcome);
-        Ok(outcome)
-    }
-
-    /// Runs a node from its start in state `start` through these inputs, without the table. Returns
-    /// the result of the last one, or `None` if the table lacks it.
-    ///
-    /// # Errors
-    /// Like [`step`](Self::step).
-    pub fn replay(&self, start: StateId, inputs: &[Input]) -> Result<Option<Outcome>, String> {
-        let seen = self.see(self.states[start as usize].start, inputs)?;
-        let sent = seen.sent.map(|bytes| self.frames.find(&bytes));
-        let state = self.ids.get(&seen.hash).copied();
-        Ok(state.filter(|_| sent != Some(None)).map(|state| Outcome { state, sent: sent.flatten() }))
-    }
-
-    fn compute(&mut self, state: StateId, input: Input) -> Result<Outcome, String> {
-        let (start, mut inputs) = self.history(state);
-        inputs.push(input);
-        let seen = self.see(start, &inputs)?;
-        let sent = seen.sent.clone().map(|bytes| {
-            let to = match input {
-                Input::Send(to, _) => node(to),
-                Input::Receive(request) => self.frames.get(request).frame.from,
-                _ => unreachable!("an input to which no node responds"),
-            };
-            let frame = InFlight { number: 0, from: node(self.starts[start].id), to, bytes };
-            self.frames.id(frame, state, input)
-        });
-        Ok(Outcome { state: self.id(Origin::Input(state, input), start, &seen), sent })
-    }
-
-    fn restart(&mut self, state: StateId, input: Input) -> Result<StateId, String> {
-        let (start, inputs) = self.history(state);
-        let Start { id, restarts, .. } = self.starts[start];
-        let disk = if input == Input::Replace {
-            Disk::default()
+        let ((start, inputs), origin) = (self.history(state), Some((state, input)));
+        let Start(id, restarts, _) = self.starts[start];
+        let outcome = if let Input::Crash | Input::Replace = input {
+            let disk = (input == Input::Crash).then(|| self.play(start, &inputs, |node, _| node.disk.clone()));
+            (self.start(origin, Start(id, restarts + 1, disk.unwrap_or_default())), None)
         } else {
-            self.player.play(&self.starts[start], &inputs, &self.frames, |node, _| {
-                node.crash(0, 0);
-                node.disk.clone()
-            })?
+            let seen = self.see(start, &[&inputs[..], &[input]].concat());
+            (self.state_id(origin, start, &seen), seen.sent.map(|bytes| self.frame_id(id, bytes, state, input)))
         };
-        self.start(Origin::Input(state, input), Start { id, restarts: restarts + 1, disk })
+        *self.outcomes.entry((state, input)).or_insert(outcome)
     }
 
-    fn start(&mut self, origin: Origin, start: Start) -> Result<StateId, String> {
-        let index = self.starts.len();
+    /// Runs a node from the state after a start through these inputs, without the table. Returns
+    /// the result of the last one, or `None` if the table lacks it.
+    pub(super) fn replay(&self, start: StateId, inputs: &[Input]) -> Option<Outcome> {
+        let seen = self.see(self.states[start as usize].start, inputs);
+        let sent = if let Some(bytes) = seen.sent { Some(*self.frame_ids.get(&bytes)?) } else { None };
+        Some((*self.state_ids.get(&seen.hash)?, sent))
+    }
+
+    /// Returns the status of the node, as scripts show it.
+    pub(super) fn describe(&self, state: StateId) -> String {
+        let ((start, inputs), facts) = (self.history(state), self.facts(state));
+        if self.settings.witness == Some(self.starts[start].0) {
+            return format!("the witness voted for {:?} in term {}", facts.vote, facts.term);
+        }
+        self.play(start, &inputs, |node, _| {
+            node.apply();
+            node.to_string()
+        })
+    }
+
+    fn start(&mut self, origin: Option<(StateId, Input)>, start: Start) -> StateId {
+        let (place, known) = (self.starts.len(), self.states.len());
         self.starts.push(start);
-        let seen = self.see(index, &[])?;
-        let state = self.id(origin, index, &seen);
-        if self.states[state as usize].start != index {
-            // Another start led to the same state.
-            self.starts.pop();
-        }
-        Ok(state)
+        let state = self.state_id(origin, place, &self.see(place, &[]));
+        // Another start may have led to the same state.
+        self.starts.truncate(place + self.states.len() - known);
+        state
     }
 
-    /// Returns the last start of a node and its inputs since then.
-    fn history(&self, state: StateId) -> (usize, Vec<Input>) {
-        let Reached { start, mut origin, .. } = self.states[state as usize];
-        let mut inputs = Vec::new();
-        while let Origin::Input(before, input) = origin
-            && !matches!(input, Input::Crash | Input::Replace)
-        {
-            inputs.push(input);
-            origin = self.origin(before);
-        }
-        inputs.reverse();
-        (start, inputs)
-    }
-
-    fn is_witness(&self, start: usize) -> bool {
-        self.player.witness == Some(node(self.starts[start].id))
-    }
-
-    fn see(&self, start: usize, inputs: &[Input]) -> Result<Seen, String> {
-        if self.is_witness(start) {
-            let (witness, sent) = self.player.play_witness(&self.starts[start], inputs, &self.frames)?;
-            return Ok(Seen::of_witness(&self.starts[start], &witness, sent));
-        }
-        let seen = self.player.play(&self.starts[start], inputs, &self.frames, Seen::of)?;
-        match seen.facts.role {
-            Role::Halted => Err("a node finds that the leader's log conflicts with a committed entry".into()),
-            _ => Ok(seen),
-        }
-    }
-
-    /// Returns the number of the state that a test node shows.
-    fn id(&mut self, origin: Origin, start: usize, seen: &Seen) -> StateId {
-        *self.ids.entry(seen.hash).or_insert_with(|| {
-            let log = self.logs.id(&seen.log);
-            let committed = self.logs.id(&seen.log[..seen.committed]);
-            let durable_log = self.logs.id(&seen.durable_log);
+    fn state_id(&mut self, origin: Option<(StateId, Input)>, start: usize, seen: &Seen) -> StateId {
+        *self.state_ids.entry(seen.hash).or_insert_with(|| {
+            let [log, committed, durable_log] = seen.logs.each_ref().map(|log| self.logs.id(log));
             self.states.push(Reached { origin, start, facts: Facts { log, committed, durable_log, ..seen.facts } });
             self.states.len() as StateId - 1
         })
     }
 
-    /// Returns the status of the node, as scripts show it.
-    ///
-    /// # Errors
-    /// The node panics.
-    pub fn describe(&self, state: StateId) -> Result<String, String> {
-        let (start, inputs) = self.history(state);
-        if self.is_witness(start) {
-            let (witness, _) = self.player.play_witness(&self.starts[start], &inputs, &self.frames)?;
-            let vote = witness.vote().map(|vote| format!("voted for {} in term {}", vote.node, vote.term));
-            return Ok(format!("witness: {}", vote.as_deref().unwrap_or("blank")));
-        }
-        self.player.play(&self.starts[start], &inputs, &self.frames, |node, _| {
-            node.apply();
-            status_line(node)
+    fn frame_id(&mut self, from: Id, bytes: Vec<u8>, sender: StateId, input: Input) -> FrameId {
+        *self.frame_ids.entry(bytes).or_insert_with_key(|bytes| {
+            let frame = InFlight::new(from, bytes[7], bytes.clone());
+            let (term, is_from_witness) = (frame.decode().term, self.settings.witness == Some(from));
+            self.frames.push(SentFrame { frame, sender, input, term, is_from_witness });
+            self.frames.len() as FrameId - 1
         })
     }
+
+    /// Returns the last start of a node and its inputs since then.
+    fn history(&self, state: StateId) -> (usize, Vec<Input>) {
+        let origins = std::iter::successors(self.origin(state).ok(), |&(before, _)| self.origin(before).ok());
+        let inputs =
+            origins.map(|(_, input)| input).take_while(|input| !matches!(input, Input::Crash | Input::Replace));
+        (self.states[state as usize].start, Vec::from_iter(inputs).into_iter().rev().collect())
+    }
+
+    /// Starts a node and gives it these inputs. `see` gets it, with the frame of the last input.
+    fn play<T>(&self, start: usize, inputs: &[Input], see: impl FnOnce(&mut Node<'_>, Option<Vec<u8>>) -> T) -> T {
+        let Start(id, restarts, disk) = &self.starts[start];
+        // With these seeds, all starts of a node have different instance numbers.
+        let settings = Settings { seed: 6 + u64::from(*restarts), ..self.settings };
+        let mut memory = NodeMemory::new(&settings);
+        let (mut node, mut sent) = (Node { id: *id, disk: disk.clone(), ..Node::default() }, None);
+        node.start(&mut memory, &settings, NOW);
+        for &input in inputs {
+            node.call(|raft| raft.normalize(NOW));
+            sent = None;
+            match input {
+                Input::Campaign => node.call(|raft| raft.campaign(LATER)),
+                Input::StepDown => node.call(|raft| raft.handle_timeout(LATER)),
+                // A node never appends the same command before and after a restart.
+                Input::Propose => node.call(|raft| raft.append_command(&[*restarts])),
+                Input::ChangeVoters(voters) => node.call(|raft| raft.change_voters(NOW, voters)),
+                Input::Send(to, cause) => sent = send(&mut node, to, cause, settings.frame),
+                Input::Receive(frame) => node.receive(NOW, &self.frames[frame as usize].frame.bytes),
+                Input::Flush => _ = node.flush(NOW, 1),
+                Input::Crash | Input::Replace => unreachable!("the inputs since the last start"),
+            }
+        }
+        node.call(|raft| raft.normalize(NOW));
+        node.raft().assert_invariants();
+        see(&mut node, sent)
+    }
+
+    fn see(&self, start: usize, inputs: &[Input]) -> Seen {
+        let Start(id, restarts, _) = self.starts[start];
+        if self.settings.witness != Some(id) {
+            return self.play(start, inputs, Seen::of);
+        }
+        // A vote before the first term, so that the witness is not blank and prefers no node.
+        let vote = WitnessVote { bootstrap_id: BOOTSTRAP_ID, term: Term::ZERO, node: node(id) };
+        let vote = Some(vote).filter(|_| restarts == 0 && self.settings.voters.contains(node(id)));
+        // All starts have different instance numbers.
+        let mut witness = Witness::new(node(id), CLUSTER, DEFAULT_CRC32C, 2 * u64::from(restarts) + 1, vote);
+        witness.plant(self.settings.planted);
+        let (mut response, mut sent) = ([0; Witness::FRAME], None);
+        for input in inputs {
+            let Input::Receive(frame) = input else { unreachable!("a witness only receives frames") };
+            sent = match witness.handle_message(&self.frames[*frame as usize].frame.bytes, &mut response) {
+                Ok(WitnessAction::Respond { len, .. }) => Some(response[..len].to_vec()),
+                _ => None,
+            };
+        }
+        let (term, vote) = witness.vote().map_or((Term::ZERO, None), |vote| (vote.term, Some(vote.node.get())));
+        let facts = Facts { term, durable_term: term, vote, is_recovering: vote.is_none(), ..Facts::default() };
+        Seen { hash: hash((id, restarts, witness.vote())), facts, sent, ..Seen::default() }
+    }
+}
+
+fn send(sender: &mut Node<'_>, to: Id, cause: Cause, size: usize) -> Option<Vec<u8>> {
+    if cause == Cause::Silence {
+        sender.call(|raft| raft.miss_responses(NOW));
+    }
+    if matches!(cause, Cause::Tick | Cause::Heartbeat | Cause::Silence) {
+        sender.call(|raft| raft.handle_timeout(NOW));
+    }
+    sender.call(|raft| match cause {
+        Cause::Pending | Cause::Tick | Cause::Silence => {}
+        Cause::Heartbeat => raft.hold_entries(node(to)),
+        Cause::VoteRequest => raft.repeat_vote(node(to)),
+        Cause::RecoveryRequest => raft.repeat_recovery(node(to)),
+        Cause::OutdatedRequest => raft.tell_term(node(to)),
+    });
+    FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok()
 }
 
 impl Seen {
     fn of(node: &mut Node<'_>, sent: Option<Vec<u8>>) -> Self {
-        let running = node.running.as_ref().expect("the node runs");
-        let (status, hard, disk) = (running.raft.status(), node.disk.hard_state(), node.disk.log());
-        let entries = |log: &Log| log.iter().map(|(_, entry)| *entry).collect::<Vec<_>>();
-        let (log, durable_log) = (entries(running.log()), entries(disk));
-        let commands = log.iter().filter(|entry| entry.kind == Kind::Command).count();
-        let mut hasher = DefaultHasher::new();
+        let (running, status, hard, disk) = (node.running(), node.status(), node.disk.hard_state(), &node.disk.log);
+        assert!(status.role != Role::Halted, "a node finds that the leader's log conflicts with a committed entry");
+        let (log, mut hasher) = (&running.log.entries, DefaultHasher::new());
         running.raft.hash_state(&mut hasher);
-        log.iter().for_each(|entry| entry.chain.hash(&mut hasher));
-        (disk.last(), disk.chain(disk.last()), hard).hash(&mut hasher);
-        running.pending_records().for_each(|record| record.hash(&mut hasher));
-        let pending = running.pending_records().filter_map(|record| Record::parse(record).ok());
-        let pending_vote = pending.filter(|record| record.header.kind == Kind::Vote).last().map(|record| record.header);
+        (running.log.end().chain, disk.end().chain, hard, &running.pending).hash(&mut hasher);
+        let mut pending = running.pending.iter().filter_map(|(bytes, _)| Some(Record::parse(bytes).ok()?.header));
+        let pending_vote = pending.rfind(|header| header.kind == Kind::Vote);
         let is_durable = hard.term == status.term && pending_vote.is_none();
-        let new_vote = match pending_vote {
-            Some(header) => HardState::decode(status.term, header.flags, header.index_low).vote,
-            None => hard.vote.filter(|_| is_durable),
-        };
-        let knows_leader = matches!(status.role, Role::Follower | Role::Leader) && status.leader.is_some();
+        let newest = pending_vote.map(|header| HardState::decode(status.term, header.flags, header.index_low));
         let (answered, asks_again) = running.raft.recovery_answers();
         let facts = Facts {
             role: status.role,
             term: status.term,
             durable_term: hard.term,
-            vote: hard.vote,
-            last_term: running.log().term(status.last).unwrap_or(Term::ZERO),
+            vote: hard.vote.map(NodeId::get),
+            new_vote: newest.or(is_durable.then_some(hard)).and_then(|hard| hard.vote).map(NodeId::get),
+            has_leader: matches!(status.role, Role::Follower | Role::Leader) && status.leader.is_some() && is_durable,
+            has_pending: !running.pending.is_empty(),
+            last_term: running.log.end().after.term,
+            commands: log.iter().filter(|entry| entry.kind == Kind::Command).count() as u8,
             // The status tells of the end only when it is durable.
             is_recovering: running.raft.consistent_at() == LogIndex::CEILING,
-            has_pending: running.pending() > 0,
-            log: 0,
-            committed: 0,
-            durable_log: 0,
-            commands: commands as u8,
-            new_vote,
-            has_leader: knows_leader && is_durable,
             answered,
-            answered_blank: status.recovering,
             asks_again,
+            ..Facts::default()
         };
-        Self { hash: hasher.finish(), facts, log, committed: status.committed.0 as usize, durable_log, sent }
+        let logs = [log, &log[..status.committed.0 as usize], &disk.entries].map(<[_]>::to_vec);
+        Self { hash: hasher.finish(), facts, logs, sent }
     }
 }

@@ -1,12 +1,12 @@
 //! The steps of a schedule. In each step, messages arrive at once or are lost.
 
-use super::replica::{LOG, Position};
-use super::system::BATCH;
-use super::{Configuration, Frame, Ids, Message, Rule, System};
+use quoring_core::Role;
 
-/// A step of a schedule.
+use super::Rule;
+use super::replica::{Configuration, Ids, LOG, Responses};
+use super::system::{BATCH, Frame, Message, System};
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[expect(missing_docs, reason = "the comments of the variants name the fields")]
 pub enum Step {
     /// `node` starts an election in `term`, and its requests reach the nodes `asks`.
     Campaign { node: usize, term: u8, asks: Ids },
@@ -34,187 +34,167 @@ pub enum Step {
 pub struct Setup {
     /// The number of nodes, members or not.
     pub nodes: usize,
-    /// The first voters.
     pub voters: Ids,
-    /// The voter that is a witness.
     pub witness: Option<usize>,
+    /// The rule that is left out.
+    pub without: Option<Rule>,
 }
 
 impl Setup {
-    /// Returns the cluster.
-    ///
-    /// # Panics
-    /// There are no voters.
-    #[must_use]
-    pub fn system(&self, without: Option<Rule>) -> System {
-        let mut system = System::new(self.nodes, self.voters, self.witness, without);
-        let leader = self.voters.iter().next().expect("a voter");
-        let asks = self.voters.without(leader);
-        let mut steps = vec![Step::Campaign { node: leader, term: 1, asks }];
+    /// Plays a schedule. Steps that the rules do not allow have no effect.
+    pub fn play(self, steps: &[Step]) -> Result<(), String> {
+        let mut system = self.system();
+        steps.iter().try_for_each(|&step| system.take(step).map(drop))
+    }
+
+    pub(super) fn system(self) -> System {
+        let (mut system, leader) = (System::new(self), self.voters.iter().next().expect("a voter"));
+        system.take(Step::Campaign { node: leader, term: 1, asks: self.voters }).expect("a safe step");
         // The second time they learn that the entry is committed.
-        for _ in 0..2 {
-            steps.extend((0..self.nodes).map(|to| Step::Replicate { leader, to, entries: 1 }));
-        }
-        for step in steps {
-            system.take(step).expect("the first steps are safe");
+        for to in (0..self.nodes).chain(0..self.nodes) {
+            system.take(Step::Replicate { leader, to, entries: 1 }).expect("a safe step");
         }
         system
     }
 }
 
-/// Returns whether a schedule is safe. Steps that the rules do not allow have no effect.
-///
-/// # Errors
-/// How the schedule breaks safety.
-pub fn play(setup: &Setup, without: Option<Rule>, steps: &[Step]) -> Result<(), String> {
-    let mut system = setup.system(without);
-    steps.iter().try_for_each(|&step| system.take(step).map(|_| ()))
-}
-
 impl System {
     /// Takes a step. Returns whether the rules allow it.
-    ///
-    /// # Errors
-    /// The step breaks safety.
-    pub fn take(&mut self, step: Step) -> Result<bool, String> {
-        let mut frames = Vec::new();
-        let is_allowed = match step {
-            Step::Campaign { node, term, asks } => {
-                let is_allowed = self.can_campaign(node) && term > self.replicas[node].term;
-                if is_allowed {
-                    self.campaign(node, term, &mut frames)?;
-                    frames.retain(|frame| asks.has(frame.to));
+    pub(super) fn take(&mut self, step: Step) -> Result<bool, String> {
+        let (mut frames, leads) = (Vec::new(), |id: usize| self.replicas[id].is_leader());
+        match step {
+            Step::Campaign { node, term, asks } if self.can_campaign(node) && term > self.replicas[node].term => {
+                frames = self.campaign(node, term)?;
+                frames.retain(|&(_, to, _)| asks.has(to));
+            }
+            Step::Replicate { leader, to, entries } if leads(leader) && to != leader && self.witness != Some(to) => {
+                let logs = self.replicas[leader].log.iter().zip(&self.replicas[to].log);
+                frames.push(self.append_request(
+                    leader,
+                    to,
+                    logs.take_while(|(one, other)| one == other).count() as u8,
+                    entries,
+                ));
+            }
+            Step::Command { leader } if leads(leader) => self.propose(leader, None)?,
+            Step::Change { leader, .. } | Step::Finish { leader } if leads(leader) => {
+                let Some(next) = self.next_configuration(leader, step) else { return Ok(false) };
+                self.propose(leader, Some(next))?;
+            }
+            Step::AskWitness { leader } if leads(leader) => {
+                let (replica, witness) = (&self.replicas[leader], self.witness);
+                let Some(witness) = witness.filter(|&witness| !replica.votes.has(witness)) else { return Ok(false) };
+                if !self.replicas[witness].is_recovering {
+                    frames.push((leader, witness, Message::Vote { term: replica.term, last: replica.last() }));
+                } else if !self.adopt_witness(leader, witness)? {
+                    return Ok(false);
                 }
-                is_allowed
             }
-            Step::Replicate { leader, to, entries } => {
-                let is_allowed = self.replicas[leader].is_leader() && to != leader && self.witness != Some(to);
-                if is_allowed {
-                    let shared = self.shared(leader, to);
-                    frames.push(self.append_request(leader, to, shared, entries));
-                }
-                is_allowed
+            Step::Erase { node, kept } if self.can_erase(node) && kept <= self.replicas[node].last().1 => {
+                self.erase(node, kept)
             }
-            Step::Command { leader } => {
-                self.replicas[leader].is_leader() && self.propose(leader, None).map(|()| true)?
+            Step::Recover { node, asks }
+                if self.replicas[node].is_recovering && asks != node && self.witness != Some(node) =>
+            {
+                self.finish_recovery(node);
+                frames.push((node, asks, Message::Recover { nonce: self.replicas[node].recovery.nonce }));
             }
-            Step::Change { leader, voters } => self.change(leader, voters)?,
-            Step::Finish { leader } => self.finish_change(leader)?,
-            Step::AskWitness { leader } => self.ask_witness(leader, &mut frames)?,
-            Step::Erase { node, kept } => {
-                let is_allowed = self.can_erase(node) && kept <= self.replicas[node].last().1;
-                if is_allowed {
-                    self.erase(node, kept);
-                }
-                is_allowed
-            }
-            Step::Recover { node, asks } => {
-                let is_allowed = self.replicas[node].is_recovering && asks != node && self.witness != Some(node);
-                let nonce = self.replicas[node].recovery.nonce;
-                if is_allowed {
-                    self.finish_recovery(node);
-                    frames.push(Frame { from: node, to: asks, message: Message::Recover { nonce } });
-                }
-                is_allowed
-            }
-            Step::Restart { node } => {
-                self.start(node);
-                true
-            }
-        };
-        while let Some(frame) = frames.pop().filter(|_| is_allowed) {
+            Step::Restart { node } => self.restart(node),
+            _ => return Ok(false),
+        }
+        while let Some(frame) = frames.pop() {
             self.receive(frame, &mut frames)?;
         }
-        self.check_reads().map(|()| is_allowed)
+        self.check_reads().map(|()| true)
     }
 
-    /// Starts an election.
-    pub(super) fn campaign(&mut self, id: usize, term: u8, out: &mut Vec<Frame>) -> Result<(), String> {
+    pub(super) fn can_campaign(&self, id: usize) -> bool {
+        let replica = &self.replicas[id];
+        let (index, configuration) = replica.newest;
+        let waits = configuration.is_joint() && index > replica.committed && self.has(Rule::NewVotersWait);
+        let candidates = if waits { configuration.outgoing } else { configuration.electorate() };
+        candidates.has(id) && !replica.is_recovering && !replica.is_leader() && self.witness != Some(id)
+    }
+
+    /// Starts an election. Returns the requests.
+    pub(super) fn campaign(&mut self, id: usize, term: u8) -> Result<Vec<Frame>, String> {
         let replica = &mut self.replicas[id];
         replica.enter(term);
-        (replica.vote, replica.position, replica.votes) = (Some(id), Position::Candidate, Ids::one(id));
-        let (message, configuration) = (Message::Vote { term, last: replica.last() }, replica.newest.1);
-        let others = (0..self.replicas.len()).filter(|&to| to != id);
-        out.extend(others.map(|to| Frame { from: id, to, message: message.clone() }));
-        if configuration.is_quorum(Ids::one(id)) { self.lead(id) } else { Ok(()) }
+        (replica.vote, replica.role, replica.votes) = (Some(id), Role::Candidate, Ids::of([id]));
+        let request = Message::Vote { term, last: replica.last() };
+        if replica.newest.1.is_quorum(replica.votes) {
+            self.lead(id)?;
+        }
+        Ok(self.to_others(id, &request))
     }
 
-    /// Returns the number of entries that two logs share.
-    fn shared(&self, leader: usize, other: usize) -> u8 {
-        let logs = self.replicas[leader].log.iter().zip(&self.replicas[other].log);
-        logs.take_while(|(one, other)| one == other).count() as u8
+    pub(super) fn to_others(&self, id: usize, message: &Message) -> Vec<Frame> {
+        (0..self.replicas.len()).filter(|&to| to != id).map(|to| (id, to, message.clone())).collect()
     }
 
     /// Returns a message with at most `most` entries after `index`.
     pub(super) fn append_request(&self, leader: usize, to: usize, index: u8, most: u8) -> Frame {
         let replica = &self.replicas[leader];
-        let (shared, rest) = replica.log.split_at(usize::from(index));
-        let prev = (shared.last().map_or(0, |item| item.term), index);
-        let items = rest.iter().copied().take(BATCH.min(usize::from(most))).collect();
-        let message = Message::Append { term: replica.term, prev, items, committed: replica.committed };
-        Frame { from: leader, to, message }
+        let (prev, items) = ((replica.term_at(index), index), replica.log[index.into()..].iter().copied());
+        let items = items.take(BATCH.min(most.into())).collect();
+        (leader, to, Message::Append { term: replica.term, prev, items, committed: replica.committed })
     }
 
-    /// Appends a joint configuration, or a new entry with the same voters, as for a change of
-    /// learners.
-    pub(super) fn change(&mut self, leader: usize, voters: Ids) -> Result<bool, String> {
-        let replica = &self.replicas[leader];
-        let (index, newest) = replica.newest;
-        let is_ready = index <= replica.committed && !newest.is_joint() || !self.has(Rule::OneChange);
-        if !replica.is_leader() || !is_ready || replica.log.len() == LOG {
-            return Ok(false);
-        }
-        let is_joint = voters != newest.voters && self.has(Rule::JointConfiguration);
-        let outgoing = if is_joint { newest.voters } else { Ids::EMPTY };
-        self.propose(leader, Some(Configuration { voters, outgoing })).map(|()| true)
-    }
-
-    /// Appends the final configuration, if the joint one is committed and the leader stays a voter.
-    pub(super) fn finish_change(&mut self, leader: usize) -> Result<bool, String> {
-        let replica = &self.replicas[leader];
-        let (index, Configuration { voters, .. }) = replica.newest;
-        let is_ready = index <= replica.committed && replica.newest.1.is_joint() && replica.log.len() < LOG;
-        if !replica.is_leader() || !is_ready || !voters.has(leader) && self.has(Rule::HandOver) {
-            return Ok(false);
-        }
-        self.propose(leader, Some(Configuration { voters, outgoing: Ids::EMPTY })).map(|()| true)
-    }
-
-    fn ask_witness(&mut self, leader: usize, out: &mut Vec<Frame>) -> Result<bool, String> {
-        let replica = &self.replicas[leader];
-        let Some(witness) = self.witness.filter(|&witness| replica.is_leader() && !replica.votes.has(witness)) else {
-            return Ok(false);
+    /// Returns the configuration that a leader appends in this step, if it may. A change to the
+    /// same voters is not joint, like a change of learners.
+    fn next_configuration(&self, leader: usize, step: Step) -> Option<Configuration> {
+        let replica = Some(&self.replicas[leader]).filter(|replica| replica.log.len() < LOG)?;
+        let (is_committed, newest) = (replica.newest.0 <= replica.committed, replica.newest.1);
+        let Step::Change { voters, .. } = step else {
+            let may_finish =
+                is_committed && newest.is_joint() && (newest.voters.has(leader) || !self.has(Rule::HandOver));
+            return may_finish.then_some(Configuration { outgoing: Ids(0), ..newest });
         };
-        if self.replicas[witness].is_recovering {
-            return self.adopt_witness(leader, witness);
+        let outgoing =
+            if voters != newest.voters && self.has(Rule::JointConfiguration) { newest.voters } else { Ids(0) };
+        (is_committed && !newest.is_joint() || !self.has(Rule::OneChange)).then_some(Configuration { voters, outgoing })
+    }
+
+    /// Makes a blank witness vote for the leader of the current term, if it may. The confirmation
+    /// of the leader takes no time here.
+    fn adopt_witness(&mut self, leader: usize, witness: usize) -> Result<bool, String> {
+        let (term, others) = (self.replicas[leader].term, self.replicas[leader].newest.1.electorate().without(witness));
+        if !self.confirming(leader).contains(others) && self.has(Rule::ConfirmedAdoption) {
+            return Ok(false);
         }
-        let message = Message::Vote { term: replica.term, last: replica.last() };
-        out.push(Frame { from: leader, to: witness, message });
-        Ok(true)
+        let replica = &mut self.replicas[witness];
+        (replica.term, replica.vote, replica.is_recovering) = (term, Some(leader), false);
+        self.replicas[leader].votes = self.replicas[leader].votes.with([witness]);
+        self.advance(leader).map(|()| true)
     }
 
     /// Returns whether a node may lose its log now. If a majority of voters does, no rule can
     /// restore it.
     fn can_erase(&self, id: usize) -> bool {
-        let lost = self.recovering().with(id);
+        let lost = self.nodes(|other, replica| other == id || replica.is_recovering);
         let committed = self.committed.iter().filter_map(|(item, _)| item.configuration).next_back();
-        let others = self.replicas.iter().enumerate().filter(|&(other, _)| other != id && self.witness != Some(other));
-        let mut newest = others.map(|(_, replica)| replica.newest.1).chain([committed.unwrap_or(self.first)]);
+        let others = self.nodes(|other, _| other != id && self.witness != Some(other));
+        let mut newest =
+            others.iter().map(|other| self.replicas[other].newest.1).chain([committed.unwrap_or(self.first)]);
         !self.replicas[id].is_recovering && newest.all(|configuration| !configuration.has_lost_majority(lost))
     }
 
-    /// Returns the nodes that are recovering.
-    pub(super) fn recovering(&self) -> Ids {
-        (0..self.replicas.len()).filter(|&id| self.replicas[id].is_recovering).collect()
+    pub(super) fn erase(&mut self, id: usize, kept: u8) {
+        self.replicas[id].log.truncate(kept.into());
+        self.restart(id);
+        let replica = &mut self.replicas[id];
+        (replica.term, replica.vote, replica.is_recovering) = (replica.last().0, None, true);
     }
 
-    pub(super) fn erase(&mut self, id: usize, kept: u8) {
+    /// Restarts a node. Its term, vote and log are durable.
+    fn restart(&mut self, id: usize) {
+        let remembers = self.has(Rule::DurableMark);
         let replica = &mut self.replicas[id];
-        replica.log.truncate(usize::from(kept));
-        (replica.term, replica.vote, replica.is_recovering) = (0, None, true);
-        self.start(id);
-        let replica = &mut self.replicas[id];
-        replica.term = replica.last().0;
-        replica.is_recovering = true;
+        replica.follow();
+        replica.committed = 0;
+        replica.newest = replica.configuration_at(replica.last().1, self.first);
+        replica.previous = replica.configuration_at(replica.newest.0.saturating_sub(1), self.first);
+        replica.is_recovering &= remembers || replica.term == 0;
+        replica.recovery = Responses { nonce: replica.recovery.nonce + 1, ..Responses::default() };
     }
 }

@@ -1,167 +1,147 @@
-//! All nodes, what they do with each message, and the safety checks.
+//! All nodes, what they do with each message, and the safety checks. A violation is an error.
+//!
+//! A witness is a voter that keeps no log, only its last vote. Its log is that of the leader it
+//! voted for last, as of that term. So its vote is an acknowledgement of all entries of that term.
 
-use heapless::Vec;
+use quoring_core::Role;
 
-use super::replica::{LOG, NODES, Position, Responses, TERMS};
-use super::{Configuration, Ids, Item, Last, Replica, Rule};
+use super::recovery::Answer;
+use super::replica::{Configuration, Ids, Item, LOG, Last, NODES, Replica, TERMS};
+use super::{Rule, Setup};
 
 /// The most entries of one message.
 pub(super) const BATCH: usize = 3;
 
-/// A message of the model.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the fields are named as in the Raft paper")]
-pub enum Message {
+pub(super) enum Message {
     Vote { term: u8, last: Last },
     GrantVote { term: u8 },
-    Append { term: u8, prev: Last, items: Vec<Item, BATCH>, committed: u8 },
+    Append { term: u8, prev: Last, items: heapless::Vec<Item, BATCH>, committed: u8 },
     Acknowledge { term: u8, matched: u8 },
     Recover { nonce: u8 },
-    RecoverResponse { nonce: u8, term: u8, last: Last, configuration: Configuration, is_recovering: bool },
-    WitnessResponse { nonce: u8, vote: Option<(u8, usize)>, is_recovering: bool },
-    NotVoter { nonce: u8, term: u8, committed: u8 },
+    Response { nonce: u8, term: u8, is_recovering: bool, answer: Answer },
 }
 
-/// A message on its way.
-#[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say it")]
-pub struct Frame {
-    pub from: usize,
-    pub to: usize,
-    pub message: Message,
-}
+/// A message with its sender and its receiver.
+pub(super) type Frame = (usize, usize, Message);
 
 /// A cluster without a network: its caller delivers the frames.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct System {
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct System {
     /// All nodes, members or not.
-    pub replicas: Vec<Replica, NODES>,
+    pub(super) replicas: heapless::Vec<Replica, NODES>,
     pub(super) first: Configuration,
     pub(super) witness: Option<usize>,
-    pub(super) without: Option<Rule>,
+    without: Option<Rule>,
     /// The term and the id of each leader.
-    leaders: Vec<(u8, u8), TERMS>,
+    leaders: heapless::Vec<(u8, u8), TERMS>,
     /// Each committed entry, and the term of the leader that committed it.
-    pub(super) committed: Vec<(Item, u8), LOG>,
+    pub(super) committed: heapless::Vec<(Item, u8), LOG>,
 }
 
 impl System {
     /// Returns a new cluster in which no node has forgotten anything. Only the witness is blank.
-    #[must_use]
-    pub fn new(nodes: usize, voters: Ids, witness: Option<usize>, without: Option<Rule>) -> Self {
-        let first = Configuration { voters, outgoing: Ids::EMPTY };
-        let replica = |id| Replica {
-            is_recovering: witness == Some(id),
-            newest: (0, first),
-            previous: (0, first),
-            ..Replica::default()
-        };
-        let replicas = (0..nodes).map(replica).collect();
-        Self { replicas, first, witness, without, leaders: Vec::new(), committed: Vec::new() }
+    pub(super) fn new(Setup { nodes, voters, witness, without }: Setup) -> Self {
+        let first = Configuration { voters, outgoing: Ids(0) };
+        let replica = Replica { newest: (0, first), previous: (0, first), ..Replica::default() };
+        let replicas = (0..nodes).map(|id| Replica { is_recovering: witness == Some(id), ..replica.clone() }).collect();
+        Self { replicas, first, witness, without, ..Self::default() }
     }
 
     pub(super) fn has(&self, rule: Rule) -> bool {
         self.without != Some(rule)
     }
 
-    /// Returns whether `nodes` are a quorum. Without `rule`, the new voters are enough.
-    pub(super) fn is_quorum(&self, configuration: Configuration, nodes: Ids, rule: Rule) -> bool {
+    /// Returns the nodes for which something holds.
+    pub(super) fn nodes(&self, holds: impl Fn(usize, &Replica) -> bool) -> Ids {
+        Ids::of((0..self.replicas.len()).filter(|&id| holds(id, &self.replicas[id])))
+    }
+
+    /// Returns whether `nodes` are a quorum for a node. Without `rule`, the new voters are enough.
+    pub(super) fn is_quorum(&self, id: usize, nodes: Ids, rule: Rule) -> bool {
+        let (_, configuration) = self.replicas[id].newest;
         if self.has(rule) { configuration.is_quorum(nodes) } else { nodes.is_majority_of(configuration.voters) }
     }
 
     /// Returns the nodes that would confirm now that this leader still leads.
     pub(super) fn confirming(&self, leader: usize) -> Ids {
         let term = self.replicas[leader].term;
-        let confirms = |id: &usize| self.replicas[*id].term == term && !self.replicas[*id].is_recovering;
-        let nodes: Ids = (0..self.replicas.len()).filter(confirms).filter(|&id| self.witness != Some(id)).collect();
-        nodes.with(leader).union(self.witness_vote(leader))
+        let nodes =
+            self.nodes(|id, replica| replica.term == term && !replica.is_recovering && self.witness != Some(id));
+        nodes.with([leader]).with(self.witness_for(leader))
     }
 
-    /// Restarts a node. Its term, vote and log are durable.
-    pub fn start(&mut self, id: usize) {
-        let first = self.first;
-        let ends_recovery = !self.has(Rule::DurableMark);
-        let replica = &mut self.replicas[id];
-        replica.follow();
-        replica.committed = 0;
-        replica.newest = replica.configuration_at(replica.last().1, first);
-        replica.previous = replica.configuration_at(replica.newest.0.saturating_sub(1), first);
-        replica.is_recovering &= !ends_recovery || replica.term == 0;
-        let nonce = replica.recovery.nonce + 1;
-        replica.recovery = Responses { nonce, ..Default::default() };
-    }
-
-    /// Returns whether a node may start an election.
-    #[must_use]
-    pub fn can_campaign(&self, id: usize) -> bool {
-        let replica = &self.replicas[id];
-        let (index, configuration) = replica.newest;
-        let waits = configuration.is_joint() && index > replica.committed && self.has(Rule::NewVotersWait);
-        let candidates = if waits { configuration.outgoing } else { configuration.electorate() };
-        let is_witness = self.witness == Some(id);
-        candidates.has(id) && !replica.is_recovering && !replica.is_leader() && !is_witness
+    /// Returns the witness if it counts as a holder of the log of this leader.
+    fn witness_for(&self, leader: usize) -> Option<usize> {
+        self.witness.filter(|&witness| self.replicas[leader].votes.has(witness) || !self.has(Rule::WitnessVoted))
     }
 
     /// Handles a frame, and adds the responses to `out`.
-    ///
-    /// # Errors
-    /// The step has broken safety.
-    pub fn receive(&mut self, frame: Frame, out: &mut std::vec::Vec<Frame>) -> Result<(), String> {
-        let Frame { from, to, message } = frame;
-        let mut respond = |message| out.push(Frame { from: to, to: from, message });
-        if self.witness == Some(to) {
-            self.receive_as_witness(from, to, &message).map(respond);
-            return Ok(());
-        }
+    pub(super) fn receive(&mut self, (from, to, message): Frame, out: &mut Vec<Frame>) -> Result<(), String> {
+        let mut respond = |message| out.push((to, from, message));
+        let (is_witness, without) = (self.witness == Some(to), self.without);
         let replica = &mut self.replicas[to];
         match message {
+            Message::Recover { nonce } => {
+                let Replica { term, vote, is_recovering, newest: (_, configuration), .. } = *replica;
+                let answer = if is_witness {
+                    Answer::Witness { vote }
+                } else {
+                    Answer::Log { last: replica.last(), configuration }
+                };
+                respond(Message::Response { nonce, term, is_recovering, answer });
+                self.confirm_not_voter(to, from, nonce).map(respond);
+            }
+            // The last entry of a candidate is older than its term. So this also prevents two votes
+            // in one term.
+            Message::Vote { term, last } if is_witness => {
+                let is_same = replica.vote == Some(from) && term >= replica.term;
+                let has_log = last.0 > replica.term || without == Some(Rule::WitnessVote) && term > replica.term;
+                if (is_same || has_log) && (!replica.is_recovering || without == Some(Rule::BlankWitness)) {
+                    (replica.term, replica.vote, replica.is_recovering) = (term, Some(from), false);
+                    respond(Message::GrantVote { term });
+                }
+            }
+            _ if is_witness => {}
             Message::Vote { term, last } => {
                 replica.enter(term);
-                let is_free = replica.vote.is_none_or(|vote| vote == from);
-                let is_new = term == replica.term && is_free && last >= replica.last();
-                if is_new && self.can_vote(to, last) {
+                let is_free = term == replica.term && replica.vote.is_none_or(|vote| vote == from);
+                if is_free && last >= replica.last() && self.can_vote(to, last) {
                     self.replicas[to].vote = Some(from);
                     respond(Message::GrantVote { term });
                 }
             }
-            Message::GrantVote { term } => {
-                if replica.position != Position::Follower && replica.term == term {
-                    replica.votes = replica.votes.with(from);
-                    let (votes, (_, newest)) = (replica.votes, replica.newest);
-                    if replica.is_leader() {
-                        self.advance(to)?;
-                    } else if self.is_quorum(newest, votes, Rule::ElectByBoth) {
-                        self.lead(to)?;
-                    }
+            Message::GrantVote { term } if replica.role != Role::Follower && replica.term == term => {
+                replica.votes = replica.votes.with([from]);
+                if replica.is_leader() {
+                    self.advance(to)?;
+                } else if self.is_quorum(to, self.replicas[to].votes, Rule::ElectByBoth) {
+                    self.lead(to)?;
                 }
             }
             Message::Append { term, prev, items, committed } => {
                 replica.enter(term);
-                let follows = prev.1 == 0 || replica.log.get(usize::from(prev.1) - 1).is_some_and(|i| i.term == prev.0);
-                if term < replica.term || replica.is_leader() || !follows {
-                    return Ok(());
-                }
-                replica.follow();
-                let matched = prev.1 + items.len() as u8;
-                self.append(to, prev.1, &items)?;
-                self.commit(to, committed.min(matched))?;
-                if !self.replicas[to].is_recovering || !self.has(Rule::NoAcknowledgement) {
-                    respond(Message::Acknowledge { term, matched });
-                }
-                self.finish_recovery(to);
-            }
-            Message::Acknowledge { term, matched } => {
-                if replica.is_leader() && replica.term == term {
-                    replica.matched[from] = replica.matched[from].max(matched);
-                    self.advance(to)?;
+                if term == replica.term && !replica.is_leader() && replica.term_at(prev.1) == prev.0 {
+                    replica.follow();
+                    let matched = prev.1 + items.len() as u8;
+                    self.append(to, prev.1, &items)?;
+                    self.commit(to, committed.min(matched))?;
+                    if !self.replicas[to].is_recovering || !self.has(Rule::NoAcknowledgement) {
+                        respond(Message::Acknowledge { term, matched });
+                    }
+                    self.finish_recovery(to);
                 }
             }
-            Message::Recover { nonce } => {
-                let confirmed = self.confirm_not_voter(to, from, nonce);
-                respond(self.recover_response(to, nonce));
-                confirmed.map(respond);
+            Message::Acknowledge { term, matched } if replica.is_leader() && replica.term == term => {
+                replica.matched[from] = replica.matched[from].max(matched);
+                self.advance(to)?;
             }
-            message => self.receive_response(from, to, &message),
+            Message::Response { nonce, term, is_recovering, answer } => {
+                if replica.is_recovering && (nonce == replica.recovery.nonce || !self.has(Rule::Nonce)) {
+                    self.receive_response(from, to, term, is_recovering, answer);
+                }
+            }
+            Message::GrantVote { .. } | Message::Acknowledge { .. } => {}
         }
         Ok(())
     }
@@ -169,7 +149,7 @@ impl System {
     /// Appends the entries after `index` that the log does not have, and truncates it where it
     /// differs.
     fn append(&mut self, id: usize, index: u8, items: &[Item]) -> Result<(), String> {
-        let keeps_newest = !self.has(Rule::Rollback);
+        let rolls_back = self.has(Rule::Rollback);
         let replica = &mut self.replicas[id];
         for (place, &item) in (usize::from(index)..).zip(items) {
             if replica.log.get(place).is_some_and(|&own| own != item) {
@@ -177,7 +157,7 @@ impl System {
                     return Err(format!("node {id} truncates committed entry {}", place + 1));
                 }
                 replica.log.truncate(place);
-                if usize::from(replica.newest.0) > place && !keeps_newest {
+                if usize::from(replica.newest.0) > place && rolls_back {
                     replica.newest = replica.previous;
                 }
             }
@@ -185,7 +165,7 @@ impl System {
                 replica.append(item);
             }
         }
-        if replica.newest != replica.configuration_at(replica.last().1, self.first) && !keeps_newest {
+        if rolls_back && replica.newest != replica.configuration_at(replica.last().1, self.first) {
             return Err(format!("node {id} remembers another configuration than its log has"));
         }
         Ok(())
@@ -194,24 +174,17 @@ impl System {
     /// Commits what a quorum has. Only entries of the leader's own term count (Raft figure 8).
     pub(super) fn advance(&mut self, id: usize) -> Result<(), String> {
         let replica = &self.replicas[id];
-        let witness = self.witness_vote(id);
-        let holders = |index: u8| -> Ids {
-            let others = (0..self.replicas.len()).filter(|&other| replica.matched[other] >= index);
-            others.collect::<Ids>().with(id).union(witness)
-        };
-        let mut open = (replica.committed + 1..=replica.last().1).rev();
-        let index = open.find(|&index| self.is_quorum(replica.newest.1, holders(index), Rule::CommitByBoth));
-        match index.filter(|&index| replica.log[usize::from(index) - 1].term == replica.term) {
-            Some(index) => self.commit(id, index),
-            None => Ok(()),
-        }
+        let holders =
+            |index| self.nodes(|other, _| other == id || replica.matched[other] >= index).with(self.witness_for(id));
+        let index =
+            (replica.committed + 1..=replica.last().1).rfind(|&at| self.is_quorum(id, holders(at), Rule::CommitByBoth));
+        index.filter(|&index| replica.term_at(index) == replica.term).map_or(Ok(()), |index| self.commit(id, index))
     }
 
     /// Makes a candidate the leader, and appends the first entry of its term.
     pub(super) fn lead(&mut self, id: usize) -> Result<(), String> {
-        let replica = &mut self.replicas[id];
-        let term = replica.term;
-        replica.position = Position::Leader;
+        let term = self.replicas[id].term;
+        self.replicas[id].role = Role::Leader;
         if let Some((_, other)) = self.leaders.iter().find(|leader| leader.0 == term) {
             return Err(format!("node {id} leads term {term}, which node {other} has led before"));
         }
@@ -231,16 +204,10 @@ impl System {
 
     fn commit(&mut self, id: usize, index: u8) -> Result<(), String> {
         let replica = &mut self.replicas[id];
-        for place in usize::from(replica.committed)..usize::from(index) {
-            let item = replica.log[place];
+        for (place, &item) in replica.log.iter().enumerate().take(index.into()).skip(replica.committed.into()) {
             match self.committed.get(place) {
                 Some(&(other, _)) if other != item => {
-                    return Err(format!(
-                        "node {id} commits entry {} with term {}, not {}",
-                        place + 1,
-                        item.term,
-                        other.term
-                    ));
+                    return Err(format!("node {id} commits another entry {}", place + 1));
                 }
                 Some(_) => {}
                 None => self.committed.push((item, replica.term)).expect("no log is longer"),
@@ -253,12 +220,10 @@ impl System {
     /// Checks that each leader has all entries that leaders of earlier terms have committed (Raft
     /// figure 3, leader completeness).
     fn check_leaders(&self) -> Result<(), String> {
-        for (id, leader) in self.replicas.iter().enumerate().filter(|(_, replica)| replica.is_leader()) {
-            let lacks =
-                |(place, (item, by)): &(usize, &(Item, u8))| *by < leader.term && leader.log.get(*place) != Some(item);
-            if let Some((place, (item, _))) = self.committed.iter().enumerate().find(lacks) {
-                let (term, index) = (leader.term, place + 1);
-                return Err(format!("leader {id} of term {term} lacks committed entry {}-{index}", item.term));
+        for Replica { term, log, .. } in self.replicas.iter().filter(|replica| replica.is_leader()) {
+            let lacks = |(place, (item, by)): (usize, &(Item, u8))| by < term && log.get(place) != Some(item);
+            if let Some(place) = self.committed.iter().enumerate().position(lacks) {
+                return Err(format!("the leader of term {term} lacks committed entry {}", place + 1));
             }
         }
         Ok(())
@@ -268,8 +233,9 @@ impl System {
     /// it answers reads with old state (Raft thesis, section 6.4).
     pub(super) fn check_reads(&self) -> Result<(), String> {
         for (id, leader) in self.replicas.iter().enumerate().filter(|(_, replica)| replica.is_leader()) {
-            let is_behind = usize::from(leader.committed) < self.committed.len() && leader.has_committed_in_term();
-            if is_behind && self.is_quorum(leader.newest.1, self.confirming(id), Rule::ReadByBoth) {
+            let is_behind =
+                usize::from(leader.committed) < self.committed.len() && leader.term_at(leader.committed) == leader.term;
+            if is_behind && self.is_quorum(id, self.confirming(id), Rule::ReadByBoth) {
                 return Err(format!("leader {id} of term {} answers reads with old state", leader.term));
             }
         }

@@ -1,16 +1,135 @@
-//! Random schedules in which power cuts, replaced nodes, changes of the voters, late frames and
-//! leases meet.
+//! Random schedules in which accidents meet: power cuts, replaced nodes, changes of the voters,
+//! lost and late frames, and slow disks. The oracle checks the safety properties, and at any
+//! instant at most one node may hold the output lease.
 
-use quoring_core::Planted;
+use quoring_core::{Duration, Members, NodeSet, Planted};
 use quoring_kit::short_or_full;
-use quoring_tests::accidents::Accidents;
+use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
+use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node};
+
+/// The delays of frames, usually and while they are late.
+const USUAL: (u64, u64) = (0, 5);
+const LATE: (u64, u64) = (0, 2 * TIMEOUT);
+
+/// An accident, or a request of a user at that time.
+#[derive(Clone, Copy, Debug)]
+enum Accident {
+    PowerCut,
+    Replacement,
+    ChangeOfVoters,
+    /// All links of a node are cut or restored.
+    Isolation,
+    /// The requests to confirm a leader do not reach some nodes from now on.
+    LostConfirmations,
+    LateFrames,
+    SlowDisk,
+    Transfer,
+    Suspicion,
+    Command,
+}
+
+#[derive(Default)]
+struct Accidents {
+    timed: TimedCluster,
+    isolated: u32,
+    without_confirmations: NodeSet,
+}
+
+/// Lets accidents happen to five nodes, of which two or three vote at first. Repairs everything and
+/// waits until a node holds the lease, several times. Returns what went wrong, with the schedule.
+fn failure(seed: u64, planted: Option<Planted>) -> Option<String> {
+    let mut random = Random(seed);
+    let voters = NodeSet::first(random.pick(&[2, 3]));
+    let settings = Settings { voters, spares: NodeSet::first(5).difference(voters), seed, planted, ..HASTY };
+    let timed = TimedCluster::new(Cluster::started(settings), random.word(), USUAL);
+    let mut accidents = Accidents { timed, ..Accidents::default() };
+    // Each schedule has only some of the accidents, which meet more often then.
+    let mut weight = |usual| if random.below(3) > 0 { usual } else { 0 };
+    let weights = [
+        (Accident::PowerCut, weight(2)),
+        (Accident::Replacement, weight(2)),
+        (Accident::ChangeOfVoters, weight(2)),
+        (Accident::Isolation, weight(3)),
+        (Accident::LostConfirmations, weight(2)),
+        (Accident::LateFrames, weight(2)),
+        (Accident::SlowDisk, weight(3)),
+        (Accident::Transfer, weight(1)),
+        (Accident::Suspicion, weight(3)),
+        (Accident::Command, 4),
+    ];
+    let error = catch(|| (0..5).for_each(|_| accidents.round(&weights))).err()?;
+    Some(format!("{error}\n{}", accidents.timed.cluster.lines.join("\n")))
+}
+
+impl Accidents {
+    fn round(&mut self, weights: &[(Accident, u64)]) {
+        for _ in 0..20 {
+            let accident = self.timed.random.weighted(weights).expect("a weight");
+            self.happen(accident);
+            let longest = self.timed.random.pick(&[1, 10, TIMEOUT, 2 * TIMEOUT]);
+            let ticks = self.timed.random.below(longest);
+            self.run(ticks);
+        }
+        (self.timed.delay, self.isolated, self.without_confirmations) = (USUAL, 0, NodeSet::EMPTY);
+        self.timed.cluster.play("heal; release disk");
+        assert!((0..500).any(|_| self.run(TIMEOUT).is_some()), "no node gets the lease");
+    }
+
+    fn happen(&mut self, accident: Accident) {
+        let TimedCluster { cluster, random, delay, .. } = &mut self.timed;
+        let (id, leader) = (random.below(5) as Id, cluster.leader());
+        cluster.lines.push(format!("{}: {accident:?} {id}", cluster.now.0));
+        match accident {
+            Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
+            Accident::Replacement if may_replace(cluster, id) => cluster.play(&format!("replace {id}")),
+            Accident::Replacement => {}
+            Accident::ChangeOfVoters => {
+                let target = Members::voters((0..5).map(node).filter(|_| random.below(5) < 3).collect());
+                if let Some(leader) = leader.filter(|_| target.voters.len() > 1) {
+                    _ = cluster.call(leader, |raft, now| raft.set_members(now, &target));
+                }
+            }
+            Accident::Isolation => {
+                self.isolated ^= 1 << id;
+                cluster.set_cut(id, false);
+                ids(NodeSet::from_bits(self.isolated)).for_each(|id| cluster.set_cut(id, true));
+            }
+            Accident::LostConfirmations => self.without_confirmations = NodeSet::from_bits(random.below(32) as u32),
+            Accident::LateFrames => *delay = if *delay == USUAL { LATE } else { USUAL },
+            Accident::SlowDisk => cluster[id].holds_disk ^= true,
+            Accident::Transfer => _ = leader.map(|leader| cluster.call(leader, |raft, now| raft.transfer(now, None))),
+            Accident::Suspicion => cluster.play("suspect"),
+            Accident::Command => _ = leader.map(|leader| cluster.propose(leader, b"x")),
+        }
+    }
+
+    /// Returns the node that holds the lease after this time.
+    fn run(&mut self, ticks: u64) -> Option<Id> {
+        let (end, deaf) = (self.timed.cluster.now + Duration(ticks), self.without_confirmations);
+        loop {
+            let TimedCluster { cluster, random, .. } = &mut self.timed;
+            for id in Vec::from_iter((0..5).filter(|&id| cluster[id].holds_disk && random.below(20) == 0)) {
+                cluster.flush(id, 1);
+            }
+            cluster.network.frames.retain(|frame| frame.kind != "confirm-leadership" || !deaf.contains(node(frame.to)));
+            if !self.timed.step(end) {
+                return self.timed.holder;
+            }
+        }
+    }
+}
+
+/// Returns whether a node may lose its log: all others that vote in any configuration have durably
+/// recovered. Otherwise committed entries may be lost.
+fn may_replace(cluster: &Cluster, id: Id) -> bool {
+    let mut voters = cluster.running().flat_map(|node| ids(node.status().members.electorate()));
+    voters.all(|voter| voter == id || cluster[voter].disk.hard_state().is_voter)
+}
 
 /// covers: K1, L4, M1, N2
 #[test]
 fn clusters_survive_accidents_that_meet() {
-    for seed in 0..short_or_full(100, 10_000) {
-        assert_eq!(Accidents::new(seed, None).failure(), None, "seed {seed}");
-    }
+    (0..short_or_full(100, 10_000)).for_each(|seed| assert_eq!(failure(seed, None), None, "seed {seed}"));
 }
 
 /// Proves that the schedules are dense enough for faults of recovery, members and leases. Faults
@@ -18,18 +137,9 @@ fn clusters_survive_accidents_that_meet() {
 /// `output_lease.rs`.
 #[test]
 fn planted_faults_are_found_among_accidents() {
-    const SEEDS: u64 = 300;
-    let faults = [
-        Planted::RecoverByMajority,
-        Planted::RecoverBehind,
-        Planted::VoteWhileRecovering,
-        Planted::SkipJoint,
-        Planted::KeepLease,
-        Planted::ForgetLease,
-    ];
-    for fault in faults {
-        let found = (0..SEEDS).find(|&seed| Accidents::new(seed, Some(fault)).failure().is_some());
-        println!("{fault:?} is found with seed {found:?}");
-        assert!(found.is_some(), "{fault:?} was not found in {SEEDS} seeds");
+    use Planted::*;
+    for fault in [RecoverByMajority, RecoverBehind, VoteWhileRecovering, SkipJoint, KeepLease, ForgetLease] {
+        let seed = (0..300).find(|&seed| failure(seed, Some(fault)).is_some());
+        println!("{fault:?} is found with seed {}", seed.unwrap_or_else(|| panic!("{fault:?} is not found")));
     }
 }

@@ -5,17 +5,12 @@
 //! examples, and never changes or removes one.
 
 use std::fs;
-use std::path::{Path, PathBuf};
 
 const SAVED: &str = "tests/compat/examples.txt";
 const PAGES: [&str; 4] = ["core/WIRE.md", "drivers/LINKS.md", "drivers/flash-log/STORE.md", "drivers/SNAPSHOT.md"];
 
-fn path(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name)
-}
-
 fn read(name: &str) -> String {
-    fs::read_to_string(path(name)).expect(name)
+    fs::read_to_string(format!("../{name}")).expect(name)
 }
 
 /// Returns the versions that a page describes, according to the table in the guide.
@@ -36,8 +31,7 @@ fn examples(page: &str) -> Vec<String> {
 
 #[test]
 fn an_example_stays_as_long_as_its_version() {
-    let mut saved = read(SAVED);
-    let mut new = String::new();
+    let (saved, mut new) = (read(SAVED), String::new());
     for page in PAGES {
         let (versions, examples) = (versions(page), examples(page));
         let lines = saved.lines().filter_map(|line| line.strip_prefix(page)?.trim().split_once(' '));
@@ -52,8 +46,7 @@ fn an_example_stays_as_long_as_its_version() {
         }
     }
     if std::env::var_os("REWRITE").is_some() {
-        saved += &new;
-        fs::write(path(SAVED), saved).expect(SAVED);
+        fs::write(format!("../{SAVED}"), saved + &new).expect(SAVED);
     } else {
         assert!(new.is_empty(), "run this test with REWRITE=1 to add these examples to {SAVED}:\n{new}");
     }

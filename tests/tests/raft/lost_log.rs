@@ -1,170 +1,93 @@
-//! A node loses its log while frames from before the loss are still under way.
+//! A node loses its log while frames from before the loss are still under way, also in clusters in
+//! which some nodes have the firmware of version 0.1.0, as while they are updated.
 
 use quoring_core::wire::Message;
-use quoring_core::{Event, Members, NodeSet, Planted, Refused};
-use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
+use quoring_core::{Event, NodeSet, Planted, Refused};
 use quoring_tests::disk::Disk;
-use quoring_tests::network::InFlight;
-use quoring_tests::short::{ms, node};
+use quoring_tests::{Cluster, Id, InFlight, Random, Settings, THREE, assert_finds, catch, members, set};
 
-const VOTERS: NodeSet = NodeSet::first(3);
-
-/// Node 1 asks node 2 for its vote in term 2, and loses its log with entry 2. It recovers, and is a
-/// candidate of term 2 again. Entry 2 is committed, and then node 2 receives the first request.
-fn vote_for_a_lost_log(planted: Option<Planted>) {
-    let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::new(VOTERS) });
-    let last = |cluster: &Cluster| cluster.nodes[&node(1)].status().expect("the node runs").last;
-    cluster.held_disks.insert(node(0));
-    cluster.network.set_cut(node(1), node(0), true);
-    let entry = cluster.propose(node(0), b"x").expect("the node leads");
-    cluster.settle(VOTERS.without(node(2)));
-    let first_request = campaign(&mut cluster);
-    assert_eq!(last(&cluster), entry.index);
-
-    cluster.crash(node(1), 0, 0);
-    cluster.node(node(1)).disk = Disk::default();
-    cluster.network.set_cut(node(1), node(0), false);
-    cluster.start(node(1));
-    cluster.run_with_losses(ms(3000), |frame| frame.summary(CLUSTER).contains(" 1-2 after"));
-    assert!(cluster.events.contains(&(node(1), Event::Recovered)));
-    campaign(&mut cluster);
-    assert_eq!(last(&cluster), entry.index.previous());
-
-    cluster.held_disks = NodeSet::EMPTY;
-    cluster.flush(node(0), usize::MAX);
-    cluster.run_with_losses(ms(200), |frame| [frame.from, frame.to].contains(&node(1)));
-    assert_eq!(cluster.oracle.committed(), entry.index);
-    cluster.with_raft(node(2), |raft, now| raft.suspect_leader(now));
-    cluster.network.frames.clear();
-    cluster.deliver_bytes(node(2), &first_request);
-    assert_eq!(cluster.of_kind("vote-granted").len(), 1);
-    cluster.settle(VOTERS);
-    assert!(!cluster.nodes[&node(1)].is_leader());
-    cluster.run(ms(5000));
-    assert!(cluster.nodes.values().all(|node| node.status().is_some_and(|status| status.applied > entry.index)));
-}
+use crate::wire::with_byte;
 
 /// Makes node 1 a candidate with the pre-vote of node 2. Its requests do not arrive. Returns the
 /// one to node 2.
 fn campaign(cluster: &mut Cluster) -> Vec<u8> {
-    for id in [2, 1].map(node) {
-        cluster.network.frames.clear();
-        cluster.with_raft(id, |raft, now| raft.suspect_leader(now));
-    }
-    ["request-pre-vote", "pre-vote-granted"].into_iter().for_each(|kind| cluster.deliver_kind(kind));
-    let frames = std::mem::take(&mut cluster.network.frames);
-    let request = frames.into_iter().find(|frame| frame.kind(CLUSTER) == "request-vote" && frame.to == node(2));
-    request.expect("node 1 is a candidate").bytes
+    cluster.play("suspect 2; drop *; suspect 1; deliver request-pre-vote; deliver pre-vote-granted");
+    let request = cluster.frame("request-vote 1>2");
+    cluster.play("drop *");
+    request
 }
 
+/// Node 1 asks node 2 for its vote in term 2, and loses its log with entry 2. It recovers, and is a
+/// candidate of term 2 again. Entry 2 is committed, and then node 2 receives the first request.
 /// covers: N2, L4
 #[test]
 fn a_vote_for_a_lost_log_does_not_count() {
-    vote_for_a_lost_log(None);
-}
-
-/// covers: N2, L4
-#[test]
-#[should_panic(expected = "leader completeness")]
-fn a_leader_that_counts_a_vote_for_a_lost_log_is_found() {
-    vote_for_a_lost_log(Some(Planted::CountForgottenVote));
+    assert_finds(Planted::CountForgottenVote, "leader completeness", |planted| {
+        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
+        cluster.play("hold disk 0; cut 1>0; propose 0 x; settle 0 1");
+        let first_request = campaign(&mut cluster);
+        assert_eq!(cluster[1].status().last.0, 2);
+        cluster.play("heal; replace 1");
+        cluster.run_losing(3000, |frame| frame.to_string().contains(" 1-2 after"));
+        assert!(cluster.events.contains(&Event::Recovered));
+        campaign(&mut cluster);
+        cluster.play("release disk 0; run 200 losing 1; suspect 2; drop *");
+        assert_eq!((cluster[1].status().last.0, cluster.oracle.committed().0), (1, 2));
+        cluster.receive(2, &first_request);
+        cluster.play("deliver vote-granted first; settle");
+        assert!(!cluster[1].is_leader());
+        cluster.run(5000);
+        assert!(cluster.applied().0 > 2);
+    });
 }
 
 /// Two nodes with the id 1 and equal logs are candidates of one term. The other one asks first.
-///
 /// covers: N5
 #[test]
 fn two_nodes_with_one_id_do_not_share_a_vote() {
-    for has_twin in [false, true] {
-        let mut cluster = Cluster::with_leader(Settings::new(VOTERS));
+    for other_instance in [0, 0x80] {
+        let mut cluster = Cluster::with_leader(THREE);
         let request = campaign(&mut cluster);
-        let mut first = request.clone();
-        if has_twin {
-            first[5] ^= 0x80; // the instance number
-            let checksum = quoring_ring::DEFAULT_CRC32C(0, &first[4..]);
-            first[..4].copy_from_slice(&checksum.to_le_bytes());
-        }
-        cluster.deliver_bytes(node(2), &first);
-        cluster.deliver_bytes(node(2), &request);
-        assert_eq!(cluster.of_kind("vote-granted").len(), 2);
-        cluster.settle(VOTERS.without(node(0)));
-        assert_eq!(cluster.nodes[&node(1)].is_leader(), !has_twin);
+        cluster.receive(2, &with_byte(&request, 5, request[5] ^ other_instance));
+        cluster.receive(2, &request);
+        assert_eq!(cluster.frames("vote-granted").len(), 2);
+        cluster.play("settle 1 2");
+        assert_eq!(cluster[1].is_leader(), other_instance == 0);
     }
 }
 
 /// The board of node 2 is replaced twice. In between, it commits an entry that node 1 lacks. Then
 /// the leader is cut off, and the second new board receives the responses to the first one.
-fn responses_for_an_earlier_board(planted: Option<Planted>) {
-    let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::new(VOTERS) });
-    let replace = |cluster: &mut Cluster| {
-        cluster.replace(node(2));
-        cluster.run(ms(3000));
-    };
-    replace(&mut cluster);
-    let is_response = |frame: &&InFlight| {
-        frame.decode(CLUSTER).is_some_and(|frame| matches!(frame.message, Message::RecoverResponse(_)))
-    };
-    let responses: Vec<_> = cluster.sent.iter().filter(is_response).map(|frame| frame.bytes.clone()).collect();
-    cluster.set_isolated(node(1), true);
-    let entry = cluster.propose(node(0), b"x").expect("the node leads");
-    cluster.run(ms(200));
-    assert_eq!(cluster.oracle.committed(), entry.index);
-
-    cluster.set_isolated(node(1), false);
-    cluster.set_isolated(node(0), true);
-    replace(&mut cluster);
-    responses.iter().for_each(|frame| cluster.deliver_bytes(node(2), frame));
-    cluster.run(ms(10_000));
-    cluster.set_isolated(node(0), false);
-    cluster.run(ms(20_000));
-    assert!(cluster.nodes.values().all(|node| node.status().is_some_and(|status| status.applied > entry.index)));
-}
-
 /// covers: N2, L4
 #[test]
 fn responses_for_an_earlier_board_do_not_count() {
-    responses_for_an_earlier_board(None);
-}
-
-/// covers: N2, L4
-#[test]
-#[should_panic(expected = "leader completeness")]
-fn a_board_that_counts_responses_for_an_earlier_one_is_found() {
-    responses_for_an_earlier_board(Some(Planted::RecoverByOldResponses));
+    assert_finds(Planted::RecoverByOldResponses, "leader completeness", |planted| {
+        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
+        cluster.play("replace 2; run 3000");
+        let earlier = cluster.sent.clone();
+        cluster.play("cut 1; propose 0 x; run 200");
+        assert_eq!(cluster.oracle.committed().0, 2);
+        cluster.play("heal; cut 0; replace 2; run 3000");
+        earlier.iter().filter(|frame| frame.is("recover-response")).for_each(|frame| cluster.receive(2, &frame.bytes));
+        cluster.play("run 10000; heal; run 20000");
+        assert!(cluster.applied().0 > 2);
+    });
 }
 
 /// Both boards of a pair are replaced by blank ones. One of these has heard of the log of the other
 /// old board, so they found no new cluster beside it. Then that board comes back.
-fn replace_both_boards(planted: Option<Planted>) {
-    let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::new(NodeSet::first(2)) });
-    let entry = cluster.propose(node(0), b"x").expect("the node leads");
-    cluster.run(ms(1000));
-    cluster.replace(node(1));
-    cluster.run_with_losses(ms(3000), |frame| frame.kind(CLUSTER) == "append");
-
-    cluster.crash(node(0), 0, 0);
-    let log = std::mem::take(&mut cluster.node(node(0)).disk);
-    cluster.start(node(0));
-    cluster.run(ms(5000));
-
-    cluster.crash(node(0), 0, 0);
-    cluster.node(node(0)).disk = log;
-    cluster.start(node(0));
-    cluster.run(ms(5000));
-    assert!(cluster.nodes.values().all(|node| node.status().is_some_and(|status| status.applied >= entry.index)));
-}
-
 /// covers: N2
 #[test]
 fn no_new_cluster_is_founded_beside_a_log() {
-    replace_both_boards(None);
-}
-
-/// covers: N2
-#[test]
-#[should_panic(expected = "entry 2 is committed, but nodes 1 lack it")]
-fn a_new_cluster_beside_a_log_is_found() {
-    replace_both_boards(Some(Planted::FoundBesideLog));
+    assert_finds(Planted::FoundBesideLog, "entry 2 is committed, but nodes 1 lack it", |planted| {
+        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(2, 0) });
+        cluster.play("propose 0 x; run 1000; replace 1; run 3000 losing append");
+        let log = cluster.replace(0, Disk::default());
+        cluster.run(5000);
+        cluster.replace(0, log);
+        cluster.run(5000);
+        assert!(cluster.applied().0 >= 2);
+    });
 }
 
 /// Node 0 of a pair leads terms 2 and 3. It loses its first entry of each in a power cut, and the
@@ -172,134 +95,149 @@ fn a_new_cluster_beside_a_log_is_found() {
 /// gets one of these appends. If the first one takes the entry of term 2, it leads term 4 and
 /// commits this entry. If the second one takes the entry of term 3, its log seems to be newer than
 /// that of node 0, which ends with the committed entry.
-fn late_entries_for_blank_nodes(planted: Option<Planted>) {
-    const PAIR: NodeSet = NodeSet::first(2);
-    let mut cluster = Cluster::new(Settings { planted, ..Settings::new(PAIR) });
-    for id in PAIR.iter() {
-        cluster.node(id).disk = Disk::default();
-        cluster.start(id);
-    }
-    cluster.run(ms(5000));
-    // These frames arrive again. A blank node needs the bootstrap id, which is in the first one,
-    // before it accepts appends.
-    let repeated = ["0>1 term 0: recover from a voter", "0>1 term 1: append 1-1"].map(|start| {
-        let frame = cluster.sent.iter().find(|frame| frame.summary(CLUSTER).starts_with(start));
-        frame.expect("node 0 has sent it").bytes.clone()
-    });
-    cluster.restart(node(0));
-    let late = [(); 2].map(|()| lose_first_entry(&mut cluster));
-    for entry in &late {
-        cluster.replace(node(1));
-        repeated.iter().chain([entry]).for_each(|frame| cluster.deliver_bytes(node(1), frame));
-        // Node 0 does not get the first entry of term 4.
-        cluster.run_with_losses(ms(5000), |frame| frame.summary(CLUSTER).contains("append 4-3"));
-    }
-    cluster.run(ms(5000));
-    let committed = cluster.oracle.committed();
-    assert!(committed.0 > 1);
-    assert!(cluster.nodes.values().all(|node| node.status().is_some_and(|status| status.applied == committed)));
-}
-
-/// Elects node 0 of a pair, and cuts its power before its first entry of the term is durable.
-/// Returns the append with this entry, which does not arrive.
-fn lose_first_entry(cluster: &mut Cluster) -> Vec<u8> {
-    cluster.held_disks.insert(node(0));
-    cluster.elect(node(0), cluster.settings.voters).expect("a deadline");
-    // The vote becomes durable.
-    cluster.flush(node(0), 1);
-    ["request-vote", "vote-granted"].into_iter().for_each(|kind| cluster.deliver_kind(kind));
-    let frames = std::mem::take(&mut cluster.network.frames);
-    cluster.crash(node(0), 0, 0);
-    cluster.held_disks = NodeSet::EMPTY;
-    cluster.start(node(0));
-    frames.into_iter().find(|frame| frame.kind(CLUSTER) == "append").expect("node 0 leads").bytes
-}
-
 /// covers: N2, L4
 #[test]
 fn a_blank_node_of_a_pair_takes_no_late_entries() {
-    late_entries_for_blank_nodes(None);
-}
-
-/// covers: N2, L4
-#[test]
-#[should_panic(expected = "entry 2 is committed, but nodes 1 lack it")]
-fn a_blank_node_of_a_pair_that_takes_late_entries_is_found() {
-    late_entries_for_blank_nodes(Some(Planted::TakeEntriesEarly));
+    assert_finds(Planted::TakeEntriesEarly, "entry 2 is committed, but nodes 1 lack it", |planted| {
+        let mut cluster = Cluster::new(Settings { planted, ..Settings::of(2, 0) });
+        cluster.play("erase-disk; start; run 5000; restart 0");
+        // These frames arrive again. A blank node needs the bootstrap id, which is in the first
+        // one, before it accepts appends.
+        let repeated = ["0>1 term 0: recover from a voter", "0>1 term 1: append 1-1"].map(|start| {
+            cluster.sent.iter().find(|frame| frame.to_string().starts_with(start)).expect(start).bytes.clone()
+        });
+        let late = [(); 2].map(|()| {
+            cluster.play("hold disk 0; elect 0; flush 0 1; deliver request-vote; deliver vote-granted");
+            let append = cluster.frame("append");
+            cluster.play("drop *; crash 0; release disk 0; start 0");
+            append
+        });
+        for append in &late {
+            cluster.play("replace 1");
+            repeated.iter().chain([append]).for_each(|frame| cluster.receive(1, frame));
+            // Node 0 does not get the first entry of term 4.
+            cluster.run_losing(5000, |frame| frame.to_string().contains("append 4-3"));
+        }
+        cluster.run(5000);
+        assert!(cluster.applied().0 > 1 && cluster.applied() == cluster.oracle.committed());
+    });
 }
 
 /// A cluster grows from node 0 to three nodes. Node 0 loses power before it has written a command
 /// that both new nodes have. Then the board of node 1 is replaced, and node 2 answers it before its
 /// links fail.
-fn lose_power_while_growing(planted: Option<Planted>) {
-    let (first, nodes) = (node(0), NodeSet::first(3));
-    let spares = nodes.without(first);
-    let mut cluster = Cluster::with_leader(Settings { spares, planted, ..Settings::new(NodeSet::first(1)) });
-    cluster.run(ms(1000));
-    cluster.held_disks.insert(first);
-    let is_joint = |cluster: &Cluster| cluster.nodes[&first].status().is_some_and(|status| status.members.is_joint());
-    while !is_joint(&cluster) {
-        cluster.flush(first, usize::MAX);
-        let _ = cluster.with_raft(first, |raft, now| raft.set_members(now, &Members::voters(nodes)));
-        cluster.run(ms(10));
-    }
-    let entry = cluster.propose(first, b"x").expect("the node leads");
-    cluster.flush(first, 1);
-    // The final configuration would be the next entry. It is lost.
-    let is_final = |frame: &InFlight| {
-        let message = frame.decode(CLUSTER).map(|frame| frame.message);
-        matches!(message, Some(Message::Append(append)) if append.prev >= entry.index && append.bytes > 0)
-    };
-    cluster.run_with_losses(ms(10), is_final);
-
-    cluster.held_disks.remove(first);
-    cluster.crash(first, 0, 0);
-    cluster.crash(node(1), 0, 0);
-    cluster.node(node(1)).disk = Disk::default();
-    cluster.start(first);
-    cluster.start(node(1));
-    let is_recovering = |frame: &InFlight| !frame.kind(CLUSTER).starts_with("recover");
-    cluster.run_with_losses(ms(3000), is_recovering);
-    cluster.set_isolated(node(2), true);
-    cluster.run(ms(10_000));
-    cluster.set_isolated(node(2), false);
-    cluster.run(ms(10_000));
-}
-
 /// covers: M1, N2
 #[test]
 fn a_change_of_voters_ends_when_all_entries_are_committed() {
-    lose_power_while_growing(None);
-}
-
-/// covers: M1, N2
-#[test]
-#[should_panic(expected = "leader completeness")]
-fn a_change_that_ends_too_early_is_found() {
-    lose_power_while_growing(Some(Planted::EndChangeEarly));
+    assert_finds(Planted::EndChangeEarly, "leader completeness", |planted| {
+        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(1, 2) });
+        cluster.play("run 1000; hold disk 0");
+        while !cluster[0].status().members.is_joint() {
+            cluster.play("flush 0");
+            _ = cluster.call(0, |raft, now| raft.set_members(now, &members(&[0, 1, 2], &[])));
+            cluster.run(10);
+        }
+        let entry = cluster.propose(0, b"x").expect("the node leads");
+        cluster.flush(0, 1);
+        // The final configuration would be the next entry. It is lost.
+        let is_final = |message: Message<'_>| matches!(message, Message::Append(append) if append.prev >= entry.index && append.bytes > 0);
+        cluster.run_losing(10, |frame| is_final(frame.decode().message));
+        cluster.play("crash 0 1; release disk 0; erase-disk 1; start 0 1");
+        cluster.run_losing(3000, |frame| !frame.kind.starts_with("recover"));
+        cluster.play("cut 2; run 10000; heal; run 10000");
+    });
 }
 
 /// Bug: a node told of its recovery before the record of it was durable. If the next board was
 /// replaced then, two nodes were recovering after a power cut.
-///
 /// covers: N2
 #[test]
 fn a_node_has_recovered_when_the_record_of_it_is_durable() {
-    let mut cluster = Cluster::with_leader(Settings::new(VOTERS));
-    cluster.crash(node(1), 0, 0);
-    cluster.node(node(1)).disk = Disk::default();
-    cluster.held_disks.insert(node(1));
-    cluster.start(node(1));
-    assert_eq!(cluster.read(node(1)), Err(Refused::Recovering));
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("hold disk 1; replace 1");
+    assert_eq!(cluster.read(1), Err(Refused::Recovering));
     let has_recovered = (0..100).any(|_| {
-        cluster.run(ms(100));
-        let waits = cluster.with_raft(node(1), |raft, now| raft.waits_for(now)).flatten().is_some();
-        let replaced = &cluster.nodes[&node(1)];
-        let is_durable = replaced.disk.hard_state().is_voter;
-        let is_recovering = replaced.status().expect("the node runs").is_recovering;
-        assert_eq!([!is_recovering, !waits, cluster.events.contains(&(node(1), Event::Recovered))], [is_durable; 3]);
-        cluster.flush(node(1), 1);
+        cluster.run(100);
+        let (is_durable, waits) = (cluster[1].disk.hard_state().is_voter, cluster[1].raft().waits_for(cluster.now));
+        let signs = [!cluster[1].status().is_recovering, waits.is_none(), cluster.events.contains(&Event::Recovered)];
+        assert_eq!(signs, [is_durable; 3]);
+        cluster.flush(1, 1);
         is_durable
     });
     assert!(has_recovered);
+}
+
+/// Restarts a node with the other version.
+fn change_version(cluster: &mut Cluster, id: Id) {
+    cluster.settings.released = NodeSet::from_bits(cluster.settings.released.bits() ^ 1 << id);
+    cluster.play(&format!("restart {id}"));
+}
+
+#[test]
+fn nodes_of_both_versions_vote_for_each_other() {
+    for (released, candidate) in (0..8).flat_map(|bits| [0, 1, 2].map(|id| (NodeSet::from_bits(bits), id))) {
+        let mut cluster = Cluster::started(Settings { released, ..THREE });
+        cluster.play(&format!("elect {candidate}"));
+        assert_eq!(cluster.leader(), Some(candidate), "with version 0.1.0 on {released:?}");
+    }
+}
+
+#[test]
+fn a_node_that_was_taken_back_or_updated_is_elected() {
+    let mut cluster = Cluster::with_leader(THREE);
+    for _ in 0..2 {
+        change_version(&mut cluster, 1);
+        cluster.play("run 3000; transfer 0 to 1; settle; transfer 1 to 0; settle");
+        assert_eq!(cluster.leader(), Some(0));
+    }
+}
+
+/// covers: N2, L4
+#[test]
+fn boards_are_replaced_while_a_cluster_is_taken_back_and_updated() {
+    let run_with_commands = |cluster: &mut Cluster, times| {
+        for _ in 0..times {
+            (0..3).for_each(|id| _ = cluster.propose(id, b"x"));
+            cluster.run(250);
+        }
+    };
+    for seed in 0..20 {
+        let (mut cluster, mut random) = (Cluster::new(Settings { seed, ..THREE }), Random(seed));
+        cluster.play("replace");
+        run_with_commands(&mut cluster, 20);
+        for changed in [0, 1, 2, 0, 1, 2] {
+            let before = cluster.oracle.committed().0;
+            cluster.replace(random.below(3) as Id, Disk::default());
+            // The new board may have recovered or not when the other node gets its version.
+            run_with_commands(&mut cluster, random.below(8));
+            change_version(&mut cluster, changed);
+            run_with_commands(&mut cluster, 20);
+            let applied = cluster.applied();
+            assert!(applied.0 > before + 10 && applied == cluster.oracle.committed(), "seed {seed}:{cluster}");
+        }
+    }
+}
+
+/// Entry 3 is only on node 2: nodes 0 and 1 lose it. Node 1 has acknowledged it, and gets a new
+/// board. Node 2 responds to the new board before it has the entry, which is then committed with
+/// the old acknowledgement. Node 0 leads, and loses power before the entry is durable there.
+/// covers: N2, L4
+#[test]
+fn a_new_board_loses_no_entry_unless_it_has_the_released_firmware() {
+    let play = |released| {
+        let mut cluster = Cluster::with_leader(Settings { released, ..THREE });
+        cluster.play("hold disk 0; cut 0>2; propose 0 x; propose 0 y; settle; heal; replace 1");
+        let is_lost = |frame: &InFlight| frame.is("append") || !frame.is("2");
+        cluster.run_losing(900, is_lost);
+        // A leader whose disk writes nothing would step down.
+        cluster.flush(0, 1);
+        cluster.run_losing(700, is_lost);
+        assert!(cluster.count("recover-response") > 0, "node 2 does not respond");
+        cluster.play("run 300 losing 1");
+        assert_eq!(cluster.oracle.committed().0, 3);
+        cluster.play("crash 0; release disk 0; start 0; run 5000 losing 2; run 5000");
+        assert!(cluster.applied().0 > 3);
+    };
+    play(set(&[0, 2]));
+    assert!(catch(|| play(set(&[1]))).is_err_and(|error| error.contains("leader completeness")));
 }

@@ -1,35 +1,28 @@
 //! The protocol: clusters of cores that a test drives step by step, and models of the rules.
+//! [`quoring_tests::script`] lists the commands of `play`.
 
 mod accidents;
 mod capacity_limits;
-mod commit_rule;
 mod elections;
 mod exploration;
-mod failover;
 mod fair_admission;
-mod followers;
 mod forged_messages;
 mod formats;
 mod forwarding;
 mod lost_log;
 mod members;
-mod members_model;
 mod members_recovery;
 mod output_lease;
-mod overwritten_entries;
 mod random_traces;
 mod reads;
 mod recovery;
-mod recovery_model;
 mod replication;
 mod replicator_tasks;
+mod rules;
 mod scenarios;
 mod sealed_links;
-mod sealed_model;
 mod sealed_rig;
 mod snapshots;
 mod transfers;
-mod versions;
 mod wire;
 mod witness;
-mod witness_model;

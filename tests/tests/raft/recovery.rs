@@ -1,406 +1,283 @@
 //! How a follower handles a leader whose log conflicts with its own, how a node recovers that has
 //! lost its log, and how two nodes with the same id are found.
 
-use quoring_core::wire::{Append, AppendRefusal, ConfirmLeadership, Envelope, Message, Recover};
+use quoring_core::wire::{Append, ConfirmLeadership, Envelope, Message, Recover};
 use quoring_core::{
-    Bootstrap, Capabilities, Config, EntryId, Event, Fingerprint, HardState, Instant, LogIndex, Members, NodeId,
-    NodeSet, Role, Status, StepDownReason, Term,
+    Bootstrap, Capabilities, ClusterId, EntryId, Event, Fingerprint, Instant, LogIndex, Members, NodeSet, Role, Status,
+    StepDownReason, Term,
 };
-use quoring_ring::{DEFAULT_CRC32C, Kind, Record};
-use quoring_tests::cluster::{BOOTSTRAP_ID, CLUSTER, Cluster, Settings};
-use quoring_tests::disk::Disk;
-use quoring_tests::memory::RingSize;
-use quoring_tests::node::{ForwardBuffer, Node};
-use quoring_tests::short::{append, encode, envelope, ms, node, record, vote_record};
+use quoring_ring::Kind;
+use quoring_tests::disk::{Disk, fingerprint};
+use quoring_tests::node::{Node, NodeMemory};
+use quoring_tests::replicator::FrameBuilder;
+use quoring_tests::*;
 
-const VOTERS: NodeSet = NodeSet::first(3);
 const CONFIRM: Message<'_> =
     Message::ConfirmLeadership(ConfirmLeadership { round: 1, capabilities: Capabilities::ALL, promise: 0 });
+
+/// What a blank node and a voter with one entry say in a recovery.
+const BLANK: Recover = Recover {
+    nonce: 5,
+    bootstrap_id: BOOTSTRAP_ID,
+    members: Members::voters(THREE.voters),
+    last: EntryId::ZERO,
+    is_recovering: true,
+    may_be_joint: false,
+};
+const VOTER: Recover = Recover { last: EntryId { term: Term(1), index: LogIndex(1) }, is_recovering: false, ..BLANK };
 
 fn command(term: u32, index: u64, text: &str) -> Vec<u8> {
     record(Kind::Command, term, index, text.as_bytes())
 }
 
-fn fingerprint(record: &[u8]) -> Fingerprint {
-    let header = Record::parse(record).expect("a whole record").header;
-    Fingerprint { term: Term(header.term), checksum: header.checksum }
-}
-
-/// Returns a heartbeat whose previous entry, 2, was acknowledged by the node.
-fn heartbeat_after_acknowledged(second: &[u8]) -> Message<'static> {
-    Message::Append(Append { prev_fingerprint: fingerprint(second), is_acknowledged: true, ..append(2, 1, &[]) })
-}
-
-/// Node 2 as a follower. The test plays its leader, node 1.
+/// Node 2 without an oracle. The test plays the other nodes, and node 1 leads.
 struct Follower {
     node: Node<'static>,
     now: Instant,
 }
 
 impl Follower {
-    /// Starts the node with this log on its disk.
+    /// Starts a voter of term 1 with this log.
     fn new(log: &[Vec<u8>]) -> Self {
-        let mut disk = Disk::after(EntryId::ZERO, VOTERS);
-        disk.push(vote_record(1, 0, &HardState { is_voter: true, ..HardState::BLANK }));
-        log.iter().for_each(|record| disk.push(record.clone()));
+        let mut disk = Disk::after(EntryId::ZERO, THREE.voters);
+        [term_record(1, true)].iter().chain(log).for_each(|record| disk.push(record.clone()));
         Self::on(disk)
     }
 
     fn on(disk: Disk) -> Self {
-        let mut follower = Self { node: Node::new(node(2), disk), now: Instant(1) };
-        follower.start();
-        follower
+        let mut node = Node { id: 2, disk, ..Node::default() };
+        node.start(Box::leak(Box::new(NodeMemory::new(&THREE))), &THREE, Instant(1));
+        Self { node, now: Instant(1) }
     }
 
-    fn start(&mut self) {
-        let (size, buffer) = (RingSize { units: 1024, slots: 256 }, ForwardBuffer { bytes: 0, pipelines: false });
-        self.node.start(Config::new(node(2), CLUSTER, VOTERS), size, 512, buffer, self.now);
-    }
-
-    fn receive(&mut self, from: u8, term: u32, message: &Message<'_>) {
-        self.receive_from(from, 0, term, message);
-    }
-
-    /// Receives a frame from the instance of a node with this number.
-    fn receive_from(&mut self, from: u8, instance: u8, term: u32, message: &Message<'_>) {
-        self.node.receive(self.now, &encode(Envelope { instance, ..envelope(from) }, 2, term, message));
+    fn receive(&mut self, from: Id, term: u32, message: &Message<'_>) {
+        self.node.receive(self.now, &encode(envelope(from), 2, term, message));
         self.node.flush(self.now, usize::MAX);
     }
 
-    /// Receives entries of the leader of term 1 after entry `prev`.
-    fn append(&mut self, prev: u64, prev_fingerprint: Fingerprint, commit: u64, records: &[Vec<u8>]) {
-        let records = records.concat();
-        let append = Append { prev_fingerprint, commit: LogIndex(commit), ..append(prev, 1, &records) };
-        self.receive(1, 1, &Message::Append(append));
-    }
-
-    /// Returns the messages that the node sends.
-    fn sent(&mut self, to: u8) -> Vec<(Term, String, Option<AppendRefusal>)> {
-        let (now, mut frame) = (self.now, vec![0; 512]);
-        let running = self.node.running.as_mut().expect("the node runs");
-        let mut sent = Vec::new();
-        while let Some(quoring_core::Transmit::Frame(len)) = running.raft.poll_transmit(now, node(to), &mut frame) {
-            let envelope = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, &frame).expect("a header");
-            let opened = envelope.decode(&frame[..len]).expect("a whole frame");
-            let refusal = if let Message::AppendRefusal(refusal) = opened.message { Some(refusal) } else { None };
-            sent.push((opened.term, format!("{:?}", opened.message), refusal));
+    /// Receives messages from instances of node 1 after a heartbeat interval.
+    fn hear(&mut self, messages: &[(u8, Message<'_>)]) {
+        self.now = self.now + ms(100);
+        for &(instance, message) in messages {
+            self.node.receive(self.now, &encode(Envelope { instance, ..envelope(1) }, 2, 1, &message));
+            self.node.flush(self.now, usize::MAX);
         }
-        sent
     }
 
-    /// Lets the node wait for a leader until it asks for what it needs to recover. Returns the
-    /// number of the request.
-    fn recovery_request(&mut self) -> u32 {
-        (0..2).for_each(|_| self.node.time_out(self.now));
-        let asked = self.sent(1);
-        let nonce = asked.iter().find_map(|(_, text, _)| text.split_once("nonce: ")?.1.split(',').next()?.parse().ok());
-        nonce.expect("a recovery request")
+    fn append(&mut self, term: u32, (prev, prev_fingerprint): (u64, Fingerprint), commit: u64, records: &[u8]) {
+        let append = Append { prev_fingerprint, commit: LogIndex(commit), ..append(prev, 1, records) };
+        self.receive(1, term, &Message::Append(append));
     }
 
-    /// Returns the instance of node 1 that the node tells to stop.
-    fn told_to_stop(&mut self) -> Option<u8> {
-        let (sent, events) = (self.sent(1), self.node.running.as_mut().expect("the node runs").events());
-        let instance =
-            sent.iter().find_map(|(_, text, _)| text.strip_prefix("DuplicateId(")?.strip_suffix(')')?.parse().ok());
-        assert_eq!(instance.is_some(), events.contains(&Event::DuplicateId { node: node(1) }));
-        instance
+    /// Receives a heartbeat that says that the node has acknowledged entry 2.
+    fn hear_of_acknowledged_entry(&mut self) {
+        self.receive(1, 1, &Message::Append(Append { is_acknowledged: true, ..append(2, 1, &[]) }));
+    }
+
+    /// Returns the frames that the node sends to node 1.
+    fn sent(&mut self) -> Vec<InFlight> {
+        let next = || FrameBuilder::plan(&mut self.node, self.now, 1, 512)?.finish(&mut self.node, self.now).ok();
+        std::iter::from_fn(next).map(|bytes| InFlight::new(2, 1, bytes)).collect()
+    }
+
+    /// Takes these frames, and returns the first result for their messages.
+    fn sends<T>(&mut self, find: fn(Message<'_>) -> Option<T>) -> Option<T> {
+        self.sent().iter().find_map(|frame| find(frame.decode().message))
+    }
+
+    /// Lets the node wait until it asks for what it needs to recover. Returns the number of the
+    /// request.
+    fn nonce(&mut self) -> u32 {
+        self.now = Instant(2_000_000);
+        (0..2).for_each(|_| self.node.call(|raft| raft.handle_timeout(self.now)));
+        self.sends(|sent| if let Message::Recover(it) = sent { Some(it.nonce) } else { None }).expect("a request")
+    }
+
+    /// Hears the messages in each of many intervals. Returns the first instance of node 1 that the
+    /// node tells to stop.
+    fn stops(&mut self, intervals: usize, messages: &[(u8, Message<'_>)]) -> Option<u8> {
+        (0..intervals).find_map(|_| {
+            self.hear(messages);
+            let instance =
+                self.sends(|sent| if let Message::DuplicateId(instance) = sent { Some(instance) } else { None });
+            let events = self.node.call(|raft| Vec::from_iter(std::iter::from_fn(|| raft.poll_event())));
+            assert_eq!(instance.is_some(), events.contains(&Event::DuplicateId { node: node(1) }));
+            instance
+        })
     }
 
     fn status(&self) -> Status {
-        self.node.status().expect("the node runs")
+        self.node.status()
     }
 }
 
 /// A node that has lost its log, or got an old copy, can lead the same term twice. Then two entries
 /// have equal terms and indices, but different contents.
-///
 /// covers: N3, L2
 #[test]
 fn entries_with_equal_terms_and_different_contents_are_replaced() {
-    let (first, old, new) = (command(1, 1, "first"), command(1, 2, "old"), command(1, 2, "new"));
-    // Once with the entries in the ring buffer, and once with the entries only on the disk.
-    for restarts in [false, true] {
-        let mut follower = Follower::new(&[]);
-        follower.append(0, Fingerprint::default(), 0, &[first.clone(), old.clone()]);
-        follower.sent(1);
-        if restarts {
-            follower.node.crash(0, 0);
-            follower.start();
-        }
-        // After the restart, the node accepts another leader of term 1.
-        follower.node.crash(0, 0);
-        follower.start();
-        follower.append(2, fingerprint(&new), 0, &[command(1, 3, "next")]);
-        let refusal = follower.sent(1).into_iter().find_map(|(.., refusal)| refusal).expect("a refusal");
-        assert_eq!((refusal.refused, follower.status().last), (LogIndex(2), LogIndex(2)));
-        follower.append(1, fingerprint(&first), 0, &[new.clone(), command(1, 3, "next")]);
-        assert_eq!(follower.status().last, LogIndex(3));
-        assert_eq!(follower.node.disk.read(LogIndex(2)), Some(&new[..]));
-    }
+    let [first, old, new, next] =
+        [(1, "first"), (2, "old"), (2, "new"), (3, "next")].map(|(at, text)| command(1, at, text));
+    let mut follower = Follower::new(&[first.clone(), old]);
+    follower.append(1, (2, fingerprint(&new)), 0, &next);
+    let refused = follower.sends(|sent| if let Message::AppendRefusal(it) = sent { Some(it.refused.0) } else { None });
+    assert_eq!((refused, follower.status().last.0), (Some(2), 2));
+    follower.append(1, (1, fingerprint(&first)), 0, &[&new[..], &next].concat());
+    assert_eq!((follower.status().last.0, follower.node.disk.read(LogIndex(2))), (3, Some(&new[..])));
 }
 
 /// covers: N6, R7
 #[test]
 fn a_conflict_with_a_committed_entry_halts_the_node() {
     let (first, second, other) = (command(1, 1, "first"), command(1, 2, "second"), command(1, 2, "other"));
-    for overlaps in [false, true] {
+    for (prev, records) in [((2, fingerprint(&other)), &command(2, 3, "third")), ((1, fingerprint(&first)), &other)] {
         let mut follower = Follower::new(&[]);
-        follower.append(0, Fingerprint::default(), 2, &[first.clone(), second.clone()]);
-        assert_eq!(follower.status().committed, LogIndex(2));
-        follower.sent(1);
+        follower.append(1, Default::default(), 2, &[&first[..], &second].concat());
+        assert_eq!((follower.status().committed.0, follower.sent().len()), (2, 1));
         // The leader is of a later term, so no entry is known to match.
-        let records = if overlaps { other.clone() } else { command(2, 3, "third") };
-        let (prev, prev_fingerprint) = if overlaps { (1, fingerprint(&first)) } else { (2, fingerprint(&other)) };
-        let append = Append { prev_fingerprint, ..append(prev, 1, &records) };
-        follower.receive(1, 2, &Message::Append(append));
-        assert_eq!(follower.status().role, Role::Halted);
-        assert_eq!(follower.sent(1), vec![]);
+        follower.append(2, prev, 0, records);
+        assert_eq!((follower.status().role, follower.sent()), (Role::Halted, vec![]));
     }
 }
 
-/// The leader knows that this node has acknowledged entry 2, but the node does not have it.
-///
 /// covers: N2
 #[test]
 fn a_node_that_lacks_an_acknowledged_entry_does_not_vote_until_it_has_recovered() {
-    let (first, second) = (command(1, 1, "first"), command(1, 2, "second"));
-    let mut follower = Follower::new(std::slice::from_ref(&first));
+    let mut follower = Follower::new(&[command(1, 1, "first")]);
     assert!(!follower.status().is_recovering);
-    follower.receive(1, 1, &heartbeat_after_acknowledged(&second));
-    assert!(
-        follower.status().is_recovering && !follower.node.disk.hard_state().is_voter,
-        "a restart must not end the recovery"
-    );
-    follower.node.crash(0, 0);
-    follower.start();
-    assert!(follower.status().is_recovering);
-    assert_eq!(follower.status().unanswered, VOTERS.without(node(2)));
+    follower.hear_of_acknowledged_entry();
+    assert!(follower.status().is_recovering && !follower.node.disk.hard_state().is_voter);
+    let restarted = Follower::on(follower.node.disk).status();
+    assert_eq!((restarted.is_recovering, restarted.unanswered), (true, set(&[0, 1])));
 }
 
 /// The node may have elected a later leader and forgotten it. It also grants no lease, because that
 /// would prevent the others from responding to its recovery requests.
-///
 /// covers: N2, C12
 #[test]
 fn a_recovering_node_confirms_no_leader() {
-    let (first, second) = (command(1, 1, "first"), command(1, 2, "second"));
-    let confirm = ConfirmLeadership { round: 7, capabilities: Capabilities::default(), promise: 0 };
-    let confirms = |follower: &mut Follower| {
-        follower.receive(1, 1, &Message::ConfirmLeadership(confirm));
-        follower.sent(1).iter().any(|(_, text, _)| text.contains("ConfirmLeadershipResponse"))
-    };
-    let mut follower = Follower::new(std::slice::from_ref(&first));
-    assert!(confirms(&mut follower));
-    // The same if a confirmation was scheduled before.
-    follower.receive(1, 1, &Message::ConfirmLeadership(confirm));
-    follower.receive(1, 1, &heartbeat_after_acknowledged(&second));
-    let sent = follower.sent(1);
-    assert!(sent.iter().all(|(_, text, _)| !text.contains("ConfirmLeadershipResponse")), "{sent:?}");
-    assert!(follower.status().is_recovering && !confirms(&mut follower));
+    let mut follower = Follower::new(&[command(1, 1, "first")]);
+    // The second confirmation is scheduled before the node finds that it has lost an entry.
+    for (finds_loss, confirms) in [(false, true), (true, false), (false, false)] {
+        follower.receive(1, 1, &CONFIRM);
+        if finds_loss {
+            follower.hear_of_acknowledged_entry();
+        }
+        assert_eq!(follower.sent().iter().any(|frame| frame.is("leadership-confirmed")), confirms);
+    }
 }
 
 /// covers: N2, N3, N4
 #[test]
 fn recovery_responses_of_other_instances_voters_and_clusters_do_not_count() {
-    let mut follower = Follower::on(Disk::default());
-    follower.now = Instant(2_000_000);
-    let response = Recover {
-        nonce: follower.recovery_request(),
-        bootstrap_id: BOOTSTRAP_ID,
-        members: Members::voters(VOTERS),
-        last: EntryId { term: Term(1), index: LogIndex(1) },
-        is_recovering: false,
-        may_be_joint: false,
+    let respond = |follower: &mut Follower, from, response, unanswered: &[Id]| {
+        follower.receive(from, 1, &Message::RecoverResponse(response));
+        assert_eq!(follower.status().unanswered, set(unanswered), "{response:?}");
     };
-    let unanswered = |follower: &Follower| follower.status().unanswered;
-    let unknown_members = Members::voters(NodeSet::first(5));
-    for refused in [Recover { nonce: response.nonce ^ 2, ..response }, Recover { members: unknown_members, ..response }]
-    {
-        follower.receive(1, 1, &Message::RecoverResponse(refused));
-        assert_eq!(unanswered(&follower), VOTERS.without(node(2)), "{refused:?}");
-    }
+    let (follower, other_cluster) = (&mut Follower::on(Disk::default()), BOOTSTRAP_ID ^ 1);
+    let nonce = follower.nonce();
+    respond(follower, 1, Recover { nonce: nonce ^ 2, ..VOTER }, &[0, 1]);
+    respond(follower, 1, Recover { nonce, members: Members::voters(NodeSet::first(5)), ..VOTER }, &[0, 1]);
     // An empty node of another cluster responds, too. When all have responded, the node asks again.
-    let other_cluster = BOOTSTRAP_ID ^ 1;
-    let blank = Recover { bootstrap_id: other_cluster, last: EntryId::ZERO, is_recovering: true, ..response };
-    follower.receive(0, 1, &Message::RecoverResponse(blank));
-    assert_eq!(unanswered(&follower), NodeSet::EMPTY.with(node(1)));
-    follower.receive(1, 1, &Message::RecoverResponse(response));
-    assert_eq!(unanswered(&follower), VOTERS.without(node(2)));
-    let response = Recover { nonce: follower.recovery_request(), ..response };
-
-    // The node accepts the log of that cluster, and then responses from that cluster only. The
+    respond(follower, 0, Recover { nonce, bootstrap_id: other_cluster, ..BLANK }, &[1]);
+    respond(follower, 1, Recover { nonce, ..VOTER }, &[0, 1]);
+    // The node accepts the log of the cluster, and then responses from that cluster only. The
     // leader must respond once more.
-    follower.append(
-        0,
-        Fingerprint::default(),
-        0,
-        &[record(Kind::Configuration, 1, 1, &Bootstrap { id: BOOTSTRAP_ID, voters: VOTERS }.encode())],
-    );
-    assert_eq!(follower.status().last, LogIndex(1));
-    assert_eq!(unanswered(&follower), VOTERS.without(node(2)));
-    follower.receive(1, 1, &Message::RecoverResponse(response));
-    follower.receive(0, 1, &Message::RecoverResponse(Recover { bootstrap_id: other_cluster, ..response }));
-    assert_eq!(unanswered(&follower), NodeSet::EMPTY.with(node(0)));
-    assert_eq!(follower.node.refusals().expect("the node runs").voters, 2);
-    follower.receive(0, 1, &Message::RecoverResponse(response));
-    assert!(!follower.status().is_recovering);
+    let (nonce, bootstrap) = (follower.nonce(), Bootstrap { id: BOOTSTRAP_ID, voters: THREE.voters });
+    follower.append(1, Default::default(), 0, &record(Kind::Configuration, 1, 1, &bootstrap.encode()));
+    assert_eq!((follower.status().last.0, follower.status().unanswered), (1, set(&[0, 1])));
+    respond(follower, 1, Recover { nonce, ..VOTER }, &[0]);
+    respond(follower, 0, Recover { nonce, bootstrap_id: other_cluster, ..VOTER }, &[0]);
+    respond(follower, 0, Recover { nonce, ..VOTER }, &[]);
+    assert_eq!((follower.status().is_recovering, follower.node.raft().refusals().voters), (false, 2));
 }
 
 /// covers: N5
 #[test]
 fn the_later_of_two_nodes_with_one_id_is_told_to_stop() {
     let mut follower = Follower::new(&[]);
-    let heartbeat = ms(100);
     // Each restart is followed by some seconds with delayed frames of the previous instance.
     for start in 1..200 {
-        for _ in 0..40 {
-            follower.now = follower.now + heartbeat;
-            follower.receive_from(1, start, 1, &CONFIRM);
-            follower.receive_from(1, start - 1, 1, &CONFIRM);
-        }
-        assert_eq!(follower.told_to_stop(), None, "start {start}");
+        assert_eq!(follower.stops(40, &[(start, CONFIRM), (start - 1, CONFIRM)]), None, "start {start}");
     }
-    // Two instances send at the same time.
-    let mut instance = None;
-    for _ in 0..100 {
-        follower.now = follower.now + heartbeat;
-        follower.receive_from(1, 201, 1, &CONFIRM);
-        follower.receive_from(1, 202, 1, &CONFIRM);
-        instance = instance.or(follower.told_to_stop());
-    }
-    assert_eq!(instance, Some(202));
+    assert_eq!(follower.stops(100, &[(201, CONFIRM), (202, CONFIRM)]), Some(202));
 }
 
 /// A node has restarted without its log, and hears the later instance first, which has no log
 /// either.
-///
 /// covers: N5
 #[test]
 fn of_two_nodes_with_one_id_the_one_without_a_log_is_told_to_stop() {
     let mut follower = Follower::on(Disk::default());
-    follower.now = Instant(2_000_000);
-    let response = Recover {
-        nonce: follower.recovery_request(),
-        bootstrap_id: BOOTSTRAP_ID,
-        members: Members::voters(VOTERS),
-        last: EntryId::ZERO,
-        is_recovering: true,
-        may_be_joint: false,
-    };
+    let nonce = follower.nonce();
     // The node learns to which cluster it belongs.
-    let last = EntryId { term: Term(1), index: LogIndex(1) };
-    follower.receive(0, 1, &Message::RecoverResponse(Recover { last, is_recovering: false, ..response }));
-    let mut instance = None;
-    for _ in 0..100 {
-        follower.now = follower.now + ms(100);
-        follower.receive_from(1, 202, 1, &Message::RecoverResponse(response));
-        follower.receive_from(1, 201, 1, &CONFIRM);
-        instance = instance.or(follower.told_to_stop());
-    }
-    assert_eq!(instance, Some(202));
+    follower.receive(0, 1, &Message::RecoverResponse(Recover { nonce, ..VOTER }));
+    let response = Message::RecoverResponse(Recover { nonce, ..BLANK });
+    assert_eq!(follower.stops(100, &[(202, response), (201, CONFIRM)]), Some(202));
 }
 
 /// covers: N5
 #[test]
 fn a_node_does_not_recover_while_another_one_with_its_id_is_active() {
-    let request = Message::Recover(Recover {
-        nonce: 5,
-        bootstrap_id: BOOTSTRAP_ID,
-        members: Members::voters(VOTERS),
-        last: EntryId::ZERO,
-        is_recovering: true,
-        may_be_joint: false,
-    });
-    let mut follower = Follower::new(&[command(1, 1, "x")]);
-    let heartbeat = ms(100);
-    let mut answers_after = |beats: usize, is_heard: bool| {
-        let responses = (0..beats).filter(|_| {
-            follower.now = follower.now + heartbeat;
-            if is_heard {
-                follower.receive_from(1, 1, 1, &CONFIRM);
-            }
-            follower.receive_from(1, 2, 1, &request);
-            follower.sent(1).iter().any(|(_, text, _)| text.contains("nonce: 5,"))
-        });
-        responses.count()
-    };
-    assert_eq!(answers_after(50, true), 0);
-    assert_eq!(answers_after(10, false), 7, "from the fourth heartbeat interval on");
+    let (mut follower, both) = (Follower::new(&[command(1, 1, "x")]), [(1, CONFIRM), (2, Message::Recover(BLANK))]);
+    // It gets responses from the fourth heartbeat interval of silence on.
+    for (interval, messages) in [&both[..]; 50].into_iter().chain([&both[1..]; 10]).enumerate() {
+        follower.hear(messages);
+        let response =
+            follower.sends(|sent| matches!(sent, Message::RecoverResponse(Recover { nonce: 5, .. })).then_some(()));
+        assert_eq!(response.is_some(), interval >= 53, "interval {interval}");
+    }
 }
 
 /// covers: N5
 #[test]
 fn a_node_halts_only_if_its_own_instance_is_told_to_stop() {
-    let mut follower = Follower::new(&[]);
-    let stops: Vec<u8> = (0..=u8::MAX)
-        .filter(|&start| {
-            let mut follower = Follower::new(&[]);
-            // The message counts in any term.
-            follower.receive(1, 0, &Message::DuplicateId(start));
-            follower.status().role == Role::Halted
-        })
-        .collect();
-    follower.append(0, Fingerprint::default(), 0, &[]);
-    let mut frame = vec![0; 512];
-    let running = follower.node.running.as_mut().expect("the node runs");
-    let sent = running.raft.poll_transmit(follower.now, node(1), &mut frame);
-    assert!(matches!(sent, Some(quoring_core::Transmit::Frame(_))));
-    assert_eq!(stops, [frame[5]], "the number in its frames");
+    for instance in 0..=u8::MAX {
+        let mut follower = Follower::new(&[]);
+        follower.append(1, Default::default(), 0, &[]);
+        let own = follower.sent()[0].bytes[5];
+        // The message counts in any term.
+        follower.receive(1, 0, &Message::DuplicateId(instance));
+        assert_eq!(follower.status().role == Role::Halted, instance == own);
+    }
 }
 
 /// covers: N8
 #[test]
 fn status_shows_silent_peers_foreign_clusters_and_swapped_addresses() {
-    let mut follower = Follower::new(&[]);
+    let (mut follower, now) = (Follower::new(&[]), Instant(700_001));
     follower.receive(1, 1, &CONFIRM);
-    follower.now = Instant(700_001);
-    let own = Envelope { instance: 1, ..envelope(0) };
-    let frame = |envelope, to| encode(envelope, to, 1, &CONFIRM);
-    let mut damaged = frame(own, 2);
-    damaged[9] ^= 1;
-    let foreign = Envelope { cluster: quoring_core::ClusterId(CLUSTER.0 + 1), ..own };
-    for frame in [frame(own, 1), frame(own, 1), frame(foreign, 2), damaged] {
-        follower.node.receive(follower.now, &frame);
-    }
-    let refusals = follower.node.refusals().expect("the node runs");
+    let (own, foreign) = (envelope(0), Envelope { cluster: ClusterId(CLUSTER.0 + 1), ..envelope(0) });
+    let mut frames = [(own, 2), (own, 1), (own, 1), (foreign, 2)].map(|(from, to)| encode(from, to, 1, &CONFIRM));
+    frames[0][9] ^= 1;
+    frames.iter().for_each(|frame| follower.node.receive(now, frame));
+    follower.node.call(|raft| raft.handle_send_failure(node(0)));
+    let (raft, refusals) = (follower.node.raft(), follower.node.raft().refusals());
     assert_eq!((refusals.receiver, refusals.cluster, refusals.damaged, refusals.version), (2, 1, 1, 0));
-    let raft = &mut follower.node.running.as_mut().expect("the node runs").raft;
-    raft.handle_send_failure(node(0));
-    let peer = |id| raft.peer_status(follower.now, node(id)).map(|peer| (peer.silence, peer.send_failures));
-    assert_eq!(peer(0), Some((None, 1)));
-    assert_eq!(peer(1), Some((Some(quoring_core::Duration(700_000)), 0)));
-    assert_eq!(peer(2), None, "itself");
+    let peer = |id| raft.peer_status(now, node(id)).map(|peer| (peer.silence, peer.send_failures));
+    assert_eq!([0, 1, 2].map(peer), [Some((None, 1)), Some((Some(ms(700)), 0)), None]);
 }
 
 /// Catches: with slow stores everywhere, leaders replace each other so fast that none can commit.
-///
 /// covers: N7, E5
 #[test]
 fn a_leader_with_a_slow_store_stays_unless_a_follower_is_faster() {
-    for slow in [VOTERS, VOTERS.without(node(1))] {
-        let mut cluster = Cluster::with_leader(Settings::new(VOTERS));
-        cluster.held_disks = slow;
-        cluster.propose(node(0), b"x").expect("the node leads");
-        cluster.run(ms(3000));
-        assert_eq!(cluster.nodes[&node(0)].is_leader(), slow == VOTERS);
+    for (slow, stays) in [("0 1 2", true), ("0 2", false)] {
+        let mut cluster = Cluster::with_leader(THREE);
+        cluster.play(&format!("hold disk {slow}; propose 0 x; run 3000"));
+        assert_eq!(cluster[0].is_leader(), stays);
     }
 }
 
 /// The followers respond, but make nothing durable.
-///
 /// covers: N7, R7
 #[test]
 fn a_leader_that_commits_nothing_for_eight_timeouts_steps_down() {
-    let mut cluster = Cluster::with_leader(Settings::new(VOTERS));
-    cluster.held_disks = VOTERS.without(node(0));
-    cluster.propose(node(0), b"x").expect("the node leads");
-    let began = cluster.now;
-    while cluster.nodes[&node(0)].is_leader() {
-        cluster.run(ms(100));
-        assert!(cluster.now.0 - began.0 < 10_000_000, "the leader does not step down");
-    }
-    assert!(cluster.now.0 - began.0 > 8_000_000);
-    let reason =
-        |event: &(NodeId, Event)| matches!(event.1, Event::SteppedDown { reason: StepDownReason::NoCommit, .. });
-    assert!(cluster.events.iter().any(reason));
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("hold disk 1 2; propose 0 x; run 8000");
+    assert_eq!((cluster.leader(), cluster.events.len()), (Some(0), 0));
+    cluster.run(1900);
+    assert!(
+        cluster.events.iter().any(|event| matches!(event, Event::SteppedDown { reason: StepDownReason::NoCommit, .. }))
+    );
 }

@@ -1,26 +1,82 @@
-//! Replication in situations that scripts cannot express: many wraps, many terms, long times.
+//! Replication in situations that scenarios cannot express: many wraps, terms and orders, long
+//! times, and messages that no correct node sends.
 
-use quoring_core::wire::{Append, AppendResponse, Message};
-use quoring_core::{Duration, Instant, LogIndex, NodeSet};
-use quoring_tests::cluster::{CLUSTER, Cluster, Settings};
-use quoring_tests::replicator::Built;
-use quoring_tests::script::ScriptPlayer;
-use quoring_tests::short::{append, ms, node, send, three_nodes};
+use quoring_core::wire::{Append, Message};
+use quoring_core::{LogIndex, Role};
+use quoring_tests::{Cluster, Id, Random, Settings, THREE, append, append_ok, encode, envelope, node};
 
-/// Advances the time until `until`. Returns when node 1 sent entries to node 3.
-fn appends_to_3(cluster: &mut Cluster, until: Instant) -> Vec<Instant> {
-    let mut sent = Vec::new();
-    while cluster.now < until {
-        cluster.sent.clear();
-        cluster.run(Duration::from_millis(50));
-        let now = cluster.now;
-        let appends = cluster
-            .sent
-            .iter()
-            .filter(|frame| (frame.from, frame.to, frame.kind(CLUSTER)) == (node(1), node(3), "append"));
-        sent.extend(appends.map(|_| now));
+/// Sends a heartbeat in the name of a node, after the entry `prev` of term 1. Returns what the
+/// receiver sends.
+fn heartbeat(cluster: &mut Cluster, link: (Id, Id), term: u32, prev: u64, commit: u64) -> Vec<String> {
+    let pipeline = cluster.pipelines.get(&link).map_or(0, |&(_, newest)| newest);
+    cluster.clear_history();
+    cluster.forge(link, term, &Message::Append(Append { commit: LogIndex(commit), ..append(prev, pipeline, &[]) }));
+    cluster.sent.iter().map(ToString::to_string).collect()
+}
+
+/// Returns the command that writes a log with entries of these terms.
+fn log(id: Id, terms: impl Iterator<Item = u32>) -> String {
+    terms.fold(format!("log {id}:"), |command, term| format!("{command} {term}"))
+}
+
+/// The commit index is the highest index that a quorum holds, whatever the order in which the peers
+/// and the leader's own disk make progress.
+/// covers: L5, P6
+#[test]
+fn the_commit_index_is_what_a_quorum_holds() {
+    for (seed, voters) in (0..300).zip((2..8).cycle()) {
+        let (mut cluster, mut random) = (Cluster::with_leader(Settings::of(voters, 0)), Random(seed));
+        cluster.play("hold disk 0; propose 0 x 12 times");
+        let (mut held, now) = (vec![1_u64; voters as usize], cluster.now);
+        for step in 0..40 {
+            let id = random.place(held.len());
+            let more = (1 + random.below(14 - held[id])).min(13 - held[id]);
+            held[id] += more;
+            // This bypasses the oracle, because the peers do not really hold the entries.
+            match cluster.pipelines.get(&(0, id as Id)) {
+                Some(&(_, pipeline)) => {
+                    cluster[0].receive(now, &encode(envelope(id as Id), 0, 1, &append_ok(pipeline, held[id], held[id])))
+                }
+                None => assert_eq!(cluster[0].flush(now, more as usize) as u64, more),
+            }
+            cluster[0].raft().assert_invariants();
+            let by_quorum =
+                held.iter().filter(|&index| 2 * held.iter().filter(|&other| other >= index).count() > held.len());
+            assert_eq!(Some(&cluster[0].status().committed.0), by_quorum.max(), "seed {seed}, step {step}: {held:?}");
+        }
     }
-    sent
+}
+
+/// The rest of the follower's log may conflict with the leader's.
+/// covers: L3
+#[test]
+fn a_follower_commits_only_entries_that_it_shares_with_its_leader() {
+    let mut cluster =
+        Cluster::scripted("cluster 1..3; log 1: 1 1, term 1; log 2: 1 1, term 1; log 3: 1 1 1 1 1, term 1");
+    cluster.play("start; elect 1 with 2; settle 1 2");
+    heartbeat(&mut cluster, (1, 3), 2, 2, 4);
+    assert_eq!(cluster[3].to_string(), "3 follows 1 in term 2: 1-1..5, committed 2");
+}
+
+/// covers: E1
+#[test]
+fn a_second_leader_of_a_term_is_ignored() {
+    let mut cluster = Cluster::with_leader(THREE);
+    for (to, role) in [(2, Role::Follower), (0, Role::Leader)] {
+        heartbeat(&mut cluster, (1, to), 1, 1, 1);
+        let (status, refusals) = (cluster[to].status(), cluster[to].raft().refusals());
+        assert_eq!((status.leader, status.role, refusals.invalid), (Some(node(0)), role, 1));
+    }
+}
+
+/// Bug: after a break, a follower did not report the committed entries that it had. Its leader
+/// waited for the response to an earlier frame forever, and sent no more entries.
+/// covers: L4
+#[test]
+fn a_follower_reports_its_committed_entries_after_a_break() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("propose 0 x; settle; timeout 1");
+    assert_eq!(heartbeat(&mut cluster, (0, 1), 1, 2, 2), ["1>0 term 1: append-ok up to 2"]);
 }
 
 /// The leader repeats entries for a silent follower less and less often. It does not slow down
@@ -28,46 +84,37 @@ fn appends_to_3(cluster: &mut Cluster, until: Instant) -> Vec<Instant> {
 /// covers: L13, L14
 #[test]
 fn the_backoff_for_a_silent_follower_grows_and_ends_with_its_response() {
-    let mut player = ScriptPlayer::played(&["cluster 1..3", "start", "crash 3", "elect 1", "settle 1 2"]);
-    let cluster = player.cluster();
-    cluster.shows_details = false;
-    cluster.propose(node(1), b"x").expect("node 1 leads");
-    let start = cluster.now;
-    let sent = appends_to_3(cluster, start + Duration::from_millis(20_000));
-    let pauses: Vec<u64> = sent.windows(2).map(|pair| (pair[1] - pair[0]).0 / 1000).collect();
-    assert!(sent.len() < 30, "{} times in 20 s: {pauses:?}", sent.len());
-    assert!(pauses.last() >= Some(&900), "the last pauses should be about an election timeout: {pauses:?}");
-    assert!(pauses.first() < Some(&400), "the first pause should be one or two heartbeats: {pauses:?}");
-    cluster.start(node(3));
-    cluster.run(Duration::from_millis(1500));
-    assert_eq!(cluster.nodes[&node(3)].status().map(|status| status.applied), Some(LogIndex(2)));
-    // After the first response, the leader sends missing entries without a pause.
-    cluster.propose(node(1), b"y").expect("node 1 leads");
-    cluster.settle(NodeSet::from_bits(0b1110));
-    assert_eq!(cluster.nodes[&node(3)].status().map(|status| status.last), Some(LogIndex(3)));
+    let mut cluster = Cluster::scripted("cluster 1..3; start 1 2; elect 1; settle; propose 1 x");
+    let mut sent = Vec::new();
+    for millis in (0..20_000).step_by(50) {
+        cluster.clear_history();
+        cluster.run(50);
+        sent.extend(vec![millis; cluster.count("append 1>3")]);
+    }
+    let pauses: Vec<_> = sent.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    // The first pause is one or two heartbeats, and the last about an election timeout.
+    assert!(sent.len() < 30 && pauses[0] < 400 && pauses.last() >= Some(&900), "{pauses:?}");
+    cluster.play("start 3; run 1500");
+    assert_eq!(cluster.applied().0, 2);
+    cluster.play("propose 1 y; settle");
+    assert_eq!(cluster[3].status().last.0, 3);
 }
 
-/// Scenario 30. A follower compares pipeline numbers across the wrap.
+/// Scenario 30.
 /// covers: L8, L15
 #[test]
 fn pipeline_numbers_are_compared_across_the_wrap() {
-    let mut player = ScriptPlayer::played(&["cluster 1..3", "start", "elect 1", "settle", "crash 2", "start 2"]);
-    let cluster = player.cluster();
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("restart 1");
     for (pipeline, is_newer) in
         [(u32::MAX - 1, true), (u32::MAX, true), (0, true), (u32::MAX, false), (1, true), (0, false)]
     {
-        cluster.sent.clear();
-        send(cluster, (1, 2), 1, &Message::Append(Append { commit: LogIndex(1), ..append(1, pipeline, &[]) }));
-        let responses =
-            cluster.sent.iter().filter_map(|frame| frame.decode(CLUSTER)).filter_map(|frame| match frame.message {
-                Message::AppendResponse(response) => Some(response.pipeline),
-                _ => None,
-            });
-        assert_eq!(
-            responses.collect::<Vec<_>>(),
-            if is_newer { vec![pipeline] } else { vec![] },
-            "pipeline {pipeline}"
-        );
+        cluster.clear_history();
+        cluster.forge((0, 1), 1, &Message::Append(Append { commit: LogIndex(1), ..append(1, pipeline, &[]) }));
+        let is_response =
+            |message: Message<'_>| matches!(message, Message::AppendResponse(ok) if ok.pipeline == pipeline);
+        let sent = Vec::from_iter(cluster.sent.iter().map(|frame| is_response(frame.decode().message)));
+        assert_eq!(sent, vec![true; is_newer.into()], "pipeline {pipeline}");
     }
 }
 
@@ -77,42 +124,18 @@ fn pipeline_numbers_are_compared_across_the_wrap() {
 /// covers: L2, L11, P12
 #[test]
 fn an_append_far_below_the_commit_index_matches() {
-    let terms: Vec<String> = (1..=40).map(|term: u32| term.to_string()).collect();
-    let log = |id: u8| format!("log {id}: {}", terms.join(" "));
-    let (one, two, three) = (log(1), log(2), log(3));
-    let mut player =
-        ScriptPlayer::played(&["cluster 1..3 ring 32x8 frame 96", &one, &two, &three, "start", "elect 1", "settle"]);
-    let cluster = player.cluster();
-    let before = cluster.nodes[&node(2)].status().expect("the node runs");
-    assert_eq!(before.committed, LogIndex(41));
-    for prev in 1..=41_u64 {
-        let disk = &cluster.nodes[&node(1)].disk;
-        let records: Vec<u8> =
-            (prev + 1..=(prev + 3).min(41)).filter_map(|index| disk.read(LogIndex(index))).flatten().copied().collect();
-        let pipeline = cluster.pipelines[&(node(1), node(2))].1;
+    let logs = [1, 2, 3].map(|id| log(id, 1..=40)).join(";");
+    let mut cluster = Cluster::scripted(&format!("cluster 1..3 ring 32x8 frame 96; {logs}; start; elect 1; settle"));
+    let (before, disk, (_, pipeline)) = (cluster[2].status(), cluster[1].disk.clone(), cluster.pipelines[&(1, 2)]);
+    cluster.clear_history();
+    for prev in 1..=41 {
+        let records = Vec::from_iter((prev + 1..=prev + 3).filter_map(|index| disk.read(LogIndex(index)))).concat();
         let prev_fingerprint = disk.fingerprint(LogIndex(prev)).expect("the entry is on the disk");
-        let append = Append { prev_fingerprint, commit: before.committed, ..append(prev, pipeline, &records) };
-        cluster.sent.clear();
-        send(cluster, (1, 2), before.term.0, &Message::Append(append));
-        let kinds: Vec<_> = cluster
-            .sent
-            .iter()
-            .map(|frame| frame.describe(CLUSTER))
-            .filter(|line| !line.contains("term 41: append-ok up to 41"))
-            .collect();
-        assert!(kinds.is_empty(), "after {prev}: {kinds:?}");
+        let append = Append { prev_fingerprint, commit: LogIndex(41), ..append(prev, pipeline, &records) };
+        cluster.forge((1, 2), 41, &Message::Append(append));
     }
-    let after = cluster.nodes[&node(2)].status().expect("the node runs");
-    assert_eq!(
-        (after.last, after.committed, after.accepted),
-        (before.last, before.committed, before.accepted),
-        "the log has changed"
-    );
-    assert_eq!(
-        cluster.nodes[&node(2)].refusals().map(|refusals| refusals.invalid),
-        Some(0),
-        "a correct message was refused as invalid"
-    );
+    cluster.sent.iter().for_each(|frame| assert_eq!(frame.to_string(), "2>1 term 41: append-ok up to 41"));
+    assert_eq!((cluster[2].status(), before.committed.0, cluster[2].raft().refusals().invalid), (before, 41, 0));
 }
 
 /// The logs have forty terms each and share only the first few. To find the last common entry, the
@@ -121,18 +144,10 @@ fn an_append_far_below_the_commit_index_matches() {
 #[test]
 fn logs_with_more_terms_than_the_core_remembers_converge() {
     for shared in [0, 1, 5, 20, 39] {
-        let odd = |term: u32| if term <= shared { term } else { 2 * term };
-        let even = |term: u32| if term <= shared { term } else { 2 * term + 1 };
-        let log = |id: u8, terms: Vec<u32>| {
-            format!("log {id}: {}", terms.iter().map(u32::to_string).collect::<Vec<_>>().join(" "))
-        };
-        let (one, two) = (log(1, (1..=40).map(odd).collect()), log(2, (1..=40).map(even).collect()));
-        let three = log(3, (1..=40).map(even).take(30).collect());
-        let mut player =
-            ScriptPlayer::played(&["cluster 1..3 ring 32x8 frame 96", &one, &two, &three, "start", "run 20000"]);
-        let all: Vec<_> =
-            player.cluster().nodes.values().filter_map(|node| node.status()).map(|status| status.applied).collect();
-        assert!(all.iter().all(|&applied| applied == LogIndex(41)), "{shared} shared terms: {all:?}");
+        let terms = |length, odd| (1..=length).map(move |term| if term <= shared { term } else { 2 * term + odd });
+        let logs = [log(1, terms(40, 0)), log(2, terms(40, 1)), log(3, terms(30, 1))].join(";");
+        let cluster = Cluster::scripted(&format!("cluster 1..3 ring 32x8 frame 96; {logs}; start; run 20000"));
+        assert!(cluster.running().all(|node| node.status().applied.0 == 41), "{shared} shared terms:{cluster}");
     }
 }
 
@@ -141,16 +156,10 @@ fn logs_with_more_terms_than_the_core_remembers_converge() {
 /// covers: L1, P8, P11, R6
 #[test]
 fn small_limits_and_rings_are_served_from_the_store() {
-    let log = "log 1: 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1";
-    for (cluster, start) in [("cluster 1..3 in-flight-bytes 64", "start"), ("cluster 1..3", "start 2 3 ring 64x8")] {
-        let mut player = ScriptPlayer::played(&[cluster, log, start]);
-        if player.cluster().nodes[&node(1)].running.is_none() {
-            player.play("start 1");
-        }
-        ["elect 1", "settle", "run 5000"].iter().for_each(|line| drop(player.play(line)));
-        let applied =
-            player.cluster().nodes.values().filter_map(|node| node.status()).map(|status| status.applied).min();
-        assert_eq!(applied, Some(LogIndex(21)), "{cluster}, {start}");
+    for (limit, ring) in [("in-flight-bytes 64", ""), ("", "ring 64x8")] {
+        let mut cluster = Cluster::scripted(&format!("cluster 1..3 {limit}; {}", log(1, [1; 20].into_iter())));
+        cluster.play(&format!("start 2 3 {ring}; start 1; elect 1; run 5000"));
+        assert_eq!(cluster.applied().0, 21, "{limit}{ring}");
     }
 }
 
@@ -158,18 +167,10 @@ fn small_limits_and_rings_are_served_from_the_store() {
 /// covers: P9
 #[test]
 fn an_abandoned_plan_loses_no_entry() {
-    let mut cluster = Cluster::started(Settings::new(NodeSet::first(3)));
-    cluster.elect(node(0), NodeSet::first(3)).expect("a deadline");
-    cluster.settle(NodeSet::first(3));
-    cluster.held_replicators.insert((node(0), node(1)));
-    for command in [b"a", b"b", b"c"] {
-        cluster.propose(node(0), command).expect("node 0 leads");
-        // The replicator abandons this plan.
-        cluster.plan(node(0), node(1));
-    }
-    cluster.held_replicators.clear();
-    cluster.run(Duration::from_millis(2000));
-    assert_eq!(cluster.nodes[&node(1)].status().map(|status| status.applied), Some(LogIndex(4)));
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster
+        .play(&format!("hold replicator 0>1; {} release replicator 0>1; run 2000", "propose 0 x; plan 0>1;".repeat(3)));
+    assert_eq!(cluster.applied().0, 4);
 }
 
 /// If planned entries leave the ring buffer, the replicator reads them from the store at once,
@@ -177,31 +178,21 @@ fn an_abandoned_plan_loses_no_entry() {
 /// covers: P8, P9
 #[test]
 fn entries_that_leave_the_ring_are_read_from_the_store_at_once() {
-    let mut player = ScriptPlayer::played(&["cluster 1..3 ring 32x8 frame 96", "start", "elect 1", "settle"]);
-    let cluster = player.cluster();
-    let (leader, slow) = (node(1), node(3));
-    cluster.held_replicators.insert((leader, slow));
-    let mut planned = false;
-    for _ in 0..40 {
-        cluster.propose(leader, b"x").expect("node 1 leads");
-        planned = planned || cluster.plan(leader, slow);
-        cluster.settle(NodeSet::from_bits(0b1110));
-    }
-    cluster.node(leader).running.as_mut().expect("the node runs").pending_peers.remove(slow);
-    assert!(planned && cluster.finish(leader, slow) == Some(Built::LeftRing));
-    let running = cluster.node(leader).running.as_mut().expect("the node runs");
-    assert!(running.pending_peers.contains(slow) || running.raft.take_changes().peers.contains(slow));
-    assert!(cluster.plan(leader, slow), "the new plan reads from the store");
-    assert!(matches!(cluster.finish(leader, slow), Some(Built::Frame(_))));
+    let mut cluster = Cluster::with_leader(Settings { ring: (32, 8), frame: 96, ..THREE });
+    cluster.play(&format!("hold replicator 0>2; propose 0 x; plan 0>2; {}", "settle; propose 0 x;".repeat(39)));
+    assert_eq!(cluster.command("finish 0>2").unwrap(), "not sent: an entry has left the ring");
+    assert!(cluster[0].running.as_mut().unwrap().raft.take_changes().peers.contains(node(2)));
+    cluster.play("plan 0>2");
+    assert_eq!(cluster.command("finish 0>2").unwrap(), "sent");
 }
 
 /// covers: L1, L9
 #[test]
 fn appends_in_flight_are_limited_by_number_and_by_bytes() {
     for limit in ["in-flight 3", "in-flight-bytes 48"] {
-        let mut player = ScriptPlayer::played(&[&format!("cluster 1..2 {limit}"), "start", "elect 1", "settle"]);
-        player.play("propose 1 0 bytes 10 times");
-        assert_eq!(player.cluster().of_kind("append").len(), 3, "{limit}");
+        let cluster =
+            Cluster::scripted(&format!("cluster 1..2 {limit}; start; elect 1; settle; propose 1 0 bytes 10 times"));
+        assert_eq!(cluster.frames("append").len(), 3, "{limit}");
     }
 }
 
@@ -209,23 +200,90 @@ fn appends_in_flight_are_limited_by_number_and_by_bytes() {
 /// covers: T8
 #[test]
 fn frames_get_shorter_until_they_arrive() {
-    let mut player = ScriptPlayer::played(&["cluster 1..3", "start 1 2", "elect 1", "settle"]);
-    for line in ["propose 1 48 bytes 20 times", "settle", "start 3"] {
-        player.play(line);
-    }
-    let cluster = player.cluster();
-    cluster.run_with_losses(ms(10_000), |frame| frame.bytes.len() > 200);
-    assert_eq!(cluster.nodes[&node(3)].disk.log().last(), LogIndex(21));
+    let mut cluster =
+        Cluster::scripted("cluster 1..3; start 1 2; elect 1; settle; propose 1 48 bytes 20 times; settle");
+    cluster.start(3);
+    cluster.run_losing(10_000, |frame| frame.bytes.len() > 200);
+    assert_eq!(cluster[3].disk.log.last().0, 21);
 }
 
 /// covers: R12
 #[test]
 fn a_response_that_acknowledges_more_than_the_log_is_ignored() {
-    let mut cluster = Cluster::with_leader(three_nodes());
-    let (_, pipeline) = cluster.pipelines[&(node(0), node(1))];
-    for (matched, received) in [(2, 2), (2, 1)].map(|(matched, received)| (LogIndex(matched), LogIndex(received))) {
-        let response = AppendResponse { pipeline, credit: 0, matched, received };
-        send(&mut cluster, (1, 0), 1, &Message::AppendResponse(response));
+    let mut cluster = Cluster::with_leader(THREE);
+    let (_, pipeline) = cluster.pipelines[&(0, 1)];
+    [2, 1].into_iter().for_each(|received| cluster.forge((1, 0), 1, &append_ok(pipeline, 2, received)));
+    assert_eq!(cluster[0].raft().refusals().invalid, 2);
+}
+
+/// Returns the scenario in which node 1 writes an entry three times, with all times and orders in
+/// which its four disk writes can complete. Each of the eight steps ends with a write or a
+/// completion.
+fn orders_of_writes() -> Vec<Vec<String>> {
+    let lines = include_str!("../../scenarios/entry-written-three-times.txt").lines();
+    let commands = Vec::from_iter(lines.filter(|line| !line.starts_with(['#', ' ']) && !line.starts_with("complete")));
+    let writes =
+        commands.split_inclusive(|line| *line == "write 1").take(4).map(|part| part.join(";").replace("quietly", ""));
+    let mut orders = Vec::new();
+    // After which write each one completes, and whether the newer of several is first.
+    for after in (0..4).flat_map(|a| (1..4).flat_map(move |b| [[a, b, 2, 3], [a, b, 3, 3]])) {
+        for order in [[0, 1, 2, 3], [3, 2, 1, 0]] {
+            let due = |step| {
+                order
+                    .into_iter()
+                    .filter(move |&write| after[write] == step)
+                    .map(|write| format!("complete 1 w{}", write + 1))
+            };
+            orders.push(
+                writes.clone().enumerate().flat_map(|(step, write)| [write].into_iter().chain(due(step))).collect(),
+            );
+        }
     }
-    assert_eq!(cluster.nodes[&node(0)].refusals().map(|refusals| refusals.invalid), Some(2));
+    orders
+}
+
+/// The oracle checks after every step that only durable entries of the leader are acknowledged.
+/// covers: P4, R1, R2, R10
+#[test]
+fn writes_may_complete_in_any_order() {
+    for steps in orders_of_writes() {
+        let mut cluster = Cluster::scripted(&steps.join(";"));
+        assert!(cluster[1].running().pending.is_empty(), "{steps:?}");
+        cluster.play("crash 1");
+        assert_eq!(cluster[1].to_string(), "1 is down: 4-1", "{steps:?}");
+    }
+}
+
+/// covers: P4, E2
+#[test]
+fn a_power_cut_between_two_completions_leaves_a_valid_log_and_vote() {
+    for steps in orders_of_writes() {
+        for (taken, kept) in (1..=8).flat_map(|taken| (0..8).map(move |kept| (taken, kept))) {
+            let script = format!("{}; crash 1 keeping {kept} {}", steps[..taken].join(";"), ["", "torn"][kept % 2]);
+            let mut cluster = Cluster::scripted(&script);
+            let (log, hard) =
+                (cluster[1].disk.log.show(LogIndex::ZERO, LogIndex::CEILING), cluster[1].disk.hard_state());
+            assert!(["empty log", "1-1", "1-1..2", "3-1", "4-1"].contains(&&*log), "{script}: it never had {log}");
+            assert_eq!(hard.vote, (hard.term.0 == 1).then_some(node(1)), "{script}: it has voted only in term 1");
+            if kept % 4 == 0 {
+                cluster.play("release disk 1; release replicator 1>3; start 1; run 8000");
+                assert!(cluster.applied().0 >= 2 && cluster.applied() == cluster.oracle.committed(), "{script}");
+            }
+        }
+    }
+}
+
+/// covers: P4, P7, R3
+#[test]
+fn a_copy_from_an_earlier_term_is_intact_and_known_to_be_stale() {
+    let mut cluster = Cluster::default();
+    let copies = Vec::from_iter(orders_of_writes().pop().unwrap().iter().map(|step| {
+        cluster.play(step);
+        let reader = cluster[1].running().reader;
+        (reader.copy(1, &mut [0; 64]).expect("the entry is in the ring"), reader.leading())
+    }));
+    assert_eq!(Vec::from_iter(copies.iter().map(|(copied, _)| copied.header.term)), [1, 3, 1, 4, 4, 4, 4, 4]);
+    // These copies have the same term and index, but they are different records.
+    assert_ne!(copies[0].0.position, copies[2].0.position);
+    assert_eq!((copies[0].1, copies[2].1), (1, 0), "node 1 leads only in term 1, so it may send only the first copy");
 }

@@ -1,12 +1,15 @@
 //! Sealed links between two nodes: what an attacker can send, and how sessions begin.
 
+use quoring::Transport;
 use quoring::transport::sealed::{Ascon, Cipher, SealCounts, SealError, SipMac};
-use quoring::{ClusterId, Duration, LogIndex, Term, Transport};
-use quoring_core::wire::{Envelope, FrameError, Message, VoteRequest};
-use quoring_ring::DEFAULT_CRC32C;
+use quoring_core::wire::{FrameError, Message};
+use quoring_tests::{encode, envelope, node};
 
-use super::sealed_rig::{Datagram, HEARTBEAT, HELLO, KEY, Pair, TRAILER, id, node_with};
+use crate::elections::candidacy;
+use crate::sealed_rig::{HEARTBEAT, HELLO, KEY, Pair, Wire, flipped};
 
+/// The size of the trailer of a frame in bytes.
+const TRAILER: usize = 12;
 const OTHER_KEY: [u8; 16] = *b"another one of16";
 
 /// The vote response of WIRE.md in the last possible term. One such frame ends a cluster without
@@ -14,23 +17,16 @@ const OTHER_KEY: [u8; 16] = *b"another one of16";
 const LAST_TERM: [u8; 24] =
     [0x1a, 0x8e, 0xb6, 0x5b, 0x44, 0, 0, 1, 7, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0];
 
-/// Sends a frame, and returns it with its number.
-fn send(pair: &mut Pair<impl Cipher + Copy>, node: usize) -> (u32, Datagram) {
-    let at = pair.sent();
-    let number = pair.send(node).expect("there is a session");
-    (number, pair.datagram(at))
-}
-
 /// covers: T4
 #[test]
 fn a_forged_frame_with_the_last_term_does_not_arrive() {
     let mut pair = Pair::new();
     for has_session in [false, true] {
-        assert_eq!(pair.deliver(Datagram { to: 1, bytes: LAST_TERM.into() }), None);
+        assert_eq!(pair.deliver((1, LAST_TERM.into())), None);
         // With a number and a tag.
         let bytes = LAST_TERM.into_iter().chain([9; TRAILER]).collect();
-        assert_eq!(pair.deliver(Datagram { to: 1, bytes }), None);
-        let SealCounts { unsealed, no_session, forged, .. } = pair.counts(1);
+        assert_eq!(pair.deliver((1, bytes)), None);
+        let SealCounts { unsealed, no_session, forged, .. } = pair.nodes[1].counts();
         assert_eq!((unsealed, no_session, forged), if has_session { (2, 1, 1) } else { (1, 1, 0) });
         if !has_session {
             assert_eq!(pair.connect(), Some(0));
@@ -39,17 +35,13 @@ fn a_forged_frame_with_the_last_term_does_not_arrive() {
 }
 
 fn every_flipped_bit_is_detected_with<K: Cipher + Copy>(cipher: K) {
-    let mut pair = Pair::with(cipher, 5, None);
+    let mut pair = Pair::with(cipher, Wire::with_seed(5));
     assert_eq!(pair.connect(), Some(0));
     for _ in 0..5 {
-        let (number, original) = send(&mut pair, 0);
-        for bit in 0..original.bytes.len() * 8 {
-            let mut datagram = original.clone();
-            datagram.flip(bit);
-            assert_eq!(pair.receive(datagram), None, "bit {bit}");
-        }
-        for len in 0..original.bytes.len() {
-            assert_eq!(pair.receive(Datagram { to: 1, bytes: original.bytes[..len].to_vec() }), None, "{len} bytes");
+        let (number, original) = pair.frame(0);
+        for bit in 0..original.1.len() * 8 {
+            assert_eq!(pair.receive(flipped(original.clone(), bit)), None, "bit {bit}");
+            assert_eq!(pair.receive((1, original.1[..bit / 8].to_vec())), None, "{} bytes", bit / 8);
         }
         assert_eq!(pair.deliver(original), Some(number));
     }
@@ -69,59 +61,41 @@ fn every_flipped_bit_of_a_hello_is_detected() {
     assert_eq!(pair.send(0), None);
     let hello = pair.datagram(0);
     for bit in 0..HELLO * 8 {
-        let mut datagram = hello.clone();
-        datagram.flip(bit);
-        assert_eq!(pair.deliver(datagram), None);
-        assert_eq!(pair.sent(), 1, "a hello with bit {bit} flipped was answered");
+        assert_eq!((pair.deliver(flipped(hello.clone(), bit)), pair.sent()), (None, 1), "bit {bit}");
     }
     pair.deliver(hello);
     assert_eq!(pair.sent(), 2);
 }
 
 /// Each frame is replayed after every later one, and after each kind of restart.
-///
 /// covers: T4
 #[test]
 fn no_frame_arrives_twice_after_any_restart() {
-    let restarts: [fn(&mut Pair); 6] = [
-        |_| {},
-        |pair| pair.restart(0),
-        |pair| pair.restart(1),
-        |pair| (0..2).for_each(|node| pair.restart(node)),
-        // Both have new media, and so forget their incarnations. Their clocks have a random seed.
-        |pair| {
-            pair.seed = 0x1234_5678_9abc_def0;
-            pair.replace(1);
-        },
-        |pair| {
-            for node in 0..2 {
-                pair.seed = (node as u64 + 7) << 40;
-                pair.replace(node);
-            }
-        },
-    ];
-    for (kind, restart) in restarts.into_iter().enumerate() {
-        let mut pair = Pair::new();
-        assert_eq!(pair.connect(), Some(0));
-        let replay = |pair: &Pair, all| {
-            for at in 0..all {
-                assert_eq!(pair.deliver(pair.datagram(at)), None, "datagram {at} of {all}, restart {kind}");
-            }
-        };
+    // In the last cases, the nodes have new media and forget their incarnations. Their clocks have
+    // a random seed then.
+    let restarts: [&[(usize, u64)]; 6] =
+        [&[], &[(0, 0)], &[(1, 0)], &[(0, 0), (1, 0)], &[(1, 0x1234_5678_9abc_def0)], &[(0, 7 << 40), (1, 8 << 40)]];
+    for restart in restarts {
+        let mut pair = Pair::connected();
+        let replay =
+            |pair: &Pair, all| (0..all).for_each(|at| assert_eq!(pair.deliver(pair.datagram(at)), None, "{restart:?}"));
         for frame in 0..80 {
-            let (number, datagram) = send(&mut pair, frame % 2);
+            let (number, datagram) = pair.frame(frame % 2);
             assert_eq!(pair.deliver(datagram), Some(number));
             replay(&pair, pair.sent());
         }
-        restart(&mut pair);
+        for &(id, seed) in restart {
+            (pair.wire.seed, pair.incarnations[id]) = (seed, u32::from(seed == 0));
+            pair.restart(id);
+        }
         let recorded = pair.sent();
+        for _ in 0..2 {
+            replay(&pair, recorded);
+            pair.pass(HEARTBEAT);
+        }
+        assert!(pair.connect().is_some(), "{restart:?}");
         replay(&pair, recorded);
-        pair.pass(HEARTBEAT);
-        replay(&pair, recorded);
-        pair.pass(HEARTBEAT);
-        assert!(pair.connect().is_some(), "restart {kind}");
-        replay(&pair, recorded);
-        assert!(pair.counts(0).sessions > 0 && pair.counts(1).sessions > 0);
+        assert!(!pair.sessions().contains(&0));
     }
 }
 
@@ -129,10 +103,10 @@ fn no_frame_arrives_twice_after_any_restart() {
 /// random numbers.
 #[test]
 fn new_media_without_random_numbers_repeat_earlier_sessions() {
-    let mut pair = Pair::new();
-    assert_eq!(pair.connect(), Some(0));
+    let mut pair = Pair::connected();
     let recorded = pair.sent();
-    (0..2).for_each(|node| pair.replace(node));
+    pair.incarnations = [0; 2];
+    (0..2).for_each(|id| pair.restart(id));
     assert!((0..recorded).any(|at| pair.deliver(pair.datagram(at)).is_some()));
 }
 
@@ -140,15 +114,14 @@ fn new_media_without_random_numbers_repeat_earlier_sessions() {
 #[test]
 fn a_frame_may_be_63_frames_late_but_not_64() {
     for late in [63, 64] {
-        let mut pair = Pair::new();
-        assert_eq!(pair.connect(), Some(0));
-        let (number, datagram) = send(&mut pair, 0);
-        let newer: Vec<_> = (0..late).map(|_| send(&mut pair, 0)).collect();
+        let mut pair = Pair::connected();
+        let (number, datagram) = pair.frame(0);
+        let newer: Vec<_> = (0..late).map(|_| pair.frame(0)).collect();
         for (number, datagram) in newer.into_iter().rev() {
             assert_eq!(pair.deliver(datagram), Some(number));
         }
         assert_eq!(pair.deliver(datagram), (late == 63).then_some(number));
-        assert_eq!(pair.counts(1).replayed, u32::from(late == 64));
+        assert_eq!(pair.nodes[1].counts().replayed, u32::from(late == 64));
     }
 }
 
@@ -159,7 +132,7 @@ fn sessions_begin_although_any_hello_is_lost() {
         let mut pair = Pair::new();
         let mut at = 0;
         for node in [0, 1, 0, 1] {
-            let _ = pair.send(node);
+            pair.send(node);
             while at < pair.sent() {
                 if at != lost {
                     pair.deliver(pair.datagram(at));
@@ -180,11 +153,11 @@ fn sessions_begin_although_both_nodes_send_a_hello_at_once() {
     // Each takes the hello of the other before the responses.
     pair.settle(0);
     assert_eq!(pair.connect(), Some(0));
-    assert_eq!((pair.counts(0).sessions, pair.counts(1).sessions), (1, 1));
+    assert_eq!(pair.sessions(), [1, 1]);
     // The same if they prefer different keys.
     let mut pair = Pair::new();
-    pair.node(0).set_keys(KEY, Some(OTHER_KEY)).unwrap();
-    pair.node(1).set_keys(OTHER_KEY, Some(KEY)).unwrap();
+    pair.nodes[0].set_keys(KEY, Some(OTHER_KEY)).unwrap();
+    pair.nodes[1].set_keys(OTHER_KEY, Some(KEY)).unwrap();
     assert_eq!((pair.send(0), pair.send(1)), (None, None));
     pair.settle(0);
     assert_eq!(pair.connect(), Some(0));
@@ -192,21 +165,15 @@ fn sessions_begin_although_both_nodes_send_a_hello_at_once() {
 
 /// Two followers have had nothing to tell each other for some time. Damaged frames make one of them
 /// send a hello. Its last frame of the earlier session arrives during the exchange.
-///
 /// covers: T4
 #[test]
 fn a_late_frame_of_the_earlier_session_does_not_prevent_the_next_one() {
     for late in 0..3 {
-        let mut pair = Pair::new();
-        assert_eq!(pair.connect(), Some(0));
-        let (number, frame) = send(&mut pair, 0);
-        let damaged = [0, 1].map(|node| {
-            let (_, mut datagram) = send(&mut pair, node);
-            datagram.bytes[9] ^= 1;
-            datagram
-        });
+        let mut pair = Pair::connected();
+        let (number, frame) = pair.frame(0);
+        let damaged = [0, 1].map(|id| flipped(pair.frame(id).1, 72));
         damaged.iter().for_each(|datagram| assert_eq!(pair.deliver(datagram.clone()), None));
-        pair.pass(Duration(3 * HEARTBEAT.0));
+        pair.pass(3 * HEARTBEAT);
         let first = pair.sent();
         assert_eq!(pair.deliver(damaged[1].clone()), None);
         assert_eq!(pair.sent(), first + 1, "a hello");
@@ -219,49 +186,37 @@ fn a_late_frame_of_the_earlier_session_does_not_prevent_the_next_one() {
                 pair.deliver(pair.datagram(first + step));
             }
         }
-        for node in [0, 1] {
-            let (number, frame) = send(&mut pair, node);
-            assert_eq!(pair.deliver(frame), Some(number), "from node {node}, late before hello {late}");
-        }
+        pair.assert_connected();
     }
 }
 
 /// covers: T4
 #[test]
 fn a_restarted_node_is_heard_at_once() {
-    let mut pair = Pair::new();
-    assert_eq!(pair.connect(), Some(0));
+    let mut pair = Pair::connected();
     for (restarted, sender) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
         pair.restart(restarted);
         // The frame is lost, but leads to a session.
-        let from = pair.sent();
-        let _ = pair.send(sender);
-        pair.settle(from);
-        for node in 0..2 {
-            let (number, datagram) = send(&mut pair, node);
-            assert_eq!(pair.deliver(datagram), Some(number));
-        }
+        pair.exchange(sender);
+        pair.assert_connected();
         pair.pass(HEARTBEAT);
     }
 }
 
 /// Neither recorded hellos nor forged ones end a session. They cause at most one answer for each
 /// frame of the session, or in a heartbeat interval without one.
-///
 /// covers: T4
 #[test]
 fn a_storm_of_hellos_changes_nothing() {
-    let mut pair = Pair::new();
-    assert_eq!(pair.connect(), Some(0));
+    let mut pair = Pair::connected();
     pair.restart(0);
     assert!(pair.connect().is_some());
-    let hellos: Vec<_> =
-        (0..pair.sent()).map(|at| pair.datagram(at)).filter(|sent| sent.bytes.len() == HELLO).collect();
+    let hellos: Vec<_> = (0..pair.sent()).map(|at| pair.datagram(at)).filter(|sent| sent.1.len() == HELLO).collect();
     assert!(hellos.len() >= 6);
-    let sessions = [0, 1].map(|node| pair.counts(node).sessions);
+    let sessions = pair.sessions();
     for round in 0..50 {
         for node in 0..2 {
-            let (number, datagram) = send(&mut pair, node);
+            let (number, datagram) = pair.frame(node);
             let before = pair.sent();
             for hello in hellos.iter().cycle().take(30) {
                 assert_eq!(pair.deliver(hello.clone()), None);
@@ -271,8 +226,8 @@ fn a_storm_of_hellos_changes_nothing() {
         }
         pair.pass(HEARTBEAT);
     }
-    assert_eq!([0, 1].map(|node| pair.counts(node).sessions), sessions);
-    assert!(pair.counts(0).ignored_hellos > 0);
+    assert_eq!(pair.sessions(), sessions);
+    assert!(pair.nodes[0].counts().ignored_hellos > 0);
     // A node without a session answers once in an interval.
     pair.restart(0);
     let before = pair.sent();
@@ -285,82 +240,75 @@ fn a_storm_of_hellos_changes_nothing() {
 /// covers: T4, R15
 #[test]
 fn nothing_leaves_before_the_incarnation_is_durable() {
-    let mut pair = Pair::new();
-    assert_eq!(pair.connect(), Some(0));
-    let hellos: Vec<_> = (0..pair.sent()).map(|at| pair.datagram(at)).filter(|sent| sent.to == 0).collect();
+    let mut pair = Pair::connected();
+    let hellos: Vec<_> = (0..pair.sent()).map(|at| pair.datagram(at)).filter(|sent| sent.0 == 0).collect();
     // Power is cut twice before the record is durable.
     for _ in 0..2 {
-        pair.begin_start(0);
+        pair.nodes[0] = pair.wire.start(0, SipMac, KEY).unwrap();
         let before = pair.sent();
         assert_eq!(pair.send(0), None);
         hellos.iter().for_each(|hello| assert_eq!(pair.deliver(hello.clone()), None));
         assert_eq!(pair.sent(), before);
     }
-    pair.finish_start(0);
+    pair.nodes[0].set_incarnation(2);
     assert_eq!(pair.connect(), Some(0));
 }
 
 /// covers: T4
 #[test]
 fn keys_are_replaced_without_a_lost_frame() {
-    let mut pair = Pair::new();
-    assert_eq!(pair.connect(), Some(0));
+    let mut pair = Pair::connected();
     let steps = [(KEY, Some(OTHER_KEY)), (OTHER_KEY, Some(KEY)), (OTHER_KEY, None)];
     for (key, other) in steps {
         for node in 0..2 {
-            pair.node(node).set_keys(key, other).unwrap();
+            pair.nodes[node].set_keys(key, other).unwrap();
             for round in 0..6 {
-                for sender in 0..2 {
-                    let from = pair.sent();
-                    let number = pair.send(sender);
-                    assert!(number.is_some(), "round {round}");
-                    assert_eq!(pair.settle(from), Vec::from_iter(number), "round {round}");
-                }
-                pair.pass(Duration(HEARTBEAT.0 / 2));
+                assert!(pair.exchange(0) && pair.exchange(1), "round {round}");
+                pair.pass(HEARTBEAT / 2);
             }
         }
     }
-    assert_eq!((pair.counts(0).sessions, pair.counts(1).sessions), (2, 2));
+    assert_eq!(pair.sessions(), [2, 2]);
     // The old key is worth nothing now.
-    pair.node(1).set_keys(KEY, None).unwrap();
+    pair.nodes[1].set_keys(KEY, None).unwrap();
     pair.pass(HEARTBEAT);
     assert_eq!(pair.connect(), None);
-    assert!(pair.counts(0).unknown_key > 0);
+    assert!(pair.nodes[0].counts().unknown_key > 0);
 }
 
 #[test]
 fn keys_that_are_no_secret_are_refused() {
-    let seal = |key| node_with(SipMac, 0, key).err();
+    let seal = |key| Wire::default().start(0, SipMac, key).err();
     assert_eq!(seal(KEY), None);
     assert_eq!((seal([0; 16]), seal([0xff; 16])), (Some(SealError::BlankKey), Some(SealError::BlankKey)));
     let pair = Pair::new();
-    assert_eq!(pair.node(0).set_keys(KEY, Some([0; 16])), Err(SealError::BlankKey));
-    assert!(!format!("{:?}", pair.node(0)).contains("115"), "keys are not printed");
+    assert_eq!(pair.nodes[0].set_keys(KEY, Some([0; 16])), Err(SealError::BlankKey));
+    assert!(!format!("{:?}", pair.nodes[0]).contains("115"), "keys are not printed");
 }
 
 #[test]
 fn encryption_needs_a_source_of_random_numbers() {
-    assert_eq!(node_with(Ascon, 0, KEY).err(), Some(SealError::NoRandomness));
-    assert_eq!(node_with(Ascon, 1, KEY).err(), None);
+    assert_eq!(Wire::with_seed(0).start(0, Ascon, KEY).err(), Some(SealError::NoRandomness));
+    assert_eq!(Wire::with_seed(1).start(0, Ascon, KEY).err(), None);
 }
 
 /// covers: T4
 #[test]
 fn encrypted_frames_reveal_only_the_ids() {
-    let mut pair = Pair::with(Ascon, 9, None);
+    let mut pair = Pair::with(Ascon, Wire::with_seed(9));
     assert_eq!(pair.connect(), Some(0));
     let frame = [7; 40];
     let seal = |pair: &Pair<Ascon>| {
         let mut buffer = [7; 64];
         buffer[6..8].copy_from_slice(&[0, 1]);
-        let len = pair.node(0).seal(id(1), &mut buffer, frame.len()).unwrap();
+        let len = pair.nodes[0].seal(node(1), &mut buffer, frame.len()).unwrap();
         buffer[..len].to_vec()
     };
     let sealed = [seal(&pair), seal(&pair)];
     assert!(sealed.iter().all(|sealed| sealed.len() == frame.len() + TRAILER && sealed[6..8] == [0, 1]));
     let equal = sealed[0][..40].iter().zip(&sealed[1]).filter(|(a, b)| a == b).count();
     assert!(equal < 8, "{equal} bytes of two equal frames are equal");
-    let mut opened = pair.receive(Datagram { to: 1, bytes: sealed[1].clone() }).unwrap();
+    let mut opened = pair.receive((1, sealed[1].clone())).unwrap();
     assert_eq!(opened[6..8], [0, 1]);
     opened[6..8].copy_from_slice(&[7; 2]);
     assert_eq!(opened, frame);
@@ -369,17 +317,12 @@ fn encrypted_frames_reveal_only_the_ids() {
 /// covers: T4, N8
 #[test]
 fn nodes_with_and_without_seals_count_each_other() {
-    let envelope = Envelope { cluster: ClusterId(7), bootstrap_id: 0, node: id(0), instance: 1, crc: DEFAULT_CRC32C };
-    let mut frame = [0; 64];
-    let request = VoteRequest { last: LogIndex(0), last_term: Term(0), term: Term(1) };
-    let len = envelope.encode(id(1), Term(0), &Message::PreVote(request), &mut frame).expect("it fits");
     let mut pair = Pair::new();
-    assert_eq!(pair.deliver(Datagram { to: 1, bytes: frame[..len].into() }), None);
-    assert_eq!(pair.counts(1).unsealed, 1);
+    assert_eq!(pair.deliver((1, encode(envelope(0), 1, 0, &Message::PreVote(candidacy(1, 0))))), None);
+    assert_eq!(pair.nodes[1].counts().unsealed, 1);
     // A hello arrives at a node without seals.
     assert_eq!(pair.send(0), None);
-    let receiver = Envelope { node: id(1), ..envelope };
-    assert!(matches!(receiver.decode(&pair.datagram(0).bytes), Err(FrameError::Version(_))));
+    assert!(matches!(envelope(1).decode(&pair.datagram(0).1), Err(FrameError::Version(_))));
 }
 
 /// covers: T5
@@ -393,12 +336,11 @@ fn random_datagrams_do_no_harm() {
         if len > 8 && random.below(4) > 0 {
             bytes[4..8].copy_from_slice(&[1, 0, 0, 1]);
         }
-        assert_eq!(pair.receive(Datagram { to: 1, bytes }), None);
+        assert_eq!(pair.receive((1, bytes)), None);
         if round == 10_000 {
-            pair.pass(Duration(1_000_000));
+            pair.pass(1_000_000);
             assert_eq!(pair.connect(), Some(0));
         }
     }
-    let (number, datagram) = send(&mut pair, 0);
-    assert_eq!(pair.deliver(datagram), Some(number));
+    pair.assert_connected();
 }

@@ -1,7 +1,9 @@
-//! Two nodes with sealed links, and a tape of everything that they have sent.
+//! Two nodes with sealed links, a tape of everything that they have sent, and random schedules in
+//! which an attacker replays any of it at any time. The nodes restart, and keep only their
+//! incarnation.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
@@ -10,74 +12,55 @@ use std::task::Poll;
 
 use embassy_futures::poll_once;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::transport::sealed::{Cipher, SealCounts, SealError, Sealed, SipMac};
-use quoring::{Clock, ClusterId, Config, Duration, Instant, NodeId, NodeSet, Planted, Transport};
+use quoring::transport::sealed::{Cipher, SealError, Sealed, SipMac};
+use quoring::{Clock, Config, Instant, NodeId, Planted, Transport};
 use quoring_kit::Random;
+use quoring_tests::{Id, Settings, catch, node};
 
 pub(crate) const KEY: [u8; 16] = *b"sixteen of bytes";
-pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
 
-/// Size in bytes of a hello, and of the trailer of a frame.
+/// The heartbeat interval in microseconds.
+pub(crate) const HEARTBEAT: u64 = 100_000;
+
+/// The size of a hello in bytes.
 pub(crate) const HELLO: usize = 32;
-pub(crate) const TRAILER: usize = 12;
 
-/// Something that a node has sent. Node 0 sends to node 1, and node 1 to node 0.
-#[derive(Clone, Debug)]
-pub(crate) struct Datagram {
-    pub(crate) to: usize,
-    pub(crate) bytes: Vec<u8>,
+/// A receiver, and something that the other node has sent.
+pub(crate) type Datagram = (usize, Vec<u8>);
+
+pub(crate) fn flipped((to, mut bytes): Datagram, bit: usize) -> Datagram {
+    bytes[bit / 8] ^= 1 << (bit % 8);
+    (to, bytes)
 }
 
-impl Datagram {
-    pub(crate) fn flip(&mut self, bit: usize) {
-        self.bytes[bit / 8] ^= 1 << (bit % 8);
-    }
-
-    pub(crate) fn flip_any(&mut self, random: &mut Random) {
-        self.flip(random.below(self.bytes.len() * 8));
-    }
+/// The link and the clock of both nodes.
+#[derive(Clone, Default)]
+pub(crate) struct Wire {
+    tape: Rc<RefCell<Vec<Datagram>>>,
+    arrived: Rc<Cell<Option<Vec<u8>>>>,
+    now: Rc<Cell<u64>>,
+    /// The random number of the next start. 0 stands for no source of randomness.
+    pub(crate) seed: u64,
+    planted: Option<Planted>,
 }
 
-#[derive(Default)]
-struct Wire {
-    tape: RefCell<Vec<Datagram>>,
-    arrived: [RefCell<VecDeque<Vec<u8>>>; 2],
-}
-
-/// A node's end of the wire.
-pub(crate) struct End {
-    wire: Rc<Wire>,
-    own: usize,
-}
-
-impl Transport for End {
+impl Transport for Wire {
     type Error = Infallible;
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Infallible> {
-        self.wire.tape.borrow_mut().push(Datagram { to: peer.get().into(), bytes: frame.to_vec() });
+        self.tape.borrow_mut().push((peer.get().into(), frame.to_vec()));
         Ok(())
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Infallible> {
-        let frame =
-            poll_fn(|_| self.wire.arrived[self.own].borrow_mut().pop_front().map_or(Poll::Pending, Poll::Ready));
-        let frame = frame.await;
-        let len = frame.len().min(buffer.len());
-        buffer[..len].copy_from_slice(&frame[..len]);
-        Ok(len)
+        let frame = poll_fn(|_| self.arrived.take().map_or(Poll::Pending, Poll::Ready)).await;
+        Ok(buffer.iter_mut().zip(frame).map(|(to, byte)| *to = byte).count())
     }
 }
 
-/// A clock that the test moves.
-#[derive(Clone)]
-pub(crate) struct TestClock {
-    now: Rc<Cell<Instant>>,
-    seed: u64,
-}
-
-impl Clock for TestClock {
+impl Clock for Wire {
     fn now(&self) -> Instant {
-        self.now.get()
+        Instant(5_000_000 + self.now.get())
     }
 
     fn seed(&self) -> u64 {
@@ -89,90 +72,83 @@ impl Clock for TestClock {
     }
 }
 
-pub(crate) type Node<K> = Sealed<NoopRawMutex, End, TestClock, 1, K>;
+type Node<K> = Sealed<NoopRawMutex, Wire, Wire, 1, K>;
+
+impl Wire {
+    pub(crate) fn with_seed(seed: u64) -> Self {
+        Self { seed, ..Self::default() }
+    }
+
+    pub(crate) fn start<K: Cipher>(&self, id: usize, cipher: K, key: [u8; 16]) -> Result<Node<K>, SealError> {
+        let config = Config { planted: self.planted, ..Settings::of(2, 0).config(id as Id) };
+        Sealed::new(self.clone(), self.clone(), &config, cipher, key)
+    }
+}
 
 /// Two nodes with the same key.
-pub(crate) struct Pair<K: Cipher + Copy = SipMac> {
+pub(crate) struct Pair<K: Cipher = SipMac> {
+    pub(crate) wire: Wire,
+    pub(crate) nodes: [Node<K>; 2],
+    pub(crate) incarnations: [u32; 2],
     cipher: K,
-    pub(crate) planted: Option<Planted>,
-    /// What the clocks of the nodes return as their seed. 0 stands for no source of randomness.
-    pub(crate) seed: u64,
-    clock: Rc<Cell<Instant>>,
-    wire: Rc<Wire>,
-    nodes: [Node<K>; 2],
-    incarnations: [u32; 2],
     next_frame: u32,
 }
 
 impl Pair {
     pub(crate) fn new() -> Self {
-        Self::with(SipMac, 0, None)
+        Self::with(SipMac, Wire::default())
+    }
+
+    pub(crate) fn connected() -> Self {
+        let mut pair = Self::new();
+        assert_eq!(pair.connect(), Some(0));
+        pair
     }
 }
 
 impl<K: Cipher + Copy> Pair<K> {
-    pub(crate) fn with(cipher: K, seed: u64, planted: Option<Planted>) -> Self {
-        let (clock, wire) = (Rc::<Cell<Instant>>::default(), Rc::<Wire>::default());
-        clock.set(Instant(5_000_000));
-        let create = |own| {
-            let clock = TestClock { now: Rc::clone(&clock), seed };
-            create(cipher, clock, Rc::clone(&wire), own, planted, KEY).expect("a random key")
-        };
-        let nodes = [create(0), create(1)];
-        let mut pair = Self { cipher, planted, seed, clock, wire, nodes, incarnations: [0; 2], next_frame: 0 };
-        (0..2).for_each(|node| pair.restart(node));
-        pair
+    pub(crate) fn with(cipher: K, wire: Wire) -> Self {
+        let nodes = [0, 1].map(|id| wire.start(id, cipher, KEY).expect("a secret key"));
+        nodes.iter().for_each(|node| node.set_incarnation(1));
+        Self { wire, nodes, incarnations: [1; 2], cipher, next_frame: 0 }
     }
 
     /// Restarts a node, with its next incarnation.
-    pub(crate) fn restart(&mut self, node: usize) {
-        self.begin_start(node);
-        self.finish_start(node);
+    pub(crate) fn restart(&mut self, id: usize) {
+        self.nodes[id] = self.wire.start(id, self.cipher, KEY).expect("a secret key");
+        self.incarnations[id] += 1;
+        self.nodes[id].set_incarnation(self.incarnations[id]);
     }
 
-    /// Restarts a node whose incarnation is not durable yet.
-    pub(crate) fn begin_start(&mut self, node: usize) {
-        self.wire.arrived[node].take();
-        let clock = TestClock { now: Rc::clone(&self.clock), seed: self.seed };
-        let wire = Rc::clone(&self.wire);
-        self.nodes[node] = create(self.cipher, clock, wire, node, self.planted, KEY).expect("a random key");
+    pub(crate) fn pass(&self, micros: u64) {
+        self.wire.now.set(self.wire.now.get() + micros);
     }
 
-    /// Makes the next incarnation of a node durable.
-    pub(crate) fn finish_start(&mut self, node: usize) {
-        self.incarnations[node] += 1;
-        self.nodes[node].set_incarnation(self.incarnations[node]);
-    }
-
-    /// Restarts a node with a new medium, which has forgotten all incarnations.
-    pub(crate) fn replace(&mut self, node: usize) {
-        self.incarnations[node] = 0;
-        self.restart(node);
-    }
-
-    pub(crate) fn pass(&self, time: Duration) {
-        self.clock.set(self.clock.get() + time);
-    }
-
-    pub(crate) const fn node(&self, node: usize) -> &Node<K> {
-        &self.nodes[node]
-    }
-
-    pub(crate) fn counts(&self, node: usize) -> SealCounts {
-        self.nodes[node].counts()
+    pub(crate) fn sessions(&self) -> [u32; 2] {
+        self.nodes.each_ref().map(|node| node.counts().sessions)
     }
 
     /// Sends the next frame, or the hello that takes its place. Returns the number of the frame.
-    pub(crate) fn send(&mut self, node: usize) -> Option<u32> {
-        let number = self.next_frame;
-        let mut buffer = [0; 64];
-        let len = 24 + number as usize % 9;
-        buffer[6..8].copy_from_slice(&[node as u8, 1 - node as u8]);
+    pub(crate) fn send(&mut self, from: usize) -> Option<u32> {
+        let (number, mut buffer) = (self.next_frame, [0; 64]);
+        buffer[6..8].copy_from_slice(&[from as u8, 1 - from as u8]);
         buffer[8..12].copy_from_slice(&number.to_le_bytes());
-        let len = self.nodes[node].seal(id(1 - node), &mut buffer, len)?;
-        self.wire.tape.borrow_mut().push(Datagram { to: 1 - node, bytes: buffer[..len].to_vec() });
+        let len = self.nodes[from].seal(node(1 - from as Id), &mut buffer, 24 + number as usize % 9)?;
+        self.wire.tape.borrow_mut().push((1 - from, buffer[..len].to_vec()));
         self.next_frame += 1;
         (len != HELLO).then_some(number)
+    }
+
+    /// Sends a frame in a session, and returns it with its number.
+    pub(crate) fn frame(&mut self, from: usize) -> (u32, Datagram) {
+        (self.send(from).expect("there is a session"), self.datagram(self.sent() - 1))
+    }
+
+    /// Checks that a frame of each node arrives.
+    pub(crate) fn assert_connected(&mut self) {
+        for (number, datagram) in [self.frame(0), self.frame(1)] {
+            assert_eq!(self.deliver(datagram), Some(number), "the session has ended");
+        }
     }
 
     /// Returns how many datagrams were sent so far.
@@ -180,79 +156,149 @@ impl<K: Cipher + Copy> Pair<K> {
         self.wire.tape.borrow().len()
     }
 
-    /// Returns a datagram that was sent.
     pub(crate) fn datagram(&self, at: usize) -> Datagram {
         self.wire.tape.borrow()[at].clone()
     }
 
-    /// Delivers bytes, and returns the number of the frame that the node receives.
-    pub(crate) fn deliver(&self, datagram: Datagram) -> Option<u32> {
-        self.receive(datagram).map(|frame| u32::from_le_bytes(frame[8..12].try_into().expect("4 bytes")))
-    }
-
     /// Delivers bytes, and returns the frame that the node receives.
-    pub(crate) fn receive(&self, Datagram { to, bytes }: Datagram) -> Option<Vec<u8>> {
-        self.wire.arrived[to].borrow_mut().push_back(bytes);
+    pub(crate) fn receive(&self, (to, bytes): Datagram) -> Option<Vec<u8>> {
+        self.wire.arrived.set(Some(bytes));
         let mut buffer = [0; 96];
         let received = {
             let mut receiving = pin!(self.nodes[to].receive(&mut buffer));
             // Once for the datagram, and once for the hello that answers it.
-            (0..3).find_map(|_| match poll_once(receiving.as_mut()) {
-                Poll::Ready(Ok(len)) => Some(len),
-                Poll::Pending => None,
-            })
+            (0..3).map(|_| poll_once(receiving.as_mut())).find(Poll::is_ready)
         };
-        received.map(|len| buffer[..len].to_vec())
+        if let Some(Poll::Ready(Ok(len))) = received { Some(buffer[..len].to_vec()) } else { None }
     }
 
-    /// Delivers everything that is sent from now on, in order, up to 50 datagrams. Returns the
-    /// numbers of the frames that arrive.
+    /// Delivers bytes, and returns the number of that frame.
+    pub(crate) fn deliver(&self, datagram: Datagram) -> Option<u32> {
+        self.receive(datagram).map(|frame| u32::from_le_bytes(frame[8..12].try_into().expect("4 bytes")))
+    }
+
+    /// Delivers the datagrams from this one on, up to 50. Returns the numbers of the frames.
     pub(crate) fn settle(&self, from: usize) -> Vec<u32> {
-        let mut at = from;
-        std::iter::from_fn(|| {
-            (at < self.sent().min(from + 50)).then(|| {
-                at += 1;
-                self.deliver(self.datagram(at - 1))
-            })
-        })
-        .flatten()
-        .collect()
+        (from..from + 50).take_while(|&at| at < self.sent()).filter_map(|at| self.deliver(self.datagram(at))).collect()
+    }
+
+    /// Lets a node send, and delivers that and all responses. Returns whether a frame has arrived.
+    pub(crate) fn exchange(&mut self, from: usize) -> bool {
+        let (first, number) = (self.sent(), self.send(from));
+        self.settle(first) == number.as_slice() && number.is_some()
     }
 
     /// Lets both nodes send until a frame arrives in each direction. Returns how many heartbeat
     /// intervals that took, or `None` after 20.
     pub(crate) fn connect(&mut self) -> Option<usize> {
         (0..20).find(|_| {
-            let from = self.sent();
-            let _ = self.send(0);
-            self.settle(from);
+            self.exchange(0);
             let (first, from) = (self.next_frame, self.sent());
-            let is_sent = (0..2).all(|node| self.send(node).is_some());
+            let is_sent = (0..2).all(|id| self.send(id).is_some());
             let arrived = self.settle(from);
             self.pass(HEARTBEAT);
             is_sent && arrived == [first, first + 1]
         })
     }
+
+    /// Returns a datagram, with a flipped bit once in `chances`.
+    fn damaged(&self, at: usize, chances: usize, random: &mut Random) -> Datagram {
+        let (datagram, bits) = (self.datagram(at), self.datagram(at).1.len() * 8);
+        if random.below(chances) == 0 { flipped(datagram, random.below(bits)) } else { datagram }
+    }
 }
 
-/// Creates a node that is connected to nothing.
-pub(crate) fn node_with<K: Cipher>(cipher: K, seed: u64, key: [u8; 16]) -> Result<Node<K>, SealError> {
-    create(cipher, TestClock { now: Rc::default(), seed }, Rc::default(), 0, None, key)
+fn random(seed: u64) -> Random {
+    Random::new(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
 }
 
-pub(crate) fn id(node: usize) -> NodeId {
-    u8::try_from(node).ok().and_then(NodeId::new).expect("a small number")
+/// Walks one random schedule. Returns how many frames were received.
+fn walk(seed: u64, planted: Option<Planted>) -> usize {
+    let (mut random, mut pair) = (random(seed), Pair::with(SipMac, Wire { planted, ..Wire::default() }));
+    let (restarts, newest) = (random.below(4), random.below(4) + 1);
+    // The receiver of each frame that may still arrive.
+    let (mut expected, mut received) = (BTreeMap::new(), 0);
+    let mut check = |expected: &mut BTreeMap<u32, usize>, frame: Option<u32>| {
+        assert!(frame.is_none_or(|frame| expected.remove(&frame).is_some()), "a frame is forged, repeated or too old");
+        received += usize::from(frame.is_some());
+    };
+    for _ in 0..300 {
+        let (id, all) = (random.below(2), pair.sent());
+        match random.below(12) {
+            0..=4 if all > 0 => {
+                let at = if random.below(5) < newest { all - 1 - random.below(all.min(6)) } else { random.below(all) };
+                check(&mut expected, pair.deliver(pair.damaged(at, 20, &mut random)));
+            }
+            5..=9 => expected.extend(pair.send(id).map(|frame| (frame, 1 - id))),
+            10 => pair.pass(random.below(2 * HEARTBEAT as usize) as u64),
+            _ if random.below(12) < restarts => {
+                pair.restart(id);
+                expected.retain(|_, to| *to != id);
+            }
+            _ => {}
+        }
+    }
+    // The attacker pauses, and the nodes find each other. They stay connected when he goes on.
+    let recorded = pair.sent();
+    pair.connect().expect("the nodes stay apart");
+    let sessions = pair.sessions()[0];
+    for _ in 0..20 {
+        pair.assert_connected();
+        let from = pair.sent();
+        check(&mut expected, pair.deliver(pair.datagram(random.below(recorded))));
+        pair.settle(from);
+        pair.pass(HEARTBEAT);
+    }
+    assert_eq!(pair.sessions()[0], sessions, "the attacker has ended a session");
+    received
 }
 
-fn create<K: Cipher>(
-    cipher: K,
-    clock: TestClock,
-    wire: Rc<Wire>,
-    own: usize,
-    planted: Option<Planted>,
-    key: [u8; 16],
-) -> Result<Node<K>, SealError> {
-    let mut config = Config::new(id(own), ClusterId(7), NodeSet::first(2));
-    (config.heartbeat_interval, config.planted) = (HEARTBEAT, planted);
-    Sealed::new(End { wire, own }, clock, &config, cipher, key)
+/// covers: T4
+#[test]
+fn an_attacker_who_replays_everything_achieves_nothing() {
+    let received: usize =
+        (1..=3000).map(|seed| catch(|| walk(seed, None)).unwrap_or_else(|_| panic!("seed {seed}"))).sum();
+    assert!(received > 10_000, "only {received} frames were received");
+}
+
+/// covers: T4
+#[test]
+fn each_rule_of_sealed_links_is_needed() {
+    for fault in Planted::OF_SEALS {
+        assert!((1..=300).any(|seed| catch(|| walk(seed, Some(fault))).is_err()), "{fault:?} is not found");
+    }
+}
+
+/// Two nodes had nothing to tell each other for ten heartbeat intervals. Now each repeats a frame
+/// in every interval, as in an election, while the attacker replays and damages what he has
+/// recorded. Frames arrive late and in any order, but none is lost. Within four intervals, each
+/// node receives a frame.
+/// covers: T4, K2
+#[test]
+fn an_attacker_cannot_keep_nodes_apart() {
+    for seed in 1..=20_000 {
+        let (mut random, mut pair) = (random(seed), Pair::connected());
+        if random.below(3) == 0 {
+            pair.restart(random.below(2));
+            assert!(pair.connect().is_some());
+        }
+        let (mut on_the_way, mut next, mut hears) = (Vec::new(), pair.sent(), [false; 2]);
+        let are_heard = (0..140).any(|step| {
+            // The nodes repeat their frames at different times of an interval.
+            if step >= 100 && (step % 10 == 0 || step % 10 == 4) {
+                pair.send(usize::from(step % 10 == 4));
+            }
+            on_the_way.extend(std::mem::replace(&mut next, pair.sent())..next);
+            for _ in 0..random.below(5).min(on_the_way.len()) {
+                let datagram @ (to, _) = &pair.datagram(on_the_way.swap_remove(random.below(on_the_way.len())));
+                hears[*to] |= pair.deliver(datagram.clone()).is_some() && step >= 100;
+            }
+            if random.below(2) == 0 {
+                pair.deliver(pair.damaged(random.below(pair.sent()), 2, &mut random));
+            }
+            pair.pass(HEARTBEAT / 10);
+            hears == [true; 2]
+        });
+        assert!(are_heard, "seed {seed}");
+    }
 }

@@ -1,57 +1,41 @@
 //! The format of `core/WIRE.md`. The test vectors of that page are encoded and decoded, and damaged
 //! in every way that a link can damage them.
 
-use quoring_core::wire::{
-    APPEND_HEADER, Append, AppendRefusal, AppendResponse, CHUNK_HEADER, ConfirmLeadership, Envelope, FORWARD_HEADER,
-    Forward, ForwardOutcome, ForwardResponse, FrameError, HEADER, InstallSnapshot, Item, Items, Message,
-    ReadIndexRequest, ReadIndexResponse, Recover, SnapshotResponse, TimeoutNow, VERSION, VoteRequest, VoteResponse,
-    WitnessRequest, WitnessResponse,
-};
+use quoring_core::wire::*;
 use quoring_core::{
-    Capabilities, ClientId, ClusterId, EntryId, Fingerprint, LogIndex, Members, NodeId, NodeSet, Recovery, Rejection,
-    RequestId, Snapshot, Term,
+    Capabilities, ClientId, ClusterId, EntryId, Fingerprint, LogIndex, Members, Recovery, Rejection, RequestId,
+    Snapshot, Term,
 };
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record, Records};
-use quoring_tests::random::Random;
+use quoring_ring::{Checksum, DEFAULT_CRC32C, Kind, Record, Records};
+use quoring_tests::{Id, Random, append_ok, encode, item, members, node, request, set, term_record};
 
 const PAGE: &str = include_str!("../../../core/WIRE.md");
 const CLUSTER: ClusterId = ClusterId(0xC0_FFEE);
 
-/// The challenge of the witness.
-const CHALLENGE: u32 = 0x0102_0305;
+/// The places of the vectors of appends with records.
+const WITH_RECORDS: [usize; 2] = [5, 25];
 
-fn envelope(node: u8) -> Envelope {
-    Envelope {
-        cluster: CLUSTER,
-        bootstrap_id: 0,
-        node: NodeId::new(node).expect("0..=31"),
-        instance: 0,
-        crc: DEFAULT_CRC32C,
-    }
+fn envelope(id: Id) -> Envelope {
+    Envelope { cluster: CLUSTER, bootstrap_id: 0, ..quoring_tests::envelope(id) }
 }
 
 /// Returns the test vectors of the page: title and bytes.
-fn vectors() -> Vec<(String, Vec<u8>)> {
+fn vectors() -> Vec<(&'static str, Vec<u8>)> {
     let blocks = PAGE.split("```vector ").skip(1).filter_map(|block| block.split_once("```")?.0.split_once('\n'));
-    let bytes = |text: &str| -> Vec<u8> {
-        let digits: Vec<_> = text.chars().filter(char::is_ascii_hexdigit).collect();
-        digits
-            .chunks(2)
-            .map(|pair| u8::from_str_radix(&pair.iter().collect::<String>(), 16).expect("hex digits"))
-            .collect()
-    };
-    blocks.map(|(title, text)| (title.into(), bytes(text))).collect()
+    let digits = |text: &str| Vec::from_iter(text.chars().filter_map(|digit| digit.to_digit(16)));
+    blocks
+        .map(|(title, text)| (title, digits(text).chunks(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect()))
+        .collect()
+}
+
+/// Decodes a frame at the receiver of a vector.
+fn error(vector: &[u8], frame: &[u8]) -> Option<FrameError> {
+    envelope(vector[7]).decode(frame).err()
 }
 
 /// Returns the id of a client in incarnation 3 of node 2.
 fn client(number: u64) -> ClientId {
     ClientId(2 << 56 | 3 << 24 | number)
-}
-
-fn item(kind: Kind, more: bool, request: RequestId, command: &[u8]) -> Vec<u8> {
-    let mut bytes = [0; 64];
-    let len = Item::encode(kind, more, &request.encode(), command, &mut bytes).expect("it fits");
-    bytes[..len].to_vec()
 }
 
 /// Returns a batch of two forwarded commands: one of a stream, and one of a session.
@@ -60,116 +44,58 @@ fn forwarded_commands() -> Vec<u8> {
     [item(Kind::Stream, true, stream, b"on"), item(Kind::Session, false, session, b"off")].concat()
 }
 
-const fn request(client: ClientId, sequence: u32) -> RequestId {
-    RequestId { client, sequence, session: 0 }
-}
-
-/// Returns the records in one of the vectors.
-fn records(vectors: &[(String, Vec<u8>)], place: usize) -> Vec<u8> {
-    vectors[place].1[APPEND_HEADER..].to_vec()
-}
-
-/// The vectors of appends with records.
-const WITH_RECORDS: [usize; 2] = [5, 25];
-
-/// Returns the contents of the vectors: sender, term, message.
-fn messages<'b>(records: [&'b [u8]; 2], items: &'b [u8]) -> Vec<(u8, u32, Message<'b>)> {
-    let request = VoteRequest { term: Term(7), last: LogIndex(9), last_term: Term(5) };
-    let append = Append {
-        prev: LogIndex(9),
-        prev_fingerprint: Fingerprint { term: Term(5), checksum: 0x0D0E_0F0A },
-        is_acknowledged: true,
-        commit: LogIndex(8),
-        pipeline: 0x0A0B_0C0D,
-        respond: true,
-        bytes: 0,
-        records: &[],
+/// Returns the messages of the vectors, whose titles name sender and term.
+fn messages<'b>(records: [&'b [u8]; 2], items: &'b [u8]) -> Vec<Message<'b>> {
+    let (number, bootstrap_id, challenge) = (0x0A0B_0C0D, 0xB1A7, 0x0102_0305);
+    let (last, pipeline, nonce) = (LogIndex(9), number, number);
+    let request = VoteRequest { term: Term(7), last, last_term: Term(5) };
+    let vote = VoteResponse { term: Term(7), granted: true };
+    let prev_fingerprint = Fingerprint { term: Term(5), checksum: 0x0D0E_0F0A };
+    let append = |records: &'b [u8]| {
+        let (commit, respond, plain) = (LogIndex(8), records.is_empty(), quoring_tests::append(9, pipeline, records));
+        Message::Append(Append { prev_fingerprint, is_acknowledged: true, commit, respond, ..plain })
     };
-    let response = AppendResponse { pipeline: 0x0A0B_0C0D, credit: 4096, matched: LogIndex(9), received: LogIndex(11) };
-    let refusal = AppendRefusal {
-        pipeline: 0x0A0B_0C0D,
-        credit: 4096,
-        refused: LogIndex(9),
-        hint: LogIndex(6),
-        hint_term: Term(4),
-    };
-    let members = Members { outgoing: NodeSet::from_bits(0b011), ..Members::voters(NodeSet::from_bits(0b110)) };
-    let snapshot = Snapshot {
-        last: EntryId { term: Term(5), index: LogIndex(9) },
-        length: 24,
-        checksum: 0x98614D82,
-        bootstrap_id: std::num::NonZeroU32::MIN,
-        members: members.with_learner(envelope(3).node),
-    };
-    let chunk = InstallSnapshot { snapshot, offset: 0, pipeline: 0x0A0B_0C0D, data: b"state of nodes, " };
-    let received = SnapshotResponse { pipeline: 0x0A0B_0C0D, last: LogIndex(9), received: 16 };
-    let confirm = ConfirmLeadership { round: 0x0A0B_0C0D, capabilities: Capabilities::CLIENTS, promise: 1_000_000 };
+    let (entry, joint) =
+        (EntryId { term: Term(5), index: last }, Members { outgoing: set(&[0, 1]), ..members(&[1, 2], &[]) });
+    let (checksum, members) = (0x98614D82, joint.with_learner(node(3)));
+    let snapshot = Snapshot { last: entry, length: 24, checksum, bootstrap_id: 1.try_into().unwrap(), members };
+    let confirm = ConfirmLeadership { round: number, capabilities: Capabilities::CLIENTS, promise: 1_000_000 };
     let read = ReadIndexRequest { incarnation: 3, round: 5 };
-    let transfer = VoteRequest { term: Term(8), last: LogIndex(9), last_term: Term(7) };
     let opening = Forward { client: client(1), first: 0, capabilities: Capabilities::CLIENTS, items: &[] };
     let taken = ForwardResponse { client: client(1), next: 6, state: ForwardOutcome::Open };
-    let state = Recover {
-        nonce: 0x0A0B_0C0D,
-        bootstrap_id: 0xB1A7,
-        members,
-        last: EntryId { term: Term(5), index: LogIndex(9) },
-        is_recovering: true,
-        may_be_joint: false,
-    };
-    let witness = WitnessResponse {
-        nonce: 0x0A0B_0C0D,
-        bootstrap_id: 0xB1A7,
-        challenge: CHALLENGE,
-        term: Term(6),
-        vote: Some(envelope(1).node),
-    };
-    let with =
-        |records: &'b [u8]| Message::Append(Append { respond: false, bytes: records.len() as u16, records, ..append });
+    let state = Recover { nonce, bootstrap_id, members: joint, last: entry, is_recovering: true, may_be_joint: false };
+    let refusal = AppendRefusal { pipeline, credit: 4096, refused: last, hint: LogIndex(6), hint_term: Term(4) };
+    let witness = WitnessResponse { nonce, bootstrap_id, challenge, term: Term(6), vote: Some(node(1)) };
     vec![
-        (1, 6, Message::PreVote(request)),
-        (1, 7, Message::Vote(request)),
-        (2, 6, Message::PreVoteResponse(VoteResponse { term: Term(7), granted: true })),
-        (2, 8, Message::VoteResponse(VoteResponse { term: Term(8), granted: false })),
-        (1, 7, Message::Append(append)),
-        (1, 7, with(records[0])),
-        (2, 7, Message::AppendResponse(response)),
-        (2, 7, Message::AppendRefusal(refusal)),
-        (1, 7, Message::InstallSnapshot(chunk)),
-        (2, 7, Message::SnapshotResponse(received)),
-        (1, 7, Message::ConfirmLeadership(ConfirmLeadership { promise: 0, ..confirm })),
-        (2, 7, Message::ConfirmLeadershipResponse(confirm)),
-        (2, 7, Message::ReadIndex(read)),
-        (1, 7, Message::ReadIndexResponse(ReadIndexResponse { read, index: LogIndex(9) })),
-        (1, 7, Message::TimeoutNow(TimeoutNow { last: LogIndex(9) })),
-        (2, 8, Message::TransferVote(transfer)),
-        (2, 7, Message::Forward(opening)),
-        (2, 7, Message::Forward(Forward { first: 4, items, ..opening })),
-        (1, 7, Message::ForwardResponse(taken)),
-        (
-            1,
-            7,
-            Message::ForwardResponse(ForwardResponse {
-                next: 4,
-                state: ForwardOutcome::Rejected(Rejection(9)),
-                ..taken
-            }),
-        ),
-        (2, 7, Message::Recover(state)),
-        (1, 7, Message::RecoverResponse(Recover { is_recovering: false, ..state })),
-        (1, 7, Message::DuplicateId(42)),
-        (
-            1,
-            7,
-            Message::WitnessRequest(WitnessRequest { nonce: 0x0A0B_0C0D, bootstrap_id: 0xB1A7, adopted: CHALLENGE }),
-        ),
-        (2, 6, Message::WitnessResponse(witness)),
-        (1, 7, with(records[1])),
-        (2, 7, Message::VoteResponse(VoteResponse { term: Term(7), granted: true })),
+        Message::PreVote(request),
+        Message::Vote(request),
+        Message::PreVoteResponse(vote),
+        Message::VoteResponse(VoteResponse { term: Term(8), granted: false }),
+        append(&[]),
+        append(records[0]),
+        append_ok(pipeline, 9, 11),
+        Message::AppendRefusal(refusal),
+        Message::InstallSnapshot(InstallSnapshot { snapshot, offset: 0, pipeline, data: b"state of nodes, " }),
+        Message::SnapshotResponse(SnapshotResponse { pipeline, last, received: 16 }),
+        Message::ConfirmLeadership(ConfirmLeadership { promise: 0, ..confirm }),
+        Message::ConfirmLeadershipResponse(confirm),
+        Message::ReadIndex(read),
+        Message::ReadIndexResponse(ReadIndexResponse { read, index: last }),
+        Message::TimeoutNow(TimeoutNow { last }),
+        Message::TransferVote(VoteRequest { term: Term(8), last, last_term: Term(7) }),
+        Message::Forward(opening),
+        Message::Forward(Forward { first: 4, items, ..opening }),
+        Message::ForwardResponse(taken),
+        Message::ForwardResponse(ForwardResponse { next: 4, state: ForwardOutcome::Rejected(Rejection(9)), ..taken }),
+        Message::Recover(state),
+        Message::RecoverResponse(Recover { is_recovering: false, ..state }),
+        Message::DuplicateId(42),
+        Message::WitnessRequest(WitnessRequest { nonce, bootstrap_id, adopted: challenge }),
+        Message::WitnessResponse(witness),
+        append(records[1]),
+        Message::VoteResponse(vote),
     ]
 }
-
-/// The kind of a vote, which repeats the last entry and the instance number of the vote request.
-const VOTE: u8 = 23;
 
 /// Returns the length of the frame without the records or the snapshot data.
 fn fixed_length(frame: &[u8]) -> usize {
@@ -180,34 +106,49 @@ fn fixed_length(frame: &[u8]) -> usize {
     }
 }
 
-/// Returns the end of the bytes that the checksum of the frame covers.
-fn checksum_end(frame: &[u8]) -> usize {
-    match frame[4] & 31 {
-        16 => FORWARD_HEADER,
-        _ => fixed_length(frame),
+/// Returns the frame with a changed byte and a matching checksum.
+pub(crate) fn with_byte(bytes: &[u8], at: usize, value: u8) -> Vec<u8> {
+    let (mut changed, end) = (bytes.to_vec(), if bytes[4] & 31 == 16 { FORWARD_HEADER } else { fixed_length(bytes) });
+    changed[at] = value;
+    [&DEFAULT_CRC32C(0, &changed[4..end]).to_le_bytes(), &changed[4..]].concat()
+}
+
+/// Checks that `is_valid` refuses the bytes with any one or two of the first bits flipped.
+fn assert_flips_are_detected(title: &str, mut bytes: Vec<u8>, bits: usize, is_valid: impl Fn(&[u8]) -> bool) {
+    for (first, second) in (0..bits).flat_map(|first| (first..bits).map(move |second| (first, second))) {
+        let flip = |bytes: &mut [u8]| {
+            bytes[first / 8] ^= 1 << (first % 8);
+            bytes[second / 8] ^= u8::from(first != second) << (second % 8);
+        };
+        flip(&mut bytes);
+        assert!(!is_valid(&bytes), "{title}, bits {first} and {second}");
+        flip(&mut bytes);
     }
+    assert!(is_valid(&bytes));
 }
 
 #[test]
 fn the_vectors_of_the_page_match_the_code() {
-    let vectors = vectors();
-    let (records, items) = (WITH_RECORDS.map(|place| records(&vectors, place)), forwarded_commands());
-    let messages = messages([&records[0], &records[1]], &items);
-    assert_eq!(vectors.len(), messages.len(), "the number of vectors and messages differs");
-    for ((title, bytes), (from, term, message)) in vectors.iter().zip(messages) {
-        let to = 3 - from;
+    let (vectors, items) = (vectors(), forwarded_commands());
+    let messages = messages(WITH_RECORDS.map(|place| &vectors[place].1[APPEND_HEADER..]), &items);
+    assert_eq!(vectors.len(), messages.len());
+    for ((title, bytes), message) in vectors.iter().zip(messages) {
+        let (from, to) = (bytes[6], bytes[7]);
         let frame = envelope(to).decode(bytes).unwrap_or_else(|error| panic!("{title}: {error}"));
-        let sender = NodeId::new(from).expect("0..=31");
-        assert_eq!((frame.from, frame.term, frame.message), (sender, Term(term), message), "{title}");
-        if bytes[4] & 31 == VOTE {
-            let (_, request) = vectors.iter().find(|(title, _)| title.starts_with("vote request")).expect("kind 2");
-            assert_eq!((&bytes[HEADER..28], bytes[28]), (&request[HEADER..28], request[5]), "{title}");
-        } else {
-            let mut buffer = [0xAA; 128];
-            let len = envelope(from).encode(envelope(to).node, Term(term), &message, &mut buffer).expect("it fits");
-            assert_eq!(buffer[..len], bytes[..fixed_length(bytes)], "{title}");
+        assert!(title.contains(&format!("from {} to {to} in term {}:", frame.from, frame.term)), "{title}");
+        assert_eq!(frame.message, message, "{title}");
+        let encode = |len| {
+            let mut buffer = vec![0xAA; len];
+            envelope(from).encode(node(to), frame.term, &message, &mut buffer).map(|len| buffer[..len].to_vec())
+        };
+        let encoded = encode(128).expect("it fits");
+        assert!((0..=encoded.len()).all(|len| encode(len).is_some() == (len == encoded.len())), "{title}");
+        // A vote of kind 23 repeats the last entry and the instance number of the request.
+        let request = &vectors[1].1;
+        match bytes[4] & 31 {
+            23 => assert_eq!((&bytes[HEADER..28], bytes[28]), (&request[HEADER..28], request[5]), "{title}"),
+            _ => assert_eq!(encoded, bytes[..fixed_length(bytes)], "{title}"),
         }
-        assert!(title.contains(&format!("from {from} to {to} in term {term}:")), "{title}");
     }
 }
 
@@ -220,17 +161,14 @@ fn an_append_contains_the_records_of_the_log() {
         [(Kind::Session, 10, &named[0]), (Kind::Stream, 11, &named[1])],
     ];
     for (place, expected) in WITH_RECORDS.into_iter().zip(expected) {
-        let bytes = records(&vectors(), place);
-        let records: Vec<_> = Records::new(&bytes).map(|record| record.expect("whole records")).collect();
-        let actual: Vec<_> =
-            records.iter().map(|record| (record.header.kind, record.header.index_low, record.payload)).collect();
-        assert_eq!(actual, expected);
-        let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C);
-        assert!(records.iter().all(|record| checksum.verify(record, 0).is_ok()));
-        assert!(
-            records.iter().all(|record| checksum.verify(record, 1).is_err()),
-            "the high half of the index is wrong"
+        let (bytes, checksum) = (&vectors()[place].1[APPEND_HEADER..], Checksum::new(CLUSTER.0, DEFAULT_CRC32C));
+        let records: Vec<_> = Records::new(bytes).map(|record| record.expect("whole records")).collect();
+        assert_eq!(
+            Vec::from_iter(records.iter().map(|it| (it.header.kind, it.header.index_low, it.payload))),
+            expected
         );
+        // The checksum includes the high half of the index.
+        assert!(records.iter().all(|record| checksum.verify(record, 0).is_ok() && checksum.verify(record, 1).is_err()));
     }
     assert_eq!(RequestId::decode(&named[0]), Some((session, &b"on"[..])));
 }
@@ -240,58 +178,44 @@ fn an_append_contains_the_records_of_the_log() {
 fn a_forward_contains_the_payloads_of_the_entries() {
     let bytes = forwarded_commands();
     let mut items = Items::new(&bytes);
-    let actual: Vec<_> = items
-        .by_ref()
-        .map(|item| (item.kind, item.more, RequestId::decode(item.payload).expect("a request")))
-        .collect();
-    let expected = [
-        (Kind::Stream, true, (request(client(1), 4), &b"on"[..])),
-        (Kind::Session, false, (request(client(2), 9), b"off")),
-    ];
-    assert_eq!((actual.as_slice(), items.rest()), (&expected[..], 0));
-    assert_eq!((client(1).node(), client(1).incarnation()), (NodeId::new(2), 3));
+    let mut next = || items.next().map(|item| (item.kind, item.more, RequestId::decode(item.payload).unwrap()));
+    assert_eq!(next(), Some((Kind::Stream, true, (request(client(1), 4), &b"on"[..]))));
+    assert_eq!(next(), Some((Kind::Session, false, (request(client(2), 9), &b"off"[..]))));
+    assert_eq!((next(), items.rest()), (None, 0));
+    assert_eq!((client(1).node(), client(1).incarnation()), (Some(node(2)), 3));
 }
 
 /// No command of the frame is accepted if one of them is malformed.
 /// covers: T5
 #[test]
 fn a_forward_with_a_malformed_command_is_refused_as_a_whole() {
-    let (node, valid) = (envelope(1), forwarded_commands());
-    let seal = |items: &[u8]| {
+    let valid = forwarded_commands();
+    let error = |items: &[u8]| {
         let forward = Forward { client: client(1), first: 4, capabilities: Capabilities::NONE, items };
-        let mut buffer = [0; 128];
-        let len = envelope(2).encode(node.node, Term(7), &Message::Forward(forward), &mut buffer).expect("it fits");
-        buffer[..len].to_vec()
+        envelope(1).decode(&encode(envelope(2), 1, 7, &Message::Forward(forward))).err()
     };
-    assert!(node.decode(&seal(&valid)).is_ok());
+    assert_eq!(error(&valid), None);
     for cut in (1..valid.len()).filter(|&cut| cut != 22) {
-        assert_eq!(node.decode(&seal(&valid[..cut])), Err(FrameError::Malformed), "cut to {cut}");
+        assert_eq!(error(&valid[..cut]), Some(FrameError::Malformed), "cut to {cut}");
     }
-    let with = |at: usize, value: u8| {
-        let mut items = valid.clone();
-        items[at] = value;
-        seal(&items)
-    };
-    for kind in (0..=u8::MAX).filter(|&kind| kind != Kind::Session as u8 && kind != Kind::Stream as u8) {
-        assert_eq!(node.decode(&with(24, kind)), Err(FrameError::Malformed), "kind {kind}");
+    // The second command is longer than the frame, or has another kind or unknown flags.
+    let kinds = (0..=u8::MAX).filter(|&kind| kind != Kind::Session as u8 && kind != Kind::Stream as u8);
+    for (at, value) in kinds.map(|kind| (24, kind)).chain((2..=u8::MAX).map(|flags| (25, flags))).chain([(23, 0xFF)]) {
+        assert_eq!(
+            error(&[&valid[..at], &[value], &valid[at + 1..]].concat()),
+            Some(FrameError::Malformed),
+            "{value} at {at}"
+        );
     }
-    for flags in 2..=u8::MAX {
-        assert_eq!(node.decode(&with(25, flags)), Err(FrameError::Malformed), "flags {flags}");
-    }
-    assert_eq!(node.decode(&with(23, 0xFF)), Err(FrameError::Malformed), "longer than the frame");
 }
 
 /// covers: T2, T5
 #[test]
 fn frames_of_a_wrong_length_are_refused() {
     for (title, bytes) in vectors() {
-        let node = envelope(bytes[7]);
-        for len in 0..bytes.len() {
-            assert_eq!(node.decode(&bytes[..len]), Err(FrameError::Length), "{title}, cut to {len}");
-        }
-        for more in 1..20 {
-            let longer = [&bytes[..], &vec![0; more]].concat();
-            assert_eq!(node.decode(&longer), Err(FrameError::Length), "{title}, stretched by {more}");
+        let longer = [&bytes[..], &[0; 20]].concat();
+        for len in (0..longer.len()).filter(|&len| len != bytes.len()) {
+            assert_eq!(error(&bytes, &longer[..len]), Some(FrameError::Length), "{title}, {len} bytes");
         }
     }
 }
@@ -300,19 +224,9 @@ fn frames_of_a_wrong_length_are_refused() {
 #[test]
 fn one_or_two_flipped_bits_in_a_frame_are_detected() {
     for (title, bytes) in vectors() {
-        let (node, bits) = (envelope(bytes[7]), fixed_length(&bytes) * 8);
-        let mut broken = bytes.clone();
-        for first in 0..bits {
-            broken[first / 8] ^= 1 << (first % 8);
-            assert!(node.decode(&broken).is_err(), "{title}, bit {first}");
-            for second in first + 1..bits {
-                broken[second / 8] ^= 1 << (second % 8);
-                assert!(node.decode(&broken).is_err(), "{title}, bits {first} and {second}");
-                broken[second / 8] ^= 1 << (second % 8);
-            }
-            broken[first / 8] ^= 1 << (first % 8);
-        }
-        assert_eq!(broken, bytes);
+        assert_flips_are_detected(title, bytes.clone(), fixed_length(&bytes) * 8, |frame| {
+            error(&bytes, frame).is_none()
+        });
     }
 }
 
@@ -338,110 +252,63 @@ fn a_flipped_bit_in_a_record_is_detected() {
 /// covers: T2, E2
 #[test]
 fn one_or_two_flipped_bits_in_a_stored_vote_are_detected() {
-    let mut header = Header { checksum: 0, term: 5, index_low: 0, len: 0, kind: Kind::Vote, flags: 0x81 };
-    header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, &[]);
-    let valid = header.encode();
-    let recovers = |bytes: &[u8]| {
-        let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-        Record::parse(bytes).is_ok_and(|record| recovery.record(&record).is_ok())
-    };
-    assert!(recovers(&valid));
-    for (first, second) in (0..128).flat_map(|first| (first..128).map(move |second| (first, second))) {
-        let mut broken = valid;
-        broken[first / 8] ^= 1 << (first % 8);
-        if first != second {
-            broken[second / 8] ^= 1 << (second % 8);
-        }
-        assert!(!recovers(&broken), "bits {first} and {second}");
-    }
+    assert_flips_are_detected("a vote", term_record(5, true), 128, |bytes| {
+        Record::parse(bytes)
+            .is_ok_and(|record| Recovery::new(quoring_tests::CLUSTER, DEFAULT_CRC32C).record(&record).is_ok())
+    });
 }
 
 /// covers: T3
 #[test]
 fn frames_of_other_clusters_versions_kinds_and_nodes_are_refused() {
     for (title, bytes) in vectors() {
-        let (node, other) = (envelope(bytes[7]), ClusterId(CLUSTER.0 ^ 1));
-        assert_eq!(Envelope { cluster: other, ..node }.decode(&bytes), Err(FrameError::Cluster(CLUSTER)), "{title}");
+        let foreign = Envelope { cluster: ClusterId(CLUSTER.0 ^ 1), ..envelope(bytes[7]) };
+        assert_eq!(foreign.decode(&bytes), Err(FrameError::Cluster(CLUSTER)), "{title}");
         assert_eq!(envelope(3).decode(&bytes), Err(FrameError::Address), "{title}, for another node");
         assert_eq!(envelope(bytes[6]).decode(&bytes), Err(FrameError::Address), "{title}, from the receiver itself");
-        for version in (0..8).filter(|&version| version != VERSION) {
-            let of_another = with_byte(&bytes, 4, version << 5 | bytes[4] & 31);
-            assert_eq!(node.decode(&of_another), Err(FrameError::Version(version)), "{title}");
-        }
-        for kind in (0..32).filter(|kind| !(1..=23).contains(kind)) {
-            let of_none = with_byte(&bytes, 4, VERSION << 5 | kind);
-            assert_eq!(node.decode(&of_none), Err(FrameError::Malformed), "{title}, kind {kind}");
-        }
-        for from in 32..=u8::MAX {
-            assert_eq!(node.decode(&with_byte(&bytes, 6, from)), Err(FrameError::Address), "{title}, from {from}");
-        }
+        let refuses =
+            |at, value, why| assert_eq!(error(&bytes, &with_byte(&bytes, at, value)), Some(why), "{title}: {value}");
+        (0..8)
+            .filter(|&other| other != VERSION)
+            .for_each(|other| refuses(4, other << 5 | bytes[4] & 31, FrameError::Version(other)));
+        (24..32).chain([0]).for_each(|kind| refuses(4, VERSION << 5 | kind, FrameError::Malformed));
+        (32..=u8::MAX).for_each(|from| refuses(6, from, FrameError::Address));
     }
 }
 
 /// covers: T5
 #[test]
-fn unknown_flags_are_refused() {
+fn unknown_flags_and_outcomes_are_refused_and_reserved_fields_are_ignored() {
     let vectors = vectors();
-    for (vector, at, flags) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (20, 40, 3), (21, 40, 3)] {
+    // The place of a vector and of a field, and its highest value. Flags have two bytes.
+    for (vector, at, highest) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (20, 40, 3), (21, 40, 3), (18, 28, 4)]
+    {
         let (title, bytes) = &vectors[vector];
-        let node = envelope(bytes[7]);
-        for value in flags + 1..=u8::MAX {
-            assert_eq!(node.decode(&with_byte(bytes, at, value)), Err(FrameError::Malformed), "{title}, flag {value}");
+        for (at, value) in (highest + 1..=u8::MAX).map(|value| (at, value)).chain((vector != 18).then_some((at + 1, 1)))
+        {
+            assert_eq!(
+                error(bytes, &with_byte(bytes, at, value)),
+                Some(FrameError::Malformed),
+                "{title}: {value} at {at}"
+            );
         }
-        assert_eq!(node.decode(&with_byte(bytes, at + 1, 1)), Err(FrameError::Malformed), "{title}, flag 256");
     }
-    let (title, bytes) = &vectors[18];
-    for state in 5..=u8::MAX {
-        assert_eq!(
-            envelope(2).decode(&with_byte(bytes, 28, state)),
-            Err(FrameError::Malformed),
-            "{title}, state {state}"
-        );
-    }
-}
-
-#[test]
-fn reserved_fields_are_ignored() {
-    let vectors = vectors();
     for (vector, at) in [(7, 44), (9, 36), (8, 72), (18, 30), (18, 31), (18, 29)] {
         let (title, bytes) = &vectors[vector];
-        let node = envelope(bytes[7]);
-        assert_eq!(node.decode(&with_byte(bytes, at, 0xFF)), node.decode(bytes), "{title}");
-    }
-}
-
-#[test]
-fn a_buffer_that_is_too_short_is_refused() {
-    let items = forwarded_commands();
-    for (from, term, message) in messages([&[]; 2], &items) {
-        let mut buffer = [0; 128];
-        let seal = |buffer: &mut [u8]| envelope(from).encode(envelope(3 - from).node, Term(term), &message, buffer);
-        let len = seal(&mut buffer).expect("it fits");
-        assert_eq!(seal(&mut buffer[..len]), Some(len));
-        assert!((0..len).all(|short| seal(&mut buffer[..short]).is_none()), "{message:?}");
+        assert_eq!(envelope(bytes[7]).decode(&with_byte(bytes, at, 0xFF)), envelope(bytes[7]).decode(bytes), "{title}");
     }
 }
 
 /// covers: T5
 #[test]
 fn random_bytes_cause_no_panic() {
-    let mut random = Random::new(1);
-    let node = envelope(2);
+    let mut random = Random(1);
     for round in 0..100_000_u32 {
         let mut bytes: Vec<u8> = (0..random.below(120)).map(|_| random.word() as u8).collect();
         // Half of the frames are valid up to the checksum.
         if round % 2 == 0 && bytes.len() >= HEADER {
             bytes[4..12].copy_from_slice(&[VERSION << 5 | random.below(21) as u8, 0, 1, 2, 0xEE, 0xFF, 0xC0, 0]);
         }
-        assert!(node.decode(&bytes).is_err());
+        assert!(envelope(2).decode(&bytes).is_err());
     }
-}
-
-/// Returns the frame with a changed byte and a matching checksum.
-fn with_byte(bytes: &[u8], at: usize, value: u8) -> Vec<u8> {
-    let mut changed = bytes.to_vec();
-    changed[at] = value;
-    let checksum = DEFAULT_CRC32C(0, &changed[4..checksum_end(bytes)]);
-    changed[..4].copy_from_slice(&checksum.to_le_bytes());
-    changed
 }
