@@ -4,7 +4,7 @@
 //! Almost all frames are of this kind, and need few of the rules. Each function here requires that
 //! nothing else is going on, and then has the same effect as the general rules in `receive.rs`,
 //! `follower.rs`, `leader.rs` and `transmit.rs`. Otherwise it changes nothing and returns `None`,
-//! and these rules apply. The tests below and `tests/tests/random_traces.rs` compare the two.
+//! and these rules apply. The tests below and `tests/tests/raft/random_traces.rs` compare them.
 //!
 //! This file only reads `Hard`, `Timers`, `Leading` and `Following`. It changes them through the
 //! same functions as the general rules.
