@@ -7,13 +7,10 @@ use std::{env, fs, io};
 
 use quoring::Application;
 
-use crate::cli::replay::picture;
-use crate::client::workload::{Workload, line_limit};
-use crate::node::subject::Subject;
-use crate::options::Options;
-use crate::pictures::timeline::RunPicture;
+use crate::client::line_limit;
+use crate::pictures::RunPicture;
 use crate::prng::Prng;
-use crate::run::{Outputs, run};
+use crate::{Options, Outputs, Subject, Workload, run};
 
 /// The number of commands in each run.
 const COMMANDS: usize = 200;
@@ -125,7 +122,7 @@ fn draw(options: &Options, version: u8, seed: u64) -> io::Result<PathBuf> {
         0 => format!("quoring_sim::check(application, command, [{seed}])"),
         _ => format!("quoring_sim::check_update(application, {version}, command, [{seed}])"),
     };
-    let picture = RunPicture { command, ..picture(options, &outcome, events.try_iter().collect()) };
+    let picture = RunPicture { command, ..RunPicture::of(&outcome, events.try_iter().collect()) };
     let page = env::temp_dir().join(format!("quoring-seed-{seed}.html"));
     fs::write(&page, picture.html())?;
     Ok(page)
@@ -133,6 +130,6 @@ fn draw(options: &Options, version: u8, seed: u64) -> io::Result<PathBuf> {
 
 fn check_lengths(options: &Options) {
     let Workload::Lines(commands) = &options.workload else { return };
-    let (longest, limit) = (commands.iter().map(Vec::len).max().unwrap_or(0), line_limit(options.command_limit()));
+    let (longest, limit) = (commands.iter().map(Vec::len).max().unwrap_or(0), line_limit(options.node_size().command));
     assert!(longest <= limit, "a command has {longest} bytes; the simulator takes up to {limit}");
 }

@@ -2,342 +2,343 @@
 //! node works inside. [`Checkers`] receives all events; each submodule checks one property and says
 //! which section of the Raft paper it comes from.
 
-mod allocation;
-mod clients;
+/// Returns the description of a violation unless the condition holds.
+macro_rules! require {
+    ($condition:expr, $($description:tt)+) => {
+        let holds: bool = $condition;
+        if !holds {
+            return Err(format!($($description)+));
+        }
+    };
+}
+
 mod commit;
-mod completeness;
-mod contract;
 mod election;
-mod lifecycle;
 mod linearizability;
 mod log_matching;
-mod members;
 mod messages;
 mod recovery;
 mod session;
 mod snapshot;
 mod state_machine;
+mod status;
 mod stream;
+#[cfg(test)]
+mod tests;
 mod violation;
-mod watermarks;
 mod witness;
 
-use quoring::store::mock;
-use quoring_core::{RequestId, Snapshot, WitnessVote};
-use quoring_ring::{Kind, RecordError};
+use quoring_core::wire::{Append, Frame, Message};
+use quoring_core::{EntryId, Members, RequestId, Snapshot, Status};
+use quoring_ring::{Kind, Records};
 
-use self::allocation::AllocationChecker;
-use self::commit::CommitChecker;
-use self::completeness::CompletenessChecker;
-use self::election::ElectionChecker;
-pub(crate) use self::lifecycle::Corruption;
-use self::linearizability::LinearizabilityChecker;
-pub(crate) use self::log_matching::{DurableLog, EntryDigest};
-use self::log_matching::{DurableLogs, VOTER};
-use self::session::SessionChecker;
-use self::state_machine::StateMachineChecker;
-use self::stream::StreamChecker;
+pub(crate) use self::commit::CommitChecker;
+pub(crate) use self::election::ElectionChecker;
+pub(crate) use self::linearizability::LinearizabilityChecker;
+pub(crate) use self::log_matching::{DurableLog, DurableLogs, EntryDigest, VOTER, vote_for};
+pub(crate) use self::messages::check_sender;
+pub(crate) use self::recovery::Corruption;
+pub(crate) use self::session::SessionChecker;
+pub(crate) use self::state_machine::StateMachineChecker;
+pub(crate) use self::status::CompletenessChecker;
+pub(crate) use self::stream::StreamChecker;
+pub(crate) use self::violation::Report;
 pub use self::violation::{Checker, Violation};
-use self::watermarks::WatermarkChecker;
-use self::witness::WitnessChecker;
-use crate::node::application::{Command, Op, Route};
-use crate::node::store::DurableRecord;
-use crate::world::timeline::Micros;
+pub(crate) use self::witness::WitnessChecker;
+use crate::node::{
+    Command, DurableRecord, Op, PendingWrite, RecoveredState, RecoveryResult, Reply, Route, SubmitMode, id_of,
+};
 
 /// The result of a check, with a description of the violation.
-type CheckResult = Result<(), String>;
-
-/// The progress of a node, as its leader knows it from acknowledgements.
-#[derive(Clone, Copy, Default)]
-struct Acknowledged {
-    /// The leader and its term.
-    leader: (usize, u32),
-    /// The last acknowledged entry.
-    end: u64,
-}
+pub(crate) type CheckResult = Result<(), String>;
 
 /// All checkers with their states.
 pub(crate) struct Checkers {
-    logs: DurableLogs,
-    election: ElectionChecker,
+    pub(crate) report: Report,
+    pub(crate) logs: DurableLogs,
+    pub(crate) election: ElectionChecker,
+    pub(crate) commit: CommitChecker,
+    pub(crate) state_machine: StateMachineChecker,
+    pub(crate) linearizability: LinearizabilityChecker,
+    pub(crate) sessions: SessionChecker,
+    pub(crate) streams: StreamChecker,
+    pub(crate) witness: WitnessChecker,
+    nodes: Vec<WatchedNode>,
+    /// The nodes that accept forbidden commands, one bit each.
+    lax_nodes: u32,
+}
+
+#[derive(Clone, Default)]
+struct WatchedNode {
+    status: Option<Status>,
     completeness: CompletenessChecker,
-    commit: CommitChecker,
-    state_machine: StateMachineChecker,
-    watermarks: WatermarkChecker,
-    linearizability: LinearizabilityChecker,
-    sessions: SessionChecker,
-    streams: StreamChecker,
-    allocation: AllocationChecker,
-    witness: WitnessChecker,
-    /// The nodes that reject forbidden commands, one bit each.
-    strict_nodes: u32,
-    /// The nodes whose media have lost data.
-    lost_media: Vec<bool>,
-    /// What the newest leader knows of each node's acknowledgements.
-    acknowledged: Vec<Acknowledged>,
-    violations: Vec<Violation>,
+    /// Whether its medium has lost data.
+    is_damaged: bool,
+    /// The newest leader with its term, and the last entry that it knows to be acknowledged.
+    acknowledged: ((usize, u32), u64),
 }
 
 impl Checkers {
     /// Returns checkers for this number of nodes. `state` is the digest of the application's
-    /// initial state, and `strict_nodes` are the nodes that reject forbidden commands, one bit
-    /// each. `witness` is the node that is a witness.
-    pub(crate) fn new(nodes: usize, state: u64, strict_nodes: u32, witness: Option<usize>) -> Self {
-        let voters = nodes;
+    /// initial state.
+    pub(crate) fn new(nodes: usize, state: u64, lax_nodes: u32, witness: Option<usize>) -> Self {
         // The last slot belongs to a second board with the id of a node.
-        let nodes = voters + 1;
+        let slots = nodes + 1;
         Self {
-            logs: DurableLogs::new(nodes, voters),
+            report: Report::default(),
+            logs: DurableLogs::new(slots, nodes),
             election: ElectionChecker::default(),
-            completeness: CompletenessChecker::new(nodes),
-            commit: CommitChecker::new(nodes),
-            state_machine: StateMachineChecker::new(nodes, state),
-            watermarks: WatermarkChecker::new(nodes),
+            commit: CommitChecker::default(),
+            state_machine: StateMachineChecker::new(slots, state),
             linearizability: LinearizabilityChecker::default(),
             sessions: SessionChecker::default(),
             streams: StreamChecker::default(),
-            allocation: AllocationChecker::default(),
             witness: WitnessChecker::new(witness),
-            strict_nodes,
-            lost_media: vec![false; nodes],
-            acknowledged: vec![Acknowledged::default(); nodes],
-            violations: Vec::new(),
+            nodes: vec![WatchedNode::default(); slots],
+            lax_nodes,
         }
     }
 
-    pub(crate) fn violations(&self) -> &[Violation] {
-        &self.violations
+    // The life of a node.
+
+    pub(crate) fn on_start(&mut self, node: usize, status: &Status) {
+        self.nodes[node].status = Some(*status);
+        self.nodes[node].completeness.restart();
+        self.state_machine.restart(node);
+        self.report.check(Checker::Recovery, status::check_start(status, &self.logs[node]));
     }
 
-    /// Returns the number of elections that were won.
-    pub(crate) fn elections(&self) -> u64 {
-        self.election.terms_with_leader()
-    }
-
-    /// Returns the number of durable entries that another leader's entries replaced.
-    pub(crate) const fn replaced_entries(&self) -> u64 {
-        self.logs.replaced()
-    }
-
-    /// Returns the number of client commands that are committed and took effect.
-    pub(crate) fn applied_commands(&self) -> u64 {
-        self.linearizability.command_count()
-    }
-
-    /// Returns the index of the last committed entry.
-    pub(crate) fn last_committed(&self) -> u64 {
-        self.commit.last()
-    }
-
-    /// Returns the index of the last committed entry with a command.
-    pub(crate) fn last_command(&self) -> u64 {
-        self.commit.last_command()
-    }
-
-    /// Returns the number of entries that were committed with the vote of the witness.
-    pub(crate) const fn witness_commits(&self) -> u64 {
-        self.commit.with_witness()
-    }
-
-    pub(crate) const fn allocations(&self) -> &AllocationChecker {
-        &self.allocation
-    }
-
-    // What a node writes to its medium, sends to others and gives to its application.
-
-    /// The node begins a write. `is_ready` says whether the store was ready for it.
-    pub(crate) fn on_write(&mut self, now: Micros, node: usize, is_ready: bool) {
-        self.check(Checker::Contracts, now, node, contract::check_write(is_ready));
-    }
-
-    /// The node wrote something other than whole records.
-    pub(crate) fn on_invalid_batch(&mut self, now: Micros, node: usize, error: RecordError) {
-        self.check(
-            Checker::Contracts,
-            now,
-            node,
-            Err(format!("wrote a batch that does not consist of whole records: {error}")),
-        );
-    }
-
-    /// The store broke a rule of its chip.
-    pub(crate) fn on_chip_misuse(&mut self, now: Micros, node: usize, error: mock::Error) {
-        self.check(Checker::Contracts, now, node, Err(contract::describe_misuse(error)));
-    }
-
-    /// The node asks its store to finish a snapshot.
-    pub(crate) fn on_snapshot_finish(&mut self, now: Micros, node: usize, snapshot: &Snapshot) {
-        let result = snapshot::check_new(self.logs.log(node), snapshot, &self.commit);
-        self.check(Checker::Snapshots, now, node, result);
-    }
-
-    /// A finished snapshot is durable.
-    pub(crate) fn on_snapshot_durable(&mut self, now: Micros, node: usize, snapshot: &Snapshot) {
-        self.on_snapshot_finish(now, node, snapshot);
-        self.logs.log_mut(node).snapshot = Some(*snapshot);
-    }
-
-    /// The node's log begins after entry `start`. Returns true if this has changed.
-    pub(crate) fn on_purge(&mut self, now: Micros, node: usize, start: u64) -> bool {
-        if start == self.logs.log(node).start {
-            return false;
+    /// A task of the node was polled, and this is the node's status.
+    pub(crate) fn on_status(&mut self, node: usize, status: &Status) {
+        let Self { report, logs, election, commit, witness, .. } = self;
+        let (before, log) = (self.nodes[node].status.replace(*status), &logs[node]);
+        if before == Some(*status) {
+            return;
         }
-        let result = snapshot::check_purge(self.logs.log(node), start);
-        self.check(Checker::Snapshots, now, node, result);
-        self.logs.log_mut(node).start = start;
-        true
-    }
-
-    /// A record is durable.
-    pub(crate) fn on_durable(&mut self, now: Micros, node: usize, record: DurableRecord<'_>) {
-        match record {
-            DurableRecord::Vote { term, flags, incarnation } => {
-                if self.logs.ends_recovery(node, flags) {
-                    let result = recovery::check_completed(&self.logs, node, (term, flags & !VOTER), &self.commit);
-                    self.check(Checker::Recovery, now, node, result);
-                    self.election.on_recovered(node, term);
-                }
-                if flags == 0x80 | node as u8 {
-                    // The node recovers. It may have voted in this term before.
-                    self.election.on_recovered(node, term);
-                }
-                let result = self.election.check_vote(node, term, flags & !VOTER);
-                self.check(Checker::ElectionSafety, now, node, result);
-                self.logs.append_vote(node, term, flags, incarnation);
-            }
-            DurableRecord::Reset { index, term } => {
-                let result = snapshot::check_reset(self.logs.log(node), index);
-                self.check(Checker::Snapshots, now, node, result);
-                let result = self.commit.check_truncation(self.logs.log(node), index);
-                self.check(Checker::Commit, now, node, result);
-                let result = self.logs.reset(node, index, term);
-                self.check(Checker::LogMatching, now, node, result);
-            }
-            DurableRecord::Entry { index, term, kind, payload } => {
-                let entry = EntryDigest::new(term, kind, payload);
-                let result = self.commit.check_write(self.logs.log(node), index, &entry);
-                self.check(Checker::Commit, now, node, result);
-                let result = self.logs.append_entry(node, index, entry);
-                self.check(Checker::LogMatching, now, node, result);
-            }
-        }
+        report.check(Checker::Watermarks, status::check_watermarks(before, status, log));
+        report.check(Checker::Snapshots, snapshot::check_status(log, status));
+        let witness_vote = witness.voter_for(node, status.term.0);
+        report.check(Checker::ElectionSafety, election.check_status(node, status, witness_vote));
+        report.check(Checker::Membership, status::check_members(status, log));
+        // The witness acknowledges what the leader that it voted for commits in that term. The
+        // leader may have learned of a later term in the same step.
+        let term = log.get(status.committed.0).map_or(status.term.0, |entry| entry.term);
+        logs.witness = election.leader(term).and_then(|leader| Some((witness.voter_for(leader, term)?, id_of(leader))));
+        report.check(Checker::Commit, commit.check_status(node, status, logs));
+        self.sessions.follow(commit);
+        report.check(Checker::LeaderCompleteness, self.nodes[node].completeness.check(status, &logs[node], commit));
     }
 
     /// The node sends a frame.
-    pub(crate) fn on_send(&mut self, now: Micros, (node, id): (usize, usize), frame: &[u8]) {
-        let result = messages::check_frame(id, frame, node, &self.logs, &self.commit);
-        self.check(Checker::SentIsDurable, now, node, result);
-        let result = messages::check_entries(frame, &mut self.logs);
-        self.check(Checker::LogMatching, now, node, result);
+    pub(crate) fn on_send(&mut self, node: usize, frame: &Frame<'_>) {
+        self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs, &self.commit));
         self.witness.on_send(node, frame);
-        if let Some((to, term, end)) = messages::known_acknowledged(frame) {
-            let (acknowledged, leader) = (&mut self.acknowledged[to], (node, term));
-            let before = if acknowledged.leader == leader { acknowledged.end } else { 0 };
-            *acknowledged = Acknowledged { leader, end: end.max(before) };
+        if let Message::Append(Append { prev, prev_fingerprint, records, is_acknowledged, .. }) = frame.message {
+            self.report.check(Checker::LogMatching, self.logs.check_sent(prev.0, prev_fingerprint.term.0, records));
+            let (known, leader) = (&mut self.nodes[usize::from(frame.to.get())].acknowledged, (node, frame.term.0));
+            let before = if known.0 == leader { known.1 } else { 0 };
+            *known = (leader, before.max(if is_acknowledged { prev.0 } else { 0 }));
         }
     }
 
-    /// The witness sends a frame. `stored` are the votes on its medium.
-    pub(crate) fn on_witness_send(&mut self, now: Micros, node: usize, frame: &[u8], stored: [Option<WitnessVote>; 2]) {
-        let result = self.witness.check_frame(frame, stored);
-        self.check(Checker::SentIsDurable, now, node, result);
+    // The medium of a node.
+
+    pub(crate) fn on_durable(&mut self, node: usize, record: DurableRecord<'_>) {
+        let Self { report, logs, election, commit, .. } = self;
+        match record {
+            DurableRecord::Vote { term, flags, incarnation } => {
+                let (vote, ends_recovery) = (flags & !VOTER, logs.ends_recovery(node, flags));
+                if ends_recovery {
+                    report.check(Checker::Recovery, recovery::check_completed(logs, node, (term, vote), commit));
+                }
+                // A node that recovers may have voted in this term before.
+                if ends_recovery || flags == vote_for(id_of(node)) {
+                    election.on_recovered(node, term);
+                }
+                report.check(Checker::ElectionSafety, election.check_vote(node, term, vote));
+                logs.append_vote(node, term, flags, incarnation);
+            }
+            DurableRecord::Reset { index, term } => {
+                report.check(Checker::Snapshots, snapshot::check_covered(&logs[node], index, "reset its log to"));
+                report.check(Checker::Commit, commit.check_truncation(&logs[node], index));
+                report.check(Checker::LogMatching, logs.reset(node, index, term));
+            }
+            DurableRecord::Entry { index, term, kind, payload } => {
+                let entry = EntryDigest::new(term, kind, payload);
+                report.check(Checker::Commit, commit.check_write(&logs[node], index, &entry));
+                report.check(Checker::LogMatching, logs.append_entry(node, index, entry));
+            }
+        }
     }
+
+    /// The node asks its store to finish a snapshot.
+    pub(crate) fn on_snapshot_finish(&mut self, node: usize, snapshot: &Snapshot) {
+        self.report.check(Checker::Snapshots, snapshot::check_new(&self.logs[node], snapshot, &self.commit));
+    }
+
+    pub(crate) fn on_snapshot_durable(&mut self, node: usize, snapshot: &Snapshot) {
+        self.on_snapshot_finish(node, snapshot);
+        self.logs[node].snapshot = Some(*snapshot);
+    }
+
+    /// The node's log begins after entry `start`. Returns true if this has changed.
+    pub(crate) fn on_purge(&mut self, node: usize, start: u64) -> bool {
+        self.report.check(Checker::Snapshots, snapshot::check_purge(&self.logs[node], start));
+        std::mem::replace(&mut self.logs[node].start, start) != start
+    }
+
+    /// The node has lost power. `found` is what its medium holds, `pending` what was being written.
+    pub(crate) fn on_power_loss(&mut self, node: usize, found: &RecoveredState, pending: &PendingWrite) -> CheckResult {
+        let (durable, is_finished) = recovery::match_outcome(&self.logs[node], found, pending)?;
+        if let Some(snapshot) = pending.snapshot.filter(|_| is_finished) {
+            self.on_snapshot_durable(node, &snapshot);
+        }
+        for record in Records::new(&pending.batch).flatten().take(durable) {
+            self.on_durable(node, DurableRecord::of(&record, self.logs[node].last()));
+        }
+        self.on_purge(node, found.start);
+        Ok(())
+    }
+
+    /// The node has recovered its log. It must not have written meanwhile: a loss of power during
+    /// recovery could do damage then.
+    pub(crate) fn on_recovery(&mut self, node: usize, found: &RecoveryResult, has_written: bool) {
+        let result = match (found, self.nodes[node].is_damaged) {
+            (Ok(found), false) => recovery::compare(&self.logs[node], found),
+            (Ok(_), true) => Err("started from a medium that has lost data".into()),
+            (Err(error), false) => Err(error.clone()),
+            (Err(_), true) => Ok(()),
+        };
+        self.report.check(Checker::Recovery, result);
+        if has_written {
+            self.report.check(Checker::Contracts, Err("wrote to its medium during recovery".into()));
+        }
+    }
+
+    /// The medium is damaged, and the node must not start from it. Its earlier acknowledgements
+    /// still count: without its vote, no other leader can replace what they helped to commit.
+    pub(crate) fn on_medium_damaged(&mut self, node: usize) {
+        self.nodes[node].is_damaged = true;
+    }
+
+    /// The node has another medium, which holds this log.
+    pub(crate) fn on_medium_replaced(&mut self, node: usize, log: DurableLog) {
+        self.nodes[node].is_damaged = false;
+        self.logs.on_medium_replaced(node, log);
+        self.commit.on_medium_replaced(node);
+        self.election.on_medium_replaced(node);
+        self.witness.on_medium_replaced(node);
+    }
+
+    // The application and its clients.
 
     /// The node's application gets an entry. `request` is the id of the request, for commands of
     /// sessions and of forwarded streams.
     pub(crate) fn on_apply(
         &mut self,
-        now: Micros,
         node: usize,
         (index, term): (u64, u32),
         request: Option<RequestId>,
-        command: &[u8],
+        bytes: &[u8],
     ) {
-        let decoded = Command::decode(command);
-        let (kind, head) = match (request, decoded.map(|command| command.route)) {
-            (Some(request), Some(Route::Session)) => (Kind::Session, request.encode().to_vec()),
-            (Some(request), _) => (Kind::Stream, request.encode().to_vec()),
-            (None, _) => (Kind::Command, Vec::new()),
+        let (report, command) = (&mut self.report, Command::decode(bytes));
+        let route = command.map(|command| command.route);
+        let entry = match request {
+            Some(request) => {
+                let kind = if route == Some(Route::Session) { Kind::Session } else { Kind::Stream };
+                EntryDigest::new(term, kind, &[&request.encode(), bytes].concat())
+            }
+            None => EntryDigest::new(term, Kind::Command, bytes),
         };
-        let entry = EntryDigest::new(term, kind, &[&head, command].concat());
-        let seen = (self.logs.log(node), &self.commit, &self.sessions);
-        let result = self.state_machine.check_apply(node, index, &entry, seen);
-        self.check(Checker::StateMachineSafety, now, node, result);
-        if self.linearizability.is_new(index) {
-            if let Some(decoded) = decoded {
-                self.on_first_apply(now, node, (index, term), request, &decoded);
-            }
-            let result = self.linearizability.check_apply(index, command);
-            self.check(Checker::Linearizability, now, node, result);
+        let seen = (&self.logs[node], &self.commit, &self.sessions);
+        report.check(Checker::StateMachineSafety, self.state_machine.check_apply(node, index, &entry, seen));
+        if !self.linearizability.is_new(index) {
+            return;
         }
-    }
-
-    /// An application is the first to get this command.
-    fn on_first_apply(
-        &mut self,
-        now: Micros,
-        node: usize,
-        (index, term): (u64, u32),
-        request: Option<RequestId>,
-        command: &Command<'_>,
-    ) {
-        match (command.route, request) {
-            (Route::Session, Some(request)) => {
-                let result = self.sessions.check_apply(index, &request);
-                self.check(Checker::Sessions, now, node, result);
-            }
-            (Route::Stream { stream, item }, _) => {
-                let result = self.streams.check_apply(stream, item);
-                self.check(Checker::Streams, now, node, result);
-            }
-            _ => {}
+        if let (Some(Route::Session), Some(request)) = (route, request) {
+            report.check(Checker::Sessions, self.sessions.check_apply(index, &request));
+        } else if let Some(Route::Stream { stream, item }) = route {
+            report.check(Checker::Streams, self.streams.check_apply(stream, item));
         }
-        let leader = self.election.leader(term);
-        if command.op == Op::Forbidden && leader.is_some_and(|leader| self.strict_nodes >> leader & 1 != 0) {
+        let is_strict = |leader| self.lax_nodes >> leader & 1 == 0;
+        if command.is_some_and(|command| command.op == Op::Forbidden)
+            && self.election.leader(term).is_some_and(is_strict)
+        {
             let what =
                 format!("entry {index} is a forbidden command that the leader of term {term} should have rejected");
-            self.check(Checker::Contracts, now, node, Err(what));
+            report.check(Checker::Contracts, Err(what));
+        }
+        report.check(Checker::Linearizability, self.linearizability.check_apply(index, bytes));
+    }
+
+    /// A node tells a client that its command was applied, perhaps without a reply of the
+    /// application. `place` is that of the entry, if the node knows it.
+    pub(crate) fn on_response(
+        &mut self,
+        mode: SubmitMode,
+        command: &[u8],
+        place: Option<EntryId>,
+        reply: Option<Reply>,
+    ) {
+        let (report, claimed) = (&mut self.report, reply.map(|reply| reply.index));
+        let index = place.map(|place| place.index.0).or(claimed);
+        if let Some(index) = index {
+            let term = place.map(|place| place.term.0);
+            report.check(Checker::AcknowledgedIsDurable, self.commit.check_acknowledged(index, term));
+        }
+        let (checker, result) = match mode {
+            SubmitMode::Proposal => (Checker::Linearizability, Ok(())),
+            SubmitMode::Session { session, number } => {
+                (Checker::Sessions, self.sessions.check_response(session, number, claimed))
+            }
+            SubmitMode::StreamItem { stream, item } => (Checker::Streams, self.streams.check_response(stream, item)),
+        };
+        report.check(checker, result);
+        if let Some((index, reply)) = index.zip(reply) {
+            report.check(checker, self.linearizability.check_response(index, command, reply));
         }
     }
 
-    /// The application has applied entry `index` and is in this state.
-    pub(crate) fn on_state(&mut self, now: Micros, node: usize, index: u64, state: u64) {
-        let result = self.state_machine.check_state(index, state);
-        self.check(Checker::StateMachineSafety, now, node, result);
-    }
-
-    /// The application saves its state after entry `index` as these bytes.
-    pub(crate) fn on_save(&mut self, now: Micros, node: usize, index: u64, state: u64, bytes: &[u8]) {
-        let result = self.state_machine.check_save(index, state, bytes);
-        self.check(Checker::StateMachineSafety, now, node, result);
-    }
-
-    /// The application has restored its state after entry `index` from these bytes. `state` is
-    /// `None` if they cannot be decoded.
-    pub(crate) fn on_restore(&mut self, now: Micros, node: usize, index: u64, state: Option<u64>, bytes: &[u8]) {
-        let result = self.state_machine.check_restore(node, index, state, bytes, self.logs.log(node));
-        self.check(Checker::StateMachineSafety, now, node, result);
-    }
-
-    // The simulation as a whole.
-
-    /// The simulation ended before everything was done.
-    pub(crate) fn on_stuck(&mut self, now: Micros, what: String) {
-        self.record(Checker::Liveness, now, None, Err(what));
-    }
-
-    /// The final states of the nodes differ.
-    pub(crate) fn on_difference(&mut self, now: Micros, node: usize, what: String) {
-        self.check(Checker::StateMachineSafety, now, node, Err(what));
-    }
-
-    pub(crate) fn check(&mut self, checker: Checker, now: Micros, node: usize, result: CheckResult) {
-        self.record(checker, now, Some(node), result);
-    }
-
-    fn record(&mut self, checker: Checker, micros: Micros, node: Option<usize>, result: CheckResult) {
-        if let Err(what) = result {
-            self.violations.push(Violation { checker, micros, node, what });
+    /// Checks that a read that had to wait for entry `wanted` sees it, if the application has
+    /// applied entry `applied`. Not every entry is for the application.
+    pub(crate) fn check_read_index(&self, wanted: u64, applied: u64) -> CheckResult {
+        for index in applied + 1..=wanted {
+            let is_skipped = self.sessions.is_for_application(index);
+            require!(!is_skipped, "answered a read that required entry {wanted} before it had applied entry {index}");
         }
+        Ok(())
+    }
+
+    // What the simulator must know to keep its faults within the limits of the cluster.
+
+    pub(crate) fn is_damaged(&self, node: usize) -> bool {
+        self.nodes[node].is_damaged
+    }
+
+    /// Whether the node has everything that it ever acknowledged. A witness has its last vote.
+    pub(crate) fn has_full_log(&self, node: usize) -> bool {
+        if self.witness.is(node) {
+            return self.witness.has_voted();
+        }
+        self.logs[node].is_voter && self.logs.lost_log(node).is_none() && !self.is_damaged(node)
+    }
+
+    /// Whether the witness may count for the log of this node, which then may be the only one with
+    /// some committed entries. After a commit in a later term, another node has them, too.
+    pub(crate) fn may_have_only_log(&self, node: usize) -> bool {
+        self.witness.may_count_for(node, self.commit.get(self.commit.last()).map_or(0, |entry| entry.term))
+    }
+
+    /// Returns the members in the newest configuration that is durable on this node, if it is newer
+    /// than the committed one.
+    pub(crate) fn newer_members(&self, node: usize) -> Option<Members> {
+        let (index, members) = self.logs[node].configuration_at(u64::MAX)?;
+        (index > self.commit.configuration().0).then_some(members)
+    }
+
+    /// Whether the leader of this term knows that the node has acknowledged more than `log` holds.
+    pub(crate) fn leader_knows_more(&self, node: usize, leader: (usize, u32), log: &DurableLog) -> bool {
+        let (known, end) = self.nodes[node].acknowledged;
+        known == leader && end > log.end()
     }
 }

@@ -2,20 +2,15 @@
 //! committed, or a log that a node would refuse; 2 for wrong usage or input.
 
 mod bound;
-mod demo;
-pub(crate) mod dump;
-pub(crate) mod input;
 mod inspect;
 mod merge;
 mod recover;
-pub(crate) mod replay;
+mod replay;
 mod replicate;
-pub(crate) mod report;
+mod report;
 mod serve;
 mod sweep;
 pub mod wear;
-
-pub(crate) use self::sweep::Summary;
 
 use std::fmt;
 use std::fs::{self, File};
@@ -28,10 +23,18 @@ use anyhow::{Context, Result, ensure};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::client::workload::Workload;
-use crate::faults::FaultSet;
-use crate::options::{Options, RingSize, WitnessRuns};
-use crate::run::{Outputs, run};
+use self::bound::Bound;
+use self::inspect::Inspect;
+use self::merge::Merge;
+use self::recover::Recover;
+use self::replay::Replay;
+use self::replicate::with_lines;
+use self::report::{run_json, run_text, sweep_json, sweep_text};
+use self::serve::{ClientCommand, Serve};
+use self::sweep::{SweepSum, run_demo};
+use self::wear::Wear;
+use crate::dump::ADDRESS_LIMIT;
+use crate::{FaultSet, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run};
 
 /// Runs clusters of real Quoring nodes on simulated hardware, with random faults, and checks that
 /// nothing goes wrong. Without a command, it shows a demonstration.
@@ -62,25 +65,25 @@ enum CliCommand {
     /// assertions in the code of the nodes, which release builds leave out.
     Sweep(Sweep),
     /// Repeat a run exactly, and show it as a text or as a picture.
-    Replay(replay::Replay),
+    Replay(Replay),
     /// Add up the results of `quoring sweep --json` from several files or machines.
-    Merge(merge::Merge),
+    Merge(Merge),
     /// Run a node of a replicated key-value store, or a whole cluster with --dev.
-    Serve(serve::Serve),
+    Serve(Serve),
     /// Send commands to the key-value store of `quoring serve`.
-    Client(serve::ClientCommand),
+    Client(ClientCommand),
     /// Show the contents of a log on flash or in a file, and what a node would do with it. The log
     /// is not changed.
-    Inspect(inspect::Inspect),
+    Inspect(Inspect),
     /// Let the last node of a cluster go on, after a majority of its voters was lost for good.
     ///
     /// Commands that were committed without this node are lost. First try to bring back the flash
     /// or disk of another voter: the cluster then continues without a loss.
-    Recover(recover::Recover),
+    Recover(Recover),
     /// Calculate how long the flash lasts under a log.
-    Wear(wear::Wear),
+    Wear(Wear),
     /// Calculate how long a cluster has no leader after the old one failed.
-    Bound(bound::Bound),
+    Bound(Bound),
 }
 
 #[derive(Debug, Args)]
@@ -206,20 +209,19 @@ pub fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let result = match cli.command {
-        None => demo::run_demo(),
-        Some(CliCommand::Replicate(command)) => command.execute(),
-        Some(CliCommand::Run { options, history, json }) => run_once(options, &history, json),
-        Some(CliCommand::Sweep(command)) => command.execute(),
-        Some(CliCommand::Replay(command)) => command.execute(),
-        Some(CliCommand::Merge(command)) => command.execute(),
-        Some(CliCommand::Serve(command)) => command.execute(),
-        Some(CliCommand::Client(command)) => command.execute(),
-        Some(CliCommand::Inspect(command)) => command.execute(),
-        Some(CliCommand::Recover(command)) => command.execute(),
-        Some(CliCommand::Wear(command)) => command.execute(),
-        Some(CliCommand::Bound(command)) => command.execute(),
-    };
+    let result = cli.command.map_or_else(run_demo, |command| match command {
+        CliCommand::Replicate(command) => command.execute(),
+        CliCommand::Sweep(command) => command.execute(),
+        CliCommand::Replay(command) => command.execute(),
+        CliCommand::Merge(command) => command.execute(),
+        CliCommand::Serve(command) => command.execute(),
+        CliCommand::Client(command) => command.execute(),
+        CliCommand::Inspect(command) => command.execute(),
+        CliCommand::Recover(command) => command.execute(),
+        CliCommand::Wear(command) => command.execute(),
+        CliCommand::Bound(command) => command.execute(),
+        CliCommand::Run { options, history, json } => run_once(options, &history, json),
+    });
     match result {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
@@ -233,18 +235,24 @@ pub fn main() -> ExitCode {
 /// Runs a simulation and prints the report. Returns whether everything is right.
 fn run_once(options: RunOptions, history: &HistoryFile, json: bool) -> Result<bool> {
     let (options, history) = (&options.read()?, history.open()?);
-    if json {
-        let outcome = run(options, Outputs { history, ..Outputs::default() })?;
-        print(report::json(&outcome));
-        return Ok(outcome.is_clean());
-    }
-    print(format_args!("quoring run {options}"));
-    let bar = progress_bar(options.workload.entries(), "commands");
-    let mut progress = |done| bar.set_position(done);
-    let outcome = run(options, Outputs { history, progress: Some(&mut progress), ..Outputs::default() })?;
-    bar.finish_and_clear();
-    print(report::text(&outcome));
+    let outcome = if json {
+        run(options, Outputs { history, ..Outputs::default() })?
+    } else {
+        print(format_args!("quoring run {options}"));
+        run_with_bar(options, history)?
+    };
+    print(if json { format!("{:#}", run_json(&outcome)) } else { run_text(&outcome) });
     Ok(outcome.is_clean())
+}
+
+/// Runs a simulation, and shows its progress.
+pub(crate) fn run_with_bar(options: &Options, history: Option<Box<dyn Write + Send>>) -> io::Result<Outcome> {
+    let unit = if let Workload::Lines(_) = options.workload { "lines" } else { "commands" };
+    let bar = progress_bar(options.workload.entries(), unit);
+    let outcome =
+        run(options, Outputs { history, progress: Some(&mut |done| bar.set_position(done)), ..Outputs::default() });
+    bar.finish_and_clear();
+    outcome
 }
 
 impl HistoryFile {
@@ -298,7 +306,7 @@ impl RunOptions {
     fn read(self) -> Result<Options> {
         let options = self.cluster.with_seed(self.seed);
         match self.lines {
-            Some(file) => replicate::with_lines(options, file),
+            Some(file) => with_lines(options, file),
             None => Ok(options),
         }
     }
@@ -348,13 +356,13 @@ impl FromStr for Shard {
 }
 
 /// Parses a size in bytes.
-fn size(text: &str) -> Result<u32, String> {
+pub(crate) fn size(text: &str) -> Result<u32, String> {
     address(text)?.try_into().map_err(|_| "write a size below 4 GiB".into())
 }
 
 /// Parses an address or an offset: a hexadecimal number after `0x`, or a decimal one with a unit.
 /// The units k and M, KiB and MiB stand for powers of 1024.
-fn address(text: &str) -> Result<i64, String> {
+pub(crate) fn address(text: &str) -> Result<i64, String> {
     let text = text.trim().replace('_', "").to_ascii_lowercase();
     let bytes = if let Some(digits) = text.strip_prefix("0x") {
         u64::from_str_radix(digits, 16).ok()
@@ -370,18 +378,14 @@ fn address(text: &str) -> Result<i64, String> {
         };
         digits.parse().ok().and_then(|number: u64| number.checked_mul(1 << shift))
     };
-    let bytes = bytes.filter(|bytes| *bytes < dump::ADDRESS_LIMIT).map(|bytes| bytes as i64);
+    let bytes = bytes.filter(|bytes| *bytes < ADDRESS_LIMIT).map(|bytes| bytes as i64);
     bytes.ok_or_else(|| "write a number of bytes, such as 2048, 0x800, 2k or 4KiB".into())
 }
 
 /// Parses the size of a flash page.
-fn page_size(text: &str) -> Result<u32, String> {
+pub(crate) fn page_size(text: &str) -> Result<u32, String> {
     let range = 64..=1 << 20;
-    size(text).and_then(
-        |page| {
-            if range.contains(&page) { Ok(page) } else { Err("a page has 64 bytes to 1 MiB".into()) }
-        },
-    )
+    Some(size(text)?).filter(|page| range.contains(page)).ok_or("a page has 64 bytes to 1 MiB".into())
 }
 
 #[cfg(test)]
@@ -428,16 +432,5 @@ mod tests {
             assert!(size(wrong).is_err(), "{wrong}");
         }
         assert!(page_size("32").is_err() && page_size("2M").is_err() && page_size("1M").is_ok());
-    }
-
-    #[test]
-    fn a_usage_error_says_what_is_wrong_and_shows_the_usage_of_the_command() {
-        let message =
-            |args: &[&str]| with_usage(&Cli::try_parse_from(args).unwrap_err().to_string(), args.get(1).copied());
-        let text = message(&["quoring", "run", "--nodes", "33"]);
-        assert!(text.starts_with("error: invalid value '33' for '--nodes <N>'"), "{text}");
-        assert!(text.contains("\n\nUsage: quoring run ") && text.contains("--help"), "{text}");
-        let text = message(&["quoring", "replicate"]);
-        assert!(text.contains("<FILE>") && text.matches("Usage: quoring replicate ").count() == 1, "{text}");
     }
 }

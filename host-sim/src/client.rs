@@ -4,59 +4,77 @@
 //! it is applied. Between commands it reads. `workload` says what the commands are, and `history`
 //! records what each client did and saw. The `operator` changes the members of the cluster.
 
-mod context;
-pub(crate) mod history;
-pub(crate) mod operator;
+mod history;
+mod operator;
 mod session;
 mod stream;
-pub(crate) mod workload;
+mod workload;
 
-use std::collections::VecDeque;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-use quoring::NodeSet;
+use quoring_core::{NodeSet, RequestId};
 
-use self::context::ClientContext;
-pub(crate) use self::context::ClientFaults;
-use self::session::ClientSession;
-use self::stream::ClientStream;
-use crate::client::history::{Completion, HistoryWriter, Process};
-use crate::client::workload::{CommandSchedule, Workload};
-use crate::node::application::{Command, Effect, ITEM_SIZE, Op, Query, REGISTERS, REPLY_SIZE, Reply, Route};
-use crate::node::inbox::{Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response, SubmitMode};
+pub(crate) use self::history::{Completion, HistoryWriter, Process};
+pub(crate) use self::operator::{OPERATOR, Operator};
+pub(crate) use self::session::ClientSession;
+pub(crate) use self::stream::ClientStream;
+pub use self::workload::Workload;
+pub(crate) use self::workload::{CommandSchedule, line_limit};
+use crate::faults::ClientFaults;
+use crate::node::{
+    Command, Effect, ITEM_SIZE, Op, Query, REGISTERS, Reply, Request, RequestBody, RequestKey, RequestKind,
+    RequestOutcome, Response, Route, SubmitMode, id_of,
+};
 use crate::prng::Prng;
-use crate::world::World;
-use crate::world::event::SimEvent;
-use crate::world::timeline::Micros;
-use crate::world::trace::Source;
+use crate::world::{Micros, SimEvent, Source, World};
+use crate::{Checker, Options};
 
 /// A client repeats a request that has no response after this time, at another node.
 pub(crate) const REQUEST_TIMEOUT: Micros = 1_500_000;
-/// Size in bytes of the request id that an entry of a session or a forwarded stream begins with.
-const REQUEST_ID_SIZE: usize = 16;
+/// Size in bytes of everything but the command in a frame with one command, at most.
+const COMMAND_OVERHEAD: usize = 128;
 
 /// All clients of a simulation.
 pub(crate) struct Clients {
-    clients: Vec<Client>,
-    workload: Workload,
-    schedule: CommandSchedule,
-    /// The number of completed commands.
-    done: u64,
-    context: ClientContext,
+    each: Vec<Client>,
+    shared: Rc<ClientContext>,
 }
 
-struct Client {
-    id: usize,
+/// What all clients share.
+struct ClientContext {
+    workload: Workload,
+    schedule: CommandSchedule,
+    faults: ClientFaults,
+    /// The number of clients.
+    count: u64,
+    /// The number of commands that a client may have in flight.
+    window: usize,
+    /// The nodes that clients send requests to.
+    serving: Cell<NodeSet>,
+    /// The number of completed commands.
+    done: Cell<u64>,
+    /// The number of streams so far.
+    streams: Cell<u32>,
+    history: RefCell<HistoryWriter>,
+}
+
+pub(crate) struct Client {
+    world: Rc<World>,
+    shared: Rc<ClientContext>,
+    id: u8,
     kind: ClientKind,
+    session: ClientSession,
+    stream: Option<ClientStream>,
     /// The number of its next command.
     next: u32,
     /// The commands that are not complete, in order.
     window: VecDeque<PendingCommand>,
-    window_size: usize,
     /// The node that it believes to be the leader, or that serves its session or stream.
     node: usize,
-    /// The reads that are not complete.
-    reads: Vec<PendingRead>,
+    /// The reads that are not complete, by their numbers, and their processes in the history.
+    reads: BTreeMap<u32, Option<Process>>,
     /// The number of reads so far.
     reads_begun: u32,
     /// The last value that it wrote to or read from each register.
@@ -69,13 +87,14 @@ struct Client {
 }
 
 /// The way in which a client submits its commands.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum ClientKind {
     /// As proposals to the leader, which it has to find.
     Proposer,
     /// In a session through any node, one command at a time.
-    Session(ClientSession),
+    Session,
     /// In a stream through any node.
-    Stream(ClientStream),
+    Stream,
 }
 
 struct PendingCommand {
@@ -97,383 +116,320 @@ enum CommandState {
     Done,
 }
 
-struct PendingRead {
-    number: u32,
-    process: Option<Process>,
+/// What a response means for a command.
+pub(crate) enum Verdict {
+    /// It took effect, with this reply if that is known.
+    Done(Option<Reply>),
+    /// It must be sent again after this time.
+    Again(Micros),
 }
 
 impl Clients {
     pub(crate) fn new(
-        seed: u64,
-        workload: Workload,
-        (nodes, limit): (usize, usize),
+        world: &Rc<World>,
+        &Options { seed, nodes, ref workload, .. }: &Options,
         schedule: CommandSchedule,
         faults: ClientFaults,
         history: HistoryWriter,
     ) -> Self {
-        let (count, window_size) = workload.clients(&mut Prng::new(seed, "clients"));
+        let (count, window) = workload.clients(&mut Prng::new(seed, "clients"));
+        let (workload, history, (serving, done, streams)) = (workload.clone(), history.into(), Default::default());
+        let shared =
+            Rc::new(ClientContext { workload, schedule, faults, count, window, serving, done, streams, history });
         let mut kinds = Prng::new(seed, "ways");
-        let is_text = matches!(workload, Workload::Lines(_));
-        let client = |id: usize| {
-            let mut prng = Prng::new(seed ^ (id as u64) << 56, "client");
-            let kind = match kinds.below(3) {
-                _ if is_text => ClientKind::Proposer,
-                0 => ClientKind::Proposer,
-                1 => ClientKind::Session(ClientSession::default()),
-                _ => ClientKind::Stream(ClientStream::default()),
-            };
-            // Sessions and streams work on any node.
-            let node = if matches!(kind, ClientKind::Proposer) { 0 } else { prng.below(nodes as u64) as usize };
-            let window_size = if matches!(kind, ClientKind::Session(_)) { 1 } else { window_size };
-            let (window, reads, known_registers) = (VecDeque::new(), Vec::new(), [0; REGISTERS]);
+        let client = |id: u64| {
+            let mut prng = Prng::new(seed ^ id << 56, "client");
+            let drawn = [ClientKind::Proposer, ClientKind::Session, ClientKind::Stream][kinds.below(3) as usize];
+            let kind = if let Workload::Lines(_) = shared.workload { ClientKind::Proposer } else { drawn };
             Client {
-                id,
+                world: Rc::clone(world),
+                shared: Rc::clone(&shared),
+                id: id as u8,
                 kind,
+                session: ClientSession::default(),
+                stream: None,
                 next: 0,
-                window,
-                window_size,
-                node,
-                reads,
+                window: VecDeque::new(),
+                node: if kind == ClientKind::Proposer { 0 } else { prng.below(nodes as u64) as usize },
+                reads: BTreeMap::new(),
                 reads_begun: 0,
-                known_registers,
+                known_registers: [0; REGISTERS],
                 unawaited: 0,
                 wake_at: 0,
                 prng,
             }
         };
-        let clients = (0..count).map(client).collect();
-        Self {
-            clients,
-            workload,
-            schedule,
-            done: 0,
-            context: ClientContext {
-                faults,
-                nodes,
-                serving: NodeSet::first(nodes as u32),
-                limit,
-                stream_count: 0,
-                history,
-            },
-        }
+        Self { each: (0..count).map(client).collect(), shared }
     }
 
     /// Whether all commands and reads are complete.
     pub(crate) fn are_done(&self) -> bool {
-        self.done == self.workload.entries() && self.clients.iter().all(|client| client.reads.is_empty())
+        self.done() == self.shared.workload.entries() && self.each.iter().all(|client| client.reads.is_empty())
     }
 
     /// Returns the number of completed commands.
-    pub(crate) const fn done(&self) -> u64 {
-        self.done
-    }
-
-    /// Starts all clients.
-    pub(crate) fn start(&mut self, world: &World) {
-        (0..self.clients.len()).for_each(|id| self.act(world, id));
-    }
-
-    /// Lets a client begin, send and repeat what is due now.
-    pub(crate) fn act(&mut self, world: &World, id: usize) {
-        let next_start = self.begin(world, id);
-        let (client, context) = (&mut self.clients[id], &mut self.context);
-        if client.window.is_empty() && next_start.is_none_or(|start| start > world.now() + REQUEST_TIMEOUT) {
-            // A node serves one stream at a time, and other clients wait for it.
-            client.close_stream(world);
-        }
-        client.expire_requests(world, context);
-        client.send(world, context);
-        client.schedule_wake(world, next_start);
+    pub(crate) fn done(&self) -> u64 {
+        self.shared.done.get()
     }
 
     /// Tells the clients which nodes to use from now on.
-    pub(crate) const fn use_nodes(&mut self, nodes: NodeSet) {
-        self.context.serving = nodes;
+    pub(crate) fn use_nodes(&self, nodes: NodeSet) {
+        self.shared.serving.set(nodes);
+    }
+
+    pub(crate) fn start(&mut self) {
+        self.each.iter_mut().for_each(Client::act);
+    }
+
+    pub(crate) fn act(&mut self, id: usize) {
+        self.each[id].act();
     }
 
     /// Delivers a response to its client.
-    pub(crate) fn receive(&mut self, world: &World, response: Response) {
-        let Some(client) = self.clients.get_mut(response.key.client) else { return };
+    pub(crate) fn receive(&mut self, response: &Response) {
+        let client = &mut self.each[response.key.client];
         match response.key.kind {
-            RequestKind::Command => self.done += u64::from(client.receive(world, &mut self.context, &response)),
-            RequestKind::Read => client.receive_read(world, &mut self.context, &response),
+            RequestKind::Command => client.receive(response),
+            RequestKind::Read => _ = client.end_read(response.key.sequence, response.outcome),
             RequestKind::Unawaited => return,
         }
-        self.act(world, response.key.client);
+        client.act();
     }
 
     /// Ends the history. The outcome of all open operations is unknown.
-    pub(crate) fn finish(&mut self, now: Micros) {
-        self.context.history.finish(now);
+    pub(crate) fn finish(&self) {
+        self.shared.history.borrow_mut().finish(self.each[0].world.now());
     }
+}
 
-    /// Begins as many commands as the window has space for. Returns the time at which the next one
-    /// may begin, if the client has to wait for it.
-    fn begin(&mut self, world: &World, id: usize) -> Option<Micros> {
-        let count = self.clients.len() as u64;
-        let (client, context) = (&mut self.clients[id], &mut self.context);
-        // The request id takes space in the entry.
-        let limit = match client.kind {
-            ClientKind::Proposer => context.limit,
-            ClientKind::Session(_) | ClientKind::Stream(_) => context.limit.saturating_sub(REQUEST_ID_SIZE + ITEM_SIZE),
-        };
-        while client.window.len() < client.window_size {
-            let number = u64::from(client.next) * count + id as u64;
-            if number >= self.workload.entries() {
-                return None;
-            }
-            let start = self.schedule.start_time(number);
-            if start > world.now() {
-                return Some(start);
-            }
-            let limit = limit.min(context.faults.max_command);
-            let command = self.workload.command((id, client.next), &client.known_registers, limit, &mut client.prng);
-            let elections = world.checkers.borrow().elections();
-            world.checkers.borrow_mut().on_invoke(id as u8, client.next, &command);
-            world.trace(Source::Client(id), "invoke", format_args!("command {}, {} bytes", client.next, command.len()));
-            let op = Command::decode(&command).map(|command| command.op);
-            if let Some(Op::Put { register, value } | Op::CompareAndSet { register, value, .. }) = op {
-                client.known_registers[usize::from(register)] = value;
-            }
-            let process = context.history.invoke(world.now(), op);
-            let (sequence, attempts, state) = (client.next, 0, CommandState::Waiting(0));
-            client.window.push_back(PendingCommand { sequence, command, process, attempts, elections, state });
-            client.next += 1;
-            let ClientFaults { read_rate, .. } = context.faults;
-            for _ in 0..read_rate / 1_000_000 + u32::from(client.prng.chance(read_rate % 1_000_000)) {
-                client.begin_read(world, context);
-            }
-        }
-        None
+impl ClientContext {
+    /// Returns a random one of the nodes that serve clients.
+    fn any_node(&self, world: &World, prng: &mut Prng) -> usize {
+        let (nodes, any) = (world.nodes(), prng.below(world.nodes() as u64) as usize);
+        (any..any + nodes)
+            .map(|node| node % nodes)
+            .find(|&node| self.serving.get().contains(id_of(node)))
+            .unwrap_or(any)
     }
 }
 
 impl Client {
-    /// Prepares requests that timed out to be sent again, to another node.
-    fn expire_requests(&mut self, world: &World, context: &ClientContext) {
-        let now = world.now();
-        let is_lost = |pending: &PendingCommand| matches!(pending.state, CommandState::Sent(until) if until <= now);
-        if !self.window.iter().any(is_lost) {
-            return;
+    /// Begins, sends and repeats what is due now, and sets the timer.
+    fn act(&mut self) {
+        let (now, next_start) = (self.world.now(), self.begin());
+        if self.window.is_empty() && next_start.is_none_or(|start| start > now + REQUEST_TIMEOUT) {
+            // A node serves one stream at a time, and other clients wait for it.
+            self.close_stream();
         }
-        self.close_stream(world);
-        self.window
-            .iter_mut()
-            .filter(|pending| is_lost(pending))
-            .for_each(|pending| pending.state = CommandState::Waiting(now));
-        self.node = context.any_node(&mut self.prng);
-    }
-
-    /// Sends waiting commands in order. A command that has to wait holds up all after it.
-    fn send(&mut self, world: &World, context: &mut ClientContext) {
-        let now = world.now();
+        if self.repeat_sent(now) {
+            self.close_stream();
+            self.node = self.any_node();
+        }
+        // A command that has to wait holds up all after it.
+        let mut waiting = None;
         for position in 0..self.window.len() {
-            match self.window[position].state {
-                CommandState::Waiting(from) if from > now => return,
-                CommandState::Waiting(_) => {}
-                CommandState::Sent(_) | CommandState::Done => continue,
-            }
-            match self.kind {
-                ClientKind::Proposer => self.propose(world, context, position),
-                ClientKind::Session(_) => self.send_in_session(world, context, position),
-                ClientKind::Stream(_) => {
-                    if !self.send_in_stream(world, context, position) {
-                        return;
-                    }
+            match (self.window[position].state, self.kind) {
+                (CommandState::Sent(_) | CommandState::Done, _) => {}
+                (CommandState::Waiting(from), _) if from > now => {
+                    waiting = Some(from).filter(|_| !self.is_opening());
+                    break;
                 }
+                (_, ClientKind::Proposer) => self.propose(position),
+                (_, ClientKind::Session) => self.send_in_session(position),
+                (_, ClientKind::Stream) if self.send_in_stream(position) => {}
+                (_, ClientKind::Stream) => break,
             }
+        }
+        let expiries = self.window.iter().filter_map(PendingCommand::expiry);
+        let due = expiries.chain(waiting).chain(next_start).min();
+        if let Some(due) = due.filter(|&due| self.wake_at <= now || due < self.wake_at) {
+            self.wake_at = due;
+            self.world.schedule(due, SimEvent::ClientTimer(self.id.into()));
         }
     }
 
-    fn propose(&mut self, world: &World, context: &ClientContext, position: usize) {
-        let cancel_after = self.draw_cancel(context);
-        let wrong_node = self.prng.chance(context.faults.wrong_node_rate).then(|| context.any_node(&mut self.prng));
-        let node = wrong_node.unwrap_or(self.node);
-        if let Some(command) = self.invalid_command(context, Route::Proposal) {
-            self.send_unawaited(world, node, RequestBody::Apply(SubmitMode::Proposal, command));
+    /// Begins as many commands as the window has space for. Returns the time at which the next one
+    /// may begin, if the client has to wait for it.
+    fn begin(&mut self) -> Option<Micros> {
+        let (world, shared, id) = (Rc::clone(&self.world), Rc::clone(&self.shared), self.id);
+        // The request id takes space in the entry, and a longer frame would be lost.
+        let head = if self.kind == ClientKind::Proposer { 0 } else { RequestId::SIZE + ITEM_SIZE };
+        let limit = (world.size.command - head).min(world.network.borrow().longest_frame - COMMAND_OVERHEAD);
+        while self.window.len() < if self.kind == ClientKind::Session { 1 } else { shared.window } {
+            let (sequence, number) = (self.next, u64::from(self.next) * shared.count + u64::from(id));
+            let start = (number < shared.workload.entries()).then(|| shared.schedule.start_time(number))?;
+            if start > world.now() {
+                return Some(start);
+            }
+            let command = shared.workload.command((id.into(), sequence), &self.known_registers, limit, &mut self.prng);
+            world.checkers.borrow_mut().linearizability.on_invoke(id, sequence, &command);
+            world.trace(Source::Client(id), "invoke", format_args!("command {sequence}, {} bytes", command.len()));
+            let op = Command::decode(&command).map(|command| command.op);
+            if let Some(Op::Put { register, value } | Op::CompareAndSet { register, value, .. }) = op {
+                self.known_registers[usize::from(register)] = value;
+            }
+            let process = shared.history.borrow_mut().invoke(world.now(), op);
+            let (elections, state) = (world.checkers.borrow().election.count(), CommandState::Waiting(0));
+            self.window.push_back(PendingCommand { sequence, command, process, attempts: 0, elections, state });
+            self.next += 1;
+            let rate = shared.faults.read_rate;
+            (0..rate / 1_000_000 + u32::from(self.prng.chance(rate % 1_000_000))).for_each(|_| self.read());
+        }
+        None
+    }
+
+    /// Prepares the commands that expire by this time to be sent again. Returns whether any do.
+    fn repeat_sent(&mut self, until: Micros) -> bool {
+        let expired = self.window.iter_mut().filter(|pending| pending.expiry().is_some_and(|expiry| expiry <= until));
+        expired.map(|pending| pending.state = CommandState::Waiting(self.world.now())).count() > 0
+    }
+
+    fn propose(&mut self, position: usize) {
+        let cancel_after = self.draw_cancel();
+        let node = if self.prng.chance(self.shared.faults.wrong_node_rate) { self.any_node() } else { self.node };
+        if let Some(command) = self.draw_invalid_command(Route::Proposal) {
+            self.send_unawaited(node, RequestBody::Apply(SubmitMode::Proposal, command));
         }
         let command = Rc::clone(&self.window[position].command);
-        self.send_request(world, (position, node), RequestBody::Apply(SubmitMode::Proposal, command), cancel_after);
+        self.send(position, node, RequestBody::Apply(SubmitMode::Proposal, command), cancel_after);
     }
 
     /// Sends a request for the command at this position of the window.
-    fn send_request(
-        &mut self,
-        world: &World,
-        (position, node): (usize, usize),
-        body: RequestBody,
-        cancel_after: Option<Micros>,
-    ) {
-        let pending = &mut self.window[position];
-        pending.attempts += 1;
-        pending.state = CommandState::Sent(world.now() + REQUEST_TIMEOUT);
-        let (client, sequence, attempt) = (self.id, pending.sequence, pending.attempts);
-        let key = RequestKey { client, kind: RequestKind::Command, sequence, attempt };
-        world.send_request(Request { key, node, body, cancel_after });
+    fn send(&mut self, position: usize, node: usize, body: RequestBody, cancel_after: Option<Micros>) {
+        let PendingCommand { sequence, attempts, state, .. } = &mut self.window[position];
+        (*attempts, *state) = (*attempts + 1, CommandState::Sent(self.world.now() + REQUEST_TIMEOUT));
+        let key =
+            RequestKey { client: self.id.into(), kind: RequestKind::Command, sequence: *sequence, attempt: *attempts };
+        self.world.send_request(Request { key, node, body, cancel_after });
     }
 
     /// Sends a request and ignores its response.
-    fn send_unawaited(&mut self, world: &World, node: usize, body: RequestBody) {
+    fn send_unawaited(&mut self, node: usize, body: RequestBody) {
         self.unawaited += 1;
-        let key = RequestKey { client: self.id, kind: RequestKind::Unawaited, sequence: 0, attempt: self.unawaited };
-        world.send_request(Request { key, node, body, cancel_after: Some(REQUEST_TIMEOUT) });
+        let key =
+            RequestKey { client: self.id.into(), kind: RequestKind::Unawaited, sequence: 0, attempt: self.unawaited };
+        self.world.send_request(Request { key, node, body, cancel_after: Some(REQUEST_TIMEOUT) });
+    }
+
+    fn any_node(&mut self) -> usize {
+        self.shared.any_node(&self.world, &mut self.prng)
     }
 
     /// Decides whether to cancel the next request early, and after what time.
-    fn draw_cancel(&mut self, context: &ClientContext) -> Option<Micros> {
-        self.prng.chance(context.faults.cancel_rate).then(|| self.prng.octaves(10, 100_000))
+    fn draw_cancel(&mut self) -> Option<Micros> {
+        self.prng.chance(self.shared.faults.cancel_rate).then(|| self.prng.octaves(10, 100_000))
     }
 
     /// Decides whether to send an invalid command, and returns it: it is too large or forbidden.
-    fn invalid_command(&mut self, context: &ClientContext, route: Route) -> Option<Rc<[u8]>> {
-        if !self.prng.chance(context.faults.invalid_rate) {
-            return None;
-        }
-        let mut command = Vec::new();
-        Command { client: self.id as u8, sequence: u32::MAX, route, op: Op::Forbidden }.encode(&mut command);
-        if self.prng.below(2) == 0 {
-            command.resize(context.limit + 1, 0);
-        }
-        Some(command.into())
-    }
-
-    /// Handles the response to a command. Returns true if the command is complete.
-    fn receive(&mut self, world: &World, context: &mut ClientContext, response: &Response) -> bool {
-        let key = &response.key;
-        let Some(position) = self.window.iter().position(|pending| pending.sequence == key.sequence) else {
-            return false;
-        };
-        let pending = &self.window[position];
-        if pending.attempts != key.attempt || !matches!(pending.state, CommandState::Sent(_)) {
-            return false;
-        }
-        let end = match self.kind {
-            ClientKind::Proposer => self.receive_proposal_response(world, context, position, response),
-            ClientKind::Session(_) => self.receive_in_session(world, context, position, response),
-            ClientKind::Stream(_) => self.receive_in_stream(world, context, position, response),
-        };
-        let Some(reply) = end else { return false };
-        self.complete(world, context, position, reply);
-        true
-    }
-
-    /// Completes the command at this position. It took effect; the reply is `None` if it is
-    /// unknown.
-    fn complete(
-        &mut self,
-        world: &World,
-        context: &mut ClientContext,
-        position: usize,
-        reply: Option<[u8; REPLY_SIZE]>,
-    ) {
-        let now = world.now();
-        let pending = &mut self.window[position];
-        pending.state = CommandState::Done;
-        let (sequence, attempts) = (pending.sequence, pending.attempts);
-        let value = match reply.and_then(|reply| Reply::decode(&reply)).map(|reply| reply.effect) {
-            Some(Effect::Applied(value)) => Some(value),
-            _ => None,
-        };
-        let op = Command::decode(&pending.command).map(|command| command.op);
-        if let (Some(Op::Get { register } | Op::CompareAndSet { register, .. }), Some(value)) = (op, value) {
-            self.known_registers[usize::from(register)] = value;
-        }
-        context.history.complete(now, pending.process, Completion::Done(value));
-        world.checkers.borrow_mut().on_returned(now, self.id as u8, sequence);
-        world.trace(Source::Client(self.id), "complete", format_args!("command {sequence}, attempt {attempts}"));
-        while self.window.front().is_some_and(|pending| pending.state == CommandState::Done) {
-            self.window.pop_front();
-        }
-    }
-
-    /// Handles the response to a proposal. Returns the application's reply if the command took
-    /// effect.
-    fn receive_proposal_response(
-        &mut self,
-        world: &World,
-        context: &ClientContext,
-        position: usize,
-        response: &Response,
-    ) -> Option<Option<[u8; REPLY_SIZE]>> {
-        let soonest = match response.outcome {
-            RequestOutcome::Applied(Some(reply)) if took_effect(&reply) => return Some(Some(reply)),
-            RequestOutcome::NotLeader(Some(leader)) if leader != response.node => {
-                self.node = leader;
-                self.prng.between(100, 1_000)
+    fn draw_invalid_command(&mut self, route: Route) -> Option<Rc<[u8]>> {
+        self.prng.chance(self.shared.faults.invalid_rate).then(|| {
+            let mut command = Command::with_route(&Command::proposal(self.id, u32::MAX, Op::Forbidden), route);
+            if self.prng.below(2) == 0 {
+                command.resize(self.world.size.command + 1, 0);
             }
+            command.into()
+        })
+    }
+
+    /// Handles the response to a command, unless it is to an earlier attempt.
+    fn receive(&mut self, response: &Response) {
+        let RequestKey { sequence, attempt, .. } = response.key;
+        let is_meant =
+            |sent: &PendingCommand| (sent.sequence, sent.attempts) == (sequence, attempt) && sent.expiry().is_some();
+        let Some(position) = self.window.iter().position(is_meant) else { return };
+        let verdict = match self.kind {
+            ClientKind::Proposer => self.receive_proposal(response),
+            ClientKind::Session => self.receive_in_session(position, response.outcome),
+            ClientKind::Stream => self.receive_in_stream(response.outcome),
+        };
+        match verdict {
+            Verdict::Done(reply) => self.complete(position, reply),
+            Verdict::Again(pause) => self.window[position].state = CommandState::Waiting(self.world.now() + pause),
+        }
+    }
+
+    fn receive_proposal(&mut self, response: &Response) -> Verdict {
+        Verdict::Again(match response.outcome {
+            RequestOutcome::Applied(Some(reply)) if reply.took_effect() => return Verdict::Done(Some(reply)),
             RequestOutcome::NotLeader(_) | RequestOutcome::Disconnected => {
-                self.node = context.any_node(&mut self.prng);
-                self.prng.between(2_000, 40_000)
+                response.redirect(&mut self.node, &mut self.prng, |prng| self.shared.any_node(&self.world, prng))
             }
             RequestOutcome::Busy | RequestOutcome::Refused => self.prng.between(500, 10_000),
             RequestOutcome::Applied(Some(_)) => self.prng.between(500, 2_000),
             _ => self.prng.between(0, 5_000),
-        };
-        self.window[position].state = CommandState::Waiting(world.now() + soonest);
-        None
+        })
+    }
+
+    fn complete(&mut self, position: usize, reply: Option<Reply>) {
+        let (world, id, pending) = (&self.world, self.id, &mut self.window[position]);
+        pending.state = CommandState::Done;
+        let PendingCommand { sequence, attempts, process, .. } = *pending;
+        let value = if let Some(Reply { effect: Effect::Applied(value), .. }) = reply { Some(value) } else { None };
+        let op = Command::decode(&pending.command).map(|command| command.op);
+        if let (Some(Op::Get { register } | Op::CompareAndSet { register, .. }), Some(value)) = (op, value) {
+            self.known_registers[usize::from(register)] = value;
+        }
+        self.shared.done.update(|done| done + 1);
+        self.shared.history.borrow_mut().complete(world.now(), process, Completion::Done(value));
+        world.check(Checker::Linearizability, None, |checkers| checkers.linearizability.check_returned(id, sequence));
+        world.trace(Source::Client(id), "complete", format_args!("command {sequence}, attempt {attempts}"));
+        self.window.drain(..self.window.iter().take_while(|pending| pending.state == CommandState::Done).count());
     }
 
     /// Begins a read on a random node.
-    fn begin_read(&mut self, world: &World, context: &mut ClientContext) {
-        let query = match self.prng.below(4) {
-            0 => Query::CommandCount(self.id as u8),
-            _ => Query::Register(self.prng.below(REGISTERS as u64) as u8),
-        };
-        let process = match query {
-            Query::Register(register) => Some(context.history.invoke_read(world.now(), register)),
-            Query::CommandCount(_) => None,
-        };
-        let (node, cancel_after) = (context.any_node(&mut self.prng), self.draw_cancel(context));
-        let number = self.next_read_number(world);
-        self.reads.push(PendingRead { number, process });
-        let key = RequestKey { client: self.id, kind: RequestKind::Read, sequence: number, attempt: 0 };
-        world.send_request(Request { key, node, body: RequestBody::Read(query, number), cancel_after });
+    fn read(&mut self) {
+        let register = (self.prng.below(4) > 0).then(|| self.prng.below(REGISTERS as u64) as u8);
+        let query = register.map_or(Query::CommandCount(self.id), Query::Register);
+        let process = register.map(|register| self.shared.history.borrow_mut().invoke_read(self.world.now(), register));
+        let (node, cancel_after, number) = (self.any_node(), self.draw_cancel(), self.begin_read());
+        self.reads.insert(number, process);
+        let key = RequestKey { client: self.id.into(), kind: RequestKind::Read, sequence: number, attempt: 0 };
+        self.world.send_request(Request { key, node, body: RequestBody::Read(query, number), cancel_after });
     }
 
     /// Registers a read that begins now, and returns its number.
-    fn next_read_number(&mut self, world: &World) -> u32 {
+    fn begin_read(&mut self) -> u32 {
         self.reads_begun += 1;
-        world.checkers.borrow_mut().on_read_invoked(self.id as u8, self.reads_begun);
+        self.world.checkers.borrow_mut().linearizability.on_read_invoked(self.id, self.reads_begun);
         self.reads_begun
     }
 
-    /// Completes a read, whether or not it returned a value.
-    fn receive_read(&mut self, world: &World, context: &mut ClientContext, response: &Response) {
-        let number = response.key.sequence;
-        let Some(position) = self.reads.iter().position(|read| read.number == number) else { return };
-        let read = self.reads.swap_remove(position);
-        let (end, index) = match response.outcome {
-            RequestOutcome::Read { value: Some(value), index } => (Completion::Done(Some(value)), Some(index)),
-            _ => (Completion::Failed, None),
-        };
-        world.checkers.borrow_mut().on_read_returned(self.id as u8, number, index);
-        if let Some(process) = read.process {
-            context.history.complete(world.now(), process, end);
+    /// Completes a read. Returns its value, if it has one.
+    fn end_read(&mut self, number: u32, outcome: RequestOutcome) -> Option<u64> {
+        let (value, index) =
+            if let RequestOutcome::Read { value, index } = outcome { (value, Some(index)) } else { (None, None) };
+        self.world.checkers.borrow_mut().linearizability.on_read_returned(self.id, number, index);
+        if let Some(process) = self.reads.remove(&number).flatten() {
+            let end = if value.is_some() { Completion::Done(value) } else { Completion::Failed };
+            self.shared.history.borrow_mut().complete(self.world.now(), process, end);
         }
-    }
-
-    /// Schedules the client's next timer event.
-    fn schedule_wake(&mut self, world: &World, next_start: Option<Micros>) {
-        let now = world.now();
-        let expiry = self
-            .window
-            .iter()
-            .filter_map(|pending| if let CommandState::Sent(until) = pending.state { Some(until) } else { None });
-        // The first waiting command holds up the others.
-        let sent = self
-            .window
-            .iter()
-            .find_map(|pending| if let CommandState::Waiting(from) = pending.state { Some(from) } else { None });
-        let sent = sent.filter(|_| !self.is_opening());
-        let Some(due) = expiry.chain(sent).chain(next_start).min() else { return };
-        if self.wake_at <= now || due < self.wake_at {
-            self.wake_at = due;
-            world.schedule(due, SimEvent::ClientTimer(self.id));
-        }
+        value
     }
 }
 
-/// Whether the command took effect now or earlier.
-fn took_effect(reply: &[u8; REPLY_SIZE]) -> bool {
-    matches!(Reply::decode(reply).map(|reply| reply.effect), Some(Effect::Applied(_) | Effect::Duplicate))
+impl PendingCommand {
+    /// Returns the time at which the command is repeated, if it is sent.
+    const fn expiry(&self) -> Option<Micros> {
+        if let CommandState::Sent(until) = self.state { Some(until) } else { None }
+    }
+}
+
+impl Response {
+    /// Chooses the next `node` after a response of one that does not lead: the leader that it
+    /// names, or `any`. Returns the pause before the next request.
+    fn redirect(&self, node: &mut usize, prng: &mut Prng, any: impl FnOnce(&mut Prng) -> usize) -> Micros {
+        let pause;
+        (*node, pause) = match self.outcome {
+            RequestOutcome::NotLeader(Some(leader)) if leader != self.node => (leader, prng.between(100, 1_000)),
+            _ => (any(prng), prng.between(2_000, 40_000)),
+        };
+        pause
+    }
+}
+
+impl Reply {
+    /// Whether the command took effect now or earlier.
+    const fn took_effect(&self) -> bool {
+        matches!(self.effect, Effect::Applied(_) | Effect::Duplicate)
+    }
 }

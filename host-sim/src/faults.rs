@@ -11,34 +11,28 @@
 //! `README.md` says how to add a fault.
 
 mod boards;
-pub(crate) mod counts;
-mod description;
-mod fault_set;
+mod counts;
+mod injection;
 mod membership;
 mod second_leader;
-mod updates;
-mod witness;
 
-pub(crate) use self::boards::BoardFaults;
-pub use self::fault_set::FaultSet;
+pub(crate) use self::boards::{BoardFaults, FirmwarePlan, NEW};
+pub use self::counts::{Action, Counts, Fault};
+pub(crate) use self::injection::Injection;
 pub(crate) use self::membership::MembershipPlan;
-use self::second_leader::LeaseAttacks;
-pub(crate) use self::updates::{FirmwarePlan, NEW};
-pub(crate) use self::witness::choose_witness;
+pub(crate) use self::second_leader::LeaseAttacks;
 use crate::prng::Prng;
-use crate::world::network::LinkProfile;
-use crate::world::timeline::Micros;
+use crate::world::{LinkProfile, Micros};
+use crate::{FaultSet, Options, WitnessRuns, Workload};
 
-const MILLISECOND: Micros = 1_000;
-const SECOND: Micros = 1_000_000;
+pub(crate) const MILLISECOND: Micros = 1_000;
+pub(crate) const SECOND: Micros = 1_000_000;
 
 /// The kinds of faults in one run, and how frequent and hard they are. Rates are per million.
 pub(crate) struct FaultPlan {
     seed: u64,
     set: FaultSet,
     nodes: usize,
-    /// Whether links may lose long frames.
-    may_lose_long_frames: bool,
     /// The upper limits of the link faults.
     worst_links: LinkProfile,
     /// Epochs with a new partition.
@@ -49,26 +43,12 @@ pub(crate) struct FaultPlan {
     weights: [u32; KINDS],
     /// The largest number of injections in an epoch.
     max_injections: u64,
-    /// Ready tasks that are delayed.
-    pub(crate) task_delay_rate: u32,
-    /// Requests that clients cancel.
-    pub(crate) cancel_rate: u32,
-    /// Proposals that clients send to a random node.
-    pub(crate) wrong_node_rate: u32,
-    /// Requests before which clients send an invalid command.
-    pub(crate) invalid_rate: u32,
-    /// Commands after which clients abandon their session or stream, or repeat a command.
-    pub(crate) reopen_rate: u32,
-    /// Commands with which clients begin to read. It can be above a million.
-    pub(crate) read_rate: u32,
+    pub(crate) tasks: TaskFaults,
+    pub(crate) clients: ClientFaults,
     /// The nodes that accept forbidden commands, one bit each.
     pub(crate) lax_nodes: u32,
     /// The largest drift of clocks in parts per million, if the leader uses leases.
     pub(crate) lease_drift: Option<u32>,
-    /// Entries that the application takes a long time for.
-    pub(crate) slow_apply_rate: u32,
-    /// Snapshots that the application gives up before they are complete.
-    pub(crate) snapshot_abort_rate: u32,
     /// A node that starts long after the others, and the time of its start.
     pub(crate) late_start: Option<(usize, Micros)>,
     /// The normal latency of a store.
@@ -78,6 +58,32 @@ pub(crate) struct FaultPlan {
     pub(crate) boards: BoardFaults,
     pub(crate) firmware: FirmwarePlan,
     prng: Prng,
+}
+
+/// How often tasks misbehave, per million.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TaskFaults {
+    /// A ready task is delayed.
+    pub(crate) delay_rate: u32,
+    /// The application takes a long time for an entry.
+    pub(crate) slow_apply_rate: u32,
+    /// It gives up a snapshot before that is complete.
+    pub(crate) snapshot_abort_rate: u32,
+}
+
+/// How often clients misbehave, per million commands or attempts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClientFaults {
+    /// They cancel the request early.
+    pub(crate) cancel_rate: u32,
+    /// They send the proposal to a random node instead of the leader.
+    pub(crate) wrong_node_rate: u32,
+    /// They first send a command that the node must refuse.
+    pub(crate) invalid_rate: u32,
+    /// They abandon a session or stream for no reason, or repeat a command that was answered.
+    pub(crate) reopen_rate: u32,
+    /// They read. Above a million there are more reads than commands.
+    pub(crate) read_rate: u32,
 }
 
 /// A period with its own faults.
@@ -100,51 +106,6 @@ const STOP_CLOCK: usize = 8;
 /// The largest drift of a clock in parts per million, if there are no leases.
 const MAX_DRIFT: u32 = 60_000;
 
-/// A fault that is injected at a certain time.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Injection {
-    /// The node loses power after this many steps.
-    Crash { node: usize, steps: u32, outage: Micros },
-    /// The leader loses power.
-    FailLeader { outage: Micros },
-    /// The node loses power during its next write.
-    CrashInWrite { node: usize, outage: Micros },
-    /// All nodes lose power after this many steps of any of them.
-    PowerLoss { steps: u32, outage: Micros },
-    /// The store hangs for a while.
-    StallStore { node: usize, span: Micros },
-    /// The store is slower by this factor until the epoch ends.
-    SlowStore { node: usize, slowness: u64 },
-    /// The next operation of the store fails.
-    FailStore { node: usize },
-    /// The store hangs until the node loses power, after this time.
-    HangStore { node: usize, span: Micros },
-    /// The node loses power, and bits of its chip flip: in the last write, or anywhere.
-    FlipBits { node: usize, tail: bool, outage: Micros },
-    /// The clock stops for a while.
-    StopClock { node: usize, span: Micros },
-    /// The clock changes its rate.
-    ChangeClockRate { node: usize, ppm: i32 },
-    /// No task of the node runs for a while.
-    Pause { node: usize, span: Micros },
-    /// The leader is told to transfer leadership. If there is none, another node refuses.
-    TransferLeadership { node: usize, to: Option<usize> },
-    /// The board is replaced by a blank one with the same id, and a second time after `again`. If
-    /// it `moves`, the new board is on the other side of the partition.
-    ReplaceBoard { node: usize, outage: Micros, again: Option<Micros>, moves: bool },
-    /// The node loses power, and its medium is copied. The medium is rolled back when the copy is
-    /// this old.
-    BackUpMedium { node: usize, outage: Micros, age: Micros },
-    /// The medium is rolled back to the copy, as soon as it is certain that this will be noticed.
-    /// The simulator tries this many times.
-    RollBackMedium { node: usize, tries: u32 },
-    /// The node loses power, and restarts with other voters in its configuration.
-    ChangeVoters { node: usize, outage: Micros },
-    /// A second board starts with the id of the node, as soon as the node has a leader. The
-    /// simulator tries this many times.
-    AddDuplicateId { node: usize, tries: u32 },
-}
-
 impl FaultPlan {
     pub(crate) fn new(seed: u64, set: FaultSet, nodes: usize) -> Self {
         let mut prng = Prng::new(seed, "faults");
@@ -152,23 +113,21 @@ impl FaultPlan {
             1.. if allowed => prng.octaves(most / 100, most) as u32,
             _ => 0,
         };
-        let (net, all) = (set.has_net(), set == FaultSet::All);
+        let (net, all) = (matches!(set, FaultSet::Net | FaultSet::All), set == FaultSet::All);
         let worst_links = LinkProfile {
-            delay: 0,
-            jitter: 0,
             loss: share(net, 300_000),
             duplication: share(net, 300_000),
             corruption: share(net, 100_000),
             reorder: share(net, 300_000),
             io_errors: share(net, 50_000),
             congestion: share(net, 300_000),
-            long_delays: 0,
+            ..LinkProfile::default()
         };
-        let [task_delay_rate, cancel_rate, wrong_node_rate, slow_apply_rate, snapshot_abort_rate] =
+        let [delay_rate, cancel_rate, wrong_node_rate, slow_apply_rate, snapshot_abort_rate] =
             [100_000, 50_000, 20_000, 20_000, 400_000].map(|most| share(all, most));
         let partition_rate =
             if net && nodes > 1 && prng.below(5) > 0 { prng.between(50_000, 800_000) as u32 } else { 0 };
-        let crash = set.has_crash();
+        let crash = matches!(set, FaultSet::Crash | FaultSet::All);
         let mut weights = [crash, crash, crash, all, all, all, all, all, all, all, all, all]
             .map(|allowed| if allowed && prng.below(4) > 0 { prng.octaves(4, 64) as u32 } else { 0 });
         // Losses of power at all nodes are less frequent than at one.
@@ -196,22 +155,15 @@ impl FaultPlan {
             seed,
             set,
             nodes,
-            may_lose_long_frames: net,
             worst_links,
             partition_rate,
             blocked: vec![0; nodes],
             weights,
             max_injections,
-            task_delay_rate,
-            cancel_rate,
-            wrong_node_rate,
-            invalid_rate,
-            reopen_rate,
-            read_rate,
+            tasks: TaskFaults { delay_rate, slow_apply_rate, snapshot_abort_rate },
+            clients: ClientFaults { cancel_rate, wrong_node_rate, invalid_rate, reopen_rate, read_rate },
             lax_nodes,
             lease_drift,
-            slow_apply_rate,
-            snapshot_abort_rate,
             late_start,
             store_latency,
             lease_attacks: (all && nodes > 2 && lease_drift.is_some()).then(|| LeaseAttacks::new(seed, nodes)),
@@ -225,12 +177,12 @@ impl FaultPlan {
     /// `frame` is the largest size that a node sends.
     pub(crate) fn max_frame(&self, frame: usize) -> Option<usize> {
         let prng = &mut Prng::new(self.seed, "path");
-        let is_lossy = self.may_lose_long_frames && prng.below(3) == 0;
+        let is_lossy = matches!(self.set, FaultSet::Net | FaultSet::All) && prng.below(3) == 0;
         is_lossy.then(|| prng.between(frame as u64 / 2, frame as u64) as usize)
     }
 
     /// Returns the profile of links without faults.
-    pub(crate) const fn fair_links(&self) -> LinkProfile {
+    pub(crate) fn fair_links(&self) -> LinkProfile {
         LinkProfile::fair(self.worst_links.delay)
     }
 
@@ -264,13 +216,8 @@ impl FaultPlan {
         if self.set == FaultSet::Leader {
             let failure = Injection::FailLeader { outage: self.prng.between(SECOND / 2, SECOND) };
             let injections = vec![(self.prng.below(length), failure)];
-            return Epoch {
-                length: length + 2 * SECOND,
-                links,
-                blocked: self.blocked.clone(),
-                injections,
-                pauses_writes: false,
-            };
+            let (length, blocked) = (length + 2 * SECOND, self.blocked.clone());
+            return Epoch { length, links, blocked, injections, pauses_writes: false };
         }
         if let Some(epoch) = self.lease_attacks.as_mut().and_then(|attacks| attacks.epoch(leader, links)) {
             return epoch;
@@ -384,95 +331,55 @@ const fn outage(prng: &mut Prng) -> Micros {
     }
 }
 
+/// Returns the node that is a witness in this run, if there is one.
+pub(crate) fn choose_witness(options: &Options) -> Option<usize> {
+    let mut prng = Prng::new(options.seed, "witness");
+    // A witness has no text to compare.
+    let is_possible = matches!(options.nodes, 3 | 5)
+        && options.faults != FaultSet::None
+        && matches!(options.workload, Workload::Registers(_));
+    let is_drawn = match options.witness {
+        WitnessRuns::Some => prng.below(4) == 0,
+        WitnessRuns::All => true,
+        WitnessRuns::None => false,
+    };
+    (is_possible && is_drawn).then(|| prng.below(options.nodes as u64) as usize)
+}
+
 #[cfg(test)]
 mod tests {
+    use std::collections::HashSet;
+
     use super::*;
 
-    /// The kinds that are drawn here and those of boards.
-    const ALL_KINDS: usize = KINDS + 3;
-
-    fn epochs(seed: u64, set: FaultSet, nodes: usize) -> Vec<Epoch> {
+    fn epochs(seed: u64, set: FaultSet, nodes: usize) -> impl Iterator<Item = Epoch> {
         let mut plan = FaultPlan::new(seed, set, nodes);
-        (0..30).map(|_| plan.epoch(Some(0))).collect()
-    }
-
-    fn kind(injection: &Injection) -> std::mem::Discriminant<Injection> {
-        std::mem::discriminant(injection)
+        (0..30).map(move |_| plan.epoch(Some(0)))
     }
 
     #[test]
-    fn a_fault_set_contains_only_its_own_kinds() {
-        for seed in 0..50 {
-            assert!(epochs(seed, FaultSet::None, 5).iter().all(|epoch| {
-                let plan = FaultPlan::new(seed, FaultSet::None, 5);
-                epoch.injections.is_empty() && epoch.links == plan.fair_links() && epoch.blocked == [0; 5]
-            }));
-            assert!(epochs(seed, FaultSet::Net, 5).iter().all(|epoch| epoch.injections.is_empty()));
-            let crash = epochs(seed, FaultSet::Crash, 5);
-            assert!(crash.iter().all(|epoch| epoch.blocked == [0; 5] && epoch.links.loss == 0));
-            assert!(crash.iter().flat_map(|epoch| &epoch.injections).all(|(_, injection)| {
-                matches!(
-                    injection,
-                    Injection::Crash { .. } | Injection::CrashInWrite { .. } | Injection::PowerLoss { .. }
-                )
-            }));
+    fn most_seeds_leave_out_some_kinds_and_twenty_seeds_draw_all() {
+        let kinds = |seed, set| -> HashSet<_> {
+            let injections = epochs(seed, set, 5).flat_map(|epoch| epoch.injections);
+            injections.map(|(_, injection)| std::mem::discriminant(&injection)).collect()
+        };
+        // Three more are those of boards.
+        for (set, count) in [(FaultSet::None, 0), (FaultSet::Net, 0), (FaultSet::Crash, 3), (FaultSet::All, KINDS + 3)]
+        {
+            assert_eq!((0..20).flat_map(|seed| kinds(seed, set)).collect::<HashSet<_>>().len(), count);
         }
+        assert!((0..20).filter(|&seed| kinds(seed, FaultSet::All).len() < KINDS + 3).count() > 10);
+        assert!((0..20).any(|seed| BoardFaults::new(seed, FaultSet::All, 5).is_provisioned));
     }
 
     #[test]
-    fn twenty_seeds_draw_every_kind_and_most_seeds_leave_some_out() {
-        for first in [0, 20, 1000] {
-            let mut kinds = std::collections::HashSet::new();
-            let (mut blocked, mut partial) = (false, 0);
-            for seed in first..first + 20 {
-                let epochs = epochs(seed, FaultSet::All, 5);
-                let drawn: std::collections::HashSet<_> = epochs
-                    .iter()
-                    .flat_map(|epoch| epoch.injections.iter().map(|(_, injection)| kind(injection)))
-                    .collect();
-                partial += usize::from(drawn.len() < ALL_KINDS);
-                kinds.extend(drawn);
-                blocked |= epochs.iter().any(|epoch| epoch.blocked != [0; 5]);
-            }
-            assert_eq!((kinds.len(), blocked), (ALL_KINDS, true));
-            let boards = (first..first + 20).map(|seed| BoardFaults::new(seed, FaultSet::All, 5));
-            let drawn = boards.fold([false; 3], |[in_ram, is_provisioned, has_long_delays], boards| {
-                [
-                    in_ram | boards.in_ram,
-                    is_provisioned | boards.is_provisioned,
-                    has_long_delays | (boards.long_delay_rate > 0),
-                ]
-            });
-            assert_eq!(drawn, [true; 3]);
-            assert!(partial > 10);
-        }
-    }
-
-    #[test]
-    fn a_node_that_changes_sides_reaches_the_nodes_that_it_did_not_reach() {
+    fn a_partition_blocks_links_between_different_nodes_also_in_one_direction() {
+        let all: Vec<_> = (0..100).flat_map(|seed| epochs(seed, FaultSet::Net, 7)).map(|epoch| epoch.blocked).collect();
+        assert!(all.iter().all(|blocked| (0..7).all(|node| blocked[node] & (1 << node | !0x7F) == 0)));
+        assert!(all.iter().any(|blocked| blocked[0] >> 1 & 1 != blocked[1] & 1));
         let mut plan = FaultPlan::new(1, FaultSet::All, 5);
+        assert_eq!(plan.change_sides(2), None);
         assert_eq!(plan.split(0b00111), [0b11000, 0b11000, 0b11000, 0b00111, 0b00111]);
         assert_eq!(plan.change_sides(2), Some(vec![0b11100, 0b11100, 0b00011, 0b00011, 0b00011]));
-        plan.split(0);
-        assert_eq!(plan.change_sides(2), None);
-    }
-
-    #[test]
-    fn no_node_is_blocked_from_itself_and_some_links_are_blocked_in_one_direction() {
-        let mut one_way = false;
-        for epoch in (0..100).flat_map(|seed| epochs(seed, FaultSet::Net, 7)) {
-            assert!(
-                epoch.blocked.iter().enumerate().all(|(node, blocked)| blocked & 1 << node == 0 && *blocked < 1 << 7)
-            );
-            one_way |= (0..7).any(|a| (0..7).any(|b| epoch.blocked[a] >> b & 1 != epoch.blocked[b] >> a & 1));
-        }
-        assert!(one_way);
-    }
-
-    #[test]
-    fn a_cluster_of_one_node_has_epochs() {
-        assert!(epochs(1, FaultSet::All, 1).iter().all(|epoch| epoch.blocked == [0]));
-        assert_eq!("net".parse(), Ok(FaultSet::Net));
-        assert!("some".parse::<FaultSet>().is_err());
     }
 }

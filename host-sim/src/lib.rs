@@ -17,37 +17,40 @@
 //! |---|---|
 //! | `node` | a node: driver tasks on simulated devices, and the replicated application |
 //! | `client` | the clients and their commands |
-//! | `world` | the main loop, virtual time, links and the trace |
+//! | `simulation` | the main loop, and the injection of faults |
+//! | `world` | virtual time, links and the trace |
 //! | `faults` | the random faults, and counts of those that took effect |
 //! | `checker` | the checked properties |
+//! | `dump`, `image` | dumps of the memory of a board, and the log in them |
 //! | `recording` | recordings that boards have made |
 //! | `pictures` | pages and traces that show a run or a log |
 //! | `cli` | the command `quoring` |
+
+#[macro_use]
+mod named;
 
 mod check;
 mod checker;
 pub mod cli;
 mod client;
+mod dump;
 mod faults;
+mod image;
 mod node;
 mod options;
-mod outcome;
 mod pictures;
 mod prng;
 mod recording;
 mod run;
-#[cfg(test)]
-mod shared_buffer;
+mod simulation;
 mod world;
 
 pub use check::{check, check_update, check_with};
 pub use checker::{Checker, Violation};
-pub use client::workload::Workload;
-pub use faults::FaultSet;
-pub use faults::counts::{Action, Counts, Fault};
-pub use node::subject::Subject;
-pub use options::{Options, PlantedFault, RingSize, WitnessRuns};
-pub use outcome::{NodeOutcome, Outcome};
-pub use pictures::events::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
+pub use client::Workload;
+pub use faults::{Action, Counts, Fault};
+pub use node::Subject;
+pub use options::{FaultSet, Options, PlantedFault, RingSize, WitnessRuns};
+pub use pictures::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
 pub use recording::{Repetition, repeat};
-pub use run::{Outputs, run};
+pub use run::{NodeOutcome, Outcome, Outputs, run};

@@ -3,33 +3,32 @@
 //!
 //! | module | what it simulates |
 //! |---|---|
-//! | `executor` | the order in which the tasks of a node run |
-//! | `clock`, `chip`, `store` | the devices below the drivers; the links are in `world::network` |
+//! | `config`, `executor` | the memory and the configuration, and the order in which tasks run |
+//! | `clock`, `chip`, `bus`, `store` | the devices below the drivers; links are part of the world |
 //! | `application`, `snapshots` | the application |
 //! | `subject` | a user's application, which runs beside it |
 //! | `inbox`, `requests`, `streams` | the service for clients |
 //! | `witness` | a node that is a witness, with the same devices |
 
-pub(crate) mod application;
-pub(crate) mod chip;
-pub(crate) mod clock;
-pub(crate) mod config;
-pub(crate) mod executor;
-pub(crate) mod inbox;
-pub(crate) mod recovered_state;
+mod application;
+mod bus;
+mod chip;
+mod clock;
+mod config;
+mod executor;
+mod inbox;
 mod requests;
-pub(crate) mod size;
 mod snapshots;
-pub(crate) mod store;
+mod store;
 mod streams;
-pub(crate) mod subject;
+mod subject;
 mod witness;
 
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::Poll;
 
-use allocation_counter::{measure, opt_out};
+use allocation_counter::measure;
 use embassy_futures::select::{Either, select};
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::{
@@ -37,20 +36,33 @@ use quoring::{
     Tasks as DriverTasks,
 };
 
-use crate::faults;
-use crate::faults::counts::{Action, Fault};
-use crate::node::application::{Command, Effect, Op, REPLY_SIZE, Reply, digest};
-use crate::node::clock::SimClock;
-use crate::node::executor::{Executor, ReadySet};
-use crate::node::requests::{Workers, dispatch_requests, run_worker};
-use crate::node::snapshots::{DetachedSnapshots, restore, save, write_detached};
-use crate::node::store::SimStore;
-use crate::node::streams::{SentItems, collect_responses, serve_streams};
-use crate::options::PlantedFault;
+pub(crate) use self::application::{
+    Application, COMMAND_HEADER, Command, Effect, ITEM_SIZE, MAX_CLIENTS, MAX_JOURNAL, Op, Query, REGISTERS,
+    REPLY_SIZE, Reply, Route, STATE_SIZE, admit, digest,
+};
+pub(crate) use self::bus::Bus;
+pub(crate) use self::chip::{Chip, ChipError, ChipOperation};
+pub(crate) use self::clock::{LocalClock, SimClock};
+pub(crate) use self::config::{ELECTION_TIMEOUT, HEARTBEAT, NodeFuture, NodeSize};
+pub(crate) use self::executor::{Executor, ReadySet};
+pub(crate) use self::inbox::{
+    Inbox, QueueKind, Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response, SubmitMode,
+};
+pub(crate) use self::requests::{Workers, dispatch_requests, run_worker};
+pub(crate) use self::snapshots::{DetachedSnapshots, restore, save, write_detached};
+#[cfg(test)]
+pub(crate) use self::store::encode_record;
+pub(crate) use self::store::{
+    DurableRecord, FlashLog, PendingWrite, RecoveredState, RecoveryResult, SimStore, describe_recovery, describe_vote,
+};
+pub(crate) use self::streams::{SentItems, collect_responses, serve_streams};
+pub use self::subject::Subject;
+pub(crate) use self::subject::Subjects;
+pub(crate) use self::witness::run_witness;
+use crate::faults::NEW;
 use crate::prng::Prng;
-use crate::world::World;
-use crate::world::attacker::SimLink;
-use crate::world::trace::Source;
+use crate::world::{SimEvent, SimLink, World, uncounted};
+use crate::{Action, Checker, Fault, PlantedFault};
 
 /// Returns the id of a node with this number.
 pub(crate) fn id_of(node: usize) -> NodeId {
@@ -89,14 +101,6 @@ pub(crate) struct NodeSpec {
     pub(crate) ready: ReadySet,
     /// Decides the order in which the tasks run.
     pub(crate) prng: Prng,
-    /// How many of a million ready tasks are delayed.
-    pub(crate) task_delay_rate: u32,
-    /// How many of a million entries take the application a long time.
-    pub(crate) slow_apply_rate: u32,
-    /// How many of a million snapshots the application gives up before they are complete.
-    pub(crate) snapshot_abort_rate: u32,
-    /// Size in bytes of the largest command that the node accepts.
-    pub(crate) limit: usize,
     /// The number of this start of the node, counted from 1.
     pub(crate) start_count: u64,
 }
@@ -113,14 +117,10 @@ pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEER
     let mut resources = NodeMemory::<RING, ENTRIES, PEERS, FRAME>::new();
     let store = SimStore::new(Rc::clone(&world), id, spec.choice as u32);
     let transport = SimLink::new(&world, id, &spec.config);
-    let clock = SimClock { world: Rc::clone(&world), node: id };
+    let clock = SimClock { world: Rc::clone(&world), node: id, seed: 0 };
     let (node, committed, runner) = match quoring::new(spec.config, store, transport, clock, &mut resources).await {
         Ok(_) if spec.is_misconfigured => {
-            return world.checkers.borrow_mut().on_unexpected_stop(
-                world.now(),
-                id,
-                "started although its configuration lacks a member that its log names",
-            );
+            return world.report_failure(id, "started although its configuration lacks a member that its log names");
         }
         Ok(parts) => parts,
         Err(StartError::Config(ConfigError::Members { .. } | ConfigError::Witness)) if spec.is_misconfigured => {
@@ -128,15 +128,9 @@ pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEER
         }
         // The recovery checker decides whether the node had a reason.
         Err(StartError::Store(_) | StartError::Recovery(_)) => return,
-        Err(error) => {
-            return world.checkers.borrow_mut().on_unexpected_stop(
-                world.now(),
-                id,
-                &format!("did not start: {error:?}"),
-            );
-        }
+        Err(error) => return world.report_failure(id, format!("did not start: {error:?}")),
     };
-    world.checkers.borrow_mut().on_start(world.now(), id, &node.status());
+    world.observe(id, |checkers| checkers.on_start(id, &node.status()));
     world.network.borrow_mut().set_open(id, true);
     if !spec.is_quarantined {
         world.open_inbox(id);
@@ -171,43 +165,38 @@ fn step<const RECORD: usize>(
     spec: &NodeSpec,
     prng: &mut Prng,
     node: &Node<'_, SimPlatform<RECORD>>,
-    tasks: &mut Executor<'_, Option<Halt>>,
+    tasks: &mut Executor<'_>,
 ) {
     let (world, id) = (&spec.world, spec.node);
     let Some(task) = tasks.choose(prng) else { return };
-    if prng.chance(spec.task_delay_rate)
-        && let Some(waker) = tasks.waker(task)
-    {
+    if prng.chance(world.task_faults.delay_rate) {
         world.count_fault(Fault::TaskDelays);
-        return world.wake_at(world.now() + prng.octaves(1, 5_000), waker);
+        return world.schedule_after(prng.octaves(1, 5_000), SimEvent::Wake(tasks.waker(task)));
     }
-    let mut polled = None;
-    let (mut status, mut lease) = (None, None);
-    let info = measure(|| {
-        polled = tasks.poll(task);
+    let mut seen = None;
+    let allocated = measure(|| {
+        let polled = tasks.poll(task);
         node.assert_invariants();
-        status = Some(node.status());
-        lease = node.lease_end();
+        seen = Some((polled, node.status(), node.lease_end()));
     });
-    let Some((polled, status)) = polled.zip(status) else { return };
-    let now = world.now();
-    world.record_poll(polled.name);
-    if info.count_total > 0 {
-        world.checkers.borrow_mut().on_allocation(now, id, polled.name, info);
-    }
+    let Some((Some((name, halt)), status, lease)) = seen else { return };
+    world.record_poll(id, name, allocated);
     while let Some(event) = node.poll_event() {
-        world.checkers.borrow_mut().on_event(now, id, &event);
-        world.count_event(&event);
-        world.trace(Source::Node(id), "event", format_args!("{event}"));
+        match event {
+            Event::BecameLeader { term } => {
+                world.check(Checker::ElectionSafety, id, |checkers| checkers.election.check_leader(id, term.0));
+            }
+            Event::SnapshotSaved { .. } => world.snapshots_saved.update(|count| count + 1),
+            Event::SnapshotInstalled { .. } => world.count_fault(Fault::SnapshotsInstalled),
+            _ => {}
+        }
+        world.trace(id, "event", event);
     }
-    world.trace_status(id, world.statuses[id].get(), &status);
-    world.statuses[id].set(Some(status));
+    world.trace_status(id, world.statuses[id].replace(Some(status)), &status);
     world.leases[id].set(lease.map(|end| (status.term, end)));
-    world.checkers.borrow_mut().on_status(now, id, &status);
+    world.observe(id, |checkers| checkers.on_status(id, &status));
     world.check_leases();
-    if let Some(halt) = polled.output.flatten() {
-        world.halts[id].set(Some(halt));
-    }
+    world.halts[id].update(|before| halt.or(before));
 }
 
 /// The application task: applies commands, and writes detached snapshots.
@@ -217,7 +206,7 @@ async fn run_application<const RECORD: usize>(
     prng: Prng,
 ) -> Option<Halt> {
     let detached = DetachedSnapshots::new();
-    let write = write_detached(&spec.world, spec.node, &detached, spec.snapshot_abort_rate);
+    let write = write_detached(&spec.world, spec.node, &detached);
     match select(apply(spec, committed, &detached, prng), write).await {
         Either::First(halt) => halt,
         Either::Second(never) => match never {},
@@ -235,28 +224,24 @@ async fn apply<'a, const RECORD: usize>(
     let mut previous = [0; REPLY_SIZE];
     loop {
         if spec.config.time_stamps {
-            let mut deadline = None;
-            opt_out(|| deadline = world.next_deadline(id));
-            committed.set_timer(deadline);
+            committed.set_timer(uncounted(|| world.next_deadline(id)));
         }
         let entry = match committed.next().await {
             Ok(Step::Apply(entry)) => entry,
             Ok(Step::Save(step)) => {
                 let detached = spec.detaches_snapshots().then_some(detached);
-                save(world, id, step, detached, spec.snapshot_abort_rate, &mut prng).await;
+                save(world, id, step, detached, &mut prng).await;
                 continue;
             }
             Ok(Step::Restore(step)) => {
-                restore(world, id, step, spec.snapshot_abort_rate, &mut prng).await;
+                restore(world, id, step, &mut prng).await;
                 continue;
             }
             Ok(Step::Timer(now)) => {
                 world.count_action(Action::Timers);
-                world.trace(Source::Node(id), "timer", format_args!("at {} us", now.0));
-                let mut handled = Ok(());
-                opt_out(|| handled = world.handle_deadlines(id, now));
-                if let Err(difference) = handled {
-                    opt_out(|| world.checkers.borrow_mut().on_difference(world.now(), id, difference));
+                world.trace(id, "timer", format_args!("at {} us", now.0));
+                if let Err(difference) = uncounted(|| world.handle_deadlines(id, now)) {
+                    world.report(Checker::StateMachineSafety, id, difference);
                     // The run ends here. The same timer might fire for ever.
                     return std::future::pending().await;
                 }
@@ -271,19 +256,17 @@ async fn apply<'a, const RECORD: usize>(
             300 if world.has_planted(PlantedFault::SkipEntry) => continue,
             _ => {}
         }
-        if prng.chance(spec.slow_apply_rate) {
+        if prng.chance(world.task_faults.slow_apply_rate) {
             world.count_fault(Fault::SlowApply);
             world.sleep_until(world.now() + prng.octaves(10, 20_000)).await;
         }
         if Command::has_new_form(entry.command()) {
             world.count_action(Action::NewCommands);
-            if spec.config.command_version < faults::NEW {
-                world.report_misbehaviour(id, &"applied a command that its firmware does not know");
+            if spec.config.command_version < NEW {
+                world.report_failure(id, "applied a command that its firmware does not know");
             }
         }
-        let mut reply = None;
-        opt_out(|| reply = world.apply(id, &entry));
-        let Some(reply) = reply else { continue };
+        let Some(reply) = uncounted(|| world.apply(id, &entry)) else { continue };
         let response = reply.encode();
         let previous_reply = std::mem::replace(&mut previous, response);
         // Sometimes the application gives no response. The client must get an outcome all the same.
@@ -294,30 +277,22 @@ async fn apply<'a, const RECORD: usize>(
 }
 
 impl World {
-    fn count_event(&self, event: &Event) {
-        match event {
-            Event::SnapshotSaved { .. } => self.snapshots_saved.set(self.snapshots_saved.get() + 1),
-            Event::SnapshotInstalled { .. } => self.count_fault(Fault::SnapshotsInstalled),
-            _ => {}
-        }
-    }
-
     fn apply<const RECORD: usize>(&self, node: usize, entry: &Entry<'_, '_, SimPlatform<RECORD>>) -> Option<Reply> {
-        let (application, checkers) = (&mut *self.applications[node].borrow_mut(), &mut *self.checkers.borrow_mut());
+        let application = &mut *self.applications[node].borrow_mut();
         let (index, term, command) = (entry.index().0, entry.term().0, entry.command());
-        checkers.on_apply(self.now(), node, (index, term), entry.request(), command);
+        self.observe(node, |checkers| checkers.on_apply(node, (index, term), entry.request(), command));
         let reply = application.apply(index, command);
         if let (Some(Effect::Applied(_)), Some(Op::Line(line))) =
             (reply.map(|reply| reply.effect), Command::decode(command).map(|command| command.op))
             && let Err(difference) = self.apply_to_subject(node, entry.context(), line, &mut application.text)
         {
-            checkers.on_difference(self.now(), node, difference);
+            self.report(Checker::StateMachineSafety, node, difference);
         }
         application.note(entry.time(), entry.command_version());
-        checkers.on_state(self.now(), node, index, application.digest());
+        self.check(Checker::StateMachineSafety, node, |all| all.state_machine.check_state(index, application.digest()));
         if let Some(Reply { client, sequence, effect, .. }) = reply {
             let what = format_args!("entry {index} of term {term}, command {sequence} of c{client}: {effect:?}");
-            self.trace(Source::Node(node), "apply", what);
+            self.trace(node, "apply", what);
         }
         reply
     }
@@ -332,6 +307,6 @@ impl NodeSpec {
     /// Whether the application responds to this entry. This must be the same on all nodes, because
     /// the response to a session command is part of the replicated state.
     fn has_response(&self, index: u64) -> bool {
-        digest(index, b"answers") % 1_000_000 >= u64::from(self.slow_apply_rate / 4)
+        digest(index, b"answers") % 1_000_000 >= u64::from(self.world.task_faults.slow_apply_rate / 4)
     }
 }

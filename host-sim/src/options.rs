@@ -4,70 +4,82 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use crate::client::workload::Workload;
-use crate::faults::FaultSet;
-use crate::node::subject::Subject;
+use crate::{Subject, Workload};
 
-/// The sizes of a node's ring buffer and of its frames.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RingSize {
-    /// A ring of 2 KiB with 64 slots, and frames of 256 bytes. It is often full.
-    Small,
-    /// A ring of 16 KiB with 256 slots, and frames of 1 KiB.
-    Medium,
-    /// A ring of 16 KiB with 256 slots, and frames of 8 KiB, which hold the largest record.
-    Wide,
+named_enum! {
+    /// A set of faults that a run may draw from.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum FaultSet {
+        /// No faults.
+        None = "none",
+        /// Faults of links: they lose, duplicate, delay, reorder, damage, refuse or block frames.
+        Net = "net",
+        /// Losses of power, of one node or of all, at any step and in any write.
+        Crash = "crash",
+        /// Only the leader loses power, again and again. Another one must take over in the time that
+        /// the configuration promises.
+        Leader = "leader",
+        /// All faults: those of `Net` and `Crash`; chips that hang, are slow, fail or lose bits; clocks
+        /// that stop or drift; late, paused and replaced nodes; misbehaving clients; and leadership
+        /// transfers.
+        All = "all",
+    }
+    const ALL: [Self; 5];
 }
 
-impl RingSize {
-    /// Returns the name on the command line.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Small => "small",
-            Self::Medium => "medium",
-            Self::Wide => "wide",
-        }
+impl FromStr for FaultSet {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        Self::ALL
+            .into_iter()
+            .find(|set| set.name() == name)
+            .ok_or_else(|| "choose none, net, crash, leader or all".into())
     }
+}
+
+named_enum! {
+    /// The sizes of a node's ring buffer and of its frames.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum RingSize {
+        /// A ring of 2 KiB with 64 slots, and frames of 256 bytes. It is often full.
+        Small = "small",
+        /// A ring of 16 KiB with 256 slots, and frames of 1 KiB.
+        Medium = "medium",
+        /// A ring of 16 KiB with 256 slots, and frames of 8 KiB, which hold the largest record.
+        Wide = "wide",
+    }
+    const ALL: [Self; 3];
 }
 
 impl FromStr for RingSize {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        let sizes = [Self::Small, Self::Medium, Self::Wide];
-        sizes.into_iter().find(|size| size.name() == name).ok_or_else(|| "choose small, medium or wide".into())
+        Self::ALL.into_iter().find(|size| size.name() == name).ok_or_else(|| "choose small, medium or wide".into())
     }
 }
 
-/// The runs in which one node is a witness. Only clusters of 3 or 5 nodes have one, and only if
-/// there are faults.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum WitnessRuns {
-    /// A quarter of the seeds.
-    Some,
-    /// All runs.
-    All,
-    /// No run.
-    None,
-}
-
-impl WitnessRuns {
-    /// Returns the name on the command line.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Some => "some",
-            Self::All => "all",
-            Self::None => "none",
-        }
+named_enum! {
+    /// The runs in which one node is a witness. Only clusters of 3 or 5 nodes have one, and only if
+    /// there are faults.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum WitnessRuns {
+        /// A quarter of the seeds.
+        Some = "some",
+        /// All runs.
+        All = "all",
+        /// No run.
+        None = "none",
     }
+    const ALL: [Self; 3];
 }
 
 impl FromStr for WitnessRuns {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        let runs = [Self::Some, Self::All, Self::None];
-        runs.into_iter().find(|runs| runs.name() == name).ok_or_else(|| "choose some, all or none".into())
+        Self::ALL.into_iter().find(|runs| runs.name() == name).ok_or_else(|| "choose some, all or none".into())
     }
 }
 

@@ -70,32 +70,20 @@ const fn mix(mut z: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]
-    fn a_stream_depends_only_on_seed_and_purpose() {
+    fn numbers_depend_on_seed_and_purpose_and_reach_their_bounds() {
         let first = |seed, purpose| Prng::new(seed, purpose).next();
-        assert_eq!(first(1, "network"), first(1, "network"));
-        assert_ne!(first(1, "network"), first(2, "network"));
-        assert_ne!(first(1, "network"), first(1, "store"));
-    }
-
-    #[test]
-    fn numbers_reach_their_bounds_and_do_not_exceed_them() {
+        assert!(first(1, "a") == first(1, "a") && first(1, "a") != first(2, "a") && first(1, "a") != first(1, "b"));
         let mut prng = Prng::new(7, "test");
-        let draws: Vec<u64> = (0..1000).map(|_| prng.between(3, 6)).collect();
-        assert!((3..=6).all(|n| draws.contains(&n)) && draws.iter().all(|n| (3..=6).contains(n)));
-        let octaves: Vec<u64> = (0..1000).map(|_| prng.octaves(10, 100_000)).collect();
-        assert!(octaves.iter().all(|n| (10..=100_000).contains(n)));
-        assert!(octaves.iter().any(|&n| n < 100) && octaves.iter().any(|&n| n > 50_000));
-        assert_eq!(prng.below(0), 0);
-    }
-
-    #[test]
-    fn every_set_bit_can_be_picked_and_no_other() {
-        let mut prng = Prng::new(7, "test");
-        let picked = (0..200).filter_map(|_| prng.pick_bit(0b1010_0001)).fold(0u64, |set, bit| set | 1 << bit);
-        assert_eq!(picked, 0b1010_0001);
-        assert_eq!(prng.pick_bit(0), None);
+        let mut all = |draw: fn(&mut Prng) -> u64| (0..1000).map(|_| draw(&mut prng)).collect::<BTreeSet<_>>();
+        assert_eq!(all(|prng| prng.between(3, 6)), [3, 4, 5, 6].into());
+        assert_eq!(all(|prng| prng.pick_bit(0b1010_0001).unwrap().into()), [0, 5, 7].into());
+        let octaves = all(|prng| prng.octaves(10, 100_000));
+        assert_eq!((octaves.first(), octaves.last()), (Some(&10), Some(&100_000)));
+        assert_eq!((prng.below(0), prng.pick_bit(0)), (0, None));
     }
 }

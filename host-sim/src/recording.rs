@@ -4,10 +4,8 @@
 //! |---|---|
 //! | `parts` | finds a recording in a dump of the RAM or in the log of a debug probe |
 //! | `repeat` | gives the recorded inputs to a core, and compares the states |
-//! | `guard` | turns a failed assertion of that core into an error |
 //! | `join` | the common time of several boards, and the frames between them |
 
-mod guard;
 mod join;
 mod parts;
 mod repeat;
@@ -18,9 +16,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 
-use crate::cli::dump::{FILE_LIMIT, SIZE_ADVICE};
-use crate::cli::input::read_file;
-use crate::pictures::events::RunEvent;
+pub(crate) use self::join::join_boards;
+pub(crate) use self::parts::{Parts, find_parts};
+pub(crate) use self::repeat::{Board, BoardEvent, READ_AGAIN, RecordedItem, repeat_board};
+use crate::RunEvent;
+use crate::dump::{FILE_LIMIT, SIZE_ADVICE, read_file};
 
 /// What boards have recorded, repeated on this computer.
 #[derive(Clone, Debug)]
@@ -43,13 +43,13 @@ pub struct Repetition {
 pub fn repeat(files: &[PathBuf]) -> Result<Repetition> {
     let mut boards = Vec::new();
     for file in files {
-        let board = parts::find(read_file(file, FILE_LIMIT, SIZE_ADVICE)?).and_then(|parts| repeat::repeat(&parts));
+        let board = find_parts(read_file(file, FILE_LIMIT, SIZE_ADVICE)?).and_then(|parts| repeat_board(&parts));
         boards.push(board.with_context(|| format!("cannot use {}", file.display()))?);
     }
     Ok(Repetition {
         nodes: boards.iter().map(|board| board.nodes).max().unwrap_or(0),
         inputs: boards.iter().map(|board| board.inputs).sum(),
         differences: boards.iter().filter_map(|board| board.difference.clone()).collect(),
-        events: join::join(&boards),
+        events: join_boards(&boards),
     })
 }

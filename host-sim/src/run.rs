@@ -1,21 +1,19 @@
 //! Runs a simulation on its own thread, so that a panic in a node becomes a violation.
 
 use std::cell::RefCell;
-use std::fs;
 use std::io::{self, Write};
 use std::panic::{self, AssertUnwindSafe};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Once;
 use std::sync::mpsc::Sender;
-use std::thread;
+use std::{fs, thread};
 
-use crate::checker::{Checker, Violation};
-use crate::client::history::HistoryWriter;
-use crate::options::Options;
-use crate::outcome::{NodeOutcome, Outcome};
-use crate::pictures::events::RunEvent;
-use crate::world::simulation::Simulation;
-use crate::world::trace::Trace;
+use quoring_core::{Members, Status};
+
+use crate::client::HistoryWriter;
+use crate::simulation::Simulation;
+use crate::world::Trace;
+use crate::{Checker, Counts, Options, RunEvent, Violation};
 
 /// Size in bytes of the thread's stack. Debug builds move whole nodes on it.
 const STACK: usize = 64 << 20;
@@ -40,36 +38,25 @@ pub struct Outputs<'v> {
 /// # Errors
 /// The trace cannot be written, or the system cannot create a thread.
 pub fn run(options: &Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
-    catch_panics();
-    let options = options.clone();
     thread::scope(|scope| {
-        let run = thread::Builder::new()
-            .name(NAME.into())
-            .stack_size(STACK)
-            .spawn_scoped(scope, || whole_run(options, outputs))?;
+        let run = thread::Builder::new().stack_size(STACK).spawn_scoped(scope, || simulate(options, outputs))?;
         run.join().unwrap_or_else(|panic| panic::resume_unwind(panic))
     })
 }
 
-fn whole_run(options: Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
-    let trace = Trace::new(outputs.trace.map(|sink| sink as Box<dyn Write>), outputs.events)?;
-    let mut nothing = |_| ();
-    let progress: &mut dyn FnMut(u64) = match outputs.progress {
-        Some(progress) => progress,
-        None => &mut nothing,
-    };
-    let history = outputs.history.map_or_else(HistoryWriter::default, |sink| HistoryWriter::new(sink));
-    let mut simulation = Simulation::new(options.clone(), trace, history);
-    let panicked = panic::catch_unwind(AssertUnwindSafe(|| simulation.run(progress))).is_err();
-    simulation.finish();
-    simulation.world().flush_trace();
-    if let Some(folder) = &outputs.images {
-        write_images(folder, &simulation)?;
+fn simulate(options: &Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
+    let Outputs { trace, events, images, history, mut progress } = outputs;
+    let mut simulation = Simulation::new(options.clone(), Trace::new(trace, events)?, HistoryWriter::new(history));
+    let result = catch_panic(|| simulation.run(&mut |done| progress.iter_mut().for_each(|progress| progress(done))));
+    let mut outcome = simulation.finish();
+    if let Some(folder) = images {
+        fs::create_dir_all(&folder)?;
+        for (node, chip) in simulation.world.chips[..options.nodes].iter().enumerate() {
+            fs::write(folder.join(format!("node-{node}.bin")), chip.borrow().flash.image())?;
+        }
     }
-    let mut outcome = outcome(options, &simulation);
-    if panicked {
-        let micros = outcome.virtual_micros;
-        let what = PANIC.take().unwrap_or_else(|| "a panic without a message".into());
+    if let Err(Panic { place, message }) = result {
+        let (micros, what) = (outcome.virtual_micros, format!("panicked at {place}: {message}"));
         outcome.violations.push(Violation { checker: Checker::NoPanic, micros, node: None, what });
         // Do not drop the state that the panic has left half changed.
         std::mem::forget(simulation);
@@ -77,72 +64,101 @@ fn whole_run(options: Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
     Ok(outcome)
 }
 
-fn write_images(folder: &Path, simulation: &Simulation) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
-    let world = simulation.world();
-    for (node, chip) in world.chips.iter().take(world.nodes()).enumerate() {
-        fs::write(folder.join(format!("node-{node}.bin")), chip.borrow().flash().image())?;
+#[derive(Default)]
+pub(crate) struct Panic {
+    place: String,
+    pub(crate) message: String,
+}
+
+/// Runs `action`. If it panics, returns the message instead of printing it.
+pub(crate) fn catch_panic<T>(action: impl FnOnce() -> T) -> Result<T, Panic> {
+    thread_local! {
+        /// The last panic of this thread, while it runs an action.
+        static CAUGHT: RefCell<Option<Panic>> = const { RefCell::new(None) };
     }
-    Ok(())
-}
-
-fn outcome(options: Options, simulation: &Simulation) -> Outcome {
-    let (world, checkers) = (simulation.world(), simulation.world().checkers.borrow());
-    let (members, last) = (simulation.members(), world.nodes());
-    let applications = || world.applications.iter().take(last).map(RefCell::borrow);
-    let counts = simulation
-        .with_log(members.all())
-        .iter()
-        .map(|node| world.applications[usize::from(node.get())].borrow().machine.command_count());
-    let nodes = applications().zip(&world.statuses);
-    let log_pages = usize::from(world.hardware.layout.log_pages);
-    let wear: Vec<_> =
-        world.chips.iter().take(world.nodes()).map(|chip| chip.borrow().flash().wear().to_vec()).collect();
-    Outcome {
-        committed: checkers.applied_commands(),
-        applied_min: counts.min().unwrap_or(0),
-        last_index: checkers.last_committed(),
-        elections: checkers.elections(),
-        replaced_entries: checkers.replaced_entries(),
-        witness_commits: checkers.witness_commits(),
-        snapshots_saved: world.snapshots_saved.get(),
-        purged_pages: wear.iter().flat_map(|wear| &wear[..log_pages]).copied().map(u64::from).sum(),
-        erases: wear.iter().flatten().copied().map(u64::from).sum(),
-        most_erases: wear.iter().flatten().copied().max().unwrap_or(0),
-        virtual_micros: world.now(),
-        ram_bytes_per_node: options.ram(),
-        allocations: checkers.allocations().allocations,
-        allocated_bytes: checkers.allocations().bytes,
-        counts: world.counts(),
-        steps: simulation.steps(),
-        violations: checkers.violations().to_vec(),
-        members,
-        witness: world.witness,
-        nodes: nodes
-            .map(|(application, status)| NodeOutcome { status: status.get(), text: application.text.clone() })
-            .collect(),
-        options,
-    }
-}
-
-const NAME: &str = "simulation";
-
-thread_local! {
-    /// The message and the place of the last panic on this thread.
-    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
-}
-
-/// Stores panics of simulation threads instead of printing them.
-fn catch_panics() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
         let usual = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
-            if thread::current().name() == Some(NAME) {
-                PANIC.set(Some(info.to_string().replace('\n', " ")));
-            } else {
-                usual(info);
+            if CAUGHT.take().is_none() {
+                return usual(info);
             }
+            let place = info.location().map(ToString::to_string).unwrap_or_default();
+            CAUGHT.set(Some(Panic { place, message: info.payload_as_str().unwrap_or_default().replace('\n', " ") }));
         }));
     });
+    CAUGHT.set(Some(Panic::default()));
+    let result = panic::catch_unwind(AssertUnwindSafe(action));
+    let caught = CAUGHT.take().unwrap_or_default();
+    result.map_err(|_| caught)
+}
+
+/// The outcome of a run.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    /// The options of the run.
+    pub options: Options,
+    /// The number of committed commands that took effect.
+    pub committed: u64,
+    /// The number of commands that took effect on the member with the fewest.
+    pub applied_min: u64,
+    /// The index of the last committed entry. Repeated commands and no-ops count, too.
+    pub last_index: u64,
+    /// The number of elections that were won.
+    pub elections: u64,
+    /// The number of durable entries, on all nodes, that another leader's entries replaced.
+    pub replaced_entries: u64,
+    /// The number of entries that were committed with the vote of the witness, because too few
+    /// other nodes had them.
+    pub witness_commits: u64,
+    /// The number of snapshots that the applications saved.
+    pub snapshots_saved: u64,
+    /// The number of log pages that were purged and erased, on all nodes.
+    pub purged_pages: u64,
+    /// The number of erases on all chips.
+    pub erases: u64,
+    /// The number of erases of the page with the most.
+    pub most_erases: u32,
+    /// The virtual duration in microseconds.
+    pub virtual_micros: u64,
+    /// Size in bytes of a node's memory.
+    pub ram_bytes_per_node: usize,
+    /// The number of allocations of all nodes after their start.
+    pub allocations: u64,
+    /// The size in bytes of these allocations.
+    pub allocated_bytes: u64,
+    /// How often each fault took effect.
+    pub counts: Counts,
+    /// The number of polled tasks.
+    pub steps: u64,
+    /// The violations that the checkers found.
+    pub violations: Vec<Violation>,
+    /// The members of the cluster at the end.
+    pub members: Members,
+    /// The node that is a witness.
+    pub witness: Option<usize>,
+    /// The final state of each node.
+    pub nodes: Vec<NodeOutcome>,
+}
+
+/// The final state of a node.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct NodeOutcome {
+    /// The status, unless the node is down or a witness.
+    pub status: Option<Status>,
+    /// The lines that the node has applied.
+    pub text: Vec<u8>,
+}
+
+impl Outcome {
+    /// Whether there was no violation and every node with a log has applied every command.
+    pub fn is_clean(&self) -> bool {
+        let entries = self.options.workload.entries();
+        self.violations.is_empty() && self.committed == entries && self.applied_min == entries
+    }
+
+    /// Describes the first violation of a run that failed.
+    pub(crate) fn first_violation(&self) -> String {
+        self.violations.first().map_or("not every command was committed and applied".into(), ToString::to_string)
+    }
 }

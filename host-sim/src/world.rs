@@ -2,68 +2,56 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `simulation` | the main loop, and the injected faults |
-//! | `timeline`, `event` | virtual time and scheduled events |
+//! | `timeline` | virtual time and scheduled events |
 //! | `network`, `hardware` | links and flash chips |
 //! | `attacker` | sealed links, and an attacker on them |
-//! | `trace`, `snapshot_transfer` | what is shown and counted |
+//! | `trace` | what is shown of a run |
 
-pub(crate) mod attacker;
-pub(crate) mod event;
-pub(crate) mod hardware;
-pub(crate) mod network;
-pub(crate) mod simulation;
-mod snapshot_transfer;
-pub(crate) mod timeline;
-pub(crate) mod trace;
+mod attacker;
+mod hardware;
+mod network;
+mod timeline;
+mod trace;
 
 use std::cell::{Cell, RefCell};
-use std::fmt;
-use std::future::Future;
-use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::fmt::Display;
+use std::rc::Rc;
 
-use allocation_counter::opt_out;
-use quoring::Halt;
+use allocation_counter::{AllocationInfo, opt_out};
+use quoring::{Halt, NodeSet};
 use quoring_core::{Bootstrap, ClusterId, Instant, Status, Term};
 
-use crate::checker::Checkers;
-use crate::faults::choose_witness;
-use crate::faults::counts::{Action, Counts, Fault};
-use crate::node::application::Application;
-use crate::node::chip::Chip;
-use crate::node::clock::LocalClock;
-use crate::node::inbox::Inbox;
-use crate::node::store::{CachedState, PendingWrite, RecoverFn};
-use crate::node::subject::Subjects;
-use crate::options::{Options, PlantedFault};
-use crate::pictures::events::Happening;
-use crate::world::attacker::Attacker;
-use crate::world::event::SimEvent;
-use crate::world::hardware::Hardware;
-use crate::world::network::Network;
-use crate::world::simulation::IdConflict;
-use crate::world::snapshot_transfer::SnapshotTransfers;
-use crate::world::timeline::{Micros, SleepId, Timeline};
-use crate::world::trace::{Source, Trace};
+pub(crate) use self::attacker::{Attacker, SimLink, unsealed};
+pub(crate) use self::hardware::{Hardware, LOG_PAGES};
+pub(crate) use self::network::{Delivery, LinkError, LinkProfile, Network, SimTransport};
+pub(crate) use self::timeline::{Micros, SimEvent, Timeline};
+pub(crate) use self::trace::{Source, Trace, decode_frame};
+use crate::checker::{CheckResult, Checkers};
+use crate::faults::{FaultPlan, TaskFaults, choose_witness};
+use crate::node::{Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects};
+use crate::simulation::IdConflict;
+use crate::{Action, Checker, Counts, Fault, Options, PlantedFault, Workload};
 
 /// The id of the simulated cluster.
 pub(crate) const CLUSTER: ClusterId = ClusterId(0x5155_4F52);
 
+/// A version of the contents of a chip, and the state that a node recovers from it.
+type CachedState = (u64, Rc<RecoveryResult>);
+
 /// The state of one simulation. Nodes reach it only through their devices. What a device allocates
 /// does not count as an allocation of the node.
 pub(crate) struct World {
-    timeline: RefCell<Timeline<SimEvent>>,
+    pub(crate) timeline: RefCell<Timeline>,
     pub(crate) network: RefCell<Network>,
     /// The attacker, if the links are sealed.
     pub(crate) attacker: Option<RefCell<Attacker>>,
-    pub(crate) snapshot_transfers: RefCell<SnapshotTransfers>,
     pub(crate) hardware: Hardware,
     /// The node that is a witness.
     pub(crate) witness: Option<usize>,
     /// The bootstrap record, if it is written to all media before the first start.
     pub(crate) bootstrap: Option<Bootstrap>,
-    pub(crate) recover_fn: RecoverFn,
+    pub(crate) size: NodeSize,
+    pub(crate) task_faults: TaskFaults,
     /// Two boards with one id, while there are any. The second board has the slot after the last
     /// node.
     pub(crate) id_conflict: Cell<Option<IdConflict>>,
@@ -92,50 +80,60 @@ pub(crate) struct World {
     recent_tasks: Cell<([&'static str; 8], usize)>,
     /// The number of clock reads in the current poll.
     clock_reads: Cell<u32>,
-    counts: Cell<Counts>,
+    pub(crate) counts: RefCell<Counts>,
+    /// The number and the size in bytes of the allocations of all started nodes.
+    pub(crate) allocations: Cell<(u64, u64)>,
     /// The number of snapshots that the applications saved.
     pub(crate) snapshots_saved: Cell<u64>,
-    trace: Trace,
+    pub(crate) trace: Trace,
     planted: Option<PlantedFault>,
 }
 
+/// Runs code of the simulator within a task. What it allocates does not count for the node.
+pub(crate) fn uncounted<T>(action: impl FnOnce() -> T) -> T {
+    let mut result = None;
+    opt_out(|| result = Some(action()));
+    result.expect("the action has run")
+}
+
 impl World {
-    pub(crate) fn new(
-        network: Network,
-        (hardware, chips): (Hardware, Vec<Chip>),
-        bootstrap: Option<Bootstrap>,
-        checkers: Checkers,
-        trace: Trace,
-        options: &Options,
-    ) -> Self {
-        let each = |_: &Chip| ();
-        let nodes = chips.iter().map(each);
+    pub(crate) fn new(options: &Options, plan: &FaultPlan, voters: NodeSet, trace: Trace) -> Self {
+        fn each<T: Default>(slots: usize) -> Vec<T> {
+            (0..slots).map(|_| T::default()).collect()
+        }
+        let (seed, slots, size) = (options.seed, options.nodes + 1, options.node_size());
+        let (hardware, witness) = (Hardware::new(options), choose_witness(options));
+        let state = Application::new(hardware.journal).digest();
+        let longest = plan.max_frame(size.frame).filter(|_| !matches!(options.workload, Workload::Lines(_)));
+        // A cluster starts only with all its nodes, unless the media hold the bootstrap record.
+        let is_provisioned = plan.boards.is_provisioned || plan.late_start.is_some();
         Self {
-            timeline: RefCell::new(Timeline::new()),
-            network: RefCell::new(network),
+            timeline: RefCell::default(),
+            network: Network::new(slots, seed, plan.fair_links(), longest.unwrap_or(usize::MAX)).into(),
             attacker: Attacker::new(options).map(RefCell::new),
-            snapshot_transfers: RefCell::new(SnapshotTransfers::new(options.nodes)),
             hardware,
-            witness: choose_witness(options),
-            bootstrap,
+            witness,
+            bootstrap: is_provisioned.then_some(Bootstrap { id: seed as u32 | 1, voters }),
+            size,
+            task_faults: plan.tasks,
             id_conflict: Cell::new(None),
-            recover_fn: options.recover_fn(),
-            recovered_states: nodes.clone().map(|()| RefCell::default()).collect(),
-            pending_writes: nodes.clone().map(|()| RefCell::default()).collect(),
-            clocks: nodes.clone().map(|()| RefCell::new(LocalClock::new(0, 0))).collect(),
-            inboxes: nodes.clone().map(|()| RefCell::default()).collect(),
-            statuses: nodes.clone().map(|()| Cell::new(None)).collect(),
-            leases: nodes.clone().map(|()| Cell::new(None)).collect(),
-            saving_up_to: nodes.clone().map(|()| Cell::new(None)).collect(),
-            halts: nodes.clone().map(|()| Cell::new(None)).collect(),
-            subjects: RefCell::new(options.subject.clone().map(|source| Subjects::new(source, chips.len()))),
-            applications: nodes.map(|()| RefCell::default()).collect(),
-            chips: chips.into_iter().map(RefCell::new).collect(),
+            chips: (0..slots).map(|slot| Chip::new(seed, slot, hardware.geometry, plan.store_latency).into()).collect(),
+            pending_writes: each(slots),
+            recovered_states: each(slots),
+            clocks: each(slots),
+            inboxes: each(slots),
+            statuses: each(slots),
+            leases: each(slots),
+            applications: each(slots),
+            subjects: options.subject.clone().map(|source| Subjects::new(source, slots)).into(),
+            saving_up_to: each(slots),
             writes_paused_until: Cell::new(0),
-            checkers: RefCell::new(checkers),
+            halts: each(slots),
+            checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness).into(),
             recent_tasks: Cell::default(),
             clock_reads: Cell::new(0),
-            counts: Cell::default(),
+            counts: RefCell::default(),
+            allocations: Cell::default(),
             snapshots_saved: Cell::new(0),
             trace,
             planted: options.planted,
@@ -152,55 +150,62 @@ impl World {
         if slot == self.nodes() { self.id_conflict.get().map_or(slot, |conflict| conflict.node) } else { slot }
     }
 
-    pub(crate) fn now(&self) -> Micros {
-        self.timeline.borrow().now()
-    }
-
-    pub(crate) fn schedule(&self, at: Micros, event: SimEvent) {
-        opt_out(|| self.timeline.borrow_mut().schedule(at, event));
-    }
-
-    /// Advances time to the next event. Returns `None` if a task was woken first.
-    pub(crate) fn next_event(&self) -> Option<SimEvent> {
-        self.timeline.borrow_mut().next_event()
-    }
-
-    pub(crate) fn has_no_events(&self) -> bool {
-        self.timeline.borrow().is_empty()
-    }
-
-    /// Schedules a wake-up.
-    pub(crate) fn wake_at(&self, moment: Micros, waker: Waker) {
-        opt_out(|| _ = self.timeline.borrow_mut().sleep(moment, waker));
-    }
-
-    /// Waits until this time.
-    pub(crate) const fn sleep_until(&self, moment: Micros) -> Sleep<'_> {
-        Sleep { world: self, moment, id: None }
-    }
-
     pub(crate) fn count_fault(&self, fault: Fault) {
-        let mut counts = self.counts.get();
-        counts.add_fault(fault);
-        self.counts.set(counts);
+        self.counts.borrow_mut().faults[fault as usize] += 1;
     }
 
     pub(crate) fn count_action(&self, action: Action) {
-        let mut counts = self.counts.get();
-        counts.add_action(action);
-        self.counts.set(counts);
+        self.counts.borrow_mut().actions[action as usize] += 1;
     }
 
-    pub(crate) const fn counts(&self) -> Counts {
-        self.counts.get()
+    /// Whether the code under test has this fault.
+    pub(crate) fn has_planted(&self, fault: PlantedFault) -> bool {
+        self.planted == Some(fault)
     }
 
-    /// Records that a task is polled.
-    pub(crate) fn record_poll(&self, task: &'static str) {
+    /// Shows the checkers an event of a node, or of none.
+    pub(crate) fn observe<T>(&self, node: impl Into<Option<usize>>, event: impl FnOnce(&mut Checkers) -> T) -> T {
+        let checkers = &mut *self.checkers.borrow_mut();
+        (checkers.report.now, checkers.report.node) = (self.now(), node.into());
+        uncounted(|| event(checkers))
+    }
+
+    /// Runs a check of one property.
+    pub(crate) fn check(
+        &self,
+        checker: Checker,
+        node: impl Into<Option<usize>>,
+        check: impl FnOnce(&mut Checkers) -> CheckResult,
+    ) {
+        self.observe(node, |checkers| {
+            let result = check(checkers);
+            checkers.report.check(checker, result);
+        });
+    }
+
+    /// Reports a violation.
+    pub(crate) fn report(&self, checker: Checker, node: impl Into<Option<usize>>, what: impl Display) {
+        self.check(checker, node, |_| Err(what.to_string()));
+    }
+
+    /// Reports a node that has failed although nothing was wrong with its store.
+    pub(crate) fn report_failure(&self, node: usize, why: impl Display) {
+        self.report(Checker::Contracts, node, format_args!("failed unexpectedly: {why}"));
+    }
+
+    /// Records that a task was polled. A started node must never allocate.
+    pub(crate) fn record_poll(&self, node: usize, task: &'static str, allocated: AllocationInfo) {
+        // P13
         let (mut tasks, place) = self.recent_tasks.get();
         tasks[place] = task;
         self.recent_tasks.set((tasks, (place + 1) % tasks.len()));
         self.clock_reads.set(0);
+        let AllocationInfo { count_total: count, bytes_total: bytes, .. } = allocated;
+        if count > 0 {
+            self.allocations.update(|sums| (sums.0 + count, sums.1 + bytes));
+            let what = format_args!("the task '{task}' allocated {count} times, {bytes} bytes in all");
+            self.report(Checker::ConstantMemory, node, what);
+        }
     }
 
     /// Records that a task reads its clock.
@@ -208,12 +213,12 @@ impl World {
     /// # Panics
     /// The task has read its clock 100,000 times without returning.
     pub(crate) fn record_clock_read(&self) {
+        let reads = self.clock_reads.replace(self.clock_reads.get() + 1);
         assert!(
-            self.clock_reads.get() < 100_000,
+            reads < 100_000,
             "a task reads its clock without end; the last polled tasks were {}",
             self.recent_polls()
         );
-        self.clock_reads.set(self.clock_reads.get() + 1);
     }
 
     /// Returns the names of the tasks that were polled last, the newest last.
@@ -228,77 +233,8 @@ impl World {
         for (node, lease) in self.leases.iter().enumerate() {
             if let Some((term, end)) = lease.get() {
                 let clock = Instant(self.clocks[node].borrow().local_time(self.now()));
-                self.checkers.borrow_mut().check_lease(self.now(), node, term, clock, end);
+                self.check(Checker::Leases, node, |checkers| checkers.election.check_lease(term, end - clock));
             }
-        }
-    }
-
-    /// Writes an event to the trace, if there is one.
-    pub(crate) fn trace(&self, source: Source, name: &str, detail: fmt::Arguments<'_>) {
-        self.trace_line(source, name, detail);
-        self.record(|| Happening::Note { node: source.node(), name: name.into(), text: source.describe(detail) });
-    }
-
-    /// Writes an event only to the text of the trace. [`record`](Self::record) passes it on in
-    /// another form.
-    pub(crate) fn trace_line(&self, source: Source, name: &str, detail: fmt::Arguments<'_>) {
-        if self.trace.is_on() {
-            opt_out(|| self.trace.line(self.now(), source, name, detail));
-        }
-    }
-
-    /// Passes an event to the receiver of events, if there is one.
-    pub(crate) fn record(&self, what: impl FnOnce() -> Happening) {
-        if self.trace.is_on() {
-            opt_out(|| self.trace.event(self.now(), what));
-        }
-    }
-
-    /// Whether the code under test has this fault.
-    pub(crate) fn has_planted(&self, fault: PlantedFault) -> bool {
-        self.planted == Some(fault)
-    }
-
-    /// Writes out the buffered lines of the trace.
-    pub(crate) fn flush_trace(&self) {
-        self.trace.flush();
-    }
-
-    pub(crate) fn is_traced(&self) -> bool {
-        self.trace.is_on()
-    }
-}
-
-/// Waits until a time. Dropping it cancels the wait.
-pub(crate) struct Sleep<'w> {
-    world: &'w World,
-    moment: Micros,
-    id: Option<SleepId>,
-}
-
-impl Future for Sleep<'_> {
-    type Output = ();
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        if self.world.now() >= self.moment {
-            return Poll::Ready(());
-        }
-        if self.id.is_none() {
-            opt_out(|| {
-                let mut timeline = self.world.timeline.borrow_mut();
-                let id = timeline.sleep(self.moment, cx.waker().clone());
-                drop(timeline);
-                self.id = Some(id);
-            });
-        }
-        Poll::Pending
-    }
-}
-
-impl Drop for Sleep<'_> {
-    fn drop(&mut self) {
-        if let Some(id) = self.id {
-            opt_out(|| self.world.timeline.borrow_mut().cancel(id));
         }
     }
 }

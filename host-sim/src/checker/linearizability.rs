@@ -5,18 +5,24 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::CheckResult;
-use crate::node::application::{Command, Effect, Op, Query, REPLY_SIZE, Reply, Route};
+use crate::node::{Command, Effect, Op, Query, Reply, Route};
 
 /// The operations of the clients, and a model of the application.
 #[derive(Default)]
 pub(crate) struct LinearizabilityChecker {
-    model: Model,
+    /// The model, which shares no code with the application on the nodes: the results of each
+    /// query, by the index from which they hold.
+    values: BTreeMap<Query, BTreeMap<u64, u64>>,
+    lines: u64,
+    /// The number of commands that took effect.
+    pub(crate) effects: u64,
     /// The index of the last entry that the model has applied.
     last_applied: u64,
-    entries: HashMap<u64, AppliedEntry>,
+    /// The digest of the command in each of these entries, and the right reply to it.
+    entries: HashMap<u64, (u64, Reply)>,
+    /// The commands, by client and number.
     commands: HashMap<(u8, u32), Invocation>,
-    /// For each open read, identified by client and number: the highest index that had returned
-    /// when it began.
+    /// For each open read, by client and number: the highest index that had returned when it began.
     reads: HashMap<(u8, u32), u64>,
     /// The highest index of a completed command or read.
     returned: u64,
@@ -30,31 +36,9 @@ struct Invocation {
     index: Option<u64>,
 }
 
-/// An entry that the model has applied, and the right reply to it.
-struct AppliedEntry {
-    command: u64,
-    reply: [u8; REPLY_SIZE],
-}
-
-/// A simple model of the application. It shares no code with the one on the nodes.
-#[derive(Default)]
-struct Model {
-    next: BTreeMap<u8, u32>,
-    registers: BTreeMap<u8, u64>,
-    lines: u64,
-    effects: u64,
-    /// The results of each query, by the index from which they hold.
-    values: BTreeMap<Query, BTreeMap<u64, u64>>,
-}
-
 impl LinearizabilityChecker {
-    /// Returns the number of commands that took effect.
-    pub(crate) const fn command_count(&self) -> u64 {
-        self.model.effects
-    }
-
     /// Whether no node has applied this entry yet.
-    pub(crate) const fn is_new(&self, index: u64) -> bool {
+    pub(super) const fn is_new(&self, index: u64) -> bool {
         index > self.last_applied
     }
 
@@ -64,94 +48,64 @@ impl LinearizabilityChecker {
         self.commands.insert((client, sequence), invocation);
     }
 
-    /// A node applies the command at `index`. The first time, the model applies it, too.
-    pub(crate) fn check_apply(&mut self, index: u64, bytes: &[u8]) -> CheckResult {
-        if !self.is_new(index) {
-            return Ok(());
-        }
+    /// A node is the first to apply the command at `index`. The model applies it, too.
+    pub(super) fn check_apply(&mut self, index: u64, bytes: &[u8]) -> CheckResult {
         self.last_applied = index;
         let command = Command::decode(bytes).ok_or_else(|| format!("entry {index} is not a command of a client"))?;
-        let Command { client, sequence, .. } = command;
-        let effect = self.model.apply(index, &command);
-        let reply = Reply { client, sequence, index, effect }.encode();
-        self.entries.insert(index, AppliedEntry { command: Command::digest(bytes), reply });
-        if effect == Effect::None {
-            return Ok(());
-        }
-        let invocation = self
-            .commands
-            .get_mut(&(client, sequence))
-            .filter(|invocation| invocation.identity == Command::identity(bytes));
-        let invocation =
-            invocation.ok_or_else(|| format!("client {client} has not sent the command in entry {index}"))?;
-        if let Effect::Applied(_) = effect {
-            if let Some(first) = invocation.index.replace(index) {
-                return Err(format!(
-                    "command {sequence} of client {client} took effect at index {first} and again at index {index}"
-                ));
+        let (Command { client, sequence, .. }, effect) = (command, self.apply(index, &command));
+        self.entries.insert(index, (Command::digest(bytes), Reply { client, sequence, index, effect }));
+        match self.commands.get_mut(&(client, sequence)).filter(|sent| sent.identity == Command::identity(bytes)) {
+            None if effect != Effect::None => Err(format!("client {client} has not sent the command in entry {index}")),
+            Some(Invocation { earliest, index: first, .. }) if matches!(effect, Effect::Applied(_)) => {
+                let what = format_args!("command {sequence} of client {client} took effect at index");
+                let first = first.replace(index).unwrap_or(index);
+                require!(first == index, "{what} {first} and again at index {index}");
+                require!(
+                    index > *earliest,
+                    "{what} {index}, although index {earliest} had returned before the command began"
+                );
+                Ok(())
             }
-            if index <= invocation.earliest {
-                return Err(format!(
-                    "command {sequence} of client {client} took effect at index {index}, although index {} had returned before the command began",
-                    invocation.earliest
-                ));
-            }
+            _ => Ok(()),
         }
-        Ok(())
     }
 
     /// Checks the reply to the command at `index`, which must be this command.
-    pub(crate) fn check_response(&self, index: u64, command: &[u8], response: &[u8; REPLY_SIZE]) -> CheckResult {
-        let shown =
-            self.entries.get(&index).ok_or_else(|| format!("answered entry {index}, which no node has applied"))?;
-        if shown.command != Command::digest(command) {
-            return Err(format!(
-                "answered a command with the response to another one, entry {index}: {:?}",
-                Reply::decode(response)
-            ));
-        }
-        if shown.reply == *response {
-            return Ok(());
-        }
-        let right = Reply::decode(&shown.reply);
-        Err(format!("answered entry {index} with {:?}; expected {right:?}", Reply::decode(response)))
+    pub(super) fn check_response(&self, index: u64, command: &[u8], reply: Reply) -> CheckResult {
+        let (digest, right) =
+            *self.entries.get(&index).ok_or_else(|| format!("answered entry {index}, which no node has applied"))?;
+        let is_same = digest == Command::digest(command);
+        require!(is_same, "answered a command with the response to another one, entry {index}: {reply:?}");
+        require!(reply == right, "answered entry {index} with {reply:?}; expected {right:?}");
+        Ok(())
     }
 
     /// A client got the response to its command, which must have taken effect.
-    pub(crate) fn on_returned(&mut self, client: u8, sequence: u32) -> CheckResult {
-        match self.commands.get(&(client, sequence)).and_then(|invocation| invocation.index) {
-            Some(index) => {
-                self.returned = self.returned.max(index);
-                Ok(())
-            }
-            None => Err(format!("command {sequence} of client {client} has returned, but never took effect")),
-        }
+    pub(crate) fn check_returned(&mut self, client: u8, sequence: u32) -> CheckResult {
+        let index = self.commands.get(&(client, sequence)).and_then(|invocation| invocation.index);
+        require!(index.is_some(), "command {sequence} of client {client} has returned, but never took effect");
+        self.returned = self.returned.max(index.unwrap_or(0));
+        Ok(())
     }
 
-    /// A client begins a read.
     pub(crate) fn on_read_invoked(&mut self, client: u8, number: u32) {
         self.reads.insert((client, number), self.returned);
     }
 
-    /// Checks the result of a query in the state after `index`.
-    pub(crate) fn check_read(
-        &self,
-        (client, number): (u8, u32),
-        index: u64,
-        query: Query,
-        value: Option<u64>,
-    ) -> CheckResult {
-        let earliest = *self.reads.get(&(client, number)).ok_or("answered a read that no client began")?;
-        if index < earliest {
-            return Err(format!(
-                "gave client {client} a stale read: the state after entry {index}, although entry {earliest} had returned before the read began"
-            ));
-        }
-        let right = self.model.query(index, query);
-        if value == Some(right) {
-            return Ok(());
-        }
-        Err(format!("read {value:?} for {query:?} in the state after entry {index}; expected {right}"))
+    /// Checks the result of a client's read in the state after `index`.
+    pub(crate) fn check_read(&self, read: (u8, u32), index: u64, query: Query, value: Option<u64>) -> CheckResult {
+        let (client, earliest) = (read.0, *self.reads.get(&read).ok_or("answered a read that no client began")?);
+        require!(
+            index >= earliest,
+            "gave client {client} a stale read: the state after entry {index}, although entry {earliest} had returned \
+             before the read began"
+        );
+        let right = self.query(index, query);
+        require!(
+            value == Some(right),
+            "read {value:?} for {query:?} in the state after entry {index}; expected {right}"
+        );
+        Ok(())
     }
 
     /// A read ends, with the state after `index` or without a result.
@@ -159,43 +113,29 @@ impl LinearizabilityChecker {
         self.reads.remove(&(client, number));
         self.returned = self.returned.max(index.unwrap_or(0));
     }
-}
 
-impl Model {
-    fn apply(&mut self, index: u64, command: &Command<'_>) -> Effect {
-        if command.op == Op::Forbidden {
-            return Effect::None;
-        }
-        let next = self.next.entry(command.client).or_default();
-        if command.route != Route::Session {
-            if command.sequence < *next {
-                return Effect::Duplicate;
-            }
-            if command.sequence > *next {
-                return Effect::OutOfOrder(*next);
-            }
-        }
-        *next += 1;
-        self.effects += 1;
-        self.values.entry(Query::CommandCount(command.client)).or_default().insert(index, u64::from(*next));
-        Effect::Applied(match command.op {
-            Op::Get { register } => self.registers.get(&register).copied().unwrap_or(0),
-            Op::Put { register, value } => self.set(index, register, value),
-            Op::CompareAndSet { register, expected, value } => {
-                let held = self.registers.get(&register).copied().unwrap_or(0);
-                if held == expected { self.set(index, register, value) } else { held }
-            }
-            Op::Line(_) | Op::Forbidden => {
+    /// Applies a command to the model.
+    fn apply(&mut self, index: u64, &Command { client, sequence, route, op }: &Command<'_>) -> Effect {
+        let next = self.query(index, Query::CommandCount(client)) as u32;
+        let held = |register| self.query(index, Query::Register(register));
+        let (register, value) = match op {
+            Op::Forbidden => return Effect::None,
+            _ if route != Route::Session && sequence < next => return Effect::Duplicate,
+            _ if route != Route::Session && sequence > next => return Effect::OutOfOrder(next),
+            Op::Put { register, value } => (Some(register), value),
+            Op::CompareAndSet { register, expected, value } if held(register) == expected => (Some(register), value),
+            Op::Get { register } | Op::CompareAndSet { register, .. } => (None, held(register)),
+            Op::Line(_) => {
                 self.lines += 1;
-                self.lines
+                (None, self.lines)
             }
-        })
-    }
-
-    fn set(&mut self, index: u64, register: u8, value: u64) -> u64 {
-        self.registers.insert(register, value);
-        self.values.entry(Query::Register(register)).or_default().insert(index, value);
-        value
+        };
+        self.effects += 1;
+        self.values.entry(Query::CommandCount(client)).or_default().insert(index, u64::from(next) + 1);
+        if let Some(register) = register {
+            self.values.entry(Query::Register(register)).or_default().insert(index, value);
+        }
+        Effect::Applied(value)
     }
 
     /// Returns the result of a query in the state after `index`.
@@ -208,116 +148,71 @@ impl Model {
 mod tests {
     use super::*;
 
-    fn bytes(client: u8, sequence: u32, op: Op<'_>) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        Command { client, sequence, route: Route::Proposal, op }.encode(&mut bytes);
-        bytes
-    }
-
+    /// Returns a command that writes to register 0.
     fn put(client: u8, sequence: u32, value: u64) -> Vec<u8> {
-        bytes(client, sequence, Op::Put { register: 0, value })
+        Command::proposal(client, sequence, Op::Put { register: 0, value })
     }
 
-    fn reply(client: u8, sequence: u32, index: u64, effect: Effect) -> [u8; REPLY_SIZE] {
-        Reply { client, sequence, index, effect }.encode()
-    }
-
-    #[test]
-    fn concurrent_commands_may_take_effect_in_any_order() {
+    /// Returns a checker that has seen these commands begin, and then take effect from index 1 on.
+    fn after(commands: &[&[u8]]) -> LinearizabilityChecker {
         let mut history = LinearizabilityChecker::default();
-        history.on_invoke(0, 0, &put(0, 0, 7));
-        history.on_invoke(1, 0, &put(1, 0, 8));
-        assert_eq!(history.check_apply(1, &put(1, 0, 8)), Ok(()));
-        assert_eq!(history.check_apply(2, &put(0, 0, 7)), Ok(()));
-        assert_eq!(history.check_apply(2, &put(0, 0, 7)), Ok(()), "another node");
-        assert_eq!(history.check_response(2, &put(0, 0, 7), &reply(0, 0, 2, Effect::Applied(7))), Ok(()));
-        assert_eq!([history.on_returned(0, 0), history.on_returned(1, 0)], [Ok(()), Ok(())]);
-        assert_eq!(history.command_count(), 2);
-    }
-
-    #[test]
-    fn an_effect_before_an_already_returned_command_is_a_violation() {
-        let mut history = LinearizabilityChecker::default();
-        history.on_invoke(0, 0, &put(0, 0, 7));
-        history.check_apply(5, &put(0, 0, 7)).unwrap();
-        history.on_returned(0, 0).unwrap();
-        history.on_invoke(1, 0, &put(1, 0, 8));
-        history.last_applied = 3;
-        assert!(history.check_apply(4, &put(1, 0, 8)).is_err());
-    }
-
-    #[test]
-    fn a_response_that_differs_from_the_model_is_a_violation() {
-        let mut history = LinearizabilityChecker::default();
-        history.on_invoke(0, 0, &put(0, 0, 7));
-        history.on_invoke(1, 0, &bytes(1, 0, Op::Get { register: 0 }));
-        history.check_apply(1, &put(0, 0, 7)).unwrap();
-        history.check_apply(2, &bytes(1, 0, Op::Get { register: 0 })).unwrap();
-        let get = bytes(1, 0, Op::Get { register: 0 });
-        assert_eq!(history.check_response(2, &get, &reply(1, 0, 2, Effect::Applied(7))), Ok(()));
-        assert!(history.check_response(2, &get, &reply(1, 0, 2, Effect::Applied(0))).is_err(), "stale");
-        assert!(history.check_response(2, &get, &reply(0, 0, 1, Effect::Applied(7))).is_err(), "of another entry");
-        assert!(history.check_response(1, &get, &reply(0, 0, 1, Effect::Applied(7))).is_err(), "to another command");
-        assert!(history.check_response(3, &get, &reply(1, 0, 3, Effect::Applied(7))).is_err(), "of no entry");
-    }
-
-    #[test]
-    fn an_unknown_command_or_a_response_without_effect_is_a_violation() {
-        let mut history = LinearizabilityChecker::default();
-        history.on_invoke(0, 1, &put(0, 1, 7));
-        assert!(history.check_apply(1, &put(0, 0, 7)).is_err());
-        assert!(history.check_apply(2, &put(0, 1, 8)).is_err());
-        assert!(history.check_apply(3, b"noise").is_err());
-        history.on_invoke(1, 0, &put(1, 0, 7));
-        assert!(history.on_returned(1, 0).is_err());
-    }
-
-    #[test]
-    fn repeated_commands_and_gaps_have_no_effect() {
-        let mut history = LinearizabilityChecker::default();
-        (0..3).for_each(|sequence| history.on_invoke(0, sequence, &put(0, sequence, 7)));
-        for (index, sequence) in [(1, 0), (2, 0), (3, 2)] {
-            assert_eq!(history.check_apply(index, &put(0, sequence, 7)), Ok(()));
+        for bytes in commands.iter().rev() {
+            let Command { client, sequence, .. } = Command::decode(bytes).unwrap();
+            history.on_invoke(client, sequence, bytes);
         }
-        assert_eq!(history.check_response(2, &put(0, 0, 7), &reply(0, 0, 2, Effect::Duplicate)), Ok(()));
-        assert_eq!(history.check_response(3, &put(0, 2, 7), &reply(0, 2, 3, Effect::OutOfOrder(1))), Ok(()));
-        assert_eq!(history.command_count(), 1);
+        (1..).zip(commands).for_each(|(index, bytes)| history.check_apply(index, bytes).unwrap());
+        history
+    }
+
+    #[test]
+    fn only_the_response_of_the_model_passes() {
+        let (first, get) = (put(0, 0, 7), Command::proposal(1, 0, Op::Get { register: 0 }));
+        let (gap, forbidden) = (put(0, 2, 8), Command::proposal(2, 0, Op::Forbidden));
+        let in_session = Command::with_route(&put(0, 3, 9), Route::Session);
+        let history = after(&[&first, &get, &first, &gap, &forbidden, &in_session]);
+        assert_eq!(history.effects, 3);
+        for (place, command, (client, sequence, index, effect), passes) in [
+            (1, &first, (0, 0, 1, Effect::Applied(7)), true),
+            (2, &get, (1, 0, 2, Effect::Applied(7)), true),
+            (3, &first, (0, 0, 3, Effect::Duplicate), true),
+            (4, &gap, (0, 2, 4, Effect::OutOfOrder(1)), true),
+            (5, &forbidden, (2, 0, 5, Effect::None), true),
+            (6, &in_session, (0, 3, 6, Effect::Applied(9)), true),
+            (2, &get, (1, 0, 2, Effect::Applied(0)), false), // stale
+            (2, &get, (0, 0, 1, Effect::Applied(7)), false), // of another entry
+            (1, &get, (0, 0, 1, Effect::Applied(7)), false), // to another command
+            (7, &get, (1, 0, 7, Effect::Applied(7)), false), // of no entry
+        ] {
+            let reply = Reply { client, sequence, index, effect };
+            assert_eq!(history.check_response(place, command, reply).is_ok(), passes, "{place}: {reply:?}");
+        }
+    }
+
+    #[test]
+    fn a_command_takes_effect_between_its_beginning_and_its_return() {
+        let mut history = after(&[&put(0, 0, 7), &put(0, 1, 7)]);
+        history.check_returned(0, 1).unwrap();
+        history.on_invoke(1, 0, &put(1, 0, 8));
+        assert!(history.check_returned(1, 0).is_err(), "it has not taken effect");
+        assert!(history.check_apply(3, &put(2, 0, 7)).is_err(), "no client has sent it");
+        assert!(history.check_apply(4, &put(0, 1, 8)).is_err(), "its client has sent another one");
+        assert!(history.check_apply(5, b"noise").is_err());
+        assert!(history.check_apply(1, &put(1, 0, 8)).is_err(), "before a command that had returned");
     }
 
     #[test]
     fn a_read_sees_one_state_that_is_not_stale() {
-        let mut history = LinearizabilityChecker::default();
-        let query = Query::Register(0);
-        (0..2).for_each(|sequence| history.on_invoke(0, sequence, &put(0, sequence, 7 + u64::from(sequence))));
+        let mut history = after(&[&put(0, 0, 7), &put(0, 1, 8)]);
         history.on_read_invoked(1, 0);
-        history.check_apply(1, &put(0, 0, 7)).unwrap();
-        history.on_returned(0, 0).unwrap();
+        history.check_returned(0, 0).unwrap();
         history.on_read_invoked(1, 1);
-        history.check_apply(2, &put(0, 1, 8)).unwrap();
-        let reads = |history: &LinearizabilityChecker, number, index, value| {
-            history.check_read((1, number), index, query, Some(value)).is_ok()
-        };
-        assert!(reads(&history, 0, 0, 0) && reads(&history, 0, 1, 7) && reads(&history, 1, 2, 8));
-        assert!(!reads(&history, 1, 0, 0), "stale");
-        assert!(!reads(&history, 1, 1, 8) && !reads(&history, 1, 2, 7), "of another state");
-        assert!(!reads(&history, 2, 2, 8), "there is no such read");
-        history.on_read_returned(1, 1, Some(2));
+        history.on_read_returned(2, 0, Some(2));
         history.on_read_invoked(1, 2);
-        assert!(!reads(&history, 2, 1, 7) && reads(&history, 2, 2, 8), "one read after another");
-        assert_eq!(history.check_read((1, 2), 2, Query::CommandCount(0), Some(2)), Ok(()));
-    }
-
-    #[test]
-    fn forbidden_commands_have_no_effect_and_session_commands_are_not_deduplicated() {
-        let mut history = LinearizabilityChecker::default();
-        let mut forbidden = Vec::new();
-        Command { client: 0, sequence: 0, route: Route::Proposal, op: Op::Forbidden }.encode(&mut forbidden);
-        assert_eq!(history.check_apply(1, &forbidden), Ok(()));
-        assert_eq!(history.check_response(1, &forbidden, &reply(0, 0, 1, Effect::None)), Ok(()));
-        let command = Command::with_route(&put(0, 3, 7), Route::Session);
-        history.on_invoke(0, 3, &put(0, 3, 7));
-        assert_eq!(history.check_apply(2, &command), Ok(()));
-        assert_eq!(history.check_response(2, &command, &reply(0, 3, 2, Effect::Applied(7))), Ok(()));
-        assert_eq!(history.command_count(), 1);
+        let passes =
+            |(read, index, value)| history.check_read((1, read), index, Query::Register(0), Some(value)).is_ok();
+        assert_eq!([(0, 0, 0), (0, 1, 7), (1, 2, 8), (2, 2, 8)].map(passes), [true; 4]);
+        assert_eq!([(1, 0, 0), (2, 1, 7)].map(passes), [false; 2], "older than a command, and than a read");
+        assert_eq!([(1, 1, 8), (1, 2, 7), (3, 2, 8)].map(passes), [false; 3], "another state, or no such read");
+        history.check_read((1, 2), 2, Query::CommandCount(0), Some(2)).unwrap();
     }
 }

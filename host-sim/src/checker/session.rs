@@ -4,33 +4,28 @@
 
 // C11
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use quoring::SessionId;
 use quoring_core::{ClientId, RequestId};
 use quoring_ring::Kind;
 
-use super::CheckResult;
-use super::commit::CommitChecker;
-use super::log_matching::EntryDigest;
+use super::{CheckResult, CommitChecker};
 
 /// A model of the session table, and the effects of all session commands.
 #[derive(Default)]
 pub(crate) struct SessionChecker {
-    /// The last committed entry that the model has applied.
-    committed: u64,
+    /// For each committed entry, whether the application gets it.
+    for_application: Vec<bool>,
     open: BTreeMap<ClientId, OpenSession>,
-    /// The entries that the application must not get.
-    skipped: Vec<u64>,
     /// The index at which each command took effect.
     effects: HashMap<(SessionId, u32), u64>,
-    /// For each client id, the start of the node in which it was assigned.
-    ids: HashMap<ClientId, u64>,
+    /// The client ids that were assigned.
+    ids: HashSet<ClientId>,
     /// For each node and incarnation in a client id, the start of the node.
-    incarnations: HashMap<(u64, u32), u64>,
+    incarnations: HashMap<(usize, u32), u64>,
 }
 
-#[derive(Clone, Copy)]
 struct OpenSession {
     /// The low half of the index at which it was opened.
     opened: u32,
@@ -42,125 +37,85 @@ struct OpenSession {
 
 impl SessionChecker {
     /// Applies newly committed entries.
-    pub(crate) fn follow(&mut self, commit: &CommitChecker) {
-        while let Some(entry) = commit.get(self.committed + 1) {
-            self.on_committed(self.committed + 1, entry);
+    pub(super) fn follow(&mut self, commit: &CommitChecker) {
+        for index in self.for_application.len() as u64 + 1..=commit.last() {
+            let is_for_application = commit.get(index).is_some_and(|entry| match entry.request {
+                Some(request) => self.apply(index, request),
+                None => matches!(entry.kind, Kind::Command | Kind::Stream),
+            });
+            self.for_application.push(is_for_application);
         }
     }
 
-    /// Applies the next committed entry.
-    fn on_committed(&mut self, index: u64, entry: &EntryDigest) {
-        self.committed = index;
-        let is_for_application = match (entry.kind, &entry.request) {
-            (Kind::Command | Kind::Stream, _) => true,
-            (Kind::Session, Some(request)) => self.is_applied(index, request),
-            _ => false,
-        };
-        if !is_for_application {
-            self.skipped.push(index);
-        }
+    /// Whether the application may get this entry. That is assumed until it is committed.
+    pub(super) fn is_for_application(&self, index: u64) -> bool {
+        self.for_application.get(index.wrapping_sub(1) as usize) != Some(&false)
     }
 
-    /// Whether the application may get this committed entry.
-    pub(crate) fn is_for_application(&self, index: u64) -> bool {
-        self.skipped.binary_search(&index).is_err()
-    }
-
-    /// Updates the table. Returns whether the request is to be applied.
-    fn is_applied(&mut self, index: u64, request: &RequestId) -> bool {
-        let RequestId { client, sequence, session } = *request;
-        if sequence == 0 {
+    /// Updates the table. Returns whether the application gets the request.
+    fn apply(&mut self, index: u64, RequestId { client, sequence, session }: RequestId) -> bool {
+        if sequence == 0 && session > 0 {
             // This request opens a session, and says how many sessions the cluster keeps.
-            let limit = session;
-            if limit > 0 {
-                let new = OpenSession { opened: index as u32, used: 0, last: 0 };
-                self.open.entry(client).or_insert(new).used = index;
+            self.open.entry(client).or_insert(OpenSession { opened: index as u32, used: 0, last: 0 }).used = index;
+            while self.open.len() > session as usize {
+                let oldest = self.open.values().map(|open| open.used).min();
+                self.open.retain(|_, open| Some(open.used) != oldest);
             }
-            while self.open.len() > limit as usize && limit > 0 {
-                let oldest = self.open.iter().min_by_key(|(_, session)| session.used).map(|(&client, _)| client);
-                oldest.map(|client| self.open.remove(&client));
-            }
-            return false;
         }
-        match self.open.get_mut(&client) {
-            Some(open) if open.opened == session && sequence > open.last => {
-                (open.used, open.last) = (index, sequence);
-                true
-            }
-            _ => false,
-        }
+        let open = self.open.get_mut(&client).filter(|open| open.opened == session && sequence > open.last);
+        open.map(|open| (open.used, open.last) = (index, sequence)).is_some()
     }
 
     /// An application is the first to get this request.
-    pub(crate) fn check_apply(&mut self, index: u64, request: &RequestId) -> CheckResult {
-        let RequestId { client, sequence, session: opened } = *request;
-        let session = SessionId { client, opened };
-        match self.effects.insert((session, sequence), index) {
-            None => Ok(()),
-            Some(first) => Err(format!(
-                "command {sequence} of session {session} took effect at entry {first} and again at entry {index}"
-            )),
-        }
+    pub(super) fn check_apply(&mut self, index: u64, request: &RequestId) -> CheckResult {
+        let (session, number) = (SessionId { client: request.client, opened: request.session }, request.sequence);
+        let first = self.effects.insert((session, number), index).unwrap_or(index);
+        require!(
+            first == index,
+            "command {number} of session {session} took effect at entry {first} and again at entry {index}"
+        );
+        Ok(())
     }
 
-    /// Checks a response to a command, and returns the index at which the command took effect.
-    /// `claimed` is the index in the response.
-    pub(crate) fn check_response(
-        &self,
-        session: SessionId,
-        sequence: u32,
-        claimed: Option<u64>,
-    ) -> Result<u64, String> {
-        let index = *self
-            .effects
-            .get(&(session, sequence))
-            .ok_or_else(|| format!("answered command {sequence} of session {session}, which never took effect"))?;
-        match claimed {
-            Some(other) if other != index => Err(format!(
-                "answered command {sequence} of session {session} with the response to entry {other}; it took effect at entry {index}"
-            )),
-            _ => Ok(index),
-        }
+    /// Checks a response to a command. `claimed` is the index in the response.
+    pub(super) fn check_response(&self, session: SessionId, number: u32, claimed: Option<u64>) -> CheckResult {
+        let what = format_args!("answered command {number} of session {session}");
+        let index = *self.effects.get(&(session, number)).ok_or_else(|| format!("{what}, which never took effect"))?;
+        let claimed = claimed.unwrap_or(index);
+        require!(claimed == index, "{what} with the response to entry {claimed}; it took effect at entry {index}");
+        Ok(())
     }
 
     /// Checks that the session has expired, as a client was told.
     pub(crate) fn check_expired(&self, session: SessionId) -> CheckResult {
-        match self.get(session) {
-            None => Ok(()),
-            Some(_) => Err(format!("told a client that session {session} has expired, but it is open")),
-        }
+        require!(self.get(session).is_none(), "told a client that session {session} has expired, but it is open");
+        Ok(())
     }
 
     /// Checks that the session has a later command than this one, as a client was told. The session
     /// may have expired since.
-    pub(crate) fn check_superseded(&self, session: SessionId, sequence: u32) -> CheckResult {
-        let is_later = |(other, number): &(SessionId, u32)| *other == session && *number > sequence;
-        if self.get(session).is_some_and(|open| open.last > sequence) || self.effects.keys().any(is_later) {
-            return Ok(());
-        }
-        Err(format!(
-            "told a client that command {sequence} of session {session} is superseded, but there is no later command"
-        ))
+    pub(crate) fn check_superseded(&self, session: SessionId, number: u32) -> CheckResult {
+        let is_later = |&(other, later): &(SessionId, u32)| other == session && later > number;
+        require!(
+            self.get(session).is_some_and(|open| open.last > number) || self.effects.keys().any(is_later),
+            "told a client that command {number} of session {session} is superseded, but there is no later command"
+        );
+        Ok(())
     }
 
     fn get(&self, session: SessionId) -> Option<&OpenSession> {
         self.open.get(&session.client).filter(|open| open.opened == session.opened)
     }
 
-    /// Checks a new client id. It must be unique, and its incarnation must not occur in two starts.
-    pub(crate) fn check_new_id(&mut self, SessionId { client, .. }: SessionId, node: u64, start: u64) -> CheckResult {
-        if client.node().map(|of| u64::from(of.get())) != Some(node) {
-            return Err(format!("opened session {client}, whose id belongs to another node"));
-        }
-        if self.ids.insert(client, start).is_some() {
-            return Err(format!("used the id of session {client} a second time"));
-        }
-        match *self.incarnations.entry((node, client.incarnation())).or_insert(start) {
-            first if first == start => Ok(()),
-            first => {
-                Err(format!("used incarnation {} in start {start}, and also in start {first}", client.incarnation()))
-            }
-        }
+    /// Checks a new client id. It must be unique, and its incarnation must not occur in two starts
+    /// of the node.
+    pub(crate) fn check_new_id(&mut self, client: ClientId, node: usize, start: u64) -> CheckResult {
+        let (owner, incarnation) = (client.node().map(|id| id.get().into()), client.incarnation());
+        require!(owner == Some(node), "opened session {client}, whose id belongs to another node");
+        require!(self.ids.insert(client), "used the id of session {client} a second time");
+        let first = *self.incarnations.entry((node, incarnation)).or_insert(start);
+        require!(first == start, "used incarnation {incarnation} in start {start}, and also in start {first}");
+        Ok(())
     }
 }
 
@@ -168,80 +123,53 @@ impl SessionChecker {
 mod tests {
     use super::*;
 
-    fn request(client: u64, sequence: u32, session: u32) -> RequestId {
-        RequestId { client: ClientId(client), sequence, session }
+    /// Applies requests from index `first` on: client, sequence and session. Returns the indices of
+    /// those that take effect.
+    fn apply(sessions: &mut SessionChecker, first: u64, requests: &[(u64, u32, u32)]) -> Vec<u64> {
+        let effects = (first..).zip(requests).filter(|&(index, &(client, sequence, session))| {
+            let request = RequestId { client: ClientId(client), sequence, session };
+            sessions.apply(index, request) && sessions.check_apply(index, &request).is_ok()
+        });
+        effects.map(|(index, _)| index).collect()
     }
 
-    fn commit(sessions: &mut SessionChecker, index: u64, request: RequestId) -> bool {
-        let payload = [&request.encode()[..], b"x"].concat();
-        sessions.on_committed(index, &EntryDigest::new(1, Kind::Session, &payload));
-        sessions.is_for_application(index)
-    }
-
-    fn named(client: u64, opened: u32) -> SessionId {
+    fn id(client: u64, opened: u32) -> SessionId {
         SessionId { client: ClientId(client), opened }
     }
 
     #[test]
     fn a_command_is_applied_once_and_only_while_its_session_is_open() {
-        let mut sessions = SessionChecker::default();
-        assert!(!commit(&mut sessions, 1, request(7, 1, 0)), "never opened");
-        assert!(!commit(&mut sessions, 2, request(7, 0, 2)));
-        assert!(commit(&mut sessions, 3, request(7, 1, 2)));
-        assert!(!commit(&mut sessions, 4, request(7, 1, 2)), "again");
-        assert!(commit(&mut sessions, 5, request(7, 3, 2)));
-        assert!(!commit(&mut sessions, 6, request(7, 2, 2)), "late");
-        assert!(!commit(&mut sessions, 7, request(7, 4, 1)), "of another session");
-        assert!(sessions.check_expired(named(7, 2)).is_err());
-        assert_eq!([sessions.check_superseded(named(7, 2), 2), sessions.check_expired(named(7, 1))], [Ok(()), Ok(())]);
-        assert!(sessions.check_superseded(named(7, 2), 3).is_err());
+        let sessions = &mut SessionChecker::default();
+        let requests = [(7, 1, 0), (7, 0, 2), (7, 1, 2), (7, 1, 2), (7, 3, 2), (7, 2, 2), (7, 4, 1)];
+        assert_eq!(apply(sessions, 1, &requests), [3, 5]);
+        assert_eq!([1, 2].map(|opened| sessions.check_expired(id(7, opened)).is_ok()), [true, false]);
+        assert_eq!([2, 3].map(|number| sessions.check_superseded(id(7, 2), number).is_ok()), [true, false]);
+        let answers = |(number, index)| sessions.check_response(id(7, 2), number, index).is_ok();
+        assert_eq!([(1, Some(3)), (1, None), (1, Some(4)), (2, None)].map(answers), [true, true, false, false]);
+        assert!(sessions.check_apply(8, &RequestId { client: ClientId(7), sequence: 1, session: 2 }).is_err());
+        // Found by seed 518 of three nodes with small rings: the command was superseded, and then
+        // the session expired.
+        apply(sessions, 8, &[(8, 0, 1)]);
+        sessions.check_expired(id(7, 2)).unwrap();
+        assert_eq!([2, 3].map(|number| sessions.check_superseded(id(7, 2), number).is_ok()), [true, false]);
     }
 
     #[test]
     fn the_least_recently_used_session_expires() {
-        let mut sessions = SessionChecker::default();
-        for (index, wanted) in (1..).zip([request(1, 0, 2), request(2, 0, 2), request(1, 1, 1), request(3, 0, 2)]) {
-            commit(&mut sessions, index, wanted);
-        }
-        assert_eq!(sessions.open.keys().map(|client| client.0).collect::<Vec<_>>(), [1, 3]);
-        assert!(!commit(&mut sessions, 5, request(2, 1, 2)) && commit(&mut sessions, 6, request(1, 2, 1)));
-        commit(&mut sessions, 7, request(4, 0, 1));
-        assert_eq!(sessions.open.keys().map(|client| client.0).collect::<Vec<_>>(), [4]);
-    }
-
-    /// Found by seed 518 of three nodes with small rings: the command was superseded, and then the
-    /// session expired.
-    #[test]
-    fn a_command_stays_superseded_after_its_session_expires() {
-        let mut sessions = SessionChecker::default();
-        commit(&mut sessions, 1, request(7, 0, 1));
-        for (index, sequence) in [(2, 1), (3, 3)] {
-            commit(&mut sessions, index, request(7, sequence, 1));
-            assert_eq!(sessions.check_apply(index, &request(7, sequence, 1)), Ok(()));
-        }
-        commit(&mut sessions, 4, request(8, 0, 1));
-        assert_eq!(sessions.check_expired(named(7, 1)), Ok(()));
-        assert_eq!(sessions.check_superseded(named(7, 1), 2), Ok(()));
-        assert!(sessions.check_superseded(named(7, 1), 3).is_err());
+        let sessions = &mut SessionChecker::default();
+        assert_eq!(apply(sessions, 1, &[(1, 0, 2), (2, 0, 2), (1, 1, 1), (3, 0, 2), (2, 1, 2), (1, 2, 1)]), [3, 6]);
+        assert!(sessions.open.keys().eq(&[ClientId(1), ClientId(3)]));
+        apply(sessions, 7, &[(4, 0, 1)]);
+        assert!(sessions.open.keys().eq(&[ClientId(4)]));
     }
 
     #[test]
-    fn a_second_effect_a_wrong_response_and_a_repeated_id_are_violations() {
+    fn an_id_is_new_and_its_incarnation_belongs_to_one_start_of_its_node() {
         let mut sessions = SessionChecker::default();
-        assert_eq!(sessions.check_apply(5, &request(1, 1, 3)), Ok(()));
-        assert_eq!([5, 6].map(|claimed| sessions.check_response(named(1, 3), 1, Some(claimed)).is_ok()), [true, false]);
-        assert_eq!(
-            (sessions.check_response(named(1, 3), 1, None), sessions.check_response(named(1, 3), 2, None).is_err()),
-            (Ok(5), true)
-        );
-        assert!(sessions.check_apply(6, &request(1, 1, 3)).is_err());
-        let name = |incarnation: u64, number| named(3 << 56 | incarnation << 24 | number, 9);
-        assert_eq!(
-            [sessions.check_new_id(name(1, 1), 3, 4), sessions.check_new_id(name(1, 2), 3, 4)],
-            [Ok(()), Ok(())]
-        );
-        assert!(sessions.check_new_id(name(1, 2), 3, 4).is_err(), "the name");
-        assert!(sessions.check_new_id(name(1, 3), 3, 5).is_err(), "the incarnation");
-        assert!(sessions.check_new_id(name(2, 1), 2, 1).is_err(), "another node's");
+        let opens = |(incarnation, number, node, start): (u64, u64, _, _)| {
+            sessions.check_new_id(ClientId(3 << 56 | incarnation << 24 | number), node, start).is_ok()
+        };
+        let ids = [(1, 1, 3, 4), (1, 2, 3, 4), (1, 2, 3, 4), (1, 3, 3, 5), (2, 1, 2, 1)];
+        assert_eq!(ids.map(opens), [true, true, false, false, false]);
     }
 }

@@ -2,103 +2,57 @@
 
 use std::fmt;
 
-/// A checked property.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Checker {
-    /// A term has at most one leader, which a quorum has elected. A node votes once in a term.
-    ElectionSafety,
-    /// Logs that share an entry are equal up to it, on media and in frames.
-    LogMatching,
-    /// A new leader has every committed entry.
-    LeaderCompleteness,
-    /// A committed entry is durable on a quorum and is never replaced.
-    Commit,
-    /// A node uses the newest configuration in its log.
-    Membership,
-    /// All nodes apply the same committed commands in the same order.
-    StateMachineSafety,
-    /// A command that is reported as applied is committed.
-    AcknowledgedIsDurable,
-    /// A node claims in a frame only what is durable on its own medium.
-    SentIsDurable,
-    /// Term, commit index and the other watermarks of a node never go back, and stay in order.
-    Watermarks,
-    /// A snapshot covers only committed entries, and only covered entries are purged.
-    Snapshots,
-    /// No leader is elected while an earlier one holds a lease.
-    Leases,
-    /// The clients' commands and reads are linearizable.
-    Linearizability,
-    /// A command of a session takes effect once, and all responses to it are equal.
-    Sessions,
-    /// The items of a stream that take effect are a prefix, and each has its own response.
-    Streams,
-    /// A started node never allocates.
-    ConstantMemory,
-    /// A node recovers everything that was durable, and nothing else.
-    Recovery,
-    /// A node follows the contract of its store, and the store the rules of its chip. A node
-    /// accepts no command above its limit, and stops only for a reason.
-    Contracts,
-    /// A node with sealed links receives only what another node has sent to this start of it, and
-    /// nothing twice. Nobody else ends a session.
-    Seals,
-    /// After the last fault, everything gets done in time.
-    Liveness,
-    /// No code panics.
-    NoPanic,
-}
+use super::CheckResult;
+use crate::world::Micros;
 
-impl Checker {
-    /// All properties.
-    pub const ALL: [Self; 20] = [
-        Self::ElectionSafety,
-        Self::LogMatching,
-        Self::LeaderCompleteness,
-        Self::Commit,
-        Self::Membership,
-        Self::StateMachineSafety,
-        Self::AcknowledgedIsDurable,
-        Self::SentIsDurable,
-        Self::Watermarks,
-        Self::Snapshots,
-        Self::Leases,
-        Self::Linearizability,
-        Self::Sessions,
-        Self::Streams,
-        Self::ConstantMemory,
-        Self::Recovery,
-        Self::Contracts,
-        Self::Seals,
-        Self::Liveness,
-        Self::NoPanic,
-    ];
-
-    /// Returns the name in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::ElectionSafety => "election safety",
-            Self::LogMatching => "log matching",
-            Self::LeaderCompleteness => "leader completeness",
-            Self::Commit => "commit",
-            Self::Membership => "membership",
-            Self::StateMachineSafety => "state machine safety",
-            Self::AcknowledgedIsDurable => "acknowledged is durable",
-            Self::SentIsDurable => "sent is durable",
-            Self::Watermarks => "watermarks",
-            Self::Snapshots => "snapshots",
-            Self::Leases => "leases",
-            Self::Linearizability => "linearizability",
-            Self::Sessions => "sessions",
-            Self::Streams => "streams",
-            Self::ConstantMemory => "constant memory",
-            Self::Recovery => "recovery",
-            Self::Contracts => "contracts",
-            Self::Seals => "seals",
-            Self::Liveness => "liveness",
-            Self::NoPanic => "no panic",
-        }
+named_enum! {
+    /// A checked property.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+    pub enum Checker {
+        /// A term has at most one leader, which a quorum has elected. A node votes once in a term.
+        ElectionSafety = "election safety",
+        /// Logs that share an entry are equal up to it, on media and in frames.
+        LogMatching = "log matching",
+        /// A new leader has every committed entry.
+        LeaderCompleteness = "leader completeness",
+        /// A committed entry is durable on a quorum and is never replaced.
+        Commit = "commit",
+        /// A node uses the newest configuration in its log.
+        Membership = "membership",
+        /// All nodes apply the same committed commands in the same order.
+        StateMachineSafety = "state machine safety",
+        /// A command that is reported as applied is committed.
+        AcknowledgedIsDurable = "acknowledged is durable",
+        /// A node claims in a frame only what is durable on its own medium.
+        SentIsDurable = "sent is durable",
+        /// Term, commit index and the other watermarks of a node never go back, and stay in order.
+        Watermarks = "watermarks",
+        /// A snapshot covers only committed entries, and only covered entries are purged.
+        Snapshots = "snapshots",
+        /// No leader is elected while an earlier one holds a lease.
+        Leases = "leases",
+        /// The clients' commands and reads are linearizable.
+        Linearizability = "linearizability",
+        /// A command of a session takes effect once, and all responses to it are equal.
+        Sessions = "sessions",
+        /// The items of a stream that take effect are a prefix, and each has its own response.
+        Streams = "streams",
+        /// A started node never allocates.
+        ConstantMemory = "constant memory",
+        /// A node recovers everything that was durable, and nothing else.
+        Recovery = "recovery",
+        /// A node follows the contract of its store, and the store the rules of its chip. A node
+        /// accepts no command above its limit, and stops only for a reason.
+        Contracts = "contracts",
+        /// A node with sealed links receives only what another node has sent to this start of it, and
+        /// nothing twice. Nobody else ends a session.
+        Seals = "seals",
+        /// After the last fault, everything gets done in time.
+        Liveness = "liveness",
+        /// No code panics.
+        NoPanic = "no panic",
     }
+    pub const ALL: [Self; 20];
 }
 
 /// A violation of a checked property.
@@ -121,5 +75,22 @@ impl fmt::Display for Violation {
             write!(f, " on node {node}")?;
         }
         write!(f, ": {}", self.what)
+    }
+}
+
+/// The violations of a run, and the time and the node that are being checked.
+#[derive(Default)]
+pub(crate) struct Report {
+    pub(crate) violations: Vec<Violation>,
+    pub(crate) now: Micros,
+    pub(crate) node: Option<usize>,
+}
+
+impl Report {
+    /// Records a violation if the check has failed.
+    pub(crate) fn check(&mut self, checker: Checker, result: CheckResult) {
+        if let Err(what) = result {
+            self.violations.push(Violation { checker, micros: self.now, node: self.node, what });
+        }
     }
 }

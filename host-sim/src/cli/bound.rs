@@ -11,7 +11,7 @@ use super::print;
 
 /// The arguments of `quoring bound`. Times have a unit, such as 20ms or 300us.
 #[derive(Clone, Copy, Debug, Args)]
-pub(super) struct Bound {
+pub(crate) struct Bound {
     /// The election timeout.
     #[arg(long, value_name = "TIME", value_parser = time)]
     timeout: Duration,

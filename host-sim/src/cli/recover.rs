@@ -1,8 +1,5 @@
 //! `quoring recover`: lets the last node of a cluster go on after a majority was lost.
 
-mod flashable;
-mod own_pages;
-
 use std::collections::hash_map::RandomState;
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -19,22 +16,19 @@ use quoring::store::mock::MockFlash;
 use quoring::store::paged::{LayoutError, Owner, PagedLog};
 use quoring_core::{Bootstrap, Config, NodeId, NodeSet, Recovered};
 
-use self::flashable::Flashable;
-use self::own_pages::check_change;
-use super::inspect::LogImage;
-use super::inspect::contents::{Contents, PAGES, StartOutcome, WORD};
-use super::inspect::image::LogLocation;
-use super::inspect::output::{describe_notes, describe_outcome, describe_state};
-use super::inspect::reading::Reading;
-use super::inspect::record_limit::{LogAction, with_record_limit};
 use super::print;
+use crate::dump::{DumpFormat, UF2_PAYLOAD, write_intel_hex, write_srec, write_uf2};
+use crate::image::{
+    Certainty, Contents, LogAction, LogImage, LogLocation, PAGES, PlacedLog, Reading, StartOutcome, WORD,
+    describe_notes, describe_outcome, describe_state, with_record_limit,
+};
 
 /// How to add members to the cluster.
 const ADD: &str = "with `Node::set_members`, or with `quoring client members`";
 
 /// The arguments of `quoring recover`.
 #[derive(Clone, Debug, Args)]
-pub(super) struct Recover {
+pub(crate) struct Recover {
     #[command(flatten)]
     image: LogImage,
     /// The new voters, such as 2 or 1,2: the node of this log, and at most one other member, which
@@ -230,3 +224,112 @@ fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
 fn random() -> u32 {
     RandomState::new().build_hasher().finish() as u32
 }
+
+/// Checks that the pages of a log, which are `before`, may become `after`: the change concerns only
+/// pages that are known to belong to the log.
+fn check_change(log: &PlacedLog, contents: &Contents, before: &[u8], after: &[u8]) -> Result<()> {
+    let (placement, format) = (&log.placement, log.dump.format);
+    let (Some(location), false) = (contents.location, placement.certainty == Certainty::AllPages) else {
+        return Ok(());
+    };
+    let (start, geometry) = (location.start, location.geometry);
+    if let Some(copy) = placement.copies.first() {
+        bail!(
+            "the file holds this log more than once: choose the one that the node uses, with --offset {start:#x} or \
+             --offset {copy:#x}. If the dump is larger than the chip, read the chip only once"
+        );
+    }
+    let page = geometry.page as usize;
+    let mut pages = (0..).zip(before.chunks(page).zip(after.chunks(page)));
+    let free = pages.find(|(number, (before, after))| before != after && !contents.has_header(*number));
+    // Such flash has batches at multiples of 256 bytes from the beginning of the log.
+    let is_aligned_to_start = !geometry.ordered && !page.is_multiple_of(256);
+    let cause = match free {
+        Some((number, _)) => format!(
+            "the change needs the free page at {}, and the dump does not prove that it belongs to the log",
+            format.place(placement.pages[number])
+        ),
+        None if placement.certainty == Certainty::UsedPages && (format != DumpFormat::Raw || is_aligned_to_start) => {
+            "the dump does not prove where the log begins".into()
+        }
+        None => return Ok(()),
+    };
+    bail!(
+        "{cause}. Look up the partition of the log in the firmware, and name its beginning: probably \
+         --offset {start:#x}. If its sectors have different sizes, name them with --page {page} --sectors A,B,..."
+    )
+}
+
+/// A file with a changed log.
+struct Flashable {
+    bytes: Vec<u8>,
+    /// What to do with the file.
+    advice: String,
+}
+
+impl Flashable {
+    /// Returns the file `path` for a log whose pages are now `changed`.
+    ///
+    /// A raw dump is copied as a whole. Of other dumps the file has only the log, with its erased
+    /// bytes, and its name decides about its format.
+    fn new(log: &PlacedLog, changed: &[u8], path: &Path) -> Result<Self> {
+        let page = changed.len() / log.placement.pages.len();
+        let pages: Vec<(i64, &[u8])> = log.placement.pages.iter().copied().zip(changed.chunks(page)).collect();
+        if log.dump.format == DumpFormat::Raw {
+            return Ok(Self::copy(log, &pages));
+        }
+        let start = pages[0].0;
+        let parts = || -> Result<Vec<(u32, &[u8])>> {
+            let fits = |address: i64| u32::try_from(address + page as i64 - 1).ok().map(|_| address as u32);
+            let parts = pages.iter().map(|&(address, bytes)| Some((fits(address)?, bytes)));
+            parts.collect::<Option<_>>().context("the addresses of the log have more than 32 bits: name a .bin file")
+        };
+        let extension = path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+        let (format, bytes) = match (extension.as_str(), log.dump.format) {
+            ("hex" | "ihex" | "ihx", _) => (DumpFormat::IntelHex, write_intel_hex(&parts()?).into()),
+            ("srec" | "s19" | "s28" | "s37" | "mot", _) => (DumpFormat::Srec, write_srec(&parts()?).into()),
+            ("uf2", format @ DumpFormat::Uf2(family)) => {
+                let is_aligned = |number: i64| number % UF2_PAYLOAD as i64 == 0;
+                ensure!(
+                    is_aligned(page as i64) && pages.iter().all(|(address, _)| is_aligned(*address)),
+                    "the pages do not consist of whole UF2 blocks: name a .bin or .hex file"
+                );
+                (format, write_uf2(&parts()?, family))
+            }
+            ("uf2", _) => bail!("only a dump in UF2 tells the family of the chip: name a .bin, .hex or .srec file"),
+            ("elf", _) => bail!("the changed log cannot be written as ELF: name a .bin, .hex or .srec file"),
+            _ => {
+                ensure!(
+                    pages.windows(2).all(|pair| pair[0].0 + page as i64 == pair[1].0),
+                    "raw bytes cannot leave out what lies between the sectors: name a .hex or .srec file"
+                );
+                let advice =
+                    format!("It holds only the log, as raw bytes: write it to the flash at address {start:#x}");
+                return Ok(Self { bytes: changed.into(), advice: format!("{advice}, {KEEP}") });
+            }
+        };
+        let what = format!("It holds only the log, in the {} format, from address {start:#x} on", format.name());
+        Ok(Self { bytes, advice: format!("{what}: write it to the flash, {KEEP}") })
+    }
+
+    /// Returns a copy of a raw dump with these pages.
+    fn copy(log: &PlacedLog, pages: &[(i64, &[u8])]) -> Self {
+        let mut bytes = log.dump.bytes().to_vec();
+        for &(address, page) in pages {
+            let end = address as usize + page.len();
+            // The tool may have left out erased bytes at the end.
+            bytes.resize(bytes.len().max(end), 0xFF);
+            bytes[address as usize..end].copy_from_slice(page);
+        }
+        let advice = if log.placement.is_file {
+            "It is a copy with the changed log: put it in place of the original while the node is stopped."
+        } else {
+            "It is a copy of the dump in which only pages of the log differ: \
+             write it to the flash at the address from which the dump was read."
+        };
+        Self { bytes, advice: advice.into() }
+    }
+}
+
+/// The advice for a file that holds nothing but the log.
+const KEEP: &str = "and let the tool keep all other sectors.";

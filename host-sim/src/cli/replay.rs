@@ -7,17 +7,13 @@ use std::sync::mpsc;
 use anyhow::Result;
 use clap::Args;
 
-use super::{HistoryFile, RunOptions, print, report, save};
-use crate::options::Options;
-use crate::outcome::Outcome;
-use crate::pictures::events::{Happening, RunEvent};
-use crate::pictures::timeline::RunPicture;
-use crate::recording::{Repetition, repeat};
-use crate::run::{Outputs, run};
+use super::{HistoryFile, RunOptions, print, run_text, save};
+use crate::pictures::RunPicture;
+use crate::{Outputs, Repetition, repeat, run};
 
 /// The arguments of `quoring replay`.
 #[derive(Clone, Debug, Args)]
-pub(super) struct Replay {
+pub(crate) struct Replay {
     /// Repeat what boards have recorded instead of a simulation. Each file is from one board: a
     /// dump of its RAM with a `RamRecorder`, or the output of a `DefmtRecorder`. A dump can be
     /// raw, Intel HEX, S-records, UF2 or ELF. A file has at most 256 MiB.
@@ -61,9 +57,9 @@ impl Replay {
         let events_to = has_picture.then_some(sender);
         let outcome =
             run(options, Outputs { trace, history, events: events_to, images: self.images.clone(), progress: None })?;
-        print(report::text(&outcome));
+        print(run_text(&outcome));
         if has_picture {
-            self.draw(&picture(options, &outcome, events.try_iter().collect()))?;
+            self.draw(&RunPicture::of(&outcome, events.try_iter().collect()))?;
         }
         Ok(outcome.is_clean())
     }
@@ -84,22 +80,4 @@ impl Replay {
         save(self.timeline.as_deref(), || picture.html())?;
         save(self.perfetto.as_deref(), || picture.perfetto())
     }
-}
-
-/// Returns the picture of a run with these events.
-pub(crate) fn picture(options: &Options, outcome: &Outcome, mut events: Vec<RunEvent>) -> RunPicture {
-    events.extend(outcome.violations.iter().map(|violation| RunEvent {
-        micros: violation.micros,
-        what: Happening::Note { node: violation.node, name: "violation".into(), text: violation.what.clone() },
-    }));
-    let result = if outcome.is_clean() { "No check failed".into() } else { report::first_violation(outcome) };
-    let mut picture = RunPicture {
-        command: format!("quoring replay {options}"),
-        result,
-        is_clean: outcome.is_clean(),
-        nodes: options.nodes,
-        events,
-    };
-    picture.mark_lost_frames();
-    picture
 }

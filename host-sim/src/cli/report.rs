@@ -2,29 +2,18 @@
 
 use std::fmt::{self, Write};
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use super::Summary;
-use crate::checker::Violation;
-use crate::faults::FaultSet;
-use crate::faults::counts::{Action, Counts, Fault};
-use crate::options::Options;
-use crate::outcome::Outcome;
-use crate::world::trace::role_name;
+use super::SweepSum;
+use crate::{Action, Counts, Fault, FaultSet, NodeRole, Options, Outcome, Violation};
 
 /// Returns the command that repeats a run with all its events.
 fn replay_command(options: &Options) -> String {
     format!("quoring replay {options} --trace")
 }
 
-/// Describes the first violation of a run that failed.
-pub(crate) fn first_violation(outcome: &Outcome) -> String {
-    let first = outcome.violations.first();
-    first.map_or_else(|| "not every command was committed and applied".into(), ToString::to_string)
-}
-
 /// Returns the report of a run as text.
-pub(crate) fn text(outcome: &Outcome) -> String {
+pub(crate) fn run_text(outcome: &Outcome) -> String {
     let mut text = String::new();
     // Writing to a string cannot fail.
     let _ = write_run(&mut text, outcome);
@@ -75,7 +64,7 @@ fn write_nodes(out: &mut impl Write, outcome: &Outcome) -> fmt::Result {
                 let role = match status {
                     _ if !outcome.members.all().contains(status.id) => "no member",
                     status if status.is_recovering => "recovering",
-                    status => role_name(status.role),
+                    status => NodeRole::new(status.role, false).name(),
                 };
                 let (term, last, durable) = (status.term.0, status.last.0, status.durable.0);
                 let (committed, applied) = (status.committed.0, status.applied.0);
@@ -102,11 +91,7 @@ fn write_list(out: &mut impl Write, title: &str, items: &[String]) -> fmt::Resul
 }
 
 /// Returns the report of a run as a JSON object.
-pub(crate) fn json(outcome: &Outcome) -> String {
-    format!("{:#}", run_value(outcome))
-}
-
-fn run_value(outcome: &Outcome) -> Value {
+pub(crate) fn run_json(outcome: &Outcome) -> Value {
     let options = &outcome.options;
     json!({
         "seed": options.seed,
@@ -137,13 +122,11 @@ fn run_value(outcome: &Outcome) -> Value {
 }
 
 fn faults(counts: &Counts) -> Value {
-    let faults = Fault::ALL.iter().map(|&fault| (fault.name().into(), counts.fault(fault).into()));
-    Value::Object(faults.collect::<Map<_, _>>())
+    Fault::ALL.iter().map(|&fault| (fault.name(), counts.fault(fault))).collect()
 }
 
 fn actions(counts: &Counts) -> Value {
-    let actions = Action::ALL.iter().map(|&action| (action.name().into(), counts.action(action).into()));
-    Value::Object(actions.collect::<Map<_, _>>())
+    Action::ALL.iter().map(|&action| (action.name(), counts.action(action))).collect()
 }
 
 fn violation(violation: &Violation) -> Value {
@@ -152,14 +135,14 @@ fn violation(violation: &Violation) -> Value {
 }
 
 /// Returns the report of a sweep as text.
-pub(crate) fn sweep_text(summary: &Summary) -> String {
+pub(crate) fn sweep_text(summary: &SweepSum) -> String {
     let mut text = String::new();
     let _ = write_sweep(&mut text, summary);
     text
 }
 
-fn write_sweep(out: &mut impl Write, summary: &Summary) -> fmt::Result {
-    let Summary { runs, failed, entries, elections, witness_commits, virtual_millis, allocations, .. } = summary;
+fn write_sweep(out: &mut impl Write, summary: &SweepSum) -> fmt::Result {
+    let SweepSum { runs, failed, entries, elections, witness_commits, virtual_millis, allocations, .. } = summary;
     let minutes = *virtual_millis as f64 / 60e3;
     writeln!(
         out,
@@ -168,7 +151,7 @@ fn write_sweep(out: &mut impl Write, summary: &Summary) -> fmt::Result {
     writeln!(out, "witness   {witness_commits} entries committed with its vote")?;
     write_counts(out, &summary.counts)?;
     for outcome in failed {
-        writeln!(out, "failed    seed {}: {}", outcome.options.seed, first_violation(outcome))?;
+        writeln!(out, "failed    seed {}: {}", outcome.options.seed, outcome.first_violation())?;
         writeln!(out, "          to see all events: {}", replay_command(&outcome.options))?;
     }
     match failed.len() {
@@ -178,7 +161,7 @@ fn write_sweep(out: &mut impl Write, summary: &Summary) -> fmt::Result {
 }
 
 /// Returns the report of a sweep as a JSON object.
-pub(crate) fn sweep_json(summary: &Summary, first: u64, last: u64) -> String {
+pub(crate) fn sweep_json(summary: &SweepSum, first: u64, last: u64) -> String {
     let value = json!({
         "first_seed": first,
         "last_seed": last,
@@ -190,7 +173,7 @@ pub(crate) fn sweep_json(summary: &Summary, first: u64, last: u64) -> String {
         "allocations": summary.allocations,
         "clients": actions(&summary.counts),
         "faults": faults(&summary.counts),
-        "failed": summary.failed.iter().map(run_value).collect::<Vec<_>>(),
+        "failed": summary.failed.iter().map(run_json).collect::<Vec<_>>(),
     });
     format!("{value:#}")
 }

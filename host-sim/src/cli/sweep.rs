@@ -1,4 +1,4 @@
-//! `quoring sweep`: simulates many seeds on all cores.
+//! `quoring sweep`: simulates many seeds on all cores. So does `quoring` without a command.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -6,14 +6,12 @@ use std::{io, thread};
 
 use anyhow::Result;
 
-use super::{ClusterOptions, Seeds, Sweep, print, progress_bar, report};
-use crate::faults::counts::Counts;
-use crate::outcome::Outcome;
-use crate::run::{Outputs, run};
+use super::{ClusterOptions, Seeds, Sweep, print, progress_bar, run_text, run_with_bar, sweep_json, sweep_text};
+use crate::{Counts, Options, Outcome, Outputs, Workload, run};
 
 /// The sum of all runs.
 #[derive(Debug, Default)]
-pub(crate) struct Summary {
+pub(crate) struct SweepSum {
     pub(crate) runs: u64,
     /// The runs with violations, by seed.
     pub(crate) failed: Vec<Outcome>,
@@ -37,27 +35,26 @@ impl Sweep {
             print(format_args!("quoring sweep --seeds {}..{} {arguments} --jobs {jobs}", seeds.first, seeds.last));
         }
         let summary = sweep(seeds, cluster, jobs)?;
-        print(if json { report::sweep_json(&summary, seeds.first, seeds.last) } else { report::sweep_text(&summary) });
+        print(if json { sweep_json(&summary, seeds.first, seeds.last) } else { sweep_text(&summary) });
         Ok(summary.failed.is_empty())
     }
 }
 
 /// Simulates all seeds. Prints each failure at once.
-pub(super) fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> io::Result<Summary> {
+fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> io::Result<SweepSum> {
     let bar = progress_bar((seeds.last - seeds.first).saturating_add(1), "seeds");
     let next = AtomicU64::new(0);
     let (sender, results) = mpsc::channel();
-    let mut summary = Summary::default();
+    let mut summary = SweepSum::default();
     thread::scope(|scope| {
         for _ in 0..jobs {
             let (sender, next) = (sender.clone(), &next);
             scope.spawn(move || {
-                while let Some(seed) = next_seed(next, seeds) {
-                    let result = run(&cluster.with_seed(seed), Outputs::default());
-                    if sender.send(result).is_err() {
-                        return;
-                    }
-                }
+                let offsets = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                let mut offsets = offsets.take_while(|offset| *offset <= seeds.last - seeds.first);
+                offsets.try_for_each(|offset| {
+                    sender.send(run(&cluster.with_seed(seeds.first + offset), Outputs::default())).ok()
+                })
             });
         }
         drop(sender);
@@ -65,9 +62,7 @@ pub(super) fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> io::R
             let outcome = outcome?;
             bar.inc(1);
             if !outcome.is_clean() {
-                bar.suspend(|| {
-                    eprintln!("seed {} failed: {}", outcome.options.seed, report::first_violation(&outcome))
-                });
+                bar.suspend(|| eprintln!("seed {} failed: {}", outcome.options.seed, outcome.first_violation()));
             }
             summary.add(outcome);
         }
@@ -79,16 +74,11 @@ pub(super) fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> io::R
 }
 
 /// Returns the number of cores.
-pub(super) fn cores() -> usize {
+fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }
 
-fn next_seed(next: &AtomicU64, seeds: Seeds) -> Option<u64> {
-    let offset = next.fetch_add(1, Ordering::Relaxed);
-    (offset <= seeds.last - seeds.first).then(|| seeds.first + offset)
-}
-
-impl Summary {
+impl SweepSum {
     fn add(&mut self, outcome: Outcome) {
         self.runs += 1;
         self.counts.add(&outcome.counts);
@@ -101,4 +91,42 @@ impl Summary {
             self.failed.push(outcome);
         }
     }
+}
+
+/// The text of the demonstration.
+const TEXT: &[u8] = include_bytes!("../../data/field-guide.txt");
+const FILE: &str = "host-sim/data/field-guide.txt";
+/// A seed that draws nearly every kind of fault.
+const SEED: u64 = 45;
+const NODES: u8 = 5;
+/// The seeds of the second part.
+const SEEDS: Seeds = Seeds { first: 1, last: 60 };
+
+/// Shows the demonstration: replicates a text through all faults, then runs many other seeds.
+/// Returns whether everything is right.
+pub(crate) fn run_demo() -> Result<bool> {
+    let options = Options { file: Some(FILE.into()), ..Options::new(SEED, NODES.into(), Workload::lines(TEXT)) };
+    print(format_args!(
+        "{NODES} simulated nodes replicate the {} lines of {FILE}, with all kinds of faults (seed {SEED}):",
+        options.workload.entries()
+    ));
+    let outcome = run_with_bar(&options, None)?;
+    print(run_text(&outcome));
+    let identical = outcome.nodes.iter().all(|node| node.text == TEXT);
+    print(if identical {
+        "Every node has received exactly this text."
+    } else {
+        "ERROR: the text on some nodes differs from the file."
+    });
+
+    let Options { faults, ring, witness, .. } = options;
+    let cluster = ClusterOptions { nodes: NODES, entries: 2000, faults, ring, witness };
+    let arguments = cluster.with_seed(0).arguments();
+    print(format_args!(
+        "\nNow other seeds with random commands: quoring sweep --seeds {}..{} {arguments}",
+        SEEDS.first, SEEDS.last
+    ));
+    let summary = sweep(SEEDS, cluster, cores())?;
+    print(sweep_text(&summary));
+    Ok(identical && outcome.is_clean() && summary.failed.is_empty())
 }

@@ -220,7 +220,7 @@ const fn least_page(plan: &WearEstimate, record: u32) -> u32 {
     least + least / 4
 }
 
-pub(super) fn word(text: &str) -> Result<u32, String> {
+pub(crate) fn word(text: &str) -> Result<u32, String> {
     let word = text.parse().ok().filter(|word: &u32| word.is_power_of_two() && *word <= 256);
     word.ok_or_else(|| "a word has 1, 2, 4 and so on up to 256 bytes".into())
 }

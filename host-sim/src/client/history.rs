@@ -12,8 +12,8 @@ use std::io::Write;
 
 use serde_json::{Value, json};
 
-use crate::node::application::Op;
-use crate::world::timeline::Micros;
+use crate::node::Op;
+use crate::world::Micros;
 
 /// A sequence of operations that do not overlap. It is the `client` in the output.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -31,7 +31,7 @@ pub(crate) enum Completion {
 /// Writes the history, if there is an output for it.
 #[derive(Default)]
 pub(crate) struct HistoryWriter {
-    sink: Option<Box<dyn Write>>,
+    sink: Option<Box<dyn Write + Send>>,
     /// The processes without an operation.
     idle: Vec<Process>,
     processes: u64,
@@ -45,9 +45,8 @@ struct ClientOperation {
 }
 
 impl HistoryWriter {
-    /// Returns a writer to `sink`.
-    pub(crate) fn new(sink: Box<dyn Write>) -> Self {
-        Self { sink: Some(sink), ..Self::default() }
+    pub(crate) fn new(sink: Option<Box<dyn Write + Send>>) -> Self {
+        Self { sink, ..Self::default() }
     }
 
     /// Records that a command begins.
@@ -118,45 +117,34 @@ impl HistoryWriter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shared_buffer::SharedBuffer;
 
     #[test]
     fn the_operations_of_a_process_do_not_overlap_and_end_after_an_unknown_outcome() {
-        let sink = SharedBuffer::default();
-        let mut history = HistoryWriter::new(Box::new(sink.clone()));
-        let put = history.invoke(1, Some(Op::Put { register: 2, value: 7 }));
-        let swap = history.invoke(2, Some(Op::CompareAndSet { register: 2, expected: 7, value: 8 }));
-        history.complete(3, put, Completion::Done(None));
-        let read = history.invoke_read(4, 2);
-        history.complete(5, swap, Completion::Done(None));
-        history.complete(6, read, Completion::Done(Some(8)));
-        let again = history.invoke(7, Some(Op::CompareAndSet { register: 2, expected: 7, value: 8 }));
-        history.complete(8, again, Completion::Done(Some(8)));
-        let last = history.invoke_read(9, 0);
-        history.complete(10, last, Completion::Failed);
-        history.invoke(11, Some(Op::Get { register: 0 }));
-        history.finish(12);
-        let text = sink.text();
-        let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-        let seen: Vec<_> = lines
-            .iter()
-            .map(|line| (line["client"].as_u64().unwrap(), line["type"].as_str().unwrap(), line["value"].clone()))
-            .collect();
-        let expected = [
-            (0, "invoke", json!(7)),
-            (1, "invoke", json!([7, 8])),
-            (0, "ok", json!(7)),
-            (0, "invoke", Value::Null),
-            (1, "info", json!([7, 8])),
-            (0, "ok", json!(8)),
-            (0, "invoke", json!([7, 8])),
-            (0, "ok", json!([7, 8, 8])),
-            (0, "invoke", Value::Null),
-            (0, "fail", Value::Null),
-            (0, "invoke", Value::Null),
-            (0, "info", Value::Null),
-        ];
-        assert_eq!(seen, expected);
-        assert_eq!(lines[3], json!({"client": 0, "type": "invoke", "op": "read", "key": 2, "value": null, "time": 4}));
+        let (reader, writer) = std::io::pipe().unwrap();
+        let mut history = HistoryWriter::new(Some(Box::new(writer)));
+        let swap = Some(Op::CompareAndSet { register: 2, expected: 7, value: 8 });
+        let [put, first] = [Some(Op::Put { register: 2, value: 7 }), swap].map(|op| history.invoke(1, op));
+        [put, first].into_iter().for_each(|process| history.complete(2, process, Completion::Done(None)));
+        for (op, end) in
+            [(None, Completion::Done(Some(8))), (swap, Completion::Done(Some(8))), (None, Completion::Failed)]
+        {
+            let process = if op.is_some() { history.invoke(3, op) } else { history.invoke_read(3, 2) };
+            history.complete(4, process, end);
+        }
+        history.invoke(5, Some(Op::Get { register: 0 }));
+        history.finish(6);
+        drop(history);
+        let lines = serde_json::Deserializer::from_reader(reader).into_iter::<Value>().flatten();
+        let ends = lines.filter(|line| line["type"] != "invoke");
+        let ends: Value = ends.map(|line| json!([line["client"], line["op"], line["type"], line["value"]])).collect();
+        let expected = json!([
+            [0, "put", "ok", 7],
+            [1, "cas", "info", [7, 8]],
+            [0, "read", "ok", 8],
+            [0, "cas", "ok", [7, 8, 8]],
+            [0, "read", "fail", null],
+            [0, "get", "info", null],
+        ]);
+        assert_eq!(ends, expected);
     }
 }

@@ -6,14 +6,11 @@
 
 use quoring::{Members, NodeSet};
 
+use crate::Action;
 use crate::faults::MembershipPlan;
-use crate::faults::counts::Action;
-use crate::node::inbox::{Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response};
+use crate::node::{Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response};
 use crate::prng::Prng;
-use crate::world::World;
-use crate::world::event::SimEvent;
-use crate::world::timeline::Micros;
-use crate::world::trace::Source;
+use crate::world::{Micros, SimEvent, Source, World};
 
 /// The operator's number in place of that of a client.
 pub(crate) const OPERATOR: usize = usize::MAX;
@@ -94,7 +91,7 @@ impl Operator {
             return;
         }
         if self.change.is_none_or(|change| change.until <= world.now()) {
-            let target = self.plan.next_members(&world.checkers.borrow().members(), leader);
+            let target = self.plan.next_members(&world.checkers.borrow().commit.configuration().1, leader);
             if lost.is_quorum_of(target.voters) {
                 self.change = None;
                 let pause = self.plan.pause();
@@ -122,13 +119,8 @@ impl Operator {
                 }
                 self.plan.pause()
             }
-            RequestOutcome::NotLeader(Some(leader)) if leader != response.node => {
-                self.node = leader;
-                prng.between(100, 1_000)
-            }
             RequestOutcome::NotLeader(_) | RequestOutcome::Disconnected => {
-                self.node = prng.below(world.nodes() as u64) as usize;
-                prng.between(2_000, 40_000)
+                response.redirect(&mut self.node, prng, |prng| prng.below(world.nodes() as u64) as usize)
             }
             _ => prng.octaves(1_000, 100_000),
         };
@@ -136,7 +128,7 @@ impl Operator {
     }
 
     fn want(&mut self, world: &World, target: Members, until: Micros) {
-        let is_change = world.checkers.borrow().members() != target;
+        let is_change = world.checkers.borrow().commit.configuration().1 != target;
         world.trace(Source::Operator, "members", format_args!("wants {target}"));
         self.change = Some(MembersRequest { target, is_change, until });
     }
@@ -156,6 +148,6 @@ impl Operator {
 
     fn act_after(&mut self, world: &World, pause: Micros) {
         self.timer += 1;
-        world.schedule(world.now() + pause, SimEvent::OperatorTimer(self.timer));
+        world.schedule_after(pause, SimEvent::OperatorTimer(self.timer));
     }
 }

@@ -8,150 +8,105 @@
 //! ```
 //! If the session expires, the client reads how many of its commands took effect.
 
-use super::{Client, ClientContext, ClientKind, CommandState, REQUEST_TIMEOUT};
-use crate::faults::counts::Action;
-use crate::node::application::{Command, Query, REPLY_SIZE, Route};
-use crate::node::inbox::{RequestBody, RequestOutcome, Response, SubmitMode};
-use crate::world::World;
 use quoring::SessionId;
+
+use super::{Client, REQUEST_TIMEOUT, Verdict};
+use crate::node::{Command, Query, Reply, RequestBody, RequestOutcome, Route, SubmitMode};
+use crate::{Action, Checker};
 
 /// A client's session, if it is open, and its current command.
 #[derive(Default)]
-pub(super) struct ClientSession {
+pub(crate) struct ClientSession {
     id: Option<SessionId>,
-    /// The number of the next command, counted from 1.
-    next: u32,
-    /// The number of the current command.
-    current: Option<u32>,
-    /// The reply to the current command, if it is repeated to check that the reply stays the same.
-    first_response: Option<Option<[u8; REPLY_SIZE]>>,
-    /// Whether the client must find out with a read if the current command took effect.
+    /// The number of the newest command, counted from 1.
+    number: u32,
+    /// Whether that command is not complete yet.
+    is_pending: bool,
+    /// The reply to it, if it is repeated to check that the reply stays the same.
+    first_response: Option<Option<Reply>>,
+    /// Whether the client must find out with a read if it took effect.
     is_outcome_unknown: bool,
-    /// The number of that read.
-    read_number: u32,
-}
-
-impl ClientSession {
-    /// Forgets the session.
-    fn close(&mut self) {
-        (self.id, self.current) = (None, None);
-    }
 }
 
 impl Client {
-    fn session(&mut self) -> Option<&mut ClientSession> {
-        if let ClientKind::Session(session) = &mut self.kind { Some(session) } else { None }
-    }
-
     /// Sends the command at this position, or the request that must come before it.
-    pub(super) fn send_in_session(&mut self, world: &World, context: &ClientContext, position: usize) {
-        let (node, cancel_after) = (self.node, Some(self.draw_cancel(context).unwrap_or(REQUEST_TIMEOUT)));
-        let is_outcome_unknown = self.session().is_some_and(|session| session.is_outcome_unknown);
-        if is_outcome_unknown {
-            let number = self.next_read_number(world);
-            self.session().into_iter().for_each(|session| session.read_number = number);
-            let query = Query::CommandCount(self.id as u8);
-            return self.send_request(world, (position, node), RequestBody::Read(query, number), cancel_after);
+    pub(super) fn send_in_session(&mut self, position: usize) {
+        let (node, cancel_after) = (self.node, self.draw_cancel().or(Some(REQUEST_TIMEOUT)));
+        if self.session.is_outcome_unknown {
+            let read = RequestBody::Read(Query::CommandCount(self.id), self.begin_read());
+            return self.send(position, node, read, cancel_after);
         }
-        let invalid_command = self.invalid_command(context, Route::Session);
-        let Some(session) = self.session() else { return };
-        let Some(open) = session.id else {
-            return self.send_request(world, (position, node), RequestBody::OpenSession, cancel_after);
+        let invalid_command = self.draw_invalid_command(Route::Session);
+        let Some(session) = self.session.id else {
+            return self.send(position, node, RequestBody::OpenSession, cancel_after);
         };
-        let mut extra = None;
-        if let Some(command) = invalid_command.filter(|_| session.current.is_none()) {
-            extra = Some(RequestBody::Apply(SubmitMode::Session { session: open, number: session.next }, command));
-            session.next += 1;
-        }
-        let number = *session.current.get_or_insert(session.next);
-        if number == session.next {
-            session.next += 1;
-        }
-        if let Some(body) = extra {
-            self.send_unawaited(world, node, body);
+        let apply = |number, command| RequestBody::Apply(SubmitMode::Session { session, number }, command);
+        if !std::mem::replace(&mut self.session.is_pending, true) {
+            self.session.number += 1;
+            if let Some(command) = invalid_command {
+                self.send_unawaited(node, apply(self.session.number, command));
+                self.session.number += 1;
+            }
         }
         let command = Command::with_route(&self.window[position].command, Route::Session).into();
-        self.send_request(
-            world,
-            (position, node),
-            RequestBody::Apply(SubmitMode::Session { session: open, number }, command),
-            cancel_after,
-        );
+        self.send(position, node, apply(self.session.number, command), cancel_after);
     }
 
-    /// Handles a response. Returns the application's reply if the command took effect.
-    pub(super) fn receive_in_session(
-        &mut self,
-        world: &World,
-        context: &ClientContext,
-        position: usize,
-        response: &Response,
-    ) -> Option<Option<[u8; REPLY_SIZE]>> {
-        let now = world.now();
-        let sequence = self.window[position].sequence;
-        let reopens = self.prng.chance(context.faults.reopen_rate);
-        let (other, later) = (context.any_node(&mut self.prng), now + self.prng.between(100, 20_000));
-        let repeats = self.prng.chance(context.faults.reopen_rate);
-        let id = self.id as u8;
-        let session = self.session()?;
-        if session.is_outcome_unknown {
-            let (value, index) = match response.outcome {
-                RequestOutcome::Read { value, index } => (value, Some(index)),
-                _ => (None, None),
-            };
-            world.checkers.borrow_mut().on_read_returned(id, session.read_number, index);
-            session.is_outcome_unknown = value.is_none();
-            if value.is_some_and(|effects| effects > u64::from(sequence)) {
-                return Some(None);
+    pub(super) fn receive_in_session(&mut self, position: usize, outcome: RequestOutcome) -> Verdict {
+        let (sequence, elections) = (self.window[position].sequence, self.window[position].elections);
+        let reopens = self.prng.chance(self.shared.faults.reopen_rate);
+        let (other, pause) = (self.any_node(), self.prng.between(100, 20_000));
+        let repeats = self.prng.chance(self.shared.faults.reopen_rate);
+        if self.session.is_outcome_unknown {
+            let effects = self.end_read(self.reads_begun, outcome);
+            self.session.is_outcome_unknown = effects.is_none();
+            if effects > Some(sequence.into()) {
+                return Verdict::Done(None);
             }
             self.node = other;
-            self.window[position].state = CommandState::Waiting(if value.is_some() { now } else { later });
-            return None;
+            return Verdict::Again(if effects.is_some() { 0 } else { pause });
         }
-        let mut due = later;
-        match response.outcome {
-            RequestOutcome::SessionOpened(open) => {
-                *session = ClientSession { id: Some(open), next: 1, ..ClientSession::default() };
-                due = now;
+        let (world, session) = (&self.world, &mut self.session);
+        match outcome {
+            RequestOutcome::SessionOpened(id) => {
+                *session = ClientSession { id: Some(id), ..ClientSession::default() };
+                return Verdict::Again(0);
             }
             RequestOutcome::Applied(reply) => {
-                let repeated = session.first_response.take();
-                if let Some(first) = repeated.filter(|first| *first != reply) {
-                    let what = format!("command {sequence} of client {id} was answered with {first:?}, then {reply:?}");
-                    world.checkers.borrow_mut().on_contradiction(now, what);
-                } else if repeated.is_some() {
-                    world.count_action(Action::SessionRepeats);
-                } else if repeats {
-                    session.first_response = Some(reply);
-                    self.node = other;
-                    self.window[position].state = CommandState::Waiting(now);
-                    return None;
+                match session.first_response.take() {
+                    Some(first) if first == reply => world.count_action(Action::SessionRepeats),
+                    Some(first) => {
+                        let command = format!("command {sequence} of client {}", self.id);
+                        world.report(
+                            Checker::Sessions,
+                            None,
+                            format!("{command} was answered with {first:?}, then {reply:?}"),
+                        );
+                    }
+                    None if repeats => {
+                        (session.first_response, self.node) = (Some(reply), other);
+                        return Verdict::Again(0);
+                    }
+                    None => {}
                 }
-                session.current = None;
+                session.is_pending = false;
                 if reopens {
-                    session.close();
-                    self.node = other;
+                    (session.id, self.node) = (None, other);
                 }
-                let pending = &self.window[position];
-                if pending.elections > 0 && pending.elections != world.checkers.borrow().elections() {
+                if elections > 0 && elections != world.checkers.borrow().election.count() {
                     world.count_action(Action::SessionRetries);
                 }
-                return Some(reply);
+                return Verdict::Done(reply);
             }
             RequestOutcome::SessionExpired => {
-                session.close();
-                if let Some(first) = session.first_response.take() {
-                    return Some(first);
-                }
-                // This is necessary even if the client sent the command only once. The node may
+                // A read is necessary even if the client sent the command only once. The node may
                 // have submitted it twice, and may have missed that the first one was applied.
-                session.is_outcome_unknown = true;
-                due = now;
+                (session.id, session.is_outcome_unknown) = (None, session.first_response.is_none());
+                return session.first_response.take().map_or(Verdict::Again(0), Verdict::Done);
             }
             RequestOutcome::Busy | RequestOutcome::Refused => {}
             _ => self.node = other,
         }
-        self.window[position].state = CommandState::Waiting(due);
-        None
+        Verdict::Again(pause)
     }
 }

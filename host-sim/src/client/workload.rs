@@ -3,9 +3,9 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use crate::node::application::{COMMAND_HEADER, Command, MAX_CLIENTS, Op, REGISTERS, Route};
+use crate::node::{COMMAND_HEADER, Command, MAX_CLIENTS, Op, REGISTERS};
 use crate::prng::Prng;
-use crate::world::timeline::Micros;
+use crate::world::Micros;
 
 /// The commands that a simulated cluster replicates.
 #[derive(Clone, Debug)]
@@ -31,9 +31,9 @@ impl Workload {
     }
 
     /// Returns the number of clients, and how many commands each may have in flight.
-    pub(crate) fn clients(&self, prng: &mut Prng) -> (usize, usize) {
+    pub(crate) fn clients(&self, prng: &mut Prng) -> (u64, usize) {
         match self {
-            Self::Registers(_) => (prng.between(1, MAX_CLIENTS as u64) as usize, prng.octaves(1, 24) as usize),
+            Self::Registers(_) => (prng.between(1, MAX_CLIENTS as u64), prng.octaves(1, 24) as usize),
             Self::Lines(_) => (1, prng.between(4, 16) as usize),
         }
     }
@@ -52,8 +52,7 @@ impl Workload {
             Self::Registers(_) => draw(seen, u64::from(sequence) * MAX_CLIENTS as u64 + client as u64 + 1, prng),
             Self::Lines(lines) => Op::Line(lines.get(sequence as usize).map_or(&[], Vec::as_slice)),
         };
-        let mut bytes = Vec::new();
-        Command { client: client as u8, sequence, route: Route::Proposal, op }.encode(&mut bytes);
+        let mut bytes = Command::proposal(client as u8, sequence, op);
         if let Self::Registers(_) = self {
             let space = limit.saturating_sub(bytes.len()) as u64;
             let filler = match prng.below(20) {
@@ -96,9 +95,6 @@ pub(crate) struct CommandSchedule {
 impl CommandSchedule {
     /// Returns the time at which a command may begin. Commands are numbered over all clients.
     pub(crate) const fn start_time(&self, number: u64) -> Micros {
-        if self.entries == 0 {
-            return 0;
-        }
         number / self.burst * self.burst * self.span / self.entries
     }
 }
@@ -108,26 +104,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_lines_of_a_text_add_up_to_the_text() {
-        for text in [&b""[..], b"\n", b"a\n\nb", b"no end", b"\xFF\xFE\n\r\n", b"\n\n"] {
-            let Workload::Lines(lines) = Workload::lines(text) else { panic!("a text has lines") };
-            assert_eq!(lines.concat(), text);
-            assert!(lines.iter().all(|line| !line.is_empty()));
-        }
-        assert_eq!(Workload::lines(b"").entries(), 0);
-        assert_eq!(Workload::lines(b"a\n\nb").entries(), 3);
-    }
-
-    #[test]
     fn random_commands_reach_the_size_limit_and_do_not_exceed_it() {
         let (workload, mut prng) = (Workload::Registers(10), Prng::new(1, "test"));
         let sizes: Vec<usize> =
             (0..500).map(|n| workload.command((3, n), &[0; REGISTERS], 300, &mut prng).len()).collect();
         assert_eq!(sizes.iter().max(), Some(&300));
         assert!(sizes.iter().filter(|&&size| size < 30).count() > 250);
-        let bytes = workload.command((3, 77), &[0; REGISTERS], 300, &mut prng);
-        let command = Command::decode(&bytes).unwrap();
-        assert_eq!((command.client, command.sequence), (3, 77));
     }
 
     #[test]

@@ -2,10 +2,11 @@
 
 use quoring::{Members, NodeSet};
 
-use super::{FaultSet, MILLISECOND, SECOND};
+use super::{MILLISECOND, SECOND};
+use crate::FaultSet;
 use crate::node::id_of;
 use crate::prng::Prng;
-use crate::world::timeline::Micros;
+use crate::world::Micros;
 
 /// The first members of a run, and how they change. Rates are per million.
 pub(crate) struct MembershipPlan {
@@ -16,43 +17,14 @@ pub(crate) struct MembershipPlan {
     nodes: NodeSet,
     /// The node that is a witness.
     witness: NodeSet,
-    /// The relative frequency of each [`Change`].
-    weights: [u32; CHANGES.len()],
+    /// The relative frequency of each kind of change.
+    weights: [u32; 7],
     /// The longest time between two changes.
     longest_pause: Micros,
     /// Changes that the operator gives up early, to ask for other members.
     give_up_rate: u32,
     prng: Prng,
 }
-
-/// A kind of change.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Change {
-    /// A voter is replaced by another node.
-    Replace,
-    /// Other nodes become voters, too.
-    Grow,
-    /// Some voters are removed.
-    Shrink,
-    /// The leader is removed.
-    RemoveLeader,
-    /// No voter remains one.
-    Exchange,
-    /// A voter becomes a learner.
-    Demote,
-    /// The new voters and learners are random.
-    Any,
-}
-
-const CHANGES: [Change; 7] = [
-    Change::Replace,
-    Change::Grow,
-    Change::Shrink,
-    Change::RemoveLeader,
-    Change::Exchange,
-    Change::Demote,
-    Change::Any,
-];
 
 impl MembershipPlan {
     pub(crate) fn new(seed: u64, set: FaultSet, nodes: usize, witness: Option<usize>) -> Self {
@@ -64,7 +36,7 @@ impl MembershipPlan {
             first_voters: nodes,
             nodes,
             witness: witness.map(id_of).into_iter().collect(),
-            weights: [(); CHANGES.len()].map(|()| if prng.below(3) == 0 { 0 } else { prng.octaves(4, 64) as u32 }),
+            weights: [(); _].map(|()| if prng.below(3) == 0 { 0 } else { prng.octaves(4, 64) as u32 }),
             longest_pause: prng.octaves(50 * MILLISECOND, 8 * SECOND),
             give_up_rate: if prng.below(3) == 0 { 0 } else { prng.octaves(20_000, 600_000) as u32 },
             prng,
@@ -94,17 +66,19 @@ impl MembershipPlan {
     pub(crate) fn next_members(&mut self, current: &Members, leader: Option<usize>) -> Members {
         let (voters, others) = (current.voters, self.nodes.difference(current.voters));
         let leader = leader.map(id_of).into_iter().collect();
-        let target = match self.prng.weighted(&self.weights).map_or(Change::Any, |kind| CHANGES[kind]) {
-            Change::Replace => voters.difference(self.one_of(voters)).union(self.one_of(others)),
-            Change::Grow => voters.union(self.some_of(others)),
-            Change::Shrink => self.some_of(voters),
-            Change::RemoveLeader => voters.difference(leader),
-            Change::Exchange => self.some_of(others),
-            Change::Demote => {
+        let target = match self.prng.weighted(&self.weights) {
+            // Another node replaces a voter; more nodes vote; fewer do; the leader is removed.
+            Some(0) => voters.difference(self.one_of(voters)).union(self.one_of(others)),
+            Some(1) => voters.union(self.some_of(others)),
+            Some(2) => self.some_of(voters),
+            Some(3) => voters.difference(leader),
+            // No voter remains one; a voter becomes a learner; the new voters are random.
+            Some(4) => self.some_of(others),
+            Some(5) => {
                 let learner = self.one_of(voters);
                 return self.with_voters(voters.difference(learner), current.learners.union(learner));
             }
-            Change::Any => self.some_of(self.nodes),
+            _ => self.some_of(self.nodes),
         };
         let learners = if self.prng.below(2) == 0 { NodeSet::EMPTY } else { self.some_of(self.nodes) };
         self.with_voters(target, learners)

@@ -9,10 +9,10 @@
 
 use super::{Epoch, Injection, MILLISECOND};
 use crate::prng::Prng;
-use crate::world::network::LinkProfile;
+use crate::world::LinkProfile;
 
 /// Draws the attempts of one run.
-pub(super) struct LeaseAttacks {
+pub(crate) struct LeaseAttacks {
     prng: Prng,
     nodes: usize,
     /// The remaining epochs of the current attempt, the last one first.

@@ -21,9 +21,6 @@
 //!
 //! Bit 3 of the operation marks a command in a new form, which old firmware does not know.
 
-#[cfg(test)]
-mod tests;
-
 use quoring::{Rejection, Timestamp};
 
 /// The largest number of clients.
@@ -81,23 +78,14 @@ pub(crate) enum Query {
     CommandCount(u8),
 }
 
-/// An operation. Its result is the new value of the register, or the number of lines.
+/// An operation. Its result is the new value of the register, or the number of lines. A forbidden
+/// one does nothing, and a strict node rejects it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Op<'b> {
-    Put {
-        register: u8,
-        value: u64,
-    },
-    Get {
-        register: u8,
-    },
-    CompareAndSet {
-        register: u8,
-        expected: u64,
-        value: u64,
-    },
+    Put { register: u8, value: u64 },
+    Get { register: u8 },
+    CompareAndSet { register: u8, expected: u64, value: u64 },
     Line(&'b [u8]),
-    /// No operation. A strict node rejects the command.
     Forbidden,
 }
 
@@ -267,14 +255,10 @@ impl StateMachine {
 
     fn execute(&mut self, op: Op<'_>) -> Option<u64> {
         Some(match op {
-            Op::Put { register, value } => {
-                *self.registers.get_mut(usize::from(register))? = value;
-                value
-            }
             Op::Get { register } => *self.registers.get(usize::from(register))?,
-            Op::CompareAndSet { register, expected, value } => {
+            Op::Put { register, value } | Op::CompareAndSet { register, value, .. } => {
                 let register = self.registers.get_mut(usize::from(register))?;
-                if *register == expected {
+                if !matches!(op, Op::CompareAndSet { expected, .. } if expected != *register) {
                     *register = value;
                 }
                 *register
@@ -290,39 +274,17 @@ impl StateMachine {
 }
 
 impl<'b> Command<'b> {
-    pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
-        bytes.push(self.client);
-        bytes.extend(self.sequence.to_le_bytes());
-        let op = match self.op {
-            Op::Put { .. } => 1,
-            Op::Get { .. } => 2,
-            Op::CompareAndSet { .. } => 3,
-            Op::Line(_) => 4,
-            Op::Forbidden => FORBIDDEN,
+    /// Returns an encoded command, as it is proposed.
+    pub(crate) fn proposal(client: u8, sequence: u32, op: Op<'_>) -> Vec<u8> {
+        let (code, bytes, words): (u8, &[u8], &[u64]) = match op {
+            Op::Put { register, value } => (1, &[register], &[value]),
+            Op::Get { register } => (2, &[register], &[]),
+            Op::CompareAndSet { register, expected, value } => (3, &[register], &[expected, value]),
+            Op::Line(line) => (4, line, &[]),
+            Op::Forbidden => (FORBIDDEN, &[], &[]),
         };
-        match self.route {
-            Route::Proposal => bytes.push(op),
-            Route::Session => bytes.push(1 << 4 | op),
-            Route::Stream { stream, item } => {
-                bytes.push(2 << 4 | op);
-                bytes.extend(stream.to_le_bytes());
-                bytes.extend(item.to_le_bytes());
-            }
-        }
-        match self.op {
-            Op::Put { register, value } => {
-                bytes.push(register);
-                bytes.extend(value.to_le_bytes());
-            }
-            Op::Get { register } => bytes.push(register),
-            Op::CompareAndSet { register, expected, value } => {
-                bytes.push(register);
-                bytes.extend(expected.to_le_bytes());
-                bytes.extend(value.to_le_bytes());
-            }
-            Op::Line(line) => bytes.extend(line),
-            Op::Forbidden => {}
-        }
+        let words: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
+        [&[client][..], &sequence.to_le_bytes(), &[code], bytes, &words].concat()
     }
 
     pub(crate) fn decode(bytes: &'b [u8]) -> Option<Self> {
@@ -352,20 +314,13 @@ impl<'b> Command<'b> {
 
     /// Returns a command that was encoded as a proposal, encoded for another route.
     pub(crate) fn with_route(bytes: &[u8], route: Route) -> Vec<u8> {
-        let (head, rest) = bytes.split_at(COMMAND_HEADER.min(bytes.len()));
-        let mut sent = head.to_vec();
-        let route_bits = match route {
-            Route::Proposal => 0,
-            Route::Session => 1,
-            Route::Stream { .. } => 2,
+        let (code, numbers): (u8, &[_]) = match route {
+            Route::Proposal => (0, &[]),
+            Route::Session => (1, &[]),
+            Route::Stream { stream, item } => (2, &[stream.to_le_bytes(), item.to_le_bytes()]),
         };
-        sent.get_mut(OP_OFFSET).into_iter().for_each(|op| *op = route_bits << 4 | *op & 0x0F);
-        if let Route::Stream { stream, item } = route {
-            sent.extend(stream.to_le_bytes());
-            sent.extend(item.to_le_bytes());
-        }
-        sent.extend(rest);
-        sent
+        [&bytes[..OP_OFFSET], &[code << 4 | bytes[OP_OFFSET]], numbers.as_flattened(), &bytes[COMMAND_HEADER..]]
+            .concat()
     }
 
     /// Returns the command in the new form.
@@ -444,4 +399,38 @@ pub(crate) fn digest(seed: u64, bytes: &[u8]) -> u64 {
 const fn mix(digest: u64, word: u64) -> u64 {
     let product = (digest ^ word) as u128 * 0x9E37_79B9_7F4A_7C15;
     (product >> 64) as u64 ^ product as u64 ^ digest.rotate_left(23)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_saved_state_is_restored_and_a_changed_one_has_another_digest() {
+        let mut application = Application::new(3);
+        application.apply(1, &Command::proposal(1, 0, Op::Put { register: 2, value: 7 }));
+        application.apply(2, &Command::proposal(2, 0, Op::Line(b"text\n")));
+        let (saved, end) = (application.save(), STATE_SIZE + 3 * 8);
+        assert_eq!(Application::restore(3, &saved), Some(Application { applied: 0, ..application.clone() }));
+        assert_eq!((saved.len(), Application::restore(3, &saved[..end - 1])), (end + 5, None));
+        let differs = |other: &[u8]| Application::restore(3, other).unwrap().digest() != application.digest();
+        assert!((0..STATE_SIZE).all(|at| differs(&[&saved[..at], &[saved[at] ^ 1], &saved[at + 1..]].concat())));
+        assert!(differs(&saved[..end + 4]));
+        let digests = [&b""[..], &[0], &[0; 8], &[0; 9], b"a"].map(|bytes| [digest(0, bytes), digest(1, bytes)]);
+        assert_eq!(std::collections::HashSet::<&u64>::from_iter(digests.as_flattened()).len(), 10);
+    }
+
+    #[test]
+    fn a_command_is_the_same_on_every_route() {
+        let swap = Op::CompareAndSet { register: 2, expected: 5, value: u64::MAX };
+        for op in [Op::Put { register: 3, value: 1 }, Op::Get { register: 0 }, swap, Op::Line(b""), Op::Forbidden] {
+            for route in [Route::Proposal, Route::Session, Route::Stream { stream: 7, item: 1 << 20 }] {
+                let proposal = Command::proposal(5, 70_000, op);
+                let bytes = Command::with_route(&proposal, route);
+                assert_eq!(Command::decode(&bytes), Some(Command { client: 5, sequence: 70_000, route, op }));
+                assert_eq!(Command::identity(&bytes), Command::identity(&proposal));
+                assert!(admit(&bytes).is_err() == (op == Op::Forbidden) && Command::decode(&bytes[..5]).is_none());
+            }
+        }
+    }
 }

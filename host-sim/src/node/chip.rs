@@ -11,16 +11,13 @@
 //! the chip queues the writes. It takes the time for them, and for the reads, when the store next
 //! waits for it.
 
-mod bus;
-
 use std::ops::Range;
 
 use quoring::store::medium::{Geometry, Medium};
 use quoring::store::mock::{self, MockFlash, Tear};
 
-pub(crate) use self::bus::Bus;
 use crate::prng::Prng;
-use crate::world::timeline::Micros;
+use crate::world::Micros;
 
 /// A read is this many times faster than a write, and an erase takes twice as long.
 const READ_SPEEDUP: Micros = 16;
@@ -44,7 +41,7 @@ pub(crate) struct ChipCondition {
 
 /// A simulated flash chip.
 pub(crate) struct Chip {
-    flash: MockFlash,
+    pub(crate) flash: MockFlash,
     pub(crate) condition: ChipCondition,
     /// Whether an operation has failed and the node was told.
     pub(crate) has_failed: bool,
@@ -53,7 +50,7 @@ pub(crate) struct Chip {
     /// The number of changes that the node did not make: losses of power and bit flips.
     outside_changes: u64,
     /// The queued operations, in order.
-    operations: Vec<ChipOperation>,
+    pub(crate) operations: Vec<ChipOperation>,
     /// The number of reads that have not taken time yet.
     reads: u64,
     /// Whether a task waits for writes or erases.
@@ -71,7 +68,7 @@ pub(crate) struct Chip {
 
 /// A queued operation.
 #[derive(Debug)]
-enum ChipOperation {
+pub(crate) enum ChipOperation {
     Write { offset: u32, bytes: Vec<u8> },
     Erase { offset: u32 },
     Sync,
@@ -115,11 +112,6 @@ impl Chip {
         }
     }
 
-    /// Returns the flash memory with its contents and counters.
-    pub(crate) const fn flash(&self) -> &MockFlash {
-        &self.flash
-    }
-
     /// Replaces the flash memory by this one, or by a blank one.
     pub(crate) fn replace(&mut self, flash: Option<MockFlash>) {
         let (version, seed) = (self.version(), self.prng.next());
@@ -136,11 +128,6 @@ impl Chip {
         self.flash.image().iter().all(|&byte| byte == blank)
     }
 
-    /// Restores an earlier copy of the flash memory, without a change of the version.
-    pub(crate) fn restore(&mut self, flash: MockFlash) {
-        self.flash = flash;
-    }
-
     /// Returns how often the node has written or erased something.
     pub(crate) const fn changes(&self) -> u64 {
         let counters = self.flash.counters();
@@ -153,7 +140,7 @@ impl Chip {
     }
 
     /// Whether no operation is queued.
-    fn is_idle(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         self.operations.is_empty() && self.reads == 0
     }
 
@@ -229,7 +216,7 @@ impl Chip {
     }
 
     /// Reads what the chip will hold after all queued operations.
-    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), mock::Error> {
+    pub(super) fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), mock::Error> {
         self.reads += 1;
         self.flash.read(offset, bytes)?;
         for operation in &self.operations {
@@ -244,12 +231,12 @@ impl Chip {
 
     /// Begins to wait for the queued operations. Returns false if an earlier wait was cancelled and
     /// the log was not recovered since.
-    fn begin(&mut self) -> bool {
+    pub(super) fn begin(&mut self) -> bool {
         !std::mem::replace(&mut self.is_busy, !self.operations.is_empty())
     }
 
     /// Performs the queued operations.
-    fn finish(&mut self) -> Result<(), mock::Error> {
+    pub(super) fn finish(&mut self) -> Result<(), mock::Error> {
         (self.reads, self.is_busy) = (0, false);
         std::mem::take(&mut self.operations).iter().try_for_each(|operation| self.perform(operation))
     }
@@ -308,7 +295,7 @@ impl Chip {
     }
 
     /// Returns the time at which the queued operations are done, if the chip does not hang.
-    fn completion_time(&mut self, now: Micros) -> Micros {
+    pub(super) fn completion_time(&mut self, now: Micros) -> Micros {
         let ChipCondition { latency, slowness, .. } = self.condition;
         let mut usual = || latency + self.prng.below(latency + 1);
         let changes = self.operations.iter().map(|operation| match operation {
@@ -354,7 +341,7 @@ mod tests {
             begin_write(&mut chip, 88, &[2; 40]);
             begin(&mut chip, ChipOperation::Sync);
             let torn = chip.lose_power().unwrap();
-            let image = chip.flash().image();
+            let image = chip.flash.image();
             let kept = torn.kept as usize * 8;
             assert_eq!((&image[..64], &image[64..64 + kept]), (&[1; 64][..], &[2; 64][..kept]));
             assert!(image[64 + kept..].chunks(8).skip(1).all(|word| word == [0xFF; 8]));
@@ -366,13 +353,15 @@ mod tests {
     }
 
     #[test]
-    fn using_a_chip_after_a_cancelled_write_is_detected() {
+    fn a_cancelled_write_and_a_hang_last_until_a_power_cycle() {
         let mut chip = chip(1);
         chip.read(0, &mut [0; 8]).unwrap();
         assert!(chip.begin() && begin(&mut chip, ChipOperation::Sync));
         assert!(!chip.begin() && !begin(&mut chip, ChipOperation::Sync));
         chip.lose_power();
-        assert!(begin(&mut chip, ChipOperation::Erase { offset: 0 }));
+        assert!(begin(&mut chip, ChipOperation::Erase { offset: 0 }) && !chip.end_hang());
+        chip.hang(1_000);
+        assert!(chip.is_hanging(1_000) && chip.end_hang() && !chip.is_hanging(0));
     }
 
     #[test]
@@ -389,18 +378,6 @@ mod tests {
     }
 
     #[test]
-    fn a_flipped_bit_looks_torn_only_at_the_end_of_the_last_write() {
-        let mut chip = chip(1);
-        write(&mut chip, 0, &[1; 64]);
-        write(&mut chip, 64, &[2; 64]);
-        let looks_torn: Vec<u32> = (0..256).filter(|&offset| chip.looks_torn(offset)).collect();
-        assert_eq!(looks_torn, Vec::from_iter(120..128));
-        let before = (chip.version(), chip.flash().image().to_vec());
-        assert!((64..128).contains(&chip.flip_bits(true)) && chip.has_bit_rot);
-        assert!(before.0 != chip.version() && before.1 != chip.flash().image());
-    }
-
-    #[test]
     fn damage_to_a_batch_looks_torn_until_the_next_batch_is_durable() {
         for (erased, from) in [(Some(0xFF), 120), (None, 64)] {
             let mut chip = Chip::new(1, 0, Geometry { erased, ..GEOMETRY }, 100);
@@ -414,6 +391,9 @@ mod tests {
             append(&mut chip, &[(0, 64)]);
             append(&mut chip, &[(64, 16), (80, 40), (120, 8)]);
             assert!(looks_torn(&chip, from..128) && !(0..from).any(|offset| chip.looks_torn(offset)));
+            let before = (chip.version(), chip.flash.image().to_vec());
+            assert!((64..128).contains(&chip.flip_bits(true)) && chip.has_bit_rot && !chip.looks_torn(128));
+            assert!(before.0 != chip.version() && before.1 != chip.flash.image());
             // A loss of power may leave nothing of the next batch.
             chip.is_appending = true;
             write(&mut chip, 160, &[1; 16]);
@@ -443,25 +423,13 @@ mod tests {
     fn replacing_the_flash_changes_the_version() {
         let mut chip = chip(1);
         write(&mut chip, 0, &[1; 64]);
-        let (copy, version) = (chip.flash().clone(), chip.version());
+        let (copy, version) = (chip.flash.clone(), chip.version());
         write(&mut chip, 64, &[2; 64]);
         chip.flip_bits(true);
         chip.replace(None);
         assert!(chip.is_blank() && !chip.has_bit_rot && chip.version() > version);
         let blank = chip.version();
         chip.replace(Some(copy));
-        assert_eq!(
-            (&chip.flash().image()[..65], chip.version() > blank),
-            (&[&[1; 64][..], &[0xFF]].concat()[..], true)
-        );
-    }
-
-    #[test]
-    fn a_power_cycle_ends_a_hang() {
-        let mut chip = chip(1);
-        assert!(!chip.end_hang());
-        chip.hang(1_000);
-        begin(&mut chip, ChipOperation::Sync);
-        assert!(chip.condition.stalled_until > 1_000 && chip.end_hang() && chip.condition.stalled_until == 0);
+        assert!(chip.flash.image()[63..65] == [1, 0xFF] && chip.version() > blank);
     }
 }

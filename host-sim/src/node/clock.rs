@@ -6,9 +6,8 @@ use std::rc::Rc;
 use quoring::Clock;
 use quoring_core::Instant;
 
-use crate::faults::counts::Fault;
-use crate::world::World;
-use crate::world::timeline::Micros;
+use crate::Fault;
+use crate::world::{Micros, World};
 
 const MILLION: u128 = 1_000_000;
 
@@ -21,7 +20,7 @@ const MILLION: u128 = 1_000_000;
 ///     |    .---'    ^ stopped
 ///     '---------------------------> simulation
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct LocalClock {
     /// The time of the last change of the clock.
     world: Micros,
@@ -92,6 +91,8 @@ impl LocalClock {
 pub(crate) struct SimClock {
     pub(crate) world: Rc<World>,
     pub(crate) node: usize,
+    /// A random number, or 0 if the node has no source of them.
+    pub(crate) seed: u64,
 }
 
 impl Clock for SimClock {
@@ -103,6 +104,10 @@ impl Clock for SimClock {
             world.count_fault(Fault::ClockStops);
         }
         Instant(clock.local_time(now))
+    }
+
+    fn seed(&self) -> u64 {
+        self.seed
     }
 
     async fn sleep_until(&self, deadline: Instant) {
@@ -120,23 +125,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_of_rate_never_moves_a_clock_back() {
+    fn a_clock_continues_where_it_stopped_or_changed_its_rate() {
         let mut clock = LocalClock::new(1000, 50);
-        assert_eq!(clock.local_time(1100), 150);
-        clock.set_rate(1100, -60_000);
-        assert_eq!((clock.local_time(1100), clock.local_time(1_001_100)), (150, 150 + 940_000));
-        clock.set_rate(1_001_100, 60_000);
-        assert_eq!(clock.local_time(2_001_100), 150 + 940_000 + 1_060_000);
-    }
-
-    #[test]
-    fn a_stopped_clock_continues_where_it_stopped() {
-        let mut clock = LocalClock::new(0, 0);
-        clock.stop(100, 500);
-        assert_eq!((clock.local_time(100), clock.local_time(499), clock.local_time(600)), (100, 100, 200));
-        assert!(clock.notice_stop(200) && !clock.notice_stop(300) && !clock.notice_stop(600));
-        clock.stop(600, 700);
-        assert_eq!(clock.local_time(1000), 500);
+        clock.stop(1100, 1500);
+        assert_eq!([1100, 1499, 1600].map(|time| clock.local_time(time)), [150, 150, 250]);
+        assert!(clock.notice_stop(1200) && !clock.notice_stop(1300) && !clock.notice_stop(1600));
+        clock.set_rate(1600, -60_000);
+        assert_eq!([1600, 1_001_600].map(|time| clock.local_time(time)), [250, 250 + 940_000]);
+        clock.set_rate(1_001_600, 60_000);
+        assert_eq!(clock.local_time(2_001_600), 250 + 940_000 + 1_060_000);
     }
 
     #[test]

@@ -1,20 +1,66 @@
-//! The configuration of the nodes in a run.
+//! The memory and the configuration of the nodes in a run.
+
+use std::future::Future;
+use std::pin::Pin;
 
 use quoring::{Config, Duration, NodeSet};
 use quoring_ring::Position;
 
+use super::{Bus, NodeMemory, NodeSpec, RecoveredState, RecoveryResult, admit, id_of, run_node};
 use crate::faults::{FaultPlan, choose_witness};
-use crate::node::application::admit;
-use crate::node::id_of;
-use crate::options::Options;
 use crate::prng::Prng;
-use crate::world::CLUSTER;
-use crate::world::hardware::Hardware;
+use crate::world::{CLUSTER, Hardware};
+use crate::{Options, RingSize};
 
 pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(200);
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(40);
 
+/// Runs a node until it is dropped.
+pub(crate) type NodeFuture = Pin<Box<dyn Future<Output = ()>>>;
+
+/// What depends on the sizes of a node, which are chosen at run time and fixed at compile time.
+#[derive(Clone, Copy)]
+pub(crate) struct NodeSize {
+    /// Size in bytes of the largest command that a node accepts.
+    pub(crate) command: usize,
+    /// Size in bytes of the largest frame.
+    pub(crate) frame: usize,
+    /// Size in bytes of all memory of one node.
+    pub(crate) ram: usize,
+    /// Recovers the state on a chip as a node does.
+    pub(crate) recover: fn(Bus) -> RecoveryResult,
+    pub(crate) run: fn(NodeSpec) -> NodeFuture,
+}
+
+impl NodeSize {
+    fn for_nodes<const RING: usize, const ENTRIES: usize, const FRAME: usize>(nodes: usize) -> Self {
+        match nodes {
+            0..=3 => Self::new::<RING, ENTRIES, 2, FRAME>(),
+            4..=5 => Self::new::<RING, ENTRIES, 4, FRAME>(),
+            _ => Self::new::<RING, ENTRIES, 31, FRAME>(),
+        }
+    }
+
+    fn new<const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize>() -> Self {
+        Self {
+            command: quoring_core::command_limit(RING * quoring_ring::UNIT, FRAME).unwrap_or(0),
+            frame: FRAME,
+            ram: size_of::<NodeMemory<'_, RING, ENTRIES, PEERS, FRAME>>(),
+            recover: RecoveredState::of::<FRAME>,
+            run: |spec| Box::pin(run_node::<RING, ENTRIES, PEERS, FRAME>(spec)),
+        }
+    }
+}
+
 impl Options {
+    pub(crate) fn node_size(&self) -> NodeSize {
+        match self.ring {
+            RingSize::Small => NodeSize::for_nodes::<256, 64, 256>(self.nodes),
+            RingSize::Medium => NodeSize::for_nodes::<2048, 256, 1024>(self.nodes),
+            RingSize::Wide => NodeSize::for_nodes::<2048, 256, 8256>(self.nodes),
+        }
+    }
+
     pub(crate) fn config(&self, node: usize, hardware: &Hardware, plan: &FaultPlan, prng: &mut Prng) -> Config {
         let config = Config::new(id_of(node), CLUSTER, NodeSet::first(self.nodes as u32));
         // Let most nodes start shortly before their ring positions wrap around. Records begin at
@@ -43,5 +89,19 @@ impl Options {
             Some(crate::options::PlantedFault::Core(planted)) => Some(planted),
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Workload;
+
+    #[test]
+    fn memory_and_command_limit_follow_from_the_ring_and_the_number_of_peers() {
+        let size = |(nodes, ring)| Options { ring, ..Options::new(1, nodes, Workload::Registers(1)) }.node_size();
+        let sizes = [(3, RingSize::Small), (5, RingSize::Small), (5, RingSize::Medium), (5, RingSize::Wide)].map(size);
+        assert!(sizes.is_sorted_by(|smaller, larger| smaller.ram < larger.ram));
+        assert_eq!([sizes[2].command, sizes[3].command], [1024 - 48 - 16, 16 * 1024 / 2 - 16]);
     }
 }

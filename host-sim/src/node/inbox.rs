@@ -10,10 +10,8 @@ use std::task::{Poll, Waker};
 use allocation_counter::opt_out;
 use quoring::{Members, SessionId};
 
-use crate::node::application::{Query, REPLY_SIZE};
-use crate::world::World;
-use crate::world::event::SimEvent;
-use crate::world::timeline::Micros;
+use super::{Query, Reply};
+use crate::world::{Micros, SimEvent, World};
 
 /// The time that a request or a response takes between a client and a node.
 const CLIENT_LATENCY: Micros = 100;
@@ -88,7 +86,7 @@ pub(crate) struct Response {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum RequestOutcome {
     /// The command was applied. The application may have given no reply.
-    Applied(Option<[u8; REPLY_SIZE]>),
+    Applied(Option<Reply>),
     /// The session is open.
     SessionOpened(SessionId),
     /// The stream is open.
@@ -117,10 +115,8 @@ pub(crate) enum RequestOutcome {
 #[derive(Default)]
 pub(crate) struct Inbox {
     is_open: bool,
-    /// Requests to open and close streams, and their items.
-    streams: Queue,
-    /// All other requests.
-    others: Queue,
+    /// The requests of each [`QueueKind`].
+    queues: [Queue; 2],
     /// Requests that the node has taken from a queue and not answered.
     in_progress: Vec<RequestKey>,
 }
@@ -134,6 +130,7 @@ struct Queue {
 /// Selects one of the two queues of an inbox.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum QueueKind {
+    /// Requests to open and close streams, and their items.
     Streams,
     Others,
 }
@@ -152,18 +149,11 @@ impl RequestBody {
 impl Inbox {
     /// Whether no client waits for a response.
     pub(crate) fn is_idle(&self) -> bool {
-        self.in_progress.is_empty() && self.streams.requests.is_empty() && self.others.requests.is_empty()
-    }
-
-    const fn queue(&mut self, kind: QueueKind) -> &mut Queue {
-        match kind {
-            QueueKind::Streams => &mut self.streams,
-            QueueKind::Others => &mut self.others,
-        }
+        self.in_progress.is_empty() && self.queues.iter().all(|queue| queue.requests.is_empty())
     }
 
     fn take(&mut self, kind: QueueKind) -> Option<Request> {
-        let request = self.queue(kind).requests.pop_front()?;
+        let request = self.queues[kind as usize].requests.pop_front()?;
         opt_out(|| self.in_progress.push(request.key));
         Some(request)
     }
@@ -172,11 +162,8 @@ impl Inbox {
 impl World {
     /// Sends a request to its node.
     pub(crate) fn send_request(&self, request: Request) {
-        let begins = if matches!(request.body, RequestBody::Read(..) | RequestBody::Transfer(_)) {
-            0
-        } else {
-            self.writes_paused_until.get()
-        };
+        let is_write = !matches!(request.body, RequestBody::Read(..) | RequestBody::Transfer(_));
+        let begins = if is_write { self.writes_paused_until.get() } else { 0 };
         self.schedule(self.now().max(begins) + CLIENT_LATENCY, SimEvent::RequestArrival(request));
     }
 
@@ -184,13 +171,9 @@ impl World {
     pub(crate) fn receive_request(&self, request: Request) {
         let inbox = &mut *self.inboxes[request.node].borrow_mut();
         if !inbox.is_open {
-            return self.send_response(Response {
-                key: request.key,
-                node: request.node,
-                outcome: RequestOutcome::Disconnected,
-            });
+            return self.send_response(request.node, request.key, RequestOutcome::Disconnected);
         }
-        let queue = inbox.queue(request.body.queue_kind());
+        let queue = &mut inbox.queues[request.body.queue_kind() as usize];
         queue.requests.push_back(request);
         if let Some(waker) = queue.waker.take() {
             waker.wake();
@@ -203,7 +186,7 @@ impl World {
             let inbox = &mut *self.inboxes[node].borrow_mut();
             let taken = inbox.take(kind);
             if taken.is_none() {
-                inbox.queue(kind).waker = Some(cx.waker().clone());
+                inbox.queues[kind as usize].waker = Some(cx.waker().clone());
             }
             taken.map_or(Poll::Pending, Poll::Ready)
         })
@@ -218,14 +201,14 @@ impl World {
         predicate: impl Fn(&Request) -> bool,
     ) -> Option<Request> {
         let inbox = &mut *self.inboxes[node].borrow_mut();
-        inbox.queue(kind).requests.front().filter(|request| predicate(request))?;
+        inbox.queues[kind as usize].requests.front().filter(|request| predicate(request))?;
         inbox.take(kind)
     }
 
     /// Answers a request that the node has taken.
     pub(crate) fn respond(&self, node: usize, key: RequestKey, outcome: RequestOutcome) {
         self.inboxes[node].borrow_mut().in_progress.retain(|other| *other != key);
-        self.send_response(Response { key, node, outcome });
+        self.send_response(node, key, outcome);
     }
 
     /// Lets the node accept requests.
@@ -235,14 +218,14 @@ impl World {
 
     /// Answers all open requests with `Disconnected`, and all later ones until the inbox is opened.
     pub(crate) fn close_inbox(&self, node: usize) {
-        let Inbox { streams, others, in_progress, .. } = std::mem::take(&mut *self.inboxes[node].borrow_mut());
-        let queued = streams.requests.into_iter().chain(others.requests).map(|request| request.key);
+        let Inbox { queues, in_progress, .. } = std::mem::take(&mut *self.inboxes[node].borrow_mut());
+        let queued = queues.into_iter().flat_map(|queue| queue.requests).map(|request| request.key);
         for key in in_progress.into_iter().chain(queued) {
-            self.send_response(Response { key, node, outcome: RequestOutcome::Disconnected });
+            self.send_response(node, key, RequestOutcome::Disconnected);
         }
     }
 
-    fn send_response(&self, response: Response) {
-        self.schedule(self.now() + CLIENT_LATENCY, SimEvent::ResponseArrival(response));
+    fn send_response(&self, node: usize, key: RequestKey, outcome: RequestOutcome) {
+        self.schedule_after(CLIENT_LATENCY, SimEvent::ResponseArrival(Response { key, node, outcome }));
     }
 }

@@ -9,23 +9,19 @@ use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use allocation_counter::opt_out;
 use embassy_futures::select::{Either, select};
 use quoring::{
     Halt, Lost, MembersError, Node, NodeId, Proposal, ProposeError, Refused, Role, SessionId, TransferError,
 };
-use quoring_core::{LogIndex, Term};
+use quoring_core::{EntryId, LogIndex};
 
+use super::{
+    Command, NodeSpec, Query, QueueKind, Reply, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode,
+};
 use crate::client::REQUEST_TIMEOUT;
-use crate::faults;
-use crate::faults::counts::{Action, Fault};
-use crate::node::application::{Command, Query, REPLY_SIZE};
-use crate::node::inbox::{QueueKind, Request, RequestBody, RequestOutcome, SubmitMode};
-use crate::node::{NodeSpec, SimPlatform};
-use crate::options::PlantedFault;
-use crate::world::World;
-use crate::world::timeline::Micros;
-use crate::world::trace::Source;
+use crate::faults::NEW;
+use crate::world::{Micros, World, uncounted};
+use crate::{Action, Checker, Fault, PlantedFault};
 
 /// The number of requests that a node works on at a time. It is larger than the number of proposals
 /// that fit into the node's memory, so that the node must refuse some.
@@ -75,19 +71,16 @@ pub(crate) async fn dispatch_requests<'a, const RECORD: usize>(
 impl NodeSpec {
     /// Reports a command that the node accepted although it is above the limit.
     fn check_size(&self, command: &[u8]) {
-        if command.len() > self.limit {
-            self.world.checkers.borrow_mut().on_oversized_command(self.world.now(), self.node, command.len());
+        if command.len() > self.world.size.command {
+            let what = format_args!("accepted a command of {} bytes, above its limit", command.len());
+            self.world.report(Checker::Contracts, self.node, what);
         }
     }
 }
 
 /// Returns the command in the newest form that all members know.
 fn in_newest_form<'c, const RECORD: usize>(node: Node<'_, SimPlatform<RECORD>>, command: &'c [u8]) -> Cow<'c, [u8]> {
-    let mut encoded = Cow::Borrowed(command);
-    if node.command_version() >= faults::NEW {
-        opt_out(|| encoded = Cow::Owned(Command::in_new_form(command)));
-    }
-    encoded
+    if node.command_version() >= NEW { uncounted(|| Command::in_new_form(command)).into() } else { command.into() }
 }
 
 /// Works on one request after the other.
@@ -100,19 +93,11 @@ pub(crate) async fn run_worker<'a, const RECORD: usize>(
     let (world, id) = (&spec.world, spec.node);
     loop {
         let (request, pending) = poll_fn(|cx| worker.next_job(cx)).await;
-        let cancelled = world.sleep_until(world.now().saturating_add(request.cancel_after.unwrap_or(Micros::MAX)));
-        let outcome = match (&request.body, pending) {
-            (_, Some(pending)) => await_response(world, id, &request, pending).await,
-            (body, None) => match select(execute(spec, node, body, &request), cancelled).await {
-                Either::First(outcome) => outcome,
-                Either::Second(()) => {
-                    // The normal request timeout is not an injected fault.
-                    if request.cancel_after < Some(REQUEST_TIMEOUT) {
-                        world.count_fault(Fault::Cancelled);
-                    }
-                    RequestOutcome::Unknown
-                }
-            },
+        let outcome = match pending {
+            Some(pending) => await_response(world, id, &request, pending).await,
+            None => {
+                world.unless_cancelled(&request, execute(spec, node, &request)).await.unwrap_or(RequestOutcome::Unknown)
+            }
         };
         world.respond(id, request.key, outcome);
         worker.is_busy.set(false);
@@ -129,10 +114,9 @@ async fn await_response<const RECORD: usize>(
     request: &Request,
     pending: Proposal<'_, SimPlatform<RECORD>>,
 ) -> RequestOutcome {
-    let place = (pending.index(), pending.term());
+    let place = EntryId { index: pending.index(), term: pending.term() };
     if world.has_planted(PlantedFault::EarlyAcknowledgement) {
-        let applied = quoring::Response::new(&[0; REPLY_SIZE]).unwrap_or(quoring::Response::EMPTY);
-        world.acknowledge(id, &request.body, Some(place), &applied);
+        world.acknowledge(id, &request.body, Some(place), &quoring::Response::EMPTY);
     }
     match pending.await {
         Ok(response) => world.acknowledge(id, &request.body, Some(place), &response),
@@ -144,10 +128,9 @@ async fn await_response<const RECORD: usize>(
 async fn execute<const RECORD: usize>(
     spec: &NodeSpec,
     node: Node<'_, SimPlatform<RECORD>>,
-    body: &RequestBody,
     request: &Request,
 ) -> RequestOutcome {
-    let (world, id) = (&*spec.world, spec.node);
+    let (world, id, body) = (&*spec.world, spec.node, &request.body);
     match body {
         RequestBody::Apply(SubmitMode::Session { session, number }, command) => {
             match node.resume_session(*session, *number).propose(&in_newest_form(node, command)).await {
@@ -168,7 +151,7 @@ async fn execute<const RECORD: usize>(
         RequestBody::Transfer(to) => {
             let to = to.and_then(|to| NodeId::new(to as u8));
             let result = node.transfer(to).await;
-            world.trace(Source::Node(id), "transfer", format_args!("to {to:?}: {result:?}"));
+            world.trace(id, "transfer", format_args!("to {to:?}: {result:?}"));
             match result {
                 Ok(_) => {
                     world.count_action(Action::Transfers);
@@ -180,7 +163,7 @@ async fn execute<const RECORD: usize>(
         }
         RequestBody::SetMembers(members) => {
             let result = node.set_members(*members).await;
-            world.trace(Source::Node(id), "set members", format_args!("to {members}: {result:?}"));
+            world.trace(id, "set members", format_args!("to {members}: {result:?}"));
             match result {
                 Ok(()) => RequestOutcome::Done,
                 Err(MembersError::Refused(error)) => world.refuse(id, error),
@@ -225,25 +208,36 @@ async fn read<const RECORD: usize>(
 }
 
 impl World {
+    /// Does the work for a request, unless its client cancels it first.
+    pub(crate) async fn unless_cancelled<T>(&self, request: &Request, work: impl Future<Output = T>) -> Option<T> {
+        let cancelled = self.sleep_until(self.now().saturating_add(request.cancel_after.unwrap_or(Micros::MAX)));
+        if let Either::First(result) = select(work, cancelled).await {
+            return Some(result);
+        }
+        // The normal request timeout is not an injected fault.
+        if request.cancel_after < Some(REQUEST_TIMEOUT) {
+            self.count_fault(Fault::Cancelled);
+        }
+        None
+    }
+
     fn serve_read(&self, id: usize, client: usize, wanted: LogIndex, (query, number): (Query, u32)) -> RequestOutcome {
         let application = self.applications[id].borrow();
         let (value, applied) = (application.machine.query(query), application.applied);
-        self.trace(
-            Source::Node(id),
-            "read",
-            format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required"),
-        );
-        opt_out(|| {
-            let reader = (client as u8, number);
-            self.checkers.borrow_mut().on_read_served(self.now(), id, reader, (wanted.0, applied), (query, value));
+        let what = format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required");
+        self.trace(id, "read", what);
+        self.check(Checker::Linearizability, id, |checkers| {
+            checkers.check_read_index(wanted.0, applied)?;
+            checkers.linearizability.check_read((client as u8, number), applied.max(wanted.0), query, value)
         });
         RequestOutcome::Read { value, index: applied.max(wanted.0) }
     }
 
     fn open_session(&self, spec: &NodeSpec, session: SessionId) -> RequestOutcome {
         self.count_action(Action::SessionsOpened);
-        self.trace(Source::Node(spec.node), "session", format_args!("{session} opened"));
-        opt_out(|| self.checkers.borrow_mut().on_session_opened(self.now(), spec.node, session, spec.start_count));
+        self.trace(spec.node, "session", format_args!("{session} opened"));
+        let NodeSpec { node, start_count, .. } = *spec;
+        self.check(Checker::Sessions, node, |all| all.sessions.check_new_id(session.client, node, start_count));
         RequestOutcome::SessionOpened(session)
     }
 
@@ -252,16 +246,16 @@ impl World {
         &self,
         id: usize,
         body: &RequestBody,
-        place: Option<(LogIndex, Term)>,
+        place: Option<EntryId>,
         response: &quoring::Response,
     ) -> RequestOutcome {
         let RequestBody::Apply(mode, command) = body else { return RequestOutcome::Unknown };
-        let response = <[u8; REPLY_SIZE]>::try_from(&**response).ok();
-        let place = place.map(|(index, term)| (index.0, term.0));
-        opt_out(|| {
-            self.checkers.borrow_mut().on_response(self.now(), id, (*mode, command), place, response.as_ref());
-        });
-        RequestOutcome::Applied(response)
+        let reply = Reply::decode(response);
+        if reply.is_none() && !response.is_empty() {
+            self.report(Checker::Linearizability, id, format_args!("answered with {response:?}, which is no reply"));
+        }
+        self.observe(id, |checkers| checkers.on_response(*mode, command, place, reply));
+        RequestOutcome::Applied(reply)
     }
 
     /// Returns the outcome for the client of a refused command.
@@ -278,21 +272,20 @@ impl World {
 
     /// Returns the outcome for the client of a session command that failed.
     fn fail_command(&self, id: usize, session: Option<(SessionId, u32)>, error: ProposeError) -> RequestOutcome {
-        let now = self.now();
         match (error, session) {
             (ProposeError::Refused(Refused::Unsupported), _) => {
-                opt_out(|| self.checkers.borrow_mut().on_unexpected_stop(now, id, "sessions are not supported"));
+                self.report_failure(id, "sessions are not supported");
                 RequestOutcome::Disconnected
             }
             (ProposeError::Refused(refused), _) => self.refuse(id, refused),
             (ProposeError::Lost(Lost::SessionExpired), Some((session, _))) => {
                 self.count_action(Action::SessionsExpired);
-                self.trace(Source::Node(id), "session", format_args!("{session} expired"));
-                opt_out(|| self.checkers.borrow_mut().on_session_expired(now, id, session));
+                self.trace(id, "session", format_args!("{session} expired"));
+                self.check(Checker::Sessions, id, |checkers| checkers.sessions.check_expired(session));
                 RequestOutcome::SessionExpired
             }
             (ProposeError::Lost(Lost::Superseded), Some((session, number))) => {
-                opt_out(|| self.checkers.borrow_mut().on_command_superseded(now, id, session, number));
+                self.check(Checker::Sessions, id, |checkers| checkers.sessions.check_superseded(session, number));
                 RequestOutcome::Unknown
             }
             (ProposeError::Lost(Lost::Halted), _) => RequestOutcome::Disconnected,
@@ -303,15 +296,15 @@ impl World {
     /// Counts a command that the application rejected.
     pub(crate) fn reject(&self, id: usize) -> RequestOutcome {
         self.count_action(Action::Rejected);
-        self.trace(Source::Node(id), "reject", format_args!("a forbidden command"));
+        self.trace(id, "reject", "a forbidden command");
         RequestOutcome::Refused
     }
 
     /// Reports a lost item of a stream to the checkers, and returns the outcome for the client.
     pub(crate) fn lose_item(&self, id: usize, body: &RequestBody, lost: Lost) -> RequestOutcome {
         match (lost, body) {
-            (Lost::NotStored, RequestBody::Apply(mode, _)) => {
-                opt_out(|| self.checkers.borrow_mut().on_item_not_stored(self.now(), id, *mode));
+            (Lost::NotStored, &RequestBody::Apply(SubmitMode::StreamItem { stream, item }, _)) => {
+                self.check(Checker::Streams, id, |checkers| checkers.streams.check_not_stored(stream, item));
                 RequestOutcome::NotStored
             }
             (Lost::Halted, _) => RequestOutcome::Disconnected,

@@ -8,13 +8,11 @@ use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::channel::Channel;
 use quoring::{Restore, RestoreError, Save, SaveError};
 
-use crate::faults::counts::{Action, Fault};
-use crate::node::SimPlatform;
-use crate::node::application::Application;
-use crate::options::PlantedFault;
+use super::{Application, SimPlatform};
+use crate::checker::Checkers;
 use crate::prng::Prng;
-use crate::world::World;
-use crate::world::trace::Source;
+use crate::world::{World, uncounted};
+use crate::{Action, Checker, Fault, PlantedFault};
 
 /// Size in bytes of the largest piece.
 const PIECE: usize = 4096;
@@ -35,18 +33,16 @@ pub(crate) async fn save<'a, const RECORD: usize>(
     node: usize,
     save: Save<'_, 'a, SimPlatform<RECORD>>,
     detached: Option<&DetachedSnapshots<'a, RECORD>>,
-    abort_rate: u32,
     prng: &mut Prng,
 ) {
     let index = save.index().0;
-    let mut state = Vec::new();
-    opt_out(|| state = world.encode_state(node, index));
-    let Some(detached) = detached else { return write(world, node, save, &state, abort_rate, prng).await };
+    let state = uncounted(|| world.encode_state(node, index));
+    let Some(detached) = detached else { return write(world, node, save, &state, prng).await };
     match save.detach().await {
         Ok(save) => {
             let next = Detached { save, state, prng: Prng::new(prng.next(), "save") };
             if detached.try_send(next).is_err() {
-                world.report_misbehaviour(node, &"requested a snapshot while another one was being saved");
+                world.report_failure(node, "requested a snapshot while another one was being saved");
             }
         }
         Err(error) => world.save_failed(node, &error),
@@ -58,28 +54,30 @@ pub(crate) async fn write_detached<const RECORD: usize>(
     world: &World,
     node: usize,
     detached: &DetachedSnapshots<'_, RECORD>,
-    abort_rate: u32,
 ) -> Infallible {
     loop {
         let Detached { save, mut state, mut prng } = detached.receive().await;
         if world.has_planted(PlantedFault::LateSnapshot) {
             opt_out(|| state = world.applications[node].borrow().save());
         }
-        write(world, node, save, &state, abort_rate, &mut prng).await;
+        write(world, node, save, &state, &mut prng).await;
     }
 }
 
-/// Writes a snapshot with this state. It gives up `abort_rate` of a million snapshots.
+/// Writes a snapshot with this state.
 async fn write<const RECORD: usize>(
     world: &World,
     node: usize,
     mut save: Save<'_, '_, SimPlatform<RECORD>>,
     state: &[u8],
-    abort_rate: u32,
     prng: &mut Prng,
 ) {
     let index = save.index().0;
-    let end = if prng.chance(abort_rate) { prng.below(state.len() as u64 + 1) as usize } else { usize::MAX };
+    let end = if prng.chance(world.task_faults.snapshot_abort_rate) {
+        prng.below(state.len() as u64 + 1) as usize
+    } else {
+        usize::MAX
+    };
     let mut written = 0;
     while written < state.len().min(end) {
         let piece = prng.octaves(1, PIECE as u64) as usize;
@@ -91,7 +89,7 @@ async fn write<const RECORD: usize>(
     }
     if end < usize::MAX {
         world.count_fault(Fault::SavesAborted);
-        return world.trace(Source::Node(node), "save", format_args!("aborted after {written} bytes"));
+        return world.trace(node, "save", format_args!("aborted after {written} bytes"));
     }
     match save.finish().await {
         Ok(()) if world.applications[node].borrow().applied > index => world.count_action(Action::DetachedSaves),
@@ -100,18 +98,16 @@ async fn write<const RECORD: usize>(
     }
 }
 
-/// Restores the application's state. It gives up `abort_rate` of a million snapshots.
+/// Restores the application's state.
 pub(crate) async fn restore<const RECORD: usize>(
     world: &World,
     node: usize,
     mut restore: Restore<'_, '_, SimPlatform<RECORD>>,
-    abort_rate: u32,
     prng: &mut Prng,
 ) {
     let (index, length) = (restore.index().0, restore.length());
-    let mut state = Vec::new();
-    opt_out(|| state.reserve_exact(length as usize));
-    let end = if prng.chance(abort_rate) { prng.below(length + 1) } else { u64::MAX };
+    let mut state = uncounted(|| Vec::with_capacity(length as usize));
+    let end = if prng.chance(world.task_faults.snapshot_abort_rate) { prng.below(length + 1) } else { u64::MAX };
     let mut buffer = [0; PIECE];
     while (state.len() as u64) < end {
         let piece = prng.octaves(1, PIECE as u64) as usize;
@@ -120,17 +116,17 @@ pub(crate) async fn restore<const RECORD: usize>(
             Ok(len) => opt_out(|| state.extend_from_slice(&buffer[..len])),
             // The next step brings a newer snapshot, or the error of a node that has stopped.
             Err(RestoreError::Superseded | RestoreError::Halted(_)) => return,
-            Err(error) => return world.report_misbehaviour(node, &error),
+            Err(error) => return world.report_failure(node, error),
         }
     }
     if end < u64::MAX {
         world.count_fault(Fault::RestoresAborted);
         let read = state.len();
-        return world.trace(Source::Node(node), "restore", format_args!("aborted after {read} of {length} bytes"));
+        return world.trace(node, "restore", format_args!("aborted after {read} of {length} bytes"));
     }
     match restore.finish() {
         Ok(()) => opt_out(|| world.restore_state(node, index, &state)),
-        Err(error) => world.report_misbehaviour(node, &error),
+        Err(error) => world.report_failure(node, error),
     }
 }
 
@@ -139,25 +135,25 @@ impl World {
     fn encode_state(&self, node: usize, index: u64) -> Vec<u8> {
         self.saving_up_to[node].set(Some(index));
         let application = self.applications[node].borrow();
-        let state = application.save();
+        let (state, digest) = (application.save(), application.digest());
         if application.has_alarms || self.subjects.borrow().is_some() {
             // An alarm changes the state at an entry that is not for the application.
-            self.checkers.borrow_mut().on_state(self.now(), node, index, application.digest());
+            self.check(Checker::StateMachineSafety, node, |all| all.state_machine.check_state(index, digest));
         }
-        self.trace(Source::Node(node), "save", format_args!("the state after entry {index}, {} bytes", state.len()));
-        self.checkers.borrow_mut().on_save(self.now(), node, index, application.digest(), &state);
+        self.trace(node, "save", format_args!("the state after entry {index}, {} bytes", state.len()));
+        self.check(Checker::StateMachineSafety, node, |all| all.state_machine.check_save(index, digest, &state));
         state
     }
 
     fn restore_state(&self, node: usize, index: u64, state: &[u8]) {
-        self.trace(Source::Node(node), "restore", format_args!("the state after entry {index}"));
+        self.trace(node, "restore", format_args!("the state after entry {index}"));
         let application = Application::restore(self.hardware.journal, state);
         let digest = application.as_ref().map(Application::digest);
-        self.checkers.borrow_mut().on_restore(self.now(), node, index, digest, state);
+        self.check(Checker::StateMachineSafety, node, |Checkers { state_machine, logs, .. }| {
+            state_machine.check_restore(node, index, (digest, state), &logs[node])
+        });
         let application = Application { applied: index, ..application.unwrap_or_default() };
-        if let Err(difference) = self.restore_subject(node, &application) {
-            self.checkers.borrow_mut().on_difference(self.now(), node, difference);
-        }
+        self.check(Checker::StateMachineSafety, node, |_| self.restore_subject(node, &application));
         self.applications[node].replace(application);
     }
 
@@ -165,11 +161,7 @@ impl World {
     /// fail only because there is a newer snapshot or because the node has stopped.
     fn save_failed(&self, node: usize, error: &SaveError) {
         if !matches!(error, SaveError::Superseded | SaveError::Halted(_)) {
-            self.report_misbehaviour(node, error);
+            self.report_failure(node, error);
         }
-    }
-
-    pub(crate) fn report_misbehaviour(&self, node: usize, error: &dyn std::fmt::Display) {
-        opt_out(|| self.checkers.borrow_mut().on_unexpected_stop(self.now(), node, &error.to_string()));
     }
 }

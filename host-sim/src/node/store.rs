@@ -9,23 +9,19 @@ use embassy_futures::block_on;
 use quoring::store::ReadError;
 use quoring::store::paged::{self, PagedLog};
 use quoring::{Capacity, LogStore, SnapshotError};
-use quoring_core::{Bootstrap, EntryId, HardState, LogIndex, Recovery, Snapshot, Term};
-use quoring_ring::{Checksum, DEFAULT_CRC32C, HEADER, Header, Kind, Record, Records, extend};
+use quoring_core::{Bootstrap, EntryId, HardState, LogIndex, Recovered, Recovery, Snapshot, Term};
+use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record, Records, extend};
 
-use crate::faults::counts::{Action, Fault};
-use crate::node::chip::{Bus, ChipError};
-use crate::node::id_of;
-use crate::node::recovered_state::RecoveredState;
-use crate::options::PlantedFault;
-use crate::world::hardware::LOG_PAGES;
-use crate::world::trace::Source;
-use crate::world::{CLUSTER, World};
+use super::{Bus, ChipError, id_of};
+use crate::checker::{Checkers, EntryDigest, vote_for};
+use crate::world::{CLUSTER, LOG_PAGES, World, uncounted};
+use crate::{Action, Checker, Fault, PlantedFault};
 
 /// The flag of a vote record that says that the node grants leases. It is not part of the vote.
 const GRANTS_LEASES: u8 = 0x20;
 
 /// The flash log, with records of up to `RECORD` bytes and words of up to 256 bytes.
-type FlashLog<const RECORD: usize> = PagedLog<Bus, { LOG_PAGES as usize }, 256, RECORD>;
+pub(crate) type FlashLog<const RECORD: usize> = PagedLog<Bus, { LOG_PAGES as usize }, 256, RECORD>;
 
 /// An error of the flash log.
 type Error = paged::Error<ChipError>;
@@ -78,26 +74,26 @@ pub(crate) struct SimStore<const RECORD: usize> {
 
 impl<const RECORD: usize> SimStore<RECORD> {
     pub(crate) fn new(world: Rc<World>, node: usize, salt: u32) -> Self {
-        let log = open(Bus::new(Rc::clone(&world), node)).with_salt(salt);
+        let log = Bus::new(Rc::clone(&world), node).open().with_salt(salt);
         Self { world, node, log, delayed_batch: Vec::new() }
     }
 
     async fn write(&mut self, batch: &[u8]) -> Result<(), Error> {
         let (world, node) = (Rc::clone(&self.world), self.node);
-        opt_out(|| world.begin_batch(node, batch));
+        world.pending_writes[node].borrow_mut().batch = uncounted(|| batch.to_vec());
+        world.trace(node, "write", format_args!("{} bytes", batch.len()));
         world.chips[node].borrow_mut().is_appending = true;
         let written = self.log.append(batch).await;
         world.chips[node].borrow_mut().is_appending = false;
-        opt_out(|| {
-            // The store refuses records that do not continue the log. Show them to the checkers all
-            // the same: the node should not have tried.
-            if matches!(written, Ok(()) | Err(Error::Record(_))) {
-                world.finish_batch(node);
-            }
-            if written.is_ok() {
-                world.record_purge(node, &self.log.capacity());
-            }
-        });
+        // The store refuses records that do not continue the log. Show them to the checkers all the
+        // same: the node should not have tried.
+        if matches!(written, Ok(()) | Err(Error::Record(_))) {
+            world.pending_writes[node].borrow_mut().batch.clear();
+            world.record_durable(node, batch);
+        }
+        if written.is_ok() {
+            world.record_purge(node, &self.log.capacity());
+        }
         written
     }
 
@@ -108,12 +104,12 @@ impl<const RECORD: usize> SimStore<RECORD> {
     }
 
     fn report_error<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
-        result.inspect_err(|error| opt_out(|| self.world.store_failed(self.node, error)))
+        result.inspect_err(|error| self.world.store_failed(self.node, error))
     }
 
     fn report_snapshot_error<T>(&self, result: Result<T, SnapshotError<Error>>) -> Result<T, SnapshotError<Error>> {
         if let Err(SnapshotError::Store(error)) = &result {
-            opt_out(|| self.world.store_failed(self.node, error));
+            self.world.store_failed(self.node, error);
         }
         result
     }
@@ -134,7 +130,10 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
         let recovered = self.settle(recovered).await;
         // The store may write one word to a blank chip: it marks the chip as used.
         let has_written = world.chips[node].borrow().changes() - before > u64::from(blank);
-        world.check_recovered(node, recovered.is_ok(), has_written);
+        if recovered.is_ok() || !world.chips[node].borrow().has_failed {
+            let found = world.recovered_state(node);
+            world.observe(node, |checkers| checkers.on_recovery(node, &found, has_written));
+        }
         self.report_error(recovered)
     }
 
@@ -156,7 +155,7 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
         let read = self.log.read(index, buffer).await;
         let read = self.settle(read).await;
         if let Err(ReadError::Store(error)) = &read {
-            opt_out(|| self.world.store_failed(self.node, error));
+            self.world.store_failed(self.node, error);
         }
         read
     }
@@ -223,15 +222,15 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
 impl World {
     /// Returns what a node would recover if it started now. The result is cached until the chip
     /// changes.
-    pub(crate) fn recovered_state(self: &Rc<Self>, node: usize) -> Rc<Result<RecoveredState, String>> {
+    pub(crate) fn recovered_state(self: &Rc<Self>, node: usize) -> Rc<RecoveryResult> {
         let version = self.chips[node].borrow().version();
         let known = self.recovered_states[node].take().filter(|(of, _)| *of == version);
         let (_, recovered) = known.unwrap_or_else(|| {
             // The store marks a blank chip. Undo that: looking at a chip must not change it.
-            let blank = Some(self.chips[node].borrow()).filter(|chip| chip.is_blank()).map(|chip| chip.flash().clone());
-            let recovered = Rc::new((self.recover_fn)(Bus::instant(Rc::clone(self), node)));
+            let blank = Some(self.chips[node].borrow()).filter(|chip| chip.is_blank()).map(|chip| chip.flash.clone());
+            let recovered = Rc::new((self.size.recover)(Bus::instant(Rc::clone(self), node)));
             if let Some(blank) = blank {
-                self.chips[node].borrow_mut().restore(blank);
+                self.chips[node].borrow_mut().flash = blank;
             }
             (version, recovered)
         });
@@ -244,11 +243,11 @@ impl World {
     pub(crate) fn settle_power_loss(self: &Rc<Self>, node: usize) -> bool {
         let pending = self.pending_writes[node].take();
         let recovered = self.recovered_state(node);
-        self.trace(Source::Node(node), "durable", format_args!("{}", summary(&recovered)));
+        self.trace(node, "durable", describe_recovery(&recovered));
         if recovered.is_err() && self.chips[node].borrow().has_bit_rot {
             return false;
         }
-        self.checkers.borrow_mut().on_power_loss(self.now(), node, &recovered, &pending);
+        self.check(Checker::Recovery, node, |all| all.on_power_loss(node, (*recovered).as_ref()?, &pending));
         true
     }
 
@@ -260,12 +259,12 @@ impl World {
         let Some(bootstrap) = self.bootstrap.filter(|bootstrap| is_new && is_voter(bootstrap)) else { return };
         opt_out(|| {
             let records = bootstrap.records(CLUSTER, DEFAULT_CRC32C);
-            let mut log = open::<RECORD>(Bus::instant(Rc::clone(self), node));
+            let mut log = Bus::instant(Rc::clone(self), node).open::<RECORD>();
             let recovered = block_on(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C)));
             recovered
                 .and_then(|()| block_on(log.append(&records)))
                 .expect("a new chip has space for the bootstrap records");
-            Records::new(&records).flatten().for_each(|record| self.record_durable(node, &record));
+            self.record_durable(node, &records);
         });
     }
 
@@ -276,62 +275,39 @@ impl World {
         }
         if self.has_planted(PlantedFault::InventedRecord) {
             opt_out(|| {
-                let mut log = open::<RECORD>(Bus::instant(Rc::clone(self), node));
+                let mut log = Bus::instant(Rc::clone(self), node).open::<RECORD>();
                 let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
                 if block_on(log.recover(&mut recovery)).is_ok() {
-                    let _ = block_on(log.append(&invented_record(recovery.last().0 + 1)));
+                    let _ = block_on(log.append(&encode_record(
+                        Kind::NoOp,
+                        (u32::MAX, recovery.last().0 as u32 + 1),
+                        0,
+                        &[],
+                    )));
                 }
             });
         }
     }
 
-    fn check_recovered(self: &Rc<Self>, node: usize, recovered: bool, has_written: bool) {
-        opt_out(|| {
-            if recovered || !self.chips[node].borrow().has_failed {
-                let recovered = self.recovered_state(node);
-                self.checkers.borrow_mut().on_recovery(self.now(), node, &recovered, has_written);
-            }
-        });
-    }
-
-    fn begin_batch(&self, node: usize, batch: &[u8]) {
-        let pending = &mut *self.pending_writes[node].borrow_mut();
-        pending.batch.clear();
-        pending.batch.extend_from_slice(batch);
-        self.trace(Source::Node(node), "write", format_args!("{} bytes", batch.len()));
-    }
-
-    fn finish_batch(&self, node: usize) {
-        let batch = std::mem::take(&mut self.pending_writes[node].borrow_mut().batch);
-        let now = self.now();
-        for record in Records::new(&batch) {
+    fn record_durable(&self, node: usize, batch: &[u8]) {
+        for record in Records::new(batch) {
             match record {
-                Ok(record) => self.record_durable(node, &record),
-                Err(error) => return self.checkers.borrow_mut().on_invalid_batch(now, node, error),
+                Ok(record) => self.observe(node, |checkers| self.show_record(node, &record, checkers)),
+                Err(error) => {
+                    let what = format_args!("wrote a batch that does not consist of whole records: {error}");
+                    return self.report(Checker::Contracts, node, what);
+                }
             }
         }
     }
 
-    fn record_durable(&self, node: usize, record: &Record<'_>) {
-        let checkers = &mut *self.checkers.borrow_mut();
-        let record = DurableRecord::of(record, checkers.last_index(node));
-        if matches!(record, DurableRecord::Vote { incarnation, .. } if incarnation > checkers.incarnation(node)) {
+    fn show_record(&self, node: usize, record: &Record<'_>, checkers: &mut Checkers) {
+        let record = DurableRecord::of(record, checkers.logs[node].last());
+        if matches!(record, DurableRecord::Vote { incarnation, .. } if incarnation > checkers.logs[node].incarnation) {
             self.count_action(Action::Incarnations);
         }
-        checkers.on_durable(self.now(), node, record);
-        match record {
-            DurableRecord::Entry { index, term, payload, .. } => {
-                let length = payload.len();
-                self.trace(Source::Node(node), "durable", format_args!("entry {index} of term {term}, {length} bytes"));
-            }
-            DurableRecord::Vote { term, flags, incarnation } => {
-                let line = format_args!("term {term}, {}, incarnation {incarnation}", VoteText(flags));
-                self.trace(Source::Node(node), "durable", line);
-            }
-            DurableRecord::Reset { index, term } => {
-                self.trace(Source::Node(node), "durable", format_args!("new log after entry {index} of term {term}"));
-            }
-        }
+        checkers.on_durable(node, record);
+        self.trace(node, "durable", record);
     }
 
     fn snapshot_finishing(&self, node: usize, snapshot: &Snapshot) {
@@ -339,85 +315,116 @@ impl World {
         // A snapshot that the node made itself can be overtaken by one from the leader. The store
         // then refuses it, so there is nothing to check yet.
         if self.saving_up_to[node].get() != Some(snapshot.last.index.0) {
-            self.checkers.borrow_mut().on_snapshot_finish(self.now(), node, snapshot);
+            self.observe(node, |checkers| checkers.on_snapshot_finish(node, snapshot));
         }
     }
 
     fn snapshot_finished(&self, node: usize, finished: bool) {
         let Some(snapshot) = self.pending_writes[node].borrow_mut().snapshot.take_if(|_| finished) else { return };
-        self.checkers.borrow_mut().on_snapshot_durable(self.now(), node, &snapshot);
-        let Snapshot { last, length, .. } = snapshot;
-        let (index, term) = (last.index, last.term);
-        let line = format_args!("snapshot up to entry {index} of term {term}, {length} bytes");
-        self.trace(Source::Node(node), "durable", line);
+        self.observe(node, |checkers| checkers.on_snapshot_durable(node, &snapshot));
+        let Snapshot { last: EntryId { index, term }, length, .. } = snapshot;
+        self.trace(node, "durable", format_args!("snapshot up to entry {index} of term {term}, {length} bytes"));
     }
 
     fn record_purge(&self, node: usize, space: &Capacity) {
-        opt_out(|| {
-            if self.checkers.borrow_mut().on_purge(self.now(), node, space.start.0) {
-                self.trace(Source::Node(node), "purge", format_args!("up to entry {}", space.start));
-            }
-        });
+        if self.observe(node, |checkers| checkers.on_purge(node, space.start.0)) {
+            self.trace(node, "purge", format_args!("up to entry {}", space.start));
+        }
     }
 
     fn store_failed(&self, node: usize, error: &Error) {
         self.count_fault(Fault::StoreFailures);
-        self.trace(Source::Node(node), "store error", format_args!("{error:?}"));
+        self.trace(node, "store error", format_args!("{error:?}"));
     }
 }
 
-/// Returns a no-op that no node wrote.
-fn invented_record(index: u64) -> [u8; HEADER] {
-    let mut header =
-        Header { checksum: 0, term: u32::MAX, index_low: index as u32, len: 0, kind: Kind::NoOp, flags: 0 };
-    header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, (index >> 32) as u32, &[]);
-    header.encode()
+/// Returns a record with this term and index that no node wrote.
+pub(crate) fn encode_record(kind: Kind, (term, index_low): (u32, u32), flags: u8, payload: &[u8]) -> Vec<u8> {
+    let mut header = Header { checksum: 0, term, index_low, len: payload.len() as u16, kind, flags };
+    header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, payload);
+    let mut bytes = [&header.encode(), payload].concat();
+    bytes.resize(header.size(), 0);
+    bytes
 }
 
-/// The recovered state of a chip, and the version of the chip's contents that it belongs to.
-pub(crate) type CachedState = (u64, Rc<Result<RecoveredState, String>>);
-
-/// Recovers the state on a chip.
-pub(crate) type RecoverFn = fn(Bus) -> Result<RecoveredState, String>;
-
-/// Recovers the state on a chip as a node with this record size does.
-pub(crate) fn recover_contents<const RECORD: usize>(bus: Bus) -> Result<RecoveredState, String> {
-    RecoveredState::of(&mut open::<RECORD>(bus))
-}
-
-/// Opens the flash log on a chip.
-///
-/// # Panics
-/// The log does not fit the simulated hardware.
-fn open<const RECORD: usize>(bus: Bus) -> FlashLog<RECORD> {
-    let (owner, layout) = (bus.owner(), bus.layout());
-    PagedLog::new(bus, owner, layout).expect("the hardware has space for a log")
-}
-
-/// Describes the vote in the flags of a vote record.
-pub(crate) struct VoteText(pub(crate) u8);
-
-impl fmt::Display for VoteText {
+impl fmt::Display for DurableRecord<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match HardState::decode(Term::ZERO, self.0, 0).vote {
-            None => f.write_str("no vote"),
-            Some(candidate) => write!(f, "vote for node {candidate}"),
+        match *self {
+            Self::Entry { index, term, payload, .. } => {
+                write!(f, "entry {index} of term {term}, {} bytes", payload.len())
+            }
+            Self::Vote { term, flags, incarnation } => {
+                write!(f, "term {term}, {}, incarnation {incarnation}", describe_vote(flags))
+            }
+            Self::Reset { index, term } => write!(f, "new log after entry {index} of term {term}"),
         }
     }
 }
 
+/// Describes the vote in the flags of a vote record.
+pub(crate) fn describe_vote(flags: u8) -> String {
+    HardState::decode(Term::ZERO, flags, 0).vote.map_or("no vote".into(), |node| format!("vote for node {node}"))
+}
+
 /// Describes a recovered state in one line.
-pub(crate) fn summary(recovered: &Result<RecoveredState, String>) -> String {
+pub(crate) fn describe_recovery(recovered: &RecoveryResult) -> String {
     match recovered {
         Ok(RecoveredState { term, vote, is_voter, incarnation, snapshot, start, entries }) => {
             let covered = snapshot.map_or(0, |snapshot| snapshot.last.index.0);
             let last = start + entries.len() as u64;
-            format!(
-                "entries after {start} up to {last}, snapshot up to {covered}, term {term}, {}, incarnation {incarnation}, {}",
-                VoteText(*vote),
-                if *is_voter { "voter" } else { "recovering" }
-            )
+            let (vote, role) = (describe_vote(*vote), if *is_voter { "voter" } else { "recovering" });
+            let log = format!("entries after {start} up to {last}, snapshot up to {covered}");
+            format!("{log}, term {term}, {vote}, incarnation {incarnation}, {role}")
         }
         Err(error) => error.clone(),
     }
+}
+
+/// What a starting node finds, or why it could not start or read its entries.
+pub(crate) type RecoveryResult = Result<RecoveredState, String>;
+
+/// The contents of a medium.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct RecoveredState {
+    pub(crate) term: u32,
+    /// The candidate that the node voted for, as in the flags of a vote record.
+    pub(crate) vote: u8,
+    /// Whether the node may vote. If not, it must recover from the others first.
+    pub(crate) is_voter: bool,
+    pub(crate) incarnation: u32,
+    pub(crate) snapshot: Option<Snapshot>,
+    /// The log begins after this entry.
+    pub(crate) start: u64,
+    /// The entries of the log.
+    pub(crate) entries: Vec<EntryDigest>,
+}
+
+impl RecoveredState {
+    /// Recovers the log as a starting node does.
+    pub(crate) fn of<const RECORD: usize>(bus: Bus) -> RecoveryResult {
+        let store = &mut bus.open::<RECORD>();
+        let mut log = Recovery::new(CLUSTER, DEFAULT_CRC32C);
+        block_on(store.recover(&mut log)).map_err(|error| format!("the store cannot be recovered: {error:?}"))?;
+        let (start, last) = (store.capacity().start.0, log.last().0);
+        let recovered = log.finish().map_err(|error| error.to_string())?;
+        if !recovered.needs_reset && recovered.start.index.0 != start {
+            let told = recovered.start.index;
+            return Err(format!("the store has purged entries up to {start}, but told recovery {told}"));
+        }
+        let entries = (start + 1..=last).map(|index| read_entry(store, index)).collect::<Result<_, _>>()?;
+        let vote = recovered.hard.vote.map_or(0, vote_for);
+        let Recovered { hard: HardState { term, is_voter, incarnation, .. }, snapshot, .. } = recovered;
+        Ok(Self { term: term.0, vote, is_voter, incarnation, snapshot, start, entries })
+    }
+}
+
+fn read_entry<S: LogStore>(store: &mut S, index: u64) -> Result<EntryDigest, String> {
+    let mut buffer = vec![0; 1 << 14];
+    let read = block_on(store.read(LogIndex(index), &mut buffer));
+    let length = read.map_err(|error| format!("entry {index} cannot be read: {error:?}"))?;
+    let record = Record::parse(&buffer[..length]).map_err(|error| format!("entry {index} is invalid: {error}"))?;
+    if !record.header.kind.is_entry() || extend(index, record.header.index_low) != index {
+        return Err(format!("another record was found instead of entry {index}: {:?}", record.header));
+    }
+    Ok(EntryDigest::new(record.header.term, record.header.kind, record.payload))
 }

@@ -9,15 +9,10 @@ use std::task::{Context, Poll, Waker};
 use embassy_futures::select::{Either, select};
 use quoring::{CloseReason, Halt, Node, Refused, Role, SendError, Sent, Stream};
 
-use crate::client::REQUEST_TIMEOUT;
-use crate::faults::counts::{Action, Fault};
-use crate::node::inbox::{QueueKind, Request, RequestBody, RequestOutcome, SubmitMode};
-use crate::node::{NodeSpec, SimPlatform};
-use crate::options::PlantedFault;
+use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode};
 use crate::prng::Prng;
 use crate::world::World;
-use crate::world::timeline::Micros;
-use crate::world::trace::Source;
+use crate::{Action, PlantedFault};
 
 /// The number of items that can wait for responses. The node has memory for fewer.
 const ITEMS: usize = 16;
@@ -52,33 +47,25 @@ pub(crate) async fn serve_streams<'a, const RECORD: usize>(
             world.respond(id, request.key, RequestOutcome::NotStored);
             continue;
         };
-        let cancelled = world.sleep_until(world.now().saturating_add(request.cancel_after.unwrap_or(Micros::MAX)));
-        match select(node.stream(), cancelled).await {
-            Either::First(Ok(stream)) => {
+        match world.unless_cancelled(&request, node.stream()).await {
+            Some(Ok(stream)) => {
                 let is_leader = node.status().role == Role::Leader;
                 world.count_action(if is_leader { Action::StreamsAtLeader } else { Action::StreamsAtFollower });
-                world.trace(Source::Node(id), "stream", format_args!("{number} opened"));
+                world.trace(id, "stream", format_args!("{number} opened"));
                 world.respond(id, request.key, RequestOutcome::StreamOpened);
                 ServedStream { spec, node, items, number, stream, is_leader }.run(&mut prng).await;
             }
-            Either::First(Err(error)) => world.refuse_stream(id, &request, &error),
-            Either::Second(()) => {
-                if request.cancel_after < Some(REQUEST_TIMEOUT) {
-                    world.count_fault(Fault::Cancelled);
-                }
-                world.respond(id, request.key, RequestOutcome::Busy);
-            }
+            Some(Err(error)) => world.refuse_stream(id, &request, &error),
+            None => world.respond(id, request.key, RequestOutcome::Busy),
         }
     }
 }
 
 impl World {
     fn refuse_stream(&self, id: usize, request: &Request, error: &Refused) {
-        self.trace(Source::Node(id), "stream", format_args!("not opened: {error}"));
+        self.trace(id, "stream", format_args!("not opened: {error}"));
         if *error == Refused::Unsupported {
-            allocation_counter::opt_out(|| {
-                self.checkers.borrow_mut().on_unexpected_stop(self.now(), id, "streams are not supported")
-            });
+            self.report_failure(id, "streams are not supported");
         }
         let halted = *error == Refused::Halted;
         self.respond(id, request.key, if halted { RequestOutcome::Disconnected } else { RequestOutcome::Busy });
@@ -106,7 +93,7 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
             };
             match request.body {
                 RequestBody::CloseStream(number) if number == self.number => {
-                    world.trace(Source::Node(*id), "stream", format_args!("{number} closed by its client"));
+                    world.trace(*id, "stream", format_args!("{number} closed by its client"));
                     return world.respond(*id, request.key, RequestOutcome::Done);
                 }
                 RequestBody::Apply(SubmitMode::StreamItem { stream, .. }, _) if stream == self.number => {
@@ -115,7 +102,7 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
                     }
                 }
                 RequestBody::OpenStream(_) => match self.node.stream().await {
-                    Ok(_) => world.checkers.borrow_mut().on_unexpected_stop(world.now(), *id, "opened a second stream"),
+                    Ok(_) => world.report_failure(*id, "opened a second stream"),
                     Err(error) => world.refuse_stream(*id, &request, &error),
                 },
                 // The request belongs to a stream that is closed.
@@ -127,7 +114,7 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
     fn on_closed(&self, reason: CloseReason) {
         let NodeSpec { world, node, .. } = self.spec;
         world.count_action(Action::StreamsClosed);
-        world.trace(Source::Node(*node), "stream", format_args!("{} closed: {reason}", self.number));
+        world.trace(*node, "stream", format_args!("{} closed: {reason}", self.number));
     }
 
     /// Sends an item, sometimes with the next one or two items in one batch.
@@ -149,9 +136,9 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
 
     /// Takes the next item from the inbox if it and the one before are small enough for a batch.
     fn next_of_batch(&self, before: Option<&Request>) -> Option<Request> {
-        let NodeSpec { world, node, limit, .. } = self.spec;
+        let NodeSpec { world, node, .. } = self.spec;
         // Three items of this size fit into the longest frame that the links carry.
-        let longest = (limit / 4).min((world.network.borrow().longest_frame() / 3).saturating_sub(48));
+        let longest = (world.size.command / 4).min((world.network.borrow().longest_frame / 3).saturating_sub(48));
         let fits_batch = |request: &Request| match &request.body {
             RequestBody::Apply(SubmitMode::StreamItem { stream, .. }, command) => {
                 *stream == self.number && command.len() < longest

@@ -8,7 +8,6 @@ use embassy_futures::block_on;
 use quoring::{Application, CommandContext, Duration, LogIndex, Response, Timestamp};
 
 use crate::faults::NEW;
-use crate::node::application;
 use crate::world::World;
 
 /// The application under test, on one node.
@@ -222,7 +221,7 @@ impl World {
     }
 
     /// Restores the application under test from a snapshot.
-    pub(crate) fn restore_subject(&self, node: usize, restored: &application::Application) -> Result<(), String> {
+    pub(crate) fn restore_subject(&self, node: usize, restored: &super::Application) -> Result<(), String> {
         self.reset_subject(node);
         match &mut *self.subjects.borrow_mut() {
             // Before the first line or timer, there is no state in the snapshot.

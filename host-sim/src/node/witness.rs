@@ -12,12 +12,9 @@ use quoring::{Halt, Witness, WitnessError, WitnessEvent};
 use quoring_core::WitnessVote;
 use quoring_ring::DEFAULT_CRC32C;
 
-use crate::node::NodeSpec;
-use crate::node::chip::Bus;
-use crate::pictures::events::{Happening, NodeRole, NodeState};
-use crate::world::attacker::SimLink;
-use crate::world::trace::Source;
-use crate::world::{CLUSTER, World};
+use super::{Bus, NodeSpec};
+use crate::world::{CLUSTER, SimLink, World};
+use crate::{Checker, NodeRole};
 
 /// Runs a witness until it is dropped or fails to start.
 pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) {
@@ -34,12 +31,12 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
         Ok(witness) => witness,
         // The medium has failed.
         Err(WitnessError::Medium(_)) => return,
-        Err(error) => {
-            let what = format!("did not start: {error}");
-            return world.checkers.borrow_mut().on_unexpected_stop(world.now(), node, &what);
-        }
+        Err(error) => return world.report_failure(node, format!("did not start: {error}")),
     };
-    world.witness_started(node, witness.vote());
+    world.trace_vote(node, "starts", witness.vote());
+    // It has written both copies again.
+    world.chips[node].borrow_mut().has_bit_rot = false;
+    world.check(Checker::Recovery, node, |checkers| checkers.witness.check_start(witness.vote()));
     world.network.borrow_mut().set_open(node, true);
     let mut steps = pin!(async {
         loop {
@@ -53,11 +50,8 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
     });
     let halt = poll_fn(|cx| {
         let mut polled = Poll::Pending;
-        let info = measure(|| polled = steps.as_mut().poll(cx));
-        world.record_poll("witness");
-        if info.count_total > 0 {
-            world.checkers.borrow_mut().on_allocation(world.now(), node, "witness", info);
-        }
+        let allocated = measure(|| polled = steps.as_mut().poll(cx));
+        world.record_poll(node, "witness", allocated);
         polled
     });
     let halt = halt.await;
@@ -69,7 +63,7 @@ impl World {
     /// Returns the votes on the medium of a witness. It keeps two copies.
     pub(crate) fn stored_votes(&self, node: usize) -> [Option<WitnessVote>; 2] {
         let chip = self.chips[node].borrow();
-        let flash = chip.flash();
+        let flash = &chip.flash;
         [0, flash.geometry().page].map(|offset| {
             // A torn word may still hold its old bytes.
             let stored = flash.image()[offset as usize..].first_chunk()?;
@@ -78,21 +72,9 @@ impl World {
         })
     }
 
-    fn witness_started(&self, node: usize, vote: Option<WitnessVote>) {
-        self.trace_vote(node, "starts", vote);
-        // It has written both copies again.
-        self.chips[node].borrow_mut().has_bit_rot = false;
-        self.checkers.borrow_mut().on_witness_started(self.now(), node, vote);
-    }
-
     fn trace_vote(&self, node: usize, what: &str, vote: Option<WitnessVote>) {
-        let term = vote.map_or(0, |vote| vote.term.0);
-        self.record(|| Happening::State { node, state: NodeState::without_log(NodeRole::Witness, term) });
-        match vote {
-            Some(WitnessVote { term, node: candidate, .. }) => {
-                self.trace(Source::Node(node), "witness", format_args!("{what}: node {candidate} in term {term}"));
-            }
-            None => self.trace(Source::Node(node), "witness", format_args!("{what}: blank")),
-        }
+        self.record_without_log(node, NodeRole::Witness, vote.map_or(0, |vote| vote.term.0));
+        let vote = vote.map_or("blank".into(), |vote| format!("node {} in term {}", vote.node, vote.term));
+        self.trace(node, "witness", format_args!("{what}: {vote}"));
     }
 }

@@ -1,7 +1,5 @@
 //! The events of a run, from which its pictures are drawn.
 
-use std::fmt;
-
 use quoring_core::wire::Message;
 use quoring_core::{Role, Status};
 
@@ -63,27 +61,29 @@ pub struct NodeState {
     pub applied: u64,
 }
 
-/// The role of a node in a picture.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum NodeRole {
-    /// It has no power.
-    Off,
-    /// It reads its log.
-    Starting,
-    /// It has a blank medium and asks the other nodes for the log.
-    Recovering,
-    /// It follows a leader, or waits for one.
-    Follower,
-    /// It asks whether it could win an election.
-    PreCandidate,
-    /// It asks for votes.
-    Candidate,
-    /// It leads.
-    Leader,
-    /// It has stopped.
-    Halted,
-    /// It is a witness.
-    Witness,
+named_enum! {
+    /// The role of a node in a picture.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum NodeRole {
+        /// It has no power.
+        Off = "off",
+        /// It reads its log.
+        Starting = "starting",
+        /// It has a blank medium and asks the other nodes for the log.
+        Recovering = "recovering",
+        /// It follows a leader, or waits for one.
+        Follower = "follower",
+        /// It asks whether it could win an election.
+        PreCandidate = "pre-candidate",
+        /// It asks for votes.
+        Candidate = "candidate",
+        /// It leads.
+        Leader = "leader",
+        /// It has stopped.
+        Halted = "halted",
+        /// It is a witness.
+        Witness = "witness",
+    }
 }
 
 /// A frame between two nodes.
@@ -103,19 +103,21 @@ pub struct SentFrame {
     pub fault: Option<&'static str>,
 }
 
-/// The purpose of a frame.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Purpose {
-    /// To elect a leader.
-    Election,
-    /// To replicate the log.
-    Replication,
-    /// To transfer a snapshot.
-    Snapshot,
-    /// To serve reads and commands of clients.
-    Clients,
-    /// To recover the log of a node, or to find a duplicate id.
-    Recovery,
+named_enum! {
+    /// The purpose of a frame.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum Purpose {
+        /// To elect a leader.
+        Election = "election",
+        /// To replicate the log.
+        Replication = "replication",
+        /// To transfer a snapshot.
+        Snapshot = "snapshot",
+        /// To serve reads and commands of clients.
+        Clients = "clients",
+        /// To recover the log of a node, or to find a duplicate id.
+        Recovery = "recovery",
+    }
 }
 
 impl NodeState {
@@ -149,36 +151,6 @@ impl NodeRole {
             Role::Halted => Self::Halted,
         }
     }
-
-    /// Returns the name of the role.
-    #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Off => "off",
-            Self::Starting => "starting",
-            Self::Recovering => "recovering",
-            Self::Follower => "follower",
-            Self::PreCandidate => "pre-candidate",
-            Self::Candidate => "candidate",
-            Self::Leader => "leader",
-            Self::Halted => "halted",
-            Self::Witness => "witness",
-        }
-    }
-}
-
-impl Purpose {
-    /// Returns the name of the purpose.
-    #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Election => "election",
-            Self::Replication => "replication",
-            Self::Snapshot => "snapshot",
-            Self::Clients => "clients",
-            Self::Recovery => "recovery",
-        }
-    }
 }
 
 impl From<&Message<'_>> for Purpose {
@@ -207,31 +179,20 @@ impl From<&Message<'_>> for Purpose {
     }
 }
 
-/// The sides of a partition, such as `0 1 | 2 3 4`. `blocked` is that of [`Happening::Partition`].
-pub(crate) struct Sides<'b>(pub(crate) &'b [u32]);
-
-impl fmt::Display for Sides<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (blocked, nodes) = (self.0, self.0.len());
-        let is_linked = |a: usize, b: usize| (blocked[a] >> b | blocked[b] >> a) & 1 == 0;
-        let mut left: Vec<usize> = (0..nodes).collect();
-        let mut is_first = true;
-        while let Some(node) = left.first().copied() {
-            // All nodes that this one can reach, if necessary through others.
-            let mut side = vec![node];
-            let mut next = 0;
-            while let Some(&from) = side.get(next) {
-                next += 1;
-                let new = left.iter().filter(|&&to| is_linked(from, to) && !side.contains(&to));
-                side.extend(new.copied().collect::<Vec<_>>());
-            }
-            left.retain(|node| !side.contains(node));
-            side.sort_unstable();
-            f.write_str(if std::mem::take(&mut is_first) { "" } else { " | " })?;
-            f.write_str(&side.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))?;
+/// Returns the sides of a partition, such as `0 1 | 2 3 4`: the nodes that reach each other, if
+/// necessary through others. `blocked` is that of [`Happening::Partition`].
+pub(crate) fn sides(blocked: &[u32]) -> String {
+    let is_linked = |a: usize, b: usize| (blocked[a] >> b | blocked[b] >> a) & 1 == 0;
+    let (mut left, mut sides): (Vec<usize>, Vec<String>) = ((0..blocked.len()).collect(), Vec::new());
+    while !left.is_empty() {
+        let mut side = vec![left.remove(0)];
+        while let Some(next) = left.iter().position(|&to| side.iter().any(|&from| is_linked(from, to))) {
+            side.push(left.remove(next));
         }
-        Ok(())
+        side.sort_unstable();
+        sides.push(side.iter().map(usize::to_string).collect::<Vec<_>>().join(" "));
     }
+    sides.join(" | ")
 }
 
 #[cfg(test)]
@@ -240,7 +201,6 @@ mod tests {
 
     #[test]
     fn the_sides_of_a_partition_are_the_nodes_that_reach_each_other() {
-        let sides = |blocked: &[u32]| Sides(blocked).to_string();
         assert_eq!(sides(&[0; 3]), "0 1 2");
         assert_eq!(sides(&[0b11000, 0b11000, 0b11000, 0b00111, 0b00111]), "0 1 2 | 3 4");
         // Node 1 reaches both others, which do not reach each other. Node 0 cannot send to node 2.

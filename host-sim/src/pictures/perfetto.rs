@@ -1,12 +1,9 @@
 //! A run in the JSON format of Chrome, which <https://ui.perfetto.dev> opens. Each node is a
 //! process, with a track for its role and one for each direction of each link.
 
-use std::fmt::Display;
-
 use serde_json::{Value, json};
 
-use super::events::{Happening, NodeRole, NodeState, RunEvent, SentFrame};
-use super::timeline::RunPicture;
+use super::{Happening, NodeRole, NodeState, RunEvent, RunPicture, SentFrame, sides};
 
 /// The track of a node's role.
 const ROLE: usize = 1;
@@ -34,8 +31,7 @@ impl RunPicture {
                 }
                 Happening::Frame(frame) => events.extend(frame_slices(number, *micros, frame)),
                 Happening::Partition(blocked) => {
-                    let sides = super::events::Sides(blocked);
-                    events.push(instant(None, *micros, &format_args!("links: {sides}"), ""));
+                    events.push(instant(None, *micros, &format!("links: {}", sides(blocked)), ""))
                 }
                 Happening::Note { node, name, text } => events.push(instant(*node, *micros, name, text)),
                 Happening::NotReceived { .. } => {}
@@ -49,7 +45,10 @@ impl RunPicture {
 
     /// Names the nodes and their tracks.
     fn names(&self) -> Vec<Value> {
-        let name = |what: &str, pid: usize, tid: usize, name: String| json!({ "ph": "M", "name": what, "pid": pid, "tid": tid, "args": { "name": name } });
+        let name = |what: &str, pid: usize, tid: usize, name: String| {
+            let args = json!({ "name": name });
+            json!({ "ph": "M", "name": what, "pid": pid, "tid": tid, "args": args })
+        };
         let mut names = vec![name("process_name", 0, 0, "cluster".into())];
         for node in 0..self.nodes {
             names.push(name("process_name", node + 1, ROLE, format!("node {node}")));
@@ -94,8 +93,8 @@ fn frame_slices(number: usize, micros: u64, frame: &SentFrame) -> Vec<Value> {
     [Some(sent), received].into_iter().flatten().collect()
 }
 
-fn instant(node: Option<usize>, micros: u64, name: &dyn Display, text: &str) -> Value {
+fn instant(node: Option<usize>, micros: u64, name: &str, text: &str) -> Value {
     let (pid, scope) = node.map_or((0, "g"), |node| (node + 1, "t"));
     let args = json!({ "text": text });
-    json!({ "ph": "i", "name": name.to_string(), "ts": micros, "pid": pid, "tid": EVENTS, "s": scope, "args": args })
+    json!({ "ph": "i", "name": name, "ts": micros, "pid": pid, "tid": EVENTS, "s": scope, "args": args })
 }

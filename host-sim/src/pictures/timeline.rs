@@ -1,11 +1,11 @@
 //! The page of a run: a lane for each node, and the frames between them.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 
 use serde_json::{Value, json};
 
-use super::events::{Happening, NodeState, RunEvent, SentFrame, Sides};
-use super::page::page;
+use super::{Happening, NodeState, RunEvent, SentFrame, sides, web_page};
+use crate::{Outcome, Violation};
 
 /// A run and what is known about it.
 #[derive(Debug)]
@@ -21,31 +21,32 @@ pub(crate) struct RunPicture {
 }
 
 impl RunPicture {
-    /// Marks the frames that their receivers did not take.
-    pub(crate) fn mark_lost_frames(&mut self) {
-        let mut sent = HashMap::new();
-        for position in 0..self.events.len() {
-            let (before, rest) = self.events.split_at_mut(position);
-            let Some(RunEvent { micros, what }) = rest.first() else { return };
+    /// Returns the picture of a simulated run with these events.
+    pub(crate) fn of(outcome: &Outcome, mut events: Vec<RunEvent>) -> Self {
+        // From the end, so that a frame that its receiver did not take is known when it is sent.
+        let mut lost = HashSet::new();
+        for RunEvent { micros, what } in events.iter_mut().rev() {
             match what {
-                Happening::Frame(SentFrame { from, to, arrival: Some(arrival), .. }) => {
-                    sent.insert((*from, *to, *arrival), position);
-                }
-                Happening::NotReceived { from, to } => {
-                    let frame = sent.get(&(*from, *to, *micros)).and_then(|&position| before.get_mut(position));
-                    if let Some(RunEvent { what: Happening::Frame(frame), .. }) = frame {
-                        frame.fault = Some("not received");
-                    }
+                Happening::NotReceived { from, to } => _ = lost.insert((*from, *to, Some(*micros))),
+                Happening::Frame(frame) if lost.remove(&(frame.from, frame.to, frame.arrival)) => {
+                    frame.fault = Some("not received");
                 }
                 _ => {}
             }
         }
+        events.extend(outcome.violations.iter().map(|Violation { micros, node, what, .. }| RunEvent {
+            micros: *micros,
+            what: Happening::Note { node: *node, name: "violation".into(), text: what.clone() },
+        }));
+        let (options, is_clean) = (&outcome.options, outcome.is_clean());
+        let result = if is_clean { "No check failed".into() } else { outcome.first_violation() };
+        Self { command: format!("quoring replay {options}"), result, is_clean, nodes: options.nodes, events }
     }
 
     /// Returns the page.
     pub(crate) fn html(&self) -> String {
         let script = concat!(include_str!("run.js"), include_str!("timeline.js"));
-        page(include_str!("timeline.html"), script, &self.data())
+        web_page(include_str!("timeline.html"), script, &self.data())
     }
 
     fn data(&self) -> Value {
@@ -70,12 +71,8 @@ fn event_value(RunEvent { micros, what }: &RunEvent) -> Option<Value> {
         Happening::Frame(SentFrame { from, to, purpose, text, arrival, fault }) => {
             json!(["frame", micros, from, to, purpose.name(), text, arrival, fault])
         }
-        Happening::Partition(blocked) => json!(["links", micros, Sides(blocked).to_string(), is_cut(blocked)]),
+        Happening::Partition(blocked) => json!(["links", micros, sides(blocked), blocked.iter().any(|&to| to != 0)]),
         Happening::Note { node, name, text } => json!(["note", micros, node, name, text]),
         Happening::NotReceived { .. } => return None,
     })
-}
-
-fn is_cut(blocked: &[u32]) -> bool {
-    blocked.iter().any(|&blocked| blocked != 0)
 }

@@ -3,9 +3,9 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use super::repeat::{Board, BoardEvent};
-use crate::pictures::events::{Happening, RunEvent, SentFrame};
-use crate::world::trace::describe_frame;
+use super::{Board, BoardEvent};
+use crate::world::decode_frame;
+use crate::{Happening, RunEvent, SentFrame};
 
 /// A frame that one end has recorded, or both.
 struct Passage {
@@ -16,7 +16,7 @@ struct Passage {
 }
 
 /// Returns the events of all boards in the order of time. The first one is at time 0.
-pub(super) fn join(boards: &[Board]) -> Vec<RunEvent> {
+pub(crate) fn join_boards(boards: &[Board]) -> Vec<RunEvent> {
     // Frames can be equal, such as heartbeats. Once the clocks are known, a frame that arrives is
     // the newest one of them, and those before it were lost.
     let unset = vec![i128::MIN; boards.len()];
@@ -58,9 +58,9 @@ fn passages(boards: &[Board], clocks: &[i128]) -> Vec<Passage> {
         || boards.iter().enumerate().flat_map(|(number, board)| board.events.iter().map(move |event| (number, event)));
     for (number, (local, event)) in all() {
         let BoardEvent::Sent(bytes) = event else { continue };
-        let Ok(frame) = describe_frame(boards[number].cluster, bytes) else { continue };
+        let Ok(frame) = decode_frame(boards[number].cluster, bytes) else { continue };
         on_their_way.entry(bytes).or_default().push_back(passages.len());
-        passages.push(Passage { frame, sent: Some((number, *local)), received: None });
+        passages.push(Passage { frame: SentFrame::of(&frame), sent: Some((number, *local)), received: None });
     }
     for (number, (local, event)) in all() {
         let BoardEvent::Received(bytes) = event else { continue };
@@ -74,8 +74,8 @@ fn passages(boards: &[Board], clocks: &[i128]) -> Vec<Passage> {
         }
         if let Some(sent) = equal.pop_front() {
             passages[sent].received = received;
-        } else if let Ok(frame) = describe_frame(boards[number].cluster, bytes) {
-            passages.push(Passage { frame, sent: None, received });
+        } else if let Ok(frame) = decode_frame(boards[number].cluster, bytes) {
+            passages.push(Passage { frame: SentFrame::of(&frame), sent: None, received });
         }
     }
     passages

@@ -4,8 +4,8 @@ use anyhow::{Context, Result, bail, ensure};
 use memchr::memmem;
 use quoring_core::recording::{MAGIC, START};
 
-use super::repeat::{READ_AGAIN, RecordedItem};
-use crate::cli::dump::{Dump, DumpFormat, kind, text};
+use super::{READ_AGAIN, RecordedItem};
+use crate::dump::{Dump, DumpFormat, decode_text, describe_file, describe_packed};
 
 /// Size in bytes of the length before each part in RAM.
 const LENGTH: usize = 4;
@@ -14,7 +14,7 @@ const SMALLEST: usize = 1024;
 
 /// A recording.
 #[derive(PartialEq, Eq, Debug)]
-pub(super) struct Parts {
+pub(crate) struct Parts {
     /// The starts of the node, and the items after each of them.
     pub(super) parts: Vec<Vec<u8>>,
     /// The number of parts that were overwritten after the first one.
@@ -32,8 +32,8 @@ struct RecorderMemory<'d> {
 }
 
 /// Returns the recording in this file: a dump of the RAM, or the log of a debug probe.
-pub(super) fn find(file: Vec<u8>) -> Result<Parts> {
-    let packed = kind::describe_packed(&file);
+pub(crate) fn find_parts(file: Vec<u8>) -> Result<Parts> {
+    let packed = describe_packed(&file);
     let dump = Dump::decode(file)?;
     let found = in_dump(&dump);
     match (packed, &dump.defect) {
@@ -57,7 +57,7 @@ fn in_dump(dump: &Dump) -> Result<Parts> {
     if let Some(error) = first_error {
         bail!(error);
     }
-    let text = if dump.format == DumpFormat::Raw { text::decode(dump.bytes()) } else { "".into() };
+    let text = if dump.format == DumpFormat::Raw { decode_text(dump.bytes()) } else { "".into() };
     let parts = in_text(&text)?;
     ensure!(!parts.is_empty(), describe_without_recording(dump));
     Ok(Parts { parts, lost: 0 })
@@ -73,7 +73,7 @@ fn describe_without_recording(dump: &Dump) -> String {
     } else if dump.find(b"QPL").nth(1).is_some() && dump.format != DumpFormat::Elf {
         "it contains no recording, but seems to contain a log, which `quoring inspect` shows".into()
     } else {
-        let kind = kind::describe(dump.bytes()).map_or_else(String::new, |kind| format!(" ({kind})"));
+        let kind = describe_file(dump.bytes()).map_or_else(String::new, |kind| format!(" ({kind})"));
         format!("it contains no recording{kind}; is the recorder in the `Config` of the node, and in the dump?")
     }
 }
@@ -182,8 +182,8 @@ mod tests {
                 let lost = number.saturating_sub(9);
                 let newest = (lost + 1..=number).map(|number| vec![first + number; 90]);
                 let parts = [vec![first; 100]].into_iter().chain(newest).collect();
-                assert_eq!(find(ram.clone()).unwrap(), Parts { parts, lost: lost.into() });
-                assert!(find(ram[..1100].into()).is_err());
+                assert_eq!(find_parts(ram.clone()).unwrap(), Parts { parts, lost: lost.into() });
+                assert!(find_parts(ram[..1100].into()).is_err());
             }
         }
     }
@@ -192,11 +192,13 @@ mod tests {
     fn the_lines_of_a_debug_probe_are_found_among_others() {
         let log = "0.1 INFO hello\n0.2 quoring part 3\n0.2 quoring bytes [1, 2]\nother\n0.2 quoring bytes [255]\n\
                    quoring part 1\nquoring bytes [7] (main.rs:3)\n";
-        assert_eq!(find(log.into()).unwrap().parts, [vec![1, 2, 255], vec![7]]);
-        assert!(find("nothing".into()).is_err() && find("quoring part 1\nquoring bytes [x]".into()).is_err());
+        assert_eq!(find_parts(log.into()).unwrap().parts, [vec![1, 2, 255], vec![7]]);
+        assert!(
+            find_parts("nothing".into()).is_err() && find_parts("quoring part 1\nquoring bytes [x]".into()).is_err()
+        );
         let utf16 = format!("\u{FEFF}{}", log.replace('\n', "\r\n"));
         let utf16 = utf16.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        assert_eq!(find(utf16).unwrap(), find(log.into()).unwrap());
+        assert_eq!(find_parts(utf16).unwrap(), find_parts(log.into()).unwrap());
     }
 
     #[test]
@@ -204,11 +206,11 @@ mod tests {
         let first = "quoring part 1\nquoring bytes [0]\n";
         let second = "quoring part 2\nquoring bytes [1, 25]";
         for length in 0..second.len() {
-            assert_eq!(find([first, &second[..length]].concat().into()).unwrap().parts, [[0]], "{length}");
+            assert_eq!(find_parts([first, &second[..length]].concat().into()).unwrap().parts, [[0]], "{length}");
         }
         let interrupted = format!("{first}quoring part 9\nquoring bytes [1]\n");
-        assert_eq!(find([&interrupted, first].concat().into()).unwrap().parts, [[0], [0]]);
-        let error = find([&interrupted, second].concat().into()).unwrap_err().to_string();
+        assert_eq!(find_parts([&interrupted, first].concat().into()).unwrap().parts, [[0], [0]]);
+        let error = find_parts([&interrupted, second].concat().into()).unwrap_err().to_string();
         assert!(error.starts_with("the part in line 3 lacks bytes"), "{error}");
     }
 }

@@ -9,9 +9,9 @@ use quoring_core::wire::StateDigest;
 use quoring_core::{ClusterId, Instant, Late, NodeId, Progress, Raft, Rejection, RequestId, Transmit};
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
-use super::guard::guarded;
-use super::parts::Parts;
-use crate::pictures::events::{Happening, NodeRole, NodeState};
+use super::Parts;
+use crate::run::catch_panic;
+use crate::{Happening, NodeRole, NodeState};
 
 /// Size in bytes of the largest ring of a node whose recording is repeated.
 const RING_LIMIT: u32 = 64 << 20;
@@ -23,12 +23,12 @@ const FRAME_LIMIT: u32 = 1 << 20;
 const TOTAL_LIMIT: u64 = 4 << 30;
 
 /// The advice for a damaged recording.
-pub(super) const READ_AGAIN: &str =
+pub(crate) const READ_AGAIN: &str =
     "read the RAM again while the board is halted, or take the recording of another board";
 
 /// What happened on a board.
 #[derive(Debug)]
-pub(super) struct Board {
+pub(crate) struct Board {
     pub(super) id: NodeId,
     /// The number of nodes that the board knows, from node 0 on.
     pub(super) nodes: usize,
@@ -42,7 +42,7 @@ pub(super) struct Board {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum BoardEvent {
+pub(crate) enum BoardEvent {
     Happening(Happening),
     Sent(Vec<u8>),
     Received(Vec<u8>),
@@ -60,7 +60,7 @@ fn admit(command: &[u8]) -> Result<(), Rejection> {
 }
 
 /// Repeats the recording of one board. It can contain several starts of the node.
-pub(super) fn repeat(Parts { parts, lost }: &Parts) -> Result<Board> {
+pub(crate) fn repeat_board(Parts { parts, lost }: &Parts) -> Result<Board> {
     let is_start = |part: &Vec<u8>| part.first() == Some(&START);
     ensure!(
         parts.first().is_some_and(is_start),
@@ -84,8 +84,11 @@ pub(super) fn repeat(Parts { parts, lost }: &Parts) -> Result<Board> {
         });
         let board = board.get_or_insert(Board { id, nodes, cluster, events: Vec::new(), inputs: 0, difference });
         ensure!(board.id == id, "it contains two nodes, {} and {id}", board.id);
-        let repeated = guarded(|| board.repeat_run(&start, &run[1..], &mut number));
-        let repeated = repeated.unwrap_or_else(|cause| Err(anyhow!("no node can get such an input ({cause})")));
+        // The core asserts what its tasks promise. A recording has no checksums, so a flipped bit
+        // can turn an input into one that no task would give.
+        let repeated = catch_panic(|| board.repeat_run(&start, &run[1..], &mut number));
+        let repeated =
+            repeated.unwrap_or_else(|panic| Err(anyhow!("no node can get such an input ({})", panic.message)));
         repeated.map_err(|cause| anyhow!("it is damaged in or before part {number}: {cause}; {READ_AGAIN}"))?;
         number += 1;
     }
@@ -108,7 +111,7 @@ fn check_start(start: &Start) -> Result<u64> {
 
 /// A part of a recording after its start.
 #[derive(Clone, Copy)]
-pub(super) enum RecordedItem<'i> {
+pub(crate) enum RecordedItem<'i> {
     Input(Input<'i>),
     Digest(StateDigest),
 }
@@ -175,15 +178,9 @@ impl Board {
             Err(_) if items.is_empty() => return Ok(()),
             Err(error) => bail!("no node starts with this configuration: {error}"),
         };
-        let mut core = RepeatedCore {
-            raft,
-            flusher: ring.flusher,
-            applier: ring.applier,
-            reader: ring.reader,
-            forward_buffer: Some(&mut forward_buffer),
-            frame: vec![0; frame_limit],
-            requests: Vec::new(),
-        };
+        let (flusher, applier, reader, frame) = (ring.flusher, ring.applier, ring.reader, vec![0; frame_limit]);
+        let (forward_buffer, requests) = (Some(&mut forward_buffer[..]), Vec::new());
+        let mut core = RepeatedCore { raft, flusher, applier, reader, forward_buffer, frame, requests };
         let (mut now, node) = (start.now, usize::from(self.id.get()));
         self.add(now.0, Happening::State { node, state: NodeState::without_log(NodeRole::Starting, 0) });
         let (mut recorded, mut repeated) = (Summary::default(), Summary::default());
@@ -261,18 +258,14 @@ impl RepeatedCore<'_, '_> {
             Input::Applied => raft.handle_applied(),
             Input::Timeout => raft.handle_timeout(now),
             Input::Propose(command) => _ = raft.propose(now, command),
-            Input::ProposeAll => {
+            Input::ProposeAll | Input::ProposeBatch(_) | Input::Forward(_) => {
                 let requests = std::mem::take(&mut self.requests);
-                let commands: Vec<_> = requests.iter().map(|(_, command)| command.as_slice()).collect();
-                _ = raft.propose_all(now, &commands);
-            }
-            Input::ProposeBatch(kind) => {
-                let requests = std::mem::take(&mut self.requests);
-                _ = raft.propose_batch(now, kind, requests.iter().map(|(id, command)| (*id, command.as_slice())));
-            }
-            Input::Forward(kind) => {
-                let requests = std::mem::take(&mut self.requests);
-                _ = raft.forward(now, kind, requests.iter().map(|(id, command)| (*id, command.as_slice())));
+                let requests = requests.iter().map(|(id, command)| (*id, command.as_slice()));
+                match *input {
+                    Input::ProposeBatch(kind) => _ = raft.propose_batch(now, kind, requests),
+                    Input::Forward(kind) => _ = raft.forward(now, kind, requests),
+                    _ => _ = raft.propose_all(now, &requests.map(|(_, command)| command).collect::<Vec<_>>()),
+                }
             }
             Input::NewClientId => _ = raft.new_client_id(),
             Input::OpenForwarder => _ = raft.open_forwarder(now),

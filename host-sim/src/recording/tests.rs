@@ -1,5 +1,4 @@
-use std::sync::Mutex;
-use std::sync::mpsc;
+use std::sync::{Mutex, mpsc};
 
 use allocation_counter::opt_out;
 use quoring::recording::{RamRecorder, Recorder};
@@ -8,21 +7,12 @@ use quoring_core::wire::StateDigest;
 use quoring_core::{Config, Late, LogIndex, NodeId, Progress};
 use quoring_ring::{Checksum, HeapStorage};
 
-use super::join::join;
-use super::parts::{Parts, find};
-use super::repeat::{Board, BoardEvent, repeat};
-use crate::cli::dump::intel_hex;
-use crate::client::workload::Workload;
-use crate::faults::FaultSet;
-use crate::faults::counts::Fault;
-use crate::options::{Options, WitnessRuns};
-use crate::outcome::Outcome;
-use crate::pictures::events::{Happening, RunEvent};
-use crate::pictures::timeline::RunPicture;
+use super::{Board, BoardEvent, Parts, find_parts, join_boards, repeat_board};
+use crate::dump::write_intel_hex;
+use crate::pictures::RunPicture;
 use crate::prng::Prng;
-use crate::run::{Outputs, run};
-use crate::world::CLUSTER;
-use crate::world::trace::describe_frame;
+use crate::world::{CLUSTER, decode_frame};
+use crate::{Fault, FaultSet, Happening, Options, Outcome, Outputs, RunEvent, SentFrame, WitnessRuns, Workload, run};
 
 /// A recorder without a limit.
 #[derive(Default, Debug)]
@@ -55,7 +45,7 @@ fn record(seed: u64, node: usize, faults: FaultSet) -> (Parts, Outcome, Vec<RunE
 }
 
 fn repeated(parts: &Parts) -> Board {
-    let board = repeat(parts).unwrap();
+    let board = repeat_board(parts).unwrap();
     assert_eq!(board.difference, None);
     board
 }
@@ -77,7 +67,9 @@ fn a_node_is_repeated_bit_for_bit_through_all_faults() {
         // The task for each peer sends in the order of the inputs.
         for to in [0, 2] {
             let mut repeated = board.events.iter().filter_map(|(_, event)| match event {
-                BoardEvent::Sent(frame) => describe_frame(CLUSTER, frame).ok().filter(|frame| frame.to == to),
+                BoardEvent::Sent(frame) => {
+                    decode_frame(CLUSTER, frame).ok().map(|frame| SentFrame::of(&frame)).filter(|frame| frame.to == to)
+                }
                 _ => None,
             });
             let sent = events.iter().filter_map(|event| match &event.what {
@@ -121,12 +113,12 @@ fn a_changed_input_is_noticed() {
     // Without one of the messages, the node would be in another state.
     let longest = parts.parts.iter().enumerate().skip(1).max_by_key(|(_, part)| part.len()).unwrap().0;
     parts.parts.remove(longest);
-    let board = repeat(&parts).unwrap();
+    let board = repeat_board(&parts).unwrap();
     assert!(board.difference.unwrap().starts_with("Node 1 differs from its repetition at ") && board.inputs < inputs);
     parts.lost = 1;
-    assert!(repeat(&parts).unwrap().difference.unwrap().contains("overwritten"));
+    assert!(repeat_board(&parts).unwrap().difference.unwrap().contains("overwritten"));
     parts.parts.remove(0);
-    assert!(repeat(&parts).is_err());
+    assert!(repeat_board(&parts).is_err());
 }
 
 /// The same seed gives the same run, so three runs give the recordings of all nodes in one.
@@ -136,7 +128,7 @@ fn a_changed_input_is_noticed() {
 fn the_recordings_of_three_boards_get_one_time() {
     let runs = [0, 1, 2].map(|node| record(5, node, FaultSet::None));
     let boards: Vec<Board> = runs.iter().map(|(parts, ..)| repeated(parts)).collect();
-    let (joined, really) = (join(&boards), &runs[0].2);
+    let (joined, really) = (join_boards(&boards), &runs[0].2);
     assert!(joined.is_sorted_by_key(|event| event.micros));
     // The clocks of the nodes began at random times.
     let delays = [0, 1, 2].map(|node| {
@@ -175,7 +167,7 @@ fn ram() -> (Vec<u8>, usize) {
 
 /// Repeats the recording in a file. Returns the board, or the message.
 fn replay(file: Vec<u8>) -> Result<Board, String> {
-    find(file).and_then(|parts| repeat(&parts)).map_err(|error| format!("{error:#}"))
+    find_parts(file).and_then(|parts| repeat_board(&parts)).map_err(|error| format!("{error:#}"))
 }
 
 #[test]
@@ -189,7 +181,7 @@ fn a_flipped_bit_costs_little_memory_and_is_named_if_it_stops_the_repetition() {
         flipped[bit / 8] ^= 1 << (bit % 8);
         let memory = allocation_counter::measure(|| match replay(flipped) {
             Ok(board) if bit % 16 == 0 => {
-                let (nodes, events) = (board.nodes, join(&[board]));
+                let (nodes, events) = (board.nodes, join_boards(&[board]));
                 let picture =
                     RunPicture { command: String::new(), result: String::new(), is_clean: true, nodes, events };
                 assert!(!picture.html().is_empty() && !picture.perfetto().is_empty());
@@ -215,12 +207,12 @@ fn a_recording_that_is_cut_off_or_too_large_is_refused_with_the_cause() {
         let message = replay(ram[..length].into()).unwrap_err();
         assert!(message.contains("read more of the RAM"), "{length}: {message}");
     }
-    let start: Start = postcard::from_bytes(&find(ram).unwrap().parts[0][1..]).unwrap();
+    let start: Start = postcard::from_bytes(&find_parts(ram).unwrap().parts[0][1..]).unwrap();
     for (ring, frame_limit) in [((1 << 31, 64), 256), ((4096, 1 << 29), 256), ((4096, 64), u32::MAX)] {
         let mut start = start.clone();
         (start.ring, start.frame_limit) = (ring, frame_limit);
         let part = postcard::to_slice(&(quoring_core::recording::START, start), &mut [0; 1024]).unwrap().to_vec();
-        let message = repeat(&Parts { parts: vec![part], lost: 0 }).unwrap_err().to_string();
+        let message = repeat_board(&Parts { parts: vec![part], lost: 0 }).unwrap_err().to_string();
         assert!(message.ends_with("the limits are 64 MiB, 4194304 entries and 1 MiB"), "{message}");
     }
 }
@@ -229,6 +221,6 @@ fn a_recording_that_is_cut_off_or_too_large_is_refused_with_the_cause() {
 fn a_recorder_is_found_in_a_file_with_addresses_and_after_a_copy_of_its_magic_number() {
     let (ram, _) = ram();
     let program = [&ram[..8], &[0x5A; 100]].concat();
-    let file = intel_hex::write(&[(0x0800_0000, &program), (0x2000_0004, &ram)]);
-    assert_eq!(find(file.into()).unwrap(), find(ram).unwrap());
+    let file = write_intel_hex(&[(0x0800_0000, &program), (0x2000_0004, &ram)]);
+    assert_eq!(find_parts(file.into()).unwrap(), find_parts(ram).unwrap());
 }

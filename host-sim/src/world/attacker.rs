@@ -4,7 +4,7 @@
 //! In these runs, each frame that a node receives must have been sent to this start of the node by
 //! another node, and must not have been received before.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell, RefMut};
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -13,18 +13,13 @@ use std::rc::Rc;
 use allocation_counter::opt_out;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{Clock, Config, NodeId, Transport};
-use quoring_core::{Instant, Planted};
+use quoring::{Config, NodeId, Transport};
+use quoring_core::Planted;
 
-use crate::checker::Checker;
-use crate::faults::counts::Fault;
-use crate::node::application::digest;
-use crate::node::clock::SimClock;
-use crate::options::Options;
+use super::{Delivery, LinkError, Micros, SimEvent, SimTransport, World, uncounted};
+use crate::node::{SimClock, digest};
 use crate::prng::Prng;
-use crate::world::World;
-use crate::world::network::{LinkError, SimTransport};
-use crate::world::timeline::Micros;
+use crate::{Checker, Fault, Options};
 
 /// Size in bytes of a hello, and of the trailer of a sealed frame.
 const HELLO: usize = 32;
@@ -78,13 +73,8 @@ struct Peer {
 
 impl Endpoint {
     fn new(started_at: Micros) -> Self {
-        Self {
-            started_at,
-            renewed_at: started_at,
-            last: (0, 0),
-            is_hello: false,
-            peers: vec![Peer::default(); NodeId::COUNT],
-        }
+        let peers = vec![Peer::default(); NodeId::COUNT];
+        Self { started_at, renewed_at: started_at, last: (0, 0), is_hello: false, peers }
     }
 }
 
@@ -180,26 +170,6 @@ pub(crate) fn unsealed(frame: &[u8]) -> Option<&[u8]> {
     if frame.len() == HELLO { None } else { frame.get(..frame.len().saturating_sub(TRAILER)) }
 }
 
-/// The clock of a node with a source of random numbers.
-pub(crate) struct SeededClock {
-    clock: SimClock,
-    seed: u64,
-}
-
-impl Clock for SeededClock {
-    fn now(&self) -> Instant {
-        self.clock.now()
-    }
-
-    fn seed(&self) -> u64 {
-        self.seed
-    }
-
-    async fn sleep_until(&self, deadline: Instant) {
-        self.clock.sleep_until(deadline).await;
-    }
-}
-
 /// The transport of a node: sealed if there is an attacker.
 pub(crate) enum SimLink {
     Open(SimTransport),
@@ -207,7 +177,7 @@ pub(crate) enum SimLink {
 }
 
 pub(crate) struct SealedLink {
-    sealed: Sealed<NoopRawMutex, SimTransport, SeededClock, { NodeId::COUNT - 1 }>,
+    sealed: Sealed<NoopRawMutex, SimTransport, SimClock, { NodeId::COUNT - 1 }>,
     world: Rc<World>,
     node: usize,
     /// The number of sessions that were checked.
@@ -223,37 +193,32 @@ impl SimLink {
             attacker.nodes[node] = Endpoint::new(world.now());
             if attacker.hides_restarts { attacker.prng.next() | 1 } else { 0 }
         };
-        let clock = SeededClock { clock: SimClock { world: Rc::clone(world), node }, seed };
+        let clock = SimClock { world: Rc::clone(world), node, seed };
         let sealed = Sealed::new(transport, clock, config, SipMac, *b"key of all nodes").expect("a valid key");
         Self::Sealed(Box::new(SealedLink { sealed, world: Rc::clone(world), node, sessions: Cell::new(0) }))
     }
 }
 
 impl SealedLink {
-    fn report(&self, result: Result<(), String>) {
-        self.world.checkers.borrow_mut().check(Checker::Seals, self.world.now(), self.node, result);
+    fn attacker(&self) -> RefMut<'_, Attacker> {
+        self.world.attacker.as_ref().expect("only runs with an attacker have sealed links").borrow_mut()
     }
 
     /// Checks the attacker's successes since the last call.
     fn check_sessions(&self) {
         let sessions = self.sealed.counts().sessions;
-        if self.sessions.replace(sessions) != sessions
-            && let Some(attacker) = &self.world.attacker
-        {
-            let result = attacker.borrow_mut().check_session(self.world.now(), self.node);
+        if self.sessions.replace(sessions) != sessions {
+            let result = self.attacker().check_session(self.world.now(), self.node);
             // A second board with the id of an idle node may take its place for a while.
             if self.world.id_conflict.get().is_none() {
-                self.report(result);
+                self.world.check(Checker::Seals, self.node, |_| result);
             }
         }
     }
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), LinkError> {
-        let mut buffer = Vec::new();
-        opt_out(|| {
-            buffer.resize((frame.len() + TRAILER).max(HELLO), 0);
-            buffer[..frame.len()].copy_from_slice(frame);
-        });
+        let mut buffer = uncounted(|| vec![0; (frame.len() + TRAILER).max(HELLO)]);
+        buffer[..frame.len()].copy_from_slice(frame);
         match self.sealed.seal(peer, &mut buffer, frame.len()) {
             Some(len) => self.sealed.send(peer, &buffer[..len]).await,
             None => Ok(()),
@@ -261,8 +226,7 @@ impl SealedLink {
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, LinkError> {
-        let mut frame = Vec::new();
-        opt_out(|| frame.resize(buffer.len() + TRAILER, 0));
+        let mut frame = uncounted(|| vec![0; buffer.len() + TRAILER]);
         let len = {
             let mut receiving = pin!(self.sealed.receive(&mut frame));
             let received = poll_fn(|cx| {
@@ -272,12 +236,7 @@ impl SealedLink {
             });
             received.await?
         };
-        opt_out(|| {
-            if let Some(attacker) = &self.world.attacker {
-                let result = attacker.borrow_mut().check(self.world.now(), self.node);
-                self.report(result);
-            }
-        });
+        self.world.check(Checker::Seals, self.node, |_| self.attacker().check(self.world.now(), self.node));
         buffer[..len].copy_from_slice(&frame[..len]);
         Ok(len)
     }
@@ -292,9 +251,7 @@ impl Transport for SimLink {
 
     fn set_incarnation(&self, incarnation: u32) {
         if let Self::Sealed(link) = self {
-            if let Some(attacker) = &link.world.attacker {
-                attacker.borrow_mut().nodes[link.node].renewed_at = link.world.now();
-            }
+            link.attacker().nodes[link.node].renewed_at = link.world.now();
             link.sealed.set_incarnation(incarnation);
         }
     }
@@ -317,26 +274,20 @@ impl Transport for SimLink {
 impl World {
     /// Notes which frame the link of a node delivers.
     pub(crate) fn note_delivery(&self, node: usize, frame: &[u8]) {
-        if let Some(attacker) = &self.attacker {
-            let from = frame.get(6).map_or(0, |id| usize::from(*id) % NodeId::COUNT);
-            let node_id = self.node_id(node) as u64;
-            opt_out(|| {
-                let attacker = &mut *attacker.borrow_mut();
-                let from = from.min(attacker.nodes.len() - 1);
-                let endpoint = &mut attacker.nodes[node];
-                (endpoint.last, endpoint.is_hello) = ((digest(node_id, frame), from), frame.len() == HELLO);
-            });
-        }
+        let Some(mut attacker) = self.attacker.as_ref().map(RefCell::borrow_mut) else { return };
+        let from = frame.get(6).map_or(0, |id| usize::from(*id) % NodeId::COUNT).min(self.nodes());
+        let endpoint = &mut attacker.nodes[node];
+        (endpoint.last, endpoint.is_hello) = ((digest(self.node_id(node) as u64, frame), from), frame.len() == HELLO);
     }
 
     /// Lets the attacker hear a frame, and sends what he makes of it.
     pub(crate) fn attack(&self, to: usize, frame: &[u8]) {
         let Some(attacker) = &self.attacker else { return };
         let forged = attacker.borrow_mut().listen(self.now(), to, frame);
-        if let Some((receiver, forged)) = forged {
+        if let Some((to, frame)) = forged {
             self.count_fault(Fault::Attacks);
             let delay = attacker.borrow_mut().prng.octaves(10, 400_000);
-            self.inject(self.now() + delay, receiver, forged);
+            self.schedule_after(delay, SimEvent::FrameArrival(Delivery { from: to, to, number: 0, frame }));
         }
     }
 }

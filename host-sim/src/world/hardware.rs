@@ -6,11 +6,9 @@ use std::fmt;
 use quoring::store::medium::Geometry;
 use quoring::store::paged::Layout;
 
-use crate::client::workload::Workload;
-use crate::node::SESSIONS;
-use crate::node::application::{MAX_JOURNAL, STATE_SIZE};
-use crate::options::Options;
+use crate::node::{MAX_JOURNAL, SESSIONS, STATE_SIZE};
 use crate::prng::Prng;
+use crate::{Options, Workload};
 
 /// The sizes of chips, logs and snapshots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,7 +45,7 @@ impl Hardware {
             (Workload::Registers(_), _) => 0,
             (Workload::Lines(lines), _) => lines.iter().map(Vec::len).sum::<usize>() as u32,
         };
-        let PageSizes { page, min_count } = PageSizes::new(options.frame() as u32, word, text, prng.below(3) as u32);
+        let (page, min_count) = page_sizes(options.node_size().frame as u32, word, text, prng.below(3) as u32);
         let log_pages = prng.octaves(min_count.into(), LOG_PAGES.into()) as u32;
         let journal = if prng.below(4) == 0 { 0 } else { prng.octaves(1, MAX_JOURNAL as u64) as usize };
         let entries = options.workload.entries();
@@ -66,30 +64,20 @@ impl Hardware {
     }
 }
 
-/// The pages of a log.
-struct PageSizes {
-    /// Size in bytes of a page.
-    page: u32,
-    /// The smallest number of pages.
-    min_count: u32,
-}
-
-impl PageSizes {
-    /// Computes page sizes for records of up to a frame. The pages are `doublings` powers of two
-    /// larger than necessary. A longer text gets a longer log, because every snapshot contains the
-    /// whole text, and each time that the log is full there must be one.
-    fn new(frame: u32, word: u32, text: u32, doublings: u32) -> Self {
-        let unit = word.max(16);
-        // Two headers, the mark, the largest record, and a few small batches.
-        let least = 2 * unit.max(HEADER) + frame + 9 * unit;
-        let guaranteed = |page: u32| (page - least) / (unit + 16) * 16;
-        let min_count = |page| ((MIN_FRAMES * frame).div_ceil(guaranteed(page)) + 2).max(text / 8 / page);
-        let mut page = (least + least / 4).next_power_of_two() << doublings;
-        while min_count(page) > LOG_PAGES / 2 {
-            page *= 2;
-        }
-        Self { page, min_count: min_count(page) }
+/// Returns the size in bytes of a page for records of up to a frame, and the smallest number of
+/// pages. They are `doublings` powers of two larger than necessary. A longer text gets a longer
+/// log: every snapshot contains the whole text, and each time that the log is full there is one.
+fn page_sizes(frame: u32, word: u32, text: u32, doublings: u32) -> (u32, u32) {
+    let unit = word.max(16);
+    // Two headers, the mark, the largest record, and a few small batches.
+    let least = 2 * unit.max(HEADER) + frame + 9 * unit;
+    let guaranteed = |page: u32| (page - least) / (unit + 16) * 16;
+    let min_count = |page| ((MIN_FRAMES * frame).div_ceil(guaranteed(page)) + 2).max(text / 8 / page);
+    let mut page = (least + least / 4).next_power_of_two() << doublings;
+    while min_count(page) > LOG_PAGES / 2 {
+        page *= 2;
     }
+    (page, min_count(page))
 }
 
 impl fmt::Display for Hardware {
@@ -102,10 +90,8 @@ impl fmt::Display for Hardware {
             (None, true) => "no erasing".into(),
             (None, false) => "no erasing, written in any order until a sync".into(),
         };
-        write!(
-            f,
-            "words of {word}, pages of {page} bytes, {kind}; {log_pages} pages of log, {snapshot_pages} for each of 2 snapshots"
-        )?;
+        write!(f, "words of {word}, pages of {page} bytes, {kind}; ")?;
+        write!(f, "{log_pages} pages of log, {snapshot_pages} for each of 2 snapshots")?;
         write!(f, "; a snapshot every {snapshot_after} entries")
     }
 }

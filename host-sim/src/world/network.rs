@@ -2,29 +2,26 @@
 //! delay, reorder, damage or block them.
 
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
 use allocation_counter::opt_out;
 use quoring::Transport;
-use quoring_core::wire::Envelope;
-use quoring_core::{ClusterId, NodeId, Term};
+use quoring_core::wire::{Envelope, InstallSnapshot, Message};
+use quoring_core::{ClusterId, LogIndex, NodeId, Term};
 use quoring_ring::DEFAULT_CRC32C;
 
-use crate::faults::counts::Fault;
-use crate::pictures::events::{Happening, SentFrame};
+use super::{CLUSTER, Micros, SimEvent, Source, World, decode_frame, unsealed};
+use crate::checker::check_sender;
 use crate::prng::Prng;
-use crate::world::attacker::unsealed;
-use crate::world::event::SimEvent;
-use crate::world::timeline::Micros;
-use crate::world::trace::Source;
-use crate::world::{CLUSTER, World};
+use crate::{Checker, Fault, Happening, SentFrame};
 
 /// The number of frames that can wait for a node. More are lost, as in the buffer of a socket.
 const BACKLOG: usize = 64;
 
 /// The delays and faults of all links. Rates are per million frames.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct LinkProfile {
     /// The shortest delay of a frame. The longest is `jitter` more, except for reordered frames.
     pub(crate) delay: Micros,
@@ -44,18 +41,8 @@ pub(crate) struct LinkProfile {
 
 impl LinkProfile {
     /// Returns a profile without faults: every frame arrives, in order.
-    pub(crate) const fn fair(delay: Micros) -> Self {
-        Self {
-            delay,
-            jitter: delay,
-            loss: 0,
-            duplication: 0,
-            corruption: 0,
-            reorder: 0,
-            io_errors: 0,
-            congestion: 0,
-            long_delays: 0,
-        }
+    pub(crate) fn fair(delay: Micros) -> Self {
+        Self { delay, jitter: delay, ..Self::default() }
     }
 }
 
@@ -65,14 +52,14 @@ pub(crate) struct Delivery {
     pub(crate) from: usize,
     pub(crate) to: usize,
     /// The number of the frame on its link.
-    number: u64,
+    pub(crate) number: u64,
     pub(crate) frame: Vec<u8>,
 }
 
 pub(crate) struct Network {
-    profile: LinkProfile,
+    pub(crate) profile: LinkProfile,
     /// Longer frames are always lost.
-    longest_frame: usize,
+    pub(crate) longest_frame: usize,
     /// Bit `to` of `blocked[from]` is set if that link loses all frames.
     blocked: Vec<u32>,
     /// Whether the current partition has stopped a frame, and so is counted.
@@ -80,8 +67,6 @@ pub(crate) struct Network {
     links: Vec<Link>,
     ports: Vec<Port>,
     prng: Prng,
-    /// Buffers of earlier frames, to be used again.
-    free_buffers: Vec<Vec<u8>>,
 }
 
 /// The link from one node to another.
@@ -100,6 +85,9 @@ struct Port {
     is_open: bool,
     frames: VecDeque<Vec<u8>>,
     waker: Option<Waker>,
+    /// The newest chunk of a snapshot that was sent to the node, unless it was the last one: its
+    /// sender, the end of the snapshot, and its offset.
+    chunk: Option<(NodeId, LogIndex, u64)>,
 }
 
 impl Network {
@@ -112,110 +100,53 @@ impl Network {
             links: vec![Link::default(); nodes * nodes],
             ports: (0..nodes).map(|_| Port::default()).collect(),
             prng: Prng::new(seed, "network"),
-            free_buffers: Vec::new(),
         }
-    }
-
-    /// Returns the size in bytes of the longest frame that can arrive.
-    pub(crate) const fn longest_frame(&self) -> usize {
-        self.longest_frame
-    }
-
-    pub(crate) const fn set_profile(&mut self, profile: LinkProfile) {
-        self.profile = profile;
-    }
-
-    /// Replaces the set of blocked links: bit `to` of `blocked[from]`.
-    pub(crate) fn set_blocked(&mut self, blocked: Vec<u32>) {
-        self.is_partition_counted = false;
-        self.blocked = blocked;
     }
 
     /// Lets the node receive, or stop receiving. Frames that wait for it are lost.
     pub(crate) fn set_open(&mut self, node: usize, is_open: bool) {
-        let port = &mut self.ports[node];
-        port.is_open = is_open;
-        port.waker = None;
-        self.free_buffers.extend(port.frames.drain(..));
+        self.ports[node] = Port { is_open, chunk: self.ports[node].chunk, ..Port::default() };
     }
 
-    /// Sends a frame. Returns the copies that will arrive, with their times of arrival: up to two.
-    pub(crate) fn send(
+    /// Sends a frame. Returns the copies that will arrive, up to two, with their times of arrival.
+    /// Adds what happens to it to `faults`.
+    fn send(
         &mut self,
         now: Micros,
-        (from, to): (usize, usize),
+        link: (usize, usize),
         frame: &[u8],
-        count: &mut dyn FnMut(Fault),
-    ) -> [Option<(Micros, Delivery)>; 2] {
-        if self.blocked[from] & (1 << to) != 0 {
-            count(Fault::PartitionDrops);
-            if !std::mem::replace(&mut self.is_partition_counted, true) {
-                count(Fault::Partitions);
-            }
-            return [None, None];
-        }
-        if frame.len() > self.longest_frame {
-            count(Fault::TooLong);
-            return [None, None];
-        }
-        if self.prng.chance(self.profile.loss) {
-            count(Fault::Dropped);
-            return [None, None];
-        }
-        let first = self.dispatch(now, (from, to), frame, count);
-        let again = self.prng.chance(self.profile.duplication).then(|| {
-            count(Fault::Duplicated);
-            self.dispatch(now, (from, to), frame, count)
-        });
-        [Some(first), again]
-    }
-
-    /// Delivers a frame. Returns false if the node does not receive it.
-    pub(crate) fn arrive(&mut self, delivery: Delivery, count: &mut dyn FnMut(Fault)) -> bool {
-        let link = &mut self.links[delivery.from * self.ports.len() + delivery.to];
-        let port = &mut self.ports[delivery.to];
-        if !port.is_open || port.frames.len() >= BACKLOG {
-            self.free_buffers.push(delivery.frame);
-            return false;
-        }
-        if delivery.number < link.next_number {
-            count(Fault::Reordered);
-        }
-        link.next_number = link.next_number.max(delivery.number + 1);
-        port.frames.push_back(delivery.frame);
-        if let Some(waker) = port.waker.take() {
-            waker.wake();
-        }
-        true
-    }
-
-    /// Takes the next frame for `node`, or stores the waker.
-    fn receive(&mut self, node: usize, buffer: &mut [u8], waker: &Waker) -> Poll<usize> {
-        let port = &mut self.ports[node];
-        while let Some(frame) = port.frames.pop_front() {
-            let taken = buffer.get_mut(..frame.len()).map(|buffer| buffer.copy_from_slice(&frame));
-            let len = frame.len();
-            self.free_buffers.push(frame);
-            if taken.is_some() {
-                return Poll::Ready(len);
+        faults: &mut Vec<Fault>,
+    ) -> Vec<(Micros, Delivery)> {
+        let mut copies = Vec::new();
+        if self.blocked[link.0] & (1 << link.1) != 0 {
+            faults.push(Fault::PartitionDrops);
+            faults.extend((!std::mem::replace(&mut self.is_partition_counted, true)).then_some(Fault::Partitions));
+        } else if frame.len() > self.longest_frame {
+            faults.push(Fault::TooLong);
+        } else if self.prng.chance(self.profile.loss) {
+            faults.push(Fault::Dropped);
+        } else {
+            copies.push(self.dispatch(now, link, frame, faults));
+            if self.prng.chance(self.profile.duplication) {
+                faults.push(Fault::Duplicated);
+                copies.push(self.dispatch(now, link, frame, faults));
             }
         }
-        port.waker = Some(waker.clone());
-        Poll::Pending
+        copies
     }
 
     fn dispatch(
         &mut self,
         now: Micros,
-        (from, to): (usize, usize),
+        ends: (usize, usize),
         frame: &[u8],
-        count: &mut dyn FnMut(Fault),
+        faults: &mut Vec<Fault>,
     ) -> (Micros, Delivery) {
-        let (prng, profile) = (&mut self.prng, &self.profile);
+        let ((from, to), prng, profile) = (ends, &mut self.prng, &self.profile);
         let link = &mut self.links[from * self.ports.len() + to];
         let usual = now + profile.delay + prng.below(profile.jitter + 1);
         let at = if prng.chance(profile.long_delays) {
-            count(Fault::LongDelays);
+            faults.push(Fault::LongDelays);
             now + prng.octaves(100_000, 4_000_000)
         } else if prng.chance(profile.reorder) {
             usual + prng.below(20 * (profile.delay + profile.jitter))
@@ -223,20 +154,48 @@ impl Network {
             link.last_arrival = link.last_arrival.max(usual);
             link.last_arrival
         };
-        let mut copy = self.free_buffers.pop().unwrap_or_default();
-        copy.clear();
-        copy.extend_from_slice(frame);
+        let mut frame = frame.to_vec();
         if prng.chance(profile.corruption) {
-            count(if damage(&mut copy, prng) { Fault::Corrupted } else { Fault::Foreign });
+            faults.push(damage(&mut frame, prng));
         }
         link.sent += 1;
-        (at, Delivery { from, to, number: link.sent - 1, frame: copy })
+        (at, Delivery { from, to, number: link.sent - 1, frame })
+    }
+
+    /// Delivers a frame. Returns whether it was overtaken, or `None` if the node does not get it.
+    fn arrive(&mut self, Delivery { from, to, number, frame }: Delivery) -> Option<bool> {
+        let next = &mut self.links[from * self.ports.len() + to].next_number;
+        let port = Some(&mut self.ports[to]).filter(|port| port.is_open && port.frames.len() < BACKLOG)?;
+        port.frames.push_back(frame);
+        port.waker.take().into_iter().for_each(Waker::wake);
+        Some(number < std::mem::replace(next, (number + 1).max(*next)))
+    }
+
+    /// Takes the next frame for `node` that fits the buffer, or stores the waker.
+    fn receive(&mut self, node: usize, buffer: &mut [u8], waker: &Waker) -> Poll<usize> {
+        let port = &mut self.ports[node];
+        while let Some(frame) = port.frames.pop_front() {
+            if let Some(buffer) = buffer.get_mut(..frame.len()) {
+                buffer.copy_from_slice(&frame);
+                return Poll::Ready(frame.len());
+            }
+        }
+        port.waker = Some(waker.clone());
+        Poll::Pending
     }
 }
 
-/// Damages a frame and returns true, or replaces it by noise or by a frame of another cluster and
-/// returns false.
-fn damage(frame: &mut Vec<u8>, prng: &mut Prng) -> bool {
+impl Port {
+    /// Records a chunk of a snapshot. Returns whether it does not continue the one before: that one
+    /// was lost, the leader has changed, or another snapshot is sent.
+    fn is_interrupted(&mut self, (from, last, offset): (NodeId, LogIndex, u64), is_end: bool) -> bool {
+        let before = std::mem::replace(&mut self.chunk, (!is_end).then_some((from, last, offset)));
+        before.is_some_and(|before| (before.0, before.1) != (from, last) || offset <= before.2)
+    }
+}
+
+/// Damages a frame, or replaces it by noise or by a frame of another cluster.
+fn damage(frame: &mut Vec<u8>, prng: &mut Prng) -> Fault {
     let len = frame.len() as u64;
     match prng.below(9) {
         0 => frame.truncate(prng.below(len) as usize),
@@ -246,15 +205,13 @@ fn damage(frame: &mut Vec<u8>, prng: &mut Prng) -> bool {
             frame[start..end].iter_mut().for_each(|byte| *byte ^= prng.next() as u8 | 1);
         }
         2 => {
-            let len = prng.between(1, len);
-            frame.clear();
-            frame.extend((0..len).map(|_| prng.next() as u8));
-            return false;
+            *frame = (0..prng.between(1, len)).map(|_| prng.next() as u8).collect();
+            return Fault::Foreign;
         }
         3 => {
             if let Some(foreign) = foreign_frame(frame, prng) {
                 *frame = foreign;
-                return false;
+                return Fault::Foreign;
             }
             frame.clear();
         }
@@ -266,19 +223,17 @@ fn damage(frame: &mut Vec<u8>, prng: &mut Prng) -> bool {
             }
         }
     }
-    true
+    Fault::Corrupted
 }
 
 /// Returns a valid frame with the same message, but of another cluster and in a later term.
 fn foreign_frame(frame: &[u8], prng: &mut Prng) -> Option<Vec<u8>> {
-    let &from = frame.get(6)?;
-    let envelope = |cluster, node| {
-        Some(Envelope { cluster, bootstrap_id: 0, node: NodeId::new(node)?, instance: 0, crc: DEFAULT_CRC32C })
-    };
-    let original = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, frame)?.decode(frame).ok()?;
+    let original = decode_frame(CLUSTER, frame).ok()?;
+    let cluster = ClusterId(CLUSTER.0 ^ 1);
+    let envelope = Envelope { cluster, bootstrap_id: 0, node: original.from, instance: 0, crc: DEFAULT_CRC32C };
     let term = Term(original.term.0 + prng.below(3) as u32);
     let mut foreign = frame.to_vec();
-    envelope(ClusterId(CLUSTER.0 ^ 1), from)?.encode(original.to, term, &original.message, &mut foreign)?;
+    envelope.encode(original.to, term, &original.message, &mut foreign)?;
     Some(foreign)
 }
 
@@ -315,12 +270,7 @@ impl Transport for SimTransport {
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, LinkError> {
         let world = &self.world;
-        let received = std::future::poll_fn(|cx| {
-            let mut received = Poll::Pending;
-            opt_out(|| received = world.network.borrow_mut().receive(self.node, buffer, cx.waker()));
-            received
-        });
-        let len = received.await;
+        let len = poll_fn(|cx| world.network.borrow_mut().receive(self.node, buffer, cx.waker())).await;
         world.note_delivery(self.node, &buffer[..len]);
         let network = &mut *world.network.borrow_mut();
         if network.prng.chance(network.profile.io_errors) {
@@ -340,63 +290,119 @@ impl World {
         // Two boards with one id receive the same frames, as on a bus.
         let second = self.id_conflict.get().filter(|id_conflict| id_conflict.node == to).map(|_| self.nodes());
         for to in [Some(to), second].into_iter().flatten() {
-            let mut newest_fault = None;
-            let deliveries = self.network.borrow_mut().send(self.now(), (from, to), frame, &mut |fault| {
+            let mut faults = Vec::new();
+            let copies = self.network.borrow_mut().send(self.now(), (from, to), frame, &mut faults);
+            for &fault in &faults {
                 self.count_fault(fault);
-                self.trace_line(Source::Network, fault.name(), format_args!("{from} -> {to}"));
-                newest_fault = Some(fault.name());
-            });
-            if let Some(traced) = &traced {
-                let arrivals = deliveries.each_ref().map(|delivery| delivery.as_ref().map(|(at, _)| *at));
-                self.record_frame(&SentFrame { to, ..traced.clone() }, arrivals, newest_fault);
+                self.trace_line(Source::Network, fault.name(), &format_args!("{from} -> {to}"));
             }
-            for (at, delivery) in deliveries.into_iter().flatten() {
-                self.schedule(at, SimEvent::FrameArrival(delivery));
+            let fault = faults.last().map(|fault| fault.name());
+            for arrival in copies.iter().map(|(at, _)| Some(*at)).chain(copies.is_empty().then_some(None)) {
+                if let Some(traced) = &traced {
+                    self.record(|| Happening::Frame(SentFrame { to, arrival, fault, ..traced.clone() }));
+                }
             }
+            copies.into_iter().for_each(|(at, delivery)| self.schedule(at, SimEvent::FrameArrival(delivery)));
         }
-    }
-
-    /// Sends a frame of the attacker, which arrives at this time.
-    pub(crate) fn inject(&self, at: Micros, to: usize, frame: Vec<u8>) {
-        self.schedule(at, SimEvent::FrameArrival(Delivery { from: to, to, number: 0, frame }));
     }
 
     /// Shows a frame of the core to the checkers. Returns what the trace records of it.
-    fn show_frame(&self, from: usize, to: usize, frame: &[u8]) -> Option<SentFrame> {
-        let now = self.now();
+    fn show_frame(&self, from: usize, to: usize, bytes: &[u8]) -> Option<SentFrame> {
+        let id = self.node_id(from);
+        let frame = check_sender(id, bytes).map_err(|what| self.report(Checker::SentIsDurable, from, what)).ok()?;
         if self.witness == Some(from) {
-            self.checkers.borrow_mut().on_witness_send(now, from, frame, self.stored_votes(from));
+            let stored = self.stored_votes(from);
+            self.check(Checker::SentIsDurable, from, |checkers| checkers.witness.check_frame(&frame, stored));
         } else {
-            self.checkers.borrow_mut().on_send(now, (from, self.node_id(from)), frame);
+            self.observe(from, |checkers| checkers.on_send(from, &frame));
         }
-        if self.snapshot_transfers.borrow_mut().is_interrupted(to, frame) {
-            self.count_fault(Fault::SnapshotsInterrupted);
+        if let Message::InstallSnapshot(InstallSnapshot { snapshot, offset, data, .. }) = frame.message {
+            let is_end = offset + data.len() as u64 == snapshot.length;
+            if self.network.borrow_mut().ports[to].is_interrupted((frame.from, snapshot.last.index, offset), is_end) {
+                self.count_fault(Fault::SnapshotsInterrupted);
+            }
         }
-        let traced = self.trace_frame(from, to, frame);
-        let id_conflict = self.id_conflict.get().map(|id_conflict| {
-            if self.node_id(from) == id_conflict.node { id_conflict.on_send(now, from, frame) } else { id_conflict }
-        });
-        self.id_conflict.set(id_conflict);
-        traced
+        if let Some(conflict) = self.id_conflict.get().filter(|conflict| conflict.node == id) {
+            self.id_conflict.set(Some(conflict.on_send(self.now(), from, bytes)));
+        }
+        self.trace_frame(from, &frame)
     }
 
     /// Replaces the set of blocked links: bit `to` of `blocked[from]`.
     pub(crate) fn set_blocked(&self, blocked: Vec<u32>) {
         self.record(|| Happening::Partition(blocked.iter().copied().take(self.nodes()).collect()));
-        self.network.borrow_mut().set_blocked(blocked);
+        let network = &mut *self.network.borrow_mut();
+        (network.blocked, network.is_partition_counted) = (blocked, false);
     }
 
     /// Delivers a frame that has reached the end of its link.
     pub(crate) fn arrive(&self, delivery: Delivery) {
         let (from, to) = (delivery.from, delivery.to);
-        let taken = self.network.borrow_mut().arrive(delivery, &mut |fault| self.count_fault(fault));
-        if !taken {
-            self.trace_line(Source::Network, "not received", format_args!("{from} -> {to}"));
-            self.record(|| Happening::NotReceived { from, to });
+        match self.network.borrow_mut().arrive(delivery) {
+            Some(true) => self.count_fault(Fault::Reordered),
+            Some(false) => {}
+            None => {
+                self.trace_line(Source::Network, "not received", &format_args!("{from} -> {to}"));
+                self.record(|| Happening::NotReceived { from, to });
+            }
         }
     }
 }
 
 #[cfg(test)]
-#[path = "network_tests.rs"]
-mod tests;
+mod tests {
+    use super::*;
+    use crate::node::id_of;
+
+    /// Sends 100 frames from node 0 to node 1, one in each microsecond. Returns those that arrive,
+    /// in their order, and all faults.
+    fn carry(change: impl FnOnce(&mut Network)) -> (Vec<Vec<u8>>, Vec<Fault>) {
+        let (mut network, mut faults) = (Network::new(2, 1, LinkProfile::fair(100), usize::MAX), Vec::new());
+        network.set_open(1, true);
+        change(&mut network);
+        let mut copies: Vec<_> = (0..100).flat_map(|n| network.send(n, (0, 1), &[n as u8; 40], &mut faults)).collect();
+        copies.sort_by_key(|(at, _)| *at);
+        let arrived = copies.into_iter().filter_map(|(at, delivery)| {
+            assert!(at >= 100);
+            faults.extend(network.arrive(delivery)?.then_some(Fault::Reordered));
+            network.ports[1].frames.pop_front()
+        });
+        (arrived.collect(), faults)
+    }
+
+    #[test]
+    fn the_counted_faults_are_those_that_happen_to_frames() {
+        let sent: Vec<_> = (0..100).map(|number| vec![number; 40]).collect();
+        assert_eq!(carry(|network| network.blocked[1] = 1), (sent.clone(), vec![]), "the other direction");
+        let (arrived, faults) = carry(|network| network.blocked[0] = 2);
+        assert_eq!((arrived.len(), faults.len(), faults[1]), (0, 101, Fault::Partitions));
+        let (arrived, faults) = carry(|network| network.profile.loss = 500_000);
+        assert!(faults == vec![Fault::Dropped; 100 - arrived.len()] && (20..80).contains(&faults.len()));
+        let (arrived, faults) = carry(|network| network.profile.duplication = 500_000);
+        assert!(faults == vec![Fault::Duplicated; arrived.len() - 100] && (20..80).contains(&faults.len()));
+        let (arrived, faults) = carry(|network| network.profile.reorder = 500_000);
+        let overtaken = (0..100).filter(|&n| arrived[..n].iter().any(|earlier| *earlier > arrived[n])).count();
+        assert!(faults == vec![Fault::Reordered; overtaken] && overtaken > 10);
+        let (arrived, faults) = carry(|network| network.profile.corruption = 1_000_000);
+        assert!(faults.len() == 100 && faults.contains(&Fault::Foreign) && arrived.iter().all(|a| !sent.contains(a)));
+    }
+
+    #[test]
+    fn a_closed_or_full_port_and_a_short_buffer_lose_frames() {
+        assert!(carry(|network| network.set_open(1, false)).0.is_empty());
+        assert!(carry(|network| network.ports[1].frames.resize(BACKLOG, vec![])).0.is_empty());
+        let mut network = Network::new(1, 1, LinkProfile::fair(0), usize::MAX);
+        network.ports[0].frames.extend([vec![0; 5], vec![0; 4], vec![0; 3]]);
+        assert_eq!(network.receive(0, &mut [0; 4], Waker::noop()), Poll::Ready(4));
+        network.set_open(0, true);
+        assert_eq!(network.receive(0, &mut [0; 4], Waker::noop()), Poll::Pending);
+    }
+
+    #[test]
+    fn a_transfer_is_interrupted_if_a_chunk_does_not_continue_the_last_one() {
+        let mut port = Port::default();
+        let sends = |(from, last, offset)| port.is_interrupted((id_of(from), LogIndex(last), offset), offset == 48);
+        let chunks = [(0, 10, 0), (0, 10, 32), (0, 10, 32), (1, 10, 48), (1, 20, 0), (1, 30, 0)];
+        assert_eq!(chunks.map(sends), [false, false, true, true, false, true]);
+    }
+}

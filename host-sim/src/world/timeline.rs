@@ -1,169 +1,127 @@
 //! Virtual time. The simulation never waits: when no task is ready, time jumps to the next event.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
-use std::task::Waker;
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::task::{Poll, Waker};
+
+use super::{Delivery, World, uncounted};
+use crate::faults::Injection;
+use crate::node::{Request, Response};
 
 /// Microseconds since the start of the simulation.
 pub(crate) type Micros = u64;
 
+/// A scheduled event.
+#[derive(Debug)]
+pub(crate) enum SimEvent {
+    /// A frame reaches the end of its link.
+    FrameArrival(Delivery),
+    /// A client begins or repeats commands.
+    ClientTimer(usize),
+    /// A request reaches its node.
+    RequestArrival(Request),
+    /// A response reaches its client.
+    ResponseArrival(Response),
+    /// The operator acts, if no later timer event is scheduled.
+    OperatorTimer(u32),
+    /// A new epoch of faults begins.
+    EpochStart,
+    /// A fault is injected.
+    Injection(Injection),
+    /// A node loses power for this long.
+    PowerLoss(usize, Micros),
+    /// A node starts.
+    NodeStart(usize),
+    /// The pause of a node ends.
+    PauseEnd,
+    /// A task wakes up.
+    Wake(Waker),
+}
+
 /// The scheduled events, by time. Events of one microsecond keep the order of their scheduling.
-pub(crate) struct Timeline<E> {
+#[derive(Default)]
+pub(crate) struct Timeline {
     now: Micros,
     scheduled: u64,
-    upcoming: BinaryHeap<Reverse<QueuedEvent<E>>>,
-    sleepers: Vec<Sleeper>,
-    free: Vec<usize>,
+    /// The events by their time and number; `None` for one that was cancelled.
+    upcoming: BTreeMap<(Micros, u64), Option<SimEvent>>,
 }
 
-/// A sleeping task. Its slot is reused after the sleep.
-#[derive(Default)]
-struct Sleeper {
-    waker: Option<Waker>,
-    /// Tells this use of the slot from earlier ones.
-    generation: u32,
-}
-
-/// Identifies a sleep, so that it can be cancelled.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct SleepId {
-    slot: usize,
-    generation: u32,
-}
-
-struct QueuedEvent<E> {
-    at: Micros,
-    order: u64,
-    what: Scheduled<E>,
-}
-
-enum Scheduled<E> {
-    Wake(SleepId),
-    Event(E),
-}
-
-impl<E> Timeline<E> {
-    pub(crate) fn new() -> Self {
-        Self { now: 0, scheduled: 0, upcoming: BinaryHeap::new(), sleepers: Vec::new(), free: Vec::new() }
+impl Timeline {
+    fn schedule(&mut self, at: Micros, event: SimEvent) -> (Micros, u64) {
+        self.scheduled += 1;
+        let key = (at.max(self.now), self.scheduled);
+        uncounted(|| self.upcoming.insert(key, Some(event)));
+        key
     }
 
-    /// Returns the current time.
-    pub(crate) const fn now(&self) -> Micros {
-        self.now
+    /// Advances time to the next event.
+    pub(crate) fn next_event(&mut self) -> Option<SimEvent> {
+        let (at, event) =
+            std::iter::from_fn(|| self.upcoming.pop_first()).find_map(|(key, event)| Some((key.0, event?)))?;
+        self.now = at;
+        Some(event)
     }
 
-    /// Schedules an event. If `at` is in the past, it happens now.
-    pub(crate) fn schedule(&mut self, at: Micros, event: E) {
-        self.push(at, Scheduled::Event(event));
-    }
-
-    /// Wakes a task at this time.
-    pub(crate) fn sleep(&mut self, at: Micros, waker: Waker) -> SleepId {
-        let slot = self.free.pop().unwrap_or_else(|| {
-            self.sleepers.push(Sleeper::default());
-            self.sleepers.len() - 1
-        });
-        self.sleepers[slot].waker = Some(waker);
-        let id = SleepId { slot, generation: self.sleepers[slot].generation };
-        self.push(at, Scheduled::Wake(id));
-        id
-    }
-
-    /// Cancels a sleep.
-    pub(crate) fn cancel(&mut self, id: SleepId) {
-        drop(self.end_sleep(id));
-    }
-
-    /// Advances time to the next event or wake-up. Returns the event, or `None` if it woke a task
-    /// or if nothing is scheduled; [`is_empty`](Self::is_empty) distinguishes the two.
-    pub(crate) fn next_event(&mut self) -> Option<E> {
-        while let Some(Reverse(next)) = self.upcoming.pop() {
-            match next.what {
-                Scheduled::Event(event) => {
-                    self.now = next.at;
-                    return Some(event);
-                }
-                Scheduled::Wake(id) => {
-                    if let Some(waker) = self.end_sleep(id) {
-                        self.now = next.at;
-                        waker.wake();
-                        return None;
-                    }
-                }
-            }
-        }
-        None
-    }
-
-    /// Whether nothing is scheduled.
     pub(crate) fn is_empty(&self) -> bool {
         self.upcoming.is_empty()
     }
+}
 
-    fn push(&mut self, at: Micros, what: Scheduled<E>) {
-        self.scheduled += 1;
-        self.upcoming.push(Reverse(QueuedEvent { at: at.max(self.now), order: self.scheduled, what }));
+impl World {
+    pub(crate) fn now(&self) -> Micros {
+        self.timeline.borrow().now
     }
 
-    fn end_sleep(&mut self, id: SleepId) -> Option<Waker> {
-        let sleeper = &mut self.sleepers[id.slot];
-        if sleeper.generation != id.generation {
-            return None;
-        }
-        sleeper.generation = sleeper.generation.wrapping_add(1);
-        self.free.push(id.slot);
-        sleeper.waker.take()
+    /// Schedules an event. If `at` is in the past, it happens now.
+    pub(crate) fn schedule(&self, at: Micros, event: SimEvent) {
+        self.timeline.borrow_mut().schedule(at, event);
+    }
+
+    pub(crate) fn schedule_after(&self, pause: Micros, event: SimEvent) {
+        self.schedule(self.now() + pause, event);
+    }
+
+    /// Waits until this time. Dropping the future cancels the wait.
+    pub(crate) async fn sleep_until(&self, moment: Micros) {
+        let mut sleep = None;
+        poll_fn(|cx| {
+            if self.now() >= moment {
+                return Poll::Ready(());
+            }
+            let wake = || self.timeline.borrow_mut().schedule(moment, SimEvent::Wake(cx.waker().clone()));
+            sleep.get_or_insert_with(|| Sleep { world: self, key: wake() });
+            Poll::Pending
+        })
+        .await;
     }
 }
 
-impl<E> Ord for QueuedEvent<E> {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.at, self.order).cmp(&(other.at, other.order))
-    }
+/// A scheduled wake-up, which ends with this value.
+struct Sleep<'w> {
+    world: &'w World,
+    key: (Micros, u64),
 }
 
-impl<E> PartialOrd for QueuedEvent<E> {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
+impl Drop for Sleep<'_> {
+    fn drop(&mut self) {
+        self.world.timeline.borrow_mut().upcoming.entry(self.key).and_modify(|event| *event = None);
     }
 }
-
-impl<E> PartialEq for QueuedEvent<E> {
-    fn eq(&self, other: &Self) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-
-impl<E> Eq for QueuedEvent<E> {}
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::executor::ReadySet;
 
     #[test]
-    fn events_happen_in_order_of_time_and_then_of_scheduling() {
-        let mut line = Timeline::new();
-        for (at, name) in [(30, "c"), (10, "a"), (30, "d"), (20, "b")] {
-            line.schedule(at, name);
+    fn events_happen_in_order_of_time_and_then_of_scheduling_unless_they_are_cancelled() {
+        let mut line = Timeline { now: 10, ..Timeline::default() };
+        let keys =
+            [(30, 3), (5, 1), (30, 4), (20, 2), (40, 5)].map(|(at, node)| line.schedule(at, SimEvent::NodeStart(node)));
+        line.upcoming.insert(keys[4], None);
+        for (at, node) in [(10, 1), (20, 2), (30, 3), (30, 4)] {
+            assert!(matches!(line.next_event(), Some(SimEvent::NodeStart(next)) if next == node) && line.now == at);
         }
-        let seen: Vec<_> = std::iter::from_fn(|| line.next_event().map(|event| (line.now(), event))).collect();
-        assert_eq!(seen, [(10, "a"), (20, "b"), (30, "c"), (30, "d")]);
-        line.schedule(5, "late");
-        assert_eq!((line.next_event(), line.now()), (Some("late"), 30));
-        assert!(line.is_empty());
-    }
-
-    #[test]
-    fn cancelling_a_sleep_twice_does_not_cancel_the_next_one() {
-        let mut line = Timeline::<()>::new();
-        let ready = ReadySet::new();
-        let first = line.sleep(10, ready.waker(1));
-        line.cancel(first);
-        let second = line.sleep(20, ready.waker(2));
-        assert_eq!(first.slot, second.slot);
-        line.cancel(first);
-        assert_eq!(line.next_event(), None);
-        assert_eq!((line.now(), ready.mask()), (20, 1 << 2));
+        assert!(line.next_event().is_none() && line.is_empty() && line.now == 30);
     }
 }

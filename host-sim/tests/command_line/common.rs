@@ -1,37 +1,119 @@
-//! What several tests of the command line need: the process, folders, and logs to show to it.
+//! What several tests of the command line need: the process, its folder, and logs to show to it.
 
 use std::fs;
 use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
 
 use embassy_futures::block_on;
 use quoring::store::LogStore;
+use quoring::store::medium::Geometry;
+use quoring::store::mock::MockFlash;
+use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring_core::{Bootstrap, ClusterId, EntryId, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot, Term};
+use quoring_kit::node_id;
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
+use serde_json::Value;
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(0xF1A5);
 pub(crate) const FIRST: Bootstrap = Bootstrap { id: 7, voters: NodeSet::first(3) };
 
-pub(crate) fn command() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_quoring"))
+/// Returns a path in the folder of this test, which is empty at first.
+pub(crate) fn path(name: &str) -> PathBuf {
+    thread_local! {
+        static FOLDER: PathBuf = {
+            let test = std::thread::current().name().unwrap().replace("::", "-");
+            let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("command-line").join(test);
+            let _ = fs::remove_dir_all(&folder);
+            fs::create_dir_all(&folder).map(|()| folder).unwrap()
+        };
+    }
+    FOLDER.with(|folder| folder.join(name))
+}
+
+pub(crate) fn write(name: &str, bytes: impl AsRef<[u8]>) {
+    fs::write(path(name), bytes).unwrap();
+}
+
+pub(crate) fn read(name: &str) -> Vec<u8> {
+    fs::read(path(name)).unwrap()
+}
+
+/// Returns `quoring` with these arguments, to be run in the folder of this test.
+pub(crate) fn command(arguments: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quoring"));
+    command.args(arguments.split_whitespace()).current_dir(path(""));
+    command
 }
 
 /// Runs `quoring` to its end.
-pub(crate) fn quoring(arguments: &[&str]) -> Output {
-    command().args(arguments).output().unwrap()
+pub(crate) fn quoring(arguments: impl AsRef<str>) -> Ended {
+    let ended = command(arguments.as_ref()).output().unwrap();
+    let [output, messages] = [ended.stdout, ended.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    Ended { code: ended.status.code().unwrap(), output, messages }
 }
 
-pub(crate) fn code(output: &Output) -> i32 {
-    output.status.code().unwrap()
+#[derive(Debug)]
+pub(crate) struct Ended {
+    pub(crate) code: i32,
+    pub(crate) output: String,
+    pub(crate) messages: String,
 }
 
-/// Returns an empty folder for one test.
-pub(crate) fn folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("command-line").join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
-    folder
+impl Ended {
+    /// Checks the exit code, and returns the output.
+    #[track_caller]
+    pub(crate) fn text(self, code: i32) -> String {
+        assert_eq!(self.code, code, "{self:?}");
+        self.output
+    }
+
+    #[track_caller]
+    pub(crate) fn json(self, code: i32) -> Value {
+        serde_json::from_str(&self.text(code)).unwrap()
+    }
+
+    /// Checks that the command was refused with these words.
+    #[track_caller]
+    pub(crate) fn refused(self, words: &str) -> Self {
+        assert!(self.code == 2 && self.messages.starts_with("error: "), "{self:?}");
+        contains(&self.messages, words);
+        self
+    }
+}
+
+#[track_caller]
+pub(crate) fn contains(text: &str, words: &str) {
+    assert!(text.contains(words), "{words:?} is not in:\n{text}");
+}
+
+/// Checks that a value has the fields of `expected`. It may have others, too.
+#[track_caller]
+pub(crate) fn has(value: &Value, expected: Value) {
+    match expected {
+        Value::Object(fields) => {
+            for (key, field) in fields {
+                has(value.get(&key).expect(&key), field);
+            }
+        }
+        expected => assert_eq!(*value, expected),
+    }
+}
+
+/// Returns the items of a list, or none if the value is absent.
+pub(crate) fn items(list: &Value) -> impl DoubleEndedIterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// Returns the JSON output of `quoring inspect` for an image, which must not change.
+#[track_caller]
+pub(crate) fn inspect(image: impl AsRef<[u8]>, options: &str) -> Value {
+    write("dump", &image);
+    let ended = quoring(format!("inspect dump --json --entries {options}"));
+    assert!(ended.code <= 1 && read("dump") == image.as_ref(), "{ended:?}");
+    let report: Value = serde_json::from_str(&ended.output).unwrap();
+    assert_eq!(report["can_start"], ended.code == 0);
+    report
 }
 
 /// Waits until a closed log is unlocked. A process that another test is starting holds all open
@@ -52,6 +134,26 @@ pub(crate) fn addresses() -> Vec<String> {
     sockets.iter().map(|(tcp, _)| tcp.local_addr().unwrap().to_string()).collect()
 }
 
+pub(crate) type Log<const RECORD: usize = 128> = PagedLog<MockFlash, 16, 256, RECORD>;
+
+/// Returns flash with words and pages of these sizes, for a log and two snapshots of one page.
+pub(crate) const fn geometry(word: u32, page: u32, log_pages: u32) -> Geometry {
+    Geometry { word, page, pages: log_pages + 2, erased: Some(0xFF), ordered: true }
+}
+
+/// Returns the log of a node on this flash, before its start.
+pub(crate) fn log_of<const RECORD: usize>(node: usize, flash: MockFlash) -> Log<RECORD> {
+    let log_pages = (quoring::store::medium::Medium::geometry(&flash).pages - 2) as u16;
+    Log::new(flash, Owner { cluster: CLUSTER, node: node_id(node) }, Layout { log_pages, snapshot_pages: 1 }).unwrap()
+}
+
+/// Reads the log in a store, as a node does at its start.
+pub(crate) fn start(store: &mut impl LogStore) -> Recovered {
+    let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
+    block_on(store.recover(&mut recovery)).unwrap();
+    recovery.finish().unwrap()
+}
+
 pub(crate) fn record(kind: Kind, term: u32, index: u64, flags: u8, payload: &[u8]) -> Vec<u8> {
     let header = Header { checksum: 0, term, index_low: index as u32, len: payload.len() as u16, kind, flags };
     let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, payload);
@@ -65,19 +167,22 @@ pub(crate) fn entry(index: u64) -> Vec<u8> {
     record(Kind::Command, 3, index, 0, &[0x5A; 32])
 }
 
-/// Reads the log in a store, as a node does at its start.
-pub(crate) fn start(store: &mut impl LogStore) -> Recovered {
-    let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-    block_on(store.recover(&mut recovery)).unwrap();
-    recovery.finish().unwrap()
+/// Appends batches, one after the other.
+pub(crate) fn append(store: &mut impl LogStore, batches: impl IntoIterator<Item = Vec<u8>>) {
+    batches.into_iter().for_each(|batch| block_on(store.append(&batch)).unwrap());
+}
+
+/// Erases all pages that can be erased.
+pub(crate) fn maintain(store: &mut impl LogStore) {
+    while block_on(store.maintain()).unwrap() {}
 }
 
 /// Saves a snapshot of the entries up to `last`.
-pub(crate) async fn save(store: &mut impl LogStore, last: u64, state: &[u8]) {
+pub(crate) fn save(store: &mut impl LogStore, last: u64, state: &[u8]) {
     let last = EntryId { term: Term(3), index: LogIndex(last) };
     let (length, checksum) = (state.len() as u64, DEFAULT_CRC32C(0, state));
     let (bootstrap_id, members) = (FIRST.id.try_into().unwrap(), Members::voters(FIRST.voters));
-    store.begin_snapshot(last).await.unwrap();
-    store.write_snapshot(last, 0, state).await.unwrap();
-    store.finish_snapshot(&Snapshot { last, length, checksum, bootstrap_id, members }).await.unwrap();
+    block_on(store.begin_snapshot(last)).unwrap();
+    block_on(store.write_snapshot(last, 0, state)).unwrap();
+    block_on(store.finish_snapshot(&Snapshot { last, length, checksum, bootstrap_id, members })).unwrap();
 }

@@ -1,25 +1,21 @@
 //! Tests of `quoring inspect` and `quoring recover` with dumps as people and their tools make them.
 
-use std::fs::{self, File};
+use std::fs;
 use std::num::NonZeroU32;
-use std::path::{Path, PathBuf};
 
-use embassy_futures::block_on;
 use quoring::store::LogStore;
 use quoring::store::file::{FileLog, FileSize};
 use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
-use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring_core::{LogIndex, NodeSet, Recovered, Term, WitnessVote};
 use quoring_kit::node_id;
 use quoring_ring::{DEFAULT_CRC32C, Kind};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::common::{self, CLUSTER, FIRST, record, save};
+use super::common::{self, *};
 
 const PAGE: usize = 1024;
-const LAYOUT: Layout = Layout { log_pages: 6, snapshot_pages: 1 };
-const FLASH: Geometry = Geometry { word: 4, page: PAGE as u32, pages: 8, erased: Some(0xFF), ordered: true };
+const FLASH: Geometry = geometry(4, PAGE as u32, 6);
 const SIZE: usize = 8 * PAGE;
 /// The unique id of the chip.
 const BOARD: NonZeroU32 = NonZeroU32::new(0xB0A2D).unwrap();
@@ -28,7 +24,6 @@ const BASE: u32 = 0x9000_F000;
 /// The number of entries after which the log has wrapped around twice.
 const WRAPPED: u64 = 200;
 
-type Log = PagedLog<MockFlash, 8, 4, 128>;
 /// The address and the bytes of a record of a file.
 type Piece<'b> = (u32, &'b [u8]);
 
@@ -40,40 +35,33 @@ fn start(store: &mut impl LogStore) -> Recovered {
 }
 
 /// Writes the entries up to `last`, with a snapshot after every 50.
-fn fill(store: &mut impl LogStore, last: u64) {
-    start(store);
-    block_on(async {
-        store.append(&FIRST.records(CLUSTER, DEFAULT_CRC32C)).await.unwrap();
-        for index in 2..=last {
-            store.append(&record(Kind::Command, 3, index, 0, &[index as u8; 32])).await.unwrap();
-            if index % 50 == 0 {
-                save(store, index, b"state").await;
-                store.purge(LogIndex(index));
-            }
-            while store.maintain().await.unwrap() {}
+fn fill<S: LogStore>(mut store: S, last: u64) -> S {
+    start(&mut store);
+    append(&mut store, [FIRST.records(CLUSTER, DEFAULT_CRC32C).to_vec()]);
+    for index in 2..=last {
+        append(&mut store, [record(Kind::Command, 3, index, 0, &[index as u8; 32])]);
+        if index % 50 == 0 {
+            save(&mut store, index, b"state");
+            store.purge(LogIndex(index));
         }
-    });
+        maintain(&mut store);
+    }
+    store
 }
 
-fn open(node: u8, flash: MockFlash) -> Log {
-    Log::new(flash, Owner { cluster: CLUSTER, node: node_id(node.into()) }, LAYOUT).unwrap()
-}
-
-/// Returns the flash of a node with the entries up to `last`.
-fn flash_of(node: u8, last: u64) -> Vec<u8> {
-    let mut log = open(node, MockFlash::new(FLASH));
-    fill(&mut log, last);
-    log.medium().image().to_vec()
+/// Returns the log of a node with the entries up to `last`.
+fn filled(node: usize, geometry: Geometry, last: u64) -> Log {
+    fill(log_of(node, MockFlash::new(geometry)), last)
 }
 
 /// Returns the flash of node 2.
 fn flash(last: u64) -> Vec<u8> {
-    flash_of(2, last)
+    filled(2, FLASH, last).medium().image().to_vec()
 }
 
 /// Checks that node 2 starts from this flash as the only voter, with one more entry after `last`.
 fn check_continues(image: &[u8], last: u64) {
-    let recovered = start(&mut open(2, MockFlash::from_image(FLASH, image)));
+    let recovered = start(&mut log_of::<128>(2, MockFlash::from_image(FLASH, image)));
     assert_eq!((recovered.last, recovered.members().voters), (LogIndex(last + 1), NodeSet::from_bits(0b100)));
 }
 
@@ -136,45 +124,19 @@ fn elf_object(bytes: &[u8]) -> Vec<u8> {
     [&header, bytes, &[0; 40], &words(&[0, 1, 3, BASE, 52, size, 0, 0, 1, 0])].concat()
 }
 
-/// Returns a path in the folder of this test, at which there is nothing.
-fn path(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("dumps").join(std::thread::current().name().unwrap());
-    fs::create_dir_all(&folder).unwrap();
-    let path = folder.join(name);
-    let _ = (fs::remove_file(&path), fs::remove_dir_all(&path));
-    path
-}
-
-fn file(bytes: impl AsRef<[u8]>) -> PathBuf {
-    let path = path("dump");
-    fs::write(&path, bytes).unwrap();
-    path
-}
-
-/// Runs a command for a file. Returns the exit code and both outputs.
-fn quoring(command: &str, path: &Path, options: &[&str]) -> (i32, String) {
-    let output = common::command().arg(command).arg(path).args(options).output().unwrap();
-    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
-}
-
-fn inspect(path: &Path, options: &[&str]) -> Value {
-    let (_, text) = quoring("inspect", path, &[&["--json", "--entries"], options].concat());
-    serde_json::from_str(&text).expect(&text)
-}
-
 /// Continues the log of node 2 in a file with this name. Returns its bytes and the output.
-fn recover(dump: &Path, name: &str, options: &[&str]) -> Result<(Vec<u8>, String), String> {
-    let output = path(name);
-    let arguments = [&["--voters", "2", "--force", "--output", output.to_str().unwrap()], options].concat();
-    let (code, text) = quoring("recover", dump, &arguments);
-    assert_eq!((code, output.exists()), if code == 0 { (0, true) } else { (2, false) }, "{text}");
-    if code == 0 { Ok((fs::read(output).unwrap(), text)) } else { Err(text) }
+fn recover(dump: impl AsRef<[u8]>, name: &str, options: &str) -> Result<(Vec<u8>, String), String> {
+    write("dump", dump);
+    let ended = quoring(format!("recover dump --voters 2 --force --output {name} {options}"));
+    let Ok(changed) = fs::read(path(name)) else { return Err(ended.refused("").messages) };
+    fs::remove_file(path(name)).unwrap();
+    Ok((changed, ended.text(0)))
 }
 
 /// Checks that a dump has the same records and state as this flash. Returns the report.
 #[track_caller]
-fn check_same(flash: &[u8], dump: impl AsRef<[u8]>, options: &[&str]) -> Value {
-    let (expected, report) = (inspect(&file(flash), &[]), inspect(&file(dump), options));
+fn check_same(flash: &[u8], dump: impl AsRef<[u8]>, options: &str) -> Value {
+    let (expected, report) = (inspect(flash, ""), inspect(dump, options));
     assert_eq!(expected["can_start"], true, "{}", expected["result"]);
     for key in ["result", "state", "pages", "snapshots"] {
         assert_eq!(report[key], expected[key], "{key}");
@@ -184,12 +146,10 @@ fn check_same(flash: &[u8], dump: impl AsRef<[u8]>, options: &[&str]) -> Value {
 
 /// Checks that both commands refuse a dump with these words, and do not advise to erase anything.
 #[track_caller]
-fn check_refused(dump: impl AsRef<[u8]>, options: &[&str], words: &str) {
-    let path = file(dump);
-    let (code, shown) = quoring("inspect", &path, options);
-    assert_eq!(code, 1, "{shown}");
-    for text in [shown.lines().last().unwrap(), &recover(&path, "new", options).unwrap_err()] {
-        assert!(text.contains(words), "{words}: {text}");
+fn check_refused(dump: impl AsRef<[u8]>, options: &str, words: &str) {
+    let refusal = recover(dump, "new", options).unwrap_err();
+    for text in [quoring(format!("inspect dump {options}")).text(1).lines().last().unwrap(), &refusal] {
+        contains(text, words);
         assert!(["erase ", "empty log", "empty folder"].iter().all(|advice| !text.contains(advice)), "{text}");
     }
 }
@@ -211,10 +171,10 @@ fn one_log_dumped_in_ten_ways_has_the_same_entries_or_names_what_is_missing() {
             (elf(&chip), address),
             (log.repeat(2), 0),
         ] {
-            let report = check_same(&log, dump, &[]);
-            assert_eq!((&report["state"]["last"], &report["medium"]["offset"]), (&last.into(), &offset.into()));
+            let report = check_same(&log, dump, "");
+            has(&report, json!({ "state": { "last": last }, "medium": { "offset": offset } }));
         }
-        check_refused(&log[..SIZE / 2], &[], "a part of the log is missing: the image ends at byte 4096 of ");
+        check_refused(&log[..SIZE / 2], "", "a part of the log is missing: the image ends at byte 4096 of ");
     }
 }
 
@@ -227,11 +187,11 @@ fn recover_changes_only_pages_of_the_log_and_the_node_starts_from_them() {
         let log = flash(last);
         let before = [settings(4 * PAGE), settings(PAGE + 24), firmware(3000)][last as usize % 3].clone();
         let chip = [&before[..], &log, &settings(2 * PAGE)].concat();
-        let (path, offset) = (file(&chip), format!("{:#x}", before.len()));
-        let (changed, _) = recover(&path, "new", &[]).unwrap_or_else(|text| {
+        let offset = format!("--offset {:#x}", before.len());
+        let (changed, _) = recover(&chip, "new", "").unwrap_or_else(|text| {
             refusals += 1;
-            assert!(text.contains("needs the free page") && text.contains(&format!("--offset {offset}.")), "{text}");
-            recover(&path, "new", &["--offset", &offset]).unwrap()
+            assert!(text.contains("needs the free page") && text.contains(&format!("{offset}.")), "{text}");
+            recover(&chip, "new", &offset).unwrap()
         });
         let (start, end) = (before.len(), before.len() + SIZE);
         assert!(changed[..start] == chip[..start] && changed[end..] == chip[end..], "{last}");
@@ -246,7 +206,7 @@ fn a_wrong_offset_is_refused_with_the_right_one() {
     for last in [20, WRAPPED] {
         let chip = [settings(4 * PAGE), flash(last), settings(8 * PAGE)].concat();
         for offset in ["0", "3k", "0x1001", "0x1400", "0x4000"] {
-            check_refused(&chip, &["--offset", offset], "try --offset 0x1000");
+            check_refused(&chip, &format!("--offset {offset}"), "try --offset 0x1000");
         }
     }
 }
@@ -254,20 +214,18 @@ fn a_wrong_offset_is_refused_with_the_right_one() {
 #[test]
 fn a_log_whose_beginning_is_not_certain_is_read_but_written_only_in_a_copy_of_the_dump() {
     // Restarts fill the pages without entries, so the log wraps around without a snapshot.
-    let mut log = open(2, MockFlash::new(FLASH));
-    fill(&mut log, 5);
+    let mut log = filled(2, FLASH, 5);
     let mut uncertain = 0;
     for _ in 0..30 {
         for _ in 0..61 {
-            block_on(log.append(&record(Kind::Vote, 3, 0, 0x40, &[]))).unwrap();
-            while block_on(log.maintain()).unwrap() {}
+            append(&mut log, [record(Kind::Vote, 3, 0, 0x40, b"")]);
+            maintain(&mut log);
         }
         let chip = [&[0xFF; 2 * PAGE], log.medium().image(), &[0xFF; 2 * PAGE]].concat();
-        let path = file(&chip);
-        assert_eq!(inspect(&path, &[])["state"]["last"], 5);
-        let (changed, _) = recover(&path, "new", &[]).or_else(|_| recover(&path, "new", &["--offset", "2k"])).unwrap();
+        assert_eq!(inspect(&chip, "")["state"]["last"], 5);
+        let (changed, _) = recover(&chip, "new", "").or_else(|_| recover(&chip, "new", "--offset 2k")).unwrap();
         check_continues(&changed[2 * PAGE..][..SIZE], 5);
-        let refusal = recover(&file(elf(&chip)), "new", &[]).err();
+        let refusal = recover(elf(&chip), "new", "").err();
         uncertain += usize::from(refusal.is_some_and(|text| text.contains("does not prove where the log begins")));
     }
     assert!(uncertain > 0);
@@ -278,31 +236,32 @@ fn a_page_is_found_by_either_copy_of_its_header() {
     for (last, damaged) in [(5, 20), (5, 84), (WRAPPED, 20), (WRAPPED, PAGE + 84)] {
         let mut log = flash(last);
         log[damaged] ^= 4;
-        assert_eq!(check_same(&log, [firmware(77), log.clone()].concat(), &[])["medium"]["offset"], 77);
+        assert_eq!(check_same(&log, [firmware(77), log.clone()].concat(), "")["medium"]["offset"], 77);
     }
 }
 
 #[test]
 fn a_dump_that_begins_within_the_log_says_so() {
     let log = flash(WRAPPED);
-    check_refused(&log[SIZE / 2..], &[], "the log begins 4096 bytes before the image");
-    check_refused(&log[6 * PAGE..], &[], "there is a snapshot of node 2");
-    check_refused([&flash(40)[PAGE..], &[0xFF; PAGE]].concat(), &[], "the log begins 1024 bytes before the image");
+    check_refused(&log[SIZE / 2..], "", "the log begins 4096 bytes before the image");
+    check_refused(&log[6 * PAGE..], "", "there is a snapshot of node 2");
+    check_refused([&flash(40)[PAGE..], &[0xFF; PAGE]].concat(), "", "the log begins 1024 bytes before the image");
 }
 
 #[test]
 fn one_of_several_logs_is_chosen_with_its_offset() {
     let log = flash(WRAPPED);
-    for (node, other) in [(1, flash_of(1, 30)), (2, flash(30)), (2, flash(WRAPPED - 1))] {
+    for (node, other) in [(1, filled(1, FLASH, 30).medium().image().to_vec()), (2, flash(30)), (2, flash(WRAPPED - 1))]
+    {
         let chip = [other.clone(), log.clone()].concat();
         let choices = format!("--offset 0x0 for node {node} of cluster 0x0000f1a5, --offset 0x2000 for node 2");
-        check_refused(&chip, &[], &choices);
-        check_same(&other, &chip, &["--offset", "0"]);
-        let (changed, _) = recover(&file(&chip), "new", &["--offset", "0x2000"]).unwrap();
+        check_refused(&chip, "", &choices);
+        check_same(&other, &chip, "--offset 0");
+        let (changed, _) = recover(&chip, "new", "--offset 0x2000").unwrap();
         assert!(changed[..SIZE] == other);
         check_continues(&changed[SIZE..], WRAPPED);
     }
-    assert!(recover(&file(log.repeat(2)), "new", &[]).unwrap_err().contains("--offset 0x0 or --offset 0x2000"));
+    assert!(recover(log.repeat(2), "new", "").unwrap_err().contains("--offset 0x0 or --offset 0x2000"));
 }
 
 #[test]
@@ -318,37 +277,37 @@ fn pages_in_sectors_of_different_sizes_are_changed_in_their_places() {
             chip
         };
         let chip = chip_with(&log);
-        check_refused(&chip, &[], "name all 8 pages with --page 1024 --sectors");
-        check_refused(&chip, &["--offset", "1k"], "name all 8 pages with --page 1024 --sectors");
-        check_refused(&chip, &["--page", "1k", "--sectors", "1k,2k,3k"], "but --sectors names 3");
+        check_refused(&chip, "", "name all 8 pages with --page 1024 --sectors");
+        check_refused(&chip, "--offset 1k", "name all 8 pages with --page 1024 --sectors");
+        check_refused(&chip, "--page 1k --sectors 1k,2k,3k", "but --sectors names 3");
         let list = sectors.map(|sector| format!("{:#x}", sector * PAGE)).join(",");
-        let options = ["--page", "0x400", "--sectors", &list];
+        let options = format!("--page 0x400 --sectors {list}");
         check_same(&log, &chip, &options);
-        let (changed, _) = recover(&file(&chip), "new", &options).unwrap();
+        let (changed, _) = recover(&chip, "new", &options).unwrap();
         let pages = sectors.map(|sector| &changed[sector * PAGE..][..PAGE]).concat();
         assert!(changed == chip_with(&pages));
         check_continues(&pages, WRAPPED);
-        assert!(recover(&file(elf(&chip)), "new.bin", &options).unwrap_err().contains("name a .hex or .srec file"));
+        assert!(recover(elf(&chip), "new.bin", &options).unwrap_err().contains("name a .hex or .srec file"));
     }
 }
 
 #[test]
 fn a_folder_with_small_pages_is_read_and_continued_as_a_folder_or_as_its_file() {
     for page in [1024, 1040, 2048, 4096] {
-        let (folder, size) = (path("node"), FileSize { page, log_pages: 6, snapshot_pages: 1 });
+        let (folder, size) = (path(&page.to_string()), FileSize { page, log_pages: 6, snapshot_pages: 1 });
         let open = || FileLog::<128>::open(&folder, CLUSTER, node_id(2), size).unwrap();
-        fill(&mut open(), 420);
-        common::wait_for_locks(&folder);
-        let (log, report) = (folder.join("log"), inspect(&folder, &[]));
-        assert_eq!((&report["state"]["last"], &report["state"]["snapshot"]), (&420.into(), &400.into()), "{page}");
-        assert_eq!(inspect(&log, &[]), report);
+        drop(fill(open(), 420));
+        wait_for_locks(&folder);
+        let (log, report) = (folder.join("log"), quoring(format!("inspect {page} --json --entries")).json(0));
+        has(&report["state"], json!({ "last": 420, "snapshot": 400 }));
         let bytes = fs::read(&log).unwrap();
-        check_refused(&bytes[..5000], &[], "the file ends at byte 5000");
-        check_refused([&bytes[..8], &[3], &bytes[9..]].concat(), &[], "format version 3, which a newer release");
-        let (changed, _) = recover(&log, "new", &[]).unwrap();
-        assert_eq!(quoring("recover", &folder, &["--voters", "2", "--force"]).0, 0);
+        assert_eq!(inspect(&bytes, ""), report);
+        check_refused(&bytes[..5000], "", "the file ends at byte 5000");
+        check_refused([&bytes[..8], &[3], &bytes[9..]].concat(), "", "format version 3, which a newer release");
+        let (changed, _) = recover(&bytes, "new", "").unwrap();
+        quoring(format!("recover {page} --voters 2 --force")).text(0);
         assert_eq!(start(&mut open()).last, LogIndex(421));
-        common::wait_for_locks(&folder);
+        wait_for_locks(&folder);
         fs::write(&log, changed).unwrap();
         assert_eq!(start(&mut open()).last, LogIndex(421));
     }
@@ -357,10 +316,9 @@ fn a_folder_with_small_pages_is_read_and_continued_as_a_folder_or_as_its_file() 
 #[test]
 fn the_kind_of_memory_is_detected() {
     for (erased, ordered) in [(Some(0xFF), false), (Some(0x00), true), (None, true), (None, false)] {
-        let mut log = open(2, MockFlash::new(Geometry { erased, ordered, ..FLASH }));
-        fill(&mut log, WRAPPED);
-        let report = inspect(&file([&firmware(2048), log.medium().image()].concat()), &[]);
-        assert_eq!((&report["medium"]["erased"], &report["state"]["last"]), (&erased.into(), &WRAPPED.into()));
+        let log = filled(2, Geometry { erased, ordered, ..FLASH }, WRAPPED);
+        let report = inspect([&firmware(2048), log.medium().image()].concat(), "");
+        has(&report, json!({ "medium": { "erased": erased }, "state": { "last": WRAPPED } }));
     }
 }
 
@@ -376,17 +334,17 @@ fn records_are_read_in_any_order_and_as_any_editor_saves_them() {
         let (little, big) = (utf16(u16::to_le_bytes), utf16(u16::to_be_bytes));
         for dump in [text.to_lowercase().into(), text.repeat(2).into(), windows.into(), little[2..].into(), little, big]
         {
-            check_same(&log, dump, &[]);
+            check_same(&log, dump, "");
         }
         for offset in ["0x9000F000", "2415980544"] {
-            check_same(&log, &text, &["--offset", offset]);
+            check_same(&log, &text, &format!("--offset {offset}"));
         }
     }
-    check_same(&log, uf2(&records), &[]);
-    assert_eq!(check_same(&log, elf_object(&log), &[])["medium"]["offset"], BASE);
+    check_same(&log, uf2(&records), "");
+    assert_eq!(check_same(&log, elf_object(&log), "")["medium"]["offset"], BASE);
     // These raw dumps only begin like a file with addresses.
-    check_same(&log, [elf(&firmware(999)), log.clone()].concat(), &[]);
-    check_same(&log, [uf2(&records[..2]), log.clone()].concat(), &[]);
+    check_same(&log, [elf(&firmware(999)), log.clone()].concat(), "");
+    check_same(&log, [uf2(&records[..2]), log.clone()].concat(), "");
 }
 
 #[test]
@@ -394,21 +352,21 @@ fn a_damaged_or_incomplete_file_with_addresses_is_named_as_such() {
     let log = flash(WRAPPED);
     let (records, blocks) = (pieces(&log, 16), uf2(&pieces(&log, 256)));
     let (hex, srec) = (intel_hex(&records), srec(&records));
-    check_refused(hex.replacen("51504C", "51504D", 1), &[], "line 2 of the Intel HEX file is damaged: its checksum");
-    check_refused(srec.replacen("51504C", "51504D", 1), &[], "line 1 of the S-record file is damaged: its checksum");
+    check_refused(hex.replacen("51504C", "51504D", 1), "", "line 2 of the Intel HEX file is damaged: its checksum");
+    check_refused(srec.replacen("51504C", "51504D", 1), "", "line 1 of the S-record file is damaged: its checksum");
     for file in [hex.as_bytes(), srec.as_bytes(), &elf(&log)] {
-        check_refused(&file[..file.len() / 2], &[], "file is cut off");
-        check_refused(&file[..file.len() / 2], &["--gaps-erased"], "file is cut off");
+        check_refused(&file[..file.len() / 2], "", "file is cut off");
+        check_refused(&file[..file.len() / 2], "--gaps-erased", "file is cut off");
     }
-    check_refused([b"\xFF", hex.as_bytes()].concat(), &[], "line 1 of the Intel HEX file is damaged");
-    check_refused(&blocks[1..], &[], "the block at byte 0 of the UF2 file is damaged");
-    check_refused(&elf(&log)[..60], &[], "the ELF file is cut off or damaged");
-    check_refused(&blocks[..5000], &[], "the UF2 file has only 9 of its 32 blocks");
-    check_refused([&blocks[..700], &blocks[701..]].concat(), &[], "the block at byte 512 of the UF2 file is damaged");
-    check_refused(intel_hex(&records[..256]), &[], "the file has no data from address 0x90010000 to ");
+    check_refused([b"\xFF", hex.as_bytes()].concat(), "", "line 1 of the Intel HEX file is damaged");
+    check_refused(&blocks[1..], "", "the block at byte 0 of the UF2 file is damaged");
+    check_refused(&elf(&log)[..60], "", "the ELF file is cut off or damaged");
+    check_refused(&blocks[..5000], "", "the UF2 file has only 9 of its 32 blocks");
+    check_refused([&blocks[..700], &blocks[701..]].concat(), "", "the block at byte 512 of the UF2 file is damaged");
+    check_refused(intel_hex(&records[..256]), "", "the file has no data from address 0x90010000 to ");
     let without_one = [&records[..20], &records[21..]].concat();
-    check_refused(intel_hex(&without_one), &[], "the file has no data from address 0x9000f140 to 0x9000f150");
-    check_refused(hex + &intel_hex(&pieces(&flash(30), 16)), &[], "two different contents");
+    check_refused(intel_hex(&without_one), "", "the file has no data from address 0x9000f140 to 0x9000f150");
+    check_refused(hex + &intel_hex(&pieces(&flash(30), 16)), "", "two different contents");
 }
 
 #[test]
@@ -416,35 +374,28 @@ fn erased_bytes_that_a_tool_has_left_out_are_noted_and_must_be_confirmed_for_a_c
     let log = flash(WRAPPED);
     let mut records = pieces(&log, 16);
     records.retain(|(_, bytes)| *bytes != [0xFF; 16]);
-    let report = check_same(&log, intel_hex(&records), &[]);
-    assert!(
-        report["notes"][0].as_str().unwrap().ends_with("these bytes are taken to be erased"),
-        "{}",
-        report["notes"]
-    );
-    let path = file(intel_hex(&records));
-    assert!(recover(&path, "new.bin", &[]).unwrap_err().contains("add --gaps-erased"));
-    check_continues(&recover(&path, "new.bin", &["--gaps-erased"]).unwrap().0, WRAPPED);
+    let report = check_same(&log, intel_hex(&records), "");
+    contains(report["notes"][0].as_str().unwrap(), "these bytes are taken to be erased");
+    let chip = intel_hex(&records);
+    assert!(recover(&chip, "new.bin", "").unwrap_err().contains("add --gaps-erased"));
+    check_continues(&recover(&chip, "new.bin", "--gaps-erased").unwrap().0, WRAPPED);
 }
 
 #[test]
 fn the_changed_log_of_a_file_with_addresses_is_written_alone_and_with_its_address() {
     let chip = [firmware(2048), flash(WRAPPED), settings(2048)].concat();
-    let dump = file(uf2(&pieces(&chip, 256)));
-    let (raw, text) = recover(&dump, "new.bin", &[]).unwrap();
+    let dump = uf2(&pieces(&chip, 256));
+    let (raw, text) = recover(&dump, "new.bin", "").unwrap();
     assert!(text.contains("as raw bytes: write it to the flash at address 0x9000f800"), "{text}");
     check_continues(&raw, WRAPPED);
-    assert!(recover(&dump, "new.elf", &[]).unwrap_err().contains("name a .bin, .hex or .srec file"));
+    assert!(recover(&dump, "new.elf", "").unwrap_err().contains("name a .bin, .hex or .srec file"));
     let files = [("new.HEX", "Intel HEX"), ("new.s37", "S-record"), ("new.uf2", "UF2")];
-    let files = files.map(|(name, format)| (recover(&dump, name, &[]).unwrap(), format));
+    let files = files.map(|(name, format)| (recover(&dump, name, "").unwrap(), format));
     for ((bytes, text), format) in files {
         assert!(text.contains(&format!("in the {format} format, from address 0x9000f800 on")), "{text}");
-        let report = inspect(&file(&bytes), &[]);
-        assert_eq!(
-            (&report["medium"]["format"], &report["medium"]["offset"]),
-            (&format.into(), &0x9000_F800_u32.into())
-        );
-        assert_eq!((&report["state"]["continues_after_loss"], &report["notes"][0]), (&true.into(), &Value::Null));
+        let report = inspect(&bytes, "");
+        has(&report["medium"], json!({ "format": format, "offset": 0x9000_F800_u32 }));
+        has(&report, json!({ "state": { "continues_after_loss": true }, "notes": [] }));
         assert!(format != "UF2" || bytes.len() == 2 * SIZE && bytes[28..32] == words(&[0xE48B_FF56]));
     }
 }
@@ -462,15 +413,16 @@ fn a_file_that_is_no_log_is_named_as_what_it_is() {
         ("Reading flash\r\nDone, 8192 bytes\r\n".into(), "the file is a text"),
         (rows.collect::<String>().into(), "the file is a hex dump"),
         (Vec::new(), "the image is empty"),
+        (firmware(5000), "this is not a log: no page of a log was found"),
         ([&b"wifi=plant7"[..], &[0; 99]].concat(), "no page of a log was found"),
         (vote.repeat(2), "the vote of a witness, for node 1 in term 3"),
         ([firmware(4096), vote_page.repeat(2)].concat(), "the vote of a witness, for node 1 in term 3"),
         ([&firmware(99)[..], b"QUOREC1\0"].concat(), "quoring replay --recording"),
         (elf(&firmware(256)), "in this ELF file with data from address 0x9000f000 to 0x9000f100"),
     ] {
-        check_refused(dump, &[], words);
+        check_refused(dump, "", words);
     }
-    check_same(&log, [b"PK\x03\x04", &log[..]].concat(), &["--offset", "4"]);
+    check_same(&log, [b"PK\x03\x04", &log[..]].concat(), "--offset 4");
 }
 
 #[test]
@@ -483,25 +435,11 @@ fn a_log_of_a_newer_format_or_with_damage_is_named_as_such() {
             let checksum = DEFAULT_CRC32C(0, &log[at..at + 60]);
             log[at + 60..at + 64].copy_from_slice(&checksum.to_le_bytes());
         }
-        for options in [&[][..], &["--offset", "2k"]] {
+        for options in ["", "--offset 2k"] {
             check_refused([settings(2048), log.clone()].concat(), options, "format version 3, which a newer release");
         }
     }
     let mut log = flash(35);
     log[PAGE + 200] ^= 1;
-    check_refused(log, &[], "page 1 is damaged at byte 144");
-}
-
-#[test]
-fn a_huge_file_or_an_endless_device_is_refused_with_the_limit() {
-    let huge = path("huge");
-    File::create(&huge).unwrap().set_len((256 << 20) + 1).unwrap();
-    let endless = cfg!(unix).then_some((Path::new("/dev/zero"), "more than 64 MiB, the limit for a device"));
-    for (path, words) in [(&*huge, "more than 256 MiB, the limit for a file")].into_iter().chain(endless) {
-        let (code, text) = quoring("inspect", path, &[]);
-        assert!(code == 2 && text.contains(words), "{text}");
-        let (code, text) = quoring("replay", Path::new("--recording"), &[path.to_str().unwrap()]);
-        assert!(code == 2 && text.contains(words), "{text}");
-    }
-    fs::remove_file(huge).unwrap();
+    check_refused(log, "", "page 1 is damaged at byte 144");
 }

@@ -2,11 +2,10 @@
 //! as an independent checker does.
 
 use std::collections::{BTreeMap, HashMap};
-use std::fs;
-use std::path::PathBuf;
-use std::process::Command;
 
 use serde_json::Value;
+
+use super::common::{quoring, read};
 
 /// An operation of a client on a register.
 #[derive(Clone, Copy, Debug)]
@@ -20,21 +19,31 @@ struct Operation {
     is_plain_read: bool,
 }
 
-/// Returns the operations on each register of a run.
+/// Returns the operations on each register of a run. Checks that each has one end, and that those
+/// of a client do not overlap.
 fn history(seed: u64) -> BTreeMap<u64, Vec<Operation>> {
-    let file = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("history-{seed}.jsonl"));
-    let mut quoring = Command::new(env!("CARGO_BIN_EXE_quoring"));
-    quoring.args(["run", "--nodes", "3", "--entries", "600", "--json", "--seed", &seed.to_string(), "--history"]);
-    assert!(quoring.arg(&file).output().unwrap().status.success());
-    let (mut begun, mut registers) = (HashMap::new(), BTreeMap::<u64, Vec<Operation>>::new());
-    for line in fs::read_to_string(file).unwrap().lines() {
-        let line: Value = serde_json::from_str(line).unwrap();
-        let time = line["time"].as_u64().unwrap();
-        if line["type"] == "invoke" {
-            begun.insert(line["client"].as_u64(), time);
-            continue;
+    quoring(format!("run --nodes 3 --entries 600 --json --seed {seed} --history file")).text(0);
+    let lines: Vec<Value> =
+        serde_json::Deserializer::from_slice(&read("file")).into_iter().map(Result::unwrap).collect();
+    assert!(lines.is_sorted_by_key(|line| line["time"].as_u64()));
+    assert_eq!(lines.iter().filter(|line| line["type"] == "invoke" && line["op"] != "read").count(), 600);
+    assert!(lines.iter().any(|line| line["op"] == "read" && line["type"] == "ok"));
+    let (mut begun, mut unknown, mut registers) = (HashMap::new(), Vec::new(), BTreeMap::<u64, Vec<Operation>>::new());
+    for line in &lines {
+        let (client, time) = (&line["client"], line["time"].as_u64().unwrap());
+        assert!(!unknown.contains(&client), "{line}");
+        match line["type"].as_str().unwrap() {
+            "invoke" => {
+                assert!(begun.insert(client, line).is_none(), "{line}");
+                continue;
+            }
+            "ok" => assert!(!line["value"].is_null()),
+            "info" => unknown.push(client),
+            other => assert_eq!(other, "fail"),
         }
-        let begin = begun.remove(&line["client"].as_u64()).unwrap();
+        let first = begun.remove(client).unwrap();
+        assert_eq!((&first["op"], &first["key"]), (&line["op"], &line["key"]));
+        let begin = first["time"].as_u64().unwrap();
         let value = &line["value"];
         let (read, written) = match (line["op"].as_str().unwrap(), line["type"].as_str().unwrap()) {
             (_, "fail") | ("get" | "read", "info") => continue,
@@ -50,6 +59,7 @@ fn history(seed: u64) -> BTreeMap<u64, Vec<Operation>> {
         let operation = Operation { begin, end, read, written, is_plain_read };
         registers.entry(line["key"].as_u64().unwrap()).or_default().push(operation);
     }
+    assert!(begun.is_empty());
     registers
 }
 

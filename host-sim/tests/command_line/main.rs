@@ -3,10 +3,8 @@
 mod common;
 mod dumps;
 mod histories;
-mod inputs;
+mod logs;
 mod pictures;
 mod protocol;
-mod recover_command;
 mod runs;
 mod serve;
-mod store_tools;

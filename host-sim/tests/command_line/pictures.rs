@@ -1,30 +1,23 @@
 //! Tests of the pages and traces that show a run or a log.
 
 use std::collections::{HashMap, HashSet};
-use std::fs;
-use std::path::PathBuf;
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::common::{command, folder};
+use super::common::{has, items, path, quoring, read, write};
 
-/// Runs the command `quoring`, which must succeed, in an empty folder for one test.
-fn quoring(name: &str, arguments: &str) -> PathBuf {
-    let folder = folder(name);
-    let output = command().args(arguments.split(' ')).current_dir(&folder).output().unwrap();
-    assert!(output.status.success(), "{arguments}: {output:?}");
-    folder
-}
-
-/// Returns the data of a page, which must not need anything else.
-fn data(page: &str) -> Value {
+/// Runs a command that writes a page, which must not need anything else. Returns it and its data.
+fn page(command: &str) -> (String, Value) {
+    quoring(format!("{command} page.html")).text(0);
+    let page = String::from_utf8(read("page.html")).unwrap();
     for outside in ["http:", "https:", "src=", "href=", "@import", "url("] {
         assert!(!page.contains(outside), "the page refers to {outside}");
     }
     assert!(!page.contains("/* script */") && !page.contains("/* style */"));
     let (_, rest) = page.split_once(r#"<script type="application/json" id="data">"#).unwrap();
-    serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap()
+    let data = serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap();
+    (page, data)
 }
 
 /// Returns the events of this kind in the data of a timeline, without their kind.
@@ -36,12 +29,9 @@ fn events<'d>(data: &'d Value, kind: &str) -> Vec<&'d [Value]> {
 /// covers: X5
 #[test]
 fn a_timeline_shows_states_frames_and_faults_in_the_order_of_time() {
-    let run = "replay --seed 4 --nodes 3 --entries 200 --faults crash --witness none --timeline run.html";
-    let page = fs::read_to_string(quoring("timeline", run).join("run.html")).unwrap();
-    let data = data(&page);
-    assert_eq!((&data["nodes"], &data["isClean"]), (&3.into(), &true.into()));
-    let times: Vec<u64> = data["events"].as_array().unwrap().iter().map(|event| event[1].as_u64().unwrap()).collect();
-    assert!(times.is_sorted());
+    let (_, data) = page("replay --seed 4 --nodes 3 --entries 200 --faults crash --witness none --timeline");
+    has(&data, json!({ "nodes": 3, "isClean": true }));
+    assert!(items(&data["events"]).is_sorted_by_key(|event| event[1].as_u64().unwrap()));
 
     let states = events(&data, "state");
     assert!(states.iter().any(|state| state[2] == "leader") && states.iter().any(|state| state[2] == "off"));
@@ -67,10 +57,7 @@ fn a_timeline_shows_states_frames_and_faults_in_the_order_of_time() {
 /// Runs the first part of the page's script, which needs no browser, if Node.js is installed.
 #[test]
 fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
-    let run = "replay --seed 4 --nodes 3 --entries 200 --faults leader --witness none --timeline run.html";
-    let folder = quoring("script", run);
-    let page = fs::read_to_string(folder.join("run.html")).unwrap();
-    let data = data(&page);
+    let (page, data) = page("replay --seed 4 --nodes 3 --entries 200 --faults leader --witness none --timeline");
     let (_, script) = page.rsplit_once("<script>").unwrap();
     let (model, drawing) = script.rsplit_once("</script>").unwrap().0.split_once("// Draws the run").unwrap();
     let browser =
@@ -78,10 +65,10 @@ fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
         const matchMedia = () => ({ matches: false });";
     let result =
         "console.log(JSON.stringify([reigns.map(({ node, term }) => [node, term]), story.map(({ text }) => text)]));";
-    fs::write(folder.join("run.json"), data.to_string()).unwrap();
-    fs::write(folder.join("model.js"), [browser, model, result].concat()).unwrap();
-    fs::write(folder.join("all.js"), [browser, model, "//", drawing].concat()).unwrap();
-    let node = |arguments: &[&str]| Command::new("node").args(arguments).current_dir(&folder).output();
+    write("run.json", data.to_string());
+    write("model.js", [browser, model, result].concat());
+    write("all.js", [browser, model, "//", drawing].concat());
+    let node = |arguments: &[&str]| Command::new("node").args(arguments).current_dir(path("")).output();
     let Ok(output) = node(&["model.js"]) else { return eprintln!("skipped: Node.js is not installed") };
     let found: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     let leads = events(&data, "state").into_iter().filter(|state| state[2] == "leader");
@@ -97,9 +84,8 @@ fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
 
 #[test]
 fn the_arrows_of_a_perfetto_trace_begin_and_end_and_the_roles_of_a_node_follow_each_other() {
-    let run = "replay --seed 4 --nodes 3 --entries 100 --faults crash --perfetto run.json";
-    let trace = fs::read(quoring("perfetto", run).join("run.json")).unwrap();
-    let trace: Value = serde_json::from_slice(&trace).unwrap();
+    quoring("replay --seed 4 --nodes 3 --entries 100 --faults crash --perfetto run.json").text(0);
+    let trace: Value = serde_json::from_slice(&read("run.json")).unwrap();
     let events = trace["traceEvents"].as_array().unwrap();
     let ends = |direction: &str| -> HashSet<&str> {
         let ends = events.iter().filter(|event| event[direction] == true);
@@ -108,11 +94,8 @@ fn the_arrows_of_a_perfetto_trace_begin_and_end_and_the_roles_of_a_node_follow_e
     let (sent, received) = (ends("flow_out"), ends("flow_in"));
     assert!(received.len() > 100 && received.is_subset(&sent));
 
-    let tracks: HashSet<_> = events
-        .iter()
-        .filter(|event| event["ph"] == "M" && event["name"] == "thread_name")
-        .map(|event| (&event["pid"], &event["tid"]))
-        .collect();
+    let names = events.iter().filter(|event| event["ph"] == "M" && event["name"] == "thread_name");
+    let tracks: HashSet<_> = names.map(|event| (&event["pid"], &event["tid"])).collect();
     let mut ends = HashMap::new();
     for event in events.iter().filter(|event| event["ph"] == "X") {
         assert!(tracks.contains(&(&event["pid"], &event["tid"])), "a track without a name: {event}");
@@ -128,11 +111,8 @@ fn the_arrows_of_a_perfetto_trace_begin_and_end_and_the_roles_of_a_node_follow_e
 /// covers: X5
 #[test]
 fn the_page_of_a_log_comes_from_the_flash_of_a_simulated_node() {
-    let folder = quoring("log", "replay --seed 39 --nodes 3 --entries 200 --faults none --images flash");
-    let image = folder.join("flash").join("node-1.bin");
-    quoring("page", &format!("inspect {} --html log.html", image.display()));
-    let page = fs::read_to_string(folder.with_file_name("page").join("log.html")).unwrap();
-    let data = data(&page);
-    assert_eq!((&data["medium"]["node"], &data["can_start"]), (&1.into(), &true.into()));
+    quoring("replay --seed 39 --nodes 3 --entries 200 --faults none --images flash").text(0);
+    let (_, data) = page("inspect flash/node-1.bin --html");
+    has(&data, json!({ "medium": { "node": 1 }, "can_start": true }));
     assert!(data["pages"].as_array().unwrap().iter().any(|page| page["items"][0]["records"][0]["use"].is_string()));
 }

@@ -3,12 +3,11 @@
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::common::{addresses, command, folder};
+use super::common::{addresses, command};
 
 const PAGE: &str = include_str!("../../../drivers/guide/protocol.md");
 
@@ -34,19 +33,16 @@ fn await_some<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
 
 /// Three processes of `quoring serve`. They end with this value.
 struct Cluster {
-    folder: PathBuf,
     addresses: Vec<String>,
     nodes: Vec<Child>,
 }
 
 impl Cluster {
-    fn start(name: &str) -> Self {
-        let mut cluster = Self { folder: folder(name), addresses: addresses(), nodes: Vec::new() };
+    fn start() -> Self {
+        let mut cluster = Self { addresses: addresses(), nodes: Vec::new() };
         for id in 0..3 {
-            let mut node = command();
-            node.args(["serve", &id.to_string(), "--timeout", "400", "--peers", &cluster.addresses.join(",")]);
-            node.arg("--dir").arg(&cluster.folder).stdin(Stdio::null()).stderr(Stdio::null());
-            cluster.nodes.push(node.spawn().unwrap());
+            let mut node = command(&format!("serve {id} --timeout 400 --peers {}", cluster.addresses.join(",")));
+            cluster.nodes.push(node.stdin(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
         }
         // A new node votes only after it has heard all others, so none may be killed before.
         for id in 0..3 {
@@ -98,7 +94,7 @@ impl Drop for Cluster {
 
 #[test]
 fn each_example_is_what_a_node_replies() {
-    let cluster = Cluster::start("examples");
+    let cluster = Cluster::start();
     // The id of the session on the page, and the real one.
     let mut session: Option<(&str, String)> = None;
     let mut checked = 0;
@@ -134,7 +130,7 @@ fn each_example_is_what_a_node_replies() {
 
 #[test]
 fn lines_and_limits_are_as_the_page_says() {
-    let mut cluster = Cluster::start("limits");
+    let mut cluster = Cluster::start();
     let limit = |what: &str| -> usize {
         let (_, rest) = PAGE.split_once(&format!("\n| {what} | ")).expect(what);
         rest.split(' ').next().unwrap().parse().unwrap()
@@ -226,7 +222,7 @@ mod clients {
     }
 
     fn check(language: &str) {
-        let mut cluster = Cluster::start(language);
+        let mut cluster = Cluster::start();
         let peers = cluster.addresses.join(",");
         let run = |arguments: &[&str]| outcome(start(language, &peers, arguments));
 

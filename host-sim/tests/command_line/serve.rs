@@ -4,14 +4,12 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::UdpSocket;
 use std::process::Stdio;
 
-use super::common::{addresses, command, folder};
+use super::common::{addresses, command, path, quoring};
 
 #[test]
 fn a_cluster_in_one_terminal_survives_a_killed_node() {
-    let folder = folder("serve");
     let peers = addresses().join(",");
-    let mut cluster = command();
-    cluster.args(["serve", "--dev", "--timeout", "300", "--peers", &peers, "--dir"]).arg(&folder);
+    let mut cluster = command(&format!("serve --dev --timeout 300 --peers {peers} --dir data"));
     let mut cluster = cluster.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut input = cluster.stdin.take().unwrap();
     let mut lines = BufReader::new(cluster.stdout.take().unwrap()).lines().map_while(Result::ok);
@@ -23,8 +21,7 @@ fn a_cluster_in_one_terminal_survives_a_killed_node() {
     writeln!(input, "kill 0\nadd visits 4").unwrap();
     wait_for("7");
     writeln!(input, "start 0").unwrap();
-    let client = command().args(["client", "--peers", &peers, "--at", "1", "get", "visits"]).output().unwrap();
-    assert_eq!(String::from_utf8_lossy(&client.stdout), "value 7\n");
+    assert_eq!(quoring(format!("client --peers {peers} --at 1 get visits")).text(0), "value 7\n");
     writeln!(input, "kill 3").unwrap();
     wait_for("there is no node 3");
     writeln!(input, "quit").unwrap();
@@ -35,15 +32,13 @@ fn a_cluster_in_one_terminal_survives_a_killed_node() {
 
 #[test]
 fn a_cluster_in_one_terminal_reads_commands_from_windows_and_gets_a_new_key() {
-    let folder = folder("serve-windows");
-    let mut cluster = command();
-    cluster.args(["serve", "--dev", "--peers", &addresses().join(","), "--dir"]).arg(&folder);
+    let mut cluster = command(&format!("serve --dev --peers {} --dir data", addresses().join(",")));
     let mut cluster = cluster.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let input = b"\xEF\xBB\xBFadd a 3\r\nput b gr\xFCn\r\n\r\nadd\ta\t4\r\nget\ta";
     cluster.stdin.take().unwrap().write_all(input).unwrap();
     let output = String::from_utf8(cluster.wait_with_output().unwrap().stdout).unwrap();
     assert!(output.contains("UTF-8 (line 2)\n") && output.contains("\nvalue 7\n"), "{output}");
 
-    let begun = command().args(["serve", "--new-key"]).arg(folder.join("cluster.key")).output().unwrap();
-    assert!(begun.status.success() && folder.join("cluster.key.new").exists(), "{begun:?}");
+    quoring("serve --new-key data/cluster.key").text(0);
+    assert!(path("data/cluster.key.new").exists());
 }

@@ -30,12 +30,6 @@ enum Fault {
     Panic,
 }
 
-impl Values {
-    fn with(fault: Fault) -> Self {
-        Self { fault: Some(fault), ..Self::default() }
-    }
-}
-
 impl Application for Values {
     fn apply(&mut self, command: &[u8]) -> Response {
         let &[name, value] = command else {
@@ -85,7 +79,8 @@ fn a_deterministic_application_passes() {
 #[test]
 fn an_application_with_a_mistake_is_found() {
     let message = |fault, command: fn(u64) -> Vec<u8>| {
-        let panic = catch_unwind(|| check_with(move || Values::with(fault), 0, command, 1..=20));
+        let panic =
+            catch_unwind(|| check_with(move || Values { fault: Some(fault), ..Values::default() }, 0, command, 1..=20));
         let panic = panic.expect_err("the fault is found");
         *panic.downcast::<String>().expect("a message")
     };
@@ -122,13 +117,8 @@ struct ChangedValve {
 
 impl ChangedValve {
     fn new() -> Self {
-        Self {
-            valve: Valve::default(),
-            calls: Arc::default(),
-            before_command: |_| {},
-            at_deadline: |_, _| None,
-            saves: true,
-        }
+        let (valve, calls) = Default::default();
+        Self { valve, calls, before_command: |_| {}, at_deadline: |_, _| None, saves: true }
     }
 
     /// Returns the message with which its test fails.

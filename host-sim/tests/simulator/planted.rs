@@ -141,3 +141,10 @@ fn every_planted_fault_of_the_core_is_tested() {
         assert!(is_here || TOO_RARE.contains(&core) || OF_LOST_COPIES.contains(&core), "{core:?}");
     }
 }
+
+#[test]
+fn an_allocation_is_counted_with_its_size() {
+    let options = Options { planted: Some(PlantedFault::Allocate), ..Options::new(1, 3, Workload::Registers(600)) };
+    let outcome = run(&options, Outputs::default()).unwrap();
+    assert_eq!((outcome.allocations, outcome.allocated_bytes), (1, 24));
+}

@@ -55,14 +55,13 @@ fn seeds_that_once_failed_in_the_service_for_clients_pass() {
 #[test]
 fn seeds_that_once_failed_in_recovery_pass() {
     // A second board with the id of a voter said in its name that the cluster was new.
-    [597, 600]
-        .into_iter()
-        .for_each(|seed| drop(clean(&Options { ring: RingSize::Small, ..without_witness(seed, 3, 2000) })));
+    let small = |seed| drop(clean(&Options { ring: RingSize::Small, ..without_witness(seed, 3, 2000) }));
+    [597, 600].into_iter().for_each(small);
     // A replaced board could not forward the commands of its clients.
-    clean(&Options { ring: RingSize::Small, ..without_witness(628, 3, 2000) });
+    small(628);
     // Only the leader had an entry. The others told a second board with its id that the cluster
     // was new.
-    clean(&Options { ring: RingSize::Small, ..without_witness(47, 3, 2000) });
+    small(47);
     // A board that asked its leader for recovery was never told that another one has its id.
     clean(&without_witness(745, 5, 2000));
     // A node followed an old configuration with two voters, and acknowledged entries too early.

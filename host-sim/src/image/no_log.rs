@@ -1,0 +1,95 @@
+//! What a dump is, if it contains no page of a log.
+
+use quoring::store::paged::Owner;
+use quoring_core::{NodeId, WitnessVote, recording};
+
+use super::{Headers, StartOutcome, VERSION};
+use crate::dump::{Dump, DumpFormat, describe_file};
+
+/// Returns what a node would do with a dump without pages, from this address on.
+pub(crate) fn outcome_without_pages(dump: &Dump, headers: &Headers, start: i64) -> StartOutcome {
+    let before: usize = dump.within(dump.span().start..start).map(|(_, bytes)| bytes.len()).sum();
+    let (bytes, format) = (&dump.bytes()[before..], dump.format);
+    let first = bytes.first().copied().unwrap_or_default();
+    if let Some((address, snapshot)) = headers.snapshots.first() {
+        let Owner { cluster, node } = snapshot.owner;
+        StartOutcome::Incomplete(format!(
+            "there is a snapshot of node {node} of cluster {:#010x} at {}, but none of the pages before it; \
+             read the whole log",
+            cluster.0,
+            format.place(*address)
+        ))
+    } else if let Some(defect) = &dump.defect {
+        StartOutcome::Unreadable(format!("{defect}, and the rest holds no log; copy the file or read the flash again"))
+    } else if bytes.is_empty() {
+        StartOutcome::NoLog("the image is empty; read the flash again".into())
+    } else if bytes.iter().all(|&byte| byte == first) && matches!(first, 0x00 | 0xFF) {
+        StartOutcome::BeginsEmpty(format!(
+            "all bytes are {first:#04x}; if the node has run, check the address of the dump"
+        ))
+    } else if has_only_a_mark(bytes, first) {
+        StartOutcome::BeginsEmpty(format!("all bytes are {first:#04x}, except for the mark of a started node"))
+    } else {
+        StartOutcome::NoLog(describe_data(dump, bytes))
+    }
+}
+
+/// Returns the outcome for a log with this version of the format.
+pub(crate) fn other_version(what: &str, version: u16) -> StartOutcome {
+    let age = if version > VERSION.into() { "a newer" } else { "an older" };
+    StartOutcome::Unreadable(format!(
+        "{what} has format version {version}, which {age} release of Quoring writes; use the `quoring` of that release"
+    ))
+}
+
+/// Says what bytes are that are neither a log nor erased.
+fn describe_data(dump: &Dump, bytes: &[u8]) -> String {
+    if let Some(kind) = describe_file(bytes).filter(|_| dump.format == DumpFormat::Raw) {
+        return kind;
+    }
+    if let Some(vote) = witness_vote(bytes) {
+        return format!("it looks like {vote}; a witness keeps no log, so take that of another node");
+    }
+    if dump.find(&recording::MAGIC).next().is_some() && dump.format != DumpFormat::Elf {
+        return "it has the mark of a recording; a dump of the RAM is read by `quoring replay --recording`".into();
+    }
+    let (span, name) = (dump.span(), dump.format.name());
+    let advice = "check that the dump includes the partition of the log";
+    match dump.format {
+        DumpFormat::Raw => format!("no page of a log was found, and the image is not erased; {advice}"),
+        _ => format!(
+            "no page of a log was found in this {name} file with data from address {:#x} to {:#x}; {advice}",
+            span.start, span.end
+        ),
+    }
+}
+
+/// Describes the vote of a witness. Its checksum depends on the id of the cluster, which is not
+/// stored, so only its form tells it: it is alone, or twice with blank bytes between.
+fn witness_vote(bytes: &[u8]) -> Option<String> {
+    type Block = [u8; WitnessVote::SIZE];
+    let describe = |block: &Block| {
+        let [checksum, bootstrap_id, term, node] = [0, 1, 2, 3].map(|at| u32::from_le_bytes(block.as_chunks().0[at]));
+        let node = NodeId::new(node.try_into().ok()?)?;
+        let is_text = block[..8].iter().all(|byte| (b' '..=b'~').contains(byte));
+        (checksum != 0 && bootstrap_id != 0 && !is_text)
+            .then(|| format!("the vote of a witness, for node {node} in term {term}"))
+    };
+    let is_written = |(_, block): &(usize, &Block)| **block != [0x00; _] && **block != [0xFF; _];
+    let written = || bytes.as_chunks().0.iter().enumerate().filter(is_written);
+    if written().nth(2).is_none() {
+        return written().map(|(_, block)| describe(block)).collect::<Option<Vec<_>>>()?.into_iter().next();
+    }
+    // Beside a program, the two copies are a page of flash apart.
+    let is_page = |blocks: usize| blocks.is_power_of_two() && blocks * WitnessVote::SIZE >= 256;
+    let mut pairs = written().zip(written().skip(1));
+    pairs.find_map(|((at, first), (next, second))| (first == second && is_page(next - at)).then(|| describe(first))?)
+}
+
+/// Whether only a single word differs from `blank`: the mark of a node that has started.
+fn has_only_a_mark(bytes: &[u8], blank: u8) -> bool {
+    let mut written = bytes.iter().enumerate().filter(|(_, byte)| **byte != blank);
+    let Some((start, _)) = written.next() else { return false };
+    let end = written.next_back().map_or(start, |(end, _)| end);
+    end - start < 256 && bytes[start..=end].iter().all(|&byte| byte == !blank)
+}

@@ -1,0 +1,350 @@
+//! Prints the contents of an image as text and as JSON.
+
+use std::fmt::{Display, Write};
+
+use quoring::store::medium::Geometry;
+use quoring::store::paged::{Origin, SnapshotHeader};
+use quoring_core::{HardState, Members, NodeId, NodeSet, Recovered, RequestId, Term};
+use quoring_ring::Kind;
+use serde_json::{Value, json};
+
+use super::{
+    Contents, EntryRange, FoundRecord, ItemKind, LogLocation, Page, PageItem, PageRole, PageState, RecordUse,
+    StartOutcome,
+};
+
+/// Returns the contents as text, with all records if `entries` is true.
+pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
+    let mut text = String::new();
+    if let Some(location) = &contents.location {
+        text += &heading(location);
+        if let StartOutcome::Continues(recovered) = &contents.outcome
+            && recovered.bootstrap_id > 0
+        {
+            let id = recovered.bootstrap_id;
+            let _ = writeln!(text, "bootstrap id: {id:#010x}, drawn when the cluster began; equal in all its logs");
+        }
+        if let Some(erases) = contents.erases_per_page() {
+            let _ = writeln!(text, "wear: about {} per page", count(erases as usize, "erase", "erases"));
+        }
+        let _ = writeln!(text, "\npage  sequence  contents");
+    }
+    for page in &contents.pages {
+        let sequence = page.header().map_or_else(|| "-".into(), |header| header.sequence.to_string());
+        let _ = writeln!(text, "{:>4}  {sequence:>8}  {}", page.number, summary(page));
+        for item in &page.items {
+            write_item(&mut text, item, entries);
+        }
+    }
+    for (slot, SnapshotHeader { sequence, snapshot, .. }) in &contents.snapshots {
+        let last = snapshot.last;
+        let _ = writeln!(
+            text,
+            "snapshot {sequence} in slot {slot}: {} bytes, up to entry {} of term {}",
+            snapshot.length, last.index, last.term
+        );
+    }
+    if !text.is_empty() {
+        text.push('\n');
+    }
+    text + &describe_notes(contents) + &describe_outcome(&contents.outcome)
+}
+
+/// Returns a line for each remark about the file.
+pub(crate) fn describe_notes(contents: &Contents) -> String {
+    contents.notes.iter().map(|note| format!("note: {note}\n")).collect()
+}
+
+/// Returns the contents as a JSON object, with all records if `entries` is true.
+pub(crate) fn contents_json(contents: &Contents, entries: bool) -> Value {
+    let pages: Vec<Value> = contents.pages.iter().map(|page| page_value(page, entries)).collect();
+    let snapshots = contents.snapshots.iter().map(|(slot, SnapshotHeader { sequence, snapshot, .. })| {
+        json!({
+            "slot": slot, "sequence": sequence, "last_index": snapshot.last.index.0, "last_term": snapshot.last.term.0,
+            "bytes": snapshot.length, "checksum": snapshot.checksum,
+        })
+    });
+    json!({
+        "medium": contents.location.as_ref().map(|location| location_value(location, contents.erases_per_page())),
+        "pages": pages,
+        "snapshots": snapshots.collect::<Vec<Value>>(),
+        "can_start": contents.outcome.can_start(),
+        "result": describe_outcome(&contents.outcome),
+        "notes": contents.notes,
+        "state": match &contents.outcome {
+            StartOutcome::Continues(recovered) => state_value(recovered),
+            _ => Value::Null,
+        },
+    })
+}
+
+fn heading(location: &LogLocation) -> String {
+    let LogLocation { format, start, geometry, owner, layout } = location;
+    let start = format.place(*start);
+    let Geometry { word, page, erased, .. } = geometry;
+    let erased = erased.map_or_else(|| "no erasing".into(), |byte| format!("erased to {byte:#04x}"));
+    let snapshots = match layout.snapshot_pages {
+        0 => "no snapshots".into(),
+        pages => format!("2 snapshots of {}", count(pages.into(), "page", "pages")),
+    };
+    format!(
+        "log of node {} of cluster {:#010x}\n{} pages of {page} bytes from {start} on, {snapshots}; words of {word} bytes, {erased}\n",
+        owner.node, owner.cluster.0, layout.log_pages
+    )
+}
+
+fn summary(page: &Page) -> String {
+    let (header, role) = match &page.state {
+        PageState::InUse { header, role } => (header, role),
+        PageState::OtherVersion => return "a page header of another version".into(),
+        PageState::Missing => return "missing: the file lacks all or a part of it".into(),
+        PageState::Free { is_erased: false } => return "free, to be erased before use".into(),
+        PageState::Free { is_erased: true } => return "free".into(),
+    };
+    let mut parts = vec![count(page.batches(), "batch", "batches")];
+    parts.extend(page.entry_ranges().iter().map(describe_range));
+    if page.votes() > 0 {
+        parts.push(count(page.votes(), "vote", "votes"));
+    }
+    if header.incarnation > 0 {
+        parts.push(format!("begun in incarnation {}", header.incarnation));
+    }
+    if header.origin == Origin::Merged {
+        parts.push("merged".into());
+    }
+    match role {
+        PageRole::Live => {}
+        PageRole::Replaced => parts.push("replaced by a later page".into()),
+        PageRole::Unfinished => parts.push("unfinished copy of other pages, ignored".into()),
+        PageRole::Skipped => parts.push("damaged, and skipped because a snapshot covers it".into()),
+    }
+    parts.join(", ")
+}
+
+fn describe_range(range: &EntryRange) -> String {
+    let EntryRange { term, first, last } = range;
+    if first == last {
+        format!("entry {first} of term {term}")
+    } else {
+        format!("entries {first} to {last} of term {term}")
+    }
+}
+
+fn count(number: usize, one: &str, many: &str) -> String {
+    format!("{number} {}", if number == 1 { one } else { many })
+}
+
+/// Writes a line for each torn or damaged item, and for every batch and record if `entries` is
+/// true.
+fn write_item(text: &mut String, item: &PageItem, entries: bool) {
+    let mut line = |offset: u32, what: &dyn Display| {
+        let _ = writeln!(text, "{:>16} {offset:>8}  {what}", "at byte");
+    };
+    match &item.kind {
+        ItemKind::Torn { bytes } => {
+            line(item.offset, &format_args!("torn by a loss of power, ignored: a batch of {bytes} bytes"));
+        }
+        ItemKind::TornStart => line(item.offset, &"torn by a loss of power, ignored: the beginning of a batch"),
+        ItemKind::Damaged(damage) => line(item.offset, &format_args!("damaged: {damage}")),
+        ItemKind::Batch { number, bytes, records } if entries => {
+            line(item.offset, &format_args!("batch {number}, {bytes} bytes"));
+            records.iter().for_each(|record| line(record.offset, &describe_record(record)));
+        }
+        ItemKind::Batch { .. } => {}
+    }
+}
+
+fn describe_record(record: &FoundRecord) -> String {
+    let (header, name) = (&record.header, name(record.header.kind));
+    if let Some(index) = record.index {
+        let content = match &record.preview {
+            Some(bytes) if header.kind == Kind::Configuration => {
+                Members::decode(bytes).map_or_else(String::new, |(bootstrap_id, members)| {
+                    format!(": bootstrap id {bootstrap_id:#010x}, {}", describe_cluster(bootstrap_id, &members))
+                })
+            }
+            Some(bytes) if !bytes.is_empty() => {
+                // In these entries a request id precedes the command.
+                let id = if matches!(header.kind, Kind::Session | Kind::Stream) { RequestId::SIZE } else { 0 };
+                format!(": {}", readable(bytes, usize::from(header.len) - id))
+            }
+            _ => String::new(),
+        };
+        return format!("  entry {index} of term {}, {name}, {} bytes{content}", header.term, header.len);
+    }
+    let Some(HardState { term, vote, is_voter, incarnation, .. }) = hard_state(record) else {
+        return format!("  {name} of term {}", header.term);
+    };
+    let candidate = match vote {
+        Some(candidate) => format!("in term {term} for node {candidate}"),
+        None => format!("of term {term}"),
+    };
+    let incarnation = if incarnation > 0 { format!(", incarnation {incarnation}") } else { String::new() };
+    let recovering = if is_voter { "" } else { ", recovering" };
+    format!("  {name} {candidate}{incarnation}{recovering}")
+}
+
+/// Returns the first bytes of a command as text if they are readable, and as hexadecimal numbers
+/// otherwise. `length` is the size of the whole command.
+fn readable(bytes: &[u8], length: usize) -> String {
+    let more = if bytes.len() < length { " ..." } else { "" };
+    // The last character may be incomplete.
+    let text = match std::str::from_utf8(bytes) {
+        Err(error) if error.error_len().is_none() => std::str::from_utf8(&bytes[..error.valid_up_to()]),
+        text => text,
+    };
+    match text {
+        Ok(text) if !text.is_empty() && !text.contains(char::is_control) => format!("{text:?}{more}"),
+        _ => format!("{}{more}", hex(bytes, " ")),
+    }
+}
+
+fn hex(bytes: &[u8], separator: &str) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(separator)
+}
+
+/// Returns the contents of a vote record.
+fn hard_state(FoundRecord { header, .. }: &FoundRecord) -> Option<HardState> {
+    // Vote records hold the incarnation in place of an index.
+    (header.kind == Kind::Vote).then(|| HardState::decode(Term(header.term), header.flags, header.index_low))
+}
+
+const fn name(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Command => "command",
+        Kind::NoOp => "no-op",
+        Kind::Capabilities => "capabilities",
+        Kind::Time => "time",
+        Kind::Configuration => "configuration",
+        Kind::Vote => "vote",
+        Kind::Session => "session command",
+        Kind::Reset => "reset of the log",
+        Kind::Stream => "stream command",
+        Kind::Pad => "padding",
+    }
+}
+
+fn describe_cluster(bootstrap_id: u32, members: &Members) -> String {
+    let loss = if continues_after_loss(bootstrap_id) { ", which continues after the loss of a majority" } else { "" };
+    format!("a cluster with {members}{loss}")
+}
+
+/// Returns whether the cluster continues the log of one that had lost its majority.
+const fn continues_after_loss(bootstrap_id: u32) -> bool {
+    bootstrap_id > 0 && bootstrap_id.is_multiple_of(2)
+}
+
+pub(crate) fn describe_outcome(outcome: &StartOutcome) -> String {
+    match outcome {
+        StartOutcome::Continues(recovered) => format!("a node can start from this log: {}", describe_state(recovered)),
+        StartOutcome::BeginsEmpty(reason) => format!("a node begins an empty log: {reason}"),
+        StartOutcome::Refuses(reason) => format!("a node refuses to start: {reason}"),
+        StartOutcome::NoLog(reason) => format!("this is not a log: {reason}"),
+        StartOutcome::Incomplete(reason) => format!("a part of the log is missing: {reason}"),
+        StartOutcome::Unreadable(reason) => format!("the log cannot be read: {reason}"),
+    }
+}
+
+pub(crate) fn describe_state(recovered: &Recovered) -> String {
+    let Recovered { hard, snapshot, start, last, needs_reset, bootstrap_id, .. } = recovered;
+    let HardState { term, vote, incarnation, is_voter, .. } = hard;
+    let vote = vote.map_or_else(|| "no vote".into(), |vote| format!("vote for node {vote}"));
+    let incarnation = if *incarnation > 0 { format!("incarnation {incarnation}, ") } else { String::new() };
+    let snapshot = match snapshot {
+        Some(snapshot) => format!("snapshot up to entry {}", snapshot.last.index),
+        None => "no snapshot".into(),
+    };
+    let entries =
+        if last == &start.index { "no entries".into() } else { format!("entries {} to {last}", start.index.next()) };
+    let reset = if *needs_reset { "; the log does not match the snapshot and will be reset" } else { "" };
+    let role = if *is_voter { "it may vote" } else { "it must recover from the other nodes before it votes" };
+    let cluster = match bootstrap_id {
+        0 => String::new(),
+        id => format!("; {}", describe_cluster(*id, recovered.members())),
+    };
+    format!("term {term}, {vote}, {incarnation}{snapshot}, {entries}{reset}; {role}{cluster}")
+}
+
+fn location_value(location: &LogLocation, erases_per_page: Option<u32>) -> Value {
+    let LogLocation { format, start, geometry, owner, layout } = location;
+    json!({
+        "cluster": owner.cluster.0, "node": owner.node.get(), "offset": start, "word": geometry.word, "page": geometry.page,
+        "erased": geometry.erased, "log_pages": layout.log_pages, "snapshot_pages": layout.snapshot_pages,
+        "erases_per_page": erases_per_page, "format": format.name(),
+    })
+}
+
+fn page_value(page: &Page, entries: bool) -> Value {
+    let state = match &page.state {
+        PageState::InUse { role: PageRole::Live, .. } => "live",
+        PageState::InUse { role: PageRole::Replaced, .. } => "replaced",
+        PageState::InUse { role: PageRole::Unfinished, .. } => "unfinished",
+        PageState::InUse { role: PageRole::Skipped, .. } => "skipped",
+        PageState::Free { is_erased: true } => "free",
+        PageState::Free { is_erased: false } => "not erased",
+        PageState::OtherVersion => "other version",
+        PageState::Missing => "missing",
+    };
+    let header = page.header();
+    let count = |wanted: fn(&ItemKind) -> bool| page.items.iter().filter(|item| wanted(&item.kind)).count();
+    let ranges = page.entry_ranges();
+    let ranges = ranges.iter().map(|range| json!({ "term": range.term, "first": range.first, "last": range.last }));
+    let mut value = json!({
+        "page": page.number, "state": state,
+        "sequence": header.map(|header| header.sequence),
+        "incarnation": header.map(|header| header.incarnation),
+        "merged": header.map(|header| header.origin == Origin::Merged),
+        "batches": page.batches(),
+        "torn": count(|kind| matches!(kind, ItemKind::Torn { .. } | ItemKind::TornStart)),
+        "damaged": count(|kind| matches!(kind, ItemKind::Damaged(_))),
+        "entries": ranges.collect::<Vec<Value>>(), "votes": page.votes(),
+    });
+    if entries {
+        value["items"] = page.items.iter().map(item_value).collect();
+    }
+    value
+}
+
+fn item_value(item: &PageItem) -> Value {
+    match &item.kind {
+        ItemKind::Batch { number, bytes, records } => json!({
+            "offset": item.offset, "kind": "batch", "number": number, "bytes": bytes,
+            "records": records.iter().map(record_value).collect::<Vec<Value>>(),
+        }),
+        ItemKind::Torn { bytes } => json!({ "offset": item.offset, "kind": "torn", "bytes": bytes }),
+        ItemKind::TornStart => json!({ "offset": item.offset, "kind": "torn start" }),
+        ItemKind::Damaged(damage) => json!({ "offset": item.offset, "kind": "damaged", "damage": damage }),
+    }
+}
+
+fn record_value(record: &FoundRecord) -> Value {
+    let (header, hard) = (&record.header, hard_state(record));
+    json!({
+        "offset": record.offset, "kind": name(header.kind), "term": header.term, "index": record.index, "bytes": header.len,
+        "use": match record.usage {
+            RecordUse::Live => "live",
+            RecordUse::Covered => "covered",
+            RecordUse::Dead => "dead",
+        },
+        "first_bytes": record.preview.as_ref().map(|bytes| hex(bytes, "")),
+        "flags": header.flags, "incarnation": hard.map(|hard| hard.incarnation),
+        "is_voter": hard.map(|hard| hard.is_voter),
+    })
+}
+
+fn ids(nodes: NodeSet) -> Vec<u8> {
+    nodes.iter().map(NodeId::get).collect()
+}
+
+fn state_value(recovered: &Recovered) -> Value {
+    json!({
+        "term": recovered.hard.term.0, "vote": recovered.hard.vote.map(NodeId::get), "incarnation": recovered.hard.incarnation,
+        "is_voter": recovered.hard.is_voter, "bootstrap_id": Some(recovered.bootstrap_id).filter(|&id| id > 0),
+        "voters": ids(recovered.members().voters), "outgoing": ids(recovered.members().outgoing),
+        "learners": ids(recovered.members().learners),
+        "start": recovered.start.index.0, "last": recovered.last.0,
+        "snapshot": recovered.snapshot.map(|snapshot| snapshot.last.index.0), "needs_reset": recovered.needs_reset,
+        "last_term": recovered.terms.last_term().0,
+        "continues_after_loss": continues_after_loss(recovered.bootstrap_id),
+    })
+}

@@ -1,0 +1,419 @@
+//! The main loop of a simulation. It polls one task at a time, injects faults, and ends when
+//! everything is done or a checker has found a violation.
+//!
+//! ```text
+//!   epochs of faults, while clients work ---> healing: no more faults ---> done, or a violation
+//! ```
+
+mod boards;
+mod end;
+mod id_conflict;
+mod members;
+mod power;
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::task::{Context, Waker};
+
+use quoring::{NodeSet, Role};
+use quoring_core::Status;
+
+pub(crate) use self::boards::{Backup, Rollback};
+pub(crate) use self::end::Failover;
+pub(crate) use self::id_conflict::IdConflict;
+use crate::client::{Clients, CommandSchedule, HistoryWriter, OPERATOR, Operator};
+use crate::faults::{FaultPlan, Injection, MembershipPlan, choose_witness};
+use crate::node::{NodeFuture, ReadySet, Request, RequestBody, RequestKey, RequestKind};
+use crate::prng::Prng;
+use crate::world::{Micros, SimEvent, Source, Trace, World};
+use crate::{Fault, FaultSet, Options, Workload};
+
+/// The duration of the faults, for each command and within these bounds.
+const FAULT_SPAN_PER_ENTRY: Micros = 10_000;
+const FAULT_SPAN: (Micros, Micros) = (10_000_000, 30_000_000);
+/// The time in which everything must be done after the last fault, plus a time for each command.
+const HEALING_SPAN: Micros = 15_000_000;
+const HEALING_SPAN_PER_ENTRY: Micros = 40_000;
+/// More steps than this within one microsecond are an endless loop.
+const MAX_STEPS_AT_ONCE: u64 = 200_000;
+
+/// A simulated cluster with its clients and faults.
+pub(crate) struct Simulation {
+    pub(crate) world: Rc<World>,
+    options: Options,
+    /// The nodes, and one slot more for a second board with the id of a node.
+    slots: Vec<NodeSlot>,
+    clients: Clients,
+    operator: Operator,
+    plan: FaultPlan,
+    prng: Prng,
+    phase: Phase,
+    /// All nodes lose power after this many steps, for this long.
+    power_loss: Option<(u32, Micros)>,
+    /// A medium that was rolled back, until its node has noticed it.
+    rollback: Option<Rollback>,
+    /// No fault begins before this time, because a second board has just stopped.
+    quiet_until: Micros,
+    failover: Option<Failover>,
+    /// No epoch begins before this time.
+    next_epoch: Micros,
+    /// The number of leadership transfers that the operator has asked for.
+    transfers: u32,
+    steps: u64,
+    /// The time when it last advanced, and the number of steps until then.
+    last_progress: (Micros, u64),
+}
+
+/// A node as the simulator sees it.
+#[derive(Default)]
+struct NodeSlot {
+    /// The set of ready tasks, and the waker for the node's start.
+    ready: Option<(ReadySet, Waker)>,
+    running: Option<NodeFuture>,
+    /// The number of starts.
+    starts: u64,
+    /// The command version of the node's firmware.
+    command_version: u8,
+    /// The node loses power after this many steps, for this long.
+    crash: Option<(u32, Micros)>,
+    /// The node loses power during its next write, for this long.
+    crash_in_write: Option<Micros>,
+    /// No task of the node runs before this time.
+    paused_until: Micros,
+    /// Whether the store has failed and the node will be restarted.
+    is_repair_planned: bool,
+    /// A copy of the medium from an earlier time.
+    backup: Option<Backup>,
+    /// Whether the next start has wrong voters in its configuration.
+    is_misconfigured: bool,
+    /// Whether a pause has begun and not yet delayed anything.
+    is_pause_uncounted: bool,
+    clock_ppm: i32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Phase {
+    /// Faults are injected until this time.
+    Faults(Micros),
+    /// There are no faults, and everything must be done before this time.
+    Healing(Micros),
+}
+
+impl Simulation {
+    pub(crate) fn new(options: Options, trace: Trace, history: HistoryWriter) -> Self {
+        let Options { seed, nodes, faults, ref workload, .. } = options;
+        let plan = FaultPlan::new(seed, faults, nodes);
+        let membership = MembershipPlan::new(seed, faults, nodes, choose_witness(&options));
+        let world = Rc::new(World::new(&options, &plan, membership.first_voters, trace));
+        let mut prng = Prng::new(seed, "cluster");
+        let entries = workload.entries();
+        let span = (entries * FAULT_SPAN_PER_ENTRY).clamp(FAULT_SPAN.0, FAULT_SPAN.1);
+        let span = if faults == FaultSet::None { 0 } else { span };
+        let schedule = CommandSchedule { span, burst: prng.octaves(1, 64), entries };
+        let clients = Clients::new(&world, &options, schedule, plan.clients, history);
+        Self {
+            world,
+            slots: (0..=nodes).map(|_| NodeSlot::default()).collect(),
+            clients,
+            operator: Operator::new(seed, membership),
+            plan,
+            prng,
+            phase: Phase::Faults(span),
+            power_loss: None,
+            rollback: None,
+            quiet_until: 0,
+            failover: None,
+            next_epoch: 0,
+            transfers: 0,
+            steps: 0,
+            last_progress: (0, 0),
+            options,
+        }
+    }
+
+    /// Runs the simulation to its end. From time to time, `progress` gets the number of completed
+    /// commands.
+    pub(crate) fn run(&mut self, progress: &mut dyn FnMut(u64)) {
+        self.world.trace(Source::Simulator, "hardware", self.world.hardware);
+        for node in 0..self.options.nodes {
+            match self.plan.late_start {
+                Some((late, moment)) if late == node => self.world.schedule(moment, SimEvent::NodeStart(node)),
+                _ => self.start(node),
+            }
+        }
+        if let Some((node, moment)) = self.plan.boards.duplicate_id {
+            self.world.schedule(moment, SimEvent::Injection(Injection::AddDuplicateId { node, tries: 100 }));
+        }
+        self.world.schedule(0, SimEvent::EpochStart);
+        self.clients.use_nodes(self.with_log(NodeSet::first(self.options.nodes as u32)));
+        self.clients.start();
+        self.operator.start(&self.world);
+        let mut reported = 0;
+        while !self.is_over() {
+            if !self.step() {
+                let event = self.world.timeline.borrow_mut().next_event();
+                let is_wake = matches!(event, None | Some(SimEvent::Wake(_)));
+                event.into_iter().for_each(|event| self.handle(event));
+                if is_wake && self.world.timeline.borrow().is_empty() && self.pick_node().is_none() {
+                    return self.stuck("no task is ready and no event is scheduled");
+                }
+            }
+            if self.clients.done() >= reported + 16 {
+                reported = self.clients.done();
+                progress(reported);
+            }
+        }
+        progress(self.clients.done());
+        if self.world.checkers.borrow().report.violations.is_empty() {
+            self.compare_nodes();
+        }
+    }
+
+    /// Whether everything is done, or something is wrong.
+    fn is_over(&mut self) -> bool {
+        if !self.world.checkers.borrow().report.violations.is_empty() {
+            return true;
+        }
+        let now = self.world.now();
+        if self.last_progress.0 != now {
+            self.last_progress = (now, self.steps);
+        }
+        if self.steps - self.last_progress.1 > MAX_STEPS_AT_ONCE {
+            self.stuck(&format!("these tasks wake each other endlessly: {}", self.world.recent_polls()));
+        }
+        match self.phase {
+            Phase::Faults(_) if self.clients.are_done() => self.heal(),
+            Phase::Faults(_) => {}
+            Phase::Healing(deadline) if now > deadline => self.stuck("not everything was done in time"),
+            Phase::Healing(_) => {
+                let all_answered = || self.world.inboxes.iter().all(|inbox| inbox.borrow().is_idle());
+                return self.clients.are_done()
+                    && self.all_applied()
+                    && all_answered()
+                    && self.world.id_conflict.get().is_none();
+            }
+        }
+        false
+    }
+
+    /// Returns the status of a node that runs.
+    fn status(&self, node: usize) -> Option<Status> {
+        self.world.statuses[node].get().filter(|_| self.slots[node].running.is_some())
+    }
+
+    /// Returns the statuses of all nodes that believe that they lead.
+    fn leaders(&self) -> impl Iterator<Item = Status> {
+        let statuses = self.world.statuses[..self.options.nodes].iter().filter_map(Cell::get);
+        statuses.filter(|status| status.role == Role::Leader)
+    }
+
+    fn first_leader(&self) -> Option<usize> {
+        self.leaders().next().map(|leader| leader.id.get().into())
+    }
+
+    fn newest_leader(&self) -> Option<Status> {
+        self.leaders().max_by_key(|status| status.term)
+    }
+
+    // Steps.
+
+    /// Polls one task of one node. Returns false if no task is ready.
+    fn step(&mut self) -> bool {
+        let Some(node) = self.pick_node() else { return false };
+        let slot = &mut self.slots[node];
+        let (Some((ready, waker)), Some(running)) = (&slot.ready, &mut slot.running) else { return false };
+        ready.clear(ReadySet::START);
+        if running.as_mut().poll(&mut Context::from_waker(waker)).is_ready() {
+            // The node could not recover its log. An operator repairs the store, or replaces the
+            // board.
+            slot.running = None;
+            self.world.chips[node].borrow_mut().has_failed = false;
+            let outage = self.prng.octaves(1_000, 500_000);
+            if self.world.checkers.borrow().is_damaged(node) {
+                self.restart_blank(node, outage);
+            } else {
+                self.world.schedule_after(outage, SimEvent::NodeStart(node));
+            }
+        }
+        self.steps += 1;
+        self.after_step(node);
+        true
+    }
+
+    /// Chooses a random node that has a ready task.
+    fn pick_node(&mut self) -> Option<usize> {
+        let now = self.world.now();
+        let mut ready_nodes = 0;
+        for (node, slot) in self.slots.iter_mut().enumerate() {
+            if slot.ready.as_ref().is_some_and(|(ready, _)| slot.running.is_some() && ready.mask() != 0) {
+                if slot.paused_until <= now {
+                    ready_nodes |= 1 << node;
+                } else if std::mem::take(&mut slot.is_pause_uncounted) {
+                    self.world.count_fault(Fault::Pauses);
+                }
+            }
+        }
+        self.prng.pick_bit(ready_nodes).map(|node| node as usize)
+    }
+
+    /// Does what was scheduled after a number of steps, and handles the result of this step.
+    fn after_step(&mut self, node: usize) {
+        match self.world.halts[node].take() {
+            Some(halt) if node == self.options.nodes => self.on_second_board_halt(&halt),
+            Some(halt) => self.on_halt(node, &halt),
+            None => {}
+        }
+        let slot = &mut self.slots[node];
+        if let Some(outage) = slot.crash_in_write.take_if(|_| self.world.chips[node].borrow().is_writing()) {
+            let condition = self.world.chips[node].borrow().condition;
+            let at = self.world.now() + self.prng.below(2 * condition.latency * condition.slowness);
+            self.world.schedule(at, SimEvent::PowerLoss(node, outage));
+        }
+        if let Some(outage) = count_down(&mut slot.crash) {
+            self.crash(node, outage);
+        }
+        self.watch_failover();
+        self.watch_rollback();
+        self.watch_second_board();
+        self.disturb_bootstrap();
+        if let Some(outage) = count_down(&mut self.power_loss) {
+            self.cut_all_power(outage);
+        }
+    }
+
+    // Events and faults.
+
+    fn handle(&mut self, event: SimEvent) {
+        let world = Rc::clone(&self.world);
+        match event {
+            SimEvent::FrameArrival(delivery) => world.arrive(delivery),
+            SimEvent::ClientTimer(client) => self.clients.act(client),
+            SimEvent::RequestArrival(request) => world.receive_request(request),
+            SimEvent::ResponseArrival(response) if response.key.client == OPERATOR => {
+                self.on_operator_response(&response)
+            }
+            SimEvent::ResponseArrival(response) => self.clients.receive(&response),
+            SimEvent::Injection(injection) => self.inject(injection),
+            SimEvent::PowerLoss(..) | SimEvent::EpochStart | SimEvent::OperatorTimer(_) if self.are_faults_paused() => {
+                world.schedule_after(10_000, event)
+            }
+            SimEvent::OperatorTimer(timer) => self.on_operator_timer(timer),
+            SimEvent::EpochStart if self.next_epoch > world.now() => world.schedule(self.next_epoch, event),
+            SimEvent::PowerLoss(node, outage) => self.crash(node, outage),
+            SimEvent::EpochStart => self.begin_epoch(),
+            SimEvent::NodeStart(node) => self.start(node),
+            SimEvent::Wake(waker) => waker.wake(),
+            SimEvent::PauseEnd => {}
+        }
+    }
+
+    fn begin_epoch(&mut self) {
+        let (world, now) = (&self.world, self.world.now());
+        match self.phase {
+            Phase::Healing(_) => return,
+            Phase::Faults(end) if now >= end => return self.heal(),
+            Phase::Faults(_) => {}
+        }
+        let epoch = self.plan.epoch(self.first_leader());
+        let what = format_args!("{} us, {:?}, cut {:x?}", epoch.length, epoch.links, epoch.blocked);
+        world.trace(Source::Simulator, "epoch", what);
+        world.network.borrow_mut().profile = epoch.links;
+        world.set_blocked(epoch.blocked);
+        world.writes_paused_until.set(if epoch.pauses_writes { now + epoch.length } else { 0 });
+        world.chips.iter().for_each(|chip| chip.borrow_mut().condition.slowness = 1);
+        for (at, injection) in epoch.injections {
+            world.schedule(now + at, SimEvent::Injection(injection));
+        }
+        world.schedule(now + epoch.length, SimEvent::EpochStart);
+    }
+
+    fn inject(&mut self, injection: Injection) {
+        let (world, now) = (Rc::clone(&self.world), self.world.now());
+        if matches!(self.phase, Phase::Healing(_)) || self.are_faults_paused() || self.is_senseless(&injection) {
+            return;
+        }
+        // These two may have to be repeated until the moment is right.
+        if !matches!(injection, Injection::RollBackMedium { .. } | Injection::AddDuplicateId { .. }) {
+            world.trace_fault(&injection);
+        }
+        match injection {
+            Injection::Crash { node, steps: 0, outage } => self.crash(node, outage),
+            Injection::Crash { node, steps, outage } => self.slots[node].crash = Some((steps - 1, outage)),
+            Injection::FailLeader { outage } => self.fail_leader(outage),
+            Injection::CrashInWrite { node, outage } => self.slots[node].crash_in_write = Some(outage),
+            Injection::PowerLoss { steps, outage } => self.power_loss = Some((steps, outage)),
+            Injection::StallStore { node, span } => world.chips[node].borrow_mut().condition.stalled_until = now + span,
+            Injection::SlowStore { node, slowness } => world.chips[node].borrow_mut().condition.slowness = slowness,
+            Injection::FailStore { node } => world.chips[node].borrow_mut().condition.fails_next = true,
+            Injection::HangStore { node, span } => {
+                world.chips[node].borrow_mut().hang(now + span);
+                world.schedule(now + span, SimEvent::PowerLoss(node, self.prng.octaves(100, 500_000)));
+            }
+            Injection::FlipBits { node, tail, outage } => {
+                self.crash(node, outage);
+                self.corrupt(node, tail);
+            }
+            Injection::StopClock { node, span } => world.clocks[node].borrow_mut().stop(now, now + span),
+            Injection::ChangeClockRate { node, ppm } => {
+                world.count_fault(Fault::ClockRateChanges);
+                self.slots[node].clock_ppm = ppm;
+                world.clocks[node].borrow_mut().set_rate(now, ppm);
+            }
+            Injection::Pause { node, span } => {
+                let slot = &mut self.slots[node];
+                (slot.paused_until, slot.is_pause_uncounted) = (now + span, true);
+                world.schedule(now + span, SimEvent::PauseEnd);
+            }
+            Injection::ReplaceBoard { node, outage, again, moves } => self.replace_board(node, outage, again, moves),
+            Injection::BackUpMedium { node, outage, age } => self.back_up_medium(node, outage, age),
+            Injection::RollBackMedium { node, tries } => self.roll_back_medium(node, tries),
+            Injection::ChangeVoters { node, outage } => {
+                self.crash(node, outage);
+                self.slots[node].is_misconfigured = true;
+            }
+            Injection::AddDuplicateId { node, tries } => self.add_second_board(node, tries),
+            Injection::TransferLeadership { node, to } => {
+                self.transfers += 1;
+                let key =
+                    RequestKey { client: OPERATOR, kind: RequestKind::Unawaited, sequence: 0, attempt: self.transfers };
+                world.send_request(Request { key, node, body: RequestBody::Transfer(to), cancel_after: None });
+            }
+        }
+    }
+
+    /// Ends the faults: repairs links and stores, and starts all nodes that are down.
+    fn heal(&mut self) {
+        let (world, now) = (Rc::clone(&self.world), self.world.now());
+        let deadline = now + HEALING_SPAN + self.options.workload.entries() * HEALING_SPAN_PER_ENTRY;
+        world.trace(Source::Simulator, "faults end", format_args!("everything must be done before {deadline} us"));
+        self.phase = Phase::Healing(deadline);
+        self.clear_faults();
+        // Every node must get the whole text.
+        self.operator.finish(&world, matches!(self.options.workload, Workload::Lines(_)));
+        for (node, slot) in self.slots.iter().enumerate().take(self.options.nodes) {
+            if slot.running.is_none() {
+                world.schedule(now + self.prng.octaves(1, 200_000), SimEvent::NodeStart(node));
+            }
+        }
+    }
+
+    /// Ends all current faults of links, stores and running nodes.
+    fn clear_faults(&mut self) {
+        let (world, now) = (&self.world, self.world.now());
+        self.power_loss = None;
+        world.network.borrow_mut().profile = self.plan.fair_links();
+        world.set_blocked(vec![0; self.slots.len()]);
+        for (slot, chip) in self.slots.iter_mut().zip(&world.chips) {
+            (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, now);
+            let condition = &mut chip.borrow_mut().condition;
+            (condition.slowness, condition.stalled_until, condition.fails_next) = (1, now, false);
+        }
+    }
+}
+
+/// Counts a step before a loss of power. Returns its duration when it is due.
+fn count_down(planned: &mut Option<(u32, Micros)>) -> Option<Micros> {
+    let (steps, outage) = planned.take()?;
+    *planned = steps.checked_sub(1).map(|steps| (steps, outage));
+    planned.is_none().then_some(outage)
+}

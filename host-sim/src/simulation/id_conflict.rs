@@ -1,0 +1,153 @@
+//! A second board that is started with the id of a running node by mistake.
+//!
+//! Nodes that receive frames from both boards tell the later one to stop. Until then it must
+//! neither vote nor acknowledge anything. It may do so only if the first board is silent for some
+//! heartbeat intervals, because then the second one looks like a replacement. So the simulator
+//! injects nothing else in the meantime, and removes a second board that recovers after such a
+//! silence.
+
+use std::rc::Rc;
+
+use quoring::{Halt, NodeId, NodeSet, Role};
+use quoring_core::Status;
+
+use super::Simulation;
+use crate::faults::Injection;
+use crate::node::{HEARTBEAT, id_of};
+use crate::world::{Micros, SimEvent};
+use crate::{Checker, Fault};
+
+/// The time in which the second board must stop. It stops when both boards were heard in 64
+/// heartbeat intervals, which need not be consecutive.
+const STOP_TIMEOUT: Micros = 150 * HEARTBEAT.0;
+/// A node that sends nothing for longer may be considered gone.
+const MAX_SILENCE: Micros = HEARTBEAT.0 * 5 / 2;
+
+/// Two boards with one id.
+#[derive(Clone, Copy)]
+pub(crate) struct IdConflict {
+    /// The id.
+    pub(crate) node: usize,
+    /// The time at which the second board started, or at which the cluster last had no leader.
+    since: Micros,
+    /// The time of the last frame from the first board.
+    last_frame: Micros,
+    /// The longest time without a frame from the first board.
+    longest_silence: Micros,
+    /// The random instance numbers in the frames of the first and the second board.
+    instances: [u8; 2],
+}
+
+impl IdConflict {
+    /// Records that the board in this slot sends a frame.
+    pub(crate) fn on_send(mut self, now: Micros, slot: usize, frame: &[u8]) -> Self {
+        let is_first = slot == self.node;
+        self.instances[usize::from(!is_first)] = frame[5];
+        if is_first {
+            self.longest_silence = self.longest_silence.max(now - self.last_frame);
+            self.last_frame = now;
+        }
+        self
+    }
+}
+
+impl Simulation {
+    /// Starts a second board with the id of `node`, when that node follows a leader or is one.
+    pub(super) fn add_second_board(&mut self, node: usize, tries: u32) {
+        const PAUSE: Micros = 50_000;
+        if self.is_in_majority(node) && self.can_notice_second_board(node) {
+            self.world.trace_fault(&Injection::AddDuplicateId { node, tries });
+            self.clear_faults();
+            self.start_second_board(node);
+        } else if tries > 0 {
+            let injection = Injection::AddDuplicateId { node, tries: tries - 1 };
+            self.world.schedule_after(PAUSE, SimEvent::Injection(injection));
+        }
+    }
+
+    fn start_second_board(&mut self, node: usize) {
+        let (slot, now) = (self.world.nodes(), self.world.now());
+        let conflict = IdConflict { node, since: now, last_frame: now, longest_silence: 0, instances: [0; 2] };
+        self.world.id_conflict.set(Some(conflict));
+        self.insert_medium(slot, None);
+        self.start(slot);
+    }
+
+    /// Returns the status of the leader that this node follows or is, and all nodes that agree.
+    pub(super) fn leader_of(&self, node: usize) -> Option<(Status, NodeSet)> {
+        let view = |node| self.status(node).map(|status| (status.term, status.leader));
+        let leader = self.status(view(node)?.1?.get().into()).filter(|leader| leader.role == Role::Leader)?;
+        Some((leader, (0..self.options.nodes).filter(|&other| view(other) == view(node)).map(id_of).collect()))
+    }
+
+    /// Whether the node belongs to a majority that has the same leader.
+    fn is_in_majority(&self, node: usize) -> bool {
+        self.leader_of(node).is_some_and(|(leader, followers)| leader.members.is_quorum(followers))
+            && self.world.checkers.borrow().has_full_log(node)
+    }
+
+    /// Watches the second board: it must stop in time, and never vote.
+    pub(super) fn watch_second_board(&mut self) {
+        let Some(conflict) = self.world.id_conflict.get() else { return };
+        let IdConflict { node, since, last_frame, longest_silence, instances } = conflict;
+        let (world, now) = (Rc::clone(&self.world), self.world.now());
+        // Without a leader, nodes send too few frames for a conflict to be noticed.
+        let since = if self.is_in_majority(node) { since } else { now };
+        world.id_conflict.set(Some(IdConflict { since, ..conflict }));
+        // Other members notice the conflict, if any of them run and the node is one.
+        let members = self.members().all();
+        let runs = |other: NodeId| {
+            let status = world.statuses[usize::from(other.get())].get();
+            other != id_of(node) && status.is_some_and(|status| status.role != Role::Halted)
+        };
+        let is_noticeable =
+            members.contains(id_of(node)) && members.iter().any(runs) && self.can_notice_second_board(node);
+        let (slot, may_be_gone) = (world.nodes(), longest_silence.max(now - last_frame) > MAX_SILENCE);
+        let (is_voter, is_late) = (world.checkers.borrow().logs[slot].is_voter, now > since + STOP_TIMEOUT);
+        // With all responses, a recovering node may already vote.
+        let has_responses = world.statuses[slot].get().is_some_and(|status| status.unanswered.is_empty());
+        if instances[0] == instances[1] && (is_voter || is_late) {
+            // Both boards have drawn the same instance number. No node can distinguish them before
+            // one of them starts again.
+            self.cut_power(slot);
+            self.start_second_board(node);
+        } else if is_voter && !may_be_gone {
+            world.report(
+                Checker::Recovery,
+                slot,
+                format!("recovered although node {node}, which has the same id, is running"),
+            );
+        } else if is_voter || has_responses && may_be_gone || self.slots[node].running.is_none() || !is_noticeable {
+            self.remove_second_board();
+        } else if is_late {
+            self.stuck(&format!("two boards keep running as node {node}"));
+        }
+    }
+
+    /// Handles the stop of the second board.
+    pub(super) fn on_second_board_halt(&mut self, halt: &Halt) {
+        let slot = self.world.nodes();
+        self.world.trace(slot, "halt", halt);
+        match halt {
+            Halt::DuplicateId => self.world.count_fault(Fault::DuplicateIds),
+            _ => self.world.report_failure(slot, halt),
+        }
+        self.remove_second_board();
+    }
+
+    /// Whether the first board may be told to stop instead of the second one. A node that was
+    /// removed keeps asking both for votes. If it started after them, it does not know which was
+    /// first.
+    pub(super) fn may_stop_first_board(&self, node: usize) -> bool {
+        self.operator.plan.has_changes && self.world.id_conflict.get().is_some_and(|conflict| conflict.node == node)
+    }
+
+    /// Removes the second board. If the first one started again at once, with the number of the
+    /// second one, it would be taken for it: the others forget the conflict after 8 intervals.
+    pub(super) fn remove_second_board(&mut self) {
+        self.cut_power(self.world.nodes());
+        if self.world.id_conflict.take().is_some() {
+            self.quiet_until = self.world.now() + 10 * HEARTBEAT.0;
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Starts and ends of nodes: loss of power, store failures and bit rot.
+
+use std::rc::Rc;
+
+use quoring::Halt;
+
+use super::Simulation;
+use crate::checker::Corruption;
+use crate::node::{Application, LocalClock, NodeSpec, ReadySet, describe_recovery, run_witness};
+use crate::prng::Prng;
+use crate::world::{Micros, SimEvent};
+use crate::{Checker, Fault, NodeRole};
+
+impl Simulation {
+    pub(super) fn start(&mut self, node: usize) {
+        let slot = &mut self.slots[node];
+        if slot.running.is_some() {
+            return;
+        }
+        let (world, now, ready) = (Rc::clone(&self.world), self.world.now(), ReadySet::default());
+        slot.starts += 1;
+        (slot.is_repair_planned, slot.paused_until) = (false, 0);
+        world.trace(node, "start", format_args!("number {}", slot.starts));
+        world.record_without_log(node, NodeRole::Starting, 0);
+        let start_alike = self.plan.boards.start_alike;
+        let mut clock = LocalClock::new(now, self.prng.below(1 << 40) * u64::from(!start_alike));
+        clock.set_rate(now, slot.clock_ppm);
+        world.clocks[node].replace(clock);
+        if slot.starts == 1 && now > 0 && node < world.nodes() {
+            world.count_fault(Fault::LateStarts);
+        }
+        world.applications[node].replace(Application::new(world.hardware.journal));
+        world.reset_subject(node);
+        world.halts[node].set(None);
+        let mut config = self.options.config(world.node_id(node), &world.hardware, &self.plan, &mut self.prng);
+        let choice = config.seed;
+        // A witness does not start without a random number.
+        config.seed *= u64::from(!start_alike || config.witness == Some(config.id));
+        config.time_stamps = self.plan.firmware.has_time_stamps || self.options.subject.is_some();
+        config.command_version = self.plan.firmware.command_version(world.node_id(node), now);
+        if config.command_version > std::mem::replace(&mut self.slots[node].command_version, config.command_version)
+            && self.slots[node].starts > 1
+        {
+            world.count_fault(Fault::FirmwareUpdates);
+        }
+        let is_misconfigured;
+        (config.voters, config.spares, is_misconfigured) = self.configured_nodes(node);
+        let is_quarantined = node == world.nodes() || self.rollback.is_some_and(|rollback| rollback.node == node);
+        let (slot, waker) = (&mut self.slots[node], ready.waker(ReadySet::START));
+        waker.wake_by_ref();
+        slot.ready = Some((ready.clone(), waker));
+        let (prng, start_count) = (Prng::new(self.prng.next(), "schedule"), slot.starts);
+        let spec = NodeSpec { world, node, config, choice, is_misconfigured, is_quarantined, ready, prng, start_count };
+        let is_witness = config.witness == Some(config.id);
+        slot.running = Some(if is_witness { Box::pin(run_witness(spec)) } else { (self.world.size.run)(spec) });
+    }
+
+    /// Cuts the power of a node. A log in RAM is lost.
+    pub(super) fn crash(&mut self, node: usize, outage: Micros) {
+        if self.slots[node].running.is_some() && self.plan.boards.in_ram && self.may_lose_log(node) {
+            self.world.count_fault(Fault::RamLogsLost);
+            return self.restart_blank(node, outage);
+        }
+        if self.cut_power(node) {
+            if self.world.witness != Some(node) && !self.world.settle_power_loss(node) {
+                self.world.checkers.borrow_mut().on_medium_damaged(node);
+            }
+            self.world.schedule_after(outage, SimEvent::NodeStart(node));
+        }
+    }
+
+    /// Stops the node at once. Returns whether it was running.
+    pub(super) fn cut_power(&mut self, node: usize) -> bool {
+        let world = Rc::clone(&self.world);
+        let slot = &mut self.slots[node];
+        (slot.crash, slot.crash_in_write) = (None, None);
+        if slot.running.take().is_none() {
+            return false;
+        }
+        world.count_fault(Fault::Crashes);
+        if world.chips[node].borrow_mut().end_hang() {
+            world.count_fault(Fault::FlashFailures);
+        }
+        let torn = world.chips[node].borrow_mut().lose_power();
+        match torn {
+            Some(torn) if torn.kept == 0 => world.count_fault(Fault::LostWrites),
+            Some(torn) if torn.kept < torn.total => world.count_fault(Fault::TornWrites),
+            _ => {}
+        }
+        let written =
+            torn.map_or_else(String::new, |torn| format!("{} of {} words were written", torn.kept, torn.total));
+        world.trace(node, "power off", written);
+        world.record_without_log(node, NodeRole::Off, 0);
+        world.network.borrow_mut().set_open(node, false);
+        world.close_inbox(node);
+        world.statuses[node].set(None);
+        world.leases[node].set(None);
+        true
+    }
+
+    /// Flips bits on the chip of a node that is down. The node must then refuse to start, or lose
+    /// nothing. If it refuses, it gets a new board.
+    pub(super) fn corrupt(&mut self, node: usize, tail: bool) {
+        let world = Rc::clone(&self.world);
+        if world.checkers.borrow().is_damaged(node) || self.slots[node].running.is_some() || !self.may_lose_log(node) {
+            return;
+        }
+        let offset = world.chips[node].borrow_mut().flip_bits(tail);
+        if world.witness == Some(node) {
+            // It has a second copy of its vote, unless a loss of power has damaged that one before.
+            let stored = world.stored_votes(node);
+            world.trace(node, "bit rot", format_args!("at {offset:#x}: {stored:?}"));
+            let newest = stored.into_iter().flatten().max_by_key(|vote| vote.term);
+            if world.checkers.borrow().witness.check_start(newest).is_err() {
+                self.restart_blank(node, 1_000);
+            }
+            return world.count_fault(Fault::BitRot);
+        }
+        let recovered = world.recovered_state(node);
+        let corruption = world.checkers.borrow_mut().logs[node].on_bit_rot(&recovered);
+        world.trace(node, "bit rot", format_args!("at {offset:#x}: {corruption:?}, {}", describe_recovery(&recovered)));
+        match corruption {
+            Corruption::Harmless => return,
+            Corruption::FellBack => {}
+            Corruption::Detected => self.world.checkers.borrow_mut().on_medium_damaged(node),
+            // The damage looks like a torn write, so no store can detect it. The node could vote a
+            // second time: replace its board before it starts.
+            Corruption::Undetected if world.chips[node].borrow().looks_torn(offset) => self.restart_blank(node, 1_000),
+            Corruption::NeedsRecovery => self.restart_blank(node, 1_000),
+            Corruption::Undetected => {
+                let what = format!("did not detect a changed word at offset {offset:#x}, and recovered a wrong log");
+                world.report(Checker::Recovery, node, what);
+            }
+        }
+        world.count_fault(Fault::BitRot);
+    }
+
+    /// Cuts the power of all nodes. Each gets it back at another time.
+    pub(super) fn cut_all_power(&mut self, outage: Micros) {
+        if self.slots.iter().any(|slot| slot.running.is_some()) {
+            self.world.count_fault(Fault::PowerLosses);
+        }
+        for node in 0..self.options.nodes {
+            let outage = outage + self.prng.octaves(1, 100_000);
+            self.crash(node, outage);
+        }
+    }
+
+    /// Handles a node that has stopped. If its store had failed, the node gets a working one and
+    /// starts again; any other reason is a violation.
+    pub(super) fn on_halt(&mut self, node: usize, halt: &Halt) {
+        self.world.trace(node, "halt", halt);
+        let (mut at, mut outage) = (1_000, 1_000);
+        if std::mem::take(&mut self.world.chips[node].borrow_mut().has_failed) {
+            (at, outage) = (self.prng.octaves(1_000, 500_000), self.prng.octaves(1_000, 500_000));
+        } else if self.slots[node].is_repair_planned {
+            // Each of its tasks reports the halt.
+            return;
+        } else if self.world.chips[node].borrow().has_bit_rot {
+            return self.restart_blank(node, outage);
+        } else if *halt == Halt::DuplicateId && self.may_stop_first_board(node) {
+            self.remove_second_board();
+        } else if matches!(halt, Halt::Firmware { .. }) && self.operator.plan.has_changes {
+            // The node was no member when the others got new firmware. Now it gets it too.
+            self.world.count_fault(Fault::OldFirmware);
+            self.plan.firmware.update(node);
+        } else {
+            return self.world.report_failure(node, halt);
+        }
+        self.slots[node].is_repair_planned = true;
+        self.world.schedule_after(at, SimEvent::PowerLoss(node, outage));
+    }
+}
