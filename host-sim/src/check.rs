@@ -96,11 +96,12 @@ pub fn check_with<A: Application + 'static>(
     for seed in seeds {
         let mut prng = Prng::new(seed, "commands");
         let commands: Vec<_> = (0..COMMANDS).map(|_| command(prng.next())).collect();
-        let create = Arc::clone(&create);
+        let (create, longest) = (Arc::clone(&create), commands.iter().map(Vec::len).max().unwrap_or(0));
         let subject = Subject::with_version(move || create(), &commands, version);
         let nodes = [3, 5][prng.below(2) as usize];
         let options = Options { subject: Some(subject), ..Options::new(seed, nodes, Workload::Lines(commands.into())) };
-        check_lengths(&options);
+        let limit = line_limit(options.node_size().command);
+        assert!(longest <= limit, "a command has {longest} bytes; the simulator takes up to {limit}");
         let outcome = run(&options, Outputs::default()).expect("the system can start a thread");
         if !outcome.is_clean() {
             let mut message = format!("seed {seed}, {nodes} nodes");
@@ -126,10 +127,4 @@ fn draw(options: &Options, version: u8, seed: u64) -> io::Result<PathBuf> {
     let page = env::temp_dir().join(format!("quoring-seed-{seed}.html"));
     fs::write(&page, picture.html())?;
     Ok(page)
-}
-
-fn check_lengths(options: &Options) {
-    let Workload::Lines(commands) = &options.workload else { return };
-    let (longest, limit) = (commands.iter().map(Vec::len).max().unwrap_or(0), line_limit(options.node_size().command));
-    assert!(longest <= limit, "a command has {longest} bytes; the simulator takes up to {limit}");
 }

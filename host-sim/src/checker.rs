@@ -2,16 +2,6 @@
 //! node works inside. [`Checkers`] receives all events; each submodule checks one property and says
 //! which section of the Raft paper it comes from.
 
-/// Returns the description of a violation unless the condition holds.
-macro_rules! require {
-    ($condition:expr, $($description:tt)+) => {
-        let holds: bool = $condition;
-        if !holds {
-            return Err(format!($($description)+));
-        }
-    };
-}
-
 mod commit;
 mod election;
 mod linearizability;
@@ -52,7 +42,6 @@ use crate::node::{
 /// The result of a check, with a description of the violation.
 pub(crate) type CheckResult = Result<(), String>;
 
-/// All checkers with their states.
 pub(crate) struct Checkers {
     pub(crate) report: Report,
     pub(crate) logs: DurableLogs,
@@ -72,7 +61,6 @@ pub(crate) struct Checkers {
 struct WatchedNode {
     status: Option<Status>,
     completeness: CompletenessChecker,
-    /// Whether its medium has lost data.
     is_damaged: bool,
     /// The newest leader with its term, and the last entry that it knows to be acknowledged.
     acknowledged: ((usize, u32), u64),
@@ -129,7 +117,6 @@ impl Checkers {
         report.check(Checker::LeaderCompleteness, self.nodes[node].completeness.check(status, &logs[node], commit));
     }
 
-    /// The node sends a frame.
     pub(crate) fn on_send(&mut self, node: usize, frame: &Frame<'_>) {
         self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs, &self.commit));
         self.witness.on_send(node, frame);
@@ -171,7 +158,6 @@ impl Checkers {
         }
     }
 
-    /// The node asks its store to finish a snapshot.
     pub(crate) fn on_snapshot_finish(&mut self, node: usize, snapshot: &Snapshot) {
         self.report.check(Checker::Snapshots, snapshot::check_new(&self.logs[node], snapshot, &self.commit));
     }
@@ -234,14 +220,8 @@ impl Checkers {
 
     /// The node's application gets an entry. `request` is the id of the request, for commands of
     /// sessions and of forwarded streams.
-    pub(crate) fn on_apply(
-        &mut self,
-        node: usize,
-        (index, term): (u64, u32),
-        request: Option<RequestId>,
-        bytes: &[u8],
-    ) {
-        let (report, command) = (&mut self.report, Command::decode(bytes));
+    pub(crate) fn on_apply(&mut self, node: usize, id: EntryId, request: Option<RequestId>, bytes: &[u8]) {
+        let (report, index, term, command) = (&mut self.report, id.index.0, id.term.0, Command::decode(bytes));
         let route = command.map(|command| command.route);
         let entry = match request {
             Some(request) => {
@@ -272,18 +252,12 @@ impl Checkers {
     }
 
     /// A node tells a client that its command was applied, perhaps without a reply of the
-    /// application. `place` is that of the entry, if the node knows it.
-    pub(crate) fn on_response(
-        &mut self,
-        mode: SubmitMode,
-        command: &[u8],
-        place: Option<EntryId>,
-        reply: Option<Reply>,
-    ) {
+    /// application. `id` is that of the entry, if the node knows it.
+    pub(crate) fn on_response(&mut self, mode: SubmitMode, command: &[u8], id: Option<EntryId>, reply: Option<Reply>) {
         let (report, claimed) = (&mut self.report, reply.map(|reply| reply.index));
-        let index = place.map(|place| place.index.0).or(claimed);
+        let index = id.map(|id| id.index.0).or(claimed);
         if let Some(index) = index {
-            let term = place.map(|place| place.term.0);
+            let term = id.map(|id| id.term.0);
             report.check(Checker::AcknowledgedIsDurable, self.commit.check_acknowledged(index, term));
         }
         let (checker, result) = match mode {

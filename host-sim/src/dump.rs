@@ -41,7 +41,6 @@ pub(crate) struct Dump {
     segments: Vec<Segment>,
 }
 
-/// The format of the file of a dump.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DumpFormat {
     /// The bytes themselves. Their addresses are their offsets in the file.

@@ -41,7 +41,6 @@ pub(crate) struct FaultPlan {
     blocked: Vec<u32>,
     /// The relative frequency of each kind of injection.
     weights: [u32; KINDS],
-    /// The largest number of injections in an epoch.
     max_injections: u64,
     pub(crate) tasks: TaskFaults,
     pub(crate) clients: ClientFaults,
@@ -181,7 +180,6 @@ impl FaultPlan {
         is_lossy.then(|| prng.between(frame as u64 / 2, frame as u64) as usize)
     }
 
-    /// Returns the profile of links without faults.
     pub(crate) fn fair_links(&self) -> LinkProfile {
         LinkProfile::fair(self.worst_links.delay)
     }

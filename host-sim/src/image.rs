@@ -24,8 +24,7 @@ use quoring::store::medium::Geometry;
 use quoring::store::paged::PageHeader;
 
 pub(crate) use self::contents::{
-    Contents, EntryRange, FoundRecord, ItemKind, PAGES, Page, PageItem, PageRole, PageState, RecordUse, StartOutcome,
-    WORD,
+    Contents, EntryRange, FoundRecord, ItemKind, PAGES, Page, PageItem, PageState, StartOutcome, WORD,
 };
 pub(crate) use self::headers::{
     FILE_HEADER, FILE_MAGIC, Headers, PageGroup, VERSION, has_file_header, is_in_slot, page_count, possible_starts,
@@ -202,7 +201,7 @@ impl LogImage {
             Some(gaps) => {
                 contents.outcome = StartOutcome::Incomplete(gaps.explain(dump));
                 for page in contents.pages.iter_mut().filter(|page| gaps.pages.binary_search(&page.number).is_ok()) {
-                    (page.state, page.items) = (PageState::Missing, Vec::new());
+                    (page.state, page.header, page.items) = (PageState::Missing, None, Vec::new());
                 }
             }
         }

@@ -27,7 +27,7 @@
 //! | `cli` | the command `quoring` |
 
 #[macro_use]
-mod named;
+mod macros;
 
 mod check;
 mod checker;

@@ -29,12 +29,12 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use allocation_counter::measure;
-use embassy_futures::select::{Either, select};
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::{
     Committed, Config, ConfigError, Entry, Event, Halt, Node, NodeId, Platform, Resources, StartError, Step,
     Tasks as DriverTasks,
 };
+use quoring_core::EntryId;
 
 pub(crate) use self::application::{
     Application, COMMAND_HEADER, Command, Effect, ITEM_SIZE, MAX_CLIENTS, MAX_JOURNAL, Op, Query, REGISTERS,
@@ -44,7 +44,7 @@ pub(crate) use self::bus::Bus;
 pub(crate) use self::chip::{Chip, ChipError, ChipOperation};
 pub(crate) use self::clock::{LocalClock, SimClock};
 pub(crate) use self::config::{ELECTION_TIMEOUT, HEARTBEAT, NodeFuture, NodeSize};
-pub(crate) use self::executor::{Executor, ReadySet};
+pub(crate) use self::executor::{Executor, ReadySet, WaitingTask};
 pub(crate) use self::inbox::{
     Inbox, QueueKind, Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response, SubmitMode,
 };
@@ -55,7 +55,7 @@ pub(crate) use self::store::encode_record;
 pub(crate) use self::store::{
     DurableRecord, FlashLog, PendingWrite, RecoveredState, RecoveryResult, SimStore, describe_recovery, describe_vote,
 };
-pub(crate) use self::streams::{SentItems, collect_responses, serve_streams};
+pub(crate) use self::streams::{SentItems, collect, serve_streams};
 pub use self::subject::Subject;
 pub(crate) use self::subject::Subjects;
 pub(crate) use self::witness::run_witness;
@@ -64,7 +64,6 @@ use crate::prng::Prng;
 use crate::world::{SimEvent, SimLink, World, uncounted};
 use crate::{Action, Checker, Fault, PlantedFault};
 
-/// Returns the id of a node with this number.
 pub(crate) fn id_of(node: usize) -> NodeId {
     NodeId::new(node as u8).unwrap_or_default()
 }
@@ -105,7 +104,6 @@ pub(crate) struct NodeSpec {
     pub(crate) start_count: u64,
 }
 
-/// The memory of a simulated node.
 pub(crate) type NodeMemory<'a, const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize> =
     Resources<'a, SimPlatform<FRAME>, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS>;
 
@@ -136,7 +134,7 @@ pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEER
         world.open_inbox(id);
     }
 
-    let (workers, items) = (Workers::default(), SentItems::default());
+    let (workers, items, detached) = (Workers::default(), SentItems::default(), DetachedSnapshots::new());
     let mut tasks = Executor::new(spec.ready.clone());
     let DriverTasks { log_writer, replicators, receiver, ticker } = runner.split();
     tasks.spawn("log writer", async { Some(log_writer.run().await) });
@@ -146,10 +144,11 @@ pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEER
         tasks.spawn("replicator", async { Some(replicator.run().await) });
     }
     let mut prng = spec.prng.clone();
-    tasks.spawn("application", run_application(&spec, committed, Prng::new(prng.next(), "application")));
+    let applying = apply(&spec, committed, &detached, Prng::new(prng.next(), "application"));
+    tasks.spawn("application", futures_lite::future::or(applying, write_detached(&world, id, &detached)));
     tasks.spawn("inbox", dispatch_requests(&spec, node, &workers));
     tasks.spawn("stream", serve_streams(&spec, node, &items, Prng::new(prng.next(), "stream")));
-    tasks.spawn("collector", collect_responses(&spec, &items));
+    tasks.spawn("collector", collect(&spec, &items));
     for worker in &workers.each {
         tasks.spawn("client", run_worker(&spec, node, &workers, worker));
     }
@@ -161,12 +160,7 @@ pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEER
 }
 
 /// Polls one task, and shows the result to the checkers.
-fn step<const RECORD: usize>(
-    spec: &NodeSpec,
-    prng: &mut Prng,
-    node: &Node<'_, SimPlatform<RECORD>>,
-    tasks: &mut Executor<'_>,
-) {
+fn step(spec: &NodeSpec, prng: &mut Prng, node: &Node<'_, impl Platform>, tasks: &mut Executor<'_>) {
     let (world, id) = (&spec.world, spec.node);
     let Some(task) = tasks.choose(prng) else { return };
     if prng.chance(world.task_faults.delay_rate) {
@@ -199,25 +193,11 @@ fn step<const RECORD: usize>(
     world.halts[id].update(|before| halt.or(before));
 }
 
-/// The application task: applies commands, and writes detached snapshots.
-async fn run_application<const RECORD: usize>(
-    spec: &NodeSpec,
-    committed: Committed<'_, SimPlatform<RECORD>>,
-    prng: Prng,
-) -> Option<Halt> {
-    let detached = DetachedSnapshots::new();
-    let write = write_detached(&spec.world, spec.node, &detached);
-    match select(apply(spec, committed, &detached, prng), write).await {
-        Either::First(halt) => halt,
-        Either::Second(never) => match never {},
-    }
-}
-
 /// Applies and answers committed commands, saves and restores snapshots.
-async fn apply<'a, const RECORD: usize>(
+async fn apply<'a, P: Platform>(
     spec: &NodeSpec,
-    mut committed: Committed<'a, SimPlatform<RECORD>>,
-    detached: &DetachedSnapshots<'a, RECORD>,
+    mut committed: Committed<'a, P>,
+    detached: &DetachedSnapshots<'a, P>,
     mut prng: Prng,
 ) -> Option<Halt> {
     let (world, id) = (&spec.world, spec.node);
@@ -229,7 +209,8 @@ async fn apply<'a, const RECORD: usize>(
         let entry = match committed.next().await {
             Ok(Step::Apply(entry)) => entry,
             Ok(Step::Save(step)) => {
-                let detached = spec.detaches_snapshots().then_some(detached);
+                // On half of the nodes, the application goes on while the snapshot is written.
+                let detached = (spec.choice & 1 == 1).then_some(detached);
                 save(world, id, step, detached, &mut prng).await;
                 continue;
             }
@@ -270,23 +251,27 @@ async fn apply<'a, const RECORD: usize>(
         let response = reply.encode();
         let previous_reply = std::mem::replace(&mut previous, response);
         // Sometimes the application gives no response. The client must get an outcome all the same.
-        if spec.has_response(index) {
+        // All nodes do alike, because the response to a session command is replicated state.
+        if digest(index, b"answers") % 1_000_000 >= u64::from(world.task_faults.slow_apply_rate / 4) {
             entry.respond(if world.has_planted(PlantedFault::WrongResponse) { &previous_reply } else { &response });
         }
     }
 }
 
 impl World {
-    fn apply<const RECORD: usize>(&self, node: usize, entry: &Entry<'_, '_, SimPlatform<RECORD>>) -> Option<Reply> {
+    fn apply(&self, node: usize, entry: &Entry<'_, '_, impl Platform>) -> Option<Reply> {
         let application = &mut *self.applications[node].borrow_mut();
         let (index, term, command) = (entry.index().0, entry.term().0, entry.command());
-        self.observe(node, |checkers| checkers.on_apply(node, (index, term), entry.request(), command));
+        let id = EntryId { index: entry.index(), term: entry.term() };
+        self.observe(node, |checkers| checkers.on_apply(node, id, entry.request(), command));
         let reply = application.apply(index, command);
-        if let (Some(Effect::Applied(_)), Some(Op::Line(line))) =
-            (reply.map(|reply| reply.effect), Command::decode(command).map(|command| command.op))
-            && let Err(difference) = self.apply_to_subject(node, entry.context(), line, &mut application.text)
+        if let Some(subjects) = &mut *self.subjects.borrow_mut()
+            && let Some(Reply { effect: Effect::Applied(_), .. }) = reply
+            && let Some(Command { op: Op::Line(line), .. }) = Command::decode(command)
         {
-            self.report(Checker::StateMachineSafety, node, difference);
+            // The state of the application under test takes the place of the text in snapshots.
+            let state = subjects.apply(node, entry.context(), line);
+            self.check(Checker::StateMachineSafety, node, |_| state.map(|state| application.text = state));
         }
         application.note(entry.time(), entry.command_version());
         self.check(Checker::StateMachineSafety, node, |all| all.state_machine.check_state(index, application.digest()));
@@ -295,18 +280,5 @@ impl World {
             self.trace(node, "apply", what);
         }
         reply
-    }
-}
-
-impl NodeSpec {
-    /// Whether the application applies commands while it writes a snapshot.
-    const fn detaches_snapshots(&self) -> bool {
-        self.choice & 1 == 1
-    }
-
-    /// Whether the application responds to this entry. This must be the same on all nodes, because
-    /// the response to a session command is part of the replicated state.
-    fn has_response(&self, index: u64) -> bool {
-        digest(index, b"answers") % 1_000_000 >= u64::from(self.world.task_faults.slow_apply_rate / 4)
     }
 }

@@ -166,14 +166,11 @@ impl Options {
             Some(file) => format!("--lines {}", quoted(file)),
             None => format!("--entries {}", self.workload.entries()),
         };
-        let ring = match self.ring {
-            RingSize::Medium => String::new(),
-            ring => format!(" --ring {}", ring.name()),
+        let unless = |default: &str, flag: &str, name: &str| {
+            if name == default { String::new() } else { format!(" --{flag} {name}") }
         };
-        let witness = match self.witness {
-            WitnessRuns::Some => String::new(),
-            runs => format!(" --witness {}", runs.name()),
-        };
+        let (ring, witness) =
+            (unless("medium", "ring", self.ring.name()), unless("some", "witness", self.witness.name()));
         format!("--nodes {nodes} {work} --faults {faults}{ring}{witness}")
     }
 }

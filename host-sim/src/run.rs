@@ -157,7 +157,6 @@ impl Outcome {
         self.violations.is_empty() && self.committed == entries && self.applied_min == entries
     }
 
-    /// Describes the first violation of a run that failed.
     pub(crate) fn first_violation(&self) -> String {
         self.violations.first().map_or("not every command was committed and applied".into(), ToString::to_string)
     }

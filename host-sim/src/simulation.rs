@@ -23,7 +23,7 @@ pub(crate) use self::end::Failover;
 pub(crate) use self::id_conflict::IdConflict;
 use crate::client::{Clients, CommandSchedule, HistoryWriter, OPERATOR, Operator};
 use crate::faults::{FaultPlan, Injection, MembershipPlan, choose_witness};
-use crate::node::{NodeFuture, ReadySet, Request, RequestBody, RequestKey, RequestKind};
+use crate::node::{Chip, NodeFuture, ReadySet, Request, RequestBody, RequestKey, RequestKind};
 use crate::prng::Prng;
 use crate::world::{Micros, SimEvent, Source, Trace, World};
 use crate::{Fault, FaultSet, Options, Workload};
@@ -70,7 +70,6 @@ struct NodeSlot {
     /// The set of ready tasks, and the waker for the node's start.
     ready: Option<(ReadySet, Waker)>,
     running: Option<NodeFuture>,
-    /// The number of starts.
     starts: u64,
     /// The command version of the node's firmware.
     command_version: u8,
@@ -82,7 +81,6 @@ struct NodeSlot {
     paused_until: Micros,
     /// Whether the store has failed and the node will be restarted.
     is_repair_planned: bool,
-    /// A copy of the medium from an earlier time.
     backup: Option<Backup>,
     /// Whether the next start has wrong voters in its configuration.
     is_misconfigured: bool,
@@ -265,8 +263,8 @@ impl Simulation {
         }
         let slot = &mut self.slots[node];
         if let Some(outage) = slot.crash_in_write.take_if(|_| self.world.chips[node].borrow().is_writing()) {
-            let condition = self.world.chips[node].borrow().condition;
-            let at = self.world.now() + self.prng.below(2 * condition.latency * condition.slowness);
+            let Chip { latency, slowness, .. } = *self.world.chips[node].borrow();
+            let at = self.world.now() + self.prng.below(2 * latency * slowness);
             self.world.schedule(at, SimEvent::PowerLoss(node, outage));
         }
         if let Some(outage) = count_down(&mut slot.crash) {
@@ -320,7 +318,7 @@ impl Simulation {
         world.network.borrow_mut().profile = epoch.links;
         world.set_blocked(epoch.blocked);
         world.writes_paused_until.set(if epoch.pauses_writes { now + epoch.length } else { 0 });
-        world.chips.iter().for_each(|chip| chip.borrow_mut().condition.slowness = 1);
+        world.chips.iter().for_each(|chip| chip.borrow_mut().slowness = 1);
         for (at, injection) in epoch.injections {
             world.schedule(now + at, SimEvent::Injection(injection));
         }
@@ -342,9 +340,9 @@ impl Simulation {
             Injection::FailLeader { outage } => self.fail_leader(outage),
             Injection::CrashInWrite { node, outage } => self.slots[node].crash_in_write = Some(outage),
             Injection::PowerLoss { steps, outage } => self.power_loss = Some((steps, outage)),
-            Injection::StallStore { node, span } => world.chips[node].borrow_mut().condition.stalled_until = now + span,
-            Injection::SlowStore { node, slowness } => world.chips[node].borrow_mut().condition.slowness = slowness,
-            Injection::FailStore { node } => world.chips[node].borrow_mut().condition.fails_next = true,
+            Injection::StallStore { node, span } => world.chips[node].borrow_mut().stalled_until = now + span,
+            Injection::SlowStore { node, slowness } => world.chips[node].borrow_mut().slowness = slowness,
+            Injection::FailStore { node } => world.chips[node].borrow_mut().fails_next = true,
             Injection::HangStore { node, span } => {
                 world.chips[node].borrow_mut().hang(now + span);
                 world.schedule(now + span, SimEvent::PowerLoss(node, self.prng.octaves(100, 500_000)));
@@ -405,8 +403,8 @@ impl Simulation {
         world.set_blocked(vec![0; self.slots.len()]);
         for (slot, chip) in self.slots.iter_mut().zip(&world.chips) {
             (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, now);
-            let condition = &mut chip.borrow_mut().condition;
-            (condition.slowness, condition.stalled_until, condition.fails_next) = (1, now, false);
+            let chip = &mut *chip.borrow_mut();
+            (chip.slowness, chip.stalled_until, chip.fails_next) = (1, now, false);
         }
     }
 }

@@ -65,7 +65,6 @@ pub(crate) struct World {
     pub(crate) statuses: Vec<Cell<Option<Status>>>,
     /// The term and the end of each node's lease. The end is a time of the node's own clock.
     pub(crate) leases: Vec<Cell<Option<(Term, Instant)>>>,
-    /// Each node's application.
     pub(crate) applications: Vec<RefCell<Application>>,
     /// The application under test, if there is one.
     pub(crate) subjects: RefCell<Option<Subjects>>,
@@ -83,7 +82,6 @@ pub(crate) struct World {
     pub(crate) counts: RefCell<Counts>,
     /// The number and the size in bytes of the allocations of all started nodes.
     pub(crate) allocations: Cell<(u64, u64)>,
-    /// The number of snapshots that the applications saved.
     pub(crate) snapshots_saved: Cell<u64>,
     pub(crate) trace: Trace,
     planted: Option<PlantedFault>,
@@ -183,7 +181,6 @@ impl World {
         });
     }
 
-    /// Reports a violation.
     pub(crate) fn report(&self, checker: Checker, node: impl Into<Option<usize>>, what: impl Display) {
         self.check(checker, node, |_| Err(what.to_string()));
     }

@@ -28,7 +28,6 @@ pub(crate) struct LinearizabilityChecker {
     returned: u64,
 }
 
-/// A command that a client has begun.
 struct Invocation {
     identity: u64,
     /// The command must take effect after this index: the highest that had returned when it began.
@@ -42,7 +41,6 @@ impl LinearizabilityChecker {
         index > self.last_applied
     }
 
-    /// A client begins a command.
     pub(crate) fn on_invoke(&mut self, client: u8, sequence: u32, command: &[u8]) {
         let invocation = Invocation { identity: Command::identity(command), earliest: self.returned, index: None };
         self.commands.insert((client, sequence), invocation);
@@ -114,7 +112,6 @@ impl LinearizabilityChecker {
         self.returned = self.returned.max(index.unwrap_or(0));
     }
 
-    /// Applies a command to the model.
     fn apply(&mut self, index: u64, &Command { client, sequence, route, op }: &Command<'_>) -> Effect {
         let next = self.query(index, Query::CommandCount(client)) as u32;
         let held = |register| self.query(index, Query::Register(register));

@@ -69,7 +69,6 @@ pub(crate) struct DurableLog {
 }
 
 impl DurableLog {
-    /// Returns the last index.
     pub(crate) fn last(&self) -> u64 {
         self.base.index.0 + self.entries.len() as u64
     }

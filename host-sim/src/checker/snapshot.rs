@@ -32,7 +32,6 @@ pub(super) fn check_status(log: &DurableLog, status: &Status) -> CheckResult {
     Ok(())
 }
 
-/// Checks a purge of the entries up to `start`.
 pub(super) fn check_purge(log: &DurableLog, start: u64) -> CheckResult {
     require!(start >= log.start, "entries after {start} are back, although entries up to {} were purged", log.start);
     check_covered(log, start, "purged its log up to")

@@ -57,7 +57,6 @@ impl StateMachineChecker {
         Ok(())
     }
 
-    /// Checks the saved bytes of the state after `index`.
     pub(crate) fn check_save(&mut self, index: u64, state: u64, bytes: &[u8]) -> CheckResult {
         let image = digest(0, bytes);
         let is_same = self.state_after(index) == state && *self.saved_bytes.entry(index).or_insert(image) == image;

@@ -87,7 +87,6 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Records a violation if the check has failed.
     pub(crate) fn check(&mut self, checker: Checker, result: CheckResult) {
         if let Err(what) = result {
             self.violations.push(Violation { checker, micros: self.now, node: self.node, what });

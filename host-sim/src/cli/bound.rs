@@ -1,7 +1,5 @@
 //! `quoring bound`: calculates how long a cluster has no leader after the old one failed.
 
-use std::fmt::Write;
-
 use anyhow::{Result, ensure};
 use clap::Args;
 use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
@@ -41,16 +39,11 @@ impl Bound {
     /// Prints the bound. Returns whether it is as short as wanted.
     pub(super) fn execute(self) -> Result<bool> {
         let interval = self.heartbeat.unwrap_or(Duration(self.timeout.0 / 10));
-        ensure!(
-            interval.0 > 0 && 3 * interval.0 <= self.timeout.0,
-            "--heartbeat must be above zero and at most a third of --timeout"
-        );
-        let shortest = self.shortest_timeout();
-        ensure!(
-            self.timeout >= shortest,
-            "--timeout must be at least {}: ten round trips, and the longest write",
-            Time(shortest)
-        );
+        let is_possible = interval.0 > 0 && 3 * interval.0 <= self.timeout.0;
+        ensure!(is_possible, "--heartbeat must be above zero and at most a third of --timeout");
+        let shortest = Duration(10 * self.round_trip.0).max(self.write);
+        let least = readable(shortest);
+        ensure!(self.timeout >= shortest, "--timeout must be at least {least}: ten round trips, and the longest write");
         let bound = self.bound(self.timeout, interval);
         let is_accepted = self.within.is_none_or(|within| bound <= within);
         // The heartbeat interval keeps its share of the timeout, so the bound is a linear function.
@@ -59,32 +52,21 @@ impl Bound {
             let share = within.0.saturating_sub(fixed.0) as f64 / (bound.0 - fixed.0) as f64;
             Some(Duration((self.timeout.0 as f64 * share) as u64)).filter(|longest| *longest >= shortest)
         });
-        print(if self.json {
-            let within =
-                self.within.map(|within| json!({ "us": within.0, "longest_timeout_us": longest.map(|time| time.0) }));
-            json!({ "bound_us": bound.0, "within": within }).to_string()
-        } else {
-            let mut text = format!("A new leader commits within {} after the old one failed.", Time(bound));
-            if let Some(within) = self.within {
-                let _ = match longest {
-                    Some(longest) => {
-                        write!(text, "\nFor {}, use an election timeout of at most {}.", Time(within), Time(longest))
-                    }
-                    None => write!(
-                        text,
-                        "\nFor {}, the link or the store is too slow: the election timeout must be at least {}.",
-                        Time(within),
-                        Time(shortest)
-                    ),
-                };
-            }
-            text
-        });
+        if self.json {
+            let longest = longest.map(|time| time.0);
+            let within = self.within.map(|within| json!({ "us": within.0, "longest_timeout_us": longest }));
+            print(json!({ "bound_us": bound.0, "within": within }));
+            return Ok(is_accepted);
+        }
+        print(format_args!("A new leader commits within {} after the old one failed.", readable(bound)));
+        if let Some(within) = self.within.map(readable) {
+            let advice = match longest.map(readable) {
+                Some(longest) => format!("use an election timeout of at most {longest}"),
+                None => format!("the link or the store is too slow: the election timeout must be at least {least}"),
+            };
+            print(format_args!("For {within}, {advice}."));
+        }
         Ok(is_accepted)
-    }
-
-    fn shortest_timeout(&self) -> Duration {
-        Duration(10 * self.round_trip.0).max(self.write)
     }
 
     fn bound(&self, election_timeout: Duration, heartbeat_interval: Duration) -> Duration {
@@ -94,17 +76,12 @@ impl Bound {
     }
 }
 
-/// A time in the largest unit in which it is at least 1.
-struct Time(Duration);
-
-impl std::fmt::Display for Time {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self(Duration(time)) = *self;
-        match time {
-            0..1_000 => write!(f, "{time} us"),
-            1_000..1_000_000 => write!(f, "{} ms", time as f64 / 1e3),
-            _ => write!(f, "{} s", time as f64 / 1e6),
-        }
+/// Returns a time in the largest unit in which it is at least 1.
+fn readable(Duration(time): Duration) -> String {
+    match time {
+        0..1_000 => format!("{time} us"),
+        1_000..1_000_000 => format!("{} ms", time as f64 / 1e3),
+        _ => format!("{} s", time as f64 / 1e6),
     }
 }
 

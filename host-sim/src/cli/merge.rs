@@ -92,9 +92,8 @@ impl<'f> MergedSweeps<'f> {
         for &(first, last, file) in ranges {
             if first <= end {
                 let (a, b, last) = (end_file.display(), file.display(), last.min(end));
-                eprintln!(
-                    "warning: seeds {first}..{last} count twice, in {a} and {b}; leave one out unless their options differ"
-                );
+                let advice = "leave one out unless their options differ";
+                eprintln!("warning: seeds {first}..{last} count twice, in {a} and {b}; {advice}");
             } else if first - end > 1 {
                 eprintln!("warning: no result has seeds {}..{}; is the file of a job missing?", end + 1, first - 1);
             }
@@ -133,18 +132,8 @@ fn add(name: &str, total: &mut Value, result: Value) -> Result<()> {
 }
 
 /// The fields of a result that are counts, or objects of counts.
-const COUNTS: [&str; 10] = [
-    "first_seed",
-    "last_seed",
-    "runs",
-    "committed",
-    "elections",
-    "witness_commits",
-    "virtual_ms",
-    "allocations",
-    "clients",
-    "faults",
-];
+const COUNTS: &str =
+    "first_seed last_seed runs committed elections witness_commits virtual_ms allocations clients faults";
 
 /// What a file holds.
 #[derive(Debug, Default)]
@@ -203,7 +192,7 @@ impl SweepResults {
         let (Some(runs), Some(failed)) = (value.get("runs"), value["failed"].as_array()) else {
             bail!("it contains something other than results of sweeps: use the whole output of `quoring sweep --json`");
         };
-        COUNTS.iter().try_for_each(|name| value.get(name).map_or(Ok(()), |count| check_count(name, count)))?;
+        COUNTS.split(' ').try_for_each(|name| value.get(name).map_or(Ok(()), |count| check_count(name, count)))?;
         let has_enough_runs = runs.as_u64().is_some_and(|runs| runs >= failed.len() as u64);
         ensure!(has_enough_runs, "\"runs\" is {runs}, with {} that failed: repeat the job", failed.len());
         let is_ordered = value["first_seed"].as_u64() <= value["last_seed"].as_u64();

@@ -1,10 +1,9 @@
 //! `quoring recover`: lets the last node of a cluster go on after a majority was lost.
 
 use std::collections::hash_map::RandomState;
-use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, Hasher};
-use std::io::{self, Write as _};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -23,6 +22,7 @@ use crate::image::{
     describe_notes, describe_outcome, describe_state, with_record_limit,
 };
 
+const NAME_FILE: &str = "name a new file for the changed image: --output FILE";
 /// How to add members to the cluster.
 const ADD: &str = "with `Node::set_members`, or with `quoring client members`";
 
@@ -108,12 +108,8 @@ impl Recover {
                 Survivor { location, bootstrap, target: Target::Folder(&self.image.path) }.write()?;
                 print(format_args!("\nWritten. Start node {node}. {others}"));
             }
-            None if placed.placement.is_file => {
-                bail!(
-                    "name the folder of the log to change it there, or name a new file for the changed image: --output FILE"
-                )
-            }
-            None => bail!("name a new file for the changed image: --output FILE"),
+            None if placed.placement.is_file => bail!("name the folder of the log to change it there, or {NAME_FILE}"),
+            None => bail!(NAME_FILE),
         }
         Ok(true)
     }
@@ -141,25 +137,22 @@ impl Recover {
 /// Describes the change and its consequences.
 fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
     let (node, old, new) = (owner.node, before.members().all(), after.members().voters);
-    let mut text = format!("log of node {node} of cluster {:#010x}\n", owner.cluster.0);
-    let _ = writeln!(text, "bootstrap id: {:#010x}; the change generates a new one", before.bootstrap_id);
-    let _ = writeln!(text, "last entry: {} of term {}", before.last, before.terms.last_term());
-    let _ = writeln!(text, "before: {}", describe_state(before));
-    let _ = writeln!(text, "after:  {}\n", describe_state(after));
-    let _ = writeln!(text, "Commands that were committed without node {node} are lost.");
-    let lost = old.without(node);
+    let (lost, blank) = (old.without(node), new.without(node));
+    let mut lines = vec![
+        format!("log of node {node} of cluster {:#010x}", owner.cluster.0),
+        format!("bootstrap id: {:#010x}; the change generates a new one", before.bootstrap_id),
+        format!("last entry: {} of term {}", before.last, before.terms.last_term()),
+        format!("before: {}\nafter:  {}\n", describe_state(before), describe_state(after)),
+        format!("Commands that were committed without node {node} are lost."),
+    ];
     if !lost.is_empty() {
-        let _ = writeln!(
-            text,
+        lines.push(format!(
             "Other members may be alive: {lost}. Stop them, and erase their media before they start again. \
              With their old logs they cannot join node {node}, and a majority of them would go on as a second cluster."
-        );
+        ));
     }
-    let blank = new.without(node);
-    if !blank.is_empty() {
-        let _ = writeln!(text, "The cluster takes commands only while node {blank} runs, too.");
-    }
-    text
+    lines.extend((!blank.is_empty()).then(|| format!("The cluster takes commands only while node {blank} runs, too.")));
+    lines.join("\n")
 }
 
 impl Survivor<'_> {
@@ -176,27 +169,20 @@ impl LogAction for Survivor<'_> {
         let LogLocation { owner, layout, geometry, .. } = *self.location;
         let bootstrap = &self.bootstrap;
         match &mut self.target {
-            Target::Image(flash, salt) => {
-                let log = PagedLog::<_, PAGES, WORD, RECORD>::new(&mut **flash, owner, layout);
-                if let Err(LayoutError::PageTooSmall(_)) = log {
-                    return Ok(None);
-                }
-                append(&mut log?.with_salt(*salt), owner, bootstrap)?;
-            }
+            Target::Image(flash, salt) => match PagedLog::<_, PAGES, WORD, RECORD>::new(&mut **flash, owner, layout) {
+                Err(LayoutError::PageTooSmall(_)) => return Ok(None),
+                log => append(&mut log?.with_salt(*salt), owner, bootstrap)?,
+            },
             Target::Folder(folder) => {
-                let size = FileSize {
-                    page: geometry.page,
-                    log_pages: layout.log_pages,
-                    snapshot_pages: layout.snapshot_pages,
-                };
-                let log = FileLog::<RECORD>::open_existing(&**folder, owner.cluster, owner.node, size);
-                if let Err(file::Error::Layout(LayoutError::PageTooSmall(_))) = log {
-                    return Ok(None);
+                let (page, log_pages, snapshot_pages) = (geometry.page, layout.log_pages, layout.snapshot_pages);
+                let (Owner { cluster, node }, size) = (owner, FileSize { page, log_pages, snapshot_pages });
+                match FileLog::<RECORD>::open_existing(&**folder, cluster, node, size) {
+                    Err(file::Error::Layout(LayoutError::PageTooSmall(_))) => return Ok(None),
+                    Err(error @ file::Error::Locked(_)) => {
+                        bail!("{error}: stop node {node} first; nothing was written")
+                    }
+                    log => append(&mut log?, owner, bootstrap)?,
                 }
-                if let Err(error @ file::Error::Locked(_)) = &log {
-                    bail!("{error}: stop node {} first; nothing was written", owner.node);
-                }
-                append(&mut log?, owner, bootstrap)?;
             }
         }
         Ok(Some(()))

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 
 use super::{Replicate, print, run_text, run_with_bar};
 use crate::client::line_limit;
@@ -24,10 +24,8 @@ impl Replicate {
         fs::create_dir_all(&self.out).with_context(|| format!("cannot create {}", self.out.display()))?;
 
         let (file, out, faults) = (self.file.display(), self.out.display(), self.faults.name());
-        print(format_args!(
-            "quoring replicate {file} --nodes {} --seed {} --faults {faults} --out {out}",
-            self.nodes, self.seed
-        ));
+        let Self { nodes, seed, .. } = self;
+        print(format_args!("quoring replicate {file} --nodes {nodes} --seed {seed} --faults {faults} --out {out}"));
         let outcome = run_with_bar(&options, None)?;
 
         let mut identical = true;
@@ -49,26 +47,17 @@ impl Replicate {
 pub(crate) fn with_lines(options: Options, file: PathBuf) -> Result<Options> {
     const ADVICE: &str = "each simulated node holds it in memory, so use a part of it";
     let text = read_file(&file, TEXT_LIMIT, ADVICE)?;
+    let lines = || text.split_inclusive(|&byte| byte == b'\n');
     ensure!(
-        text.split_inclusive(|&byte| byte == b'\n').nth(LINE_COUNT_LIMIT).is_none(),
+        lines().nth(LINE_COUNT_LIMIT).is_none(),
         "cannot read {}: it has more than {LINE_COUNT_LIMIT} lines: {ADVICE}",
         file.display()
     );
-    let options = Options { workload: Workload::lines(&text), ..options };
-    check_lines(&options).with_context(|| format!("cannot replicate {}", file.display()))?;
-    Ok(Options { file: Some(file), ..options })
-}
-
-/// Checks that the nodes accept every line, before anything is sent.
-fn check_lines(options: &Options) -> Result<()> {
-    let Workload::Lines(lines) = &options.workload else { return Ok(()) };
-    let limit = line_limit(options.node_size().command);
-    for (number, line) in (1..).zip(lines.iter()) {
-        let (size, ring) = (line.len(), options.ring.name());
-        ensure!(
-            size <= limit,
-            "line {number} has {size} bytes; nodes with a {ring} ring accept lines of up to {limit} bytes"
-        );
+    // The nodes must accept every line, before anything is sent.
+    let (limit, ring, name) = (line_limit(options.node_size().command), options.ring.name(), file.display());
+    if let Some((number, size)) = (1..).zip(lines().map(<[u8]>::len)).find(|(_, size)| *size > limit) {
+        let limit = format!("nodes with a {ring} ring accept lines of up to {limit} bytes");
+        bail!("cannot replicate {name}: line {number} has {size} bytes; {limit}");
     }
-    Ok(())
+    Ok(Options { workload: Workload::lines(&text), file: Some(file), ..options })
 }

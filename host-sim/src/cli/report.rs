@@ -1,11 +1,9 @@
 //! Reports of runs and sweeps, as text and as JSON.
 
-use std::fmt::{self, Write};
-
 use serde_json::{Value, json};
 
 use super::SweepSum;
-use crate::{Action, Counts, Fault, FaultSet, NodeRole, Options, Outcome, Violation};
+use crate::{Action, Counts, Fault, FaultSet, NodeRole, NodeState, Options, Outcome, Violation};
 
 /// Returns the command that repeats a run with all its events.
 fn replay_command(options: &Options) -> String {
@@ -14,80 +12,52 @@ fn replay_command(options: &Options) -> String {
 
 /// Returns the report of a run as text.
 pub(crate) fn run_text(outcome: &Outcome) -> String {
-    let mut text = String::new();
-    // Writing to a string cannot fail.
-    let _ = write_run(&mut text, outcome);
-    text
-}
-
-fn write_run(out: &mut impl Write, outcome: &Outcome) -> fmt::Result {
-    write_nodes(out, outcome)?;
-    let Outcome { committed, last_index, elections, virtual_micros, .. } = outcome;
-    let (entries, seconds) = (outcome.options.workload.entries(), *virtual_micros as f64 / 1e6);
-    writeln!(
-        out,
-        "commands  {committed} of {entries} committed; last log index {last_index}; {elections} elections in {seconds:.3} simulated seconds"
-    )?;
-    if outcome.witness.is_some() {
-        writeln!(out, "witness   {} entries committed with its vote", outcome.witness_commits)?;
-    }
-    let Outcome { ram_bytes_per_node, allocations, allocated_bytes, .. } = outcome;
-    writeln!(
-        out,
-        "memory    {ram_bytes_per_node} bytes per node; {allocations} allocations after the start, {allocated_bytes} bytes"
-    )?;
+    let Outcome { options, committed, last_index, elections, witness_commits, counts, .. } = outcome;
+    let Outcome { ram_bytes_per_node: ram, allocations, allocated_bytes: bytes, .. } = outcome;
     let Outcome { snapshots_saved, purged_pages, erases, most_erases, .. } = outcome;
-    writeln!(
-        out,
-        "flash     {snapshots_saved} snapshots saved; {purged_pages} log pages purged; {erases} erases, at most {most_erases} of one page"
-    )?;
-    write_counts(out, &outcome.counts)?;
-    for violation in &outcome.violations {
-        writeln!(out, "violation {violation}")?;
-    }
-    match outcome {
-        outcome if !outcome.is_clean() => {
-            writeln!(out, "result    FAILED; to see all events: {}", replay_command(&outcome.options))
-        }
-        outcome if outcome.counts.total() == 0 && outcome.options.faults != FaultSet::None => {
-            writeln!(out, "result    OK, but no fault took effect")
-        }
-        _ => writeln!(out, "result    OK: every node has applied every command once, and no check failed"),
-    }
+    let (entries, seconds) = (options.workload.entries(), outcome.virtual_micros as f64 / 1e6);
+    let nodes: String = (0..options.nodes).map(|id| format!("{id:>4}  {}\n", node_text(outcome, id))).collect();
+    let witness = outcome.witness.map_or(String::new(), |_| witness_text(*witness_commits));
+    let violations: String = outcome.violations.iter().map(|violation| format!("violation {violation}\n")).collect();
+    let result = if !outcome.is_clean() {
+        &format!("FAILED; to see all events: {}", replay_command(options))
+    } else if counts.total() == 0 && options.faults != FaultSet::None {
+        "OK, but no fault took effect"
+    } else {
+        "OK: every node has applied every command once, and no check failed"
+    };
+    format!(
+        "node  role           term  accepted  flushed  committed  applied\n{nodes}\
+         commands  {committed} of {entries} committed; last log index {last_index}; \
+         {elections} elections in {seconds:.3} simulated seconds\n{witness}\
+         memory    {ram} bytes per node; {allocations} allocations after the start, {bytes} bytes\n\
+         flash     {snapshots_saved} snapshots saved; {purged_pages} log pages purged; \
+         {erases} erases, at most {most_erases} of one page\n{}{violations}\
+         result    {result}",
+        counts_text(counts)
+    )
 }
 
-fn write_nodes(out: &mut impl Write, outcome: &Outcome) -> fmt::Result {
-    writeln!(out, "node  role           term  accepted  flushed  committed  applied")?;
-    for (id, node) in outcome.nodes.iter().enumerate() {
-        match node.status {
-            Some(status) => {
-                let role = match status {
-                    _ if !outcome.members.all().contains(status.id) => "no member",
-                    status if status.is_recovering => "recovering",
-                    status => NodeRole::new(status.role, false).name(),
-                };
-                let (term, last, durable) = (status.term.0, status.last.0, status.durable.0);
-                let (committed, applied) = (status.committed.0, status.applied.0);
-                writeln!(out, "{id:>4}  {role:<13} {term:>5} {last:>9} {durable:>8} {committed:>10} {applied:>8}")?;
-            }
-            None if outcome.witness == Some(id) => writeln!(out, "{id:>4}  witness")?,
-            None => writeln!(out, "{id:>4}  down")?,
-        }
-    }
-    Ok(())
+fn node_text(outcome: &Outcome, id: usize) -> String {
+    let Some(status) = outcome.nodes[id].status else {
+        return if outcome.witness == Some(id) { "witness" } else { "down" }.into();
+    };
+    let NodeState { role, term, accepted, flushed, committed, applied } = NodeState::from(&status);
+    let role = if status.is_recovering { NodeRole::Recovering } else { role };
+    let role = if outcome.members.all().contains(status.id) { role.name() } else { "no member" };
+    format!("{role:<13} {term:>5} {accepted:>9} {flushed:>8} {committed:>10} {applied:>8}")
 }
 
-/// Writes how often clients did something, and how often each fault took effect.
-fn write_counts(out: &mut impl Write, counts: &Counts) -> fmt::Result {
-    write_list(out, "clients", &Action::ALL.map(|action| format!("{} {}", action.name(), counts.action(action))))?;
-    write_list(out, "faults", &Fault::ALL.map(|fault| format!("{} {}", fault.name(), counts.fault(fault))))
+fn witness_text(commits: u64) -> String {
+    format!("witness   {commits} entries committed with its vote\n")
 }
 
-fn write_list(out: &mut impl Write, title: &str, items: &[String]) -> fmt::Result {
-    for (line, items) in items.chunks(6).enumerate() {
-        writeln!(out, "{:<10}{}", if line == 0 { title } else { "" }, items.join(", "))?;
-    }
-    Ok(())
+/// Says how often clients did something, and how often each fault took effect.
+fn counts_text(counts: &Counts) -> String {
+    let list = |items: &[String]| items.chunks(6).map(|line| line.join(", ")).collect::<Vec<_>>().join("\n          ");
+    let actions = list(&Action::ALL.map(|action| format!("{} {}", action.name(), counts.action(action))));
+    let faults = list(&Fault::ALL.map(|fault| format!("{} {}", fault.name(), counts.fault(fault))));
+    format!("clients   {actions}\nfaults    {faults}\n")
 }
 
 /// Returns the report of a run as a JSON object.
@@ -136,27 +106,20 @@ fn violation(violation: &Violation) -> Value {
 
 /// Returns the report of a sweep as text.
 pub(crate) fn sweep_text(summary: &SweepSum) -> String {
-    let mut text = String::new();
-    let _ = write_sweep(&mut text, summary);
-    text
-}
-
-fn write_sweep(out: &mut impl Write, summary: &SweepSum) -> fmt::Result {
-    let SweepSum { runs, failed, entries, elections, witness_commits, virtual_millis, allocations, .. } = summary;
-    let minutes = *virtual_millis as f64 / 60e3;
-    writeln!(
-        out,
-        "runs      {runs}: {entries} commands committed, {elections} elections in {minutes:.1} simulated minutes; {allocations} allocations after the start"
-    )?;
-    writeln!(out, "witness   {witness_commits} entries committed with its vote")?;
-    write_counts(out, &summary.counts)?;
+    let SweepSum { runs, failed, entries, elections, allocations, .. } = summary;
+    let minutes = summary.virtual_millis as f64 / 60e3;
+    let mut text = format!(
+        "runs      {runs}: {entries} commands committed, {elections} elections in {minutes:.1} simulated minutes; \
+         {allocations} allocations after the start\n"
+    );
+    text += &(witness_text(summary.witness_commits) + &counts_text(&summary.counts));
     for outcome in failed {
-        writeln!(out, "failed    seed {}: {}", outcome.options.seed, outcome.first_violation())?;
-        writeln!(out, "          to see all events: {}", replay_command(&outcome.options))?;
+        text += &format!("failed    seed {}: {}\n", outcome.options.seed, outcome.first_violation());
+        text += &format!("          to see all events: {}\n", replay_command(&outcome.options));
     }
     match failed.len() {
-        0 => writeln!(out, "result    OK: no check failed in {runs} runs"),
-        count => writeln!(out, "result    FAILED: {count} of {runs} runs"),
+        0 => format!("{text}result    OK: no check failed in {runs} runs"),
+        count => format!("{text}result    FAILED: {count} of {runs} runs"),
     }
 }
 

@@ -31,8 +31,7 @@ impl Sweep {
         let seeds = shard.map_or(Ok(seeds), |shard| seeds.shard(shard))?;
         let jobs = jobs.map(usize::from).unwrap_or_else(cores);
         if !json {
-            let arguments = cluster.with_seed(0).arguments();
-            print(format_args!("quoring sweep --seeds {}..{} {arguments} --jobs {jobs}", seeds.first, seeds.last));
+            print(format_args!("{} --jobs {jobs}", command(seeds, cluster)));
         }
         let summary = sweep(seeds, cluster, jobs)?;
         print(if json { sweep_json(&summary, seeds.first, seeds.last) } else { sweep_text(&summary) });
@@ -73,7 +72,10 @@ fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> io::Result<Sweep
     Ok(summary)
 }
 
-/// Returns the number of cores.
+fn command(Seeds { first, last }: Seeds, cluster: ClusterOptions) -> String {
+    format!("quoring sweep --seeds {first}..{last} {}", cluster.with_seed(0).arguments())
+}
+
 fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }
@@ -106,10 +108,8 @@ const SEEDS: Seeds = Seeds { first: 1, last: 60 };
 /// Returns whether everything is right.
 pub(crate) fn run_demo() -> Result<bool> {
     let options = Options { file: Some(FILE.into()), ..Options::new(SEED, NODES.into(), Workload::lines(TEXT)) };
-    print(format_args!(
-        "{NODES} simulated nodes replicate the {} lines of {FILE}, with all kinds of faults (seed {SEED}):",
-        options.workload.entries()
-    ));
+    let text = format!("the {} lines of {FILE}", options.workload.entries());
+    print(format_args!("{NODES} simulated nodes replicate {text}, with all kinds of faults (seed {SEED}):"));
     let outcome = run_with_bar(&options, None)?;
     print(run_text(&outcome));
     let identical = outcome.nodes.iter().all(|node| node.text == TEXT);
@@ -121,11 +121,7 @@ pub(crate) fn run_demo() -> Result<bool> {
 
     let Options { faults, ring, witness, .. } = options;
     let cluster = ClusterOptions { nodes: NODES, entries: 2000, faults, ring, witness };
-    let arguments = cluster.with_seed(0).arguments();
-    print(format_args!(
-        "\nNow other seeds with random commands: quoring sweep --seeds {}..{} {arguments}",
-        SEEDS.first, SEEDS.last
-    ));
+    print(format_args!("\nNow other seeds with random commands: {}", command(SEEDS, cluster)));
     let summary = sweep(SEEDS, cluster, cores())?;
     print(sweep_text(&summary));
     Ok(identical && outcome.is_clean() && summary.failed.is_empty())

@@ -1,7 +1,5 @@
 //! `quoring wear`: calculates how long flash lasts under a log, with the store's own formulas.
 
-use std::fmt::Write;
-
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use quoring::store::paged::WearEstimate;
@@ -74,7 +72,12 @@ impl Cycle {
         let mut begun = vec![None; batch as usize + 1];
         loop {
             if let Some(before) = begun.get_mut(left as usize)?.replace(total) {
-                return (total.entries > before.entries).then(|| total.since(before));
+                let (pages, entries) = (total.pages - before.pages, total.entries - before.entries);
+                return (entries > 0).then_some(Self {
+                    pages,
+                    entries,
+                    programmed: total.programmed - before.programmed,
+                });
             }
             left = total.fill_page(plan, record, batch, left);
         }
@@ -95,53 +98,18 @@ impl Cycle {
         }
         left
     }
-
-    const fn since(self, before: Self) -> Self {
-        Self {
-            pages: self.pages - before.pages,
-            entries: self.entries - before.entries,
-            programmed: self.programmed - before.programmed,
-        }
-    }
-}
-
-/// The calculated wear.
-struct Forecast {
-    cycle: Cycle,
-    entries_until_full: f64,
-    bytes_per_entry: f64,
-    amplification: f64,
-    /// Erases per day of each page of the log.
-    log_erases: f64,
-    /// The number of pages of a snapshot, and the erases per day of each.
-    snapshot: Option<(u32, f64)>,
-    days: f64,
 }
 
 impl Wear {
     /// Prints the forecast. It always succeeds if the arguments are possible.
     pub(super) fn execute(self) -> Result<bool> {
-        let forecast = self.forecast()?;
-        print(if self.json { self.as_json(&forecast) } else { self.as_text(&forecast) });
-        Ok(true)
-    }
-
-    const fn plan(&self) -> WearEstimate {
-        WearEstimate { word: self.word, page: self.page, log_pages: self.pages }
-    }
-
-    fn forecast(&self) -> Result<Forecast> {
-        let (plan, record) = (self.plan(), record_size(self.entry.into()) as u32);
-        ensure!(
-            self.page.is_multiple_of(self.word.max(16)),
-            "--page must be a multiple of {} bytes",
-            self.word.max(16)
-        );
+        let Self { page, pages, word, entry, batch, rate, starts, .. } = self;
+        let (plan, record) = (WearEstimate { word, page, log_pages: pages }, record_size(entry.into()) as u32);
+        ensure!(page.is_multiple_of(word.max(16)), "--page must be a multiple of {} bytes", word.max(16));
         let least = least_page(&plan, record);
         ensure!(
-            self.page >= least,
-            "pages of {} bytes are too small for commands of this size: use --page {least} or more",
-            self.page
+            page >= least,
+            "pages of {page} bytes are too small for commands of this size: use --page {least} or more"
         );
         let cycle = Cycle::new(&plan, record, self.batch).context("a command does not fit a page")?;
         let (entries, a_day) = (cycle.entries as f64, self.rate * DAY);
@@ -157,59 +125,36 @@ impl Wear {
             snapshot = Some((programmed.div_ceil(self.page), a_day / f64::from(every) / 2.0));
         }
         let most = snapshot.map_or(log_erases, |(_, erases)| log_erases.max(erases));
-        Ok(Forecast {
-            cycle,
-            entries_until_full,
-            bytes_per_entry,
-            amplification: bytes_per_entry / f64::from(self.entry.max(1)),
-            log_erases,
-            snapshot,
-            days: f64::from(self.endurance) / most,
-        })
-    }
-
-    fn as_json(&self, forecast: &Forecast) -> String {
-        let Forecast { cycle, entries_until_full, bytes_per_entry, amplification, log_erases, snapshot, days } =
-            forecast;
-        json!({
-            "record_bytes": record_size(self.entry.into()),
-            "bytes_per_entry": bytes_per_entry,
-            "write_amplification": amplification,
-            "entries_until_full": entries_until_full,
-            "erases_per_1000_entries": 1000.0 * cycle.pages as f64 / cycle.entries as f64,
-            "log": { "pages": self.pages, "erases_per_page_and_day": log_erases },
-            "snapshots": snapshot.map(|(pages, erases)| json!({ "pages": 2 * pages, "erases_per_page_and_day": erases })),
-            "days": days,
-            "years": days / YEAR,
-        })
-        .to_string()
-    }
-
-    fn as_text(&self, forecast: &Forecast) -> String {
-        let Forecast { cycle, entries_until_full, bytes_per_entry, amplification, log_erases, snapshot, days } =
-            forecast;
-        let record = record_size(self.entry.into());
-        let erases = 1000.0 * cycle.pages as f64 / cycle.entries as f64;
-        let mut text = format!(
-            "{} pages of {} bytes, words of {} bytes; commands of {} bytes in records of {record} bytes, {} at a time\n\n\
+        let (amplification, days) = (bytes_per_entry / f64::from(entry.max(1)), f64::from(self.endurance) / most);
+        let (erases, years) = (1000.0 * cycle.pages as f64 / entries, days / YEAR);
+        if self.json {
+            let area = |pages: u32, erases: f64| json!({ "pages": pages, "erases_per_page_and_day": erases });
+            print(json!({
+                "record_bytes": record,
+                "bytes_per_entry": bytes_per_entry,
+                "write_amplification": amplification,
+                "entries_until_full": entries_until_full,
+                "erases_per_1000_entries": erases,
+                "log": area(pages.into(), log_erases),
+                "snapshots": snapshot.map(|(pages, erases)| area(2 * pages, erases)),
+                "days": days,
+                "years": years,
+            }));
+            return Ok(true);
+        }
+        let snapshots = snapshot.map_or(String::new(), |(pages, erases)| {
+            format!("erases per day, snapshot page   {erases:>12.3}   2 snapshots of {pages} pages\n")
+        });
+        let starts = if starts > 0.0 { format!(" and {starts} starts per day") } else { String::new() };
+        print(format_args!(
+            "{pages} pages of {page} bytes, words of {word} bytes; \
+             commands of {entry} bytes in records of {record} bytes, {batch} at a time\n\n\
              bytes written per command       {bytes_per_entry:>12.1}   {amplification:.2} for each byte of a command\n\
              commands until the log is full  {entries_until_full:>12.1}   {erases:.1} erases per 1000 commands\n\
-             erases per day, log page        {log_erases:>12.3}\n",
-            self.pages, self.page, self.word, self.entry, self.batch
-        );
-        if let Some((pages, erases)) = snapshot {
-            let _ = writeln!(text, "erases per day, snapshot page   {erases:>12.3}   2 snapshots of {pages} pages");
-        }
-        let years = days / YEAR;
-        let _ = write!(
-            text,
-            "days until a page wears out     {days:>12.1}   {years:.2} years at a rate of {} per second",
-            self.rate
-        );
-        if self.starts > 0.0 {
-            let _ = write!(text, " and {} starts per day", self.starts);
-        }
-        text
+             erases per day, log page        {log_erases:>12.3}\n{snapshots}\
+             days until a page wears out     {days:>12.1}   {years:.2} years at a rate of {rate} per second{starts}"
+        ));
+        Ok(true)
     }
 }
 
@@ -254,16 +199,13 @@ mod tests {
 
     #[test]
     fn the_smallest_page_is_the_one_that_the_store_accepts() {
-        for (word, record) in [(1, 64), (16, 64), (32, 64), (64, 64), (256, 64)] {
+        let (owner, layout) =
+            (Owner { cluster: ClusterId(0), node: NodeId::default() }, Layout { log_pages: 3, snapshot_pages: 0 });
+        for word in [1, 16, 32, 64, 256] {
             let geometry = Geometry { word, page: word.max(16), pages: 3, erased: Some(0xFF), ordered: true };
-            let owner = Owner { cluster: ClusterId(0), node: NodeId::new(0).unwrap() };
-            let log = PagedLog::<_, 3, 256, 64>::new(
-                MockFlash::new(geometry),
-                owner,
-                Layout { log_pages: 3, snapshot_pages: 0 },
-            );
+            let log = PagedLog::<_, 3, 256, 64>::new(MockFlash::new(geometry), owner, layout);
             let plan = WearEstimate { word, page: geometry.page, log_pages: 3 };
-            assert_eq!(log.unwrap_err(), LayoutError::PageTooSmall(least_page(&plan, record)));
+            assert_eq!(log.unwrap_err(), LayoutError::PageTooSmall(least_page(&plan, 64)));
         }
     }
 

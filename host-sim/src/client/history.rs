@@ -35,13 +35,8 @@ pub(crate) struct HistoryWriter {
     /// The processes without an operation.
     idle: Vec<Process>,
     processes: u64,
-    open: BTreeMap<Process, ClientOperation>,
-}
-
-struct ClientOperation {
-    op: &'static str,
-    key: Value,
-    value: Value,
+    /// The open operations, as lines of the output.
+    open: BTreeMap<Process, Value>,
 }
 
 impl HistoryWriter {
@@ -51,66 +46,57 @@ impl HistoryWriter {
 
     /// Records that a command begins.
     pub(crate) fn invoke(&mut self, now: Micros, op: Option<Op<'_>>) -> Process {
-        let (op, key, value) = match op {
-            Some(Op::Put { register, value }) => ("put", register.into(), value.into()),
-            Some(Op::Get { register }) => ("get", register.into(), Value::Null),
-            Some(Op::CompareAndSet { register, expected, value }) => ("cas", register.into(), json!([expected, value])),
-            Some(Op::Line(_) | Op::Forbidden) | None => ("line", Value::Null, Value::Null),
-        };
-        self.begin(now, ClientOperation { op, key, value })
+        match op {
+            Some(Op::Put { register, value }) => self.begin(now, "put", Some(register), value.into()),
+            Some(Op::Get { register }) => self.begin(now, "get", Some(register), Value::Null),
+            Some(Op::CompareAndSet { register, expected, value }) => {
+                self.begin(now, "cas", Some(register), json!([expected, value]))
+            }
+            Some(Op::Line(_) | Op::Forbidden) | None => self.begin(now, "line", None, Value::Null),
+        }
     }
 
-    /// Records that a read begins.
     pub(crate) fn invoke_read(&mut self, now: Micros, register: u8) -> Process {
-        self.begin(now, ClientOperation { op: "read", key: register.into(), value: Value::Null })
+        self.begin(now, "read", Some(register), Value::Null)
     }
 
     /// Records that an operation ends. If a result is necessary and unknown, the outcome is `info`.
     pub(crate) fn complete(&mut self, now: Micros, process: Process, end: Completion) {
-        let Some(operation) = self.open.remove(&process) else { return };
-        let ClientOperation { op, value, .. } = &operation;
-        let (kind, value) = match (*op, end) {
-            (_, Completion::Failed) => ("fail", value.clone()),
-            ("put", Completion::Done(_)) => ("ok", value.clone()),
-            (_, Completion::Done(None)) => ("info", value.clone()),
-            ("cas", Completion::Done(Some(after))) => ("ok", json!([value[0], value[1], after])),
+        let Some(mut line) = self.open.remove(&process) else { return };
+        let value = line["value"].take();
+        let kind;
+        (kind, line["value"]) = match (line["op"].as_str(), end) {
+            (_, Completion::Failed) => ("fail", value),
+            (Some("put"), Completion::Done(_)) => ("ok", value),
+            (_, Completion::Done(None)) => ("info", value),
+            (Some("cas"), Completion::Done(Some(after))) => ("ok", json!([value[0], value[1], after])),
             (_, Completion::Done(Some(response))) => ("ok", response.into()),
         };
-        self.write(now, process, kind, &operation, &value);
-        if kind != "info" {
-            self.idle.push(process);
-        }
+        self.write(now, kind, &mut line);
+        self.idle.extend((kind != "info").then_some(process));
     }
 
     /// Records that the outcome of all open operations is unknown.
     pub(crate) fn finish(&mut self, now: Micros) {
-        for (process, operation) in std::mem::take(&mut self.open) {
-            self.write(now, process, "info", &operation, &operation.value);
-        }
-        if let Some(sink) = &mut self.sink {
-            let _ = sink.flush();
-        }
+        std::mem::take(&mut self.open).values_mut().for_each(|line| self.write(now, "info", line));
+        self.sink.iter_mut().for_each(|sink| drop(sink.flush()));
     }
 
-    fn begin(&mut self, now: Micros, operation: ClientOperation) -> Process {
+    fn begin(&mut self, now: Micros, op: &str, key: Option<u8>, value: Value) -> Process {
         let process = self.idle.pop().unwrap_or(Process(self.processes));
         self.processes = self.processes.max(process.0 + 1);
         if self.sink.is_some() {
-            self.write(now, process, "invoke", &operation, &operation.value);
-            self.open.insert(process, operation);
-        } else {
-            self.idle.push(process);
+            let mut line = json!({ "client": process.0, "op": op, "key": key, "value": value });
+            self.write(now, "invoke", &mut line);
+            self.open.insert(process, line);
         }
         process
     }
 
     /// Writes a line. Errors are ignored: the simulation goes on if the reader has closed its end.
-    fn write(&mut self, now: Micros, process: Process, kind: &str, operation: &ClientOperation, value: &Value) {
-        let ClientOperation { op, key, .. } = operation;
-        if let Some(sink) = &mut self.sink {
-            let line = json!({ "client": process.0, "type": kind, "op": op, "key": key, "value": value, "time": now });
-            let _ = writeln!(sink, "{line}");
-        }
+    fn write(&mut self, now: Micros, kind: &str, line: &mut Value) {
+        (line["type"], line["time"]) = (kind.into(), now.into());
+        self.sink.iter_mut().for_each(|sink| drop(writeln!(sink, "{line}")));
     }
 }
 

@@ -66,7 +66,7 @@ impl Client {
             self.node = other;
             return Verdict::Again(if effects.is_some() { 0 } else { pause });
         }
-        let (world, session) = (&self.world, &mut self.session);
+        let (world, id, session) = (&self.world, self.id, &mut self.session);
         match outcome {
             RequestOutcome::SessionOpened(id) => {
                 *session = ClientSession { id: Some(id), ..ClientSession::default() };
@@ -76,12 +76,9 @@ impl Client {
                 match session.first_response.take() {
                     Some(first) if first == reply => world.count_action(Action::SessionRepeats),
                     Some(first) => {
-                        let command = format!("command {sequence} of client {}", self.id);
-                        world.report(
-                            Checker::Sessions,
-                            None,
-                            format!("{command} was answered with {first:?}, then {reply:?}"),
-                        );
+                        let what =
+                            format!("command {sequence} of client {id} was answered with {first:?}, then {reply:?}");
+                        world.report(Checker::Sessions, None, what);
                     }
                     None if repeats => {
                         (session.first_response, self.node) = (Some(reply), other);

@@ -64,7 +64,6 @@ impl BoardFaults {
         }
     }
 
-    /// Adds the injections for an epoch of this length.
     pub(super) fn add_injections(&mut self, length: Micros, injections: &mut Vec<(Micros, Injection)>) {
         let prng = &mut self.prng;
         for (kind, share) in [self.replace_rate, self.rollback_rate, self.wrong_voters_rate].into_iter().enumerate() {
@@ -106,7 +105,6 @@ impl FirmwarePlan {
         Self { updates, has_time_stamps: set != FaultSet::None && prng.below(3) == 0 }
     }
 
-    /// Gives the node new firmware at its next start.
     pub(crate) fn update(&mut self, node: usize) {
         self.updates[node] = Some(0);
     }

@@ -114,7 +114,6 @@ impl fmt::Display for Injection {
     }
 }
 
-/// Returns a duration in readable units.
 fn readable(micros: Micros) -> String {
     if micros < MILLISECOND { format!("{micros} us") } else { format!("{:.1} ms", micros as f64 / 1e3) }
 }

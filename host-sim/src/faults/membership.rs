@@ -62,7 +62,6 @@ impl MembershipPlan {
         }
     }
 
-    /// Returns the members that the operator wants next.
     pub(crate) fn next_members(&mut self, current: &Members, leader: Option<usize>) -> Members {
         let (voters, others) = (current.voters, self.nodes.difference(current.voters));
         let leader = leader.map(id_of).into_iter().collect();
@@ -84,7 +83,6 @@ impl MembershipPlan {
         self.with_voters(target, learners)
     }
 
-    /// Returns the members at the end of a run.
     pub(crate) fn last_members(&mut self, all: bool) -> Members {
         if all || self.prng.below(2) == 0 {
             return Members::voters(self.nodes);

@@ -16,7 +16,6 @@ pub(crate) const WORD: usize = 256;
 /// The number of bytes that are shown of a command.
 const PREVIEW: usize = 24;
 
-/// The contents of an image.
 #[derive(Debug)]
 pub(crate) struct Contents {
     pub(crate) location: Option<LogLocation>,
@@ -45,40 +44,35 @@ pub(crate) enum StartOutcome {
     Unreadable(String),
 }
 
-/// A page of the log.
 #[derive(Debug)]
 pub(crate) struct Page {
     pub(super) number: u32,
     pub(super) state: PageState,
+    pub(super) header: Option<PageHeader>,
     pub(super) items: Vec<PageItem>,
 }
 
-#[derive(Debug)]
-pub(crate) enum PageState {
-    /// The page is in use.
-    InUse { header: PageHeader, role: PageRole },
-    /// The page has no header. It is erased, or must be erased before it is used.
-    Free { is_erased: bool },
-    /// The page header has another version.
-    OtherVersion,
-    /// The file lacks bytes of this page.
-    Missing,
+named_enum! {
+    /// The role of a page in the log. Pages in the first four states have a header.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub(crate) enum PageState {
+        /// Its records belong to the log.
+        Live = "live",
+        /// A later page has replaced it.
+        Replaced = "replaced",
+        /// It was to replace other pages, and was not finished.
+        Unfinished = "unfinished",
+        /// It is damaged, but a snapshot covers its entries.
+        Skipped = "skipped",
+        Free = "free",
+        /// It is free, but must be erased before it is used.
+        NotErased = "not erased",
+        OtherVersion = "other version",
+        /// The file lacks bytes of it.
+        Missing = "missing",
+    }
 }
 
-/// The role of a page in the log.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum PageRole {
-    /// Its records belong to the log.
-    Live,
-    /// A later page has replaced it.
-    Replaced,
-    /// It was to replace other pages, and was not finished.
-    Unfinished,
-    /// It is damaged, but a snapshot covers its entries.
-    Skipped,
-}
-
-/// An item on a page.
 #[derive(Debug)]
 pub(crate) struct PageItem {
     pub(super) offset: u32,
@@ -108,15 +102,16 @@ pub(crate) struct FoundRecord {
     pub(super) usage: RecordUse,
 }
 
-/// Whether a node still needs a record.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum RecordUse {
-    /// The node needs it.
-    Live,
-    /// The node has a snapshot that includes it.
-    Covered,
-    /// A later record has replaced it, or the page does not count.
-    Dead,
+named_enum! {
+    /// Whether a node still needs a record.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub(crate) enum RecordUse {
+        Live = "live",
+        /// The node has a snapshot that includes it.
+        Covered = "covered",
+        /// A later record has replaced it, or the page does not count.
+        Dead = "dead",
+    }
 }
 
 /// Consecutive entries of one term.
@@ -139,8 +134,9 @@ impl Contents {
         let mut contents = with_record_limit(location.geometry.page, &mut reader)?;
         let pages = bytes.chunks(location.geometry.page as usize);
         for (page, bytes) in contents.pages.iter_mut().zip(pages) {
-            if let (PageState::Free { is_erased }, Some(erased)) = (&mut page.state, location.geometry.erased) {
-                *is_erased = bytes.iter().all(|&byte| byte == erased);
+            let is_written = |erased| bytes.iter().any(|&byte| byte != erased);
+            if page.state == PageState::Free && location.geometry.erased.is_some_and(is_written) {
+                page.state = PageState::NotErased;
             }
             page.add_previews(bytes);
         }
@@ -151,18 +147,18 @@ impl Contents {
     /// in turn, and numbers each use.
     pub(super) fn erases_per_page(&self) -> Option<u32> {
         let location = self.location.filter(|location| location.geometry.erased.is_some())?;
-        let newest = self.pages.iter().filter_map(Page::header).map(|header| header.sequence).max()?;
+        let newest = self.pages.iter().filter_map(|page| page.header).map(|header| header.sequence).max()?;
         Some(newest.div_ceil(location.layout.log_pages.into()))
     }
 
     /// Whether the page with this number has a header of the log.
     pub(crate) fn has_header(&self, number: usize) -> bool {
-        self.pages.get(number).and_then(Page::header).is_some()
+        self.pages.get(number).and_then(|page| page.header).is_some()
     }
 
     /// Returns the salt of the newest page. On flash, it names the board.
     pub(crate) fn newest_salt(&self) -> u32 {
-        let headers = self.pages.iter().filter_map(Page::header);
+        let headers = self.pages.iter().filter_map(|page| page.header);
         headers.max_by_key(|header| (header.last_rank, header.sequence)).map_or(0, |header| header.salt)
     }
 
@@ -171,13 +167,11 @@ impl Contents {
     }
 
     fn add(&mut self, finding: Finding) {
-        let page = |number, state| Page { number, state, items: Vec::new() };
+        let mut page = |number, state, header| self.pages.push(Page { number, state, header, items: Vec::new() });
         let (offset, kind) = match finding {
-            Finding::Page { number, header } => {
-                return self.pages.push(page(number, PageState::InUse { header, role: PageRole::Live }));
-            }
-            Finding::Free { number } => return self.pages.push(page(number, PageState::Free { is_erased: true })),
-            Finding::Unknown { number } => return self.pages.push(page(number, PageState::OtherVersion)),
+            Finding::Page { number, header } => return page(number, PageState::Live, Some(header)),
+            Finding::Free { number } => return page(number, PageState::Free, None),
+            Finding::Unknown { number } => return page(number, PageState::OtherVersion, None),
             Finding::Snapshot { slot, header } => return self.snapshots.push((slot, header)),
             Finding::Record { offset, header } => return self.add_record(offset, header),
             Finding::Batch { offset, number, bytes } => {
@@ -204,23 +198,23 @@ impl Contents {
     /// Finds out which pages belong to the log, by the rules of recovery.
     fn find_roles(&mut self) {
         let is_finished =
-            |page: &&Page| page.header().is_some_and(|header| header.origin == Origin::Opened) || page.batches() > 0;
-        let headers: Vec<PageHeader> = self.pages.iter().filter(is_finished).filter_map(Page::header).collect();
+            |page: &&Page| page.header.is_some_and(|header| header.origin == Origin::Opened) || page.batches() > 0;
+        let headers: Vec<PageHeader> = self.pages.iter().filter(is_finished).filter_map(|page| page.header).collect();
         let can_start = self.outcome.can_start();
         for page in &mut self.pages {
             let (has_batches, is_damaged) = (page.batches() > 0, page.is_damaged());
-            let PageState::InUse { header, role } = &mut page.state else { continue };
+            let Some(header) = page.header else { continue };
             let replaces = |other: &PageHeader| {
                 other.sequence > header.sequence
                     && other.first_rank <= header.first_rank
                     && header.last_rank <= other.last_rank
             };
             if header.origin == Origin::Merged && !has_batches {
-                *role = PageRole::Unfinished;
+                page.state = PageState::Unfinished;
             } else if headers.iter().any(replaces) {
-                *role = PageRole::Replaced;
+                page.state = PageState::Replaced;
             } else if can_start && is_damaged {
-                *role = PageRole::Skipped;
+                page.state = PageState::Skipped;
             }
         }
     }
@@ -231,9 +225,8 @@ impl Contents {
             StartOutcome::Continues(recovered) => recovered.snapshot.map_or(0, |snapshot| snapshot.last.index.0),
             _ => 0,
         };
-        let is_live = |page: &&mut Page| matches!(page.state, PageState::InUse { role: PageRole::Live, .. });
-        let mut pages: Vec<&mut Page> = self.pages.iter_mut().filter(is_live).collect();
-        pages.sort_by_key(|page| page.header().map(|header| header.first_rank));
+        let mut pages: Vec<&mut Page> = self.pages.iter_mut().filter(|page| page.state == PageState::Live).collect();
+        pages.sort_by_key(|page| page.header.map(|header| header.first_rank));
         let items = pages.into_iter().flat_map(|page| &mut page.items);
         let records = items.flat_map(|item| match &mut item.kind {
             ItemKind::Batch { records, .. } => records.as_mut_slice(),
@@ -302,20 +295,12 @@ impl LogAction for Reader<'_> {
 }
 
 impl StartOutcome {
-    /// Whether a node would start.
     pub(crate) const fn can_start(&self) -> bool {
         matches!(self, Self::Continues(_) | Self::BeginsEmpty(_))
     }
 }
 
 impl Page {
-    pub(super) const fn header(&self) -> Option<PageHeader> {
-        match self.state {
-            PageState::InUse { header, .. } => Some(header),
-            _ => None,
-        }
-    }
-
     pub(super) fn records(&self) -> impl DoubleEndedIterator<Item = &FoundRecord> {
         self.items.iter().flat_map(|item| match &item.kind {
             ItemKind::Batch { records, .. } => records.as_slice(),
@@ -335,7 +320,6 @@ impl Page {
         ranges
     }
 
-    /// Returns the number of complete batches.
     pub(super) fn batches(&self) -> usize {
         self.items.iter().filter(|item| matches!(item.kind, ItemKind::Batch { .. })).count()
     }
@@ -350,7 +334,7 @@ impl Page {
 
     /// Returns the index of the last entry so far. Records hold only the low half of their index.
     fn last_index(&self) -> u64 {
-        let before = self.header().map_or(0, |header| header.before.index.0);
+        let before = self.header.map_or(0, |header| header.before.index.0);
         self.records().rev().find_map(|record| record.index).unwrap_or(before)
     }
 

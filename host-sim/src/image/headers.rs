@@ -126,7 +126,6 @@ impl PageGroup {
         self.pages[self.pages.len() - 1].0
     }
 
-    /// Returns the size of a page in bytes.
     pub(super) fn page(&self) -> i64 {
         self.header().page.into()
     }
@@ -227,7 +226,6 @@ pub(crate) fn has_file_header(dump: &Dump, start: i64) -> bool {
     dump.read(start - FILE_HEADER, FILE_MAGIC.len(), 0) == FILE_MAGIC
 }
 
-/// Keeps the starts with the highest score.
 fn keep_best<S: Ord>(starts: &mut Vec<i64>, score: impl Fn(i64) -> S) {
     let best = starts.iter().map(|start| score(*start)).max();
     starts.retain(|start| Some(score(*start)) == best);

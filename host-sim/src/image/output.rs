@@ -3,15 +3,12 @@
 use std::fmt::{Display, Write};
 
 use quoring::store::medium::Geometry;
-use quoring::store::paged::{Origin, SnapshotHeader};
+use quoring::store::paged::{Origin, PageHeader, SnapshotHeader};
 use quoring_core::{HardState, Members, NodeId, NodeSet, Recovered, RequestId, Term};
 use quoring_ring::Kind;
 use serde_json::{Value, json};
 
-use super::{
-    Contents, EntryRange, FoundRecord, ItemKind, LogLocation, Page, PageItem, PageRole, PageState, RecordUse,
-    StartOutcome,
-};
+use super::{Contents, EntryRange, FoundRecord, ItemKind, LogLocation, Page, PageItem, PageState, StartOutcome};
 
 /// Returns the contents as text, with all records if `entries` is true.
 pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
@@ -30,19 +27,15 @@ pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
         let _ = writeln!(text, "\npage  sequence  contents");
     }
     for page in &contents.pages {
-        let sequence = page.header().map_or_else(|| "-".into(), |header| header.sequence.to_string());
+        let sequence = page.header.map_or_else(|| "-".into(), |header| header.sequence.to_string());
         let _ = writeln!(text, "{:>4}  {sequence:>8}  {}", page.number, summary(page));
         for item in &page.items {
             write_item(&mut text, item, entries);
         }
     }
     for (slot, SnapshotHeader { sequence, snapshot, .. }) in &contents.snapshots {
-        let last = snapshot.last;
-        let _ = writeln!(
-            text,
-            "snapshot {sequence} in slot {slot}: {} bytes, up to entry {} of term {}",
-            snapshot.length, last.index, last.term
-        );
+        let (bytes, index, term) = (snapshot.length, snapshot.last.index, snapshot.last.term);
+        text += &format!("snapshot {sequence} in slot {slot}: {bytes} bytes, up to entry {index} of term {term}\n");
     }
     if !text.is_empty() {
         text.push('\n');
@@ -50,7 +43,6 @@ pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
     text + &describe_notes(contents) + &describe_outcome(&contents.outcome)
 }
 
-/// Returns a line for each remark about the file.
 pub(crate) fn describe_notes(contents: &Contents) -> String {
     contents.notes.iter().map(|note| format!("note: {note}\n")).collect()
 }
@@ -87,47 +79,35 @@ fn heading(location: &LogLocation) -> String {
         0 => "no snapshots".into(),
         pages => format!("2 snapshots of {}", count(pages.into(), "page", "pages")),
     };
-    format!(
-        "log of node {} of cluster {:#010x}\n{} pages of {page} bytes from {start} on, {snapshots}; words of {word} bytes, {erased}\n",
-        owner.node, owner.cluster.0, layout.log_pages
-    )
+    let (node, cluster, pages) = (owner.node, owner.cluster.0, layout.log_pages);
+    let sizes = format!("{pages} pages of {page} bytes from {start} on, {snapshots}; words of {word} bytes, {erased}");
+    format!("log of node {node} of cluster {cluster:#010x}\n{sizes}\n")
 }
 
 fn summary(page: &Page) -> String {
-    let (header, role) = match &page.state {
-        PageState::InUse { header, role } => (header, role),
+    let remark = match page.state {
         PageState::OtherVersion => return "a page header of another version".into(),
         PageState::Missing => return "missing: the file lacks all or a part of it".into(),
-        PageState::Free { is_erased: false } => return "free, to be erased before use".into(),
-        PageState::Free { is_erased: true } => return "free".into(),
+        PageState::NotErased => return "free, to be erased before use".into(),
+        PageState::Free => return "free".into(),
+        PageState::Live => "",
+        PageState::Replaced => ", replaced by a later page",
+        PageState::Unfinished => ", unfinished copy of other pages, ignored",
+        PageState::Skipped => ", damaged, and skipped because a snapshot covers it",
     };
     let mut parts = vec![count(page.batches(), "batch", "batches")];
     parts.extend(page.entry_ranges().iter().map(describe_range));
-    if page.votes() > 0 {
-        parts.push(count(page.votes(), "vote", "votes"));
+    parts.extend((page.votes() > 0).then(|| count(page.votes(), "vote", "votes")));
+    if let Some(PageHeader { incarnation, origin, .. }) = page.header {
+        parts.extend((incarnation > 0).then(|| format!("begun in incarnation {incarnation}")));
+        parts.extend((origin == Origin::Merged).then(|| "merged".into()));
     }
-    if header.incarnation > 0 {
-        parts.push(format!("begun in incarnation {}", header.incarnation));
-    }
-    if header.origin == Origin::Merged {
-        parts.push("merged".into());
-    }
-    match role {
-        PageRole::Live => {}
-        PageRole::Replaced => parts.push("replaced by a later page".into()),
-        PageRole::Unfinished => parts.push("unfinished copy of other pages, ignored".into()),
-        PageRole::Skipped => parts.push("damaged, and skipped because a snapshot covers it".into()),
-    }
-    parts.join(", ")
+    parts.join(", ") + remark
 }
 
-fn describe_range(range: &EntryRange) -> String {
-    let EntryRange { term, first, last } = range;
-    if first == last {
-        format!("entry {first} of term {term}")
-    } else {
-        format!("entries {first} to {last} of term {term}")
-    }
+fn describe_range(&EntryRange { term, first, last }: &EntryRange) -> String {
+    let entries = if first == last { format!("entry {first}") } else { format!("entries {first} to {last}") };
+    format!("{entries} of term {term}")
 }
 
 fn count(number: usize, one: &str, many: &str) -> String {
@@ -250,10 +230,7 @@ pub(crate) fn describe_state(recovered: &Recovered) -> String {
     let HardState { term, vote, incarnation, is_voter, .. } = hard;
     let vote = vote.map_or_else(|| "no vote".into(), |vote| format!("vote for node {vote}"));
     let incarnation = if *incarnation > 0 { format!("incarnation {incarnation}, ") } else { String::new() };
-    let snapshot = match snapshot {
-        Some(snapshot) => format!("snapshot up to entry {}", snapshot.last.index),
-        None => "no snapshot".into(),
-    };
+    let snapshot = snapshot.map_or("no snapshot".into(), |saved| format!("snapshot up to entry {}", saved.last.index));
     let entries =
         if last == &start.index { "no entries".into() } else { format!("entries {} to {last}", start.index.next()) };
     let reset = if *needs_reset { "; the log does not match the snapshot and will be reset" } else { "" };
@@ -275,22 +252,12 @@ fn location_value(location: &LogLocation, erases_per_page: Option<u32>) -> Value
 }
 
 fn page_value(page: &Page, entries: bool) -> Value {
-    let state = match &page.state {
-        PageState::InUse { role: PageRole::Live, .. } => "live",
-        PageState::InUse { role: PageRole::Replaced, .. } => "replaced",
-        PageState::InUse { role: PageRole::Unfinished, .. } => "unfinished",
-        PageState::InUse { role: PageRole::Skipped, .. } => "skipped",
-        PageState::Free { is_erased: true } => "free",
-        PageState::Free { is_erased: false } => "not erased",
-        PageState::OtherVersion => "other version",
-        PageState::Missing => "missing",
-    };
-    let header = page.header();
+    let header = page.header;
     let count = |wanted: fn(&ItemKind) -> bool| page.items.iter().filter(|item| wanted(&item.kind)).count();
     let ranges = page.entry_ranges();
     let ranges = ranges.iter().map(|range| json!({ "term": range.term, "first": range.first, "last": range.last }));
     let mut value = json!({
-        "page": page.number, "state": state,
+        "page": page.number, "state": page.state.name(),
         "sequence": header.map(|header| header.sequence),
         "incarnation": header.map(|header| header.incarnation),
         "merged": header.map(|header| header.origin == Origin::Merged),
@@ -321,11 +288,7 @@ fn record_value(record: &FoundRecord) -> Value {
     let (header, hard) = (&record.header, hard_state(record));
     json!({
         "offset": record.offset, "kind": name(header.kind), "term": header.term, "index": record.index, "bytes": header.len,
-        "use": match record.usage {
-            RecordUse::Live => "live",
-            RecordUse::Covered => "covered",
-            RecordUse::Dead => "dead",
-        },
+        "use": record.usage.name(),
         "first_bytes": record.preview.as_ref().map(|bytes| hex(bytes, "")),
         "flags": header.flags, "incarnation": hard.map(|hard| hard.incarnation),
         "is_voter": hard.map(|hard| hard.is_voter),

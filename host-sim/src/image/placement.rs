@@ -13,7 +13,6 @@ use crate::dump::{Dump, DumpFormat, FILE_LIMIT};
 /// The largest number of logs in a file among which one is chosen without `--offset`.
 const LOGS: usize = 16;
 
-/// The place of a log in a dump.
 #[derive(Debug)]
 pub(crate) struct Placement {
     /// A page header of the log, with the sizes that the user has given.
@@ -53,12 +52,15 @@ impl LogSearch<'_> {
         if !sectors.is_empty() {
             return self.in_sectors(sectors);
         }
-        let log = match offset {
-            Some(offset) => self.log_after(offset)?,
-            None => &self.headers.logs[0],
+        // With an offset, the first log with a page there or later is meant.
+        let logs = &self.headers.logs;
+        let Some(log) = logs.iter().find(|log| Some(log.last()) >= offset) else {
+            return Err(self.not_at(offset.unwrap_or(0), self.starts(&logs[logs.len() - 1])?[0]));
         };
         let starts = self.starts(log)?;
-        self.check_is_in_one_piece(log)?;
+        if self.headers.logs.iter().any(|other| log.is_linked_to(other)) {
+            return Err(self.scattered(log, "its pages do not follow each other"));
+        }
         let (start, copies) = match offset {
             Some(offset) if starts.contains(&offset) => (offset, Vec::new()),
             Some(offset) => return Err(self.not_at(offset, starts[0])),
@@ -108,15 +110,6 @@ impl LogSearch<'_> {
         Ok(Placement { header, pages, certainty: Certainty::AllPages, copies, is_file: false })
     }
 
-    /// Returns the first log with a page at or after this address, or else the last one.
-    fn log_after(&self, offset: i64) -> Result<&PageGroup, StartOutcome> {
-        let logs = &self.headers.logs;
-        match logs.iter().find(|log| log.last() >= offset) {
-            Some(log) => Ok(log),
-            None => Err(self.not_at(offset, self.starts(&logs[logs.len() - 1])?[0])),
-        }
-    }
-
     fn starts(&self, log: &PageGroup) -> Result<Vec<i64>, StartOutcome> {
         self.check_size(log.header())?;
         Ok(possible_starts(self.dump, log, &self.headers.snapshots))
@@ -144,13 +137,6 @@ impl LogSearch<'_> {
         Err(Unreadable(format!("the file holds {} logs; choose one: {choices}", logs.len())))
     }
 
-    fn check_is_in_one_piece(&self, log: &PageGroup) -> Result<(), StartOutcome> {
-        if self.headers.logs.iter().any(|other| log.is_linked_to(other)) {
-            return Err(self.scattered(log, "its pages do not follow each other"));
-        }
-        Ok(())
-    }
-
     /// Checks that no snapshot of the log lies outside its slots.
     fn check_snapshots(&self, log: &PageGroup, start: i64) -> Result<(), StartOutcome> {
         let owner = log.header().owner;
@@ -171,10 +157,8 @@ impl LogSearch<'_> {
     /// Returns a header with the sizes that the user has given.
     fn with_given_sizes(&self, header: &PageHeader) -> Result<PageHeader, StartOutcome> {
         let LogImage { page, word, log_pages, snapshot_pages, .. } = *self.arguments;
-        let layout = Layout {
-            log_pages: log_pages.unwrap_or(header.layout.log_pages),
-            snapshot_pages: snapshot_pages.unwrap_or(header.layout.snapshot_pages),
-        };
+        let log_pages = log_pages.unwrap_or(header.layout.log_pages);
+        let layout = Layout { log_pages, snapshot_pages: snapshot_pages.unwrap_or(header.layout.snapshot_pages) };
         let (page, word) = (page.unwrap_or(header.page), word.unwrap_or(header.word));
         let header = PageHeader { layout, page, word, ..*header };
         self.check_size(&header).map(|()| header)

@@ -16,7 +16,6 @@ pub(crate) struct Image<'b> {
     pub(super) geometry: Geometry,
 }
 
-/// The place and the sizes of a log in an image.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogLocation {
     pub(crate) format: DumpFormat,

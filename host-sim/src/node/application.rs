@@ -47,7 +47,6 @@ const OP: u8 = 0x07;
 /// Marks a command in the new form.
 const NEW_FORM: u8 = 0x08;
 
-/// A command of a client.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Command<'b> {
     pub(crate) client: u8,
@@ -153,11 +152,23 @@ impl Application {
     pub(crate) fn apply(&mut self, index: u64, command: &[u8]) -> Option<Reply> {
         self.applied = index;
         let command = Command::decode(command)?;
-        let reply = self.machine.apply(index, &command)?;
-        if let (Effect::Applied(_), Op::Line(line)) = (reply.effect, command.op) {
-            self.text.extend_from_slice(line);
-        }
-        Some(reply)
+        let (Command { client, sequence, route, op }, machine) = (command, &mut self.machine);
+        let next = machine.next.get_mut(usize::from(client))?;
+        let effect = match sequence.cmp(next) {
+            _ if op == Op::Forbidden => Effect::None,
+            std::cmp::Ordering::Less if route != Route::Session => Effect::Duplicate,
+            std::cmp::Ordering::Greater if route != Route::Session => Effect::OutOfOrder(*next),
+            _ => {
+                *next += 1;
+                let value = machine.execute(op, &mut self.text)?;
+                machine.digest = digest(machine.digest ^ index, &value.to_le_bytes());
+                if let Some(place) = machine.command_count().checked_rem(machine.journal.len() as u64) {
+                    machine.journal[place as usize] = index ^ value << 32;
+                }
+                Effect::Applied(value)
+            }
+        };
+        Some(Reply { client, sequence, index, effect })
     }
 
     /// Makes the time and the command version of an applied entry part of the state, so that the
@@ -171,19 +182,16 @@ impl Application {
         }
     }
 
-    /// Returns when the alarm is due.
     pub(crate) fn alarm(&self) -> Option<Timestamp> {
         (self.machine.alarm > 0).then_some(Timestamp(self.machine.alarm))
     }
 
-    /// Raises the alarm.
     pub(crate) const fn raise_alarm(&mut self, now: Timestamp) {
         self.machine.digest = mix(self.machine.digest, now.0);
         self.machine.alarm = 0;
         self.has_alarms = true;
     }
 
-    /// Returns the encoded state.
     pub(crate) fn save(&self) -> Vec<u8> {
         let StateMachine { next, registers, lines, digest, alarm, journal } = &self.machine;
         let next = next.iter().flat_map(|next| next.to_le_bytes());
@@ -215,25 +223,6 @@ impl Application {
 }
 
 impl StateMachine {
-    /// Applies the command of entry `index`. Returns `None` if a register does not exist.
-    pub(crate) fn apply(&mut self, index: u64, command: &Command<'_>) -> Option<Reply> {
-        let &Command { client, sequence, route, op } = command;
-        let next = self.next.get_mut(usize::from(client))?;
-        let effect = match sequence.cmp(next) {
-            _ if op == Op::Forbidden => Effect::None,
-            std::cmp::Ordering::Less if route != Route::Session => Effect::Duplicate,
-            std::cmp::Ordering::Greater if route != Route::Session => Effect::OutOfOrder(*next),
-            _ => {
-                *next += 1;
-                let value = self.execute(op)?;
-                self.digest = digest(self.digest ^ index, &value.to_le_bytes());
-                self.record(index ^ value << 32);
-                Effect::Applied(value)
-            }
-        };
-        Some(Reply { client, sequence, index, effect })
-    }
-
     /// Returns the value that a client reads in this state.
     pub(crate) fn query(&self, query: Query) -> Option<u64> {
         match query {
@@ -247,13 +236,7 @@ impl StateMachine {
         self.next.iter().map(|&next| u64::from(next)).sum()
     }
 
-    fn record(&mut self, response: u64) {
-        if let Some(place) = self.command_count().checked_rem(self.journal.len() as u64) {
-            self.journal[place as usize] = response;
-        }
-    }
-
-    fn execute(&mut self, op: Op<'_>) -> Option<u64> {
+    fn execute(&mut self, op: Op<'_>, text: &mut Vec<u8>) -> Option<u64> {
         Some(match op {
             Op::Get { register } => *self.registers.get(usize::from(register))?,
             Op::Put { register, value } | Op::CompareAndSet { register, value, .. } => {
@@ -265,6 +248,7 @@ impl StateMachine {
             }
             Op::Line(line) => {
                 self.digest = digest(self.digest, line);
+                text.extend_from_slice(line);
                 self.lines += 1;
                 self.lines
             }
@@ -323,7 +307,6 @@ impl<'b> Command<'b> {
             .concat()
     }
 
-    /// Returns the command in the new form.
     pub(crate) fn in_new_form(bytes: &[u8]) -> Vec<u8> {
         let mut bytes = bytes.to_vec();
         bytes.get_mut(OP_OFFSET).into_iter().for_each(|op| *op |= NEW_FORM);

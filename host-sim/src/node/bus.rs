@@ -11,7 +11,6 @@ use super::{ChipError, ChipOperation, FlashLog, id_of};
 use crate::world::{CLUSTER, World, uncounted};
 use crate::{Checker, Fault, PlantedFault};
 
-/// The access of one log to a chip.
 pub(crate) struct Bus {
     world: Rc<World>,
     node: usize,
@@ -20,7 +19,6 @@ pub(crate) struct Bus {
 }
 
 impl Bus {
-    /// Returns the access of a node.
     pub(crate) const fn new(world: Rc<World>, node: usize) -> Self {
         Self { world, node, is_instant: false }
     }
@@ -30,7 +28,6 @@ impl Bus {
         Self { world, node, is_instant: true }
     }
 
-    /// Opens the flash log on the chip.
     pub(crate) fn open<const RECORD: usize>(self) -> FlashLog<RECORD> {
         let (owner, layout) = (Owner { cluster: CLUSTER, node: id_of(self.node) }, self.world.hardware.layout);
         PagedLog::new(self, owner, layout).expect("the hardware has space for a log")
@@ -68,21 +65,21 @@ impl Bus {
     /// Waits for the time that the chip needs, and while it hangs.
     async fn wait_until_done(&self) {
         let (world, chip) = (&self.world, &self.world.chips[self.node]);
-        if chip.borrow().condition.slowness >= 10 {
+        if chip.borrow().slowness >= 10 {
             world.count_fault(Fault::StoreSlowdowns);
         }
         let usual = chip.borrow_mut().completion_time(world.now());
         world.sleep_until(usual).await;
-        if chip.borrow().condition.stalled_until > world.now() {
+        if chip.borrow().stalled_until > world.now() {
             world.count_fault(Fault::StoreStalls);
             world.trace(self.node, "store hangs", "");
         }
         // The simulator may extend the hang in the meantime.
-        while chip.borrow().condition.stalled_until > world.now() {
+        while chip.borrow().stalled_until > world.now() {
             if world.has_planted(PlantedFault::RepeatedWrite) && chip.borrow().is_writing() {
                 self.begin();
             }
-            let until = chip.borrow().condition.stalled_until;
+            let until = chip.borrow().stalled_until;
             world.sleep_until(until).await;
         }
     }
@@ -95,7 +92,7 @@ impl Bus {
     /// Fails once if the simulator says so.
     fn fail_if_due(&self) -> Result<(), ChipError> {
         let chip = &mut *self.world.chips[self.node].borrow_mut();
-        if self.is_instant || !std::mem::take(&mut chip.condition.fails_next) {
+        if self.is_instant || !std::mem::take(&mut chip.fails_next) {
             return Ok(());
         }
         chip.has_failed = true;

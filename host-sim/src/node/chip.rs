@@ -26,9 +26,9 @@ const ERASE_FACTOR: Micros = 2;
 /// Size in bytes of the checksum at the end of each write of the log.
 const CHECKSUM: u32 = 4;
 
-/// The speed of a chip, and the faults that it has at the moment.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct ChipCondition {
+/// A flash memory with its speed, the faults that it has at the moment, and what it is doing.
+pub(crate) struct Chip {
+    pub(crate) flash: MockFlash,
     /// The shortest duration of a write on a chip of normal speed. The longest is twice that.
     pub(crate) latency: Micros,
     /// All durations are multiplied by this factor.
@@ -37,19 +37,12 @@ pub(crate) struct ChipCondition {
     pub(crate) stalled_until: Micros,
     /// Whether the next operation fails.
     pub(crate) fails_next: bool,
-}
-
-/// A simulated flash chip.
-pub(crate) struct Chip {
-    pub(crate) flash: MockFlash,
-    pub(crate) condition: ChipCondition,
     /// Whether an operation has failed and the node was told.
     pub(crate) has_failed: bool,
     /// Whether bits have flipped while the node was down.
     pub(crate) has_bit_rot: bool,
     /// The number of changes that the node did not make: losses of power and bit flips.
     outside_changes: u64,
-    /// The queued operations, in order.
     pub(crate) operations: Vec<ChipOperation>,
     /// The number of reads that have not taken time yet.
     reads: u64,
@@ -66,7 +59,6 @@ pub(crate) struct Chip {
     prng: Prng,
 }
 
-/// A queued operation.
 #[derive(Debug)]
 pub(crate) enum ChipOperation {
     Write { offset: u32, bytes: Vec<u8> },
@@ -83,7 +75,6 @@ pub(crate) struct TornWrite {
     pub(crate) total: u64,
 }
 
-/// The reason why an operation failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ChipError {
     /// The simulator let it fail.
@@ -97,7 +88,10 @@ impl Chip {
         let mut prng = Prng::new(seed ^ (node as u64) << 56, "chip");
         Self {
             flash: MockFlash::new(geometry).with_seed(prng.next()),
-            condition: ChipCondition { latency, slowness: 1, stalled_until: 0, fails_next: false },
+            latency,
+            slowness: 1,
+            stalled_until: 0,
+            fails_next: false,
             has_failed: false,
             has_bit_rot: false,
             outside_changes: 0,
@@ -151,12 +145,11 @@ impl Chip {
 
     /// Lets the chip hang until its power is cut, which must happen soon after this time.
     pub(crate) const fn hang(&mut self, until: Micros) {
-        (self.condition.stalled_until, self.is_stuck) = (until + 1, true);
+        (self.stalled_until, self.is_stuck) = (until + 1, true);
     }
 
-    /// Whether the chip hangs now.
     pub(crate) const fn is_hanging(&self, now: Micros) -> bool {
-        self.condition.stalled_until > now
+        self.stalled_until > now
     }
 
     /// Ends the hang. Returns whether it had kept a write or an erase from finishing.
@@ -164,7 +157,7 @@ impl Chip {
         if !std::mem::replace(&mut self.is_stuck, false) {
             return false;
         }
-        self.condition.stalled_until = 0;
+        self.stalled_until = 0;
         self.is_busy
     }
 
@@ -296,7 +289,7 @@ impl Chip {
 
     /// Returns the time at which the queued operations are done, if the chip does not hang.
     pub(super) fn completion_time(&mut self, now: Micros) -> Micros {
-        let ChipCondition { latency, slowness, .. } = self.condition;
+        let Self { latency, slowness, .. } = *self;
         let mut usual = || latency + self.prng.below(latency + 1);
         let changes = self.operations.iter().map(|operation| match operation {
             ChipOperation::Erase { .. } => usual() * ERASE_FACTOR,
@@ -409,7 +402,7 @@ mod tests {
     #[test]
     fn an_operation_takes_latency_times_slowness_and_reads_are_faster() {
         let mut chip = chip(1);
-        chip.condition.slowness = 20;
+        chip.slowness = 20;
         begin_write(&mut chip, 0, &[1; 64]);
         assert!((0..100).map(|_| chip.completion_time(1_000)).all(|end| (3_000..=5_000).contains(&end)));
         begin(&mut chip, ChipOperation::Sync);

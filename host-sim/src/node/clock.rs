@@ -33,7 +33,6 @@ pub(crate) struct LocalClock {
 }
 
 impl LocalClock {
-    /// Returns a clock that shows `local` at time `world`.
     pub(crate) const fn new(world: Micros, local: u64) -> Self {
         Self { world, local, stopped_until: 0, ppm: 0, is_stop_noticed: true }
     }
@@ -60,14 +59,12 @@ impl LocalClock {
         self.ppm = ppm;
     }
 
-    /// Stops the clock until this time.
     pub(crate) fn stop(&mut self, world: Micros, stopped_until: Micros) {
         self.rebase(world);
         self.stopped_until = self.stopped_until.max(stopped_until);
         self.is_stop_noticed = false;
     }
 
-    /// Whether the clock is stopped.
     pub(crate) const fn is_stopped(&self, world: Micros) -> bool {
         world < self.stopped_until
     }
@@ -87,7 +84,6 @@ impl LocalClock {
     }
 }
 
-/// A node's access to its clock.
 pub(crate) struct SimClock {
     pub(crate) world: Rc<World>,
     pub(crate) node: usize,

@@ -5,7 +5,8 @@
 //! ```
 //! The simulator can cut the node's power between any two polls, and so at every `await`.
 
-use std::future::Future;
+use std::cell::Cell;
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,7 +24,6 @@ impl ReadySet {
     /// The bit of the node's start, which comes before all tasks.
     pub(crate) const START: usize = 63;
 
-    /// Returns the bits of the ready tasks.
     pub(crate) fn mask(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
@@ -46,6 +46,29 @@ struct TaskWaker {
 impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
         self.ready.fetch_or(self.bit, Ordering::Relaxed);
+    }
+}
+
+/// A task that waits for another one.
+#[derive(Default)]
+pub(crate) struct WaitingTask(Cell<Option<Waker>>);
+
+impl WaitingTask {
+    /// Tries something now and after each wake-up, until it has a result.
+    pub(crate) async fn wait_for<T>(&self, mut attempt: impl FnMut() -> Option<T>) -> T {
+        poll_fn(|cx| {
+            self.register(cx);
+            attempt().map_or(Poll::Pending, Poll::Ready)
+        })
+        .await
+    }
+
+    pub(crate) fn register(&self, cx: &Context<'_>) {
+        self.0.set(Some(cx.waker().clone()));
+    }
+
+    pub(crate) fn wake(&self) {
+        self.0.take().into_iter().for_each(Waker::wake);
     }
 }
 

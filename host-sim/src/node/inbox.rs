@@ -37,7 +37,6 @@ pub(crate) enum RequestKind {
     Unawaited,
 }
 
-/// A request to a node.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
     pub(crate) key: RequestKey,
@@ -74,7 +73,6 @@ pub(crate) enum SubmitMode {
     StreamItem { stream: u32, item: u32 },
 }
 
-/// A node's response to a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Response {
     pub(crate) key: RequestKey,
@@ -82,7 +80,6 @@ pub(crate) struct Response {
     pub(crate) outcome: RequestOutcome,
 }
 
-/// The ways in which a request can end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum RequestOutcome {
     /// The command was applied. The application may have given no reply.
@@ -111,7 +108,6 @@ pub(crate) enum RequestOutcome {
     Refused,
 }
 
-/// The requests that a node has not answered yet.
 #[derive(Default)]
 pub(crate) struct Inbox {
     is_open: bool,
@@ -135,32 +131,14 @@ pub(crate) enum QueueKind {
     Others,
 }
 
-impl RequestBody {
-    const fn queue_kind(&self) -> QueueKind {
-        match self {
-            Self::OpenStream(_) | Self::CloseStream(_) | Self::Apply(SubmitMode::StreamItem { .. }, _) => {
-                QueueKind::Streams
-            }
-            _ => QueueKind::Others,
-        }
-    }
-}
-
 impl Inbox {
     /// Whether no client waits for a response.
     pub(crate) fn is_idle(&self) -> bool {
         self.in_progress.is_empty() && self.queues.iter().all(|queue| queue.requests.is_empty())
     }
-
-    fn take(&mut self, kind: QueueKind) -> Option<Request> {
-        let request = self.queues[kind as usize].requests.pop_front()?;
-        opt_out(|| self.in_progress.push(request.key));
-        Some(request)
-    }
 }
 
 impl World {
-    /// Sends a request to its node.
     pub(crate) fn send_request(&self, request: Request) {
         let is_write = !matches!(request.body, RequestBody::Read(..) | RequestBody::Transfer(_));
         let begins = if is_write { self.writes_paused_until.get() } else { 0 };
@@ -173,36 +151,34 @@ impl World {
         if !inbox.is_open {
             return self.send_response(request.node, request.key, RequestOutcome::Disconnected);
         }
-        let queue = &mut inbox.queues[request.body.queue_kind() as usize];
+        let kind = match request.body {
+            RequestBody::Apply(SubmitMode::StreamItem { .. }, _) => QueueKind::Streams,
+            RequestBody::OpenStream(_) | RequestBody::CloseStream(_) => QueueKind::Streams,
+            _ => QueueKind::Others,
+        };
+        let queue = &mut inbox.queues[kind as usize];
         queue.requests.push_back(request);
-        if let Some(waker) = queue.waker.take() {
-            waker.wake();
-        }
+        queue.waker.take().into_iter().for_each(Waker::wake);
     }
 
     /// Takes the next request from a queue. Waits if there is none.
     pub(crate) async fn next_request(&self, node: usize, kind: QueueKind) -> Request {
         std::future::poll_fn(|cx| {
-            let inbox = &mut *self.inboxes[node].borrow_mut();
-            let taken = inbox.take(kind);
-            if taken.is_none() {
-                inbox.queues[kind as usize].waker = Some(cx.waker().clone());
-            }
-            taken.map_or(Poll::Pending, Poll::Ready)
+            let Some(request) = self.take_if(node, kind, |_| true) else {
+                self.inboxes[node].borrow_mut().queues[kind as usize].waker = Some(cx.waker().clone());
+                return Poll::Pending;
+            };
+            Poll::Ready(request)
         })
         .await
     }
 
-    /// Takes the next request from a queue if there is one and the predicate accepts it.
-    pub(crate) fn next_request_if(
-        &self,
-        node: usize,
-        kind: QueueKind,
-        predicate: impl Fn(&Request) -> bool,
-    ) -> Option<Request> {
-        let inbox = &mut *self.inboxes[node].borrow_mut();
-        inbox.queues[kind as usize].requests.front().filter(|request| predicate(request))?;
-        inbox.take(kind)
+    /// Takes the next request from a queue if there is one and it `fits`.
+    pub(crate) fn take_if(&self, node: usize, kind: QueueKind, fits: impl Fn(&Request) -> bool) -> Option<Request> {
+        let Inbox { queues, in_progress, .. } = &mut *self.inboxes[node].borrow_mut();
+        let key = queues[kind as usize].requests.front().filter(|request| fits(request))?.key;
+        opt_out(|| in_progress.push(key));
+        queues[kind as usize].requests.pop_front()
     }
 
     /// Answers a request that the node has taken.
@@ -211,7 +187,6 @@ impl World {
         self.send_response(node, key, outcome);
     }
 
-    /// Lets the node accept requests.
     pub(crate) fn open_inbox(&self, node: usize) {
         self.inboxes[node].borrow_mut().is_open = true;
     }

@@ -7,16 +7,15 @@ use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::future::{Future, poll_fn};
 use std::pin::pin;
-use std::task::{Context, Poll, Waker};
+use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
-use quoring::{
-    Halt, Lost, MembersError, Node, NodeId, Proposal, ProposeError, Refused, Role, SessionId, TransferError,
-};
+use quoring::{Halt, Lost, MembersError, Node, NodeId, Platform, Proposal, ProposeError, Refused, Role, SessionId};
 use quoring_core::{EntryId, LogIndex};
 
 use super::{
     Command, NodeSpec, Query, QueueKind, Reply, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode,
+    WaitingTask,
 };
 use crate::client::REQUEST_TIMEOUT;
 use crate::faults::NEW;
@@ -27,11 +26,10 @@ use crate::{Action, Checker, Fault, PlantedFault};
 /// that fit into the node's memory, so that the node must refuse some.
 pub(crate) const WORKERS: usize = 16;
 
-/// The workers of a node.
 #[derive(Default)]
 pub(crate) struct Workers<'a, const RECORD: usize> {
     pub(crate) each: [Worker<'a, RECORD>; WORKERS],
-    dispatcher: RefCell<Option<Waker>>,
+    dispatcher: WaitingTask,
 }
 
 /// A worker and the request that it works on.
@@ -40,7 +38,7 @@ pub(crate) struct Worker<'a, const RECORD: usize> {
     job: RefCell<Option<(Request, Option<Proposal<'a, SimPlatform<RECORD>>>)>>,
     /// Whether the worker has a job, finished or not yet begun.
     is_busy: Cell<bool>,
-    waker: RefCell<Option<Waker>>,
+    waker: WaitingTask,
 }
 
 /// Takes requests from the inbox in order and assigns each to a free worker.
@@ -51,35 +49,34 @@ pub(crate) async fn dispatch_requests<'a, const RECORD: usize>(
 ) -> Option<Halt> {
     let (world, id) = (&spec.world, spec.node);
     loop {
-        let worker = poll_fn(|cx| workers.free_worker(cx)).await;
+        let worker = workers.dispatcher.wait_for(|| workers.each.iter().find(|worker| !worker.is_busy.get())).await;
         let request = world.next_request(id, QueueKind::Others).await;
         // A request that can be cancelled waits for space in the node; any other is refused at
         // once.
         let pending = match &request.body {
             RequestBody::Apply(SubmitMode::Proposal, command) if request.cancel_after.is_none() => {
-                node.try_propose(&in_newest_form(node, command)).map(Some).inspect(|_| spec.check_size(command))
+                node.try_propose(&in_newest_form(node, command)).map(Some).inspect(|_| {
+                    if command.len() > world.size.command {
+                        let what = format_args!("accepted a command of {} bytes, above its limit", command.len());
+                        world.report(Checker::Contracts, id, what);
+                    }
+                })
             }
             _ => Ok(None),
         };
         match pending {
-            Ok(pending) => worker.assign(request, pending),
+            Ok(pending) => {
+                worker.is_busy.set(true);
+                worker.job.replace(Some((request, pending)));
+                worker.waker.wake();
+            }
             Err(error) => world.respond(id, request.key, world.refuse(id, error)),
         }
     }
 }
 
-impl NodeSpec {
-    /// Reports a command that the node accepted although it is above the limit.
-    fn check_size(&self, command: &[u8]) {
-        if command.len() > self.world.size.command {
-            let what = format_args!("accepted a command of {} bytes, above its limit", command.len());
-            self.world.report(Checker::Contracts, self.node, what);
-        }
-    }
-}
-
 /// Returns the command in the newest form that all members know.
-fn in_newest_form<'c, const RECORD: usize>(node: Node<'_, SimPlatform<RECORD>>, command: &'c [u8]) -> Cow<'c, [u8]> {
+fn in_newest_form<'c>(node: Node<'_, impl Platform>, command: &'c [u8]) -> Cow<'c, [u8]> {
     if node.command_version() >= NEW { uncounted(|| Command::in_new_form(command)).into() } else { command.into() }
 }
 
@@ -92,28 +89,22 @@ pub(crate) async fn run_worker<'a, const RECORD: usize>(
 ) -> Option<Halt> {
     let (world, id) = (&spec.world, spec.node);
     loop {
-        let (request, pending) = poll_fn(|cx| worker.next_job(cx)).await;
+        let (request, pending) = worker.waker.wait_for(|| worker.job.take()).await;
         let outcome = match pending {
-            Some(pending) => await_response(world, id, &request, pending).await,
+            Some(pending) => await_response(spec, &request, pending).await,
             None => {
                 world.unless_cancelled(&request, execute(spec, node, &request)).await.unwrap_or(RequestOutcome::Unknown)
             }
         };
         world.respond(id, request.key, outcome);
         worker.is_busy.set(false);
-        if let Some(waker) = workers.dispatcher.take() {
-            waker.wake();
-        }
+        workers.dispatcher.wake();
     }
 }
 
 /// Waits until an accepted proposal is applied or lost.
-async fn await_response<const RECORD: usize>(
-    world: &World,
-    id: usize,
-    request: &Request,
-    pending: Proposal<'_, SimPlatform<RECORD>>,
-) -> RequestOutcome {
+async fn await_response(spec: &NodeSpec, request: &Request, pending: Proposal<'_, impl Platform>) -> RequestOutcome {
+    let (world, id) = (&spec.world, spec.node);
     let place = EntryId { index: pending.index(), term: pending.term() };
     if world.has_planted(PlantedFault::EarlyAcknowledgement) {
         world.acknowledge(id, &request.body, Some(place), &quoring::Response::EMPTY);
@@ -125,11 +116,7 @@ async fn await_response<const RECORD: usize>(
 }
 
 /// Makes the call of the node's API that the request asks for.
-async fn execute<const RECORD: usize>(
-    spec: &NodeSpec,
-    node: Node<'_, SimPlatform<RECORD>>,
-    request: &Request,
-) -> RequestOutcome {
+async fn execute(spec: &NodeSpec, node: Node<'_, impl Platform>, request: &Request) -> RequestOutcome {
     let (world, id, body) = (&*spec.world, spec.node, &request.body);
     match body {
         RequestBody::Apply(SubmitMode::Session { session, number }, command) => {
@@ -147,17 +134,14 @@ async fn execute<const RECORD: usize>(
             Ok(session) => world.open_session(spec, session.id()),
             Err(error) => world.fail_command(id, None, error),
         },
-        RequestBody::Read(query, number) => read(spec, node, (*query, *number), request).await,
+        RequestBody::Read(query, number) => read(spec, node, *query, (request.key.client as u8, *number)).await,
         RequestBody::Transfer(to) => {
             let to = to.and_then(|to| NodeId::new(to as u8));
             let result = node.transfer(to).await;
             world.trace(id, "transfer", format_args!("to {to:?}: {result:?}"));
-            match result {
-                Ok(_) => {
-                    world.count_action(Action::Transfers);
-                    RequestOutcome::Done
-                }
-                Err(TransferError::Refused(Refused::Halted)) => RequestOutcome::Disconnected,
+            match result.inspect(|_| world.count_action(Action::Transfers)) {
+                Ok(_) => RequestOutcome::Done,
+                Err(quoring::TransferError::Refused(Refused::Halted)) => RequestOutcome::Disconnected,
                 Err(_) => RequestOutcome::Busy,
             }
         }
@@ -176,20 +160,12 @@ async fn execute<const RECORD: usize>(
 }
 
 /// Reads the application's state as soon as the node allows it.
-async fn read<const RECORD: usize>(
-    spec: &NodeSpec,
-    node: Node<'_, SimPlatform<RECORD>>,
-    which: (Query, u32),
-    request: &Request,
-) -> RequestOutcome {
+async fn read(spec: &NodeSpec, node: Node<'_, impl Platform>, query: Query, read: (u8, u32)) -> RequestOutcome {
     let (world, id) = (&spec.world, spec.node);
     let mut reading = pin!(node.read());
     let at_once = poll_fn(|cx| Poll::Ready(reading.as_mut().poll(cx))).await;
     let by_lease = at_once.is_ready() && spec.config.lease_drift.is_some() && world.nodes() > 1;
-    let result = match at_once {
-        Poll::Ready(result) => result,
-        Poll::Pending => reading.await,
-    };
+    let result = if let Poll::Ready(result) = at_once { result } else { reading.await };
     // There must be no `await` from here on: the state must be the one that the node allowed to
     // read.
     match result {
@@ -199,7 +175,7 @@ async fn read<const RECORD: usize>(
             if by_lease && is_leader {
                 world.count_action(Action::LeaseReads);
             }
-            world.serve_read(id, request.key.client, wanted, which)
+            world.serve_read(id, wanted, query, read)
         }
         Err(Refused::NoLeader) => RequestOutcome::NotLeader(None),
         Err(Refused::NotMember) if !node.status().is_recovering => RequestOutcome::NotLeader(None),
@@ -221,14 +197,14 @@ impl World {
         None
     }
 
-    fn serve_read(&self, id: usize, client: usize, wanted: LogIndex, (query, number): (Query, u32)) -> RequestOutcome {
+    fn serve_read(&self, id: usize, wanted: LogIndex, query: Query, read: (u8, u32)) -> RequestOutcome {
         let application = self.applications[id].borrow();
         let (value, applied) = (application.machine.query(query), application.applied);
         let what = format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required");
         self.trace(id, "read", what);
         self.check(Checker::Linearizability, id, |checkers| {
             checkers.check_read_index(wanted.0, applied)?;
-            checkers.linearizability.check_read((client as u8, number), applied.max(wanted.0), query, value)
+            checkers.linearizability.check_read(read, applied.max(wanted.0), query, value)
         });
         RequestOutcome::Read { value, index: applied.max(wanted.0) }
     }
@@ -310,27 +286,5 @@ impl World {
             (Lost::Halted, _) => RequestOutcome::Disconnected,
             _ => RequestOutcome::Unknown,
         }
-    }
-}
-
-impl<'a, const RECORD: usize> Workers<'a, RECORD> {
-    fn free_worker(&self, cx: &Context<'_>) -> Poll<&Worker<'a, RECORD>> {
-        self.dispatcher.replace(Some(cx.waker().clone()));
-        self.each.iter().find(|worker| !worker.is_busy.get()).map_or(Poll::Pending, Poll::Ready)
-    }
-}
-
-impl<'a, const RECORD: usize> Worker<'a, RECORD> {
-    fn assign(&self, request: Request, pending: Option<Proposal<'a, SimPlatform<RECORD>>>) {
-        self.is_busy.set(true);
-        self.job.replace(Some((request, pending)));
-        if let Some(waker) = self.waker.take() {
-            waker.wake();
-        }
-    }
-
-    fn next_job(&self, cx: &Context<'_>) -> Poll<(Request, Option<Proposal<'a, SimPlatform<RECORD>>>)> {
-        self.waker.replace(Some(cx.waker().clone()));
-        self.job.take().map_or(Poll::Pending, Poll::Ready)
     }
 }

@@ -1,14 +1,12 @@
 //! The application's part in snapshots. It writes and reads its state in pieces of random length,
 //! and sometimes gives up before the end. On some nodes it goes on applying commands meanwhile.
 
-use std::convert::Infallible;
-
 use allocation_counter::opt_out;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::channel::Channel;
-use quoring::{Restore, RestoreError, Save, SaveError};
+use quoring::{Halt, Platform, Restore, RestoreError, Save, SaveError};
 
-use super::{Application, SimPlatform};
+use super::Application;
 use crate::checker::Checkers;
 use crate::prng::Prng;
 use crate::world::{World, uncounted};
@@ -17,22 +15,15 @@ use crate::{Action, Checker, Fault, PlantedFault};
 /// Size in bytes of the largest piece.
 const PIECE: usize = 4096;
 
-/// A snapshot that is detached from the application, with a copy of the state.
-pub(crate) struct Detached<'a, const RECORD: usize> {
-    save: Save<'a, 'a, SimPlatform<RECORD>>,
-    state: Vec<u8>,
-    prng: Prng,
-}
-
-/// Passes detached snapshots to the future that writes them.
-pub(crate) type DetachedSnapshots<'a, const RECORD: usize> = Channel<NoopRawMutex, Detached<'a, RECORD>, 1>;
+/// Passes detached snapshots, each with a copy of the state, to the future that writes them.
+pub(crate) type DetachedSnapshots<'a, P> = Channel<NoopRawMutex, (Save<'a, 'a, P>, Vec<u8>, Prng), 1>;
 
 /// Saves the application's state, or detaches the snapshot if `detached` is given.
-pub(crate) async fn save<'a, const RECORD: usize>(
+pub(crate) async fn save<'a, P: Platform>(
     world: &World,
     node: usize,
-    save: Save<'_, 'a, SimPlatform<RECORD>>,
-    detached: Option<&DetachedSnapshots<'a, RECORD>>,
+    save: Save<'_, 'a, P>,
+    detached: Option<&DetachedSnapshots<'a, P>>,
     prng: &mut Prng,
 ) {
     let index = save.index().0;
@@ -40,7 +31,7 @@ pub(crate) async fn save<'a, const RECORD: usize>(
     let Some(detached) = detached else { return write(world, node, save, &state, prng).await };
     match save.detach().await {
         Ok(save) => {
-            let next = Detached { save, state, prng: Prng::new(prng.next(), "save") };
+            let next = (save, state, Prng::new(prng.next(), "save"));
             if detached.try_send(next).is_err() {
                 world.report_failure(node, "requested a snapshot while another one was being saved");
             }
@@ -49,14 +40,13 @@ pub(crate) async fn save<'a, const RECORD: usize>(
     }
 }
 
-/// Writes the detached snapshots of a node.
-pub(crate) async fn write_detached<const RECORD: usize>(
+pub(crate) async fn write_detached<P: Platform>(
     world: &World,
     node: usize,
-    detached: &DetachedSnapshots<'_, RECORD>,
-) -> Infallible {
+    detached: &DetachedSnapshots<'_, P>,
+) -> Option<Halt> {
     loop {
-        let Detached { save, mut state, mut prng } = detached.receive().await;
+        let (save, mut state, mut prng) = detached.receive().await;
         if world.has_planted(PlantedFault::LateSnapshot) {
             opt_out(|| state = world.applications[node].borrow().save());
         }
@@ -64,14 +54,7 @@ pub(crate) async fn write_detached<const RECORD: usize>(
     }
 }
 
-/// Writes a snapshot with this state.
-async fn write<const RECORD: usize>(
-    world: &World,
-    node: usize,
-    mut save: Save<'_, '_, SimPlatform<RECORD>>,
-    state: &[u8],
-    prng: &mut Prng,
-) {
+async fn write(world: &World, node: usize, mut save: Save<'_, '_, impl Platform>, state: &[u8], prng: &mut Prng) {
     let index = save.index().0;
     let end = if prng.chance(world.task_faults.snapshot_abort_rate) {
         prng.below(state.len() as u64 + 1) as usize
@@ -98,13 +81,7 @@ async fn write<const RECORD: usize>(
     }
 }
 
-/// Restores the application's state.
-pub(crate) async fn restore<const RECORD: usize>(
-    world: &World,
-    node: usize,
-    mut restore: Restore<'_, '_, SimPlatform<RECORD>>,
-    prng: &mut Prng,
-) {
+pub(crate) async fn restore(world: &World, node: usize, mut restore: Restore<'_, '_, impl Platform>, prng: &mut Prng) {
     let (index, length) = (restore.index().0, restore.length());
     let mut state = uncounted(|| Vec::with_capacity(length as usize));
     let end = if prng.chance(world.task_faults.snapshot_abort_rate) { prng.below(length + 1) } else { u64::MAX };

@@ -23,7 +23,6 @@ const GRANTS_LEASES: u8 = 0x20;
 /// The flash log, with records of up to `RECORD` bytes and words of up to 256 bytes.
 pub(crate) type FlashLog<const RECORD: usize> = PagedLog<Bus, { LOG_PAGES as usize }, 256, RECORD>;
 
-/// An error of the flash log.
 type Error = paged::Error<ChipError>;
 
 /// What a node is writing. After a loss of power, any part of it may be durable.
@@ -63,7 +62,6 @@ impl<'b> DurableRecord<'b> {
     }
 }
 
-/// The log store of a running node.
 pub(crate) struct SimStore<const RECORD: usize> {
     world: Rc<World>,
     node: usize,
@@ -103,15 +101,16 @@ impl<const RECORD: usize> SimStore<RECORD> {
         done.and_then(|done| finished.map(|()| done).map_err(|error| Error::Medium(error).into()))
     }
 
-    fn report_error<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
-        result.inspect_err(|error| self.world.store_failed(self.node, error))
+    /// Counts and traces a failure of the store.
+    fn report(&self, error: &Error) {
+        self.world.count_fault(Fault::StoreFailures);
+        self.world.trace(self.node, "store error", format_args!("{error:?}"));
     }
 
-    fn report_snapshot_error<T>(&self, result: Result<T, SnapshotError<Error>>) -> Result<T, SnapshotError<Error>> {
-        if let Err(SnapshotError::Store(error)) = &result {
-            self.world.store_failed(self.node, error);
+    fn report_snapshot_error(&self, error: &SnapshotError<Error>) {
+        if let SnapshotError::Store(error) = error {
+            self.report(error);
         }
-        result
     }
 }
 
@@ -122,10 +121,7 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
         let (world, node) = (Rc::clone(&self.world), self.node);
         world.provision::<RECORD>(node);
         world.apply_planted_fault::<RECORD>(node);
-        let (before, blank) = {
-            let chip = world.chips[node].borrow();
-            (chip.changes(), chip.is_blank())
-        };
+        let (before, blank) = (world.chips[node].borrow().changes(), world.chips[node].borrow().is_blank());
         let recovered = self.log.recover(log).await;
         let recovered = self.settle(recovered).await;
         // The store may write one word to a blank chip: it marks the chip as used.
@@ -134,7 +130,7 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
             let found = world.recovered_state(node);
             world.observe(node, |checkers| checkers.on_recovery(node, &found, has_written));
         }
-        self.report_error(recovered)
+        recovered.inspect_err(|error| self.report(error))
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {
@@ -147,15 +143,14 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
             return Ok(());
         }
         let written = self.write(batch).await;
-        let written = self.settle(written).await;
-        self.report_error(written)
+        self.settle(written).await.inspect_err(|error| self.report(error))
     }
 
     async fn read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<Error>> {
         let read = self.log.read(index, buffer).await;
         let read = self.settle(read).await;
         if let Err(ReadError::Store(error)) = &read {
-            self.world.store_failed(self.node, error);
+            self.report(error);
         }
         read
     }
@@ -178,7 +173,7 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
         if maintained.is_ok() {
             self.world.record_purge(self.node, &self.log.capacity());
         }
-        self.report_error(maintained)
+        maintained.inspect_err(|error| self.report(error))
     }
 
     fn snapshot_limit(&self) -> u64 {
@@ -186,14 +181,12 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
     }
 
     async fn begin_snapshot(&mut self, last: EntryId) -> Result<(), Error> {
-        let begun = self.log.begin_snapshot(last).await;
-        self.report_error(begun)
+        self.log.begin_snapshot(last).await.inspect_err(|error| self.report(error))
     }
 
     async fn write_snapshot(&mut self, last: EntryId, offset: u64, bytes: &[u8]) -> Result<(), SnapshotError<Error>> {
         let written = self.log.write_snapshot(last, offset, bytes).await;
-        let written = self.settle(written).await;
-        self.report_snapshot_error(written)
+        self.settle(written).await.inspect_err(|error| self.report_snapshot_error(error))
     }
 
     async fn finish_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), SnapshotError<Error>> {
@@ -203,7 +196,7 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
         opt_out(|| self.world.snapshot_finishing(self.node, snapshot));
         let finished = self.log.finish_snapshot(snapshot).await;
         opt_out(|| self.world.snapshot_finished(self.node, finished.is_ok()));
-        self.report_snapshot_error(finished)
+        finished.inspect_err(|error| self.report_snapshot_error(error))
     }
 
     async fn read_snapshot(
@@ -213,8 +206,7 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<Error>> {
         let read = self.log.read_snapshot(snapshot, offset, buffer).await;
-        let read = self.settle(read).await;
-        self.report_snapshot_error(read)
+        self.settle(read).await.inspect_err(|error| self.report_snapshot_error(error))
     }
 }
 
@@ -257,15 +249,12 @@ impl World {
         let is_new = self.chips[node].borrow().version() == 0;
         let is_voter = |bootstrap: &Bootstrap| bootstrap.voters.contains(id_of(node));
         let Some(bootstrap) = self.bootstrap.filter(|bootstrap| is_new && is_voter(bootstrap)) else { return };
-        opt_out(|| {
-            let records = bootstrap.records(CLUSTER, DEFAULT_CRC32C);
-            let mut log = Bus::instant(Rc::clone(self), node).open::<RECORD>();
-            let recovered = block_on(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C)));
-            recovered
-                .and_then(|()| block_on(log.append(&records)))
-                .expect("a new chip has space for the bootstrap records");
-            self.record_durable(node, &records);
-        });
+        let records = bootstrap.records(CLUSTER, DEFAULT_CRC32C);
+        assert!(
+            self.append_unseen::<RECORD>(node, |_| records.to_vec()),
+            "a new chip has space for the bootstrap records"
+        );
+        self.record_durable(node, &records);
     }
 
     /// Damages the medium as the planted fault says.
@@ -274,19 +263,15 @@ impl World {
             self.chips[node].borrow_mut().spoil_last_word();
         }
         if self.has_planted(PlantedFault::InventedRecord) {
-            opt_out(|| {
-                let mut log = Bus::instant(Rc::clone(self), node).open::<RECORD>();
-                let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-                if block_on(log.recover(&mut recovery)).is_ok() {
-                    let _ = block_on(log.append(&encode_record(
-                        Kind::NoOp,
-                        (u32::MAX, recovery.last().0 as u32 + 1),
-                        0,
-                        &[],
-                    )));
-                }
-            });
+            self.append_unseen::<RECORD>(node, |last| encode_record(Kind::NoOp, (u32::MAX, last as u32 + 1), 0, &[]));
         }
+    }
+
+    /// Appends records to the log on a chip, without its node. `batch` gets the last index.
+    fn append_unseen<const RECORD: usize>(self: &Rc<Self>, node: usize, batch: impl FnOnce(u64) -> Vec<u8>) -> bool {
+        let (mut log, mut recovery) =
+            (Bus::instant(Rc::clone(self), node).open::<RECORD>(), Recovery::new(CLUSTER, DEFAULT_CRC32C));
+        block_on(log.recover(&mut recovery)).is_ok() && block_on(log.append(&batch(recovery.last().0))).is_ok()
     }
 
     fn record_durable(&self, node: usize, batch: &[u8]) {
@@ -331,11 +316,6 @@ impl World {
             self.trace(node, "purge", format_args!("up to entry {}", space.start));
         }
     }
-
-    fn store_failed(&self, node: usize, error: &Error) {
-        self.count_fault(Fault::StoreFailures);
-        self.trace(node, "store error", format_args!("{error:?}"));
-    }
 }
 
 /// Returns a record with this term and index that no node wrote.
@@ -366,7 +346,6 @@ pub(crate) fn describe_vote(flags: u8) -> String {
     HardState::decode(Term::ZERO, flags, 0).vote.map_or("no vote".into(), |node| format!("vote for node {node}"))
 }
 
-/// Describes a recovered state in one line.
 pub(crate) fn describe_recovery(recovered: &RecoveryResult) -> String {
     match recovered {
         Ok(RecoveredState { term, vote, is_voter, incarnation, snapshot, start, entries }) => {
@@ -383,7 +362,6 @@ pub(crate) fn describe_recovery(recovered: &RecoveryResult) -> String {
 /// What a starting node finds, or why it could not start or read its entries.
 pub(crate) type RecoveryResult = Result<RecoveredState, String>;
 
-/// The contents of a medium.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct RecoveredState {
     pub(crate) term: u32,
@@ -395,7 +373,6 @@ pub(crate) struct RecoveredState {
     pub(crate) snapshot: Option<Snapshot>,
     /// The log begins after this entry.
     pub(crate) start: u64,
-    /// The entries of the log.
     pub(crate) entries: Vec<EntryDigest>,
 }
 
@@ -407,10 +384,11 @@ impl RecoveredState {
         block_on(store.recover(&mut log)).map_err(|error| format!("the store cannot be recovered: {error:?}"))?;
         let (start, last) = (store.capacity().start.0, log.last().0);
         let recovered = log.finish().map_err(|error| error.to_string())?;
-        if !recovered.needs_reset && recovered.start.index.0 != start {
-            let told = recovered.start.index;
-            return Err(format!("the store has purged entries up to {start}, but told recovery {told}"));
-        }
+        let told = recovered.start.index.0;
+        require!(
+            recovered.needs_reset || told == start,
+            "the store has purged entries up to {start}, but told recovery {told}"
+        );
         let entries = (start + 1..=last).map(|index| read_entry(store, index)).collect::<Result<_, _>>()?;
         let vote = recovered.hard.vote.map_or(0, vote_for);
         let Recovered { hard: HardState { term, is_voter, incarnation, .. }, snapshot, .. } = recovered;
@@ -423,8 +401,7 @@ fn read_entry<S: LogStore>(store: &mut S, index: u64) -> Result<EntryDigest, Str
     let read = block_on(store.read(LogIndex(index), &mut buffer));
     let length = read.map_err(|error| format!("entry {index} cannot be read: {error:?}"))?;
     let record = Record::parse(&buffer[..length]).map_err(|error| format!("entry {index} is invalid: {error}"))?;
-    if !record.header.kind.is_entry() || extend(index, record.header.index_low) != index {
-        return Err(format!("another record was found instead of entry {index}: {:?}", record.header));
-    }
+    let is_entry = record.header.kind.is_entry() && extend(index, record.header.index_low) == index;
+    require!(is_entry, "another record was found instead of entry {index}: {:?}", record.header);
     Ok(EntryDigest::new(record.header.term, record.header.kind, record.payload))
 }

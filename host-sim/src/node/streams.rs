@@ -4,12 +4,12 @@
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
 use quoring::{CloseReason, Halt, Node, Refused, Role, SendError, Sent, Stream};
 
-use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode};
+use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode, WaitingTask};
 use crate::prng::Prng;
 use crate::world::World;
 use crate::{Action, PlantedFault};
@@ -22,15 +22,12 @@ const ITEMS: usize = 16;
 pub(crate) struct SentItems<'a, const RECORD: usize> {
     each: [RefCell<Option<SentItem<'a, RECORD>>>; ITEMS],
     /// Wakes the task that sends items, when there is space for more.
-    sender: RefCell<Option<Waker>>,
+    sender: WaitingTask,
     /// Wakes the task that collects responses, when an item was sent.
-    collector: RefCell<Option<Waker>>,
+    collector: WaitingTask,
 }
 
-struct SentItem<'a, const RECORD: usize> {
-    request: Request,
-    sent: Sent<'a, SimPlatform<RECORD>>,
-}
+type SentItem<'a, const RECORD: usize> = (Request, Sent<'a, SimPlatform<RECORD>>);
 
 /// Opens a stream whenever a client asks for one, and serves it until it closes.
 pub(crate) async fn serve_streams<'a, const RECORD: usize>(
@@ -119,9 +116,8 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
 
     /// Sends an item, sometimes with the next one or two items in one batch.
     async fn send(&mut self, request: Request, prng: &mut Prng) -> Result<(), CloseReason> {
-        let items = self.items;
         let batch = if prng.below(4) == 0 { prng.between(2, 3) as usize } else { 1 };
-        poll_fn(|cx| items.poll_capacity(cx, batch)).await;
+        self.items.sender.wait_for(|| self.items.free_places().nth(batch - 1)).await;
         let mut requests = [Some(request), None, None];
         for place in 1..batch {
             requests[place] = self.next_of_batch(requests[place - 1].as_ref());
@@ -146,7 +142,7 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
             _ => false,
         };
         before.filter(|before| fits_batch(before))?;
-        world.next_request_if(*node, QueueKind::Streams, fits_batch)
+        world.take_if(*node, QueueKind::Streams, fits_batch)
     }
 
     async fn send_all<const N: usize>(&mut self, requests: [Request; N], prng: &mut Prng) -> Result<(), CloseReason> {
@@ -166,7 +162,8 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
             Ok(sent) => {
                 for (request, sent) in requests.into_iter().zip(sent) {
                     world.count_action(if self.is_leader { Action::ItemsAtLeader } else { Action::ItemsForwarded });
-                    self.items.add(request, sent);
+                    self.items.free_places().next().and_then(|place| place.replace(Some((request, sent))));
+                    self.items.collector.wake();
                 }
                 Ok(())
             }
@@ -183,16 +180,24 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
     }
 }
 
-/// Waits for the responses to all items.
-pub(crate) async fn collect_responses<const RECORD: usize>(
-    spec: &NodeSpec,
-    items: &SentItems<'_, RECORD>,
-) -> Option<Halt> {
-    let mut previous = quoring::Response::EMPTY;
+pub(crate) async fn collect<const RECORD: usize>(spec: &NodeSpec, items: &SentItems<'_, RECORD>) -> Option<Halt> {
+    let (world, id, mut previous) = (&spec.world, spec.node, quoring::Response::EMPTY);
     poll_fn(|cx| {
-        items.collector.replace(Some(cx.waker().clone()));
-        for place in &items.each {
-            items.poll_item(spec, place, &mut previous, cx);
+        items.collector.register(cx);
+        for mut place in items.each.iter().map(RefCell::borrow_mut) {
+            let Some((request, sent)) = &mut *place else { continue };
+            let outcome = match Pin::new(sent).poll(cx) {
+                Poll::Pending => continue,
+                Poll::Ready(Err(lost)) => world.lose_item(id, &request.body, lost),
+                Poll::Ready(Ok(response)) => {
+                    let before = std::mem::replace(&mut previous, response);
+                    let told = if world.has_planted(PlantedFault::WrongItemResponse) { before } else { response };
+                    world.acknowledge(id, &request.body, None, &told)
+                }
+            };
+            world.respond(id, request.key, outcome);
+            *place = None;
+            items.sender.wake();
         }
         Poll::Pending
     })
@@ -200,44 +205,7 @@ pub(crate) async fn collect_responses<const RECORD: usize>(
 }
 
 impl<'a, const RECORD: usize> SentItems<'a, RECORD> {
-    fn poll_item(
-        &self,
-        spec: &NodeSpec,
-        place: &RefCell<Option<SentItem<'a, RECORD>>>,
-        previous: &mut quoring::Response,
-        cx: &mut Context<'_>,
-    ) {
-        let (world, id) = (&spec.world, spec.node);
-        let mut place = place.borrow_mut();
-        let Some(SentItem { request, sent }) = &mut *place else { return };
-        let Poll::Ready(result) = Pin::new(sent).poll(cx) else { return };
-        let outcome = match result {
-            Ok(response) => {
-                let before = std::mem::replace(previous, response);
-                let told = if world.has_planted(PlantedFault::WrongItemResponse) { before } else { response };
-                world.acknowledge(id, &request.body, None, &told)
-            }
-            Err(lost) => world.lose_item(id, &request.body, lost),
-        };
-        world.respond(id, request.key, outcome);
-        *place = None;
-        if let Some(waker) = self.sender.take() {
-            waker.wake();
-        }
-    }
-
-    fn poll_capacity(&self, cx: &Context<'_>, count: usize) -> Poll<()> {
-        self.sender.replace(Some(cx.waker().clone()));
-        let free = self.each.iter().filter(|place| place.borrow().is_none()).count();
-        if free >= count { Poll::Ready(()) } else { Poll::Pending }
-    }
-
-    fn add(&self, request: Request, sent: Sent<'a, SimPlatform<RECORD>>) {
-        if let Some(place) = self.each.iter().find(|place| place.borrow().is_none()) {
-            place.replace(Some(SentItem { request, sent }));
-        }
-        if let Some(waker) = self.collector.take() {
-            waker.wake();
-        }
+    fn free_places(&self) -> impl Iterator<Item = &RefCell<Option<SentItem<'a, RECORD>>>> {
+        self.each.iter().filter(|place| place.borrow().is_none())
     }
 }

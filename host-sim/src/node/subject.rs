@@ -13,13 +13,10 @@ use crate::world::World;
 /// The application under test, on one node.
 trait Replica {
     fn apply(&mut self, command: &[u8], context: CommandContext) -> Response;
-
     fn deadline(&self) -> Option<Timestamp>;
-
     /// Handles the deadlines up to `now`. Returns the reason if one of them stays.
     fn pass_time(&mut self, now: Timestamp) -> Result<(), String>;
 
-    /// Returns the saved state.
     fn save(&self) -> Vec<u8>;
 
     /// Replaces the state by a saved one. Returns the reason if it cannot.
@@ -127,20 +124,18 @@ impl Subjects {
         Self { source, each, effects: BTreeMap::new(), timers: BTreeMap::new(), deadlines: BTreeMap::new() }
     }
 
-    /// Applies a command, and compares its effect with that on other nodes.
-    fn apply(&mut self, node: usize, context: CommandContext, command: &[u8]) -> Result<Vec<u8>, String> {
+    /// Applies a command, and compares its effect with that on other nodes. Returns the new state.
+    pub(crate) fn apply(&mut self, node: usize, context: CommandContext, command: &[u8]) -> Result<Vec<u8>, String> {
         let version = self.source.version.saturating_sub((context.command_version() < NEW).into());
         let subject = &mut self.each[node];
         let effect = (subject.apply(command, context.with_command_version(version)), subject.save());
         let (response, state) = &*self.effects.entry(context.index().0).or_insert_with(|| effect.clone());
-        if *response != effect.0 {
-            let (first, own) = (&response[..], &effect.0[..]);
-            return Err(format!("responded to the command {command:?} with {own:?}, another time with {first:?}"));
-        }
-        if *state != effect.1 {
-            let own = &effect.1;
-            return Err(format!("has the state {own:?} after the command {command:?}, another time {state:?}"));
-        }
+        let (first, own, own_state) = (&response[..], &effect.0[..], &effect.1);
+        require!(first == own, "responded to the command {command:?} with {own:?}, another time with {first:?}");
+        require!(
+            state == own_state,
+            "has the state {own_state:?} after the command {command:?}, another time {state:?}"
+        );
         self.check_deadline(node, effect.1)
     }
 
@@ -149,9 +144,7 @@ impl Subjects {
         self.each[node].pass_time(now)?;
         let own = self.each[node].save();
         let first = self.timers.entry((commands, now)).or_insert_with(|| own.clone());
-        if *first != own {
-            return Err(format!("has the state {own:?} after its deadline at {} us, another time {first:?}", now.0));
-        }
+        require!(*first == own, "has the state {own:?} after its deadline at {} us, another time {first:?}", now.0);
         self.check_deadline(node, own)
     }
 
@@ -159,9 +152,7 @@ impl Subjects {
     fn check_deadline(&mut self, node: usize, state: Vec<u8>) -> Result<Vec<u8>, String> {
         let own = self.each[node].deadline();
         let first = *self.deadlines.entry(state.clone()).or_insert(own);
-        if first != own {
-            return Err(format!("has the deadline {own:?} with the saved state {state:?}, another time {first:?}"));
-        }
+        require!(first == own, "has the deadline {own:?} with the saved state {state:?}, another time {first:?}");
         Ok(state)
     }
 
@@ -169,34 +160,16 @@ impl Subjects {
         let subject = &mut self.each[node];
         subject.restore(state).map_err(|error| format!("did not restore the state {state:?}: {error}"))?;
         let restored = subject.save();
-        if restored != state {
-            return Err(format!("restored the state {state:?} as {restored:?}"));
-        }
+        require!(restored == state, "restored the state {state:?} as {restored:?}");
         self.check_deadline(node, restored).map(drop)
     }
 }
 
 impl World {
-    /// Sets the application under test to its initial state.
     pub(crate) fn reset_subject(&self, node: usize) {
         if let Some(subjects) = &mut *self.subjects.borrow_mut() {
             subjects.each[node] = (subjects.source.create)();
         }
-    }
-
-    /// Applies a line to the application under test. Its state then takes the place of the text,
-    /// and becomes part of snapshots.
-    pub(crate) fn apply_to_subject(
-        &self,
-        node: usize,
-        context: CommandContext,
-        line: &[u8],
-        text: &mut Vec<u8>,
-    ) -> Result<(), String> {
-        if let Some(subjects) = &mut *self.subjects.borrow_mut() {
-            *text = subjects.apply(node, context, line)?;
-        }
-        Ok(())
     }
 
     /// Returns the earliest deadline of a node: its alarm, or that of the application under test.

@@ -18,13 +18,10 @@ use crate::{Checker, NodeRole};
 
 /// Runs a witness until it is dropped or fails to start.
 pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) {
-    {
-        let [first, second] = world.stored_votes(node);
-        let mut chip = world.chips[node].borrow_mut();
-        chip.is_appending = true;
-        // A read may fail only while there is a second copy.
-        chip.condition.fails_next &= first == second;
-    }
+    let [first, second] = world.stored_votes(node);
+    world.chips[node].borrow_mut().is_appending = true;
+    // A read may fail only while there is a second copy.
+    world.chips[node].borrow_mut().fails_next &= first == second;
     let medium = Bus::new(Rc::clone(&world), node);
     let transport = SimLink::new(&world, node, &config);
     let mut witness = match Witness::new(&config, transport, medium).await {

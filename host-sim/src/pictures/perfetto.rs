@@ -14,7 +14,6 @@ const SENT: usize = 100;
 const RECEIVED: usize = 200;
 
 impl RunPicture {
-    /// Returns the run for Perfetto.
     pub(crate) fn perfetto(&self) -> String {
         let mut events = self.names();
         let mut states: Vec<Option<(u64, NodeState)>> = vec![None; self.nodes + 1];

@@ -43,7 +43,6 @@ impl RunPicture {
         Self { command: format!("quoring replay {options}"), result, is_clean, nodes: options.nodes, events }
     }
 
-    /// Returns the page.
     pub(crate) fn html(&self) -> String {
         let script = concat!(include_str!("run.js"), include_str!("timeline.js"));
         web_page(include_str!("timeline.html"), script, &self.data())

@@ -12,7 +12,6 @@ const LENGTH: usize = 4;
 /// Size in bytes of the smallest `RamRecorder`.
 const SMALLEST: usize = 1024;
 
-/// A recording.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct Parts {
     /// The starts of the node, and the items after each of them.
@@ -63,7 +62,6 @@ fn in_dump(dump: &Dump) -> Result<Parts> {
     Ok(Parts { parts, lost: 0 })
 }
 
-/// Says what a dump without a recording is.
 fn describe_without_recording(dump: &Dump) -> String {
     let name = &MAGIC[..MAGIC.len() - 2];
     if dump.bytes().is_empty() {

@@ -117,12 +117,8 @@ pub(crate) enum RecordedItem<'i> {
 }
 
 impl<'i> RecordedItem<'i> {
-    /// Decodes a whole part. Returns the microseconds since the item before, and the item.
-    fn decode(part: &'i [u8]) -> Option<(u64, Self)> {
-        Self::take(part).and_then(|(elapsed, item, rest)| rest.is_empty().then_some((elapsed, item)))
-    }
-
-    /// Decodes the item at the beginning of some bytes, and also returns the rest of them.
+    /// Decodes the item at the beginning of some bytes. Returns the microseconds since the item
+    /// before, the item, and the rest of the bytes.
     pub(super) fn take(bytes: &'i [u8]) -> Option<(u64, Self, &'i [u8])> {
         match bytes.split_first()? {
             (&INPUT, bytes) => {
@@ -152,14 +148,15 @@ struct RepeatedCore<'a, 'r> {
 impl Board {
     /// Repeats a run from the start of the node to its end. `number` is that of the start among all
     /// parts, and follows the part that is repeated.
-    fn repeat_run(&mut self, start: &Start, parts: &[Vec<u8>], number: &mut usize) -> Result<()> {
+    fn repeat_run<'p>(&mut self, start: &Start, parts: &'p [Vec<u8>], number: &mut usize) -> Result<()> {
         let config = start.config(admit);
-        let items: Vec<_> = parts.iter().map_while(|part| RecordedItem::decode(part)).collect();
+        let decode = |part: &'p Vec<u8>| RecordedItem::take(part).filter(|(.., rest)| rest.is_empty());
+        let items: Vec<_> = parts.iter().map_while(decode).collect();
         if items.len() < parts.len() {
             *number += items.len() + 1;
             bail!("this part is no input that this version of Quoring knows");
         }
-        let rejected = items.iter().filter_map(|(_, item)| match *item {
+        let rejected = items.iter().filter_map(|(_, item, _)| match *item {
             RecordedItem::Input(Input::Rejected(crc, rejection)) => Some((crc, rejection)),
             _ => None,
         });
@@ -184,7 +181,7 @@ impl Board {
         let (mut now, node) = (start.now, usize::from(self.id.get()));
         self.add(now.0, Happening::State { node, state: NodeState::without_log(NodeRole::Starting, 0) });
         let (mut recorded, mut repeated) = (Summary::default(), Summary::default());
-        for (elapsed, item) in items {
+        for (elapsed, item, _) in items {
             *number += 1;
             now.0 = now.0.checked_add(elapsed).context("its time is impossible")?;
             match item {

@@ -14,7 +14,6 @@ use crate::prng::Prng;
 use crate::world::{CLUSTER, decode_frame};
 use crate::{Fault, FaultSet, Happening, Options, Outcome, Outputs, RunEvent, SentFrame, WitnessRuns, Workload, run};
 
-/// A recorder without a limit.
 #[derive(Default, Debug)]
 struct Unlimited(Mutex<Vec<Vec<u8>>>);
 

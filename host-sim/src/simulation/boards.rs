@@ -20,7 +20,6 @@ use crate::faults::Injection;
 use crate::node::{ELECTION_TIMEOUT, id_of};
 use crate::world::{Micros, SimEvent, Source};
 
-/// A copy of a medium.
 pub(crate) struct Backup {
     flash: MockFlash,
     /// The log that was durable at the time of the copy.
@@ -86,7 +85,6 @@ impl Simulation {
         world.schedule(now + self.prng.octaves(5_000, 200_000), SimEvent::Injection(injection));
     }
 
-    /// Restarts the node with a blank medium.
     pub(super) fn restart_blank(&mut self, node: usize, outage: Micros) {
         self.cut_power(node);
         self.insert_medium(node, None);

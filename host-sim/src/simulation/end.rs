@@ -62,12 +62,9 @@ impl Simulation {
         let statuses = self.world.statuses[..self.options.nodes].iter();
         let nodes: Vec<_> = statuses.map(|status| status.get().map_or("down".into(), describe)).collect();
         let (done, entries, nodes) = (self.clients.done(), self.options.workload.entries(), nodes.join("; "));
-        let nodes = format!("accepted/flushed/committed/applied of each node: {nodes}");
-        self.world.report(
-            Checker::Liveness,
-            None,
-            format!("{why}: {done} of {entries} commands are complete; {nodes}"),
-        );
+        let commands = format!("{done} of {entries} commands are complete");
+        let what = format!("{why}: {commands}; accepted/flushed/committed/applied of each node: {nodes}");
+        self.world.report(Checker::Liveness, None, what);
     }
 
     /// Returns the members that have a log.

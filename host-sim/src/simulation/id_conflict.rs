@@ -23,7 +23,6 @@ const STOP_TIMEOUT: Micros = 150 * HEARTBEAT.0;
 /// A node that sends nothing for longer may be considered gone.
 const MAX_SILENCE: Micros = HEARTBEAT.0 * 5 / 2;
 
-/// Two boards with one id.
 #[derive(Clone, Copy)]
 pub(crate) struct IdConflict {
     /// The id.
@@ -112,11 +111,8 @@ impl Simulation {
             self.cut_power(slot);
             self.start_second_board(node);
         } else if is_voter && !may_be_gone {
-            world.report(
-                Checker::Recovery,
-                slot,
-                format!("recovered although node {node}, which has the same id, is running"),
-            );
+            let what = format!("recovered although node {node}, which has the same id, is running");
+            world.report(Checker::Recovery, slot, what);
         } else if is_voter || has_responses && may_be_gone || self.slots[node].running.is_none() || !is_noticeable {
             self.remove_second_board();
         } else if is_late {
@@ -124,7 +120,6 @@ impl Simulation {
         }
     }
 
-    /// Handles the stop of the second board.
     pub(super) fn on_second_board_halt(&mut self, halt: &Halt) {
         let slot = self.world.nodes();
         self.world.trace(slot, "halt", halt);

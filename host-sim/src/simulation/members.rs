@@ -61,7 +61,6 @@ impl Simulation {
         others.find(|&other| members.all().contains(other)).map(|named| NodeSet::EMPTY.with(named))
     }
 
-    /// Handles a timer event of the operator.
     pub(super) fn on_operator_timer(&mut self, timer: u32) {
         let leader = self.newest_leader().map(|leader| leader.id.get().into());
         let lost = self.world.witness.map_or(NodeSet::EMPTY, |_| self.with_lost_witness(self.without_full_log()));

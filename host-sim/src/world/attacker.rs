@@ -136,12 +136,8 @@ impl Attacker {
             return Err(format!("received a frame from {from} that no node has sent"));
         };
         peers[*from].heard = Some((*sent, now));
-        if std::mem::replace(is_received, true) {
-            return Err(format!("received a frame from {from} twice"));
-        }
-        if *sent < *started_at {
-            return Err(format!("received a frame from {from} that was sent before it started"));
-        }
+        require!(!std::mem::replace(is_received, true), "received a frame from {from} twice");
+        require!(sent >= started_at, "received a frame from {from} that was sent before it started");
         Ok(())
     }
 
@@ -158,9 +154,7 @@ impl Attacker {
             received + FRESH > now && Some(received) > *begun && Some(sent) >= begun_there
         });
         *begun = Some(now);
-        if is_fresh && !has_restarted {
-            return Err(format!("began another session with {from} although the last one works"));
-        }
+        require!(!is_fresh || has_restarted, "began another session with {from} although the last one works");
         Ok(())
     }
 }
@@ -180,7 +174,6 @@ pub(crate) struct SealedLink {
     sealed: Sealed<NoopRawMutex, SimTransport, SimClock, { NodeId::COUNT - 1 }>,
     world: Rc<World>,
     node: usize,
-    /// The number of sessions that were checked.
     sessions: Cell<u32>,
 }
 

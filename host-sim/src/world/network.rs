@@ -67,6 +67,8 @@ pub(crate) struct Network {
     links: Vec<Link>,
     ports: Vec<Port>,
     prng: Prng,
+    /// What has happened to frames, until it is counted.
+    faults: Vec<Fault>,
 }
 
 /// The link from one node to another.
@@ -100,6 +102,7 @@ impl Network {
             links: vec![Link::default(); nodes * nodes],
             ports: (0..nodes).map(|_| Port::default()).collect(),
             prng: Prng::new(seed, "network"),
+            faults: Vec::new(),
         }
     }
 
@@ -109,44 +112,31 @@ impl Network {
     }
 
     /// Sends a frame. Returns the copies that will arrive, up to two, with their times of arrival.
-    /// Adds what happens to it to `faults`.
-    fn send(
-        &mut self,
-        now: Micros,
-        link: (usize, usize),
-        frame: &[u8],
-        faults: &mut Vec<Fault>,
-    ) -> Vec<(Micros, Delivery)> {
+    fn send(&mut self, now: Micros, link: (usize, usize), frame: &[u8]) -> Vec<(Micros, Delivery)> {
         let mut copies = Vec::new();
         if self.blocked[link.0] & (1 << link.1) != 0 {
-            faults.push(Fault::PartitionDrops);
-            faults.extend((!std::mem::replace(&mut self.is_partition_counted, true)).then_some(Fault::Partitions));
+            self.faults.push(Fault::PartitionDrops);
+            self.faults.extend((!std::mem::replace(&mut self.is_partition_counted, true)).then_some(Fault::Partitions));
         } else if frame.len() > self.longest_frame {
-            faults.push(Fault::TooLong);
+            self.faults.push(Fault::TooLong);
         } else if self.prng.chance(self.profile.loss) {
-            faults.push(Fault::Dropped);
+            self.faults.push(Fault::Dropped);
         } else {
-            copies.push(self.dispatch(now, link, frame, faults));
+            copies.push(self.dispatch(now, link, frame));
             if self.prng.chance(self.profile.duplication) {
-                faults.push(Fault::Duplicated);
-                copies.push(self.dispatch(now, link, frame, faults));
+                self.faults.push(Fault::Duplicated);
+                copies.push(self.dispatch(now, link, frame));
             }
         }
         copies
     }
 
-    fn dispatch(
-        &mut self,
-        now: Micros,
-        ends: (usize, usize),
-        frame: &[u8],
-        faults: &mut Vec<Fault>,
-    ) -> (Micros, Delivery) {
+    fn dispatch(&mut self, now: Micros, ends: (usize, usize), frame: &[u8]) -> (Micros, Delivery) {
         let ((from, to), prng, profile) = (ends, &mut self.prng, &self.profile);
         let link = &mut self.links[from * self.ports.len() + to];
         let usual = now + profile.delay + prng.below(profile.jitter + 1);
         let at = if prng.chance(profile.long_delays) {
-            faults.push(Fault::LongDelays);
+            self.faults.push(Fault::LongDelays);
             now + prng.octaves(100_000, 4_000_000)
         } else if prng.chance(profile.reorder) {
             usual + prng.below(20 * (profile.delay + profile.jitter))
@@ -156,7 +146,7 @@ impl Network {
         };
         let mut frame = frame.to_vec();
         if prng.chance(profile.corruption) {
-            faults.push(damage(&mut frame, prng));
+            self.faults.push(damage(&mut frame, prng));
         }
         link.sent += 1;
         (at, Delivery { from, to, number: link.sent - 1, frame })
@@ -237,11 +227,9 @@ fn foreign_frame(frame: &[u8], prng: &mut Prng) -> Option<Vec<u8>> {
     Some(foreign)
 }
 
-/// An injected error of a link.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LinkError;
 
-/// A node's access to its links.
 pub(crate) struct SimTransport {
     pub(crate) world: Rc<World>,
     pub(crate) node: usize,
@@ -290,8 +278,8 @@ impl World {
         // Two boards with one id receive the same frames, as on a bus.
         let second = self.id_conflict.get().filter(|id_conflict| id_conflict.node == to).map(|_| self.nodes());
         for to in [Some(to), second].into_iter().flatten() {
-            let mut faults = Vec::new();
-            let copies = self.network.borrow_mut().send(self.now(), (from, to), frame, &mut faults);
+            let copies = self.network.borrow_mut().send(self.now(), (from, to), frame);
+            let faults = std::mem::take(&mut self.network.borrow_mut().faults);
             for &fault in &faults {
                 self.count_fault(fault);
                 self.trace_line(Source::Network, fault.name(), &format_args!("{from} -> {to}"));
@@ -357,10 +345,11 @@ mod tests {
     /// Sends 100 frames from node 0 to node 1, one in each microsecond. Returns those that arrive,
     /// in their order, and all faults.
     fn carry(change: impl FnOnce(&mut Network)) -> (Vec<Vec<u8>>, Vec<Fault>) {
-        let (mut network, mut faults) = (Network::new(2, 1, LinkProfile::fair(100), usize::MAX), Vec::new());
+        let mut network = Network::new(2, 1, LinkProfile::fair(100), usize::MAX);
         network.set_open(1, true);
         change(&mut network);
-        let mut copies: Vec<_> = (0..100).flat_map(|n| network.send(n, (0, 1), &[n as u8; 40], &mut faults)).collect();
+        let mut copies: Vec<_> = (0..100).flat_map(|n| network.send(n, (0, 1), &[n as u8; 40])).collect();
+        let mut faults = network.faults.clone();
         copies.sort_by_key(|(at, _)| *at);
         let arrived = copies.into_iter().filter_map(|(at, delivery)| {
             assert!(at >= 100);

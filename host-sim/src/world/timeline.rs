@@ -11,7 +11,6 @@ use crate::node::{Request, Response};
 /// Microseconds since the start of the simulation.
 pub(crate) type Micros = u64;
 
-/// A scheduled event.
 #[derive(Debug)]
 pub(crate) enum SimEvent {
     /// A frame reaches the end of its link.

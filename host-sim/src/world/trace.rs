@@ -73,7 +73,6 @@ impl Trace {
         Ok(Self { sink: sink.map(RefCell::new), events })
     }
 
-    /// Writes out buffered lines.
     pub(crate) fn flush(&self) {
         self.sink.iter().for_each(|sink| drop(sink.borrow_mut().flush()));
     }
@@ -147,7 +146,6 @@ pub(crate) fn decode_frame(cluster: ClusterId, bytes: &[u8]) -> Result<Frame<'_>
 }
 
 impl SentFrame {
-    /// Describes a frame.
     pub(crate) fn of(frame: &Frame<'_>) -> Self {
         let (from, to, purpose) = (frame.from.get().into(), frame.to.get().into(), Purpose::from(&frame.message));
         let text = format!("term {}: {}", frame.term, describe_message(&frame.message));

@@ -30,11 +30,14 @@ fn vote(term: u32, incarnation: u64, flags: u8) -> Vec<u8> {
 }
 
 /// Returns a log with a vote for node 1 in term 3, entries 1 to 40, a snapshot of the first 20, and
-/// then these batches.
+/// after a restart these batches.
 fn usual_log<const N: usize>(batches: [Vec<u8>; N]) -> Log {
     let mut log = log_with(FLASH, [vote(3, 0, 0xC1)].into_iter().chain((1..=40).map(entry)));
     save(&mut log, 20, b"state of the application");
-    append(&mut log, batches);
+    if N > 0 {
+        start(&mut log);
+        append(&mut log, batches);
+    }
     log
 }
 
@@ -94,9 +97,11 @@ fn a_log_is_shown_with_all_its_entries() {
 fn records_that_were_replaced_or_are_in_the_snapshot_are_marked() {
     // Another leader replaces the entries from 39 on.
     let (report, _) = show(&usual_log([vote(4, 0, 0xC0), record(Kind::Command, 4, 39, 0, b"new")]));
+    let mut records: Vec<_> = records(&report).collect();
+    records.sort_by_key(|record| (record["term"].as_u64(), record["index"].as_u64()));
     let uses = [("dead", 1), ("covered", 20), ("live", 18), ("dead", 2), ("live", 2)];
-    let uses = uses.into_iter().flat_map(|(usage, count)| vec![usage; count]);
-    assert!(records(&report).map(|record| record["use"].as_str().unwrap()).eq(uses), "{report}");
+    let uses = uses.map(|(usage, count)| vec![usage; count]).concat();
+    assert_eq!(records.iter().map(|record| &record["use"]).collect::<Vec<_>>(), uses);
 }
 
 /// covers: N2, N3
@@ -197,11 +202,8 @@ fn the_existing_pages_of_a_truncated_image_are_shown() {
     for length in [64, 1000, 1040, 3000, 6239] {
         for options in ["--erased ff", "--erased none"] {
             let report = inspect(&whole.image()[..length], options);
-            check_result(
-                &report,
-                false,
-                &format!("a part of the log is missing: the image ends at byte {length} of 6240; "),
-            );
+            let result = format!("a part of the log is missing: the image ends at byte {length} of 6240; ");
+            check_result(&report, false, &result);
             let missing = items(&report["pages"]).filter(|page| page["state"] == "missing").count();
             assert_eq!((missing, defects(&report)), (4_usize.saturating_sub(length / 1040), [0, 0]), "{report}");
         }
@@ -289,10 +291,8 @@ fn the_log_in_a_folder_is_shown_and_is_changed_there_unless_a_node_uses_it() {
     start(&mut running);
     append(&mut running, commands(30));
     let before = read("node/log");
-    has(
-        &inspect(&before, ""),
-        json!({ "state": { "last": 30 }, "medium": { "page": 1 << 17, "offset": 4096, "erased": null } }),
-    );
+    let medium = json!({ "page": 1 << 17, "offset": 4096, "erased": null });
+    has(&inspect(&before, ""), json!({ "state": { "last": 30 }, "medium": medium }));
     check_result(&inspect(&before[..before.len() - 1], ""), false, "a node refuses to start: ");
     quoring("recover node --voters 2 --force").refused("is in use by another process");
     drop(running);

@@ -101,12 +101,8 @@ impl Nodes<'_> {
         command.args(["serve", &id.to_string(), "--peers", &peers]);
         command.args(["--timeout", &(self.timeout.0 / 1000).to_string(), "--dir"]).arg(self.folder);
         command.args(self.existing.then_some("--existing"));
-        let mut node = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::piped())
-            .spawn()
-            .with_context(|| format!("cannot start node {id}"))?;
+        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+        let mut node = command.spawn().with_context(|| format!("cannot start node {id}"))?;
         let messages = node.stderr.take().context("the node has no output")?;
         self.running[id] = Some(node);
         thread::spawn(move || {
@@ -135,12 +131,11 @@ impl Drop for Nodes<'_> {
 #[derive(Clone, Copy)]
 struct Screen {
     is_terminal: bool,
-    nodes: usize,
 }
 
 impl Screen {
     fn new(nodes: usize) -> Self {
-        let screen = Self { is_terminal: io::stdout().is_terminal() && io::stdin().is_terminal(), nodes };
+        let screen = Self { is_terminal: io::stdout().is_terminal() && io::stdin().is_terminal() };
         let first = nodes + 3;
         // Clear the screen, and let only the lines below the table scroll.
         screen.control(&format!("\x1b[2J\x1b[{first}r\x1b[{first};1H"));
@@ -170,7 +165,7 @@ impl Screen {
 
     /// Lets the whole screen scroll again.
     fn close(self) {
-        self.control(&format!("\x1b7\x1b[r\x1b8{}", if self.nodes > 0 { "\r\n" } else { "" }));
+        self.control("\x1b7\x1b[r\x1b8\r\n");
     }
 }
 

@@ -1,28 +1,38 @@
-//! Enums whose variants have names for reports and for the command line.
+//! The two macros of this crate.
+
+/// Returns the description of a violation unless the condition holds.
+macro_rules! require {
+    ($condition:expr, $($description:tt)+) => {
+        let holds: bool = $condition;
+        if !holds {
+            return Err(format!($($description)+));
+        }
+    };
+}
 
 /// Declares an enum with the name of each variant beside it. The enum gets the method `name`, and
 /// the list of its variants if `ALL` follows it.
 macro_rules! named_enum {
     (
         $(#[$attribute:meta])*
-        pub enum $enum:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }
+        $access:vis enum $enum:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }
     ) => {
         $(#[$attribute])*
-        pub enum $enum { $($(#[$doc])* $variant,)* }
+        $access enum $enum { $($(#[$doc])* $variant,)* }
 
         impl $enum {
             /// Returns the name in reports and on the command line.
-            pub const fn name(self) -> &'static str {
+            $access const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* }
             }
         }
     };
     (
         $(#[$attribute:meta])*
-        pub enum $enum:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }
+        $access:vis enum $enum:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }
         $visibility:vis const ALL: [Self; $count:literal];
     ) => {
-        named_enum! { $(#[$attribute])* pub enum $enum { $($(#[$doc])* $variant = $name,)* } }
+        named_enum! { $(#[$attribute])* $access enum $enum { $($(#[$doc])* $variant = $name,)* } }
 
         impl $enum {
             /// All variants, in the order of reports.
