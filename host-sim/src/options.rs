@@ -16,12 +16,12 @@ named_enum! {
         Net = "net",
         /// Losses of power, of one node or of all, at any step and in any write.
         Crash = "crash",
-        /// Only the leader loses power, again and again. Another one must take over in the time that
-        /// the configuration promises.
+        /// Only the leader loses power, again and again. Another one must take over in the time
+        /// that the configuration promises.
         Leader = "leader",
-        /// All faults: those of `Net` and `Crash`; chips that hang, are slow, fail or lose bits; clocks
-        /// that stop or drift; late, paused and replaced nodes; misbehaving clients; and leadership
-        /// transfers.
+        /// All faults: those of `Net` and `Crash`; chips that hang, are slow, fail or lose bits;
+        /// clocks that stop or drift; late, paused and replaced nodes; misbehaving clients; and
+        /// leadership transfers.
         All = "all",
     }
     const ALL: [Self; 5];

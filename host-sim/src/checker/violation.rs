@@ -44,8 +44,8 @@ named_enum! {
         /// A node follows the contract of its store, and the store the rules of its chip. A node
         /// accepts no command above its limit, and stops only for a reason.
         Contracts = "contracts",
-        /// A node with sealed links receives only what another node has sent to this start of it, and
-        /// nothing twice. Nobody else ends a session.
+        /// A node with sealed links receives only what another node has sent to this start of it,
+        /// and nothing twice. Nobody else ends a session.
         Seals = "seals",
         /// After the last fault, everything gets done in time.
         Liveness = "liveness",

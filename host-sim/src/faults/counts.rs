@@ -89,8 +89,8 @@ named_enum! {
 }
 
 named_enum! {
-    /// Something that clients, operators or nodes did. It is not a fault; the counts show that the run
-    /// has tested it.
+    /// Something that clients, operators or nodes did. It is not a fault; the counts show that the
+    /// run has tested it.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     #[repr(usize)]
     pub enum Action {
@@ -128,8 +128,8 @@ named_enum! {
         Rejected = "rejected",
         /// A node recorded a new incarnation.
         Incarnations = "incarnations",
-        /// All members had new firmware, and an application applied a command that only this firmware
-        /// knows.
+        /// All members had new firmware, and an application applied a command that only this
+        /// firmware knows.
         NewCommands = "new_commands",
         /// The application's timer was due.
         Timers = "timers",
