@@ -12,8 +12,8 @@ use std::io::Write;
 
 use serde_json::{Value, json};
 
-use crate::node::application::Op;
-use crate::world::timeline::Micros;
+use crate::node::Op;
+use crate::world::Micros;
 
 /// A sequence of operations that do not overlap. It is the `client` in the output.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -31,132 +31,106 @@ pub(crate) enum Completion {
 /// Writes the history, if there is an output for it.
 #[derive(Default)]
 pub(crate) struct HistoryWriter {
-    sink: Option<Box<dyn Write>>,
+    sink: Option<Box<dyn Write + Send>>,
     /// The processes without an operation.
     idle: Vec<Process>,
     processes: u64,
-    open: BTreeMap<Process, ClientOperation>,
-}
-
-struct ClientOperation {
-    op: &'static str,
-    key: Value,
-    value: Value,
+    /// The open operations, as lines of the output.
+    open: BTreeMap<Process, Value>,
 }
 
 impl HistoryWriter {
-    /// Returns a writer to `sink`.
-    pub(crate) fn new(sink: Box<dyn Write>) -> Self {
-        Self { sink: Some(sink), ..Self::default() }
+    pub(crate) fn new(sink: Option<Box<dyn Write + Send>>) -> Self {
+        Self { sink, ..Self::default() }
     }
 
     /// Records that a command begins.
     pub(crate) fn invoke(&mut self, now: Micros, op: Option<Op<'_>>) -> Process {
-        let (op, key, value) = match op {
-            Some(Op::Put { register, value }) => ("put", register.into(), value.into()),
-            Some(Op::Get { register }) => ("get", register.into(), Value::Null),
-            Some(Op::CompareAndSet { register, expected, value }) => ("cas", register.into(), json!([expected, value])),
-            Some(Op::Line(_) | Op::Forbidden) | None => ("line", Value::Null, Value::Null),
-        };
-        self.begin(now, ClientOperation { op, key, value })
+        match op {
+            Some(Op::Put { register, value }) => self.begin(now, "put", Some(register), value.into()),
+            Some(Op::Get { register }) => self.begin(now, "get", Some(register), Value::Null),
+            Some(Op::CompareAndSet { register, expected, value }) => {
+                self.begin(now, "cas", Some(register), json!([expected, value]))
+            }
+            Some(Op::Line(_) | Op::Forbidden) | None => self.begin(now, "line", None, Value::Null),
+        }
     }
 
-    /// Records that a read begins.
     pub(crate) fn invoke_read(&mut self, now: Micros, register: u8) -> Process {
-        self.begin(now, ClientOperation { op: "read", key: register.into(), value: Value::Null })
+        self.begin(now, "read", Some(register), Value::Null)
     }
 
     /// Records that an operation ends. If a result is necessary and unknown, the outcome is `info`.
     pub(crate) fn complete(&mut self, now: Micros, process: Process, end: Completion) {
-        let Some(operation) = self.open.remove(&process) else { return };
-        let ClientOperation { op, value, .. } = &operation;
-        let (kind, value) = match (*op, end) {
-            (_, Completion::Failed) => ("fail", value.clone()),
-            ("put", Completion::Done(_)) => ("ok", value.clone()),
-            (_, Completion::Done(None)) => ("info", value.clone()),
-            ("cas", Completion::Done(Some(after))) => ("ok", json!([value[0], value[1], after])),
+        let Some(mut line) = self.open.remove(&process) else { return };
+        let value = line["value"].take();
+        let kind;
+        (kind, line["value"]) = match (line["op"].as_str(), end) {
+            (_, Completion::Failed) => ("fail", value),
+            (Some("put"), Completion::Done(_)) => ("ok", value),
+            (_, Completion::Done(None)) => ("info", value),
+            (Some("cas"), Completion::Done(Some(after))) => ("ok", json!([value[0], value[1], after])),
             (_, Completion::Done(Some(response))) => ("ok", response.into()),
         };
-        self.write(now, process, kind, &operation, &value);
-        if kind != "info" {
-            self.idle.push(process);
-        }
+        self.write(now, kind, &mut line);
+        self.idle.extend((kind != "info").then_some(process));
     }
 
     /// Records that the outcome of all open operations is unknown.
     pub(crate) fn finish(&mut self, now: Micros) {
-        for (process, operation) in std::mem::take(&mut self.open) {
-            self.write(now, process, "info", &operation, &operation.value);
-        }
-        if let Some(sink) = &mut self.sink {
-            let _ = sink.flush();
-        }
+        std::mem::take(&mut self.open).values_mut().for_each(|line| self.write(now, "info", line));
+        self.sink.iter_mut().for_each(|sink| drop(sink.flush()));
     }
 
-    fn begin(&mut self, now: Micros, operation: ClientOperation) -> Process {
+    fn begin(&mut self, now: Micros, op: &str, key: Option<u8>, value: Value) -> Process {
         let process = self.idle.pop().unwrap_or(Process(self.processes));
         self.processes = self.processes.max(process.0 + 1);
         if self.sink.is_some() {
-            self.write(now, process, "invoke", &operation, &operation.value);
-            self.open.insert(process, operation);
-        } else {
-            self.idle.push(process);
+            let mut line = json!({ "client": process.0, "op": op, "key": key, "value": value });
+            self.write(now, "invoke", &mut line);
+            self.open.insert(process, line);
         }
         process
     }
 
     /// Writes a line. Errors are ignored: the simulation goes on if the reader has closed its end.
-    fn write(&mut self, now: Micros, process: Process, kind: &str, operation: &ClientOperation, value: &Value) {
-        let ClientOperation { op, key, .. } = operation;
-        if let Some(sink) = &mut self.sink {
-            let line = json!({ "client": process.0, "type": kind, "op": op, "key": key, "value": value, "time": now });
-            let _ = writeln!(sink, "{line}");
-        }
+    fn write(&mut self, now: Micros, kind: &str, line: &mut Value) {
+        (line["type"], line["time"]) = (kind.into(), now.into());
+        self.sink.iter_mut().for_each(|sink| drop(writeln!(sink, "{line}")));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shared_buffer::SharedBuffer;
 
     #[test]
     fn the_operations_of_a_process_do_not_overlap_and_end_after_an_unknown_outcome() {
-        let sink = SharedBuffer::default();
-        let mut history = HistoryWriter::new(Box::new(sink.clone()));
-        let put = history.invoke(1, Some(Op::Put { register: 2, value: 7 }));
-        let swap = history.invoke(2, Some(Op::CompareAndSet { register: 2, expected: 7, value: 8 }));
-        history.complete(3, put, Completion::Done(None));
-        let read = history.invoke_read(4, 2);
-        history.complete(5, swap, Completion::Done(None));
-        history.complete(6, read, Completion::Done(Some(8)));
-        let again = history.invoke(7, Some(Op::CompareAndSet { register: 2, expected: 7, value: 8 }));
-        history.complete(8, again, Completion::Done(Some(8)));
-        let last = history.invoke_read(9, 0);
-        history.complete(10, last, Completion::Failed);
-        history.invoke(11, Some(Op::Get { register: 0 }));
-        history.finish(12);
-        let text = sink.text();
-        let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-        let seen: Vec<_> = lines
-            .iter()
-            .map(|line| (line["client"].as_u64().unwrap(), line["type"].as_str().unwrap(), line["value"].clone()))
-            .collect();
-        let expected = [
-            (0, "invoke", json!(7)),
-            (1, "invoke", json!([7, 8])),
-            (0, "ok", json!(7)),
-            (0, "invoke", Value::Null),
-            (1, "info", json!([7, 8])),
-            (0, "ok", json!(8)),
-            (0, "invoke", json!([7, 8])),
-            (0, "ok", json!([7, 8, 8])),
-            (0, "invoke", Value::Null),
-            (0, "fail", Value::Null),
-            (0, "invoke", Value::Null),
-            (0, "info", Value::Null),
-        ];
-        assert_eq!(seen, expected);
-        assert_eq!(lines[3], json!({"client": 0, "type": "invoke", "op": "read", "key": 2, "value": null, "time": 4}));
+        let (reader, writer) = std::io::pipe().unwrap();
+        let mut history = HistoryWriter::new(Some(Box::new(writer)));
+        let swap = Some(Op::CompareAndSet { register: 2, expected: 7, value: 8 });
+        let [put, first] = [Some(Op::Put { register: 2, value: 7 }), swap].map(|op| history.invoke(1, op));
+        [put, first].into_iter().for_each(|process| history.complete(2, process, Completion::Done(None)));
+        for (op, end) in
+            [(None, Completion::Done(Some(8))), (swap, Completion::Done(Some(8))), (None, Completion::Failed)]
+        {
+            let process = if op.is_some() { history.invoke(3, op) } else { history.invoke_read(3, 2) };
+            history.complete(4, process, end);
+        }
+        history.invoke(5, Some(Op::Get { register: 0 }));
+        history.finish(6);
+        drop(history);
+        let lines = serde_json::Deserializer::from_reader(reader).into_iter::<Value>().flatten();
+        let ends = lines.filter(|line| line["type"] != "invoke");
+        let ends: Value = ends.map(|line| json!([line["client"], line["op"], line["type"], line["value"]])).collect();
+        let expected = json!([
+            [0, "put", "ok", 7],
+            [1, "cas", "info", [7, 8]],
+            [0, "read", "ok", 8],
+            [0, "cas", "ok", [7, 8, 8]],
+            [0, "read", "fail", null],
+            [0, "get", "info", null],
+        ]);
+        assert_eq!(ends, expected);
     }
 }

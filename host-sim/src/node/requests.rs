@@ -7,35 +7,29 @@ use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::future::{Future, poll_fn};
 use std::pin::pin;
-use std::task::{Context, Poll, Waker};
+use std::task::Poll;
 
-use allocation_counter::opt_out;
 use embassy_futures::select::{Either, select};
-use quoring::{
-    Halt, Lost, MembersError, Node, NodeId, Proposal, ProposeError, Refused, Role, SessionId, TransferError,
-};
-use quoring_core::{LogIndex, Term};
+use quoring::{Halt, Lost, MembersError, Node, NodeId, Platform, Proposal, ProposeError, Refused, Role, SessionId};
+use quoring_core::{EntryId, LogIndex};
 
+use super::{
+    Command, NodeSpec, Query, QueueKind, Reply, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode,
+    WaitingTask,
+};
 use crate::client::REQUEST_TIMEOUT;
-use crate::faults;
-use crate::faults::counts::{Action, Fault};
-use crate::node::application::{Command, Query, REPLY_SIZE};
-use crate::node::inbox::{QueueKind, Request, RequestBody, RequestOutcome, SubmitMode};
-use crate::node::{NodeSpec, SimPlatform};
-use crate::options::PlantedFault;
-use crate::world::World;
-use crate::world::timeline::Micros;
-use crate::world::trace::Source;
+use crate::faults::NEW;
+use crate::world::{Micros, World, uncounted};
+use crate::{Action, Checker, Fault, PlantedFault};
 
 /// The number of requests that a node works on at a time. It is larger than the number of proposals
 /// that fit into the node's memory, so that the node must refuse some.
 pub(crate) const WORKERS: usize = 16;
 
-/// The workers of a node.
 #[derive(Default)]
 pub(crate) struct Workers<'a, const RECORD: usize> {
     pub(crate) each: [Worker<'a, RECORD>; WORKERS],
-    dispatcher: RefCell<Option<Waker>>,
+    dispatcher: WaitingTask,
 }
 
 /// A worker and the request that it works on.
@@ -44,7 +38,7 @@ pub(crate) struct Worker<'a, const RECORD: usize> {
     job: RefCell<Option<(Request, Option<Proposal<'a, SimPlatform<RECORD>>>)>>,
     /// Whether the worker has a job, finished or not yet begun.
     is_busy: Cell<bool>,
-    waker: RefCell<Option<Waker>>,
+    waker: WaitingTask,
 }
 
 /// Takes requests from the inbox in order and assigns each to a free worker.
@@ -55,39 +49,35 @@ pub(crate) async fn dispatch_requests<'a, const RECORD: usize>(
 ) -> Option<Halt> {
     let (world, id) = (&spec.world, spec.node);
     loop {
-        let worker = poll_fn(|cx| workers.free_worker(cx)).await;
+        let worker = workers.dispatcher.wait_for(|| workers.each.iter().find(|worker| !worker.is_busy.get())).await;
         let request = world.next_request(id, QueueKind::Others).await;
         // A request that can be cancelled waits for space in the node; any other is refused at
         // once.
         let pending = match &request.body {
             RequestBody::Apply(SubmitMode::Proposal, command) if request.cancel_after.is_none() => {
-                node.try_propose(&in_newest_form(node, command)).map(Some).inspect(|_| spec.check_size(command))
+                node.try_propose(&in_newest_form(node, command)).map(Some).inspect(|_| {
+                    if command.len() > world.size.command {
+                        let what = format_args!("accepted a command of {} bytes, above its limit", command.len());
+                        world.report(Checker::Contracts, id, what);
+                    }
+                })
             }
             _ => Ok(None),
         };
         match pending {
-            Ok(pending) => worker.assign(request, pending),
+            Ok(pending) => {
+                worker.is_busy.set(true);
+                worker.job.replace(Some((request, pending)));
+                worker.waker.wake();
+            }
             Err(error) => world.respond(id, request.key, world.refuse(id, error)),
         }
     }
 }
 
-impl NodeSpec {
-    /// Reports a command that the node accepted although it is above the limit.
-    fn check_size(&self, command: &[u8]) {
-        if command.len() > self.limit {
-            self.world.checkers.borrow_mut().on_oversized_command(self.world.now(), self.node, command.len());
-        }
-    }
-}
-
 /// Returns the command in the newest form that all members know.
-fn in_newest_form<'c, const RECORD: usize>(node: Node<'_, SimPlatform<RECORD>>, command: &'c [u8]) -> Cow<'c, [u8]> {
-    let mut encoded = Cow::Borrowed(command);
-    if node.command_version() >= faults::NEW {
-        opt_out(|| encoded = Cow::Owned(Command::in_new_form(command)));
-    }
-    encoded
+fn in_newest_form<'c>(node: Node<'_, impl Platform>, command: &'c [u8]) -> Cow<'c, [u8]> {
+    if node.command_version() >= NEW { uncounted(|| Command::in_new_form(command)).into() } else { command.into() }
 }
 
 /// Works on one request after the other.
@@ -99,40 +89,25 @@ pub(crate) async fn run_worker<'a, const RECORD: usize>(
 ) -> Option<Halt> {
     let (world, id) = (&spec.world, spec.node);
     loop {
-        let (request, pending) = poll_fn(|cx| worker.next_job(cx)).await;
-        let cancelled = world.sleep_until(world.now().saturating_add(request.cancel_after.unwrap_or(Micros::MAX)));
-        let outcome = match (&request.body, pending) {
-            (_, Some(pending)) => await_response(world, id, &request, pending).await,
-            (body, None) => match select(execute(spec, node, body, &request), cancelled).await {
-                Either::First(outcome) => outcome,
-                Either::Second(()) => {
-                    // The normal request timeout is not an injected fault.
-                    if request.cancel_after < Some(REQUEST_TIMEOUT) {
-                        world.count_fault(Fault::Cancelled);
-                    }
-                    RequestOutcome::Unknown
-                }
-            },
+        let (request, pending) = worker.waker.wait_for(|| worker.job.take()).await;
+        let outcome = match pending {
+            Some(pending) => await_response(spec, &request, pending).await,
+            None => {
+                world.unless_cancelled(&request, execute(spec, node, &request)).await.unwrap_or(RequestOutcome::Unknown)
+            }
         };
         world.respond(id, request.key, outcome);
         worker.is_busy.set(false);
-        if let Some(waker) = workers.dispatcher.take() {
-            waker.wake();
-        }
+        workers.dispatcher.wake();
     }
 }
 
 /// Waits until an accepted proposal is applied or lost.
-async fn await_response<const RECORD: usize>(
-    world: &World,
-    id: usize,
-    request: &Request,
-    pending: Proposal<'_, SimPlatform<RECORD>>,
-) -> RequestOutcome {
-    let place = (pending.index(), pending.term());
+async fn await_response(spec: &NodeSpec, request: &Request, pending: Proposal<'_, impl Platform>) -> RequestOutcome {
+    let (world, id) = (&spec.world, spec.node);
+    let place = EntryId { index: pending.index(), term: pending.term() };
     if world.has_planted(PlantedFault::EarlyAcknowledgement) {
-        let applied = quoring::Response::new(&[0; REPLY_SIZE]).unwrap_or(quoring::Response::EMPTY);
-        world.acknowledge(id, &request.body, Some(place), &applied);
+        world.acknowledge(id, &request.body, Some(place), &quoring::Response::EMPTY);
     }
     match pending.await {
         Ok(response) => world.acknowledge(id, &request.body, Some(place), &response),
@@ -141,13 +116,8 @@ async fn await_response<const RECORD: usize>(
 }
 
 /// Makes the call of the node's API that the request asks for.
-async fn execute<const RECORD: usize>(
-    spec: &NodeSpec,
-    node: Node<'_, SimPlatform<RECORD>>,
-    body: &RequestBody,
-    request: &Request,
-) -> RequestOutcome {
-    let (world, id) = (&*spec.world, spec.node);
+async fn execute(spec: &NodeSpec, node: Node<'_, impl Platform>, request: &Request) -> RequestOutcome {
+    let (world, id, body) = (&*spec.world, spec.node, &request.body);
     match body {
         RequestBody::Apply(SubmitMode::Session { session, number }, command) => {
             match node.resume_session(*session, *number).propose(&in_newest_form(node, command)).await {
@@ -164,23 +134,20 @@ async fn execute<const RECORD: usize>(
             Ok(session) => world.open_session(spec, session.id()),
             Err(error) => world.fail_command(id, None, error),
         },
-        RequestBody::Read(query, number) => read(spec, node, (*query, *number), request).await,
+        RequestBody::Read(query, number) => read(spec, node, *query, (request.key.client as u8, *number)).await,
         RequestBody::Transfer(to) => {
             let to = to.and_then(|to| NodeId::new(to as u8));
             let result = node.transfer(to).await;
-            world.trace(Source::Node(id), "transfer", format_args!("to {to:?}: {result:?}"));
-            match result {
-                Ok(_) => {
-                    world.count_action(Action::Transfers);
-                    RequestOutcome::Done
-                }
-                Err(TransferError::Refused(Refused::Halted)) => RequestOutcome::Disconnected,
+            world.trace(id, "transfer", format_args!("to {to:?}: {result:?}"));
+            match result.inspect(|_| world.count_action(Action::Transfers)) {
+                Ok(_) => RequestOutcome::Done,
+                Err(quoring::TransferError::Refused(Refused::Halted)) => RequestOutcome::Disconnected,
                 Err(_) => RequestOutcome::Busy,
             }
         }
         RequestBody::SetMembers(members) => {
             let result = node.set_members(*members).await;
-            world.trace(Source::Node(id), "set members", format_args!("to {members}: {result:?}"));
+            world.trace(id, "set members", format_args!("to {members}: {result:?}"));
             match result {
                 Ok(()) => RequestOutcome::Done,
                 Err(MembersError::Refused(error)) => world.refuse(id, error),
@@ -193,20 +160,12 @@ async fn execute<const RECORD: usize>(
 }
 
 /// Reads the application's state as soon as the node allows it.
-async fn read<const RECORD: usize>(
-    spec: &NodeSpec,
-    node: Node<'_, SimPlatform<RECORD>>,
-    which: (Query, u32),
-    request: &Request,
-) -> RequestOutcome {
+async fn read(spec: &NodeSpec, node: Node<'_, impl Platform>, query: Query, read: (u8, u32)) -> RequestOutcome {
     let (world, id) = (&spec.world, spec.node);
     let mut reading = pin!(node.read());
     let at_once = poll_fn(|cx| Poll::Ready(reading.as_mut().poll(cx))).await;
     let by_lease = at_once.is_ready() && spec.config.lease_drift.is_some() && world.nodes() > 1;
-    let result = match at_once {
-        Poll::Ready(result) => result,
-        Poll::Pending => reading.await,
-    };
+    let result = if let Poll::Ready(result) = at_once { result } else { reading.await };
     // There must be no `await` from here on: the state must be the one that the node allowed to
     // read.
     match result {
@@ -216,7 +175,7 @@ async fn read<const RECORD: usize>(
             if by_lease && is_leader {
                 world.count_action(Action::LeaseReads);
             }
-            world.serve_read(id, request.key.client, wanted, which)
+            world.serve_read(id, wanted, query, read)
         }
         Err(Refused::NoLeader) => RequestOutcome::NotLeader(None),
         Err(Refused::NotMember) if !node.status().is_recovering => RequestOutcome::NotLeader(None),
@@ -225,25 +184,36 @@ async fn read<const RECORD: usize>(
 }
 
 impl World {
-    fn serve_read(&self, id: usize, client: usize, wanted: LogIndex, (query, number): (Query, u32)) -> RequestOutcome {
+    /// Does the work for a request, unless its client cancels it first.
+    pub(crate) async fn unless_cancelled<T>(&self, request: &Request, work: impl Future<Output = T>) -> Option<T> {
+        let cancelled = self.sleep_until(self.now().saturating_add(request.cancel_after.unwrap_or(Micros::MAX)));
+        if let Either::First(result) = select(work, cancelled).await {
+            return Some(result);
+        }
+        // The normal request timeout is not an injected fault.
+        if request.cancel_after < Some(REQUEST_TIMEOUT) {
+            self.count_fault(Fault::Cancelled);
+        }
+        None
+    }
+
+    fn serve_read(&self, id: usize, wanted: LogIndex, query: Query, read: (u8, u32)) -> RequestOutcome {
         let application = self.applications[id].borrow();
         let (value, applied) = (application.machine.query(query), application.applied);
-        self.trace(
-            Source::Node(id),
-            "read",
-            format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required"),
-        );
-        opt_out(|| {
-            let reader = (client as u8, number);
-            self.checkers.borrow_mut().on_read_served(self.now(), id, reader, (wanted.0, applied), (query, value));
+        let what = format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required");
+        self.trace(id, "read", what);
+        self.check(Checker::Linearizability, id, |checkers| {
+            checkers.check_read_index(wanted.0, applied)?;
+            checkers.linearizability.check_read(read, applied.max(wanted.0), query, value)
         });
         RequestOutcome::Read { value, index: applied.max(wanted.0) }
     }
 
     fn open_session(&self, spec: &NodeSpec, session: SessionId) -> RequestOutcome {
         self.count_action(Action::SessionsOpened);
-        self.trace(Source::Node(spec.node), "session", format_args!("{session} opened"));
-        opt_out(|| self.checkers.borrow_mut().on_session_opened(self.now(), spec.node, session, spec.start_count));
+        self.trace(spec.node, "session", format_args!("{session} opened"));
+        let NodeSpec { node, start_count, .. } = *spec;
+        self.check(Checker::Sessions, node, |all| all.sessions.check_new_id(session.client, node, start_count));
         RequestOutcome::SessionOpened(session)
     }
 
@@ -252,16 +222,16 @@ impl World {
         &self,
         id: usize,
         body: &RequestBody,
-        place: Option<(LogIndex, Term)>,
+        place: Option<EntryId>,
         response: &quoring::Response,
     ) -> RequestOutcome {
         let RequestBody::Apply(mode, command) = body else { return RequestOutcome::Unknown };
-        let response = <[u8; REPLY_SIZE]>::try_from(&**response).ok();
-        let place = place.map(|(index, term)| (index.0, term.0));
-        opt_out(|| {
-            self.checkers.borrow_mut().on_response(self.now(), id, (*mode, command), place, response.as_ref());
-        });
-        RequestOutcome::Applied(response)
+        let reply = Reply::decode(response);
+        if reply.is_none() && !response.is_empty() {
+            self.report(Checker::Linearizability, id, format_args!("answered with {response:?}, which is no reply"));
+        }
+        self.observe(id, |checkers| checkers.on_response(*mode, command, place, reply));
+        RequestOutcome::Applied(reply)
     }
 
     /// Returns the outcome for the client of a refused command.
@@ -278,21 +248,20 @@ impl World {
 
     /// Returns the outcome for the client of a session command that failed.
     fn fail_command(&self, id: usize, session: Option<(SessionId, u32)>, error: ProposeError) -> RequestOutcome {
-        let now = self.now();
         match (error, session) {
             (ProposeError::Refused(Refused::Unsupported), _) => {
-                opt_out(|| self.checkers.borrow_mut().on_unexpected_stop(now, id, "sessions are not supported"));
+                self.report_failure(id, "sessions are not supported");
                 RequestOutcome::Disconnected
             }
             (ProposeError::Refused(refused), _) => self.refuse(id, refused),
             (ProposeError::Lost(Lost::SessionExpired), Some((session, _))) => {
                 self.count_action(Action::SessionsExpired);
-                self.trace(Source::Node(id), "session", format_args!("{session} expired"));
-                opt_out(|| self.checkers.borrow_mut().on_session_expired(now, id, session));
+                self.trace(id, "session", format_args!("{session} expired"));
+                self.check(Checker::Sessions, id, |checkers| checkers.sessions.check_expired(session));
                 RequestOutcome::SessionExpired
             }
             (ProposeError::Lost(Lost::Superseded), Some((session, number))) => {
-                opt_out(|| self.checkers.borrow_mut().on_command_superseded(now, id, session, number));
+                self.check(Checker::Sessions, id, |checkers| checkers.sessions.check_superseded(session, number));
                 RequestOutcome::Unknown
             }
             (ProposeError::Lost(Lost::Halted), _) => RequestOutcome::Disconnected,
@@ -303,41 +272,19 @@ impl World {
     /// Counts a command that the application rejected.
     pub(crate) fn reject(&self, id: usize) -> RequestOutcome {
         self.count_action(Action::Rejected);
-        self.trace(Source::Node(id), "reject", format_args!("a forbidden command"));
+        self.trace(id, "reject", "a forbidden command");
         RequestOutcome::Refused
     }
 
     /// Reports a lost item of a stream to the checkers, and returns the outcome for the client.
     pub(crate) fn lose_item(&self, id: usize, body: &RequestBody, lost: Lost) -> RequestOutcome {
         match (lost, body) {
-            (Lost::NotStored, RequestBody::Apply(mode, _)) => {
-                opt_out(|| self.checkers.borrow_mut().on_item_not_stored(self.now(), id, *mode));
+            (Lost::NotStored, &RequestBody::Apply(SubmitMode::StreamItem { stream, item }, _)) => {
+                self.check(Checker::Streams, id, |checkers| checkers.streams.check_not_stored(stream, item));
                 RequestOutcome::NotStored
             }
             (Lost::Halted, _) => RequestOutcome::Disconnected,
             _ => RequestOutcome::Unknown,
         }
-    }
-}
-
-impl<'a, const RECORD: usize> Workers<'a, RECORD> {
-    fn free_worker(&self, cx: &Context<'_>) -> Poll<&Worker<'a, RECORD>> {
-        self.dispatcher.replace(Some(cx.waker().clone()));
-        self.each.iter().find(|worker| !worker.is_busy.get()).map_or(Poll::Pending, Poll::Ready)
-    }
-}
-
-impl<'a, const RECORD: usize> Worker<'a, RECORD> {
-    fn assign(&self, request: Request, pending: Option<Proposal<'a, SimPlatform<RECORD>>>) {
-        self.is_busy.set(true);
-        self.job.replace(Some((request, pending)));
-        if let Some(waker) = self.waker.take() {
-            waker.wake();
-        }
-    }
-
-    fn next_job(&self, cx: &Context<'_>) -> Poll<(Request, Option<Proposal<'a, SimPlatform<RECORD>>>)> {
-        self.waker.replace(Some(cx.waker().clone()));
-        self.job.take().map_or(Poll::Pending, Poll::Ready)
     }
 }

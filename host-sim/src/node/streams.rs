@@ -4,20 +4,15 @@
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
 use quoring::{CloseReason, Halt, Node, Refused, Role, SendError, Sent, Stream};
 
-use crate::client::REQUEST_TIMEOUT;
-use crate::faults::counts::{Action, Fault};
-use crate::node::inbox::{QueueKind, Request, RequestBody, RequestOutcome, SubmitMode};
-use crate::node::{NodeSpec, SimPlatform};
-use crate::options::PlantedFault;
+use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode, WaitingTask};
 use crate::prng::Prng;
 use crate::world::World;
-use crate::world::timeline::Micros;
-use crate::world::trace::Source;
+use crate::{Action, PlantedFault};
 
 /// The number of items that can wait for responses. The node has memory for fewer.
 const ITEMS: usize = 16;
@@ -27,15 +22,12 @@ const ITEMS: usize = 16;
 pub(crate) struct SentItems<'a, const RECORD: usize> {
     each: [RefCell<Option<SentItem<'a, RECORD>>>; ITEMS],
     /// Wakes the task that sends items, when there is space for more.
-    sender: RefCell<Option<Waker>>,
+    sender: WaitingTask,
     /// Wakes the task that collects responses, when an item was sent.
-    collector: RefCell<Option<Waker>>,
+    collector: WaitingTask,
 }
 
-struct SentItem<'a, const RECORD: usize> {
-    request: Request,
-    sent: Sent<'a, SimPlatform<RECORD>>,
-}
+type SentItem<'a, const RECORD: usize> = (Request, Sent<'a, SimPlatform<RECORD>>);
 
 /// Opens a stream whenever a client asks for one, and serves it until it closes.
 pub(crate) async fn serve_streams<'a, const RECORD: usize>(
@@ -52,33 +44,25 @@ pub(crate) async fn serve_streams<'a, const RECORD: usize>(
             world.respond(id, request.key, RequestOutcome::NotStored);
             continue;
         };
-        let cancelled = world.sleep_until(world.now().saturating_add(request.cancel_after.unwrap_or(Micros::MAX)));
-        match select(node.stream(), cancelled).await {
-            Either::First(Ok(stream)) => {
+        match world.unless_cancelled(&request, node.stream()).await {
+            Some(Ok(stream)) => {
                 let is_leader = node.status().role == Role::Leader;
                 world.count_action(if is_leader { Action::StreamsAtLeader } else { Action::StreamsAtFollower });
-                world.trace(Source::Node(id), "stream", format_args!("{number} opened"));
+                world.trace(id, "stream", format_args!("{number} opened"));
                 world.respond(id, request.key, RequestOutcome::StreamOpened);
                 ServedStream { spec, node, items, number, stream, is_leader }.run(&mut prng).await;
             }
-            Either::First(Err(error)) => world.refuse_stream(id, &request, &error),
-            Either::Second(()) => {
-                if request.cancel_after < Some(REQUEST_TIMEOUT) {
-                    world.count_fault(Fault::Cancelled);
-                }
-                world.respond(id, request.key, RequestOutcome::Busy);
-            }
+            Some(Err(error)) => world.refuse_stream(id, &request, &error),
+            None => world.respond(id, request.key, RequestOutcome::Busy),
         }
     }
 }
 
 impl World {
     fn refuse_stream(&self, id: usize, request: &Request, error: &Refused) {
-        self.trace(Source::Node(id), "stream", format_args!("not opened: {error}"));
+        self.trace(id, "stream", format_args!("not opened: {error}"));
         if *error == Refused::Unsupported {
-            allocation_counter::opt_out(|| {
-                self.checkers.borrow_mut().on_unexpected_stop(self.now(), id, "streams are not supported")
-            });
+            self.report_failure(id, "streams are not supported");
         }
         let halted = *error == Refused::Halted;
         self.respond(id, request.key, if halted { RequestOutcome::Disconnected } else { RequestOutcome::Busy });
@@ -106,7 +90,7 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
             };
             match request.body {
                 RequestBody::CloseStream(number) if number == self.number => {
-                    world.trace(Source::Node(*id), "stream", format_args!("{number} closed by its client"));
+                    world.trace(*id, "stream", format_args!("{number} closed by its client"));
                     return world.respond(*id, request.key, RequestOutcome::Done);
                 }
                 RequestBody::Apply(SubmitMode::StreamItem { stream, .. }, _) if stream == self.number => {
@@ -115,7 +99,7 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
                     }
                 }
                 RequestBody::OpenStream(_) => match self.node.stream().await {
-                    Ok(_) => world.checkers.borrow_mut().on_unexpected_stop(world.now(), *id, "opened a second stream"),
+                    Ok(_) => world.report_failure(*id, "opened a second stream"),
                     Err(error) => world.refuse_stream(*id, &request, &error),
                 },
                 // The request belongs to a stream that is closed.
@@ -127,14 +111,13 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
     fn on_closed(&self, reason: CloseReason) {
         let NodeSpec { world, node, .. } = self.spec;
         world.count_action(Action::StreamsClosed);
-        world.trace(Source::Node(*node), "stream", format_args!("{} closed: {reason}", self.number));
+        world.trace(*node, "stream", format_args!("{} closed: {reason}", self.number));
     }
 
     /// Sends an item, sometimes with the next one or two items in one batch.
     async fn send(&mut self, request: Request, prng: &mut Prng) -> Result<(), CloseReason> {
-        let items = self.items;
         let batch = if prng.below(4) == 0 { prng.between(2, 3) as usize } else { 1 };
-        poll_fn(|cx| items.poll_capacity(cx, batch)).await;
+        self.items.sender.wait_for(|| self.items.free_places().nth(batch - 1)).await;
         let mut requests = [Some(request), None, None];
         for place in 1..batch {
             requests[place] = self.next_of_batch(requests[place - 1].as_ref());
@@ -149,9 +132,9 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
 
     /// Takes the next item from the inbox if it and the one before are small enough for a batch.
     fn next_of_batch(&self, before: Option<&Request>) -> Option<Request> {
-        let NodeSpec { world, node, limit, .. } = self.spec;
+        let NodeSpec { world, node, .. } = self.spec;
         // Three items of this size fit into the longest frame that the links carry.
-        let longest = (limit / 4).min((world.network.borrow().longest_frame() / 3).saturating_sub(48));
+        let longest = (world.size.command / 4).min((world.network.borrow().longest_frame / 3).saturating_sub(48));
         let fits_batch = |request: &Request| match &request.body {
             RequestBody::Apply(SubmitMode::StreamItem { stream, .. }, command) => {
                 *stream == self.number && command.len() < longest
@@ -159,7 +142,7 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
             _ => false,
         };
         before.filter(|before| fits_batch(before))?;
-        world.next_request_if(*node, QueueKind::Streams, fits_batch)
+        world.take_if(*node, QueueKind::Streams, fits_batch)
     }
 
     async fn send_all<const N: usize>(&mut self, requests: [Request; N], prng: &mut Prng) -> Result<(), CloseReason> {
@@ -179,7 +162,8 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
             Ok(sent) => {
                 for (request, sent) in requests.into_iter().zip(sent) {
                     world.count_action(if self.is_leader { Action::ItemsAtLeader } else { Action::ItemsForwarded });
-                    self.items.add(request, sent);
+                    self.items.free_places().next().and_then(|place| place.replace(Some((request, sent))));
+                    self.items.collector.wake();
                 }
                 Ok(())
             }
@@ -196,16 +180,24 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
     }
 }
 
-/// Waits for the responses to all items.
-pub(crate) async fn collect_responses<const RECORD: usize>(
-    spec: &NodeSpec,
-    items: &SentItems<'_, RECORD>,
-) -> Option<Halt> {
-    let mut previous = quoring::Response::EMPTY;
+pub(crate) async fn collect<const RECORD: usize>(spec: &NodeSpec, items: &SentItems<'_, RECORD>) -> Option<Halt> {
+    let (world, id, mut previous) = (&spec.world, spec.node, quoring::Response::EMPTY);
     poll_fn(|cx| {
-        items.collector.replace(Some(cx.waker().clone()));
-        for place in &items.each {
-            items.poll_item(spec, place, &mut previous, cx);
+        items.collector.register(cx);
+        for mut place in items.each.iter().map(RefCell::borrow_mut) {
+            let Some((request, sent)) = &mut *place else { continue };
+            let outcome = match Pin::new(sent).poll(cx) {
+                Poll::Pending => continue,
+                Poll::Ready(Err(lost)) => world.lose_item(id, &request.body, lost),
+                Poll::Ready(Ok(response)) => {
+                    let before = std::mem::replace(&mut previous, response);
+                    let told = if world.has_planted(PlantedFault::WrongItemResponse) { before } else { response };
+                    world.acknowledge(id, &request.body, None, &told)
+                }
+            };
+            world.respond(id, request.key, outcome);
+            *place = None;
+            items.sender.wake();
         }
         Poll::Pending
     })
@@ -213,44 +205,7 @@ pub(crate) async fn collect_responses<const RECORD: usize>(
 }
 
 impl<'a, const RECORD: usize> SentItems<'a, RECORD> {
-    fn poll_item(
-        &self,
-        spec: &NodeSpec,
-        place: &RefCell<Option<SentItem<'a, RECORD>>>,
-        previous: &mut quoring::Response,
-        cx: &mut Context<'_>,
-    ) {
-        let (world, id) = (&spec.world, spec.node);
-        let mut place = place.borrow_mut();
-        let Some(SentItem { request, sent }) = &mut *place else { return };
-        let Poll::Ready(result) = Pin::new(sent).poll(cx) else { return };
-        let outcome = match result {
-            Ok(response) => {
-                let before = std::mem::replace(previous, response);
-                let told = if world.has_planted(PlantedFault::WrongItemResponse) { before } else { response };
-                world.acknowledge(id, &request.body, None, &told)
-            }
-            Err(lost) => world.lose_item(id, &request.body, lost),
-        };
-        world.respond(id, request.key, outcome);
-        *place = None;
-        if let Some(waker) = self.sender.take() {
-            waker.wake();
-        }
-    }
-
-    fn poll_capacity(&self, cx: &Context<'_>, count: usize) -> Poll<()> {
-        self.sender.replace(Some(cx.waker().clone()));
-        let free = self.each.iter().filter(|place| place.borrow().is_none()).count();
-        if free >= count { Poll::Ready(()) } else { Poll::Pending }
-    }
-
-    fn add(&self, request: Request, sent: Sent<'a, SimPlatform<RECORD>>) {
-        if let Some(place) = self.each.iter().find(|place| place.borrow().is_none()) {
-            place.replace(Some(SentItem { request, sent }));
-        }
-        if let Some(waker) = self.collector.take() {
-            waker.wake();
-        }
+    fn free_places(&self) -> impl Iterator<Item = &RefCell<Option<SentItem<'a, RECORD>>>> {
+        self.each.iter().filter(|place| place.borrow().is_none())
     }
 }
