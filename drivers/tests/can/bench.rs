@@ -1,26 +1,17 @@
 //! A cluster on the model of the bus, and what can be measured on it.
 
-use std::cell::Cell;
 use std::ops::Deref;
-use std::rc::Rc;
 
 use embassy_futures::join::join_array;
 use embassy_futures::select::{Either, select};
-use quoring::mutex::NoopRawMutex;
-use quoring::transport::can::{Can, CanBuffers, CanConfig, CanPort, CanStatus, Id, SealedCan};
+use quoring::transport::can::{CanBuffers, SealedCan};
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{Config, Duration, NodeSet, Role};
-use quoring_kit::{CLUSTER, Cluster, Executor, Random, VirtualClock, node_id};
 
-use crate::bus::{Bus, Controller, Port, Traffic, extended, standard};
-use crate::link::{Authenticated, Link, Plain, Sent, fragments};
-use crate::timing::Format;
+use crate::bus::{Controller, extended};
+use crate::link::{Sent, fragments};
+use crate::*;
 
 pub const KEY: [u8; 16] = *b"a key for tests!";
-
-pub const fn ms(milliseconds: u64) -> Duration {
-    Duration::from_millis(milliseconds)
-}
 
 /// A bus and the settings of its cluster.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +28,8 @@ pub struct Setup {
     pub snapshot_after: Option<u32>,
     /// Whether node 2 is a witness.
     pub has_witness: bool,
+    /// Whether each node is one future. Its tasks then take turns in another order.
+    pub is_one_future: bool,
     pub seed: u64,
 }
 
@@ -50,12 +43,11 @@ pub const CLASSIC: Setup = Setup {
     timeout: None,
     snapshot_after: None,
     has_witness: false,
+    is_one_future: false,
     seed: 1,
 };
 
 pub const FD: Setup = Setup { format: Format::Fd(2_000_000), ..CLASSIC };
-
-pub type TestCan<P = Port> = Can<'static, NoopRawMutex, P, VirtualClock>;
 
 impl Setup {
     pub const fn with_lease(self) -> Self {
@@ -80,225 +72,199 @@ impl Setup {
         if self.format == Format::Classic { config } else { config.with_fd() }
     }
 
-    pub fn can<P: CanPort>(self, node: usize, bus: &Bus, port: P) -> TestCan<P> {
-        let buffers = Box::leak(Box::new(CanBuffers::<256, 7>::new()));
-        Can::new(port, bus.clock.clone(), &self.config(node), self.can_config(), buffers).unwrap()
+    pub fn can<P: CanPort>(self, node: usize, port: P) -> Can<'static, NoopRawMutex, P, VirtualClock> {
+        Can::new(port, clock(), &self.config(node), self.can_config(), leak(CanBuffers::<256, 7>::new())).unwrap()
     }
 
     /// Powers on a controller that accepts the identifiers of the cluster.
     pub fn port(self, place: usize, bus: &Bus) -> Port {
-        let ids: [Id; 2] = match self.is_extended {
-            true => [0x18FF_0000, 0x18FF_001F].map(extended),
-            false => [0x680, 0x69F].map(standard),
-        };
+        let ids =
+            if self.is_extended { [0x18FF_0000, 0x18FF_001F].map(extended) } else { [0x680, 0x69F].map(standard) };
         let mut controller = Controller::default();
         controller.accepts = Box::new(move |id| (ids[0]..=ids[1]).contains(&id));
         bus.attach(place, controller, self.format)
     }
 
-    pub fn plain_link(self, node: usize, port: Port) -> Plain {
-        Link::new(self.can(node, &port.bus.clone(), port), Can::status)
+    pub fn plain_link(self, node: usize, port: impl CanPort + 'static) -> Link {
+        Link::new(self.can(node, port), Can::status)
     }
 
-    pub fn sealed_link<P: CanPort + 'static>(self, node: usize, bus: &Bus, port: P) -> Authenticated {
-        let can = self.can(node, bus, port);
-        let sealed = SealedCan::<_, _, _, 6>::new(can, bus.clock.clone(), &self.config(node), SipMac, KEY).unwrap();
-        Link::new(sealed, |sealed| sealed.can().status())
+    /// Returns a link that leaves out a rule.
+    pub fn faulty_link(self, node: usize, port: Port, fault: CanFault) -> Link {
+        let can = self.can(node, port);
+        can.plant(fault);
+        Link::new(can, Can::status)
     }
 
-    /// Puts `Sealed` on top of a transport.
-    pub fn seal<T: quoring::Transport + 'static>(self, node: usize, bus: &Bus, link: T) -> Authenticated {
-        let sealed = Sealed::<NoopRawMutex, _, _, 6>::new(link, bus.clock.clone(), &self.config(node), SipMac, KEY);
+    pub fn sealed_link(self, node: usize, port: impl CanPort + 'static) -> Link<SEAL> {
+        let sealed = SealedCan::<_, _, _, 6>::new(self.can(node, port), clock(), &self.config(node), SipMac, KEY);
+        Link::new(sealed.unwrap(), |sealed| sealed.can().status())
+    }
+
+    /// Puts `Sealed` on top of a link.
+    pub fn seal(self, node: usize, link: Link) -> Link<SEAL> {
+        let sealed = Sealed::<NoopRawMutex, _, _, 6>::new(link, clock(), &self.config(node), SipMac, KEY);
         Link::new(sealed.unwrap(), |_| CanStatus::default())
     }
 
-    pub fn fragment_link(self, port: Port) -> Plain {
+    pub fn fragment_link(self, _: usize, port: Port) -> Link {
         match self.format {
             Format::Classic => Link::new(fragments::<8>(port), |_| CanStatus::default()),
             Format::Fd(_) => Link::new(fragments::<64>(port), |_| CanStatus::default()),
         }
     }
 
-    pub fn plain(self) -> Bench<0> {
-        self.start(move |node, bus| self.plain_link(node, self.port(node, bus)))
+    pub fn plain(self) -> Bench {
+        self.start(Self::plain_link)
     }
 
-    pub fn sealed(self) -> Bench<12> {
-        self.start(move |node, bus| self.sealed_link(node, bus, self.port(node, bus)))
+    pub fn sealed(self) -> Bench<SEAL> {
+        self.start(Self::sealed_link)
     }
 
-    pub fn fragments(self) -> Bench<0> {
-        self.start(move |node, bus| self.fragment_link(self.port(node, bus)))
-    }
-
-    pub fn sealed_fragments(self) -> Bench<12> {
-        self.start(move |node, bus| self.seal(node, bus, self.fragment_link(self.port(node, bus))))
-    }
-
-    /// Starts a cluster. `connect` powers on the controller of a node, and creates its link.
-    pub fn start<const SEAL: usize>(self, connect: impl Fn(usize, &Bus) -> Link<SEAL> + 'static) -> Bench<SEAL> {
-        let executor = Executor::default();
-        let bus = Bus::start(&executor, self.bit_rate.into(), self.foreign, self.seed);
-        self.start_on(executor, bus, Sent::default(), connect)
-    }
-
-    pub fn start_on<const SEAL: usize>(
+    /// Resets the time, and starts a cluster. `link` gets a controller that was just powered on.
+    pub fn start<const TRAILER: usize>(
         self,
-        executor: Executor,
-        bus: Bus,
+        link: impl Fn(Self, usize, Port) -> Link<TRAILER> + 'static,
+    ) -> Bench<TRAILER> {
+        reset_time();
+        let bus = leak(Bus::start(self.bit_rate.into(), self.foreign, self.seed));
+        self.start_on(bus, shared(), move |node, bus| link(self, node, self.port(node, bus)))
+    }
+
+    pub fn start_on<const TRAILER: usize>(
+        self,
+        bus: &'static Bus,
         sent: Sent,
-        connect: impl Fn(usize, &Bus) -> Link<SEAL> + 'static,
-    ) -> Bench<SEAL> {
-        let (of_nodes, all) = (bus.clone(), Rc::clone(&sent));
-        let connect = move |node| {
-            let mut link = connect(node, &of_nodes);
-            link.sent = Some(Rc::clone(&all));
+        connect: impl Fn(usize, &Bus) -> Link<TRAILER> + 'static,
+    ) -> Bench<TRAILER> {
+        let links = shared::<[Cell<Option<Link<TRAILER>>>; 8]>();
+        let nodes = quoring_kit::Setup::over(move |node| {
+            let mut link = connect(node, bus);
+            link.sent = Some(sent);
+            links[node].set(Some(link));
             link
-        };
-        // A test replaces the node in the place of a witness.
-        let tune = move |config: &mut Config| {
-            let node = config.id.get().into();
-            *config = Setup { has_witness: self.has_witness && node != 2, ..self }.config(node);
-        };
-        Bench { setup: self, cluster: Cluster::over(executor, self.nodes, connect, tune), bus, sent }
+        });
+        let nodes = nodes.nodes(self.nodes).logs(256 * 1024, 64 * 1024);
+        let nodes = nodes.tune(move |config| *config = self.config(config.id.get().into()));
+        let cluster = if self.is_one_future { nodes.in_one_future() } else { nodes }.start();
+        Bench { setup: self, bus, sent, links, cluster }
     }
 }
 
-type BenchCluster<const SEAL: usize> = Cluster<Link<SEAL>, { 256 * 1024 }, { 64 * 1024 }>;
-
-pub struct Bench<const SEAL: usize> {
+/// A running cluster whose messages have a seal of `TRAILER` bytes.
+pub struct Bench<const TRAILER: usize = 0> {
     pub setup: Setup,
-    pub bus: Bus,
+    pub bus: &'static Bus,
     pub sent: Sent,
-    cluster: BenchCluster<SEAL>,
+    links: &'static [Cell<Option<Link<TRAILER>>>; 8],
+    cluster: Nodes<Link<TRAILER>>,
 }
 
-impl<const SEAL: usize> Deref for Bench<SEAL> {
-    type Target = BenchCluster<SEAL>;
+impl<const TRAILER: usize> Deref for Bench<TRAILER> {
+    type Target = Nodes<Link<TRAILER>>;
 
     fn deref(&self) -> &Self::Target {
         &self.cluster
     }
 }
 
-impl<const SEAL: usize> Bench<SEAL> {
-    pub fn can_status(&self, node: usize) -> CanStatus {
-        self.node(node).transport().link().status()
+impl<const TRAILER: usize> Bench<TRAILER> {
+    pub fn can_status(&self, node: Member<Link<TRAILER>>) -> CanStatus {
+        (self.links[node.number].get().expect("it was started").status)()
     }
 
-    pub fn power_off(&self, node: usize) {
-        self.kill(node);
-        self.bus.wires().controllers[node] = None;
+    pub fn power_off(&self, node: Member<Link<TRAILER>>) {
+        node.kill();
+        self.bus.wires().controllers[node.number] = None;
     }
 
     /// Returns the frames a second and the share of the bus in percent, while no command is sent.
-    pub async fn idle_traffic(&self) -> (f64, f64) {
-        self.sleep(ms(3000)).await;
-        let before = self.bus.wires().traffic;
-        self.sleep(ms(4000)).await;
-        let Traffic { frames, busy } = self.bus.wires().traffic;
-        ((frames - before.frames) as f64 / 4.0, (busy - before.busy) as f64 / 4e7)
+    pub fn idle_traffic(&self) -> (f64, f64) {
+        sleep(ms(3000));
+        self.bus.take_traffic();
+        sleep(ms(4000));
+        let traffic = self.bus.take_traffic();
+        (traffic.frames as f64 / 4.0, traffic.busy as f64 / 4e7)
     }
 
     /// Returns the same for a cluster that has just started.
     pub fn idle(&self) -> (f64, f64) {
-        self.run(async {
-            self.leader().await;
-            self.idle_traffic().await
-        })
+        self.leader();
+        self.idle_traffic()
     }
 
     /// Returns the median of the frames from a command to 40 ms after its response. A follower
     /// sends its commands in a session.
     pub fn frames_of_command(&self, size: usize, from: Role) -> f64 {
-        self.run(async {
-            let leader = self.leader().await;
-            let node = self.node(if from == Role::Leader { leader } else { (leader + 1) % 3 });
-            let (mut session, mut random) = (node.session().await.unwrap(), Random::new(5));
-            let mut counts = Vec::new();
-            for round in 0..21 {
-                self.sleep(ms(50 + 7 * round % 40)).await;
-                let (before, command) = (self.bus.wires().traffic.frames, random.bytes(size));
-                match from {
-                    Role::Leader => _ = node.propose(&command).await.unwrap(),
-                    _ => _ = session.propose(&command).await.unwrap(),
-                }
-                self.sleep(ms(40)).await;
-                counts.push(self.bus.wires().traffic.frames - before);
-            }
-            counts.sort_unstable();
-            counts[counts.len() / 2] as f64
-        })
+        let leader = self.leader();
+        let node = if from == Role::Leader { leader } else { self[(leader.number + 1) % 3] };
+        let (mut session, mut random) = (node.open_session(), Random::new(5));
+        let mut counts: [_; 21] = std::array::from_fn(|round| {
+            sleep(ms(50 + 7 * round as u64 % 40));
+            self.bus.take_traffic();
+            let command = random.bytes(size);
+            if node == leader {
+                node.commit(&command)
+            } else {
+                session.propose(&command).wait().unwrap()
+            };
+            sleep(ms(40));
+            self.bus.take_traffic().frames
+        });
+        counts.sort_unstable();
+        counts[10] as f64
     }
 
     /// Returns the commands of 16 bytes a second that `CLIENTS` clients of the leader commit.
     pub fn speed<const CLIENTS: usize>(&self) -> f64 {
-        self.run(async {
-            let leader = self.node(self.leader().await);
-            self.sleep(ms(300)).await;
-            let (begin, each) = (self.now(), 320 / CLIENTS);
-            let clients = std::array::from_fn::<_, CLIENTS, _>(|client| async move {
-                let mut random = Random::new(client as u64 + 1);
-                for _ in 0..each {
-                    leader.propose(&random.bytes(16)).await.expect("it leads on");
-                }
-            });
-            join_array(clients).await;
-            (each * CLIENTS) as f64 * 1e6 / (self.now() - begin).0 as f64
-        })
+        let leader = self.leader();
+        sleep(ms(300));
+        let begin = now();
+        let clients = std::array::from_fn::<_, CLIENTS, _>(|client| async move {
+            let mut random = Random::new(client as u64 + 1);
+            for _ in 0..320 / CLIENTS {
+                leader.propose(&random.bytes(16)).await.expect("it leads on");
+            }
+        });
+        join_array(clients).wait();
+        320e6 / (now() - begin).0 as f64
     }
 
     /// Cuts the power of the leader. Returns the milliseconds until another one commits a command.
-    pub async fn failover(&self) -> u64 {
-        let (leader, begin) = (self.leader().await, self.now());
-        self.power_off(leader);
-        loop {
-            let next = (0..self.setup.nodes).find(|node| *node != leader && self.status(*node).role == Role::Leader);
-            if let Some(next) = next
-                && self.node(next).propose(b"on").await.is_ok()
-            {
-                return (self.now() - begin).0 / 1000;
-            }
-            self.sleep(ms(1)).await;
-        }
+    pub fn failover(&self) -> u64 {
+        self.power_off(self.leader());
+        until_every(ms(1), || self.iter().any(|node| node.leads() && node.propose(b"on").wait().is_ok())).0 / 1000
     }
 
     /// Lets a client on each of three nodes send commands until `meanwhile` ends. Then checks that
     /// all nodes have applied each confirmed command once, and returns their number.
-    pub async fn with_clients(&self, meanwhile: impl Future<Output = ()>) -> usize {
-        let (confirmed, next) = (&std::cell::RefCell::new(Vec::new()), &Cell::new(self.now().0 as u32));
-        let clients = [0, 1, 2].map(|node| async move {
-            let mut random = Random::new(self.setup.seed * 10 + node as u64);
+    pub fn with_clients(&self, meanwhile: impl FnOnce()) -> usize {
+        let (confirmed, next) = (shared::<RefCell<Vec<_>>>(), &*leak(Cell::new(now().0 as u32)));
+        let (seed, pause) = (self.setup.seed, |millis| executor().sleep(ms(millis)));
+        let clients = [self[0], self[1], self[2]].map(|node| async move {
+            let mut random = Random::new(seed * 10 + node.number as u64);
             loop {
-                self.sleep(ms(20)).await;
+                pause(20).await;
                 // The node may have lost power.
-                let Either::First(Ok(mut session)) = select(self.node(node).session(), self.sleep(ms(2000))).await
-                else {
-                    continue;
-                };
+                let Either::First(Ok(mut session)) = select(node.session(), pause(2000)).await else { continue };
                 let len = random.below(40);
                 for _ in 0..20 {
                     let command = [next.replace(next.get() + 1).to_le_bytes().to_vec(), random.bytes(len)].concat();
-                    let Either::First(Ok(_)) = select(session.propose(&command), self.sleep(ms(2000))).await else {
-                        break;
-                    };
+                    let Either::First(Ok(_)) = select(session.propose(&command), pause(2000)).await else { break };
                     confirmed.borrow_mut().push(command);
-                    self.sleep(ms(random.below(80) as u64)).await;
+                    pause(random.below(80) as u64).await;
                 }
             }
         });
-        select(join_array(clients), meanwhile).await;
-        let leader = loop {
-            let leader = self.leader().await;
-            if self.node(leader).propose(b"the end").await.is_ok() {
-                break leader;
-            }
-        };
-        self.agree_with(leader).await;
-        for applied in (0..self.setup.nodes).map(|node| self.applied(node)) {
-            let once = |command: &Vec<u8>| applied.iter().filter(|other| *other == command).count() == 1;
-            assert!(confirmed.borrow().iter().all(once), "{:?}", self.setup);
-        }
+        let clients = join_array(clients).start();
+        meanwhile();
+        executor().cancel(&clients);
+        while self.leader().propose(b"the end").wait().is_err() {}
+        self.agree_with(self.leader());
+        let applied = self[0].applied();
+        let once = |command: &Vec<u8>| applied.iter().filter(|other| *other == command).count() == 1;
+        assert!(confirmed.borrow().iter().all(once), "{:?}", self.setup);
         confirmed.borrow().len()
     }
 }

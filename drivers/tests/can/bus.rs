@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 use embassy_futures::select::select;
 use quoring::transport::can::{BusState, CanFrame, CanPort, ExtendedId, Id, StandardId};
 use quoring::{Clock, Duration, Instant};
-use quoring_kit::{Executor, Random, VirtualClock};
+use quoring_kit::{Random, executor, now};
 
 use crate::timing::{Format, nanoseconds};
 
@@ -123,7 +123,7 @@ pub struct Noise {
     pub destroyed: usize,
 }
 
-/// The frames of the cluster so far, and their time in nanoseconds.
+/// The frames of the cluster, and their time in nanoseconds.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Traffic {
     pub frames: u64,
@@ -133,7 +133,7 @@ pub struct Traffic {
 pub struct Wires {
     pub controllers: [Option<Controller>; 9],
     pub noise: Noise,
-    pub traffic: Traffic,
+    traffic: Traffic,
     /// How often two controllers sent different data with one identifier.
     pub collisions: u32,
     /// The frames of other devices that wait for the bus.
@@ -145,7 +145,6 @@ pub struct Wires {
 #[derive(Clone)]
 pub struct Bus {
     pub bit_rate: u64,
-    pub clock: VirtualClock,
     wires: Rc<RefCell<Wires>>,
 }
 
@@ -159,7 +158,7 @@ struct Transmission {
 impl Bus {
     /// Starts a bus of which other devices use `foreign` percent. Half of their frames have a
     /// higher priority than those of the cluster.
-    pub fn start(executor: &Executor, bit_rate: u64, foreign: u64, seed: u64) -> Self {
+    pub fn start(bit_rate: u64, foreign: u64, seed: u64) -> Self {
         let wires = Wires {
             controllers: Default::default(),
             noise: Noise::default(),
@@ -169,8 +168,8 @@ impl Bus {
             random: Random::new(seed + 4711),
             idle: None,
         };
-        let bus = Self { bit_rate, clock: executor.clock(), wires: Rc::new(RefCell::new(wires)) };
-        executor.spawn(bus.clone().run(foreign));
+        let bus = Self { bit_rate, wires: Rc::new(RefCell::new(wires)) };
+        executor().spawn(bus.clone().run(foreign));
         bus
     }
 
@@ -180,6 +179,11 @@ impl Bus {
 
     pub fn controller(&self, place: usize) -> RefMut<'_, Controller> {
         RefMut::map(self.wires(), |wires| wires.controllers[place].as_mut().expect("it has power"))
+    }
+
+    /// Returns the traffic since the last call.
+    pub fn take_traffic(&self) -> Traffic {
+        std::mem::take(&mut self.wires().traffic)
     }
 
     /// Powers a controller on, and returns its port.
@@ -198,26 +202,29 @@ impl Bus {
     async fn run(self, foreign: u64) {
         let (mut rest, mut foreign_at) = (0, if foreign > 0 { Instant(0) } else { Instant(u64::MAX) });
         loop {
-            let now = self.clock.now();
-            while foreign_at <= now {
+            while foreign_at <= now() {
                 foreign_at = foreign_at + self.add_foreign_frame(foreign);
             }
-            let recovery = self.wires().recover(now);
+            let recovery = self.wires().recover(now());
             let Some(transmission) = self.wires().arbitrate() else {
                 let mut has_waited = false;
                 let woken = poll_fn(|cx| {
                     self.wires().idle = Some(cx.waker().clone());
                     if std::mem::replace(&mut has_waited, true) { Poll::Ready(()) } else { Poll::Pending }
                 });
-                select(woken, self.clock.sleep_until(foreign_at.min(recovery).min(now + Duration(1_000_000)))).await;
+                select(
+                    woken,
+                    executor().clock().sleep_until(foreign_at.min(recovery).min(now() + Duration(1_000_000))),
+                )
+                .await;
                 continue;
             };
             let time = nanoseconds(&transmission.frame, transmission.format, self.bit_rate);
-            self.clock.sleep(Duration((rest + time) / 1000)).await;
+            executor().sleep(Duration((rest + time) / 1000)).await;
             rest = (rest + time) % 1000;
             // On a busy bus, the recovery takes as long as 128 frames.
-            let off_until = self.clock.now() + Duration(128 * (11 + foreign) * 1_000_000 / self.bit_rate);
-            self.wires().finish(self.clock.now(), transmission, time, foreign > 0, off_until);
+            let off_until = now() + Duration(128 * (11 + foreign) * 1_000_000 / self.bit_rate);
+            self.wires().finish(now(), transmission, time, foreign > 0, off_until);
         }
     }
 
@@ -240,12 +247,8 @@ impl Wires {
                 controller.errors = 0;
             }
         }
-        self.controllers
-            .iter()
-            .flatten()
-            .filter_map(|controller| controller.off_until)
-            .min()
-            .unwrap_or(Instant(u64::MAX))
+        let ends = self.controllers.iter().flatten().filter_map(|controller| controller.off_until);
+        ends.min().unwrap_or(Instant(u64::MAX))
     }
 
     fn arbitrate(&mut self) -> Option<Transmission> {
@@ -275,7 +278,7 @@ impl Wires {
         let mut others = self.controllers.iter().enumerate();
         let is_acknowledged =
             has_others || others.any(|(place, other)| other.as_ref().is_some_and(|c| listens(place, c)));
-        let mut is_destroyed = is_own && (senders.is_empty() || one_in(&mut self.random, self.noise.destroyed));
+        let mut is_destroyed = is_own && (senders.is_empty() || self.random.one_in(self.noise.destroyed));
         for (place, at) in &senders {
             let sender = self.controllers[*place].as_ref().unwrap();
             // The error flag of a passive controller does not disturb the other frame.
@@ -302,8 +305,8 @@ impl Wires {
             } else if is_destroyed && listens(place, controller) {
                 controller.receive(now, None);
             } else if listens(place, controller) && (controller.accepts)(frame.id()) {
-                let copies = 1 + usize::from(one_in(&mut self.random, self.noise.doubled));
-                let copies = if one_in(&mut self.random, self.noise.lost) { 0 } else { copies };
+                let copies = 1 + usize::from(self.random.one_in(self.noise.doubled));
+                let copies = if self.random.one_in(self.noise.lost) { 0 } else { copies };
                 (0..copies).for_each(|_| controller.receive(now, Some(frame)));
             }
         }
@@ -311,10 +314,6 @@ impl Wires {
             self.traffic = Traffic { frames: self.traffic.frames + 1, busy: self.traffic.busy + time };
         }
     }
-}
-
-fn one_in(random: &mut Random, count: usize) -> bool {
-    count > 0 && random.below(count) == 0
 }
 
 /// The driver of a controller.
@@ -352,7 +351,7 @@ impl Port {
     pub fn poll_read(&self, cx: &Context<'_>) -> Poll<Option<CanFrame>> {
         let mut controller = self.bus.controller(self.place);
         controller.receiver = Some(cx.waker().clone());
-        if self.bus.clock.now() < controller.stalled_until {
+        if now() < controller.stalled_until {
             return Poll::Pending;
         }
         controller.received.pop_front().map_or(Poll::Pending, Poll::Ready)

@@ -8,15 +8,10 @@ use crate::pair::{Ends, append, confirm, confirm_response, message, response};
 fn documented(vectors: &[(&str, Vec<CanFrame>)]) {
     let line = |frame: &CanFrame| {
         let Id::Standard(id) = frame.id() else { unreachable!() };
-        format!(
-            "{:03x}: {}\n",
-            id.as_raw(),
-            frame.data().iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(" ")
-        )
+        format!("{:03x}:{}\n", id.as_raw(), String::from_iter(frame.data().iter().map(|byte| format!(" {byte:02x}"))))
     };
-    let blocks = vectors
-        .iter()
-        .map(|(title, frames)| format!("```vector {title}\n{}```\n", frames.iter().map(line).collect::<String>()));
+    let lines = |frames: &[CanFrame]| String::from_iter(frames.iter().map(line));
+    let blocks = vectors.iter().map(|(title, frames)| format!("```vector {title}\n{}```\n", lines(frames)));
     let missing: Vec<_> = blocks.filter(|block| !include_str!("../../LINKS.md").contains(block)).collect();
     assert!(missing.is_empty(), "not in LINKS.md:\n{}", missing.join("\n"));
 }

@@ -1,75 +1,29 @@
 //! Any transport as the link of a node, with a check that it delivers only what was sent.
 
-use std::cell::RefCell;
 use std::collections::HashSet;
 use std::future::poll_fn;
-use std::pin::Pin;
-use std::rc::Rc;
 
-use quoring::mutex::NoopRawMutex;
-use quoring::transport::can::{CanFrame, CanPort, CanStatus, Id};
+use quoring::NodeId;
 use quoring::transport::fragment::Fragments;
-use quoring::{NodeId, Transport};
-use quoring_kit::node_id;
 
-use crate::bus::{Port, standard};
-
-type Boxed<'f, T> = Pin<Box<dyn Future<Output = T> + 'f>>;
+use crate::*;
 
 /// All messages that nodes have sent, without their seals.
-pub type Sent = Rc<RefCell<HashSet<Vec<u8>>>>;
-
-/// A transport as an object, so that the node is compiled only twice.
-trait Object {
-    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize>;
-    fn needs_incarnation(&self) -> bool;
-    fn set_incarnation(&self, incarnation: u32);
-    fn send<'f>(&'f self, peer: NodeId, frame: &'f [u8]) -> Boxed<'f, ()>;
-    fn receive<'f>(&'f self, buffer: &'f mut [u8]) -> Boxed<'f, usize>;
-}
-
-impl<T: Transport> Object for T {
-    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
-        Transport::seal(self, peer, buffer, len)
-    }
-
-    fn needs_incarnation(&self) -> bool {
-        Transport::needs_incarnation(self)
-    }
-
-    fn set_incarnation(&self, incarnation: u32) {
-        Transport::set_incarnation(self, incarnation);
-    }
-
-    fn send<'f>(&'f self, peer: NodeId, frame: &'f [u8]) -> Boxed<'f, ()> {
-        Box::pin(async move { Transport::send(self, peer, frame).await.expect("the bus is no reason to fail") })
-    }
-
-    fn receive<'f>(&'f self, buffer: &'f mut [u8]) -> Boxed<'f, usize> {
-        Box::pin(async move { Transport::receive(self, buffer).await.expect("the bus is no reason to fail") })
-    }
-}
+pub type Sent = &'static RefCell<HashSet<Vec<u8>>>;
 
 /// A link whose messages have a seal of `TRAILER` bytes.
-pub struct Link<const TRAILER: usize> {
-    transport: &'static dyn Object,
-    status: Box<dyn Fn() -> CanStatus>,
+#[derive(Clone, Copy)]
+pub struct Link<const TRAILER: usize = 0> {
+    transport: Boxed<TRAILER>,
+    pub status: &'static dyn Fn() -> CanStatus,
     /// Without it, nothing is checked.
     pub sent: Option<Sent>,
 }
 
-pub type Plain = Link<0>;
-pub type Authenticated = Link<12>;
-
 impl<const TRAILER: usize> Link<TRAILER> {
     pub fn new<T: Transport + 'static>(transport: T, status: fn(&T) -> CanStatus) -> Self {
-        assert_eq!(T::TRAILER, TRAILER);
-        let transport: &T = Box::leak(Box::new(transport));
-        Self { transport, status: Box::new(move || status(transport)), sent: None }
-    }
-
-    pub fn status(&self) -> CanStatus {
-        (self.status)()
+        let transport = &*leak(transport);
+        Self { transport: Boxed::new(transport), status: leak(move || status(transport)), sent: None }
     }
 }
 
@@ -81,9 +35,7 @@ impl<const TRAILER: usize> Transport for Link<TRAILER> {
     const AUTHENTICATES: bool = TRAILER > 0;
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
-        if let Some(sent) = &self.sent {
-            sent.borrow_mut().insert(buffer[..len].to_vec());
-        }
+        self.sent.inspect(|sent| _ = sent.borrow_mut().insert(buffer[..len].to_vec()));
         self.transport.seal(peer, buffer, len)
     }
 
@@ -96,15 +48,14 @@ impl<const TRAILER: usize> Transport for Link<TRAILER> {
     }
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), ()> {
-        self.transport.send(peer, frame).await;
-        Ok(())
+        self.transport.send(peer, frame).await.map_err(|error| panic!("the bus is no reason to fail: {error}"))
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, ()> {
-        let len = self.transport.receive(buffer).await;
+        let len = self.transport.receive(buffer).await.expect("the bus is no reason to fail");
         // A transport itself can tell the node that its id is taken, in a message of kind 20.
         let message = &buffer[..len];
-        let was_sent = self.sent.as_ref().is_none_or(|sent| sent.borrow().contains(message));
+        let was_sent = self.sent.is_none_or(|sent| sent.borrow().contains(message));
         assert!(was_sent || message[4] & 31 == 20, "never sent: {message:02x?}");
         Ok(len)
     }

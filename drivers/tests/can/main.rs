@@ -22,3 +22,15 @@ mod same_id;
 mod tags;
 mod timing;
 mod update;
+
+use std::cell::{Cell, RefCell};
+
+use quoring::mutex::NoopRawMutex;
+use quoring::transport::can::{BusState, Can, CanConfig, CanFault, CanFrame, CanPort, CanStatus, Id};
+use quoring::{Config, NodeSet, Role, Transport};
+use quoring_kit::*;
+
+use crate::bench::{Bench, CLASSIC, FD, Setup};
+use crate::bus::{Bus, Noise, Order, Port, standard};
+use crate::link::Link;
+use crate::timing::Format;

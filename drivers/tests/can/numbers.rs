@@ -1,9 +1,9 @@
 //! The frames that a cluster needs, its speed and its failover. Each test prints a table, and fails
 //! if a number gets worse.
 
-use quoring::Role;
+use quoring::Role::{Follower, Leader};
 
-use crate::bench::{Bench, CLASSIC, FD, Setup, ms};
+use crate::*;
 
 /// Returns the rows of a table, from their names and cells.
 fn table(head: &str, rows: impl IntoIterator<Item = (String, Vec<String>)>) -> String {
@@ -28,11 +28,15 @@ const RATES: [(&str, Setup); 4] = [
 #[test]
 fn three_nodes_need_few_frames() {
     type Measure = fn(Setup, bool) -> f64;
-    fn plain(setup: Setup, is_new: bool) -> Bench<0> {
-        if is_new { setup.plain() } else { setup.fragments() }
+    fn plain(setup: Setup, is_new: bool) -> Bench {
+        if is_new { setup.plain() } else { setup.start(Setup::fragment_link) }
     }
-    fn sealed(setup: Setup, is_new: bool) -> Bench<12> {
-        if is_new { setup.sealed() } else { setup.sealed_fragments() }
+    fn sealed(setup: Setup, is_new: bool) -> Bench<SEAL> {
+        if is_new {
+            setup.sealed()
+        } else {
+            setup.start(|setup, node, port| setup.seal(node, setup.fragment_link(node, port)))
+        }
     }
     // The most frames on CAN and on CAN FD.
     let rows: [(&str, Measure, [f64; 2]); 8] = [
@@ -40,14 +44,10 @@ fn three_nodes_need_few_frames() {
         ("idle with output lease", |s, new| plain(s.with_lease(), new).idle().0, [30.0, 30.0]),
         ("idle with authentication", |s, new| sealed(s, new).idle().0, [20.0, 20.0]),
         ("idle with authentication and lease", |s, new| sealed(s.with_lease(), new).idle().0, [40.0, 40.0]),
-        ("16 bytes from the leader", |s, new| plain(s, new).frames_of_command(16, Role::Leader), [7.0, 4.0]),
-        ("16 bytes from a follower", |s, new| plain(s, new).frames_of_command(16, Role::Follower), [14.0, 6.0]),
-        ("64 bytes from the leader", |s, new| plain(s, new).frames_of_command(64, Role::Leader), [14.0, 5.0]),
-        (
-            "16 bytes from the leader, authenticated",
-            |s, new| sealed(s, new).frames_of_command(16, Role::Leader),
-            [9.0, 5.0],
-        ),
+        ("16 bytes from the leader", |s, new| plain(s, new).frames_of_command(16, Leader), [7.0, 4.0]),
+        ("16 bytes from a follower", |s, new| plain(s, new).frames_of_command(16, Follower), [14.0, 6.0]),
+        ("64 bytes from the leader", |s, new| plain(s, new).frames_of_command(64, Leader), [14.0, 5.0]),
+        ("16 bytes from the leader, authenticated", |s, new| sealed(s, new).frames_of_command(16, Leader), [9.0, 5.0]),
     ];
     let measured = rows.map(|(name, measure, most)| {
         (name, [(CLASSIC, false), (CLASSIC, true), (FD, false), (FD, true)].map(|(s, new)| measure(s, new)), most)
@@ -84,7 +84,8 @@ fn commands_are_fast_beside_other_traffic() {
         let busy = Setup { foreign: 60, ..quiet };
         let speeds = [quiet.plain().speed::<1>(), busy.plain().speed::<1>()];
         assert!(speeds[0] >= least[0] && speeds[1] >= least[1], "{name}: {speeds:?}");
-        let others = [busy.plain().speed::<8>(), busy.sealed().speed::<1>(), busy.fragments().speed::<1>()];
+        let others =
+            [busy.plain().speed::<8>(), busy.sealed().speed::<1>(), busy.start(Setup::fragment_link).speed::<1>()];
         (name.into(), speeds.iter().chain(&others).map(|speed| format!("{speed:.0}")).collect())
     });
     let head =
@@ -97,16 +98,14 @@ fn worst_failover(setup: Setup) -> u64 {
     let timeout = setup.timeout.unwrap();
     let failover = |seed| {
         let bench = Setup { seed, ..setup }.plain();
-        bench.run(async {
-            let leader = bench.leader().await;
-            let term = bench.status(leader).term;
-            for number in 0..50_u64 {
-                bench.node(leader).propose(&number.to_le_bytes()).await.expect("it leads on");
-                bench.sleep(ms(timeout / 5 + seed)).await;
-            }
-            assert!((0..3).all(|node| bench.status(node).term == term), "{setup:?}");
-            bench.failover().await
-        })
+        let leader = bench.leader();
+        let term = leader.status().term;
+        for number in quoring_kit::numbers(0..50) {
+            leader.commit(&number);
+            sleep(ms(timeout / 5 + seed));
+        }
+        assert_eq!(bench.each(|node| node.status().term), [term; 3], "{setup:?}");
+        bench.failover()
     };
     (1..=10).map(failover).max().unwrap()
 }
@@ -131,20 +130,17 @@ fn larger_clusters_need_one_heartbeat_and_a_response_of_each_follower() {
     for nodes in [5, 7] {
         let setup = Setup { nodes, ..CLASSIC };
         assert_eq!(setup.with_lease().plain().idle().0, 10.0 * nodes as f64);
-        assert_eq!(setup.plain().frames_of_command(16, Role::Leader), 4.0 + nodes as f64);
+        assert_eq!(setup.plain().frames_of_command(16, Leader), 4.0 + nodes as f64);
     }
 }
 
-/// Most programs run a node as one future. Its tasks then take turns in another order.
+/// Most programs run a node as one future.
 #[test]
 fn nodes_of_one_future_are_as_quiet() {
-    let (plain, sealed) = (CLASSIC.with_lease().plain(), CLASSIC.with_lease().sealed());
-    plain.reboot_in_one_future();
-    sealed.reboot_in_one_future();
-    assert_eq!((plain.idle().0, sealed.idle().0), (30.0, 40.0));
-    let bench = CLASSIC.plain();
-    bench.reboot_in_one_future();
-    assert_eq!([Role::Leader, Role::Follower].map(|from| bench.frames_of_command(16, from)), [7.0, 14.0]);
+    let setup = Setup { is_one_future: true, ..CLASSIC };
+    assert_eq!((setup.with_lease().plain().idle().0, setup.with_lease().sealed().idle().0), (30.0, 40.0));
+    let bench = setup.plain();
+    assert_eq!([Leader, Follower].map(|from| bench.frames_of_command(16, from)), [7.0, 14.0]);
 }
 
 /// After a restart, the heartbeats of a follower may fall into other ticks than those of the rest.
@@ -152,30 +148,24 @@ fn nodes_of_one_future_are_as_quiet() {
 fn a_cluster_is_as_quiet_after_a_restart() {
     for (setup, frames) in [(CLASSIC, 15.0), (CLASSIC.with_lease(), 30.0)] {
         let bench = setup.plain();
-        bench.run(async {
-            let (_, [follower, _]) = bench.roles().await;
-            for pause in [0, 100, 250, 350, 3000] {
-                bench.power_off(follower);
-                bench.sleep(ms(pause)).await;
-                bench.reboot(follower);
-                assert_eq!(bench.idle_traffic().await.0, frames, "after {pause} ms");
-            }
-        });
+        let [_, follower, _] = bench.roles();
+        for pause in [0, 100, 250, 350, 3000] {
+            bench.power_off(follower);
+            sleep(ms(pause));
+            follower.reboot();
+            assert_eq!(bench.idle_traffic().0, frames, "after {pause} ms");
+        }
     }
 }
 
 #[test]
 fn nodes_that_are_off_cause_little_traffic() {
     let bench = CLASSIC.plain();
-    bench.power_off(2);
-    bench.run(async {
-        let (frames, _) = bench.idle_traffic().await;
-        assert!(frames <= 10.0, "a new cluster that waits for a node: {frames}");
-        bench.reboot(2);
-        let (leader, [follower, _]) = bench.roles().await;
-        bench.power_off(follower);
-        bench.propose(leader, 0..3).await;
-        let (frames, _) = bench.idle_traffic().await;
-        assert!(frames <= 14.0, "without a follower: {frames}");
-    });
+    bench.power_off(bench[2]);
+    assert!(bench.idle_traffic().0 <= 10.0, "a new cluster that waits for a node");
+    bench[2].reboot();
+    let [leader, follower, _] = bench.roles();
+    bench.power_off(follower);
+    leader.commit_numbers(0..3);
+    assert!(bench.idle_traffic().0 <= 14.0, "without a follower");
 }

@@ -1,20 +1,17 @@
 //! Transports without nodes and without a bus: a test writes the messages, and carries each frame.
 
-use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::task::{Context, Poll};
 
 use embassy_futures::poll_once;
-use quoring::mutex::NoopRawMutex;
-use quoring::transport::can::{BusState, Can, CanBuffers, CanFault, CanFrame, CanPort, CanStatus, SealedCan};
+use quoring::transport::can::{CanBuffers, SealedCan};
 use quoring::transport::sealed::SipMac;
-use quoring::{Clock, DEFAULT_CRC32C, Duration, Instant, Transport};
-use quoring_kit::{CLUSTER, node_id};
+use quoring::{Clock, DEFAULT_CRC32C, Duration, Instant};
 use quoring_ring::{Checksum, Header, Kind};
 
-use crate::bench::{CLASSIC, KEY, Setup, ms};
-use crate::link::Link;
+use crate::bench::KEY;
+use crate::*;
 
 /// A clock that only the test advances.
 #[derive(Clone, Default)]
@@ -56,12 +53,12 @@ impl CanPort for Queues {
 }
 
 /// The transport of one node.
-pub struct End<const SEAL: usize> {
-    pub link: Link<SEAL>,
+pub struct End<const TRAILER: usize> {
+    pub link: Link<TRAILER>,
     queues: Queues,
 }
 
-impl<const SEAL: usize> End<SEAL> {
+impl<const TRAILER: usize> End<TRAILER> {
     /// Creates a transport, with short tags if it has a seal. It has finished listening.
     pub fn new(setup: Setup, node: usize, time: &Time, fault: Option<CanFault>, incarnation: u32) -> Self {
         let (queues, config) = (Queues::default(), setup.config(node));
@@ -70,11 +67,11 @@ impl<const SEAL: usize> End<SEAL> {
             let planted = (fault == Some(CanFault::OldNumbers)).then_some(quoring::Planted::NoWindow);
             quoring::Config { planted, ..config }
         };
-        let buffers = Box::leak(Box::new(CanBuffers::<256, 7>::new()));
+        let buffers = leak(CanBuffers::<256, 7>::new());
         let can = Can::<NoopRawMutex, _, _>::new(queues.clone(), time.clone(), &config, setup.can_config(), buffers);
         let can = can.unwrap();
         fault.into_iter().for_each(|fault| can.plant(fault));
-        let link = match SEAL {
+        let link = match TRAILER {
             0 => Link::new(can, Can::status),
             _ => {
                 let sealed = SealedCan::<_, _, _, 7>::new(can, time.clone(), &config, SipMac, KEY).unwrap();
@@ -112,34 +109,27 @@ impl<const SEAL: usize> End<SEAL> {
     }
 
     pub fn status(&self) -> CanStatus {
-        self.link.status()
+        (self.link.status)()
     }
 }
 
 /// The transports of a leader, node 0, and its followers.
-pub struct Ends<const SEAL: usize> {
-    pub ends: Vec<End<SEAL>>,
+pub struct Ends<const TRAILER: usize> {
+    pub ends: Vec<End<TRAILER>>,
     pub time: Time,
     /// All frames that were carried, each with its sender.
     pub carried: RefCell<Vec<(usize, CanFrame)>>,
 }
 
-impl<const SEAL: usize> Ends<SEAL> {
-    pub fn new(nodes: usize, fault: Option<CanFault>) -> Self {
+impl<const TRAILER: usize> Ends<TRAILER> {
+    /// Creates them, and carries the messages of a first heartbeat. The next ones can be short.
+    pub fn running(nodes: usize, fault: Option<CanFault>) -> Self {
         let time = Time::default();
         let ends = (0..nodes).map(|node| End::new(Setup { nodes, ..CLASSIC }, node, &time, fault, 2)).collect();
         let ends = Self { ends, time, carried: RefCell::default() };
         ends.settle();
-        for to in (1..nodes as u8).filter(|_| SEAL > 0) {
-            // A hello of the seal takes the place of this message.
-            assert!(ends.carry(0, &[confirm(to, 0)]).iter().all(Vec::is_empty));
-        }
-        ends
-    }
-
-    /// The same after the messages of a first heartbeat, so that the next ones can be short.
-    pub fn running(nodes: usize, fault: Option<CanFault>) -> Self {
-        let ends = Self::new(nodes, fault);
+        // A hello of the seal takes the place of this message.
+        assert!(TRAILER == 0 || (1..nodes as u8).all(|to| ends.carry(0, &[confirm(to, 0)]).concat().is_empty()));
         for to in 1..nodes as u8 {
             ends.check(0, &[confirm(to, 4), append(to, 1, 9, 9, &[])]);
             ends.check(to.into(), &[confirm_response(to, 4), response(to, 1, 9, 4096)]);
@@ -174,11 +164,8 @@ impl<const SEAL: usize> Ends<SEAL> {
 
     fn broadcast(&self, from: usize, frames: &[CanFrame]) -> Vec<Vec<Vec<u8>>> {
         self.carried.borrow_mut().extend(frames.iter().map(|frame| (from, *frame)));
-        self.ends
-            .iter()
-            .enumerate()
-            .map(|(node, end)| if node == from { Vec::new() } else { end.receive(frames) })
-            .collect()
+        let receive = |(node, end): (usize, &End<TRAILER>)| if node == from { Vec::new() } else { end.receive(frames) };
+        self.ends.iter().enumerate().map(receive).collect()
     }
 }
 

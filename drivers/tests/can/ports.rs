@@ -3,79 +3,66 @@
 
 use std::task::{Context, Poll, Waker};
 
-use quoring::Role;
-use quoring::transport::can::{Can, CanConfig, CanFrame, CanPort, Id, PolledPort};
+use quoring::transport::can::PolledPort;
 
-use crate::bench::{CLASSIC, FD, Setup, ms};
-use crate::bus::{Bus, Noise, Order, Port};
 use crate::can::CanConfigurator;
-use crate::link::Link;
+use crate::*;
 
 quoring::transport::can::fdcan_port!(fdcan);
 
-fn fdcan_port(setup: Setup, node: usize, bus: &Bus) -> fdcan::Port {
-    let driver = CanConfigurator::new(Box::leak(Box::new(bus.clone())), node);
-    fdcan::Port::start(driver, Box::leak(Box::new(fdcan::queues())), setup.can_config(), 2_000_000)
+/// Replaces the port of the model by that for FDCAN.
+fn fdcan_port(setup: Setup, port: Port) -> fdcan::Port {
+    let driver = CanConfigurator::new(leak(port.bus), port.place);
+    fdcan::Port::start(driver, leak(fdcan::queues()), setup.can_config(), 2_000_000)
 }
 
 #[test]
 fn the_port_for_fdcan_works_on_classic_can_and_with_29_bits() {
     let setup = Setup { is_extended: true, ..CLASSIC };
-    let bench =
-        setup.start::<0>(move |node, bus| Link::new(setup.can(node, bus, fdcan_port(setup, node, bus)), Can::status));
+    let bench = setup.start(|setup, node, port| setup.plain_link(node, fdcan_port(setup, port)));
     assert_eq!(bench.frames_of_command(16, Role::Leader), 7.0);
 }
 
 #[test]
 fn the_port_of_the_stm32g474_runs_on_a_model_of_its_driver() {
-    let setup = Setup { foreign: 30, ..FD };
+    let (setup, usual) = (Setup { foreign: 30, is_one_future: true, ..FD }, FD.sealed().idle().1);
     let example = include_str!("../../examples/chips/stm32g474/src/main.rs");
     assert_eq!(setup.can_config(), CanConfig::standard(0x680, 500_000).with_fd());
     assert!(example.contains("CanConfig::standard(0x680, 500_000).with_fd()") && example.contains("BUS, 2_000_000)"));
-    let bench = setup.start(move |node, bus| setup.sealed_link(node, bus, fdcan_port(setup, node, bus)));
-    bench.reboot_in_one_future();
+    let bench = setup.start(|setup, node, port| setup.sealed_link(node, fdcan_port(setup, port)));
     // As short as on the port of the model, so the frames switch to the faster bit rate.
     let (frames, share) = bench.idle();
-    assert!(frames == 20.0 && share < 1.1 * FD.sealed().idle().1, "{frames}, {share}");
-    bench.run(async {
-        // Long commands take several frames, which must stay in order.
-        let leader = bench.leader().await;
-        for number in 0..20 {
-            bench.node(leader).propose(&[number; 170]).await.unwrap();
+    assert!(frames == 20.0 && share < 1.1 * usual, "{frames}, {share}");
+    // Long commands take several frames, which must stay in order.
+    (0..20).for_each(|number| _ = bench.leader().commit(&[number; 170]));
+    let statuses = bench.each(|node| bench.can_status(node));
+    assert!(statuses.iter().all(|status| status.incomplete + status.wrong_tags == 0), "{statuses:?}");
+    bench.bus.wires().noise.destroyed = 50;
+    let commands = bench.with_clients(|| {
+        for node in bench.iter() {
+            // The chip erases a page of its flash.
+            bench.bus.controller(node.number).stalled_until = now() + ms(25);
+            sleep(ms(500));
+            bench.bus.controller(node.number).is_broken = true;
+            sleep(ms(500));
+            assert!(bench.can_status(node).bus_offs > 0);
+            bench.power_off(node);
+            sleep(ms(1500));
+            node.reboot();
         }
-        let statuses = [0, 1, 2].map(|node| bench.can_status(node));
-        assert!(statuses.iter().all(|status| status.incomplete + status.wrong_tags == 0), "{statuses:?}");
-        bench.bus.wires().noise = Noise { destroyed: 50, ..Noise::default() };
-        let faults = async {
-            for node in 0..3 {
-                // The chip erases a page of its flash.
-                bench.bus.controller(node).stalled_until = bench.now() + ms(25);
-                bench.sleep(ms(500)).await;
-                bench.bus.controller(node).is_broken = true;
-                bench.sleep(ms(500)).await;
-                bench.bus.controller(node).is_broken = false;
-                assert!(bench.can_status(node).bus_offs > 0);
-                bench.power_off(node);
-                bench.sleep(ms(1500)).await;
-                bench.reboot(node);
-            }
-        };
-        assert!(bench.with_clients(faults).await > 100);
     });
+    assert!(commands > 100);
 }
 
 /// As the port for `esp-hal`: one mailbox, and the transport must use its clock to fill it.
 #[test]
 fn a_port_that_wakes_no_sender_is_almost_as_fast() {
-    let setup = Setup { bit_rate: 250_000, ..CLASSIC };
-    let bench = setup.start(move |node, bus| {
-        let port = setup.port(node, bus);
-        let mut controller = bus.controller(node);
+    let bench = Setup { bit_rate: 250_000, ..CLASSIC }.plain();
+    for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
         (controller.mailboxes, controller.wakes_sender) = (1, false);
-        setup.plain_link(node, port)
-    });
+    }
     assert_eq!(bench.idle().0, 15.0);
-    assert!(bench.speed::<1>() > 0.7 * setup.plain().speed::<1>());
+    assert!(bench.speed::<1>() > 0.7 * bench.setup.plain().speed::<1>());
 }
 
 /// A driver without interrupts.
@@ -134,16 +121,14 @@ impl embedded_can::nb::Can for Driver {
 #[test]
 fn a_driver_without_interrupts_loses_nothing() {
     let setup = Setup { bit_rate: 125_000, timeout: Some(250), ..CLASSIC };
-    let bench = setup.start::<0>(move |node, bus| {
-        let port = PolledPort::new(Driver(setup.port(node, bus)), |driver| driver.0.state());
-        let mut controller = bus.controller(node);
+    let bench = setup
+        .start(|setup, node, port| setup.plain_link(node, PolledPort::new(Driver(port), |driver| driver.0.state())));
+    for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
         (controller.order, controller.depth) = (Order::IdThenAge, 3);
-        Link::new(setup.can(node, bus, port), Can::status)
-    });
+    }
     bench.bus.wires().noise.destroyed = 200;
     assert!(bench.frames_of_command(16, Role::Leader) <= 10.0 && bench.speed::<8>() > 250.0);
-    for node in 0..3 {
-        let status = bench.can_status(node);
+    for (node, status) in bench.each(|node| (node.number, bench.can_status(node))) {
         assert_eq!((bench.bus.controller(node).overruns, status.incomplete, status.not_rebuilt), (0, 0, 0));
     }
 }
@@ -157,11 +142,9 @@ mod socket {
     use embassy_futures::join::join;
     use embassy_futures::select::{Either3, select3};
     use futures_lite::future::block_on;
+    use quoring::Clock;
     use quoring::clock::system::SystemClock;
-    use quoring::mutex::NoopRawMutex;
-    use quoring::transport::can::{BusState, CanBuffers, SocketCan};
-    use quoring::{Clock, Transport};
-    use quoring_kit::node_id;
+    use quoring::transport::can::{CanBuffers, SocketCan};
 
     use super::*;
     use crate::bus::extended;
@@ -175,7 +158,7 @@ mod socket {
                 let port = SocketCan::from_socket(socket.into(), setup.can_config()).unwrap();
                 let mut config = setup.config(nodes.next().unwrap());
                 config.heartbeat_interval = ms(10);
-                let buffers = Box::leak(Box::new(CanBuffers::<256, 1>::new()));
+                let buffers = leak(CanBuffers::<256, 1>::new());
                 Can::<NoopRawMutex, _, _>::new(port, clock, &config, setup.can_config(), buffers).unwrap()
             });
             let sending = async {

@@ -1,13 +1,9 @@
 //! The rules of the short forms, each also left out, and input that is wrong.
 
-use quoring::mutex::NoopRawMutex;
-use quoring::transport::can::{Can, CanBuffers, CanConfig, CanError, CanFault, CanFrame};
-use quoring::{Config, NodeSet, Transport};
-use quoring_kit::{CLUSTER, Random, node_id};
+use quoring::transport::can::{CanBuffers, CanError};
 
-use crate::bench::{CLASSIC, ms};
-use crate::bus::standard;
 use crate::pair::{Ends, Queues, Time, append, confirm, confirm_response, flipped, message, response};
+use crate::*;
 
 /// The follower must see the wrong checksum. A short form would give the entry a new, right one.
 #[test]
@@ -69,8 +65,8 @@ fn one_frame_is_for_seven_followers() {
 
 #[test]
 fn any_bytes_arrive_unchanged() {
-    fn check<const SEAL: usize>() {
-        let (ends, mut random) = (Ends::<SEAL>::running(2, None), Random::new(3));
+    fn check<const TRAILER: usize>() {
+        let (ends, mut random) = (Ends::<TRAILER>::running(2, None), Random::new(3));
         for len in (24..=256).chain(24..=64) {
             // Of each kind, with a header that may be right.
             let mut bytes = message(random.below(25) as u8, [0, 1], &[]);
@@ -91,24 +87,26 @@ fn any_bytes_arrive_unchanged() {
 
 #[test]
 fn no_flipped_bit_gives_another_message() {
-    let messages =
-        [vec![confirm(1, 5), append(1, 1, 9, 8, &[])], vec![append(1, 1, 9, 9, &[b"on"])], vec![confirm(1, 99)]];
-    for sent in messages {
-        let frames = Ends::<0>::running(2, None).check(0, &sent);
-        for (frame, at, bit) in (0..frames.len()).flat_map(|frame| (0..64).map(move |bit| (frame, bit / 8, bit % 8))) {
-            let (ends, mut frames) = (Ends::<0>::running(2, None), frames.clone());
-            if at < frames[frame].data().len() {
-                frames[frame] = flipped(&frames[frame], at, 1 << bit);
+    fn check<const TRAILER: usize>(sent: &[Vec<u8>]) {
+        let frames = Ends::<TRAILER>::running(2, None).check(0, sent);
+        for (place, frame) in frames.iter().enumerate() {
+            for bit in 0..8 * frame.data().len() {
+                let (ends, mut frames) = (Ends::<TRAILER>::running(2, None), frames.clone());
+                frames[place] = flipped(frame, bit / 8, 1 << (bit % 8));
                 assert!(ends.ends[1].receive(&frames).iter().all(|message| sent.contains(message)));
             }
         }
+    }
+    for sent in [&[confirm(1, 5), append(1, 1, 9, 8, &[])][..], &[append(1, 1, 9, 9, &[b"on"])], &[confirm(1, 99)]] {
+        check::<0>(sent);
+        check::<12>(sent);
     }
 }
 
 #[test]
 fn random_frames_give_no_message_and_the_link_recovers() {
-    fn check<const SEAL: usize>() {
-        let (ends, mut random) = (Ends::<SEAL>::running(2, None), Random::new(7));
+    fn check<const TRAILER: usize>() {
+        let (ends, mut random) = (Ends::<TRAILER>::running(2, None), Random::new(7));
         for _ in 0..100 {
             let frame = |_| {
                 let len = [8, 8, 4, random.below(65)][random.below(4)];
@@ -129,7 +127,7 @@ fn random_frames_give_no_message_and_the_link_recovers() {
 #[test]
 fn wrong_settings_are_refused() {
     let create = |config: &Config, bus| {
-        let buffers = Box::leak(Box::new(CanBuffers::<128, 2>::new()));
+        let buffers = leak(CanBuffers::<128, 2>::new());
         Can::<NoopRawMutex, _, _>::new(Queues::default(), Time::default(), config, bus, buffers)
     };
     let (config, bus) = (CLASSIC.config(0), CLASSIC.can_config());
@@ -141,6 +139,6 @@ fn wrong_settings_are_refused() {
     assert_eq!(create(&of(&[0, 1, 8]), bus).err(), Some(CanError::NodeId(node_id(8))));
     assert_eq!(create(&of(&[0, 1, 2, 3]), bus).err(), Some(CanError::Peers));
     let can = create(&config, bus).unwrap();
-    assert_eq!(embassy_futures::block_on(can.send(node_id(1), &[0; 145])), Err(CanError::TooLarge(145)));
-    assert_eq!(embassy_futures::block_on(can.send(node_id(5), &[0; 20])), Err(CanError::NodeId(node_id(5))));
+    assert_eq!(can.send(node_id(1), &[0; 145]).wait(), Err(CanError::TooLarge(145)));
+    assert_eq!(can.send(node_id(5), &[0; 20]).wait(), Err(CanError::NodeId(node_id(5))));
 }

@@ -1,131 +1,98 @@
 //! Two nodes with one id on one bus, and other devices with a node's identifiers.
 
-use embassy_futures::select::select;
 use quoring::Halt;
-use quoring::transport::can::{Can, CanFault, CanFrame};
-use quoring_kit::Executor;
 
-use crate::bench::{Bench, CLASSIC, Setup, ms};
-use crate::bus::{Bus, standard};
-use crate::link::Link;
+use crate::*;
 
-/// The place of the controller of a second board with a node's id.
-const SPARE: usize = 8;
+/// The function for the link of a node on a controller.
+type Connect<const TRAILER: usize> = fn(Setup, usize, Port) -> Link<TRAILER>;
 
-/// Starts a blank board with the id of `node`, on the same bus.
-fn spare<const SEAL: usize>(
-    bench: &Bench<SEAL>,
+/// Starts a blank board with the id of `node`, on the same bus. Returns its bench, too.
+fn spare<const TRAILER: usize>(
+    bench: &Bench<TRAILER>,
     node: usize,
-    connect: impl Fn(usize, &Bus) -> Link<SEAL> + 'static,
-) -> Bench<SEAL> {
-    let (executor, setup) = (Executor::clone(bench), Setup { seed: bench.setup.seed + 99, ..bench.setup });
-    let spares = setup.start_on(executor, bench.bus.clone(), bench.sent.clone(), move |_, bus| connect(node, bus));
-    (0..3).filter(|other| *other != node).for_each(|other| spares.kill(other));
-    spares
+    link: Connect<TRAILER>,
+) -> (Bench<TRAILER>, Member<Link<TRAILER>>) {
+    let (setup, own) = (bench.setup, Setup { seed: bench.setup.seed + 99, ..bench.setup });
+    let spares = own.start_on(bench.bus, bench.sent, move |_, bus| link(setup, node, setup.port(8, bus)));
+    spares.iter().filter(|other| other.number != node).for_each(|other| other.kill());
+    let spare = spares[node];
+    (spares, spare)
 }
 
-/// Waits until a node has halted because of its id.
-async fn halts<const SEAL: usize>(bench: &Bench<SEAL>, node: usize) {
-    let end = bench.now() + ms(30_000);
-    while bench.node(node).halted().is_none() {
-        assert!(bench.now() < end, "{:?}", bench.can_status(node));
-        bench.sleep(ms(10)).await;
-    }
-    assert_eq!(bench.node(node).halted(), Some(Halt::DuplicateId));
+/// Checks that a spare board halts because of its id, while the cluster serves clients.
+fn assert_gives_way<const TRAILER: usize>(bench: &Bench<TRAILER>, spare: Member<Link<TRAILER>>) {
+    assert!(bench.with_clients(|| assert!(until(|| !spare.runs()) <= ms(30_000))) > 0);
+    assert_eq!((spare.halted(), bench[spare.number].halted()), (Some(Halt::DuplicateId), None));
 }
 
 #[test]
 fn a_second_node_with_an_id_stops_before_it_sends_a_frame() {
-    let (setup, bench) = (CLASSIC, CLASSIC.plain());
-    bench.run(async {
-        let (_, [node, _]) = bench.roles().await;
-        let spares = spare(&bench, node, move |node, bus| setup.plain_link(node, setup.port(SPARE, bus)));
-        bench.sleep(ms(1000)).await;
-        let status = spares.can_status(node);
-        assert!(status.duplicate_id_frames > 0 && status.is_listening, "{status:?}");
-        assert!(bench.with_clients(halts(&spares, node)).await > 0);
-        assert_eq!(bench.can_status(node).duplicate_id_frames, 0);
-    });
+    let bench = CLASSIC.plain();
+    let [_, node, _] = bench.roles();
+    let (spares, spare) = spare(&bench, node.number, Setup::plain_link);
+    sleep(ms(1000));
+    let status = spares.can_status(spare);
+    assert!(status.duplicate_id_frames > 0 && status.is_listening, "{status:?}");
+    assert_gives_way(&bench, spare);
+    assert_eq!(bench.can_status(node).duplicate_id_frames, 0);
 }
 
 /// As a board that is plugged in while it runs: it has not heard the other one at its start.
 #[test]
 fn a_second_node_that_has_not_listened_gives_way() {
     for seed in 1..=8 {
-        let setup = Setup { seed, lease: seed % 2 == 0, ..CLASSIC };
-        let bench = setup.plain();
-        bench.run(async {
-            bench.sleep(ms(4000)).await;
-            let node = seed as usize % 3;
-            let spares = spare(&bench, node, move |node, bus| {
-                let can = setup.can(node, bus, setup.port(SPARE, bus));
-                can.plant(CanFault::NoListening);
-                Link::new(can, Can::status)
-            });
-            assert!(bench.with_clients(halts(&spares, node)).await > 0);
-            assert!(bench.can_status(node).duplicate_id_frames > 0 && bench.node(node).halted().is_none());
-        });
+        let (bench, node) = (Setup { seed, lease: seed % 2 == 0, ..CLASSIC }.plain(), seed as usize % 3);
+        sleep(ms(4000));
+        let (_, spare) = spare(&bench, node, |setup, node, port| setup.faulty_link(node, port, CanFault::NoListening));
+        assert_gives_way(&bench, spare);
+        assert!(bench.can_status(bench[node]).duplicate_id_frames > 0);
     }
 }
 
 #[test]
 fn a_second_sealed_node_with_an_id_is_stopped_by_its_peers() {
-    fn check(setup: Setup, link: fn(Setup, usize, usize, &Bus) -> Link<12>) {
-        let bench = setup.start(move |node, bus| link(setup, node, node, bus));
-        bench.run(async {
-            bench.leader().await;
-            let node = setup.seed as usize % 3;
-            let spares = spare(&bench, node, move |node, bus| link(setup, node, SPARE, bus));
-            assert!(bench.with_clients(halts(&spares, node)).await > 0);
-            assert_eq!(bench.node(node).halted(), None);
-        });
-    }
-    for setup in (1..=3).map(|seed| Setup { seed, ..CLASSIC }) {
-        check(setup, |setup, node, place, bus| setup.sealed_link(node, bus, setup.port(place, bus)));
-        check(setup, |setup, node, place, bus| setup.seal(node, bus, setup.can(node, bus, setup.port(place, bus))));
+    let links: [Connect<SEAL>; 2] =
+        [Setup::sealed_link, |setup, node, port| setup.seal(node, setup.plain_link(node, port))];
+    for (seed, link) in (1..=3).flat_map(|seed| links.map(|link| (seed, link))) {
+        let bench = Setup { seed, ..CLASSIC }.start(link);
+        bench.leader();
+        assert_gives_way(&bench, spare(&bench, seed as usize % 3, link).1);
     }
 }
 
 #[test]
 fn of_two_nodes_with_an_id_that_start_together_one_stops() {
-    fn check<const SEAL: usize>(setup: Setup, link: fn(Setup, usize, usize, &Bus) -> Link<SEAL>) -> u32 {
-        let bench = setup.start(move |node, bus| link(setup, node, node, bus));
-        bench.run(async {
-            let (_, [node, other]) = bench.roles().await;
-            bench.reboot(node);
-            let spares = spare(&bench, node, move |node, bus| link(setup, node, SPARE, bus));
-            select(halts(&spares, node), halts(&bench, node)).await;
-            bench.sleep(ms(5000)).await;
-            let running: Vec<_> = [&bench, &spares].into_iter().filter(|of| of.node(node).halted().is_none()).collect();
-            assert_eq!(running.len(), 1);
-            bench.node(other).session().await.unwrap().propose(b"on").await.unwrap();
-            bench.sleep(ms(500)).await;
-            assert_eq!(running[0].applied(node), [b"on"]);
-        });
+    fn collisions<const TRAILER: usize>(setup: Setup, link: Connect<TRAILER>) -> u32 {
+        let bench = setup.start(link);
+        let [_, node, other] = bench.roles();
+        node.reboot();
+        let mut twins = [node, spare(&bench, node.number, link).1];
+        assert!(until(|| twins.iter().any(|twin| !twin.runs())) <= ms(30_000));
+        sleep(ms(5000));
+        twins.sort_by_key(|twin| twin.runs());
+        assert_eq!(twins.map(|twin| twin.halted()), [Some(Halt::DuplicateId), None]);
+        other.open_session().propose(b"on").wait().unwrap();
+        sleep(ms(500));
+        assert_eq!(twins[1].history(), "on");
         bench.bus.wires().collisions
     }
-    let mut collisions = 0;
-    for setup in (1..=6).map(|seed| Setup { seed, lease: seed % 2 == 0, ..CLASSIC }) {
-        collisions += check(setup, |setup, node, place, bus| setup.plain_link(node, setup.port(place, bus)));
-        collisions += check(setup, |setup, node, place, bus| setup.sealed_link(node, bus, setup.port(place, bus)));
-    }
-    assert!(collisions > 0);
+    let setups = (1..=6).map(|seed| Setup { seed, lease: seed % 2 == 0, ..CLASSIC });
+    let all = setups.map(|setup| collisions(setup, Setup::plain_link) + collisions(setup, Setup::sealed_link));
+    assert!(all.sum::<u32>() > 0);
 }
 
+/// Nor do many in a short time.
 #[test]
 fn a_few_frames_with_its_identifier_do_not_stop_a_node() {
     let bench = CLASSIC.plain();
-    bench.run(async {
-        for _ in 0..10 {
-            bench.bus.inject(CanFrame::new(standard(0x688), &[0xFF; 8]));
-            bench.sleep(ms(100)).await;
+    for (rounds, frames) in [(10, 1), (1, 100)] {
+        for _ in 0..rounds {
+            (0..frames).for_each(|_| bench.bus.inject(CanFrame::new(standard(0x688), &[0xFF; 8])));
+            sleep(ms(100));
         }
-        bench.propose(bench.leader().await, 0..5).await;
-        // Nor do many in a short time.
-        (0..100).for_each(|_| bench.bus.inject(CanFrame::new(standard(0x688), &[0xFF; 8])));
-        bench.sleep(ms(100)).await;
-        bench.propose(bench.leader().await, 5..10).await;
-        bench.agree(10).await;
-        assert_eq!(bench.can_status(0).duplicate_id_frames, 110);
-    });
+        bench.leader().commit_numbers(0..5);
+    }
+    bench.agree(10);
+    assert_eq!(bench.can_status(bench[0]).duplicate_id_frames, 110);
 }

@@ -1,9 +1,7 @@
 //! The argument for short tags in `LINKS.md`. Each test runs with its rule, and without it.
 
-use quoring::transport::can::{CanFault, CanFrame};
-
-use crate::bench::{CLASSIC, Setup, ms};
 use crate::pair::{End, Ends, append, confirm, flipped};
+use crate::*;
 
 type Sealed = Ends<12>;
 
@@ -16,21 +14,6 @@ fn a_changed_short_message_is_refused() {
         let ends = Sealed::running(2, fault);
         let [frame] = ends.ends[0].send(&[append(1, 1, 9, 9, &[])])[..] else { panic!("one frame") };
         assert_eq!(ends.ends[1].receive(&[flipped(&frame, COMMIT, 1)]).len(), accepted);
-    }
-}
-
-#[test]
-fn no_flipped_bit_gives_another_message() {
-    for sent in [vec![confirm(1, 5), append(1, 1, 9, 8, &[])], vec![append(1, 1, 9, 9, &[b"on"])], vec![confirm(1, 99)]]
-    {
-        let frames = Sealed::running(2, None).check(0, &sent);
-        for (frame, at, bit) in (0..frames.len()).flat_map(|frame| (0..64).map(move |bit| (frame, bit / 8, bit % 8))) {
-            let (ends, mut frames) = (Sealed::running(2, None), frames.clone());
-            if at < frames[frame].data().len() {
-                frames[frame] = flipped(&frames[frame], at, 1 << bit);
-                assert!(ends.ends[1].receive(&frames).iter().all(|message| sent.contains(message)));
-            }
-        }
     }
 }
 
@@ -102,22 +85,17 @@ fn a_node_checks_16_wrong_tags_a_minute() {
 #[test]
 fn a_cluster_goes_on_in_full_while_short_tags_are_refused() {
     let bench = CLASSIC.with_lease().sealed();
-    bench.run(async {
-        let (leader, [follower, _]) = bench.roles().await;
-        let term = bench.status(leader).term;
-        // Heartbeats with each number in turn, and a wrong tag.
-        for number in (0..16).cycle() {
-            let data = [0x36, 1 << follower, 0, number << 4, 1, 2, 3, 4];
-            bench.bus.inject(CanFrame::new(crate::bus::standard(0x688 + leader as u16), &data));
-            bench.sleep(ms(250)).await;
-            if bench.can_status(follower).refuses_short_tags {
-                break;
-            }
-        }
-        assert!(bench.idle_traffic().await.0 > 100.0);
-        bench.propose(leader, 0..5).await;
-        bench.agree(5).await;
-        bench.sleep(ms(53_000)).await;
-        assert_eq!((bench.idle_traffic().await.0, bench.status(leader).term), (40.0, term));
-    });
+    let [leader, follower, _] = bench.roles();
+    let (term, mut numbers) = (leader.status().term, (0..16).cycle());
+    // Heartbeats with each number in turn, and a wrong tag.
+    while !bench.can_status(follower).refuses_short_tags {
+        let data = [0x36, 1 << follower.number, 0, numbers.next().unwrap() << 4, 1, 2, 3, 4];
+        bench.bus.inject(CanFrame::new(standard(0x688 + leader.number as u16), &data));
+        sleep(ms(250));
+    }
+    assert!(bench.idle_traffic().0 > 100.0);
+    leader.commit_numbers(0..5);
+    bench.agree(5);
+    sleep(ms(53_000));
+    assert_eq!((bench.idle_traffic().0, leader.status().term), (40.0, term));
 }

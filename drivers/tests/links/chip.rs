@@ -1,85 +1,64 @@
 //! A model of a network chip with its driver.
 
-use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
-use std::rc::Rc;
 use std::task::{Context, Waker};
 
 use embassy_net_driver::{Capabilities, Driver, HardwareAddress, LinkState, RxToken, TxToken};
-use quoring::Duration;
-use quoring_kit::{Executor, Random};
+
+use crate::*;
 
 /// The largest packet.
 pub(crate) const MTU: usize = 1514;
 
 pub(crate) type Packet = Vec<u8>;
 
-/// The chip and its driver. The test has access to its state.
-#[derive(Clone)]
-pub(crate) struct Chip(pub(crate) Rc<RefCell<ChipState>>);
-
-pub(crate) struct ChipState {
-    medium: HardwareAddress,
-    pub(crate) incoming: VecDeque<Packet>,
-    pub(crate) outgoing: VecDeque<Packet>,
-    /// The number of packets that the chip can hold for sending.
-    pub(crate) capacity: usize,
-    pub(crate) link: LinkState,
-    /// The wakers for received packets, for free space, and for changes of the link.
-    wakers: [Option<Waker>; 3],
+/// A chip. A reference to it is its driver.
+#[derive(Default)]
+pub(crate) struct Chip {
+    /// Its address, unless it is for IP packets.
+    address: Option<[u8; 6]>,
     /// Whether the driver stores only one waker for all events: that of the last caller.
     shares_waker: bool,
+    /// The number of packets that the chip can hold for sending.
+    capacity: usize,
+    pub(crate) incoming: RefCell<VecDeque<Packet>>,
+    outgoing: RefCell<VecDeque<Packet>>,
+    is_down: Cell<bool>,
+    /// The wakers for received packets, for free space, and for changes of the link.
+    wakers: [Cell<Option<Waker>>; 3],
     /// The number of calls of the driver.
-    pub(crate) calls: usize,
+    pub(crate) calls: Cell<usize>,
 }
 
 impl Chip {
-    pub(crate) fn new(medium: HardwareAddress, shares_waker: bool) -> Self {
-        Self(Rc::new(RefCell::new(ChipState {
-            medium,
-            incoming: VecDeque::new(),
-            outgoing: VecDeque::new(),
-            capacity: 4,
-            link: LinkState::Up,
-            wakers: [const { None }; 3],
-            shares_waker,
-            calls: 0,
-        })))
+    pub(crate) fn new(address: Option<[u8; 6]>, shares_waker: bool, capacity: usize) -> &'static Self {
+        leak(Self { address, shares_waker, capacity, ..Self::default() })
     }
 
     /// Delivers a packet to the node.
-    pub(crate) fn deliver(&self, packet: impl Into<Packet>) {
-        self.0.borrow_mut().incoming.push_back(packet.into());
+    pub(crate) fn deliver(&self, packet: &[u8]) {
+        self.incoming.borrow_mut().push_back(packet.into());
         self.wake(0);
     }
 
     /// Takes the oldest packet that the node has sent.
     pub(crate) fn take_sent(&self) -> Option<Packet> {
-        let packet = self.0.borrow_mut().outgoing.pop_front()?;
-        self.wake(1);
-        Some(packet)
+        self.outgoing.borrow_mut().pop_front().inspect(|_| self.wake(1))
     }
 
     pub(crate) fn set_link(&self, link: LinkState) {
-        self.0.borrow_mut().link = link;
+        self.is_down.set(link == LinkState::Down);
         self.wake(2);
     }
 
     fn wake(&self, event: usize) {
-        let mut state = self.0.borrow_mut();
-        let event = if state.shares_waker { 0 } else { event };
-        let waker = state.wakers[event].take();
-        drop(state);
-        waker.into_iter().for_each(Waker::wake);
+        self.wakers[if self.shares_waker { 0 } else { event }].take().into_iter().for_each(Waker::wake);
     }
 
     /// Stores the waker of a caller. Like many drivers, it does so also if the caller need not
     /// wait.
-    fn register(&self, event: usize, cx: &mut Context<'_>) {
-        let mut state = self.0.borrow_mut();
-        let event = if state.shares_waker { 0 } else { event };
-        state.wakers[event] = Some(cx.waker().clone());
-        state.calls += 1;
+    fn register(&self, event: usize, cx: &Context<'_>) {
+        self.wakers[if self.shares_waker { 0 } else { event }].set(Some(cx.waker().clone()));
+        self.calls.update(|calls| calls + 1);
     }
 }
 
@@ -91,41 +70,34 @@ impl RxToken for Received {
     }
 }
 
-pub(crate) struct Transmit<'c>(&'c Chip);
-
-impl TxToken for Transmit<'_> {
+impl TxToken for &Chip {
     fn consume<R, F: FnOnce(&mut [u8]) -> R>(self, len: usize, f: F) -> R {
         assert!(len <= MTU);
         // Bytes that were in the buffer before.
-        let mut packet = vec![0xEE; len];
-        let result = f(&mut packet);
-        packet.resize(len.max(60), 0xEE);
-        self.0.0.borrow_mut().outgoing.push_back(packet);
+        let mut packet = vec![0xEE; len.max(60)];
+        let result = f(&mut packet[..len]);
+        self.outgoing.borrow_mut().push_back(packet);
         result
     }
 }
 
-impl Driver for Chip {
+impl Driver for &'static Chip {
     type RxToken<'a> = Received;
-    type TxToken<'a> = Transmit<'a>;
+    type TxToken<'a> = Self;
 
-    fn receive(&mut self, cx: &mut Context<'_>) -> Option<(Received, Transmit<'_>)> {
+    fn receive(&mut self, cx: &mut Context<'_>) -> Option<(Received, Self)> {
         self.register(0, cx);
-        let packet = self.0.borrow_mut().incoming.pop_front()?;
-        Some((Received(packet), Transmit(self)))
+        Some((Received(self.incoming.borrow_mut().pop_front()?), self))
     }
 
-    fn transmit(&mut self, cx: &mut Context<'_>) -> Option<Transmit<'_>> {
+    fn transmit(&mut self, cx: &mut Context<'_>) -> Option<Self> {
         self.register(1, cx);
-        let state = self.0.borrow();
-        let has_space = state.outgoing.len() < state.capacity;
-        drop(state);
-        has_space.then_some(Transmit(self))
+        (self.outgoing.borrow().len() < self.capacity).then_some(self)
     }
 
     fn link_state(&mut self, cx: &mut Context<'_>) -> LinkState {
         self.register(2, cx);
-        self.0.borrow().link
+        if self.is_down.get() { LinkState::Down } else { LinkState::Up }
     }
 
     fn capabilities(&self) -> Capabilities {
@@ -135,32 +107,29 @@ impl Driver for Chip {
     }
 
     fn hardware_address(&self) -> HardwareAddress {
-        self.0.borrow().medium
+        self.address.map_or(HardwareAddress::Ip, HardwareAddress::Ethernet)
     }
 }
 
-/// Carries packets between chips every 100 microseconds. Loses one packet in `2 * one_of`, and
-/// damages another one.
-pub(crate) async fn segment(executor: &Executor, chips: &[Chip; 3], one_of: usize, faults: &Cell<usize>) {
-    let mut random = Random::new(9);
-    loop {
-        let packets: Vec<_> = chips.iter().filter_map(Chip::take_sent).collect();
-        for mut packet in packets {
-            match random.below(2 * one_of) {
-                0 => {
-                    faults.set(faults.get() + 1);
-                    continue;
-                }
-                1 => {
-                    faults.set(faults.get() + 1);
+/// Lets three nodes agree over these transports, while packets are carried between their chips
+/// every 100 microseconds. Of `2 * one_of` packets, one is lost and one is damaged.
+pub(crate) fn agree_on_segment(chips: [&'static Chip; 3], transports: [impl Transport + 'static; 3], one_of: usize) {
+    let (mut random, faults) = (Random::new(9), shared::<Cell<usize>>());
+    executor().spawn(async move {
+        loop {
+            for mut packet in chips.map(Chip::take_sent).into_iter().flatten() {
+                let event = random.below(2 * one_of);
+                faults.update(|faults| faults + usize::from(event < 2));
+                if event == 1 {
                     let at = random.below(packet.len());
                     packet[at] ^= 1 << random.below(8);
                 }
-                _ => {}
+                // To all chips, like a switch that has not learned the addresses yet.
+                chips.iter().filter(|_| event > 0).for_each(|chip| chip.deliver(&packet));
             }
-            // To all chips, like a switch that has not learned the addresses yet.
-            chips.iter().for_each(|chip| chip.deliver(&packet[..]));
+            executor().sleep(Duration(100)).await;
         }
-        executor.sleep(Duration::from_micros(100)).await;
-    }
+    });
+    elect_and_commit::<0>(transports);
+    assert!(one_of > 20 || faults.get() > 10);
 }

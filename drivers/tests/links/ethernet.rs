@@ -1,78 +1,113 @@
 //! The transport over raw Ethernet, on a model of a network chip.
 
-use std::cell::{Cell, RefCell};
-use std::pin::pin;
-use std::rc::Rc;
-
 use embassy_futures::join::{join, join_array};
-use embassy_futures::poll_once;
 use embassy_net_driver::{HardwareAddress, LinkState};
-use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use futures_lite::future::block_on;
-use quoring::NodeId;
 use quoring::transport::ethernet::{Address, BROADCAST, ETHERTYPE, Error, Ethernet, NotEthernet};
-use quoring::transport::{DroppedFrames, Transport};
-use quoring_kit::{Executor, Random, node_id};
 
-use super::chip::{Chip, MTU, Packet, segment};
-use super::{elect_and_commit, ready, vector};
+use crate::chip::{Chip, MTU, Packet, agree_on_segment};
+use crate::*;
 
 /// Bytes before a frame.
 const HEADER: usize = 16;
 
-/// Returns the chip of a node.
-fn chip_of(id: usize, shares_waker: bool) -> Chip {
-    Chip::new(HardwareAddress::Ethernet(address_of(node_id(id))), shares_waker)
-}
-
-fn transport(chip: &Chip) -> Ethernet<NoopRawMutex, Chip> {
-    Ethernet::new(chip.clone(), address_of).unwrap()
-}
+const NONE: DroppedFrames = DroppedFrames { damaged: 0, too_long: 0 };
+const DAMAGED: DroppedFrames = DroppedFrames { damaged: 1, too_long: 0 };
 
 fn address_of(node: NodeId) -> Address {
     [0x02, 0, 0, 0, 7, node.get()]
 }
 
+/// A chip with its transport, and with what its tasks have seen.
+struct Board {
+    chip: &'static Chip,
+    transport: Ethernet<NoopRawMutex, &'static Chip>,
+    /// The results of all sends.
+    outcomes: RefCell<Vec<Result<(), Error>>>,
+    /// The number of received frames.
+    received: Cell<usize>,
+}
+
+fn board(id: usize, shares_waker: bool, capacity: usize) -> &'static Board {
+    let chip = Chip::new(Some(address_of(node_id(id))), shares_waker, capacity);
+    let transport = Ethernet::new(chip, address_of).unwrap();
+    leak(Board { chip, transport, outcomes: RefCell::default(), received: Cell::default() })
+}
+
+impl Board {
+    /// Starts a task that receives.
+    fn receiver(&'static self) -> usize {
+        executor().spawn(async {
+            while self.transport.receive(&mut [0; 20]).await.is_ok() {
+                self.received.update(|count| count + 1);
+            }
+        })
+    }
+
+    async fn send(&self, byte: u8, frames: usize) {
+        for _ in 0..frames {
+            let sent = self.transport.send(node_id(1), &[byte; 10]).await;
+            self.outcomes.borrow_mut().push(sent);
+        }
+    }
+
+    /// Starts a task for each byte that sends frames of it, and waits until all wait.
+    fn senders<const N: usize>(&'static self, bytes: [u8; N], frames: usize) -> [usize; N] {
+        let tasks = bytes.map(|byte| executor().spawn(self.send(byte, frames)));
+        idle();
+        tasks
+    }
+
+    /// Takes sent packets until there are no more. Returns their number for each byte.
+    fn drain(&self) -> [usize; 4] {
+        let mut left = [0; 4];
+        while let Some(packet) = self.chip.take_sent() {
+            left[usize::from(packet[HEADER])] += 1;
+            idle();
+        }
+        left
+    }
+
+    /// Delivers frames one by one, and returns how many were received in all.
+    fn deliver(&self, count: usize) -> usize {
+        for _ in 0..count {
+            self.chip.deliver(&[&BROADCAST, &packet(b"hello")[6..]].concat());
+            idle();
+        }
+        self.received.get()
+    }
+}
+
 /// Returns the packet for a frame from node 0 to node 1.
 fn packet(frame: &[u8]) -> Packet {
-    let chip = chip_of(0, true);
-    block_on(transport(&chip).send(node_id(1), frame)).unwrap();
-    chip.take_sent().unwrap()
+    let board = board(0, true, 1);
+    send(&board.transport, 1, frame);
+    board.chip.take_sent().unwrap()
 }
 
 /// Delivers a packet to node 1. Returns the frame and what was dropped.
 fn received(packet: &[u8], size: usize) -> (Option<Vec<u8>>, DroppedFrames) {
-    let chip = chip_of(1, true);
-    let transport = transport(&chip);
-    chip.deliver(packet);
-    let mut buffer = vec![0; size];
-    let len = ready(transport.receive(&mut buffer));
-    (len.map(|len| buffer[..len.unwrap()].to_vec()), transport.dropped())
+    let board = board(1, true, 1);
+    board.chip.deliver(packet);
+    (receive(&board.transport, size), board.transport.dropped())
 }
-
-const NONE: DroppedFrames = DroppedFrames { damaged: 0, too_long: 0 };
-const DAMAGED: DroppedFrames = DroppedFrames { damaged: 1, too_long: 0 };
 
 /// covers: T1
 #[test]
 fn a_packet_has_the_documented_bytes() {
     let page = vector("the packet for 11 22 00 33 from 02:00:00:00:07:00 to 02:00:00:00:07:01").concat();
     let packet = packet(&[0x11, 0x22, 0, 0x33]);
-    assert_eq!(packet[..page.len()], page);
-    assert_eq!(packet.len(), 60);
+    assert_eq!((&packet[..page.len()], packet.len()), (&page[..], 60));
     assert_eq!(received(&page, 4), (Some(vec![0x11, 0x22, 0, 0x33]), NONE));
 }
 
 /// covers: T1
 #[test]
 fn frames_of_every_size_arrive() {
-    let mut random = Random::new(5);
-    for len in 0..=MTU - HEADER {
-        let frame = random.frame(len);
-        assert_eq!(received(&packet(&frame), len), (Some(frame), NONE));
+    let (mut random, size) = (Random::new(5), MTU - HEADER + 1);
+    for frame in (0..size).map(|len| random.frame(len)) {
+        assert_eq!(received(&packet(&frame), frame.len()), (Some(frame), NONE));
     }
-    let size = MTU - HEADER + 1;
-    assert_eq!(block_on(transport(&chip_of(0, true)).send(node_id(1), &vec![0; size])), Err(Error::TooLarge(size)));
+    assert_eq!(board(0, true, 1).transport.send(node_id(1), &vec![0; size]).wait(), Err(Error::TooLarge(size)));
 }
 
 /// covers: T1, T5
@@ -83,9 +118,7 @@ fn truncated_packets_are_dropped_and_counted() {
         assert_eq!(received(&whole[..len], 100), (None, if len < 14 { NONE } else { DAMAGED }), "{len}");
     }
     for length in 101..=u16::MAX {
-        let mut packet = whole.clone();
-        packet[14..16].copy_from_slice(&length.to_le_bytes());
-        assert_eq!(received(&packet, 100), (None, DAMAGED));
+        assert_eq!(received(&[&whole[..14], &length.to_le_bytes(), &whole[16..]].concat(), 100), (None, DAMAGED));
     }
     assert_eq!(received(&whole, 99), (None, DroppedFrames { damaged: 0, too_long: 1 }));
 }
@@ -93,51 +126,37 @@ fn truncated_packets_are_dropped_and_counted() {
 /// covers: T1
 #[test]
 fn packets_for_other_addresses_or_ethertypes_are_ignored() {
-    let whole = packet(&[7; 100]);
-    for at in 0..14 {
-        for bit in 0..8 {
-            let mut packet = whole.clone();
-            packet[at] ^= 1 << bit;
-            let is_from = (6..12).contains(&at);
-            let is_to_group = at == 0 && bit == 0;
-            assert_eq!(received(&packet, 100).0.is_some(), is_from || is_to_group, "{at} {bit}");
-            assert_eq!(received(&packet, 100).1, NONE);
-        }
+    for bit in 0..14 * 8 {
+        let mut packet = packet(&[7; 100]);
+        packet[bit / 8] ^= 1 << (bit % 8);
+        let (is_sender, is_to_group) = ((6..12).contains(&(bit / 8)), bit == 0);
+        assert_eq!(received(&packet, 100), ((is_sender || is_to_group).then(|| vec![7; 100]), NONE), "bit {bit}");
     }
-    let mut packet = whole;
-    packet[..6].copy_from_slice(&BROADCAST);
-    assert_eq!(received(&packet, 100).0, Some(vec![7; 100]));
+    assert_eq!(received(&[&BROADCAST, &packet(&[7; 100])[6..]].concat(), 100).0, Some(vec![7; 100]));
 }
 
 /// covers: T1
 #[test]
 fn nodes_receive_only_packets_of_their_own_ethertype() {
-    let chip = chip_of(1, true);
-    let transport = transport(&chip).with_ethertype(ETHERTYPE + 1);
-    chip.deliver(packet(b"to all others"));
-    let mut buffer = [0; 20];
-    assert_eq!(ready(transport.receive(&mut buffer)), None);
-    block_on(transport.send(node_id(1), b"to its like")).unwrap();
-    let packet = chip.take_sent().unwrap();
-    assert_eq!(packet[12..14], [0x88, 0xB6]);
-    chip.deliver(packet);
-    assert_eq!(ready(transport.receive(&mut buffer)), Some(Ok(11)));
+    let chip = board(1, true, 1).chip;
+    let transport = Ethernet::<NoopRawMutex, _>::new(chip, address_of).unwrap().with_ethertype(ETHERTYPE + 1);
+    send(&transport, 1, b"to its like");
+    let own = chip.take_sent().unwrap();
+    assert_eq!(own[12..14], [0x88, 0xB6]);
+    chip.deliver(&packet(b"to all others"));
+    chip.deliver(&own);
+    assert_eq!(receive_all(&transport, 20), [b"to its like"]);
 }
 
 /// covers: T5
 #[test]
 fn random_packets_do_no_harm() {
-    let (chip, mut random) = (chip_of(1, true), Random::new(6));
-    let transport = transport(&chip);
+    let (Board { chip, transport, .. }, head, mut random) = (board(1, true, 1), packet(&[0; 20]), Random::new(6));
     for _ in 0..20_000 {
         let len = random.below(40);
-        let mut garbage = random.frame(len);
-        let head = packet(&[0; 20]);
-        let kept = (13 + random.below(4)).min(len);
-        garbage[..kept].copy_from_slice(&head[..kept]);
-        chip.deliver(garbage);
-        let mut buffer = [0; 10];
-        assert!(ready(transport.receive(&mut buffer)).is_none_or(|len| len.unwrap() <= 10));
+        let (garbage, kept) = (random.frame(len), (13 + random.below(4)).min(len));
+        chip.deliver(&[&head[..kept], &garbage[kept..]].concat());
+        receive(transport, 10);
     }
     assert!(transport.dropped().damaged > 100 && transport.dropped().too_long > 10, "{:?}", transport.dropped());
 }
@@ -145,98 +164,29 @@ fn random_packets_do_no_harm() {
 /// covers: T1
 #[test]
 fn a_driver_for_another_medium_is_refused() {
-    let chip = Chip::new(HardwareAddress::Ip, true);
-    let refused = Ethernet::<NoopRawMutex, _>::new(chip, address_of);
-    assert_eq!(refused.map(|_| ()).unwrap_err(), NotEthernet(HardwareAddress::Ip));
+    let refused = Ethernet::<NoopRawMutex, _>::new(Chip::new(None, true, 1), address_of);
+    assert_eq!(refused.err(), Some(NotEthernet(HardwareAddress::Ip)));
 }
 
-/// Senders and a receiver on one chip, each in its own task.
-struct Tasks {
-    executor: Executor,
-    chip: Chip,
-    transport: &'static Ethernet<NoopRawMutex, Chip>,
-    /// The results of all sends.
-    outcomes: Rc<RefCell<Vec<Result<(), Error>>>>,
-    /// The number of received frames.
-    received: Rc<Cell<usize>>,
-}
-
-impl Tasks {
-    fn new(shares_waker: bool, capacity: usize) -> Self {
-        let chip = chip_of(0, shares_waker);
-        chip.0.borrow_mut().capacity = capacity;
-        let transport = Box::leak(Box::new(transport(&chip)));
-        Self { executor: Executor::default(), chip, transport, outcomes: Rc::default(), received: Rc::default() }
-    }
-
-    fn receiver(&self) -> usize {
-        let (transport, received) = (self.transport, Rc::clone(&self.received));
-        self.executor.spawn(async move {
-            loop {
-                transport.receive(&mut [0; 20]).await.unwrap();
-                received.set(received.get() + 1);
-            }
-        })
-    }
-
-    /// Starts a task that sends frames of this byte.
-    fn sender(&self, byte: u8, frames: usize) -> usize {
-        let (transport, outcomes) = (self.transport, Rc::clone(&self.outcomes));
-        self.executor.spawn(async move {
-            for _ in 0..frames {
-                let sent = transport.send(node_id(1), &[byte; 10]).await;
-                outcomes.borrow_mut().push(sent);
-            }
-        })
-    }
-
-    /// Takes sent packets until there are no more. Returns their number for each byte.
-    fn drain(&self) -> [usize; 4] {
-        let mut left = [0; 4];
-        self.executor.run(async {
-            self.executor.idle().await;
-            while let Some(packet) = self.chip.take_sent() {
-                left[usize::from(packet[HEADER])] += 1;
-                self.executor.idle().await;
-            }
-        });
-        left
-    }
-
-    fn idle(&self) {
-        self.executor.run(self.executor.idle());
-    }
-
-    fn receive_one(&self) {
-        let mut packet = packet(b"hello");
-        packet[5] = 0;
-        self.chip.deliver(packet);
-        self.idle();
+/// Runs a test on node 0 with a driver that has a waker for each event, and with one that has not.
+fn with_each_driver(capacity: usize, test: impl Fn(&'static Board)) {
+    for shares_waker in [false, true] {
+        println!("shares its waker: {shares_waker}");
+        test(board(0, shares_waker, capacity));
     }
 }
 
 /// covers: T1
 #[test]
 fn all_waiting_senders_can_send_while_the_receiver_receives() {
-    for (shares_waker, receives, capacity) in
-        [(false, false, 1), (false, true, 1), (true, false, 1), (true, true, 1), (true, true, 3), (true, false, 3)]
-    {
-        let tasks = Tasks::new(shares_waker, capacity);
-        if receives {
-            tasks.receiver();
-        }
-        (0..4).for_each(|byte| _ = tasks.sender(byte, 5));
-        tasks.idle();
-        if receives {
-            (0..10).for_each(|_| tasks.receive_one());
-            assert_eq!(tasks.received.get(), 10);
-        }
-        assert_eq!(tasks.drain(), [5; 4], "{shares_waker} {receives} {capacity}");
-        assert_eq!(*tasks.outcomes.borrow(), [Ok(()); 20]);
-        if receives {
-            tasks.receive_one();
-            assert_eq!(tasks.received.get(), 11);
-        }
+    for (receives, capacity) in [(false, 1), (true, 1), (false, 3), (true, 3)] {
+        with_each_driver(capacity, |board| {
+            receives.then(|| board.receiver());
+            board.senders([0, 1, 2, 3], 5);
+            assert!(!receives || board.deliver(10) == 10);
+            assert_eq!((board.drain(), board.outcomes.take()), ([5; 4], vec![Ok(()); 20]));
+            assert!(!receives || board.deliver(1) == 11);
+        });
     }
 }
 
@@ -246,92 +196,66 @@ fn all_waiting_senders_can_send_while_the_receiver_receives() {
 /// covers: T1
 #[test]
 fn a_dropped_task_does_not_block_the_others() {
-    for shares_waker in [false, true] {
-        for gone in 0..4 {
-            let tasks = Tasks::new(shares_waker, 1);
-            let receiver = tasks.receiver();
-            tasks.idle();
-            let senders = [0, 1, 2, 3].map(|byte| tasks.sender(byte, 2));
-            tasks.idle();
-            tasks.executor.kill(receiver);
-            tasks.idle();
-            assert_eq!(tasks.chip.take_sent().unwrap()[HEADER], 0);
-            tasks.idle();
-            tasks.executor.kill(senders[gone]);
-            tasks.idle();
-            let left = tasks.drain();
-            let others = (0..4).filter(|&other| other != gone && other != 0);
-            others.for_each(|other| assert_eq!(left[other], 2, "{shares_waker} {gone} {left:?}"));
-            tasks.receiver();
-            tasks.idle();
-            tasks.receive_one();
-            assert_eq!(tasks.received.get(), 1);
-        }
+    for gone in 0..4 {
+        with_each_driver(1, |board| {
+            let (receiver, senders) = (board.receiver(), board.senders([0, 1, 2, 3], 2));
+            executor().kill(receiver);
+            idle();
+            assert_eq!(board.chip.take_sent().unwrap()[HEADER], 0);
+            idle();
+            executor().kill(senders[gone]);
+            idle();
+            let left = board.drain();
+            assert!((1..4).all(|other| other == gone || left[other] == 2), "{gone} {left:?}");
+            board.receiver();
+            idle();
+            assert_eq!(board.deliver(1), 1);
+        });
     }
 }
 
+/// The receiver gets one frame, and does not ask for the next one.
+///
 /// covers: T1
 #[test]
 fn a_busy_receiver_does_not_block_the_senders() {
-    for shares_waker in [false, true] {
-        let tasks = Tasks::new(shares_waker, 1);
-        let transport = tasks.transport;
-        let clock = tasks.executor.clock();
-        tasks.executor.spawn(async move {
-            loop {
-                transport.receive(&mut [0; 20]).await.unwrap();
-                quoring::Clock::sleep_until(&clock, quoring::Instant(1_000_000)).await;
-            }
-        });
-        tasks.idle();
-        (0..4).for_each(|byte| _ = tasks.sender(byte, 5));
-        tasks.idle();
-        tasks.receive_one();
-        assert_eq!(tasks.drain(), [5; 4]);
-        assert_eq!(tasks.executor.now().0, 0);
-    }
+    with_each_driver(1, |board| {
+        board.transport.receive(leak([0; 20])).start_waiting();
+        board.senders([0, 1, 2, 3], 5);
+        board.deliver(1);
+        assert_eq!(board.drain(), [5; 4]);
+    });
 }
 
 /// covers: T1
 #[test]
 fn sends_fail_when_the_link_is_down() {
-    for (shares_waker, receives) in [(false, false), (false, true), (true, false), (true, true)] {
-        let tasks = Tasks::new(shares_waker, 1);
-        if receives {
-            tasks.receiver();
-        }
-        tasks.sender(0, 1);
-        (0..4).for_each(|byte| _ = tasks.sender(byte, 1));
-        tasks.idle();
-        assert_eq!(*tasks.outcomes.borrow(), [Ok(())]);
-        tasks.chip.set_link(LinkState::Down);
-        tasks.idle();
-        assert_eq!(tasks.outcomes.borrow()[1..], [Err(Error::Down); 4], "{shares_waker} {receives}");
-        tasks.sender(0, 1);
-        tasks.idle();
-        assert_eq!(tasks.outcomes.borrow()[5..], [Err(Error::Down)]);
-        tasks.chip.set_link(LinkState::Up);
-        tasks.chip.take_sent();
-        tasks.sender(1, 1);
-        tasks.idle();
-        assert_eq!(tasks.outcomes.borrow()[6..], [Ok(())]);
+    for receives in [false, true] {
+        with_each_driver(1, |board| {
+            receives.then(|| board.receiver());
+            board.senders([0, 0, 1, 2, 3], 1);
+            assert_eq!(board.outcomes.take(), [Ok(())]);
+            board.chip.set_link(LinkState::Down);
+            idle();
+            assert_eq!(board.outcomes.take(), [Err(Error::Down); 4]);
+            board.senders([0], 1);
+            board.chip.set_link(LinkState::Up);
+            board.chip.take_sent();
+            board.senders([1], 1);
+            assert_eq!(board.outcomes.take(), [Err(Error::Down), Ok(())]);
+        });
     }
 }
 
 /// covers: T1
 #[test]
 fn sends_fail_when_the_transmitter_is_stuck() {
-    for shares_waker in [false, true] {
-        let tasks = Tasks::new(shares_waker, 0);
-        tasks.receiver();
-        (0..4).for_each(|byte| _ = tasks.sender(byte, 1));
-        tasks.idle();
-        (0..100).for_each(|_| tasks.receive_one());
-        assert_eq!(*tasks.outcomes.borrow(), []);
-        (0..500).for_each(|_| tasks.receive_one());
-        assert_eq!(*tasks.outcomes.borrow(), [Err(Error::Busy); 4]);
-        assert_eq!(tasks.received.get(), 600);
-    }
+    with_each_driver(0, |board| {
+        board.receiver();
+        board.senders([0, 1, 2, 3], 1);
+        assert_eq!((board.deliver(100), board.outcomes.take()), (100, vec![]));
+        assert_eq!((board.deliver(500), board.outcomes.take()), (600, vec![Err(Error::Busy); 4]));
+    });
 }
 
 /// All parts of one task are polled whenever one of them is woken.
@@ -339,54 +263,13 @@ fn sends_fail_when_the_transmitter_is_stuck() {
 /// covers: T1
 #[test]
 fn tasks_that_share_a_waker_do_not_keep_each_other_awake() {
-    for shares_waker in [false, true] {
-        let tasks = Tasks::new(shares_waker, 1);
-        let (transport, outcomes) = (tasks.transport, Rc::clone(&tasks.outcomes));
-        tasks.executor.spawn(async move {
-            let senders = [0, 1, 2, 3].map(async |byte: u8| {
-                let sent = transport.send(node_id(1), &[byte; 10]).await;
-                outcomes.borrow_mut().push(sent);
-            });
-            join(transport.receive(&mut [0; 20]), join_array(senders)).await.0.unwrap();
-        });
-        tasks.idle();
-        let calls = tasks.chip.0.borrow().calls;
-        assert!(calls < 40, "{calls}");
-        assert_eq!(tasks.drain(), [1; 4]);
-        let calls = tasks.chip.0.borrow().calls;
-        assert!(calls < 200, "{calls}");
-        assert_eq!(*tasks.outcomes.borrow(), [Ok(()); 4]);
-    }
-}
-
-/// covers: T1
-#[test]
-fn ignored_packets_do_not_starve_the_other_tasks() {
-    let chip = chip_of(1, true);
-    let transport = transport(&chip);
-    (0..10).for_each(|_| chip.deliver([0xFF; 60]));
-    let mut buffer = [0; 10];
-    let mut receive = pin!(transport.receive(&mut buffer));
-    for left in (0..10).rev() {
-        assert!(poll_once(receive.as_mut()).is_pending());
-        assert_eq!(chip.0.borrow().incoming.len(), left);
-    }
-}
-
-/// covers: T1, T2, P1
-#[test]
-fn three_nodes_agree_over_ethernet() {
-    for (shares_waker, capacity, one_of) in [(true, 1, 20), (false, 1, 20), (true, 4, 1_000_000)] {
-        let executor = Executor::default();
-        let chips = [0, 1, 2].map(|id| chip_of(id, shares_waker));
-        chips.iter().for_each(|chip| chip.0.borrow_mut().capacity = capacity);
-        let (faults, shown) = (Rc::<Cell<usize>>::default(), chips.clone());
-        let (carrier, counted) = (executor.clone(), Rc::clone(&faults));
-        executor.spawn(async move { segment(&carrier, &shown, one_of, &counted).await });
-        elect_and_commit(&executor, chips.map(|chip| transport(&chip)), 100);
-        println!("{} packets were lost or damaged", faults.get());
-        assert!(one_of > 20 || faults.get() > 10);
-    }
+    with_each_driver(1, |board| {
+        let senders = join_array([0, 1, 2, 3].map(|byte| board.send(byte, 1)));
+        join(board.transport.receive(leak([0; 20])), senders).start_waiting();
+        assert!(board.chip.calls.get() < 40, "{:?}", board.chip.calls);
+        assert_eq!((board.drain(), board.outcomes.take()), ([1; 4], vec![Ok(()); 4]));
+        assert!(board.chip.calls.get() < 200, "{:?}", board.chip.calls);
+    });
 }
 
 /// The task that polled a future last must be woken.
@@ -394,24 +277,31 @@ fn three_nodes_agree_over_ethernet() {
 /// covers: T1
 #[test]
 fn a_send_that_moved_to_another_task_is_woken_there() {
-    struct Task(std::sync::atomic::AtomicBool);
-    impl std::task::Wake for Task {
-        fn wake(self: std::sync::Arc<Self>) {
-            self.0.store(true, std::sync::atomic::Ordering::Relaxed);
-        }
+    with_each_driver(1, |board| {
+        let mut sending = Box::pin(board.send(0, 2));
+        assert!(poll_once(&mut sending).is_pending());
+        let moved = sending.start_waiting();
+        assert!(board.drain() == [2, 0, 0, 0] && moved.is_done());
+    });
+}
+
+/// covers: T1
+#[test]
+fn ignored_packets_do_not_starve_the_other_tasks() {
+    let Board { chip, transport, .. } = board(1, true, 1);
+    (0..10).for_each(|_| chip.deliver(&[0xFF; 60]));
+    let mut receiving = pin!(transport.receive(leak([0; 10])));
+    for left in (0..10).rev() {
+        assert!(poll_once(receiving.as_mut()).is_pending() && chip.incoming.borrow().len() == left);
     }
-    for shares_waker in [false, true] {
-        let chip = chip_of(0, shares_waker);
-        chip.0.borrow_mut().capacity = 1;
-        let transport = transport(&chip);
-        block_on(transport.send(node_id(1), b"first")).unwrap();
-        let mut second = pin!(transport.send(node_id(1), b"second"));
-        let tasks = [(); 2].map(|()| std::sync::Arc::new(Task(false.into())));
-        for task in &tasks {
-            let waker = task.clone().into();
-            assert!(second.as_mut().poll(&mut std::task::Context::from_waker(&waker)).is_pending());
-        }
-        chip.take_sent().unwrap();
-        assert!(tasks[1].0.load(std::sync::atomic::Ordering::Relaxed), "{shares_waker}");
+}
+
+/// covers: T1, T2, P1
+#[test]
+fn three_nodes_agree_over_ethernet() {
+    for (shares_waker, capacity, one_of) in [(true, 1, 20), (false, 1, 20), (true, 4, 1_000_000)] {
+        reset_time();
+        let boards = [0, 1, 2].map(|id| board(id, shares_waker, capacity));
+        agree_on_segment(boards.map(|board| board.chip), boards.map(|board| &board.transport), one_of);
     }
 }

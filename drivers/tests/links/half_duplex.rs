@@ -1,34 +1,24 @@
 //! The transport over a serial line that all nodes share.
 
-use std::cell::Cell;
-use std::convert::Infallible;
-use std::rc::Rc;
-
 use embassy_futures::join::join;
-use embassy_futures::select::{Either, select};
-use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use embassy_sync::pipe::Pipe;
-use embedded_hal::digital::{self, OutputPin};
-use embedded_io_async::{ErrorType, Read, Write};
-use quoring::transport::DroppedFrames;
+use embedded_hal::digital::{ErrorType, OutputPin};
+use embedded_io_async::{Read, Write};
+use quoring::clock::OnBoard;
 use quoring::transport::half_duplex::{HalfDuplex, NoPin, tune};
+use quoring::transport::sealed::{Sealed, SipMac};
 use quoring::transport::serial::{FullDuplex, LineAccess, Serial};
-use quoring::{Clock, ClusterId, Config, Duration, Instant, NodeSet, Role, Transport};
-use quoring_kit::{Cluster, Executor, Fault, Random, VirtualClock, node_id};
 
-use super::sealed;
-
-/// The buffer in the UART of a node.
-type Fifo = &'static Pipe<NoopRawMutex, 1024>;
+use crate::serial::{Receiver, Transmitter, Wire, wire};
+use crate::*;
 
 /// A model of a pair of wires with the transceivers of all nodes.
-struct Wire {
-    clock: VirtualClock,
+#[derive(Default)]
+struct Bus {
     baud: u32,
     /// Whether nodes receive what they send.
     echoes: bool,
-    /// Whether pins enable the transmitters. Otherwise they enable themselves for each byte.
-    has_pins: bool,
+    /// Whether the transmitters enable themselves for each byte. Otherwise pins enable them.
+    is_automatic: bool,
     transceivers: Vec<Transceiver>,
     sent: Cell<u64>,
     /// The number of bytes that were sent while another transmitter was enabled.
@@ -38,8 +28,9 @@ struct Wire {
 }
 
 struct Transceiver {
-    outgoing: Fifo,
-    incoming: Fifo,
+    /// The buffers in the UART.
+    outgoing: Wire,
+    incoming: Wire,
     is_enabled: Cell<bool>,
     /// Whether another transmitter was enabled during the current byte.
     is_disturbed: Cell<bool>,
@@ -47,24 +38,21 @@ struct Transceiver {
     is_truncated: Cell<bool>,
 }
 
-impl Wire {
-    fn new(executor: &Executor, nodes: usize, baud: u32, echoes: bool, has_pins: bool) -> Rc<Self> {
-        let fifo = || -> Fifo { Box::leak(Box::new(Pipe::new())) };
-        let transceiver = |_| Transceiver {
-            outgoing: fifo(),
-            incoming: fifo(),
-            is_enabled: Cell::new(false),
-            is_disturbed: Cell::new(false),
-            is_truncated: Cell::new(false),
-        };
-        let transceivers = (0..nodes).map(transceiver).collect();
-        let (sent, collided, truncated) = Default::default();
-        let wire =
-            Rc::new(Self { clock: executor.clock(), baud, echoes, has_pins, transceivers, sent, collided, truncated });
-        for id in 0..nodes {
-            executor.spawn(Rc::clone(&wire).carry(id));
-        }
-        wire
+fn bus(baud: u32) -> Bus {
+    Bus { baud, ..Bus::default() }
+}
+
+impl Bus {
+    /// Resets the time, and connects transceivers.
+    fn start(mut self, nodes: usize) -> &'static Self {
+        reset_time();
+        self.transceivers.resize_with(nodes, || {
+            let (is_enabled, is_disturbed, is_truncated) = Default::default();
+            Transceiver { outgoing: wire(), incoming: wire(), is_enabled, is_disturbed, is_truncated }
+        });
+        let bus = &*leak(self);
+        (0..nodes).for_each(|id| _ = executor().spawn(bus.carry(id)));
+        bus
     }
 
     fn characters(&self, count: u64) -> Duration {
@@ -84,220 +72,155 @@ impl Wire {
     }
 
     /// Sends the bytes of a node to the others.
-    async fn carry(self: Rc<Self>, id: usize) {
-        let own = &self.transceivers[id];
-        let mut random = Random::new(id as u64 + 99);
+    async fn carry(&self, id: usize) {
+        let (own, mut random, mut byte) = (&self.transceivers[id], Random::new(id as u64 + 99), [0]);
         loop {
-            let mut byte = [0];
             own.outgoing.read(&mut byte).await;
-            own.is_truncated.set(!own.is_enabled.get() && self.has_pins);
-            if own.is_enabled.get() || !self.has_pins {
+            own.is_truncated.set(!own.is_enabled.get() && !self.is_automatic);
+            if !own.is_truncated.get() {
                 self.enable(id);
             }
-            self.clock.sleep_until(self.clock.now() + self.characters(1)).await;
-            for (counter, counts) in [
-                (&self.sent, true),
-                (&self.collided, own.is_disturbed.get()),
-                (&self.truncated, own.is_truncated.get()),
-            ] {
-                counter.set(counter.get() + u64::from(counts));
-            }
+            executor().sleep(self.characters(1)).await;
+            self.sent.update(|count| count + 1);
+            self.collided.update(|count| count + u64::from(own.is_disturbed.get()));
+            self.truncated.update(|count| count + u64::from(own.is_truncated.get()));
             if own.is_disturbed.get() || own.is_truncated.get() {
                 byte[0] = random.below(256) as u8;
             }
-            if !self.has_pins {
+            if self.is_automatic {
                 self.disable(id);
             }
             for (_, other) in self.transceivers.iter().enumerate().filter(|&(to, _)| to != id || self.echoes) {
                 // If the buffer of a UART is full, the byte is lost.
-                let _ = other.incoming.try_write(&byte);
+                _ = other.incoming.try_write(&byte);
             }
+        }
+    }
+
+    /// Returns the transport of a node. Its UART reports bytes after four characters, and the task
+    /// that reads them is delayed by others. It reports bytes as flushed that are still in the UART.
+    fn line<A: LineAccess>(&'static self, id: usize, access: A) -> Serial<NoopRawMutex, impl Read, impl Write, A> {
+        let (own, mut random) = (&self.transceivers[id], Random::new(id as u64 + 5));
+        let receiver = Receiver(async move |buffer: &mut [u8]| {
+            let len = own.incoming.read(&mut buffer[..1]).await;
+            executor().sleep(self.characters(3)).await;
+            executor().sleep(Duration(random.below(150) as u64)).await;
+            Ok(len + own.incoming.try_read(&mut buffer[1..]).unwrap_or(0))
+        });
+        Serial::shared(receiver, Transmitter(async move |bytes: &[u8]| own.outgoing.write(bytes).await), access)
+    }
+
+    /// Returns the transport of a node that listens and enables its transmitter with a pin.
+    fn listening(&'static self, id: usize) -> Serial<NoopRawMutex, impl Read, impl Write, impl LineAccess> {
+        self.line(id, HalfDuplex::<NoopRawMutex, _, _>::new(node_id(id), self.baud, clock(), Enable(self, id)))
+    }
+
+    fn config(&self, id: usize) -> Config {
+        let mut config = Config::new(node_id(id), CLUSTER, NodeSet::first(self.transceivers.len() as u32));
+        tune(&mut config, self.baud);
+        config
+    }
+
+    /// Starts nodes. They have `time` to elect a leader, are idle as long, and have it again to
+    /// commit 20 commands one after the other.
+    fn run<T: Transport + 'static>(
+        &'static self,
+        line: fn(&'static Self, usize) -> T,
+        time: Duration,
+        seed: u64,
+    ) -> Report {
+        let setup = Setup::over(move |id| line(self, id)).nodes(self.transceivers.len());
+        let cluster =
+            setup.tune(move |config| *config = Config { seed, ..self.config(config.id.get().into()) }).start();
+        cluster.each(|node| node.store.set_fault(Fault::Slow));
+        let leader = || cluster.iter().find(|node| node.leads());
+        let share = |bytes, span: Duration| 100.0 * self.characters(bytes).0 as f64 / span.0 as f64;
+        let election = until_every(ms(1), || leader().is_some() || now().0 >= time.0);
+        let before = self.sent.get();
+        sleep(time);
+        let (begin, idle, mut commands) = (now(), self.sent.get() - before, 0);
+        while commands < 20 && now() - begin < time {
+            match leader() {
+                Some(leader) => {
+                    commands +=
+                        usize::from(matches!(leader.propose(&[7; 32]).within(begin + time - now()), Some(Ok(_))))
+                }
+                None => sleep(ms(1)),
+            }
+        }
+        assert_eq!(self.truncated.get(), 0);
+        let (span, sent) = (now() - begin, self.sent.get());
+        let collided = 100.0 * self.collided.get() as f64 / sent as f64;
+        let (seconds, busy) = (election.0 as f64 / 1e6, share(sent - before - idle, span));
+        Report {
+            works: election < time && commands == 20,
+            commands,
+            row: [seconds, 2e7 / span.0 as f64, share(idle, time), busy, collided],
         }
     }
 }
 
-/// The receiver of a node. Its UART reports bytes after four characters, and the task that reads
-/// them is delayed by others.
-struct Receiver {
-    wire: Rc<Wire>,
-    id: usize,
-    random: Random,
+/// The measurements of a run.
+#[derive(Debug)]
+struct Report {
+    /// Whether the election and all commands were in time.
+    works: bool,
+    commands: usize,
+    /// The seconds of the election, the commands a second, the percent of the time with bytes on
+    /// the wire without commands and with them, and the percent of the bytes that collided.
+    row: [f64; 5],
 }
 
-impl ErrorType for Receiver {
-    type Error = Infallible;
-}
+/// The pin that enables the transmitter of a node.
+struct Enable(&'static Bus, usize);
 
-impl Read for Receiver {
-    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, Infallible> {
-        let (clock, incoming) = (&self.wire.clock, self.wire.transceivers[self.id].incoming);
-        let len = incoming.read(&mut buffer[..1]).await;
-        clock.sleep_until(clock.now() + self.wire.characters(3)).await;
-        clock.sleep_until(clock.now() + Duration(self.random.below(150) as u64)).await;
-        Ok(len + incoming.try_read(&mut buffer[1..]).unwrap_or(0))
-    }
-}
-
-/// The transmitter of a node. It reports bytes as flushed that are still in the UART.
-struct Transmitter(Fifo);
-
-impl ErrorType for Transmitter {
-    type Error = Infallible;
-}
-
-impl Write for Transmitter {
-    async fn write(&mut self, bytes: &[u8]) -> Result<usize, Infallible> {
-        Ok(self.0.write(bytes).await)
-    }
-
-    async fn flush(&mut self) -> Result<(), Infallible> {
-        Ok(())
-    }
-}
-
-/// The pin that enables the transmitter.
-struct Enable {
-    wire: Rc<Wire>,
-    id: usize,
-}
-
-impl digital::ErrorType for Enable {
+impl ErrorType for Enable {
     type Error = Infallible;
 }
 
 impl OutputPin for Enable {
     fn set_high(&mut self) -> Result<(), Infallible> {
-        self.wire.enable(self.id);
+        self.0.enable(self.1);
         Ok(())
     }
 
     fn set_low(&mut self) -> Result<(), Infallible> {
-        self.wire.disable(self.id);
+        self.0.disable(self.1);
         Ok(())
     }
 }
 
-type Line<A> = Serial<NoopRawMutex, Receiver, Transmitter, A>;
-type Listening<D> = HalfDuplex<NoopRawMutex, VirtualClock, D>;
-
-fn line<A: LineAccess>(wire: &Rc<Wire>, id: usize, access: A) -> Line<A> {
-    let receiver = Receiver { wire: Rc::clone(wire), id, random: Random::new(id as u64 + 5) };
-    Serial::shared(receiver, Transmitter(wire.transceivers[id].outgoing), access)
+fn with_pin(bus: &'static Bus, id: usize) -> Boxed {
+    Boxed::new(bus.listening(id))
 }
 
-/// Returns the transport of a node that listens and enables its transmitter with a pin.
-fn listening(wire: &Rc<Wire>, id: usize) -> Line<Listening<Enable>> {
-    let pin = Enable { wire: Rc::clone(wire), id };
-    line(wire, id, HalfDuplex::new(node_id(id), wire.baud, wire.clock.clone(), pin))
+fn without_pin(bus: &'static Bus, id: usize) -> Boxed {
+    Boxed::new(bus.line(id, HalfDuplex::<NoopRawMutex, _, _>::new(node_id(id), bus.baud, clock(), NoPin)))
 }
-
-/// Returns the same with a transceiver that enables itself.
-fn automatic(wire: &Rc<Wire>, id: usize) -> Line<Listening<NoPin>> {
-    line(wire, id, HalfDuplex::new(node_id(id), wire.baud, wire.clock.clone(), NoPin))
-}
-
-/// The measurements of a run.
-#[derive(Debug)]
-#[allow(dead_code)] // It is printed.
-struct Report {
-    /// When a leader was elected.
-    elected: Option<Instant>,
-    /// The share of time in which bytes are on the wire: without commands, and with them.
-    idle: f64,
-    busy: f64,
-    /// The number of commands that were applied.
-    commands: usize,
-    /// The time that they took.
-    span: Duration,
-    /// The share of bytes that collided.
-    collided: f64,
-}
-
-/// Starts nodes on a wire. They have `time` to elect a leader, and again to commit up to `count`
-/// commands one after the other.
-fn run<T: Transport + 'static>(
-    nodes: usize,
-    wire: impl Fn(&Executor) -> Rc<Wire>,
-    line: impl Fn(&Rc<Wire>, usize) -> T + 'static,
-    (time, count, seed): (Duration, usize, u64),
-) -> Report {
-    let executor = Executor::default();
-    let wire = wire(&executor);
-    let (shared, baud) = (Rc::clone(&wire), wire.baud);
-    let cluster: Cluster<T> = Cluster::over(
-        executor,
-        nodes,
-        move |id| line(&shared, id),
-        move |config| {
-            config.seed = seed;
-            tune(config, baud);
-        },
-    );
-    (0..nodes).for_each(|node| cluster.store(node).set_fault(Fault::Slow));
-    let usage = |(since, sent): (Instant, u64)| {
-        wire.characters(wire.sent.get() - sent).0 as f64 / (cluster.now() - since).0.max(1) as f64
-    };
-    let leader = async || loop {
-        if let Some(leader) = (0..nodes).find(|&node| cluster.status(node).role == Role::Leader) {
-            return cluster.node(leader);
-        }
-        cluster.sleep(Duration::from_millis(1)).await;
-    };
-    cluster.run(async {
-        let elected = match select(leader(), cluster.sleep(time)).await {
-            Either::First(_) => Some(cluster.now()),
-            Either::Second(()) => None,
-        };
-        let since = (cluster.now(), wire.sent.get());
-        cluster.sleep(time).await;
-        let idle = usage(since);
-        let since = (cluster.now(), wire.sent.get());
-        let commands = Cell::new(0);
-        let propose = async {
-            while commands.get() < count {
-                let applied = leader().await.propose(&[7; 32]).await.is_ok();
-                commands.set(commands.get() + usize::from(applied));
-            }
-        };
-        select(propose, cluster.sleep(time)).await;
-        assert_eq!(wire.truncated.get(), 0);
-        Report {
-            elected,
-            idle,
-            busy: usage(since),
-            commands: commands.get(),
-            span: cluster.now() - since.0,
-            collided: wire.collided.get() as f64 / wire.sent.get() as f64,
-        }
-    })
-}
-
-const TWENTY: (Duration, usize, u64) = (Duration::from_millis(20_000), 20, 0);
 
 /// covers: T7
 #[test]
 fn three_nodes_agree_on_one_pair_of_wires() {
-    let wire = |echoes, has_pins| move |executor: &Executor| Wire::new(executor, 3, 115_200, echoes, has_pins);
+    let run = |echoes, is_automatic, line| {
+        Bus { echoes, is_automatic, ..bus(115_200) }.start(3).run::<Boxed>(line, ms(20_000), 0)
+    };
     for echoes in [false, true] {
-        for report in [run(3, wire(echoes, true), listening, TWENTY), run(3, wire(echoes, false), automatic, TWENTY)] {
-            println!("{report:?}");
-            assert!(report.elected.is_some() && report.commands == 20);
-        }
+        assert!(run(echoes, false, with_pin).works && run(echoes, true, without_pin).works);
     }
-    // The same nodes without medium access.
-    let report = run(3, wire(false, false), |wire, id| line(wire, id, FullDuplex), TWENTY);
-    println!("without listening: {report:?}");
-    assert!(report.commands <= 2);
+    let without_listening = run(false, true, |bus, id| Boxed::new(bus.line(id, FullDuplex)));
+    assert!(without_listening.commands <= 2, "{without_listening:?}");
 }
 
 /// covers: T4, T7
 #[test]
 fn three_sealed_nodes_agree_on_one_pair_of_wires() {
-    let wire = |executor: &Executor| Wire::new(executor, 3, 115_200, false, true);
-    let line = |wire: &Rc<Wire>, id| sealed(id, &wire.clock, listening(wire, id), |config| tune(config, wire.baud));
-    let report = run(3, wire, line, TWENTY);
-    println!("{report:?}");
-    assert!(report.elected.is_some() && report.commands == 20);
+    let sealed = |bus: &'static Bus, id| {
+        let (clock, key) = (OnBoard::new(clock(), &[], 0), *b"a key for tests!");
+        Boxed::<SEAL>::new(
+            Sealed::<NoopRawMutex, _, _, 2>::new(with_pin(bus, id), clock, &bus.config(id), SipMac, key).unwrap(),
+        )
+    };
+    assert!(bus(115_200).start(3).run(sealed, ms(20_000), 0).works);
 }
 
 /// Prints the table of `LINKS.md` with this command:
@@ -306,81 +229,53 @@ fn three_sealed_nodes_agree_on_one_pair_of_wires() {
 /// covers: T7
 #[test]
 fn clusters_on_slow_shared_lines_elect_and_commit() {
-    const RUNS: usize = 5;
-    const COMMANDS: usize = 20;
     for (baud, nodes) in [(115_200, 3), (115_200, 5), (115_200, 7), (19_200, 3), (19_200, 5), (9600, 3)] {
-        let mut config = Config::new(node_id(0), ClusterId(7), NodeSet::first(nodes as u32));
-        tune(&mut config, baud);
-        let mut means = [0.0; 5];
-        for seed in 0..RUNS {
-            let time = Duration(config.election_timeout.0 * 12);
-            let wire = |executor: &Executor| Wire::new(executor, nodes, baud, false, true);
-            let report = run(nodes, wire, listening, (time, COMMANDS, seed as u64));
-            assert!(report.elected.is_some() && report.commands == COMMANDS, "{baud} {nodes} {seed} {report:?}");
-            let seconds = |micros: u64| micros as f64 / 1e6;
-            let elected = seconds(report.elected.unwrap().0);
-            let per_second = COMMANDS as f64 / seconds(report.span.0);
-            let of_run = [elected, per_second, report.idle * 100.0, report.busy * 100.0, report.collided * 100.0];
-            means.iter_mut().zip(of_run).for_each(|(mean, of_run)| *mean += of_run / RUNS as f64);
-        }
-        let [elected, per_second, idle, busy, collided] = means;
-        println!(
-            "| {baud} | {nodes} | {} | {} | {elected:.1} | {per_second:.1} | {idle:.0} | {busy:.0} | {collided:.0} |",
-            config.heartbeat_interval.0 / 1000,
-            config.election_timeout.0 / 1000,
-        );
+        let config = bus(baud).start(nodes).config(0);
+        let [heartbeat, timeout] = [config.heartbeat_interval, config.election_timeout].map(|span| span.0 / 1000);
+        let time = Duration(config.election_timeout.0 * 12);
+        let reports = [0, 1, 2, 3, 4].map(|seed| bus(baud).start(nodes).run(with_pin, time, seed));
+        assert!(reports.iter().all(|report| report.works), "{baud} {nodes} {reports:?}");
+        let mean = |column: usize| reports.iter().map(|report| report.row[column]).sum::<f64>() / 5.0;
+        let [elected, speed, idle, busy, collided] = [0, 1, 2, 3, 4].map(mean);
+        print!("| {baud} | {nodes} | {heartbeat} | {timeout} ");
+        println!("| {elected:.1} | {speed:.1} | {idle:.0} | {busy:.0} | {collided:.0} |");
     }
 }
 
 /// covers: T7
 #[test]
 fn echoes_and_frames_for_other_nodes_are_ignored() {
-    let executor = Executor::default();
-    let wire = Wire::new(&executor, 3, 115_200, true, true);
-    let lines = [0, 1, 2].map(|id| Rc::new(listening(&wire, id)));
-    let received = Rc::<Cell<usize>>::default();
-    for (id, line) in lines.iter().cloned().enumerate() {
-        let received = Rc::clone(&received);
-        executor.spawn(async move {
+    let bus = Bus { echoes: true, ..bus(115_200) }.start(3);
+    let (lines, received) = ([0, 1, 2].map(|id| &*leak(bus.listening(id))), shared::<RefCell<Vec<_>>>());
+    for (id, line) in lines.into_iter().enumerate() {
+        executor().spawn(async move {
             loop {
                 let mut frame = [0; 60];
                 let len = line.receive(&mut frame).await.unwrap();
-                assert_eq!((id, len, frame[7]), (1, 20, 1));
-                received.set(received.get() + 1);
+                received.borrow_mut().push((id, len, frame[7]));
             }
         });
     }
-    executor.run(async {
-        for _ in 0..10 {
-            lines[0].send(node_id(1), &[1; 20]).await.unwrap();
-            // Longer than every buffer.
-            lines[0].send(node_id(2), &[2; 61]).await.unwrap();
-            lines[2].send(node_id(0), &[0; 61]).await.unwrap();
-        }
-        executor.sleep(Duration::from_millis(10)).await;
-    });
-    assert_eq!((received.get(), wire.collided.get(), wire.truncated.get()), (10, 0, 0));
-    assert_eq!(
-        [0, 1, 2].map(|id| lines[id].dropped()),
-        [10, 0, 10].map(|too_long| DroppedFrames { damaged: 0, too_long })
-    );
+    // Two of the frames are longer than every buffer.
+    for (from, to, len) in [(0, 1, 20), (0, 2, 61), (2, 0, 61)].repeat(10) {
+        lines[from].send(node_id(to), &vec![to as u8; len]).wait().unwrap();
+    }
+    sleep(ms(10));
+    assert_eq!((received.take(), bus.collided.get(), bus.truncated.get()), (vec![(1, 20, 1); 10], 0, 0));
+    assert_eq!(lines.map(|line| line.dropped()), [10, 0, 10].map(|too_long| DroppedFrames { damaged: 0, too_long }));
 }
 
 /// covers: T7
 #[test]
 fn a_dropped_send_frees_the_line() {
-    let executor = Executor::default();
-    let wire = Wire::new(&executor, 2, 115_200, false, true);
-    let lines = [0, 1].map(|id| listening(&wire, id));
-    executor.run(async {
-        for wait in 0..30 {
-            let dropped = select(lines[0].send(node_id(1), &[1; 100]), executor.sleep(Duration(wait * 1000))).await;
-            assert!(!wire.transceivers[0].is_enabled.get(), "{dropped:?}");
-            // The bytes that are left in the UART are lost.
-            executor.sleep(Duration::from_millis(20)).await;
-            let mut frame = [0; 100];
-            let (sent, received) = join(lines[0].send(node_id(1), &[1; 9]), lines[1].receive(&mut frame)).await;
-            assert!(sent.is_ok() && received.is_ok_and(|len| len == 9 || len == 100));
-        }
-    });
+    let bus = bus(115_200).start(2);
+    let lines = [0, 1].map(|id| bus.listening(id));
+    for wait in 0..30 {
+        lines[0].send(node_id(1), &[1; 100]).within(ms(wait));
+        assert!(!bus.transceivers[0].is_enabled.get(), "after {wait} ms");
+        // The bytes that are left in the UART are lost.
+        sleep(ms(20));
+        let (sent, received) = join(lines[0].send(node_id(1), &[1; 9]), lines[1].receive(&mut [0; 100])).wait();
+        assert!(sent.is_ok() && received.is_ok_and(|len| len == 9 || len == 100));
+    }
 }

@@ -1,277 +1,295 @@
-//! Clusters on sealed links, with an attacker who can record and send everything.
+//! Clusters on sealed links, with an attacker who can record and send everything. And a running
+//! cluster that changes from plain to sealed links and back.
 
-use std::cell::{Cell, RefCell};
-use std::rc::Rc;
+use quoring::clock::OnBoard;
+use quoring::transport::sealed::{Ascon, Cipher, Mixed, Sealed, SipMac};
+use quoring::{Clock, ClusterId, DEFAULT_CRC32C, Instant, Term};
+use quoring_core::wire::{Envelope, Message, VoteResponse};
 
-use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::transport::sealed::{Ascon, Cipher, Sealed, SipMac};
-use quoring::{Clock, Config, Duration, Instant, NodeId, NodeSet, Role, Term, Transport};
-use quoring_kit::{CLUSTER, Cluster, Executor, VirtualClock, node_id, numbers};
+use crate::*;
 
-const OLD: [u8; 16] = *b"an old key: a...";
-const NEW: [u8; 16] = *b"a new key: b....";
+/// The steps from the key with which nodes start to a new one.
+const KEY_STEPS: [([u8; 16], Option<[u8; 16]>); 3] = {
+    let (old, new) = (*b"a key for tests!", *b"a new key: b....");
+    [(old, Some(new)), (new, Some(old)), (new, None)]
+};
 
-type Mailboxes = MemoryTransport<'static, NoopRawMutex, 256, 64>;
-
-/// Everything that was sent, with sender and receiver.
-type Tape = Rc<RefCell<Vec<(usize, usize, Vec<u8>)>>>;
-
-/// A link that an attacker listens to.
-#[derive(Clone)]
-struct Tapped {
-    own: usize,
-    link: Mailboxes,
-    tape: Tape,
-}
-
-impl Transport for Tapped {
-    type Error = <Mailboxes as Transport>::Error;
-
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
-        self.tape.borrow_mut().push((self.own, peer.get().into(), frame.to_vec()));
-        self.link.send(peer, frame).await
-    }
-
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Self::Error> {
-        self.link.receive(buffer).await
-    }
-}
-
-/// The clock of a node with a source of random numbers.
-#[derive(Clone)]
-struct SeededClock(VirtualClock, u64);
-
-impl Clock for SeededClock {
-    fn now(&self) -> Instant {
-        self.0.now()
-    }
-
-    fn seed(&self) -> u64 {
-        self.1
-    }
-
-    async fn sleep_until(&self, deadline: Instant) {
-        self.0.sleep_until(deadline).await;
-    }
-}
+type SealedLink<K> = Sealed<NoopRawMutex, Boxed, OnBoard<VirtualClock>, 2, K>;
 
 /// A network that an attacker has access to.
 struct Network {
-    executor: Executor,
-    mailboxes: &'static MemoryNetwork<NoopRawMutex, 3, 256, 64>,
-    tape: Tape,
+    ends: [Mailboxes<256, 64>; 3],
+    /// Everything that was sent, with sender and receiver.
+    tape: RefCell<Vec<(usize, NodeId, Vec<u8>)>>,
 }
 
 impl Network {
-    fn new() -> Self {
-        Self { executor: Executor::default(), mailboxes: Box::leak(Box::default()), tape: Rc::default() }
+    fn new() -> &'static Self {
+        reset_time();
+        leak(Self { ends: [0, 1, 2].map(mailboxes()), tape: RefCell::default() })
     }
 
-    fn link(&self, own: usize) -> Tapped {
-        Tapped { own, link: self.mailboxes.endpoint(node_id(own)).unwrap(), tape: Rc::clone(&self.tape) }
+    fn link(&'static self, own: usize) -> Boxed {
+        Boxed::new(intercept(self.ends[own], async move |link, peer, frame| {
+            self.tape.borrow_mut().push((own, peer, frame.to_vec()));
+            link.send(peer, frame).await
+        }))
     }
 
-    /// Creates three nodes without authentication.
-    fn open(&self) -> Cluster<Tapped> {
-        let links = [0, 1, 2].map(|id| self.link(id));
-        Cluster::over(self.executor.clone(), 3, move |id| links[id].clone(), |_| {})
+    /// Starts three nodes with this cipher. Returns a function for the transport of each, too.
+    fn sealed<K: Cipher + Copy + 'static>(
+        &'static self,
+        cipher: K,
+    ) -> (Nodes<Boxed<SEAL>>, impl Fn(Member<Boxed<SEAL>>) -> &'static SealedLink<K>) {
+        let (links, starts) = (shared::<[Cell<Option<&SealedLink<K>>>; 3]>(), Cell::new(0));
+        let setup = Setup::over(move |id| {
+            starts.update(|starts| starts + 1);
+            let link = &*leak(seal(self.link(id), id, cipher, starts.get()));
+            links[id].set(Some(link));
+            Boxed::new(link)
+        });
+        (setup.start(), |node| links[node.number].get().unwrap())
     }
 
-    /// Creates three nodes with this cipher.
-    fn sealed<K: Cipher + Copy + 'static>(&self, cipher: K) -> Cluster<Node<K>> {
-        let (links, clock, starts) = ([0, 1, 2].map(|id| self.link(id)), self.executor.clock(), Cell::new(0));
-        let connect = move |id: usize| -> Node<K> {
-            starts.set(starts.get() + 1);
-            let config = Config::new(node_id(id), CLUSTER, NodeSet::first(3));
-            let clock = SeededClock(clock.clone(), starts.get() << 40 | 1);
-            let sealed = Sealed::new(links[id].clone(), clock, &config, cipher, OLD).unwrap();
-            Box::leak(Box::new(sealed))
-        };
-        Cluster::over(self.executor.clone(), 3, connect, |_| {})
+    /// Kills the leader, replays its last heartbeats, and returns after how many milliseconds the
+    /// others elect another one; `None` after 20 seconds.
+    fn replay_dead_leader<T: Transport>(&self, cluster: Nodes<T>) -> Option<usize> {
+        let leader = cluster.leader();
+        sleep(ms(2_000));
+        leader.kill();
+        let frames: Vec<_> = self.tape.take().into_iter().filter(|(from, ..)| *from == leader.number).collect();
+        frames[frames.len() - 20..].iter().cycle().take(20_000).position(|(_, to, frame)| {
+            send(&self.ends[0], to.get().into(), frame);
+            sleep(ms(1));
+            cluster.iter().any(|node| node.leads())
+        })
     }
-
-    /// Sends bytes to a node.
-    async fn inject(&self, to: usize, frame: &[u8]) {
-        self.mailboxes.endpoint(node_id(0)).unwrap().send(node_id(to), frame).await.unwrap();
-    }
-
-    /// Kills the leader, replays what it has sent, and returns how long the others take to elect
-    /// another one; `None` after ten seconds.
-    async fn replay_dead_leader<T: Transport>(&self, cluster: &Cluster<T>) -> Option<Duration> {
-        let leader = cluster.leader().await;
-        cluster.sleep(Duration::from_millis(2_000)).await;
-        cluster.kill(leader);
-        let frames: Vec<_> = self.tape.borrow().iter().filter(|(from, ..)| *from == leader).cloned().collect();
-        let (since, others) = (cluster.now(), [(leader + 1) % 3, (leader + 2) % 3]);
-        // The newest ones: heartbeats.
-        for (_, to, frame) in frames[frames.len() - 20..].iter().cycle().take(20_000) {
-            self.inject(*to, frame).await;
-            cluster.sleep(Duration::from_millis(1)).await;
-            if others.iter().any(|node| cluster.status(*node).role == Role::Leader) {
-                return Some(cluster.now() - since);
-            }
-        }
-        None
-    }
-}
-
-type Node<K> = &'static Sealed<NoopRawMutex, Tapped, SeededClock, 2, K>;
-
-async fn work<T: Transport>(cluster: &Cluster<T>) {
-    let leader = cluster.leader().await;
-    cluster.propose(leader, 0..50).await;
-    cluster.agree(50).await;
-    let restarted = (leader + 1) % 3;
-    cluster.reboot(restarted);
-    cluster.propose(leader, 50..60).await;
-    cluster.agree_with(leader).await;
-    assert_eq!(cluster.leader().await, leader, "the restart ended its leadership");
-    // Frames as long as possible: of one entry, of many, and from the store.
-    cluster.kill(restarted);
-    let limit = cluster.node(leader).command_limit();
-    for len in (0..limit).step_by(7).chain([limit - 1, limit]) {
-        cluster.node(leader).propose(&vec![7; len]).await.expect("it leads on");
-    }
-    cluster.reboot(restarted);
-    cluster.agree_with(leader).await;
 }
 
 /// covers: T4
 #[test]
 fn three_nodes_agree_with_each_cipher() {
-    let network = Network::new();
-    let cluster = network.sealed(SipMac);
-    cluster.run(work(&cluster));
-    let network = Network::new();
-    let cluster = network.sealed(Ascon);
-    cluster.run(work(&cluster));
+    for start in [|| Network::new().sealed(SipMac).0, || Network::new().sealed(Ascon).0] {
+        let cluster = start();
+        let [leader, restarted, _] = cluster.roles();
+        leader.commit_numbers(0..50);
+        cluster.agree(50);
+        restarted.reboot();
+        leader.commit_numbers(50..60);
+        cluster.agree_with(leader);
+        assert_eq!(cluster.leader(), leader, "the restart ended its leadership");
+        // Frames as long as possible: of one entry, of many, and from the store.
+        restarted.kill();
+        let limit = leader.command_limit();
+        (0..limit).step_by(7).chain([limit - 1, limit]).for_each(|len| _ = leader.commit(&vec![7; len]));
+        restarted.reboot();
+        cluster.agree_with(leader);
+    }
 }
 
+/// The frame is of this cluster, and has the last term that one step can reach.
+///
 /// covers: T4, E7
 #[test]
 fn a_forged_vote_response_changes_no_sealed_node() {
     let network = Network::new();
-    let cluster = network.sealed(SipMac);
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        let term = cluster.status(leader).term;
-        for id in 0..3 {
-            // A frame of this cluster with the last term that one step can reach.
-            let envelope = quoring_core::wire::Envelope {
-                cluster: CLUSTER,
-                bootstrap_id: 0,
-                node: node_id((id + 1) % 3),
-                instance: 1,
-                crc: quoring_ring::DEFAULT_CRC32C,
-            };
-            let response = quoring_core::wire::VoteResponse { term: Term(u32::MAX), granted: false };
-            let mut frame = [0; 64];
-            let message = quoring_core::wire::Message::VoteResponse(response);
-            let len = envelope.encode(node_id(id), Term(1 << 24), &message, &mut frame).unwrap();
-            network.inject(id, &frame[..len]).await;
-            network.inject(id, &frame[..len + 12]).await;
-        }
-        cluster.sleep(Duration::from_millis(3_000)).await;
-        assert!((0..3).all(|node| cluster.status(node).term == term));
-        cluster.propose(leader, 0..10).await;
-    });
+    let (cluster, _) = network.sealed(SipMac);
+    let leader = cluster.leader();
+    let (term, message) =
+        (leader.status().term, Message::VoteResponse(VoteResponse { term: Term(u32::MAX), granted: false }));
+    for to in 0..3 {
+        let (node, mut frame) = (node_id((to + 1) % 3), [0; 64]);
+        let envelope = Envelope { cluster: CLUSTER, bootstrap_id: 0, node, instance: 1, crc: DEFAULT_CRC32C };
+        let len = envelope.encode(node_id(to), Term(1 << 24), &message, &mut frame).unwrap();
+        send(&network.ends[0], to, &frame[..len]);
+        send(&network.ends[0], to, &frame[..len + SEAL]);
+    }
+    sleep(ms(3_000));
+    assert_eq!(cluster.each(|node| node.status().term), [term; 3]);
+    leader.commit_numbers(0..10);
 }
 
 /// covers: T4
 #[test]
 fn recorded_heartbeats_do_not_replace_a_dead_leader() {
     let network = Network::new();
-    let cluster = network.open();
-    let time = cluster.run(network.replay_dead_leader(&cluster));
-    assert_eq!(time, None, "nodes without authentication follow the recording");
-
+    let plain = Setup::over(|id| network.link(id)).start();
+    assert_eq!(network.replay_dead_leader(plain), None, "nodes without authentication follow the recording");
     let network = Network::new();
-    let cluster = network.sealed(SipMac);
-    let time = cluster.run(network.replay_dead_leader(&cluster)).expect("another leader");
-    assert!(time < Duration::from_millis(2_500), "{time:?}");
+    assert!(network.replay_dead_leader(network.sealed(SipMac).0).expect("another leader") < 2_500);
 }
 
 /// covers: T4
 #[test]
 fn keys_are_replaced_under_load() {
-    let network = Network::new();
-    let cluster = network.sealed(SipMac);
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        let term = cluster.status(leader).term;
-        let (mut number, mut longest) = (0, Duration::ZERO);
-        for (key, other) in [(OLD, Some(NEW)), (NEW, Some(OLD)), (NEW, None)] {
-            for node in 0..3 {
-                cluster.node(node).transport().link().set_keys(key, other).unwrap();
-                for value in numbers(number..number + 100) {
-                    let since = cluster.now();
-                    cluster.node(leader).propose(&value).await.expect("it leads on");
-                    longest = longest.max(cluster.now() - since);
-                    cluster.sleep(Duration::from_millis(5)).await;
-                }
-                number += 100;
-            }
+    let (cluster, link) = Network::new().sealed(SipMac);
+    let leader = cluster.leader();
+    let term = leader.status().term;
+    for ((key, other), node) in KEY_STEPS.into_iter().flat_map(|step| cluster.each(|node| (step, node))) {
+        link(node).set_keys(key, other).unwrap();
+        for number in numbers(0..100) {
+            assert!(matches!(leader.propose(&number).within(ms(101)), Some(Ok(_))));
+            sleep(ms(5));
         }
-        assert_eq!(cluster.status(leader).term, term);
-        assert!(longest <= Duration::from_millis(100), "{longest:?}");
-        cluster.agree(900).await;
-        let sessions = [0, 1, 2].map(|node| cluster.node(node).transport().link().counts().sessions);
-        println!("sessions: {sessions:?}, the longest response took {longest:?}");
-    });
-}
-
-/// covers: T4, T5, P13
-#[test]
-fn frames_are_sealed_and_opened_without_a_heap() {
-    let network = MemoryNetwork::<NoopRawMutex, 3, 256, 64>::new();
-    let clock = SeededClock(VirtualClock::default(), 7);
-    let voters = NodeSet::first(2);
-    let nodes = [0, 1].map(|id| {
-        let config = Config::new(node_id(id), CLUSTER, voters);
-        let link = network.endpoint(node_id(id)).unwrap();
-        let sealed = Sealed::<NoopRawMutex, _, _, 1>::new(link, clock.clone(), &config, SipMac, OLD).unwrap();
-        sealed.set_incarnation(1);
-        sealed
-    });
-    let mut received = 0;
-    let info = allocation_counter::measure(|| {
-        for round in 0..50_u8 {
-            for (from, to) in [(0, 1), (1, 0)] {
-                let mut buffer = [round; 256];
-                buffer[6..8].copy_from_slice(&[from as u8, to as u8]);
-                if let Some(len) = nodes[from].seal(node_id(to), &mut buffer, 100) {
-                    embassy_futures::block_on(network.endpoint(node_id(to)).unwrap().send(node_id(to), &buffer[..len]))
-                        .unwrap();
-                }
-                // Noise, and a hello that is none.
-                for noise in [&buffer[..90], &buffer[..32]] {
-                    embassy_futures::block_on(network.endpoint(node_id(to)).unwrap().send(node_id(to), noise)).unwrap();
-                }
-                let mut receiving = std::pin::pin!(nodes[to].receive(&mut buffer));
-                let is_received = (0..9).any(|_| embassy_futures::poll_once(receiving.as_mut()).is_ready());
-                received += usize::from(is_received);
-            }
-        }
-    });
-    assert!(received > 90, "{received}");
-    assert_eq!(info.count_total, 0);
+    }
+    assert_eq!(leader.status().term, term);
+    cluster.agree(900);
 }
 
 /// The leader still has a session with the node, and sends frames of it instead of hellos.
 #[test]
 fn a_node_that_restarts_with_the_old_key_counts_unknown_keys() {
-    let network = Network::new();
-    let cluster = network.sealed(SipMac);
-    cluster.run(async {
-        let (_, [follower, _]) = cluster.roles().await;
-        for (key, other) in [(OLD, Some(NEW)), (NEW, Some(OLD)), (NEW, None)] {
-            (0..3).for_each(|node| cluster.node(node).transport().link().set_keys(key, other).unwrap());
-            cluster.sleep(Duration::from_millis(1_000)).await;
+    let (cluster, link) = Network::new().sealed(SipMac);
+    let [_, follower, _] = cluster.roles();
+    for (key, other) in KEY_STEPS {
+        cluster.each(|node| link(node).set_keys(key, other).unwrap());
+        sleep(ms(1_000));
+    }
+    follower.reboot();
+    sleep(ms(3_000));
+    assert!(link(follower).counts().unknown_key > 10, "{:?}", link(follower).counts());
+}
+
+/// covers: T4, T5, P13
+#[test]
+fn frames_are_sealed_and_opened_without_a_heap() {
+    let (connect, mut received) = (mailboxes::<256, 64>(), 0);
+    let nodes = [0, 1].map(|id| seal(connect(id), id, SipMac, 7));
+    nodes.iter().for_each(|node| node.set_incarnation(1));
+    let info = allocation_counter::measure(|| {
+        for round in 0..100 {
+            let (from, to, mut buffer) = (round % 2, 1 - round % 2, [round as u8; 256]);
+            buffer[6..8].copy_from_slice(&[from as u8, to as u8]);
+            // After the frame come noise, and a hello that is none.
+            let sealed = nodes[from].seal(node_id(to), &mut buffer, 100);
+            sealed.into_iter().chain([90, 32]).for_each(|len| send(&connect(from), to, &buffer[..len]));
+            received += usize::from(ready(nodes[to].receive(&mut buffer)).is_some());
         }
-        cluster.reboot(follower);
-        cluster.sleep(Duration::from_millis(3_000)).await;
-        let counts = cluster.node(follower).transport().link().counts();
-        assert!(counts.unknown_key > 10, "{counts:?}");
     });
+    assert!(received > 90 && info.count_total == 0, "{received}, {info:?}");
+}
+
+/// A stopped clock with a seed.
+struct SeededClock;
+
+impl Clock for SeededClock {
+    fn now(&self) -> Instant {
+        Instant(0)
+    }
+
+    fn seed(&self) -> u64 {
+        3 << 33
+    }
+
+    async fn sleep_until(&self, _: Instant) {
+        std::future::pending().await
+    }
+}
+
+/// covers: T4
+#[test]
+fn sealed_frames_have_the_documented_bytes() {
+    fn check(cipher: impl Cipher + Copy, name: &str) {
+        let (connect, key) = (mailboxes::<64, 2>(), std::array::from_fn(|at| at as u8));
+        let ends = [1, 2].map(|id| {
+            let config = Config::new(node_id(id), ClusterId(0xC0_FFEE), NodeSet::first(3).without(node_id(0)));
+            let end = Sealed::<NoopRawMutex, _, _, 1, _>::new(connect(id), SeededClock, &config, cipher, key).unwrap();
+            end.set_incarnation(id as u32 + 4);
+            end
+        });
+        let sealed_response = || {
+            let mut frame = vec![0xfc, 0x02, 0x3e, 0xac, 0x44, 0, 2, 1, 0xee, 0xff, 0xc0, 0, 8, 0, 0, 0, 8];
+            frame.resize(64, 0);
+            let len = ends[1].seal(node_id(1), &mut frame, 24).unwrap();
+            frame[..len].to_vec()
+        };
+        // Node 2 sends a hello instead, and each hello is read before the receiver gets it.
+        send(&connect(2), 1, &sealed_response());
+        let hellos = [1, 2, 1].map(|to| {
+            let hello = receive(&connect(to), 64).unwrap();
+            send(&connect(to), to, &hello);
+            assert_eq!(receive(&ends[to - 1], 64), None);
+            hello
+        });
+        assert_eq!(vector(&format!("{name}: three hellos between nodes 2 and 1")), hellos);
+        assert_eq!(vector(&format!("{name}: the first frame, a vote response of WIRE.md")), [sealed_response()]);
+    }
+    check(SipMac, "SipMac");
+    check(Ascon, "Ascon");
+}
+
+/// The link of firmware without seals. It has smaller buffers.
+struct Plain(Mailboxes);
+
+impl Transport for Plain {
+    type Error = quoring::transport::memory::Error;
+
+    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
+        self.0.send(peer, frame).await
+    }
+
+    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Self::Error> {
+        self.0.receive(&mut buffer[..256 - 16]).await
+    }
+}
+
+/// Starts plain nodes with small logs. Later a node starts with the transport of the step that is
+/// returned: 1 and 2 are mixed, and 3 is sealed.
+fn in_steps(cipher: impl Cipher + Copy + 'static) -> (Nodes<Boxed<16>>, &'static Cell<u8>) {
+    reset_time();
+    let (connect, step, starts) = (mailboxes(), shared::<Cell<u8>>(), Cell::new(0));
+    let setup = Setup::over(move |id| {
+        starts.update(|starts| starts + 1);
+        let sealed = seal(connect(id), id, cipher, starts.get());
+        match step.get() {
+            0 => Boxed::with_other_trailer(Plain(connect(id))),
+            1 => Boxed::new(Mixed::sending_plain(sealed)),
+            2 => Boxed::new(Mixed::sending_sealed(sealed)),
+            _ => Boxed::with_other_trailer(sealed),
+        }
+    });
+    (setup.logs(8192, 131_072).start(), step)
+}
+
+/// Each node misses so many entries that it needs a snapshot.
+///
+/// covers: T4, K6
+#[test]
+fn links_are_sealed_node_by_node_and_back() {
+    for start in [|| in_steps(SipMac), || in_steps(Ascon)] {
+        let ((cluster, step), mut count) = (start(), 1);
+        cluster.leader().commit(b"first");
+        for (next, node) in [1, 2, 3, 2, 1, 0].into_iter().flat_map(|next| cluster.each(|node| (next, node))) {
+            step.set(next);
+            node.kill();
+            cluster.leader().commit_numbers(0..300);
+            node.reboot();
+            cluster.agree(count + 300);
+            for client in cluster.iter() {
+                let mut session = client.open_session();
+                session.propose(&[7; 160]).wait().expect("the largest command");
+                session.propose(&[]).wait().expect("the smallest command");
+            }
+            sleep(ms(5_000));
+            count += 306;
+            cluster.agree(count);
+            assert_eq!(cluster.each(Slot::runs), [true; 3], "step {next}");
+        }
+    }
+}
+
+/// covers: T4
+#[test]
+fn a_node_that_skips_a_step_is_cut_off_until_it_is_taken_back() {
+    let (cluster, step) = in_steps(SipMac);
+    let [leader, early, _] = cluster.roles();
+    leader.commit_numbers(0..10);
+    step.set(3);
+    early.reboot();
+    leader.commit_numbers(10..20);
+    sleep(ms(5_000));
+    assert_eq!(early.status().leader, None);
+    step.set(1);
+    early.reboot();
+    cluster.agree(20);
 }

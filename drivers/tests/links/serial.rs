@@ -1,63 +1,22 @@
-//! The transport over serial lines.
+//! The transports over one serial line, and over several ones.
 
-use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
-use std::future::pending;
-use std::rc::Rc;
-
-use embassy_futures::poll_once;
-use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::pipe::Pipe;
 use embedded_io_async::{ErrorKind, ErrorType, Read, Write};
-use futures_lite::future::block_on;
-use quoring::transport::serial::{Error, Serial};
-use quoring::transport::{DroppedFrames, Transport};
-use quoring_kit::{Executor, Random, node_id};
+use quoring::testing::check_transport;
+use quoring::transport::serial::{Error, Lines, Serial};
 
-use super::{elect_and_commit, ready, vector};
+use crate::*;
 
-/// A reader that returns what the test has prepared for each read, and then nothing more.
-#[derive(Clone, Default)]
-struct Script(Rc<RefCell<VecDeque<Bytes>>>);
+/// A transmitter, as a function that takes bytes and returns how many. A flush does not wait.
+pub(crate) struct Transmitter<F>(pub(crate) F);
 
-/// The result of a read.
-type Bytes = Result<Vec<u8>, ErrorKind>;
-
-impl ErrorType for Script {
+impl<F> ErrorType for Transmitter<F> {
     type Error = ErrorKind;
 }
 
-impl Read for Script {
-    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, ErrorKind> {
-        let next = self.0.borrow_mut().pop_front();
-        let mut bytes = match next {
-            Some(bytes) => bytes?,
-            None => pending().await,
-        };
-        let len = bytes.len().min(buffer.len());
-        let rest = bytes.split_off(len);
-        buffer[..len].copy_from_slice(&bytes);
-        if !rest.is_empty() {
-            self.0.borrow_mut().push_front(Ok(rest));
-        }
-        Ok(len)
-    }
-}
-
-/// A writer that records all bytes.
-#[derive(Clone, Default)]
-struct Recorder(Rc<RefCell<Vec<u8>>>);
-
-impl ErrorType for Recorder {
-    type Error = ErrorKind;
-}
-
-impl Write for Recorder {
+impl<F: AsyncFnMut(&[u8]) -> usize> Write for Transmitter<F> {
     async fn write(&mut self, bytes: &[u8]) -> Result<usize, ErrorKind> {
-        // Only a few bytes at a time, like some drivers.
-        let bytes = &bytes[..bytes.len().min(5)];
-        self.0.borrow_mut().extend_from_slice(bytes);
-        Ok(bytes.len())
+        Ok(self.0(bytes).await)
     }
 
     async fn flush(&mut self) -> Result<(), ErrorKind> {
@@ -65,29 +24,76 @@ impl Write for Recorder {
     }
 }
 
-type Line = Serial<NoopRawMutex, Script, Recorder>;
+/// A receiver, as a function that fills a buffer.
+pub(crate) struct Receiver<F>(pub(crate) F);
 
-/// Returns the bytes on the line for these frames.
-fn written(frames: &[&[u8]]) -> Vec<u8> {
-    let recorder = Recorder::default();
-    let line = Line::new(Script::default(), recorder.clone());
-    frames.iter().for_each(|frame| block_on(line.send(node_id(1), frame)).unwrap());
-    recorder.0.take()
+impl<F> ErrorType for Receiver<F> {
+    type Error = ErrorKind;
 }
 
-/// Returns a transport whose reader returns these results.
-fn incoming(reads: impl IntoIterator<Item = Bytes>) -> Line {
-    Line::new(Script(Rc::new(RefCell::new(reads.into_iter().collect()))), Recorder::default())
-}
-
-/// Receives all frames into a buffer of `size` bytes.
-fn frames(line: &Line, size: usize) -> Vec<Vec<u8>> {
-    let mut frames = Vec::new();
-    let mut buffer = vec![0; size];
-    while let Some(len) = ready(line.receive(&mut buffer)) {
-        frames.push(buffer[..len.unwrap()].to_vec());
+impl<F: AsyncFnMut(&mut [u8]) -> Result<usize, ErrorKind>> Read for Receiver<F> {
+    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, ErrorKind> {
+        self.0(buffer).await
     }
-    frames
+}
+
+/// One direction of a line.
+pub(crate) type Wire<const SIZE: usize = 1024> = &'static Pipe<NoopRawMutex, SIZE>;
+
+pub(crate) fn wire<const SIZE: usize>() -> Wire<SIZE> {
+    leak(Pipe::new())
+}
+
+/// Returns the transmitter of a UART. It sends on if nobody reads, and the bytes are lost.
+fn uart(wire: Wire) -> impl Write {
+    Transmitter(async move |bytes: &[u8]| wire.try_write(bytes).unwrap_or(bytes.len()))
+}
+
+/// Returns the bytes on the line for these frames. The driver takes only five at a time.
+fn written(frames: &[&[u8]]) -> Vec<u8> {
+    let (mut line, unused) = (Vec::new(), Pipe::<NoopRawMutex, 1>::new());
+    let recorder = Transmitter(async |bytes: &[u8]| bytes.iter().take(5).map(|byte| line.push(*byte)).count());
+    let serial = Serial::<NoopRawMutex, _, _>::new(&unused, recorder);
+    frames.iter().for_each(|frame| send(&serial, 1, frame));
+    drop(serial);
+    line
+}
+
+/// The results of reads that a test has prepared.
+type Script = RefCell<VecDeque<Result<Vec<u8>, ErrorKind>>>;
+
+/// Returns a transport whose reader returns these results, and then nothing more.
+fn scripted(script: &Script) -> Serial<NoopRawMutex, impl Read<Error = ErrorKind>, impl Write<Error = ErrorKind>> {
+    let reader = Receiver(async |buffer: &mut [u8]| {
+        let Some(next) = script.borrow_mut().pop_front() else { return std::future::pending().await };
+        let mut bytes = next?;
+        let rest = bytes.split_off(bytes.len().min(buffer.len()));
+        buffer[..bytes.len()].copy_from_slice(&bytes);
+        if !rest.is_empty() {
+            script.borrow_mut().push_front(Ok(rest));
+        }
+        Ok(bytes.len())
+    });
+    Serial::new(reader, Transmitter(async |bytes: &[u8]| bytes.len()))
+}
+
+/// Reads these parts of a stream into buffers of `size` bytes. Returns the frames, and the counts.
+fn read(parts: &[&[u8]], size: usize) -> (Vec<Vec<u8>>, DroppedFrames) {
+    // An empty read would mean the end of the stream.
+    let script = Script::new(parts.iter().filter(|part| !part.is_empty()).map(|part| Ok(part.to_vec())).collect());
+    let line = scripted(&script);
+    (receive_all(&line, size), line.dropped())
+}
+
+/// Does the same, but drops a call of `receive` after `cut` bytes. The next one has another buffer.
+fn read_with_pause(bytes: &[u8], cut: usize) -> (Vec<Vec<u8>>, DroppedFrames) {
+    let script = Script::default();
+    let line = scripted(&script);
+    let frames = [&bytes[..cut], &bytes[cut..]].map(|part| {
+        script.borrow_mut().push_back(Ok(part.to_vec()));
+        receive_all(&line, 20)
+    });
+    (frames.concat(), line.dropped())
 }
 
 /// covers: T1
@@ -101,14 +107,9 @@ fn a_frame_has_the_documented_bytes() {
 fn frames_arrive_however_the_stream_is_split() {
     let sent: [&[u8]; 4] = [b"one", b"", &[0; 9], &[0, 7, 0, 0, 8]];
     let line = written(&sent);
-    for first in 0..=line.len() {
-        for second in first..=line.len() {
-            // An empty read would mean the end of the stream.
-            let parts = [&line[..first], &line[first..second], &line[second..]].map(<[u8]>::to_vec);
-            let line = incoming(parts.into_iter().filter(|part| !part.is_empty()).map(Ok));
-            assert_eq!(frames(&line, 9), sent, "{first} {second}");
-            assert_eq!(line.dropped(), DroppedFrames::default());
-        }
+    for (first, second) in (0..=line.len()).flat_map(|second| (0..=second).map(move |first| (first, second))) {
+        let (frames, dropped) = read(&[&line[..first], &line[first..second], &line[second..]], 9);
+        assert!(frames == sent && dropped == DroppedFrames::default(), "{first} {second}: {frames:?}");
     }
 }
 
@@ -116,9 +117,8 @@ fn frames_arrive_however_the_stream_is_split() {
 #[test]
 fn frames_of_every_size_arrive() {
     let mut random = Random::new(1);
-    for len in 0..1500 {
-        let frame = random.frame(len);
-        assert_eq!(frames(&incoming([Ok(written(&[&frame]))]), len), [frame]);
+    for frame in (0..1500).map(|len| random.frame(len)) {
+        assert_eq!(read(&[&written(&[&frame])], frame.len()).0, [frame]);
     }
 }
 
@@ -127,23 +127,20 @@ fn frames_of_every_size_arrive() {
 fn noise_between_frames_loses_none() {
     let mut random = Random::new(2);
     for _ in 0..300 {
-        let sent: Vec<_> = (0..10).map(|len| random.frame(len * 7)).collect();
-        let mut line = Vec::new();
+        let (sent, mut line) = (Vec::from_iter((0..10).map(|len| random.frame(len * 7))), Vec::new());
         for frame in &sent {
             let len = random.below(80);
-            line.extend(random.bytes(len));
-            line.extend(written(&[frame]));
+            line.extend([random.bytes(len), written(&[frame])].concat());
         }
-        assert_eq!(frames(&incoming([Ok(line)]), 100), sent);
+        assert_eq!(read(&[&line], 100).0, sent);
     }
 }
 
 /// covers: T1
 #[test]
 fn a_frame_longer_than_the_buffer_is_dropped_and_counted() {
-    let line = incoming([Ok(written(&[&[1; 20], &[2; 21], &[3; 500], &[4; 20]]))]);
-    assert_eq!(frames(&line, 20), [[1; 20], [4; 20]]);
-    assert_eq!(line.dropped(), DroppedFrames { damaged: 0, too_long: 2 });
+    let received = read(&[&written(&[&[1; 20], &[2; 21], &[3; 500], &[4; 20]])], 20);
+    assert_eq!(received, (vec![vec![1; 20], vec![4; 20]], DroppedFrames { damaged: 0, too_long: 2 }));
 }
 
 /// Every bit is flipped once, and every sequence of bytes is removed once.
@@ -153,19 +150,13 @@ fn a_frame_longer_than_the_buffer_is_dropped_and_counted() {
 fn damage_loses_frames_but_never_invents_one() {
     let sent: [&[u8]; 3] = [&[5, 0, 0, 5, 6], &[5, 0, 0, 5, 7], &[9, 9, 0, 1]];
     let line = written(&sent);
-    let check = |line: Vec<u8>, least: usize| {
-        let received = frames(&incoming([Ok(line)]), 30);
+    let check = |parts: &[&[u8]], least: usize| {
+        let (received, _) = read(&[&parts.concat()], 30);
         assert!(received.len() >= least && received.iter().all(|frame| sent.contains(&&frame[..])), "{received:?}");
     };
     for at in 0..line.len() {
-        for bit in 0..8 {
-            let mut damaged = line.clone();
-            damaged[at] ^= 1 << bit;
-            check(damaged, 2);
-        }
-        for end in (at + 1..=line.len()).filter(|&end| end - at < line.len()) {
-            check([&line[..at], &line[end..]].concat(), 0);
-        }
+        (0..8).for_each(|bit| check(&[&line[..at], &[line[at] ^ 1 << bit], &line[at + 1..]], 2));
+        (at + 1..=line.len()).for_each(|end| check(&[&line[..at], &line[end..]], 0));
     }
 }
 
@@ -173,16 +164,12 @@ fn damage_loses_frames_but_never_invents_one() {
 #[test]
 fn a_dropped_send_costs_only_its_own_frame() {
     for space in 1..40 {
-        let pipe = Pipe::<NoopRawMutex, 64>::new();
-        let filler = vec![0; 64 - space];
-        assert_eq!(pipe.try_write(&filler), Ok(filler.len()));
-        let (sender, receiver) =
-            (Serial::<NoopRawMutex, _, _>::new(&pipe, &pipe), Serial::<NoopRawMutex, _, _>::new(&pipe, &pipe));
-        assert!(poll_once(sender.send(node_id(1), &[7; 60])).is_pending());
-        let mut buffer = [0; 60];
-        assert!(ready(receiver.receive(&mut buffer)).is_none());
-        block_on(sender.send(node_id(1), b"next")).unwrap();
-        assert_eq!((ready(receiver.receive(&mut buffer)), &buffer[..4]), (Some(Ok(4)), &b"next"[..]));
+        let pipe = wire::<64>();
+        assert_eq!(pipe.try_write(&vec![0; 64 - space]), Ok(64 - space));
+        let [sender, receiver] = [pipe; 2].map(|pipe| Serial::<NoopRawMutex, _, _>::new(pipe, pipe));
+        assert!(poll_once(sender.send(node_id(1), &[7; 60])).is_pending() && receive(&receiver, 60).is_none());
+        send(&sender, 1, b"next");
+        assert_eq!(receive_all(&receiver, 60), [b"next"]);
     }
 }
 
@@ -190,16 +177,8 @@ fn a_dropped_send_costs_only_its_own_frame() {
 #[test]
 fn a_dropped_receive_loses_one_frame_at_most() {
     let bytes = written(&[b"first", b"second"]);
-    for cut in 1..bytes.len() {
-        let script = Script::default();
-        let line = Line::new(script.clone(), Recorder::default());
-        let mut received = Vec::new();
-        for part in [&bytes[..cut], &bytes[cut..]] {
-            script.0.borrow_mut().push_back(Ok(part.to_vec()));
-            // Each call ends by dropping a receive, and the next one has another buffer.
-            received.extend(frames(&line, 10));
-        }
-        assert!(received.len() as u32 + line.dropped().damaged == 2, "{cut}: {received:?}");
+    for (received, dropped) in (1..bytes.len()).map(|cut| read_with_pause(&bytes, cut)) {
+        assert_eq!(received.len() as u32 + dropped.damaged, 2, "{received:?}");
         assert!(received.iter().all(|frame| frame == b"first" || frame == b"second"));
     }
 }
@@ -211,106 +190,128 @@ fn a_dropped_receive_loses_one_frame_at_most() {
 #[test]
 fn the_end_of_a_frame_is_not_received_as_a_frame() {
     let head = [0x01, 0xF8, 0xB4, 0x43, 0x94, 0];
-    assert_eq!(quoring_ring::DEFAULT_CRC32C(0, &head), 0);
+    assert_eq!(quoring::DEFAULT_CRC32C(0, &head), 0);
     let bytes = written(&[&[&head[..], b"inner"].concat()]);
-    for cut in 1..bytes.len() - 1 {
-        let script = Script::default();
-        let line = Line::new(script.clone(), Recorder::default());
-        for part in [&bytes[..cut], &bytes[cut..]] {
-            script.0.borrow_mut().push_back(Ok(part.to_vec()));
-            let received = frames(&line, 20);
-            assert!(received.is_empty() || cut == 1, "{cut}: {received:?}");
-        }
-    }
+    (2..bytes.len() - 1).for_each(|cut| assert!(read_with_pause(&bytes, cut).0.is_empty(), "{cut}"));
 }
 
 /// covers: T1
 #[test]
 fn one_failed_read_costs_a_frame_and_two_in_a_row_are_an_error() {
-    let bytes = written(&[b"first"]);
-    let (half, rest) = bytes.split_at(4);
-    let failed = || Err(ErrorKind::Other);
-    let line = incoming([Ok(half.to_vec()), failed(), Ok(rest.to_vec()), Ok(written(&[b"second"]))]);
-    assert_eq!(frames(&line, 10), [b"second"]);
+    let (bytes, failed) = (written(&[b"first"]), || Err(ErrorKind::Other));
+    let script =
+        Script::new([Ok(bytes[..4].into()), failed(), Ok(bytes[4..].into()), Ok(written(&[b"second"]))].into());
+    let line = scripted(&script);
+    assert_eq!(receive_all(&line, 10), [b"second"]);
     assert_eq!(line.dropped(), DroppedFrames { damaged: 1, too_long: 0 });
 
-    let line = incoming([failed(), failed(), failed(), Ok(bytes.clone()), Ok(vec![]), Ok(bytes)]);
-    let mut buffer = [0; 10];
-    let mut receive = || ready(line.receive(&mut buffer));
-    assert_eq!(receive(), Some(Err(Error::Read(ErrorKind::Other))));
-    assert_eq!(receive(), Some(Err(Error::Read(ErrorKind::Other))));
-    assert_eq!(receive(), Some(Ok(5)));
-    assert_eq!(receive(), Some(Err(Error::Closed)));
-    assert_eq!(receive(), Some(Ok(5)));
+    script.replace([failed(), failed(), failed(), Ok(bytes.clone()), Ok(vec![]), Ok(bytes)].into());
+    let error = || Err(Error::Read(ErrorKind::Other));
+    let results = [(); 5].map(|()| ready(line.receive(&mut [0; 10])).unwrap());
+    assert_eq!(results, [error(), error(), Ok(5), Err(Error::Closed), Ok(5)]);
 }
 
-/// One direction of a line on which bytes are lost and changed.
-struct Noisy {
-    pipe: &'static Pipe<NoopRawMutex, 64>,
-    random: Random,
-    one_of: usize,
-    faults: Rc<Cell<usize>>,
-}
-
-impl ErrorType for Noisy {
-    type Error = core::convert::Infallible;
-}
-
-impl Write for Noisy {
-    async fn write(&mut self, bytes: &[u8]) -> Result<usize, Self::Error> {
-        let Some(&byte) = bytes.first() else { return Ok(0) };
-        let event = self.random.below(2 * self.one_of);
-        self.faults.set(self.faults.get() + usize::from(event < 2));
-        let byte = match event {
-            0 => None,
-            1 => Some(self.random.below(256) as u8),
-            _ => Some(byte),
-        };
-        if let Some(byte) = byte {
-            self.pipe.write_all(&[byte]).await;
-        }
-        Ok(1)
-    }
-
-    async fn flush(&mut self) -> Result<(), Self::Error> {
-        Ok(())
-    }
-}
-
-/// A switch reads the receiver of a frame from its byte 7.
+/// Bytes are lost and changed. A switch reads the receiver of a frame from its byte 7.
 ///
 /// covers: T1, T2, P1
 #[test]
 fn three_nodes_agree_over_noisy_lines_to_a_switch() {
     for one_of in [300, 1_000_000_000] {
-        let executor = Executor::default();
-        let faults = Rc::<Cell<usize>>::default();
-        let pipe = || -> &'static Pipe<NoopRawMutex, 64> { Box::leak(Box::new(Pipe::new())) };
-        let end = |from, to, seed| {
-            let writer = Noisy { pipe: to, random: Random::new(seed), one_of, faults: Rc::clone(&faults) };
-            Serial::<NoopRawMutex, &'static Pipe<NoopRawMutex, 64>, _>::new(from, writer)
+        reset_time();
+        let end = |from: Wire<64>, to: Wire<64>, seed: usize| {
+            let mut random = Random::new(seed as u64);
+            let noisy = Transmitter(async move |bytes: &[u8]| match random.below(2 * one_of) {
+                0 => 1,
+                1 => to.write(&[random.below(256) as u8]).await,
+                _ => to.write(&bytes[..1]).await,
+            });
+            Serial::<NoopRawMutex, _, _>::new(from, noisy)
         };
-        let wires = [0, 1, 2].map(|id| {
-            let (up, down) = (pipe(), pipe());
-            (end(down, up, id + 1), end(up, down, id + 11))
-        });
-        let [(a, port_a), (b, port_b), (c, port_c)] = wires;
-        let ports = Rc::new([port_a, port_b, port_c]);
-        for port in 0..3 {
-            let ports = Rc::clone(&ports);
-            executor.spawn(async move {
-                loop {
-                    let mut frame = [0; 256];
-                    let len = ports[port].receive(&mut frame).await.unwrap();
+        let wires = [(); 3].map(|()| (wire(), wire()));
+        let ports = &*leak([0, 1, 2].map(|id| end(wires[id].0, wires[id].1, id + 11)));
+        for port in ports {
+            executor().spawn(async move {
+                let mut frame = [0; 256];
+                while let Ok(len) = port.receive(&mut frame).await {
                     if let Some(out) = ports.get(usize::from(frame[7])).filter(|_| len > 7) {
                         out.send(node_id(frame[7].into()), &frame[..len]).await.unwrap();
                     }
                 }
             });
         }
-        elect_and_commit(&executor, [a, b, c], 100);
-        let dropped = ports.iter().map(|port| port.dropped().damaged).sum::<u32>();
-        println!("{} faults, {dropped} frames dropped by the switch", faults.get());
-        assert!(one_of > 300 || (faults.get() > 10 && dropped > 10));
+        elect_and_commit::<0>([0, 1, 2].map(|id| end(wires[id].1, wires[id].0, id + 1)));
+        assert!(one_of > 300 || ports.iter().map(|port| port.dropped().damaged).sum::<u32>() > 10);
     }
+}
+
+fn check_contract(ends: [impl Transport; 2]) {
+    let [first, second] = ends;
+    check_transport([(node_id(0), first), (node_id(1), second)], 256, &clock()).wait();
+}
+
+/// covers: X1
+#[test]
+fn serial_lines_follow_the_contract_of_a_transport() {
+    let (there, back, (_, [first, second, _])) = (wire(), wire(), triangle());
+    check_contract([(back, there), (there, back)].map(|(from, to)| Serial::<NoopRawMutex, _, _>::new(from, uart(to))));
+    check_contract([first, second]);
+}
+
+/// covers: X1
+#[test]
+#[should_panic = "rule 4"]
+fn a_line_that_makes_its_writer_wait_violates_the_contract() {
+    let (there, back) = (wire::<2048>(), wire());
+    check_contract([Serial::<NoopRawMutex, _, _>::new(back, there), Serial::new(there, back)]);
+}
+
+type TwoLines<R, W> = Lines<NoopRawMutex, R, W, 2, 256>;
+
+/// Returns the wires between three nodes by sender and receiver, and their transports.
+fn triangle() -> ([[Wire; 3]; 3], [TwoLines<Wire, impl Write>; 3]) {
+    let wires = [[(); 3]; 3].map(|from| from.map(|()| wire()));
+    let line = |own: usize, peer: usize| (node_id(peer), wires[peer][own], uart(wires[own][peer]));
+    (wires, [0, 1, 2].map(|own| Lines::new([line(own, (own + 1) % 3), line(own, (own + 2) % 3)])))
+}
+
+/// covers: T2
+#[test]
+fn three_boards_that_are_wired_to_each_other_are_a_cluster() {
+    elect_and_commit::<0>(triangle().1);
+}
+
+#[test]
+fn a_frame_that_is_half_received_survives_a_frame_on_another_line() {
+    let ((wires, [node, ..]), long) = (triangle(), written(&[&[7; 200]]));
+    let arrive = |from: usize, bytes| {
+        wires[from][0].write_all(bytes).wait();
+        receive(&node, 256)
+    };
+    let short = written(&[&[8; 20]]);
+    let frames = [arrive(1, &long[..100]), arrive(2, &short), arrive(1, &long[100..])];
+    assert_eq!(frames, [None, Some(vec![8; 20]), Some(vec![7; 200])]);
+    assert_eq!(node.dropped(node_id(1)), Some(DroppedFrames::default()));
+}
+
+#[test]
+fn a_busy_line_does_not_starve_the_others() {
+    let (_, nodes) = triangle();
+    [1, 2].repeat(10).into_iter().for_each(|peer| send(&nodes[peer], 0, &[peer as u8; 20]));
+    assert_eq!(receive_all(&nodes[0], 256), [[1; 20], [2; 20]].repeat(10));
+}
+
+#[test]
+fn a_line_that_fails_does_not_disturb_the_others() {
+    let wire = wire();
+    let line = |id, works: bool| {
+        let read =
+            async move |buffer: &mut [u8]| if works { Ok(wire.read(buffer).await) } else { Err(ErrorKind::Other) };
+        (node_id(id), Receiver(read), uart(wire))
+    };
+    let [half, none] = [true, false].map(|works| TwoLines::new([line(1, false), line(2, works)]));
+    assert_eq!(receive(&half, 256), None);
+    send(&half, 2, b"echo");
+    assert_eq!(receive_all(&half, 256), [b"echo"]);
+    assert!(matches!(half.send(node_id(3), b"").wait(), Err(Error::UnknownPeer(peer)) if peer == node_id(3)));
+    assert!(matches!(ready(none.receive(&mut [0; 256])), Some(Err(Error::AllFailed))));
 }

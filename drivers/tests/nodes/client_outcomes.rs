@@ -1,432 +1,250 @@
 //! Every waiting client gets an outcome: each kind of client in each kind of failure (P15, R7).
 
-use quoring::{Config, Duration, LogIndex, Lost, ProposeError, Refused, Response, Session, Stream};
-use quoring_core::wire::Message;
-use quoring_kit::{Client, Cluster, Fault, Links, Mailboxes, TestPlatform, commands, node_id, response};
+use crate::*;
 
-/// Small logs and snapshots, so that entries are soon purged.
-const LOG: usize = 8 * 1024;
-const SNAPSHOT: usize = 16 * 1024;
+const LOST: Lost = Lost::LeadershipLost;
 
-type Small = Cluster<Mailboxes, LOG, SNAPSHOT>;
-
-fn small() -> Small {
-    Cluster::sized::<256, 64, 16, 8>(|config: &mut Config| config.snapshot_after = 30)
+/// Describes nodes with small logs, so that entries are soon purged.
+fn small() -> Setup {
+    Setup::tuned(|config| config.snapshot_after = 30).logs(8 * 1024, 16 * 1024)
 }
 
-/// One client of each kind on one node.
+/// One waiting client of each kind on one node.
 struct Clients {
-    node: quoring::Node<'static, TestPlatform>,
-    stream: Stream<'static, TestPlatform>,
-    session: Session<'static, TestPlatform>,
-}
-
-/// The outcomes for these clients.
-#[derive(PartialEq, Debug)]
-struct Outcomes {
-    plain: Result<Response, ProposeError>,
-    stream: Result<Response, Lost>,
-    session: Result<Response, ProposeError>,
-    reader: Result<LogIndex, Refused>,
-}
-
-/// The clients while they wait.
-struct WaitingClients {
-    plain: Client<Result<Response, ProposeError>>,
+    /// The refusal of `propose` on a follower, which comes at once.
+    refusal: Option<Outcome>,
+    plain: Client<Outcome>,
     stream: Client<Result<Response, Lost>>,
-    session: Client<Result<Response, ProposeError>>,
+    session: Client<Outcome>,
     reader: Client<Result<LogIndex, Refused>>,
 }
 
 impl Clients {
-    async fn at(cluster: &Small, node: usize) -> Self {
-        let node = cluster.node(node);
-        let clients = Self { node, stream: node.stream().await.unwrap(), session: node.session().await.unwrap() };
-        cluster.idle().await;
-        clients
+    /// Opens a stream and a session, calls `hinder`, and starts the clients, which must then wait.
+    fn start(node: Member, hinder: impl FnOnce(&mut Session<'static, TestPlatform>)) -> Self {
+        let (stream, session) = (leak(node.open_stream()), leak(node.open_session()));
+        idle();
+        hinder(session);
+        let plain = node.propose(b"plain").start();
+        let stream = stream.try_send(b"stream").unwrap().start();
+        let session = session.propose(b"session").start_waiting();
+        let reader = node.read().start_waiting();
+        assert!(plain.is_done() != node.leads() && !stream.is_done() && !session.is_done());
+        let refusal = (!node.leads()).then(|| Err(Refused::NotLeader { leader: node.status().leader.unwrap() }.into()));
+        Self { refusal, plain, stream, session, reader }
     }
 
-    /// Starts all clients, in this order.
-    async fn begin(self, cluster: &Small) -> WaitingClients {
-        let Self { node, mut stream, mut session } = self;
-        let plain = cluster.client(async move { node.propose(b"plain").await });
-        let sent = stream.try_send(b"stream").unwrap();
-        let stream = cluster.client(async move {
-            let _open = stream;
-            sent.await
-        });
-        let session = cluster.client(async move { session.propose(b"session").await });
-        cluster.idle().await;
-        let reader = cluster.client(async move { node.read().await });
-        cluster.idle().await;
-        WaitingClients { plain, stream, session, reader }
+    /// Checks the outcomes of the stream, and of the plain proposal.
+    #[track_caller]
+    fn assert_outside_of_session(&self, outcome: Result<Response, Lost>) {
+        let plain = self.refusal.unwrap_or(outcome.map_err(ProposeError::Lost));
+        assert_eq!((self.plain.outcome(), self.stream.outcome()), (plain, outcome));
     }
 }
 
-impl WaitingClients {
-    /// Whether all clients wait. On a follower, `propose` is refused at once.
-    fn are_waiting(&self, leads: bool) -> bool {
-        let plain = self.plain.is_done() != leads;
-        plain && !self.stream.is_done() && !self.session.is_done() && !self.reader.is_done()
-    }
-
-    fn outcomes(self) -> Outcomes {
-        Outcomes {
-            plain: self.plain.outcome(),
-            stream: self.stream.outcome(),
-            session: self.session.outcome(),
-            reader: self.reader.outcome(),
-        }
-    }
+/// Returns whether a message has entries or a part of a snapshot.
+fn has_data(message: &Message<'_>) -> bool {
+    matches!(message, Message::Append(append) if append.bytes > 0) || matches!(message, Message::InstallSnapshot(_))
 }
 
-fn not_leader(leader: usize) -> Result<Response, ProposeError> {
-    Err(ProposeError::Refused(Refused::NotLeader { leader: node_id(leader) }))
+/// Returns whether a message tells that something is committed or can be read.
+fn is_response(message: &Message<'_>) -> bool {
+    use Message::*;
+    matches!(message, AppendResponse(_) | ConfirmLeadershipResponse(_) | ReadIndexResponse(_))
 }
 
-const LOST: Result<Response, ProposeError> = Err(ProposeError::Lost(Lost::LeadershipLost));
+/// Commits 1000 commands, so that the leader purges all entries from before.
+fn purge(leader: Member) {
+    let last = leader.status().last;
+    (0..1000).for_each(|_| _ = leader.commit(b"more"));
+    sleep(ms(1000));
+    assert!(leader.status().start > last);
+}
 
 /// The commands are only in the leader's log. The next leader truncates them.
 ///
 /// covers: P15, R7, C6, C12, L2
 #[test]
 fn clients_get_an_outcome_when_their_entries_are_truncated() {
-    for at_leader in [true, false] {
-        let cluster = small();
-        cluster.run(async {
-            let (leader, followers) = cluster.roles().await;
-            let clients = Clients::at(&cluster, if at_leader { leader } else { followers[0] }).await;
-            cluster.links().filter(move |from, _, message| {
-                from != leader || matches!(message, Message::ForwardResponse(_)) || is_heartbeat(message)
-            });
-            let waiting = clients.begin(&cluster).await;
-            assert!(waiting.are_waiting(at_leader));
-            let tail = cluster.node(leader).status().last;
-            cluster.links().isolate(leader);
-            let next = cluster.leader_among(followers).await;
-            cluster.node(next).propose(b"instead").await.unwrap();
-            cluster.sleep(Duration::from_millis(1500)).await;
-            cluster.links().heal();
-            cluster.leader().await;
-            cluster.sleep(Duration::from_millis(2000)).await;
-            let outcomes = waiting.outcomes();
-            let plain = if at_leader { LOST } else { not_leader(leader) };
-            assert_eq!((outcomes.plain, outcomes.stream), (plain, Err(Lost::LeadershipLost)));
-            assert_eq!(outcomes.reader, Err(Refused::NoLeader));
-            // The session submitted its command again.
-            assert!(outcomes.session.is_ok() && cluster.node(leader).status().last > tail.previous());
-            let applied = cluster.applied(leader);
-            assert!(!applied.contains(&b"plain".to_vec()) && !applied.contains(&b"stream".to_vec()));
-            assert_eq!(applied.iter().filter(|command| command == &b"session").count(), 1);
-        });
-    }
-}
-
-/// Drops what followers and leader respond, so nothing new is known to be committed or read.
-fn drop_responses(links: &Links) {
-    links.filter(|_, _, message| {
-        !matches!(
-            message,
-            Message::AppendResponse(_) | Message::ConfirmLeadershipResponse(_) | Message::ReadIndexResponse(_)
-        )
+    on_leader_and_follower(small, |cluster, leader, node| {
+        let passes = |message: &Message<'_>| {
+            matches!(message, Message::ForwardResponse(_) | Message::Append(_)) && !has_data(message)
+        };
+        let filter = move |from, _, message: &Message<'_>| from != leader.number || passes(message);
+        let clients = Clients::start(node, |_| cluster.links.filter(filter));
+        let (tail, [_, followers @ ..]) = (leader.status().last, cluster.roles());
+        leader.isolate();
+        cluster.leader_among(&followers).commit(b"instead");
+        sleep(ms(1500));
+        cluster.links.heal();
+        cluster.leader();
+        sleep(ms(2000));
+        clients.assert_outside_of_session(Err(LOST));
+        assert_eq!(clients.reader.outcome(), Err(Refused::NoLeader));
+        // The session submitted its command again.
+        assert!(clients.session.outcome().is_ok() && leader.status().last >= tail);
+        assert!(["instead, session", "session, instead"].contains(&&*cluster.history()));
     });
 }
 
-/// The leader has committed the commands, but no other node knows that.
+/// The next leader has the commands, and applies each once.
 ///
 /// covers: P15, R7, C6, C12
 #[test]
 fn clients_get_an_outcome_when_the_leader_dies() {
-    let cluster = small();
-    cluster.run(async {
-        let (leader, [follower, _]) = cluster.roles().await;
-        let clients = Clients::at(&cluster, follower).await;
-        drop_responses(cluster.links());
-        let waiting = clients.begin(&cluster).await;
-        assert!(waiting.are_waiting(false));
-        cluster.kill(leader);
-        cluster.links().heal();
-        cluster.leader().await;
-        cluster.sleep(Duration::from_millis(500)).await;
-        let outcomes = waiting.outcomes();
-        assert_eq!((outcomes.plain, outcomes.stream), (not_leader(leader), Err(Lost::LeadershipLost)));
-        assert_eq!((outcomes.session.is_ok(), outcomes.reader), (true, Err(Refused::NoLeader)));
-        // The next leader had both commands. Each was applied once.
-        assert_eq!(cluster.applied(follower), commands(&["stream", "session"]));
-    });
+    let (cluster, [leader, follower, _]) = small().elect();
+    let clients = Clients::start(follower, |_| cluster.links.lose(is_response));
+    leader.kill();
+    cluster.links.heal();
+    cluster.leader();
+    sleep(ms(500));
+    clients.assert_outside_of_session(Err(LOST));
+    assert_eq!((clients.session.outcome(), clients.reader.outcome()), (Ok(response(2)), Err(Refused::NoLeader)));
+    assert_eq!(follower.history(), "stream, session");
 }
 
 /// covers: P15, R7, C6, C12, D6
 #[test]
 fn clients_get_an_outcome_when_their_node_halts() {
-    for at_leader in [true, false] {
-        let cluster = small();
-        cluster.run(async {
-            let (leader, [follower, _]) = cluster.roles().await;
-            let node = if at_leader { leader } else { follower };
-            let clients = Clients::at(&cluster, node).await;
-            drop_responses(cluster.links());
-            let waiting = clients.begin(&cluster).await;
-            assert!(waiting.are_waiting(at_leader));
-            cluster.store(node).set_fault(Fault::Fails);
-            cluster.links().heal();
-            let proposer = cluster.node(leader);
-            _ = cluster.client(async move { proposer.propose(b"last").await });
-            cluster.idle().await;
-            assert!(cluster.node(node).halted().is_some());
-            let plain = if at_leader { Err(ProposeError::Lost(Lost::Halted)) } else { not_leader(leader) };
-            let expected = Outcomes {
-                plain,
-                stream: Err(Lost::Halted),
-                session: Err(ProposeError::Lost(Lost::Halted)),
-                reader: Err(Refused::Halted),
-            };
-            assert_eq!(waiting.outcomes(), expected);
-        });
-    }
+    on_leader_and_follower(small, |cluster, leader, node| {
+        let clients = Clients::start(node, |_| cluster.links.lose(is_response));
+        cluster.links.heal();
+        halt(node, leader);
+        clients.assert_outside_of_session(Err(Lost::Halted));
+        assert_eq!(clients.session.outcome(), Err(Lost::Halted.into()));
+        assert_eq!(clients.reader.outcome(), Err(Refused::Halted));
+    });
 }
 
 /// covers: P14, P15, R7, C6
 #[test]
 fn clients_get_an_empty_response_when_the_application_gives_none() {
-    for at_leader in [true, false] {
-        let cluster = small();
-        cluster.run(async {
-            let (leader, [follower, _]) = cluster.roles().await;
-            let node = if at_leader { leader } else { follower };
-            let clients = Clients::at(&cluster, node).await;
-            cluster.application(node).stop_responding();
-            cluster.application(node).stop();
-            let waiting = clients.begin(&cluster).await;
-            assert!(waiting.are_waiting(at_leader));
-            cluster.application(node).resume();
-            cluster.idle().await;
-            let outcomes = waiting.outcomes();
-            assert_eq!(outcomes.plain, if at_leader { Ok(Response::EMPTY) } else { not_leader(leader) });
-            assert_eq!((outcomes.stream, outcomes.session), (Ok(Response::EMPTY), Ok(Response::EMPTY)));
-            assert!(outcomes.reader.is_ok());
-        });
-    }
-}
-
-/// The leader steps down while clients wait for space in its log.
-///
-/// covers: P10, P15, R7
-#[test]
-fn clients_that_wait_for_space_get_an_outcome_when_leadership_is_lost() {
-    let cluster = small();
-    cluster.run(async {
-        let (leader, followers) = cluster.roles().await;
-        let mut stream = cluster.node(leader).stream().await.unwrap();
-        let mut session = cluster.node(leader).session().await.unwrap();
-        cluster.store(leader).set_fault(Fault::Hangs);
-        let mut taken = Vec::new();
-        while let Ok(pending) = cluster.node(leader).try_propose(&[0; 100]) {
-            taken.push(pending);
-        }
-        let node = cluster.node(leader);
-        let plain = cluster.client(async move { node.propose(&[1; 100]).await });
-        let in_stream = cluster.client(async move { stream.send(&[2; 100]).await.map(|_| ()) });
-        let in_session = cluster.client(async move { session.propose(&[3; 100]).await });
-        cluster.idle().await;
-        assert!(!plain.is_done() && !in_stream.is_done() && !in_session.is_done());
-        cluster.leader_among(followers).await;
-        cluster.sleep(Duration::from_millis(500)).await;
-        let refused = plain.outcome();
-        assert_eq!(refused, Err(ProposeError::Refused(Refused::NoLeader)));
-        assert_eq!(in_stream.outcome(), Err(quoring::CloseReason::LeaderLost));
-        for pending in taken {
-            assert_eq!(pending.await, Err(Lost::LeadershipLost));
-        }
-        // The session submits its command to the next leader when the store works again.
-        cluster.store(leader).set_fault(Fault::None);
-        cluster.sleep(Duration::from_millis(2000)).await;
-        assert!(in_session.outcome().is_ok());
+    on_leader_and_follower(small, |_, _, node| {
+        let clients = Clients::start(node, |_| node.application().stop());
+        node.application().is_unresponsive.set(true);
+        node.application().resume();
+        idle();
+        clients.assert_outside_of_session(Ok(Response::EMPTY));
+        assert!(clients.session.outcome() == Ok(Response::EMPTY) && clients.reader.outcome().is_ok());
     });
 }
 
-/// The leader has purged the entries, and the client's node gets a snapshot instead. Either the
-/// node did not receive the entries, or its application did not apply them.
-///
-/// Scenario 52.
+/// covers: P10, P15, R7
+#[test]
+fn clients_that_wait_for_space_get_an_outcome_when_leadership_is_lost() {
+    let (cluster, [leader, followers @ ..]) = small().elect();
+    let (stream, session) = (leak(leader.open_stream()), leak(leader.open_session()));
+    leader.store.set_fault(Fault::Hangs);
+    let taken: Vec<_> = std::iter::from_fn(|| leader.try_propose(&[0; 100]).ok()).collect();
+    let plain = leader.propose(&[1; 100]).start_waiting();
+    let in_stream = stream.send(&[2; 100]).start_waiting();
+    let in_session = session.propose(&[3; 100]).start_waiting();
+    cluster.leader_among(&followers);
+    sleep(ms(500));
+    assert_eq!(plain.outcome(), Err(Refused::NoLeader.into()));
+    assert_eq!(in_stream.outcome().err(), Some(CloseReason::LeaderLost));
+    taken.into_iter().for_each(|proposal| assert_eq!(proposal.wait(), Err(LOST)));
+    // The session submits its command to the next leader when the store works again.
+    leader.store.set_fault(Fault::None);
+    sleep(ms(2000));
+    assert!(in_session.outcome().is_ok());
+}
+
+/// Scenario 52: the leader has purged the entries, and the client's node gets a snapshot instead.
+/// Either its application did not apply them, or the node did not receive them.
 ///
 /// covers: P15, R7, S4, C6, C11
 #[test]
 fn clients_get_an_outcome_when_a_snapshot_replaces_their_entries() {
-    for application in [true, false] {
-        let cluster = small();
-        cluster.run(async {
-            let (leader, [follower, _]) = cluster.roles().await;
-            let mut clients = Clients::at(&cluster, follower).await;
-            clients.session.propose(b"first").await.unwrap();
-            cluster.agree(1).await;
-            if application {
-                cluster.application(follower).stop();
-            } else {
-                lose_entries(&cluster, leader, follower);
-            }
-            let id = clients.session.id();
-            // The application stops while it applies this entry.
-            cluster.node(leader).propose(b"held").await.unwrap();
-            let waiting = clients.begin(&cluster).await;
-            // The cluster keeps only the response to the last command of a session.
-            let mut earlier = cluster.node(follower).resume_session(id, 1);
-            let superseded = cluster.client(async move { earlier.propose(b"first").await });
-            // A session that is opened by an entry which this node never receives.
-            let node = cluster.node(follower);
-            let opened = cluster.client(async move { node.session().await.map(|session| session.id()) });
-            cluster.idle().await;
-            assert!(!opened.is_done() && !superseded.is_done());
-            purge(&cluster, leader).await;
-            cluster.links().heal();
-            cluster.application(follower).resume();
-            cluster.agree(1004).await;
-            assert!(cluster.application(follower).restored() > 0);
-            let outcomes = waiting.outcomes();
-            assert_eq!((outcomes.plain, outcomes.stream), (not_leader(leader), Err(Lost::Superseded)));
-            assert_eq!(
-                (outcomes.session, superseded.outcome()),
-                (Ok(response(4)), Err(ProposeError::Lost(Lost::Superseded)))
-            );
-            assert!(outcomes.reader.is_ok() && opened.outcome().is_ok());
-            assert_eq!(cluster.applied(follower)[..4], commands(&["first", "held", "stream", "session"]));
+    for hinder in [|node: Member| node.application().stop(), |node: Member| node.misses(has_data)] {
+        let (cluster, [leader, follower, _]) = small().elect();
+        let mut id = None;
+        let clients = Clients::start(follower, |session| {
+            session.propose(b"first").wait().unwrap();
+            id = Some(session.id());
+            cluster.agree(1);
+            hinder(follower);
+            leader.commit(b"held");
         });
+        // The cluster keeps only the response to the last command of a session.
+        let earlier = leak(follower.resume_session(id.unwrap(), 1)).propose(b"first").start_waiting();
+        // A session that is opened by an entry which this node never applies.
+        let opening = follower.session().start_waiting();
+        purge(leader);
+        cluster.links.heal();
+        follower.application().resume();
+        cluster.agree(1004);
+        assert!(follower.application().restored.get() > 0);
+        clients.assert_outside_of_session(Err(Lost::Superseded));
+        assert_eq!((clients.session.outcome(), earlier.outcome()), (Ok(response(4)), Err(Lost::Superseded.into())));
+        assert!(clients.reader.outcome().is_ok() && opening.outcome().is_ok());
+        assert!(follower.history().starts_with("first, held, stream, session, more"));
     }
 }
 
-/// The session expires in entries that the client's node never receives.
-///
-/// covers: P15, R7, C11
-#[test]
-fn a_client_learns_from_a_snapshot_that_its_session_has_expired() {
-    let cluster = Small::sized::<256, 64, 16, 1>(|config: &mut Config| config.snapshot_after = 30);
-    cluster.run(async {
-        let (leader, [follower, _]) = cluster.roles().await;
-        let mut session = cluster.node(follower).session().await.unwrap();
-        cluster.idle().await;
-        lose_entries(&cluster, leader, follower);
-        let waiting = cluster.client(async move { session.propose(b"session").await });
-        cluster.idle().await;
-        cluster.node(leader).session().await.unwrap();
-        purge(&cluster, leader).await;
-        cluster.links().heal();
-        cluster.agree(1001).await;
-        assert_eq!(
-            (waiting.outcome(), cluster.application(follower).restored()),
-            (Err(ProposeError::Lost(Lost::SessionExpired)), 1)
-        );
-    });
-}
-
-/// The session is opened and expires in entries that the client's node never receives.
-///
-/// covers: P15, R7, C11
-#[test]
-fn opening_a_session_ends_when_the_session_expired_in_a_snapshot() {
-    let cluster = Small::sized::<256, 64, 16, 1>(|config: &mut Config| config.snapshot_after = 30);
-    cluster.run(async {
-        let (leader, [follower, _]) = cluster.roles().await;
-        // So that the node has an incarnation and an open forwarder.
-        drop(cluster.node(follower).stream().await.unwrap());
-        cluster.idle().await;
-        lose_entries(&cluster, leader, follower);
-        let node = cluster.node(follower);
-        let opening = cluster.client(async move { node.session().await.map(|session| session.id()) });
-        cluster.idle().await;
-        cluster.node(leader).session().await.unwrap();
-        purge(&cluster, leader).await;
-        cluster.links().heal();
-        cluster.agree(1000).await;
-        assert_eq!(cluster.application(follower).restored(), 1);
-        cluster.sleep(Duration::from_millis(5000)).await;
-        assert!(opening.is_done(), "it waits for an entry that is gone");
-        let outcome = opening.outcome();
-        assert!(matches!(outcome, Ok(_) | Err(ProposeError::Lost(Lost::SessionExpired))), "{outcome:?}");
-    });
-}
-
-/// The leader is deposed while its application stands still. When the application goes on, a
+/// Scenario 52: the leader is deposed while its application stands still. When that goes on, a
 /// snapshot has replaced the entries.
-///
-/// Scenario 52.
 ///
 /// covers: P15, R7, S4
 #[test]
 fn clients_of_a_deposed_leader_do_not_wait_for_a_snapshot() {
-    let cluster = small();
-    cluster.run(async {
-        let (leader, [follower, _]) = cluster.roles().await;
-        let clients = Clients::at(&cluster, leader).await;
-        cluster.application(leader).stop();
-        let waiting = clients.begin(&cluster).await;
-        assert!(waiting.are_waiting(true));
-        cluster.node(leader).transfer(Some(node_id(follower))).await.unwrap();
-        cluster.idle().await;
-        assert!(waiting.plain.is_done() && waiting.stream.is_done() && !waiting.session.is_done());
-        purge(&cluster, follower).await;
-        cluster.application(leader).resume();
-        cluster.agree(1003).await;
-        assert!(cluster.application(leader).restored() > 0);
-        let outcomes = waiting.outcomes();
-        assert_eq!(
-            (outcomes.plain, outcomes.stream, outcomes.session),
-            (LOST, Err(Lost::LeadershipLost), Ok(response(3)))
-        );
-    });
+    let (cluster, [leader, follower, _]) = small().elect();
+    let clients = Clients::start(leader, |_| leader.application().stop());
+    leader.hand_over(follower);
+    idle();
+    clients.assert_outside_of_session(Err(LOST));
+    assert!(!clients.session.is_done());
+    purge(follower);
+    leader.application().resume();
+    cluster.agree(1003);
+    assert!(leader.application().restored.get() > 0);
+    assert_eq!(clients.session.outcome(), Ok(response(3)));
 }
 
-fn is_heartbeat(message: &Message<'_>) -> bool {
-    matches!(message, Message::Append(append) if append.bytes == 0)
+/// Starts a client of a follower that gets no entries. Then another session takes the only place,
+/// and the leader purges its log.
+fn expire_unseen<F: Future + 'static>(cluster: &Nodes, client: F) -> Client<F::Output> {
+    let [leader, follower, _] = cluster.roles();
+    idle();
+    follower.misses(has_data);
+    let client = client.start_waiting();
+    leader.open_session();
+    purge(leader);
+    cluster.links.heal();
+    client
 }
 
-/// Drops all entries and snapshots from the leader to the follower, but no heartbeats.
-fn lose_entries(cluster: &Small, leader: usize, follower: usize) {
-    cluster.links().filter(move |from, to, message| {
-        let is_append = matches!(message, Message::Append(_)) && !is_heartbeat(message);
-        (from, to) != (leader, follower) || !(is_append || matches!(message, Message::InstallSnapshot(_)))
-    });
+/// covers: P15, R7, C11
+#[test]
+fn a_client_learns_from_a_snapshot_that_its_session_has_expired() {
+    let (cluster, [_, follower, _]) = small().sessions::<1>().elect();
+    let client = expire_unseen(&cluster, leak(follower.open_session()).propose(b"session"));
+    cluster.agree(1001);
+    assert_eq!((client.outcome(), follower.application().restored.get()), (Err(Lost::SessionExpired.into()), 1));
 }
 
-/// Proposes so many commands that the leader purges all entries from before.
-async fn purge(cluster: &Small, leader: usize) {
-    let last = cluster.node(leader).status().last;
-    for _ in 0..1000 {
-        cluster.node(leader).propose(b"more").await.unwrap();
-    }
-    cluster.sleep(Duration::from_millis(1000)).await;
-    let status = cluster.node(leader).status();
-    assert!(status.start > last, "{status:?}");
-}
-
-/// Like the test above, but the forwarder is full when the request must be submitted again.
+/// In one run, the forwarder is full when the request must be submitted again.
 ///
 /// covers: P15, R7, C11
 #[test]
-fn opening_a_session_ends_when_it_expired_in_a_snapshot_and_the_forwarder_is_full() {
-    let cluster = Small::sized::<256, 64, 16, 1>(|config: &mut Config| config.snapshot_after = 30);
-    cluster.run(async {
-        let (leader, [follower, _]) = cluster.roles().await;
-        let mut stream = cluster.node(follower).stream().await.unwrap();
-        cluster.idle().await;
-        lose_entries(&cluster, leader, follower);
-        let node = cluster.node(follower);
-        let opening = cluster.client(async move { node.session().await.map(|session| session.id()) });
-        cluster.idle().await;
-        cluster.node(leader).session().await.unwrap();
-        purge(&cluster, leader).await;
-        cluster.links().heal();
-        cluster.links().filter(|_, _, message| !matches!(message, quoring_core::wire::Message::Forward(_)));
-        let mut sent = Vec::new();
-        for size in [90, 50, 20, 5, 1, 0] {
-            while let Ok(item) = stream.try_send(&[7; 100][..size]) {
-                sent.push(item);
+fn opening_a_session_ends_when_the_session_expired_in_a_snapshot() {
+    for is_full in [false, true] {
+        let (cluster, [_, follower, _]) = small().sessions::<1>().elect();
+        // So that the node has an incarnation and an open forwarder.
+        let mut stream = Some(follower.open_stream()).filter(|_| is_full);
+        let (opening, mut sent) = (expire_unseen(&cluster, follower.session()), Vec::new());
+        if let Some(stream) = &mut stream {
+            cluster.links.lose(|message| matches!(message, Message::Forward(_)));
+            for size in [90, 50, 20, 5, 1, 0] {
+                sent.extend(std::iter::from_fn(|| stream.try_send(&[7; 100][..size]).ok()));
             }
         }
-        cluster.until(|| cluster.application(follower).restored() != 0).await;
-        cluster.links().heal();
-        cluster.sleep(Duration::from_millis(5000)).await;
-        assert!(opening.is_done(), "it waits for an entry that is gone");
-    });
+        until(|| follower.application().restored.get() == 1);
+        cluster.links.heal();
+        sleep(ms(5000));
+        let outcome = opening.outcome();
+        assert!(is_full || matches!(outcome, Ok(_) | Err(ProposeError::Lost(Lost::SessionExpired))), "{outcome:?}");
+    }
 }
 
 /// The leader keeps its quorum with the other follower, so no election ends the wait.
@@ -434,17 +252,46 @@ fn opening_a_session_ends_when_it_expired_in_a_snapshot_and_the_forwarder_is_ful
 /// covers: R7, C6, C12
 #[test]
 fn clients_get_an_outcome_when_the_leader_cannot_hear_their_node() {
-    let cluster = small();
-    cluster.run(async {
-        let (leader, [follower, _]) = cluster.roles().await;
-        let mut stream = cluster.node(follower).stream().await.unwrap();
-        cluster.idle().await;
-        cluster.links().cut(follower, leader);
-        let node = cluster.node(follower);
-        let reader = cluster.client(async move { node.read().await });
-        let sent = cluster.client(async move { stream.send(b"x").await.unwrap().await });
-        cluster.sleep(Duration::from_millis(3000)).await;
-        assert_eq!(reader.outcome(), Err(Refused::NoLeader));
-        assert_eq!(sent.outcome(), Err(Lost::LeadershipLost));
+    let (_, [leader, follower, _]) = small().elect();
+    let mut stream = follower.open_stream();
+    idle();
+    follower.cut_to(leader);
+    let (reader, sent) = (follower.read().start(), stream.try_send(b"x").unwrap().start());
+    sleep(ms(3000));
+    assert_eq!((reader.outcome(), sent.outcome()), (Err(Refused::NoLeader), Err(LOST)));
+}
+
+/// The leader has 24 clients, each with one command in flight: more than its log has space for.
+///
+/// covers: P10, C1, C11
+#[test]
+fn clients_on_followers_are_not_starved_by_clients_on_the_leader() {
+    const LIMIT: usize = 2000;
+    let (_, [leader, first, second]) = Setup::new().memory::<128, 32, 256, 32, 8, 256, 256>().elect();
+    let (mut session, mut stream, local) = (first.open_session(), second.open_stream(), shared::<Cell<usize>>());
+    for _ in 0..24 {
+        leader.spawn(async move {
+            while local.get() < LIMIT {
+                leader.propose(&[0; 32]).await.unwrap();
+                local.update(|count| count + 1);
+            }
+        });
+    }
+    let in_session = executor().client(async move {
+        for _ in 0..20 {
+            session.propose(b"session").await.unwrap();
+        }
+        local.get()
     });
+    let in_stream = executor().client(async move {
+        for _ in 0..10 {
+            for sent in stream.send_batch([b"stream"; 2]).await.unwrap() {
+                sent.await.unwrap();
+            }
+        }
+        local.get()
+    });
+    idle();
+    let during = [in_session.outcome(), in_stream.outcome()];
+    assert!(during.iter().all(|local| (20..LIMIT).contains(local)), "done after {during:?} commands on the leader");
 }

@@ -1,83 +1,54 @@
-//! Proposals, stores and applications of three nodes in one process, in virtual time.
+//! Proposals, stores and applications of three nodes.
 
-use std::array::from_fn;
-use std::cell::{Cell, RefCell};
-use std::future::poll_fn;
-use std::pin::pin;
-use std::rc::Rc;
-use std::task::{Poll, Waker};
+use embassy_sync::signal::Signal;
 
-use embassy_futures::poll_once;
-use quoring::{Bootstrap, Duration, Halt, LogStore, Lost, NodeSet, Proposal, ProposeError, Refused, Response, Role};
-use quoring_core::wire::Message;
-use quoring_kit::{CLUSTER, Client, Cluster, Fault, Mailboxes, TestPlatform, commands, node_id, response};
-use quoring_ring::DEFAULT_CRC32C;
+use crate::*;
 
-/// A cluster with space for `CLIENTS` waiting clients on each node.
-fn with_waiters<const CLIENTS: usize>() -> Cluster {
-    Cluster::sized::<256, 64, CLIENTS, 8>(|_| {})
-}
+type Proposals = Vec<Proposal<'static, TestPlatform>>;
 
 /// Proposes commands until the log is full.
-async fn fill(cluster: &Cluster, leader: usize) -> Vec<Proposal<'static, TestPlatform>> {
+fn fill(leader: Member) -> Proposals {
     let mut accepted = Vec::new();
     loop {
-        match cluster.node(leader).try_propose(accepted.len().to_string().as_bytes()) {
+        match leader.try_propose(accepted.len().to_string().as_bytes()) {
             Ok(proposal) => accepted.push(proposal),
-            Err(error) => {
-                assert_eq!(error, Refused::Busy);
-                return accepted;
-            }
+            Err(Refused::Busy) => return accepted,
+            Err(error) => panic!("{error}"),
         }
-        cluster.idle().await;
+        idle();
     }
 }
 
-/// Starts a client, which waits if the log is full.
-async fn client(cluster: &Cluster, leader: usize, command: &'static [u8]) -> Client<Result<Response, ProposeError>> {
-    let node = cluster.node(leader);
-    let client = cluster.client(async move { node.propose(command).await });
-    cluster.idle().await;
-    client
+/// Checks the outcome of each proposal. `outcome` gets its number, from 1.
+fn assert_outcomes(proposals: Proposals, outcome: fn(usize) -> Result<Response, Lost>) {
+    (1..).zip(proposals).for_each(|(count, proposal)| assert_eq!(proposal.wait(), outcome(count)));
+    idle();
 }
 
-/// No task waits for a timeout: each value that changes wakes the task that watches it.
+/// Each value that changes wakes the task that watches it.
 ///
 /// covers: P1, P2, P5, P14, P15, L13, R9
 #[test]
 fn a_command_is_applied_everywhere_without_waiting_for_a_timeout() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        let before = cluster.now();
-        assert_eq!(cluster.node(leader).propose(b"one").await, Ok(response(1)));
-        let proposal = cluster.node(leader).try_propose(b"two").unwrap();
-        let status = cluster.node(leader).status();
-        assert_eq!((proposal.index(), proposal.term()), (status.last, status.term));
-        assert_eq!(proposal.await, Ok(response(2)));
-        cluster.idle().await;
-        (0..3).for_each(|node| assert_eq!(cluster.applied(node), commands(&["one", "two"])));
-        assert_eq!(cluster.now(), before);
-    });
+    let (cluster, [leader, ..]) = elect();
+    assert_eq!(leader.propose(b"one").at_once(), Ok(response(1)));
+    let proposal = leader.try_propose(b"two").unwrap();
+    assert_eq!((proposal.index(), proposal.term()), (leader.status().last, leader.status().term));
+    assert_eq!(proposal.at_once(), Ok(response(2)));
+    assert_eq!(cluster.history(), "one, two");
 }
 
 /// covers: P15, L10
 #[test]
 fn a_follower_refuses_a_proposal_and_names_the_leader() {
-    let cluster = with_waiters::<1>();
-    cluster.run(async {
-        let refused = |error| Err(ProposeError::Refused(error));
-        assert_eq!(cluster.node(0).propose(b"early").await, refused(Refused::NoLeader));
-        let (leader, followers) = cluster.roles().await;
-        for follower in followers {
-            let error = Refused::NotLeader { leader: node_id(leader) };
-            assert_eq!(cluster.node(follower).propose(b"late").await, refused(error));
-        }
-        let limit = cluster.node(leader).command_limit();
-        let too_large = cluster.node(leader).propose(&vec![0; limit + 1]).await;
-        assert_eq!(too_large, refused(Refused::TooLarge { limit }));
-        assert_eq!(cluster.node(leader).propose(&vec![0; limit]).await, Ok(response(1)));
-    });
+    let cluster = Setup::new().clients::<1>().start();
+    assert_eq!(cluster[0].propose(b"early").wait(), Err(Refused::NoLeader.into()));
+    let [leader, followers @ ..] = cluster.roles();
+    let refused = Err(Refused::NotLeader { leader: leader.id }.into());
+    assert_eq!(followers.map(|follower| follower.propose(b"late").wait()), [refused; 2]);
+    let limit = leader.command_limit();
+    assert_eq!(leader.propose(&vec![0; limit + 1]).wait(), Err(Refused::TooLarge { limit }.into()));
+    assert_eq!(leader.commit(&vec![0; limit]), response(1));
 }
 
 /// The table of waiters is full. More clients wait for space in the log than it can take at once.
@@ -85,51 +56,33 @@ fn a_follower_refuses_a_proposal_and_names_the_leader() {
 /// covers: P10, P15, R7, R9
 #[test]
 fn clients_that_wait_for_space_get_their_responses() {
-    let cluster = with_waiters::<64>();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        let before = cluster.now();
-        cluster.store(leader).set_fault(Fault::Hangs);
-        let accepted = fill(&cluster, leader).await;
-        let mut clients = Vec::new();
-        for _ in accepted.len()..64 {
-            clients.push(client(&cluster, leader, &[0; 100]).await);
-        }
-        assert!(clients.iter().all(|client| !client.is_done()) && clients.len() > 10, "{}", accepted.len());
-        let one_more = client(&cluster, leader, b"too many").await;
-        assert_eq!(one_more.outcome(), Err(ProposeError::Refused(Refused::TooManyPending)));
-
-        cluster.store(leader).set_fault(Fault::None);
-        cluster.idle().await;
-        let applied = cluster.applied(leader).len();
-        assert_eq!((applied, cluster.now()), (64, before));
-        for (count, proposal) in (1..).zip(accepted) {
-            assert_eq!(proposal.await, Ok(response(count)));
-        }
-        let answers: Vec<_> = clients.iter().map(|client| client.outcome().unwrap()).collect();
-        assert!((applied - answers.len()..applied).all(|count| answers.contains(&response(count + 1))), "{answers:?}");
-    });
+    let (_, [leader, ..]) = Setup::new().clients::<64>().elect();
+    leader.store.set_fault(Fault::Hangs);
+    let accepted = fill(leader);
+    let clients: Vec<_> = (accepted.len()..64).map(|_| leader.propose(&[0; 100]).start_waiting()).collect();
+    assert!(clients.len() > 10);
+    assert_eq!(leader.propose(b"too many").at_once(), Err(Refused::TooManyPending.into()));
+    leader.store.set_fault(Fault::None);
+    idle();
+    let responses: Vec<_> = clients.iter().map(Client::outcome).collect();
+    assert!((accepted.len() + 1..=64).all(|count| responses.contains(&Ok(response(count)))), "{responses:?}");
+    assert_eq!(leader.applied().len(), 64);
+    assert_outcomes(accepted, |count| Ok(response(count)));
 }
 
 /// covers: P10, P15, R7
 #[test]
 fn dropping_a_proposal_frees_its_slot_but_does_not_withdraw_the_command() {
-    let cluster = with_waiters::<1>();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        let node = cluster.node(leader);
-        let given_up = node.try_propose(b"given up").unwrap();
-        assert!(matches!(node.try_propose(b"no slot"), Err(Refused::TooManyPending)));
+    let (_, [leader, ..]) = Setup::new().clients::<1>().elect();
+    // A proposal keeps its slot until it is dropped, also if it has an outcome.
+    for (has_outcome, count) in [(false, 2), (true, 4)] {
+        let given_up = leader.try_propose(b"given up").unwrap();
+        has_outcome.then(idle);
+        assert_eq!(leader.try_propose(b"no slot").err(), Some(Refused::TooManyPending));
         drop(given_up);
-        assert_eq!(node.propose(b"next").await, Ok(response(2)));
-        assert_eq!(cluster.applied(leader), commands(&["given up", "next"]));
-        // A proposal with an outcome keeps its slot until it is dropped.
-        let proposal = node.try_propose(b"done").unwrap();
-        cluster.idle().await;
-        assert!(matches!(node.try_propose(b"no slot"), Err(Refused::TooManyPending)));
-        drop(proposal);
-        assert_eq!(node.propose(b"last").await, Ok(response(4)));
-    });
+        assert_eq!(leader.commit(b"next"), response(count));
+    }
+    assert_eq!(leader.history(), "given up, next, given up, next");
 }
 
 /// Scenario 20.
@@ -137,26 +90,14 @@ fn dropping_a_proposal_frees_its_slot_but_does_not_withdraw_the_command() {
 /// covers: P15, E5, R7
 #[test]
 fn clients_of_a_leader_without_a_quorum_learn_that_leadership_was_lost() {
-    let cluster = with_waiters::<64>();
-    cluster.run(async {
-        let (leader, followers) = cluster.roles().await;
-        followers.into_iter().for_each(|follower| cluster.kill(follower));
-        let accepted = fill(&cluster, leader).await;
-        let waiting = client(&cluster, leader, b"for space").await;
-        for proposal in accepted {
-            assert_eq!(proposal.await, Err(Lost::LeadershipLost));
-        }
-        cluster.idle().await;
-        let refused = ProposeError::Refused(Refused::NoLeader);
-        assert_eq!(waiting.outcome(), Err(refused));
-        assert!(cluster.applied(leader).is_empty());
-
-        followers.into_iter().for_each(|follower| cluster.reboot(follower));
-        let leader = cluster.leader().await;
-        cluster.node(leader).propose(b"again").await.unwrap();
-        cluster.idle().await;
-        (0..3).for_each(|node| assert!(cluster.applied(node).ends_with(&commands(&["again"]))));
-    });
+    let (cluster, [leader, followers @ ..]) = Setup::new().clients::<64>().elect();
+    followers.into_iter().for_each(Slot::kill);
+    let (accepted, waiting) = (fill(leader), leader.propose(b"for space").start_waiting());
+    assert_outcomes(accepted, |_| Err(Lost::LeadershipLost));
+    assert_eq!((waiting.outcome(), &*leader.history()), (Err(Refused::NoLeader.into()), ""));
+    followers.into_iter().for_each(Slot::reboot);
+    cluster.leader().commit(b"again");
+    assert!(cluster.history().ends_with("again"));
 }
 
 /// Scenario 33, on the leader.
@@ -164,27 +105,17 @@ fn clients_of_a_leader_without_a_quorum_learn_that_leadership_was_lost() {
 /// covers: P10, R6, R7
 #[test]
 fn a_stalled_application_stops_new_proposals_and_loses_none() {
-    let cluster = with_waiters::<64>();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        let (node, application) = (cluster.node(leader), cluster.application(leader));
-        application.stop();
-        let accepted = fill(&cluster, leader).await;
-        assert_eq!((accepted.len(), node.refusals().busy), (48, 1), "three quarters of 64 slots");
-        cluster.sleep(Duration::from_millis(30_000)).await;
-        assert_eq!((cluster.leader().await, node.status().term), (leader, accepted[0].term()), "the leader stays");
-        assert!(matches!(node.try_propose(b"no"), Err(Refused::Busy)));
-
-        let waiting = client(&cluster, leader, b"last").await;
-        assert!(!waiting.is_done());
-        application.resume();
-        for (count, proposal) in (1..).zip(accepted) {
-            assert_eq!(proposal.await, Ok(response(count)));
-        }
-        cluster.idle().await;
-        assert_eq!(waiting.outcome(), Ok(response(49)));
-        (0..3).for_each(|other| assert_eq!(cluster.applied(other), cluster.applied(leader)));
-    });
+    let (cluster, [leader, ..]) = Setup::new().clients::<64>().elect();
+    leader.application().stop();
+    let accepted = fill(leader);
+    assert_eq!((accepted.len(), leader.refusals().busy), (48, 1), "three quarters of 64 slots");
+    sleep(ms(30_000));
+    assert_eq!((cluster.leader(), leader.status().term), (leader, accepted[0].term()), "the leader stays");
+    assert_eq!(leader.try_propose(b"no").err(), Some(Refused::Busy));
+    let waiting = leader.propose(b"last").start_waiting();
+    leader.application().resume();
+    assert_outcomes(accepted, |count| Ok(response(count)));
+    assert_eq!((waiting.outcome(), cluster.applied().len()), (Ok(response(49)), 49));
 }
 
 /// Scenario 33, on a follower: the leader appends more than the log buffer in RAM holds.
@@ -192,21 +123,14 @@ fn a_stalled_application_stops_new_proposals_and_loses_none() {
 /// covers: P1, P8, P10
 #[test]
 fn a_stalled_application_catches_up_from_the_store() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [follower, _]) = cluster.roles().await;
-        cluster.application(follower).stop();
-        for count in 1..=500_usize {
-            assert_eq!(cluster.node(leader).propose(&count.to_le_bytes()).await, Ok(response(count)));
-        }
-        assert!(cluster.applied(follower).is_empty());
-        let (reads, before) = (cluster.store(follower).counts().reads, cluster.now());
-        cluster.application(follower).resume();
-        cluster.idle().await;
-        assert_eq!(cluster.applied(follower), cluster.applied(leader));
-        assert!(cluster.store(follower).counts().reads >= reads + 400, "the log buffer holds 64 entries");
-        assert_eq!(cluster.now(), before);
-    });
+    let (cluster, [leader, follower, _]) = elect();
+    follower.application().stop();
+    leader.commit_numbers(0..500);
+    assert_eq!(follower.history(), "");
+    follower.store.reads.set(0);
+    follower.application().resume();
+    assert_eq!(cluster.applied(), numbers(0..500));
+    assert!(follower.store.reads.get() >= 400, "the log buffer holds 64 entries");
 }
 
 /// The leader's clients send their next command as soon as they have a response. They begin when
@@ -216,50 +140,24 @@ fn a_stalled_application_catches_up_from_the_store() {
 /// covers: P1, P7, P8, L12
 #[test]
 fn a_lagging_peer_catches_up_from_the_store_under_full_load() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [away, _]) = cluster.roles().await;
-        let node = cluster.node(leader);
-        cluster.links().isolate(away);
-        for count in 1..=164 {
-            assert_eq!(node.propose(b"without it").await, Ok(response(count)));
+    let (cluster, [leader, away, _]) = elect();
+    away.isolate();
+    (0..164).for_each(|_| _ = leader.commit(b"without it"));
+    cluster.links.heal();
+    let begun = shared::<Signal<mutex::NoopRawMutex, ()>>();
+    cluster.links.filter(move |_, to, message| {
+        if to == away.number && matches!(message, Message::Append(append) if append.bytes > 0) {
+            begun.signal(());
         }
-        cluster.links().heal();
-        let (begun, waiting) = (Rc::<Cell<bool>>::default(), Rc::<RefCell<Vec<Waker>>>::default());
-        let begin = || {
-            let (begun, waiting) = (Rc::clone(&begun), Rc::clone(&waiting));
-            poll_fn(move |cx| {
-                waiting.borrow_mut().push(cx.waker().clone());
-                if begun.get() { Poll::Ready(()) } else { Poll::Pending }
-            })
-        };
-        let clients: [_; 8] = from_fn(|_| {
-            let begin = begin();
-            cluster.client(async move {
-                begin.await;
-                while node.propose(b"load").await.is_ok() {}
-            })
-        });
-        let began = begin();
-        cluster.links().filter(move |from, to, message| {
-            if matches!(message, Message::Append(append) if (from, to) == (leader, away) && append.bytes > 0) {
-                begun.set(true);
-                waiting.take().into_iter().for_each(Waker::wake);
-            }
-            true
-        });
-        let reads = cluster.store(leader).counts().reads;
-        began.await;
-        let behind = || node.status().last.0 - cluster.node(away).status().durable.0;
-        let mut own = 0;
-        while behind() > 40 {
-            own += 1;
-            assert!(own < 200, "still {} entries behind", behind());
-            node.propose(b"own").await.unwrap();
-        }
-        assert!(cluster.store(leader).counts().reads >= reads + 100, "from the store");
-        clients.iter().for_each(|client| cluster.cancel(client));
+        true
     });
+    leader.store.reads.set(0);
+    Signal::wait(begun).wait();
+    (0..8).for_each(|_| leader.spawn(async move { while leader.propose(b"load").await.is_ok() {} }));
+    let behind = || leader.status().last.0 - away.status().durable.0;
+    let own = (0..200).take_while(|_| behind() > 40).map(|_| leader.commit(b"own"));
+    assert!(own.count() < 200, "still {} entries behind", behind());
+    assert!(leader.store.reads.get() >= 100, "from the store");
 }
 
 /// Scenario 38, the store fails: on the leader.
@@ -267,39 +165,27 @@ fn a_lagging_peer_catches_up_from_the_store_under_full_load() {
 /// covers: D6, P15, R7
 #[test]
 fn a_leader_whose_store_fails_halts_and_the_others_go_on() {
-    let cluster = with_waiters::<64>();
-    cluster.run(async {
-        let (leader, followers) = cluster.roles().await;
-        let node = cluster.node(leader);
-        assert_eq!(node.propose(b"kept").await, Ok(response(1)));
-        let durable = node.status().durable;
-        cluster.store(leader).set_fault(Fault::Hangs);
-        let accepted = fill(&cluster, leader).await;
-        let waiting = client(&cluster, leader, b"for space").await;
-        cluster.store(leader).set_fault(Fault::Fails);
-        for proposal in accepted {
-            assert_eq!(proposal.await, Err(Lost::Halted));
-        }
-        cluster.idle().await;
-        assert_eq!(waiting.outcome(), Err(ProposeError::Refused(Refused::Halted)));
-        assert!(matches!(node.try_propose(b"no"), Err(Refused::Halted)));
-        assert_eq!((node.halted(), node.status().role), (Some(Halt::Append), Role::Halted));
-        assert_eq!(cluster.application(leader).halted(), Some(Halt::Append));
+    let (cluster, [leader, first, second]) = Setup::new().clients::<64>().elect();
+    leader.commit(b"kept");
+    let durable = leader.status().durable;
+    leader.store.set_fault(Fault::Hangs);
+    let (accepted, waiting) = (fill(leader), leader.propose(b"for space").start_waiting());
+    leader.store.set_fault(Fault::Fails);
+    assert_outcomes(accepted, |_| Err(Lost::Halted));
+    assert_eq!(waiting.outcome(), Err(Refused::Halted.into()));
+    assert_eq!((leader.try_propose(b"no").err(), leader.status().role), (Some(Refused::Halted), Role::Halted));
+    assert_eq!([leader.halted(), leader.application().halt.get()], [Some(Halt::Append); 2]);
 
-        let next = cluster.leader().await;
-        assert!(followers.contains(&next));
-        cluster.node(next).propose(b"others").await.unwrap();
-        cluster.sleep(Duration::from_millis(5_000)).await;
-        assert_eq!(cluster.applied(followers[0]), cluster.applied(followers[1]));
-        assert!(cluster.applied(next).starts_with(&commands(&["kept"])));
-        assert!(cluster.applied(next).ends_with(&commands(&["others"])));
-        assert_eq!((cluster.applied(leader), node.status().durable), (commands(&["kept"]), durable));
+    cluster.leader().commit(b"others");
+    sleep(ms(5_000));
+    let history = first.history();
+    assert!(history.starts_with("kept") && history.ends_with("others") && history == second.history(), "{history}");
+    assert_eq!((&*leader.history(), leader.status().durable), ("kept", durable));
 
-        cluster.store(leader).set_fault(Fault::None);
-        cluster.reboot(leader);
-        cluster.sleep(Duration::from_millis(1_000)).await;
-        assert_eq!(cluster.applied(leader), cluster.applied(next), "it works again with a good medium");
-    });
+    leader.store.set_fault(Fault::None);
+    leader.reboot();
+    sleep(ms(1_000));
+    assert_eq!(leader.history(), history, "it works again with a good medium");
 }
 
 /// Scenario 38: the store of one follower fails, and that of the other hangs. The second one still
@@ -308,28 +194,22 @@ fn a_leader_whose_store_fails_halts_and_the_others_go_on() {
 /// covers: D6, P6, L4, R7
 #[test]
 fn a_command_is_not_acknowledged_before_it_is_durable_on_a_quorum() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [fails, hangs]) = cluster.roles().await;
-        let (node, committed) = (cluster.node(leader), cluster.node(leader).status().committed);
-        cluster.store(fails).set_fault(Fault::Fails);
-        cluster.store(hangs).set_fault(Fault::Hangs);
-        let mut proposal = pin!(node.try_propose(b"open").unwrap());
-        cluster.sleep(Duration::from_millis(6_000)).await;
-        assert!(poll_once(proposal.as_mut()).is_pending());
-        assert_eq!(cluster.node(fails).halted(), Some(Halt::Append));
-        assert_eq!((cluster.node(hangs).halted(), cluster.store(hangs).counts().unfinished), (None, 1));
-        assert_eq!((0..3).map(|other| cluster.node(other).status().committed).max(), Some(committed));
+    let (cluster, [leader, fails, hangs]) = elect();
+    let committed = leader.status().committed;
+    fails.store.set_fault(Fault::Fails);
+    hangs.store.set_fault(Fault::Hangs);
+    let mut proposal = leader.try_propose(b"open").unwrap();
+    assert_eq!((&mut proposal).within(ms(6_000)), None);
+    assert_eq!((fails.halted(), hangs.halted(), hangs.store.unfinished.get()), (Some(Halt::Append), None, 1));
+    assert!(cluster.iter().all(|node| node.status().committed <= committed));
 
-        cluster.store(hangs).set_fault(Fault::None);
-        assert_eq!(proposal.await, Ok(response(1)));
-        cluster.idle().await;
-        assert_eq!((cluster.applied(hangs), cluster.applied(fails)), (commands(&["open"]), commands(&[])));
+    hangs.store.set_fault(Fault::None);
+    assert_eq!(proposal.wait(), Ok(response(1)));
+    idle();
+    assert_eq!([hangs.history(), fails.history()], ["open", ""]);
 
-        cluster.store(hangs).set_fault(Fault::Fails);
-        assert_eq!(node.propose(b"alone").await, Err(ProposeError::Lost(Lost::LeadershipLost)));
-        assert_eq!(cluster.applied(leader), commands(&["open"]));
-    });
+    hangs.store.set_fault(Fault::Fails);
+    assert_eq!((leader.propose(b"alone").wait(), &*leader.history()), (Err(Lost::LeadershipLost.into()), "open"));
 }
 
 /// Scenario 38, the store hangs: on a follower. The committed entry is in its RAM, but its
@@ -338,41 +218,29 @@ fn a_command_is_not_acknowledged_before_it_is_durable_on_a_quorum() {
 /// covers: P2, P5, P6, R9
 #[test]
 fn a_follower_applies_an_entry_only_when_it_is_durable_there() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [follower, other]) = cluster.roles().await;
-        cluster.store(follower).set_fault(Fault::Hangs);
-        assert_eq!(cluster.node(leader).propose(b"one").await, Ok(response(1)));
-        cluster.sleep(Duration::from_millis(5_000)).await;
-        assert_eq!(cluster.leader().await, leader, "there was no election");
-        assert_eq!((cluster.applied(other), cluster.applied(follower)), (commands(&["one"]), commands(&[])));
-        let before = cluster.now();
-        cluster.store(follower).set_fault(Fault::None);
-        cluster.idle().await;
-        assert_eq!((cluster.applied(follower), cluster.now()), (commands(&["one"]), before));
-    });
+    let (cluster, [leader, follower, other]) = elect();
+    follower.store.set_fault(Fault::Hangs);
+    leader.commit(b"one");
+    sleep(ms(5_000));
+    assert_eq!(cluster.leader(), leader, "there was no election");
+    assert_eq!([other.history(), follower.history()], ["one", ""]);
+    follower.store.set_fault(Fault::None);
+    assert_eq!(cluster.history(), "one");
 }
 
-/// The followers are a quorum without the leader. But the leader's application must wait for its
-/// own store.
+/// The followers are a quorum without the leader.
 ///
 /// covers: P2, P5, P6, R9
 #[test]
 fn a_leader_commits_an_entry_before_it_is_durable_there_and_applies_it_afterwards() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [follower, _]) = cluster.roles().await;
-        let (node, before) = (cluster.node(leader), cluster.now());
-        cluster.store(leader).set_fault(Fault::Hangs);
-        let mut proposal = pin!(node.try_propose(b"one").unwrap());
-        cluster.idle().await;
-        assert_eq!(node.status().committed, proposal.index());
-        assert!(poll_once(proposal.as_mut()).is_pending());
-        assert_eq!((cluster.applied(leader), cluster.applied(follower)), (commands(&[]), commands(&["one"])));
-        cluster.store(leader).set_fault(Fault::None);
-        assert_eq!(proposal.await, Ok(response(1)));
-        assert_eq!(cluster.now(), before);
-    });
+    let (_, [leader, follower, _]) = elect();
+    leader.store.set_fault(Fault::Hangs);
+    let proposal = leader.propose(b"one").start_waiting();
+    assert_eq!(leader.status().committed, leader.status().last);
+    assert_eq!([leader.history(), follower.history()], ["", "one"]);
+    leader.store.set_fault(Fault::None);
+    idle();
+    assert_eq!(proposal.outcome(), Ok(response(1)));
 }
 
 /// Scenarios 38, the store hangs, and 39: on the leader. The followers commit an entry that is not
@@ -381,22 +249,16 @@ fn a_leader_commits_an_entry_before_it_is_durable_there_and_applies_it_afterward
 /// covers: P5, P6, P7, R7
 #[test]
 fn a_leader_whose_store_hangs_steps_down() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, followers) = cluster.roles().await;
-        cluster.store(leader).set_fault(Fault::Hangs);
-        let lost = cluster.node(leader).propose(b"open").await;
-        assert_eq!(lost, Err(ProposeError::Lost(Lost::LeadershipLost)));
-        let next = cluster.leader().await;
-        assert!(followers.contains(&next));
-        cluster.node(next).propose(b"others").await.unwrap();
-        cluster.idle().await;
-        assert_eq!(cluster.applied(next), commands(&["open", "others"]));
-        assert_eq!(cluster.applied(leader), commands(&[]), "the entry is not durable there");
-        cluster.store(leader).set_fault(Fault::None);
-        cluster.sleep(Duration::from_millis(5_000)).await;
-        (0..3).for_each(|node| assert_eq!(cluster.applied(node), cluster.applied(next)));
-    });
+    let (cluster, [leader, ..]) = elect();
+    leader.store.set_fault(Fault::Hangs);
+    assert_eq!(leader.propose(b"open").wait(), Err(Lost::LeadershipLost.into()));
+    let next = cluster.leader();
+    next.commit(b"others");
+    idle();
+    assert_eq!([next.history(), leader.history()], ["open, others", ""]);
+    leader.store.set_fault(Fault::None);
+    sleep(ms(5_000));
+    assert_eq!(cluster.history(), "open, others");
 }
 
 /// Scenarios 38, the append is cancelled, and 40: all nodes are dropped during an append, 20 times.
@@ -405,54 +267,46 @@ fn a_leader_whose_store_hangs_steps_down() {
 /// covers: P5, P15, L4, E2
 #[test]
 fn acknowledged_commands_survive_cancelled_appends_on_all_nodes() {
-    let cluster = with_waiters::<64>();
-    cluster.run(async {
-        let mut acknowledged = commands(&[]);
-        for round in 0..20_usize {
-            let leader = cluster.leader().await;
-            let node = cluster.node(leader);
-            let kept = format!("kept {round}").into_bytes();
-            node.propose(&kept).await.unwrap();
-            acknowledged.push(kept);
-
-            let fault = if round % 2 == 0 { Fault::Hangs } else { Fault::Tears };
-            (0..3).for_each(|other| cluster.store(other).set_fault(fault));
-            let open: Vec<_> =
-                (0..5).map(|i| node.try_propose(format!("open {round}.{i}").as_bytes()).unwrap()).collect();
-            cluster.idle().await;
-            (0..3).for_each(|other| assert!(cluster.store(other).counts().unfinished > 0, "an append is unfinished"));
-            assert!(cluster.applied(leader).ends_with(&acknowledged[round..]), "the new commands were not applied");
-            let free = (0..3).map(|other| cluster.store(other).capacity().free).collect::<Vec<_>>();
-            (0..3).for_each(|other| cluster.kill(other));
-            drop(open);
-
-            (0..3).for_each(|other| cluster.store(other).set_fault(Fault::None));
-            assert_eq!(free, (0..3).map(|other| cluster.store(other).capacity().free).collect::<Vec<_>>());
-            (0..3).for_each(|other| cluster.reboot(other));
-        }
-        let leader = cluster.leader().await;
-        cluster.node(leader).propose(b"last").await.unwrap();
-        acknowledged.push(b"last".to_vec());
-        cluster.idle().await;
-        let applied = cluster.applied(leader);
-        (0..3).for_each(|node| assert_eq!(cluster.applied(node), applied));
-        let mut rest = applied.iter();
-        assert!(acknowledged.iter().all(|command| rest.any(|other| other == command)), "{applied:?}");
-    });
+    let cluster = Setup::new().clients::<64>().start();
+    for (round, fault) in (0..20).zip([Fault::Hangs, Fault::Tears].into_iter().cycle()) {
+        let leader = cluster.leader();
+        leader.commit_numbers(round..round + 1);
+        cluster.iter().for_each(|node| node.store.set_fault(fault));
+        let _open = [b"open"; 5].map(|command| leader.try_propose(command).unwrap());
+        idle();
+        assert!(cluster.iter().all(|node| node.store.unfinished.take() > 0));
+        assert!(leader.applied().ends_with(&numbers([round])), "the new commands were not applied");
+        cluster.kill();
+        cluster.iter().for_each(|node| node.store.set_fault(Fault::None));
+        cluster.reboot();
+    }
+    cluster.leader().commit_numbers(20..21);
+    let acknowledged = cluster.applied().into_iter().filter(|command| command != b"open");
+    assert_eq!(acknowledged.collect::<Vec<_>>(), numbers(0..21));
 }
 
-/// Nodes with frames of 128 bytes and mailboxes for one frame.
-type Tiny = Cluster<Mailboxes<128, 1>>;
+/// Describes nodes with one append in flight, and mailboxes for one frame of 128 bytes.
+fn tiny() -> Setup<Boxed> {
+    reset_time();
+    let connect = mailboxes::<128, 1>();
+    Setup::over(move |node| Boxed::new(connect(node))).tune(|config| config.max_in_flight = 1)
+}
 
-/// Scenario 32: one waiting client, one frame in a mailbox, one append in flight, and a log buffer
-/// of 128 bytes for 4 entries.
+fn assert_replicates(cluster: Nodes<Boxed>, lengths: impl IntoIterator<Item = usize>) {
+    let (leader, proposed) = (cluster.leader(), Vec::from_iter(lengths.into_iter().map(|len| vec![0; len])));
+    (1..).zip(&proposed).for_each(|(count, command)| assert_eq!(leader.commit(command), response(count)));
+    sleep(ms(10_000));
+    assert_eq!(cluster.applied(), proposed);
+}
+
+/// Scenario 32: one waiting client, and a log buffer of 128 bytes for 4 entries.
 ///
 /// covers: R6, R7, P10, P11, P12
 #[test]
 fn a_cluster_with_minimal_resources_replicates() {
-    let cluster = || Tiny::sized::<16, 4, 1, 8>(|config| config.max_in_flight = 1);
-    replicate(&cluster(), 100, |_| vec![0; 16]);
-    replicate(&cluster(), 300, |count| vec![0; count * 7 % 49]);
+    let start = || tiny().memory::<16, 4, 128, 1, 8, 128, 128>().start();
+    assert_replicates(start(), [16; 100]);
+    assert_replicates(start(), (1..=300).map(|count| count * 7 % 49));
 }
 
 /// Scenario 32, with the smallest possible log buffer: four records without payload. The first
@@ -461,19 +315,6 @@ fn a_cluster_with_minimal_resources_replicates() {
 /// covers: R6, R7, P12, R13
 #[test]
 fn a_log_buffer_for_four_empty_records_replicates() {
-    let cluster = Tiny::sized::<8, 4, 1, 8>(|config| config.max_in_flight = 1);
-    cluster.write_and_reboot(&Bootstrap { id: 7, voters: NodeSet::first(3) }.records(CLUSTER, DEFAULT_CRC32C));
-    replicate(&cluster, 100, |_| Vec::new());
-}
-
-fn replicate(cluster: &Tiny, count: usize, command: impl Fn(usize) -> Vec<u8>) {
-    cluster.run(async {
-        let proposed: Vec<_> = (1..=count).map(command).collect();
-        let leader = cluster.leader().await;
-        for (count, command) in (1..).zip(&proposed) {
-            assert_eq!(cluster.node(leader).propose(command).await, Ok(response(count)));
-        }
-        cluster.sleep(Duration::from_millis(10_000)).await;
-        (0..3).for_each(|node| assert_eq!(cluster.applied(node), proposed));
-    });
+    let first = Bootstrap { id: 7, voters: NodeSet::first(3) }.records(CLUSTER, DEFAULT_CRC32C);
+    assert_replicates(tiny().memory::<8, 4, 128, 1, 8, 128, 128>().start().with_records(&first), [0; 100]);
 }

@@ -1,18 +1,13 @@
 //! Whole nodes, with all tasks of the drivers, on one thread and in virtual time.
 
 mod application;
-mod bad_clock;
 mod client_outcomes;
 mod constant_memory;
 mod contracts;
-mod copied_log;
 mod detached_save;
 mod digests;
-mod downgrade;
-mod fair_share;
 mod in_process;
 mod one_future;
-mod purge;
 mod random_faults;
 mod reads;
 mod replication_loops;
@@ -22,18 +17,68 @@ mod session_guard;
 mod sessions;
 mod snapshots;
 mod start;
-mod start_alike;
-mod stream_capacity;
 mod stream_faults;
-mod stream_throughput;
 mod streams;
 mod survivor;
 mod time;
-mod transactions;
 mod transfer;
 mod valve;
 mod versions;
 mod waits;
 mod watch;
 mod witness;
-mod worn_flash;
+
+use std::cell::{Cell, RefCell};
+use std::pin::pin;
+use std::task::Poll;
+
+use embassy_futures::poll_once;
+use embassy_futures::select::{Either, select};
+use quoring::*;
+use quoring_core::wire::Message;
+use quoring_kit::*;
+
+/// The outcome of a proposal.
+type Outcome = Result<Response, ProposeError>;
+
+const EXPIRED: Outcome = Err(ProposeError::Lost(Lost::SessionExpired));
+
+/// The reason that [`reject_bad`] gives.
+const BAD: Rejection = Rejection(7);
+
+/// Firmware that does not admit the command `bad`.
+fn reject_bad(config: &mut Config) {
+    config.admit = |command| if command == b"bad" { Err(BAD) } else { Ok(()) };
+}
+
+/// Firmware that knows neither streams nor sessions.
+fn without_clients(config: &mut Config) {
+    config.capabilities = Capabilities::NONE;
+}
+
+fn set(nodes: &[Member]) -> NodeSet {
+    nodes.iter().map(|node| node.id).collect()
+}
+
+/// Sends a command that the stream must take, and waits for its outcome.
+fn send(stream: &mut Stream<'static, TestPlatform>, command: &[u8]) -> Result<Response, Lost> {
+    stream.send(command).wait().expect("the stream is open").wait()
+}
+
+/// Halts a node: its store fails, and the leader appends an entry.
+fn halt(node: Member, leader: Member) {
+    node.store.set_fault(Fault::Fails);
+    _ = leader.propose(b"last").start();
+    idle();
+    assert_eq!(node.halted(), Some(Halt::Append));
+}
+
+/// Runs a test on the leader of a new cluster, and on a follower of another one. It gets the
+/// cluster, its leader, and the node.
+fn on_leader_and_follower(setup: fn() -> Setup, test: impl Fn(&Nodes, Member, Member)) {
+    for place in 0..2 {
+        let (cluster, roles) = setup().elect();
+        println!("on the {:?}", roles[place].status().role);
+        test(&cluster, roles[0], roles[place]);
+    }
+}

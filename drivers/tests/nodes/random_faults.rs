@@ -1,226 +1,154 @@
 //! Clients of all kinds on three nodes under random faults. No client waits forever, each
 //! command takes effect at most once, acknowledged commands do, and those of a stream in order.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
-use quoring::{Capabilities, Config, Duration, Rejection};
-use quoring_core::wire::Message;
-use quoring_kit::{Client, Cluster, Mailboxes, node_id, short_or_full};
+use crate::*;
 
-type Small = Cluster<Mailboxes, { 8 * 1024 }, { 64 * 1024 }>;
-
+/// The first byte of a command: its kind of client, or that it is refused.
 const SESSION: u8 = 1;
 const STREAM: u8 = 2;
-/// The first byte of a command that is refused.
 const FORBIDDEN: u8 = 255;
-/// The number of steps in a run.
-const STEPS: usize = 120;
 
-/// A random number generator that the test and its clients share.
-#[derive(Clone)]
-struct Random(Rc<RefCell<quoring_kit::Random>>);
+/// A client with its step. It has a node unless that was restarted.
+type Started = (u8, Option<Member>, Client<()>);
 
-impl Random {
-    fn below(&self, limit: u64) -> u64 {
-        self.0.borrow_mut().below(limit as usize) as u64
+/// The run of one seed.
+struct Run {
+    cluster: Nodes,
+    random: RefCell<Random>,
+    clients: RefCell<Vec<Started>>,
+    /// Commands whose clients got a response.
+    acknowledged: RefCell<Vec<Vec<u8>>>,
+}
+
+impl Run {
+    fn new(seed: u64) -> &'static Self {
+        let mut random = Random::new(seed);
+        let [leases, has_few_sessions, is_old] = [2, 3, 10].map(|count| random.one_in(count));
+        let setup = Setup::tuned(move |config| {
+            (config.seed, config.snapshot_after, config.lease_drift) = (seed, 30, leases.then_some(1000));
+            match config.id.get() {
+                1 if is_old => without_clients(config),
+                2 if has_few_sessions => config.capabilities = Capabilities::ALL.with_sessions(2),
+                _ => {}
+            }
+            config.admit = |command| if command.first() == Some(&FORBIDDEN) { Err(BAD) } else { Ok(()) };
+        });
+        let cluster = setup.logs(8 * 1024, 64 * 1024).sessions::<3>().start();
+        if random.one_in(4) {
+            cluster.links.disable_pipelining();
+        }
+        leak(Self { cluster, random: random.into(), clients: RefCell::default(), acknowledged: RefCell::default() })
     }
 
-    fn one_in(&self, many: u64) -> bool {
-        self.below(many) == 0
+    fn below(&self, limit: usize) -> usize {
+        self.random.borrow_mut().below(limit)
     }
 
-    /// Returns command `number` of client `name` with a random length. Some commands are forbidden.
-    fn command(&self, kind: u8, number: u8, name: u32, length: u64) -> Vec<u8> {
-        let mut command = vec![kind, number];
-        command.extend(name.to_le_bytes());
-        command.resize(6 + self.below(length) as usize, 7);
-        if self.one_in(30) {
+    /// Returns command `number` of the client of a step, with a random length.
+    fn command(&self, kind: u8, step: u8, number: usize, length: usize) -> Vec<u8> {
+        let mut command = vec![kind, step, number as u8];
+        command.resize(6 + self.below(length), 7);
+        if self.below(30) == 0 {
             command[0] = FORBIDDEN;
         }
         command
     }
-}
-
-/// A client, its node, and the incarnation of that node.
-struct RunningClient {
-    what: String,
-    node: usize,
-    incarnation: u32,
-    client: Client<()>,
-}
-
-/// The run of one seed.
-struct Run {
-    cluster: Rc<Small>,
-    random: Random,
-    incarnations: [u32; 3],
-    clients: Vec<RunningClient>,
-    names: u32,
-    /// Commands whose clients got a response.
-    acknowledged: Rc<RefCell<Vec<Vec<u8>>>>,
-}
-
-impl Run {
-    fn new(seed: u64) -> Self {
-        let random = Random(Rc::new(quoring_kit::Random::new(seed).into()));
-        let (leases, has_few_sessions, has_no_capabilities) = (random.one_in(2), random.one_in(3), random.one_in(10));
-        let cluster = Small::sized::<256, 64, 16, 3>(move |config: &mut Config| {
-            config.seed = seed;
-            config.snapshot_after = 30;
-            config.lease_drift = leases.then_some(1000);
-            if has_few_sessions && config.id == node_id(2) {
-                config.capabilities = Capabilities::ALL.with_sessions(2);
-            }
-            if has_no_capabilities && config.id == node_id(1) {
-                config.capabilities = Capabilities::NONE;
-            }
-            config.admit = |command| if command.first() == Some(&FORBIDDEN) { Err(Rejection(1)) } else { Ok(()) };
-        });
-        if random.one_in(4) {
-            cluster.links().disable_pipelining();
-        }
-        Self {
-            cluster: Rc::new(cluster),
-            random,
-            incarnations: [0; 3],
-            clients: Vec::new(),
-            names: 0,
-            acknowledged: Rc::default(),
-        }
-    }
-
-    fn start_client(&mut self, what: &str, node: usize, task: impl Future<Output = ()> + 'static) {
-        let client = self.cluster.client(task);
-        self.clients.push(RunningClient {
-            what: format!("{what} {}", self.names),
-            node,
-            incarnation: self.incarnations[node],
-            client,
-        });
-    }
 
     /// Starts a client, or causes a fault.
-    fn step(&mut self, action: usize) {
-        self.names += 1;
-        let node = self.random.below(3) as usize;
+    fn step(&'static self, step: u8, action: usize) {
+        let (node, links, mut clients) = (self.cluster[self.below(3)], self.cluster.links, self.clients.borrow_mut());
+        let mut add = |client| clients.push((step, Some(node), client));
         match action {
-            0 => (0..self.random.below(5)).for_each(|_| self.read(node)),
-            1 | 2 => self.open_session(node),
-            3 | 4 => self.open_stream(node),
+            0 => (0..self.below(5)).for_each(|_| add(async move { _ = node.read().await }.start())),
+            1 | 2 => add(self.use_session(node, step).start()),
+            3 | 4 => add(self.use_stream(node, step).start()),
             5 => {
-                let (handle, random) = (self.cluster.node(node), &self.random);
-                let to = random.one_in(2).then(|| node_id(random.below(3) as usize));
-                self.start_client("transfer", node, async move { _ = handle.transfer(to).await });
+                let transfer = node.transfer((self.below(2) == 0).then(|| node_id(self.below(3))));
+                add(async move { _ = transfer.await }.start());
             }
             6 => self.lose_frames(),
-            7 => match self.random.below(3) {
-                0 => self.cluster.links().isolate(node),
-                1 => self.cluster.links().cut(node, (node + 1) % 3),
-                _ => self.cluster.links().heal(),
+            7 => match self.below(3) {
+                0 => node.isolate(),
+                1 => links.cut(node.number, (node.number + 1) % 3),
+                _ => links.heal(),
             },
-            8 if self.random.one_in(2) => self.cluster.application(node).stop(),
-            8 => self.cluster.application(node).resume(),
-            _ if self.random.one_in(3) => {
-                self.cluster.reboot(node);
-                self.incarnations[node] += 1;
+            8 if self.below(2) == 0 => node.application().stop(),
+            8 => node.application().resume(),
+            _ if self.below(3) == 0 => {
+                node.reboot();
+                clients.iter_mut().for_each(|(_, own, _)| _ = own.take_if(|own| *own == node));
             }
             _ => {
-                if let Some(at) = self.clients.iter().position(|client| !client.client.is_done()) {
-                    self.cluster.cancel(&self.clients.remove(at).client);
-                }
+                let waiting = clients.iter().position(|(.., client)| !client.is_done());
+                waiting.into_iter().for_each(|at| executor().cancel(&clients.remove(at).2));
             }
         }
     }
 
-    fn read(&mut self, node: usize) {
-        let handle = self.cluster.node(node);
-        self.start_client("read", node, async move { _ = handle.read().await });
+    async fn use_session(&self, node: Member, step: u8) {
+        let Ok(mut session) = node.session().await else { return };
+        for number in 0..=self.below(6) {
+            let command = self.command(SESSION, step, number, 120);
+            if session.propose(&command).await.is_ok() {
+                self.acknowledged.borrow_mut().push(command);
+            }
+        }
     }
 
-    fn open_session(&mut self, node: usize) {
-        let (handle, random, acknowledged, name) =
-            (self.cluster.node(node), self.random.clone(), Rc::clone(&self.acknowledged), self.names);
-        self.start_client("session", node, async move {
-            let Ok(mut session) = handle.session().await else { return };
-            for number in 0..1 + random.below(6) as u8 {
-                let command = random.command(SESSION, number, name, 120);
-                if session.propose(&command).await.is_ok() {
-                    acknowledged.borrow_mut().push(command);
-                }
+    async fn use_stream(&self, node: Member, step: u8) {
+        let Ok(mut stream) = node.stream().await else { return };
+        for number in 0..=self.below(20) {
+            let command = self.command(STREAM, step, number, 100);
+            let Ok(sent) = stream.send(&command).await else { return };
+            if self.below(2) == 0 && sent.await.is_ok() {
+                self.acknowledged.borrow_mut().push(command);
             }
-        });
-    }
-
-    fn open_stream(&mut self, node: usize) {
-        let (handle, random, acknowledged, name) =
-            (self.cluster.node(node), self.random.clone(), Rc::clone(&self.acknowledged), self.names);
-        self.start_client("stream", node, async move {
-            let Ok(mut stream) = handle.stream().await else { return };
-            for number in 0..1 + random.below(20) as u8 {
-                let command = random.command(STREAM, number, name, 100);
-                let Ok(sent) = stream.send(&command).await else { return };
-                if random.one_in(2) && sent.await.is_ok() {
-                    acknowledged.borrow_mut().push(command);
-                }
-            }
-        });
+        }
     }
 
     /// Drops a part of the frames of one kind from now on.
-    fn lose_frames(&self) {
-        let (random, kind, loss) = (self.random.clone(), self.random.below(4), self.random.below(50));
-        self.cluster.links().filter(move |_, _, message| match (kind, message) {
+    fn lose_frames(&'static self) {
+        let (kind, loss) = (self.below(4), self.below(50));
+        self.cluster.links.filter(move |_, _, message| match (kind, message) {
             (0, Message::Forward(_) | Message::ReadIndex(_))
-            | (1, Message::ForwardResponse(_) | Message::ReadIndexResponse(_)) => random.below(100) >= loss * 2,
-            (2, Message::Append(_)) | (3, _) => random.below(100) >= loss,
+            | (1, Message::ForwardResponse(_) | Message::ReadIndexResponse(_)) => self.below(100) >= loss * 2,
+            (2, Message::Append(_)) | (3, _) => self.below(100) >= loss,
             _ => true,
         });
     }
 
-    async fn run(&mut self) {
-        self.cluster.leader().await;
-        let weights: Vec<u64> = (0..10).map(|_| self.random.below(4)).collect();
-        for _ in 0..STEPS {
-            let action = loop {
-                let action = self.random.below(10) as usize;
-                if self.random.below(4) < weights[action].max(1) {
-                    break action;
-                }
-            };
-            self.step(action);
-            let pause = [0, 1, 20, 150, 700][self.random.below(5) as usize];
-            self.cluster.sleep(Duration::from_millis(pause)).await;
+    fn run(&'static self) {
+        self.cluster.leader();
+        let weights = [(); 10].map(|()| self.below(4).max(1));
+        for step in 0..120 {
+            let mut actions = std::iter::repeat_with(|| self.below(10));
+            self.step(step, actions.find(|action| self.below(4) < weights[*action]).unwrap());
+            sleep(ms([0, 1, 20, 150, 700][self.below(5)]));
         }
-        self.cluster.links().heal();
-        (0..3).for_each(|node| self.cluster.application(node).resume());
-        self.cluster.sleep(Duration::from_millis(30_000)).await;
-        let leader = self.cluster.leader().await;
-        self.cluster.node(leader).propose(b"end").await.unwrap();
-        self.cluster.sleep(Duration::from_millis(1000)).await;
+        self.cluster.links.heal();
+        self.cluster.iter().for_each(|node| node.application().resume());
+        sleep(ms(30_000));
+        self.cluster.leader().commit(b"end");
+        sleep(ms(1000));
     }
 
     fn check(&self) {
-        let is_waiting =
-            |client: &&RunningClient| !client.client.is_done() && self.incarnations[client.node] == client.incarnation;
-        let waiting: Vec<_> =
-            self.clients.iter().filter(is_waiting).map(|client| (&client.what, client.node)).collect();
-        let states = [0, 1, 2].map(|node| (self.cluster.node(node).status(), self.cluster.node(node).refusals()));
-        assert!(waiting.is_empty(), "{waiting:?} wait forever: {states:#?}");
-        let applied = self.cluster.applied(0);
-        (1..3).for_each(|node| assert_eq!(self.cluster.applied(node), applied, "node {node}"));
-        let (mut seen, mut newest) = (BTreeSet::new(), BTreeMap::new());
-        for command in applied.iter().filter(|command| [SESSION, STREAM].contains(&command[0])) {
-            assert!(seen.insert(command), "applied twice: {command:?}");
-            let before: Option<u8> = newest.insert((command[0], &command[2..6]), command[1]);
-            let next = before.map_or(0, |number| number + 1);
-            // A stream closes when a command is refused. A session does not.
-            let in_order = if command[0] == STREAM { command[1] == next } else { command[1] >= next };
-            assert!(in_order, "{command:?} after {before:?}");
+        let states = self.cluster.each(|node| (node.status(), node.refusals()));
+        for (step, node, client) in self.clients.take() {
+            assert!(client.is_done() || node.is_none(), "step {step} on {node:?} waits forever: {states:#?}");
         }
-        for command in self.acknowledged.borrow().iter() {
-            assert!(seen.contains(command), "{command:?} was acknowledged and is not applied");
+        let (applied, mut seen, mut newest) = (self.cluster.applied(), BTreeSet::new(), BTreeMap::new());
+        for command in &applied {
+            let [kind @ (SESSION | STREAM), step, number, ..] = command[..] else { continue };
+            assert!(seen.insert(command), "applied twice: {command:?}");
+            let next = newest.insert(step, number).map_or(0, |before| before + 1);
+            // A stream closes when a command is refused. A session does not.
+            assert!(number == next || kind == SESSION && number > next, "{command:?} instead of number {next}");
+        }
+        for command in self.acknowledged.take() {
+            assert!(seen.contains(&command), "{command:?} was acknowledged and is not applied");
         }
     }
 }
@@ -230,9 +158,8 @@ impl Run {
 fn clients_get_correct_outcomes_under_random_faults() {
     for seed in 1..=short_or_full(200, 10_000) {
         println!("seed {seed}");
-        let mut run = Run::new(seed);
-        let cluster = Rc::clone(&run.cluster);
-        cluster.run(run.run());
+        let run = Run::new(seed);
+        run.run();
         run.check();
     }
 }

@@ -1,16 +1,8 @@
 //! Two running boards with one id, for instance because of a wrong switch.
 
-use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
-use std::future::poll_fn;
-use std::rc::Rc;
-use std::task::{Poll, Waker};
+use quoring::transport::sealed::SipMac;
 
-use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::clock::OnBoard;
-use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{Config, Duration, Halt, NodeId, NodeSet, Role, Transport};
-use quoring_kit::{CLUSTER, Cluster, Executor, VirtualClock, node_id};
+use crate::*;
 
 /// The board that starts later, with the id of another one.
 const SPARE: usize = 3;
@@ -18,128 +10,74 @@ const SPARE: usize = 3;
 /// A line on which all boards hear what is sent to their id.
 #[derive(Default)]
 struct Bus {
-    mailboxes: [Mailbox; 4],
-    /// The node whose id the spare board has.
-    twin: Cell<usize>,
+    /// The node whose id the spare board has, once it is plugged in.
+    twin: Cell<Option<usize>>,
     /// The boards on the other side of a broken cable.
-    other_side: Cell<[bool; 4]>,
+    other_side: [Cell<bool>; 4],
+    starts: Cell<u64>,
 }
-
-#[derive(Default)]
-struct Mailbox {
-    frames: RefCell<VecDeque<Vec<u8>>>,
-    waker: Cell<Option<Waker>>,
-}
-
-/// The connection of a board to the bus.
-struct Plug(usize, Rc<Bus>);
 
 impl Bus {
-    fn id(&self, board: usize) -> NodeId {
-        node_id(if board == SPARE { self.twin.get() } else { board })
+    fn id(&self, board: usize) -> usize {
+        if board == SPARE { self.twin.get().unwrap_or(SPARE) } else { board }
+    }
+
+    fn plug(&'static self, own: usize, mailboxes: Mailboxes<256, 64>) -> Boxed {
+        Boxed::new(intercept(mailboxes, async move |mailboxes, peer, frame| {
+            for board in (0..4).filter(|board| *board != own && self.other_side[*board] == self.other_side[own]) {
+                if node_id(self.id(board)) == peer {
+                    mailboxes.send(node_id(board), frame).await?;
+                }
+            }
+            Ok(())
+        }))
     }
 }
 
-impl Transport for Plug {
-    type Error = ();
-
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), ()> {
-        let Self(own, bus) = self;
-        let sides = bus.other_side.get();
-        for (board, mailbox) in bus.mailboxes.iter().enumerate() {
-            if board != *own && bus.id(board) == peer && sides[board] == sides[*own] {
-                mailbox.frames.borrow_mut().push_back(frame.to_vec());
-                mailbox.waker.take().into_iter().for_each(Waker::wake);
-            }
-        }
-        Ok(())
-    }
-
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, ()> {
-        let mailbox = &self.1.mailboxes[self.0];
-        let frame = poll_fn(|cx| match mailbox.frames.borrow_mut().pop_front() {
-            Some(frame) => Poll::Ready(frame),
-            None => {
-                mailbox.waker.set(Some(cx.waker().clone()));
-                Poll::Pending
-            }
+/// Starts a blank spare board with the id of a follower or the leader, with random numbers or
+/// without. It must stop. Then a cable breaks, with one board of each id on both sides, and only
+/// one side may go on.
+fn start_spare<T: Transport + 'static>(link: fn(Boxed, usize, u64) -> T) {
+    for (role, has_random_numbers) in [(1, true), (1, false), (0, true), (0, false)] {
+        reset_time();
+        let (bus, connect) = (shared::<Bus>(), mailboxes());
+        let random = move || {
+            bus.starts.update(|starts| starts + u64::from(has_random_numbers));
+            bus.starts.get().wrapping_mul(0x9E37_79B9_7F4A_7C15)
+        };
+        let setup = Setup::over(move |board| link(bus.plug(board, connect(board)), bus.id(board) % 3, random()));
+        let setup = setup.nodes(4).tune(move |config| {
+            (config.id, config.voters) = (node_id(bus.id(config.id.get().into()) % 3), NodeSet::first(3));
+            config.seed = random();
         });
-        let frame = frame.await;
-        buffer[..frame.len()].copy_from_slice(&frame);
-        Ok(frame.len())
+        let cluster = setup.start();
+        let spare = cluster[SPARE];
+        spare.kill();
+        cluster.leader().commit(b"before");
+
+        let twin = cluster.roles()[role].number;
+        bus.twin.set(Some(twin));
+        spare.reboot();
+        let noticed = until(|| !spare.runs() || !spare.status().is_recovering);
+        assert!(spare.halted() == Some(Halt::DuplicateId) && noticed <= ms(20_000), "{:?}", spare.status());
+        assert_eq!(cluster.each(Slot::runs), [true, true, true, false]);
+
+        let [twin, beside_spare, beside_twin] = [0, 1, 2].map(|after| cluster[(twin + after) % 3]);
+        [spare, beside_spare].into_iter().for_each(|board| bus.other_side[board.number].set(true));
+        sleep(ms(10_000));
+        assert!(!beside_spare.leads() && (twin.leads() || beside_twin.leads()));
+        cluster.leader_among(&[twin, beside_twin]).commit(b"after");
     }
-}
-
-/// Starts a blank spare board with the id of a node that `finds_twin` selects by its role. It must
-/// stop. Then a cable breaks, with one board of each id on both sides, and only one side may go on.
-fn start_spare<T: Transport + 'static>(
-    twin_role: Role,
-    has_random_numbers: bool,
-    connect: impl Fn(Plug, NodeId, VirtualClock, u64) -> T + 'static,
-) {
-    let (executor, bus, starts) = (Executor::default(), Rc::<Bus>::default(), Rc::new(Cell::new(0_u64)));
-    let random = move || {
-        starts.set(starts.get() + 1);
-        if has_random_numbers { starts.get().wrapping_mul(0x9E37_79B9_7F4A_7C15) } else { 0 }
-    };
-    let (line, clock, seed) = (Rc::clone(&bus), executor.clock(), random.clone());
-    let connect = move |board| connect(Plug(board, Rc::clone(&line)), line.id(board), clock.clone(), seed());
-    let line = Rc::clone(&bus);
-    let cluster: Cluster<T> = Cluster::over(executor, 4, connect, move |config| {
-        (config.id, config.voters) = (line.id(config.id.get().into()), NodeSet::first(3));
-        config.seed = random();
-    });
-    cluster.kill(SPARE);
-    cluster.run(async {
-        let role = |board: usize| cluster.status(board).role;
-        cluster.until(|| (0..3).any(|board| role(board) == Role::Leader)).await;
-        let leader = (0..3).find(|board| role(*board) == Role::Leader).expect("a leader");
-        cluster.node(leader).propose(b"before").await.expect("a response");
-
-        let twin = (0..3).find(|board| role(*board) == twin_role).expect("a node in this role");
-        bus.twin.set(twin);
-        bus.mailboxes[SPARE].frames.borrow_mut().clear();
-        cluster.reboot(SPARE);
-        let begin = cluster.now();
-        while cluster.node(SPARE).halted().is_none() {
-            assert!(cluster.status(SPARE).is_recovering, "the spare board takes part");
-            assert!(cluster.now() - begin < Duration::from_millis(20_000), "nobody notices the spare board");
-            cluster.sleep(Duration::from_millis(10)).await;
-        }
-        assert_eq!(cluster.node(SPARE).halted(), Some(Halt::DuplicateId));
-        assert!((0..3).all(|board| cluster.node(board).halted().is_none()), "a node of the cluster has stopped");
-
-        let mut sides = [false; 4];
-        (sides[SPARE], sides[(twin + 1) % 3]) = (true, true);
-        bus.other_side.set(sides);
-        cluster.sleep(Duration::from_millis(10_000)).await;
-        let leads = |board: usize| role(board) == Role::Leader && cluster.status(board).leader.is_some();
-        assert!(!leads(SPARE) && !leads((twin + 1) % 3), "a leader on the side of the spare board");
-        let leader = [twin, (twin + 2) % 3].into_iter().find(|board| leads(*board)).expect("a majority");
-        cluster.node(leader).propose(b"after").await.expect("a response");
-    });
 }
 
 /// covers: N5
 #[test]
 fn a_second_board_with_one_id_stops() {
-    for twin_role in [Role::Follower, Role::Leader] {
-        for has_random_numbers in [true, false] {
-            start_spare(twin_role, has_random_numbers, |plug, _, _, _| plug);
-        }
-    }
+    start_spare(|plug, _, _| plug);
 }
 
 /// covers: N5, T4
 #[test]
 fn a_second_board_with_one_id_stops_on_sealed_links() {
-    for twin_role in [Role::Follower, Role::Leader] {
-        for has_random_numbers in [true, false] {
-            start_spare(twin_role, has_random_numbers, |plug, id, clock, random| {
-                let config = Config::new(id, CLUSTER, NodeSet::first(3));
-                let clock = OnBoard::new(clock, &[], random);
-                Sealed::<NoopRawMutex, _, _, 2>::new(plug, clock, &config, SipMac, *b"a key for tests!").expect("a key")
-            });
-        }
-    }
+    start_spare(|plug, id, random| Boxed::<SEAL>::new(seal(plug, id, SipMac, random)));
 }

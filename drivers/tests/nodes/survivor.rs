@@ -1,40 +1,30 @@
 //! Two of three nodes are lost for good, and the third one continues the cluster. And a node hears
 //! two clusters with the same id.
 
-use embassy_futures::block_on;
-use quoring::{Bootstrap, Config, ConfigError, Duration, Event, Members, NodeSet, StartError};
-use quoring_core::wire::Message;
-use quoring_kit::{CLUSTER, SmallCluster, node_id, numbers};
-
-const LOST: [usize; 2] = [0, 1];
-const SURVIVOR: usize = 2;
-
-fn set(nodes: &[usize]) -> NodeSet {
-    nodes.iter().map(|&node| node_id(node)).collect()
-}
+use crate::*;
 
 /// Lets a node that does not run continue the cluster with these voters.
-fn survive(cluster: &SmallCluster, node: usize, id: u32, voters: &[usize]) -> Result<bool, Option<ConfigError>> {
-    let config = Config::new(node_id(node), CLUSTER, NodeSet::first(3));
-    let bootstrap = Bootstrap { id, voters: set(voters) };
-    let written = block_on(quoring::continue_after_loss(&mut cluster.store(node).clone(), &config, &bootstrap));
-    written.map_err(|error| if let StartError::Config(error) = error { Some(error) } else { None })
+fn survive(node: Member, id: u32, voters: &[Member]) -> Result<bool, StartError<<Store as LogStore>::Error>> {
+    let config = Config::new(node.id, CLUSTER, NodeSet::first(3));
+    continue_after_loss(&mut node.store.clone(), &config, &Bootstrap { id, voters: set(voters) }).wait()
 }
 
-/// Commits commands, stops all nodes, and starts the last one to continue with these voters.
-async fn survivor(cluster: &SmallCluster, commands: u64, voters: &[usize]) {
-    let leader = cluster.leader().await;
-    cluster.propose(leader, 0..commands).await;
-    cluster.agree(commands as usize).await;
-    (0..3).for_each(|node| cluster.kill(node));
-    assert_eq!(survive(cluster, SURVIVOR, 9, voters), Ok(true));
-    cluster.reboot(SURVIVOR);
-    cluster.sleep(Duration::from_millis(10_000)).await;
+/// Commits commands, and stops all nodes. Then the last one continues, with the voters from node
+/// `first_voter` on. Returns the nodes in the order of their ids, too.
+fn after_loss(commands: u64, first_voter: usize) -> (Nodes, [Member; 3]) {
+    let (cluster, [leader, ..]) = Setup::small().elect();
+    leader.commit_numbers(0..commands);
+    cluster.agree(commands as usize);
+    cluster.kill();
+    assert_eq!(survive(cluster[2], 9, &cluster[first_voter..]), Ok(true));
+    cluster[2].reboot();
+    sleep(ms(10_000));
+    let nodes = cluster[..].try_into().unwrap();
+    (cluster, nodes)
 }
 
-/// Returns whether the node reports since its start that the cluster continues after a loss.
-fn reports_loss(cluster: &SmallCluster, node: usize) -> bool {
-    std::iter::from_fn(|| cluster.node(node).poll_event()).any(|event| event == Event::ContinuesAfterLoss)
+fn reports_loss(node: Member) -> bool {
+    node.events().contains(&Event::ContinuesAfterLoss)
 }
 
 /// With 500 commands, the log begins after a snapshot that names the old members.
@@ -43,31 +33,22 @@ fn reports_loss(cluster: &SmallCluster, node: usize) -> bool {
 #[test]
 fn the_last_node_goes_on_alone_and_blank_nodes_become_members_again() {
     for commands in [5, 500] {
-        let cluster = SmallCluster::small();
-        cluster.run(async {
-            survivor(&cluster, commands, &[SURVIVOR]).await;
-            assert!(reports_loss(&cluster, SURVIVOR));
-            assert_eq!(cluster.store(SURVIVOR).snapshot().is_some(), commands > 50);
-            cluster.propose(SURVIVOR, commands..commands + 10).await;
-            for lost in LOST {
-                cluster.erase(lost);
-                cluster.reboot(lost);
-            }
-            let all = Members::voters(NodeSet::first(3));
-            assert_eq!(cluster.node(SURVIVOR).set_members(all).await, Ok(()));
-            cluster.propose(SURVIVOR, commands + 10..commands + 100).await;
-            cluster.agree_with(SURVIVOR).await;
-            assert_eq!(cluster.applied(0), numbers(0..commands + 100));
-            // The new members are a majority without the survivor, and they know about the loss.
-            cluster.kill(SURVIVOR);
-            LOST.into_iter().for_each(|node| cluster.reboot(node));
-            let leader = cluster.leader_among(LOST).await;
-            cluster.propose(leader, commands + 100..commands + 110).await;
-            assert!(LOST.into_iter().all(|node| reports_loss(&cluster, node)));
-            cluster.reboot(SURVIVOR);
-            assert!(reports_loss(&cluster, SURVIVOR));
-            cluster.agree_with(leader).await;
-        });
+        let (cluster, [lost @ .., survivor]) = after_loss(commands, 2);
+        assert!(reports_loss(survivor) && survivor.store.snapshot().is_some() == (commands > 50));
+        survivor.commit_numbers(commands..commands + 10);
+        lost.into_iter().for_each(Slot::replace);
+        assert_eq!(survivor.set_members(Members::voters(set(&cluster))).wait(), Ok(()));
+        survivor.commit_numbers(commands + 10..commands + 100);
+        cluster.agree_with(survivor);
+        assert_eq!(cluster.applied(), numbers(0..commands + 100));
+        // The new members are a majority without the survivor, and they know about the loss.
+        survivor.kill();
+        lost.into_iter().for_each(Slot::reboot);
+        let leader = cluster.leader();
+        leader.commit_numbers(0..10);
+        survivor.reboot();
+        assert_eq!(cluster.each(reports_loss), [true; 3]);
+        cluster.agree_with(leader);
     }
 }
 
@@ -77,40 +58,33 @@ fn the_last_node_goes_on_alone_and_blank_nodes_become_members_again() {
 /// covers: N3
 #[test]
 fn lost_nodes_that_come_back_neither_disturb_the_cluster_nor_join_it() {
-    let cluster = SmallCluster::small();
-    cluster.run(async {
-        survivor(&cluster, 5, &[SURVIVOR]).await;
-        let before = cluster.status(SURVIVOR);
-        cluster.reboot(0);
-        cluster.sleep(Duration::from_millis(20_000)).await;
-        // One old node alone elects nobody.
-        assert_eq!((cluster.status(0).leader, cluster.status(0).members), (None, Members::voters(NodeSet::first(3))));
-        cluster.reboot(1);
-        let old = cluster.leader_among(LOST).await;
-        cluster.propose(SURVIVOR, 5..10).await;
-        cluster.propose(old, 70..75).await;
-        cluster.sleep(Duration::from_millis(20_000)).await;
-        let after = cluster.status(SURVIVOR);
-        assert_eq!((after.term, after.role, after.members), (before.term, before.role, before.members));
-        assert_eq!(cluster.applied(SURVIVOR), numbers(0..10));
-        assert_eq!(cluster.applied(old), [numbers(0..5), numbers(70..75)].concat());
-        assert!(cluster.node(SURVIVOR).refusals().cluster > 0);
+    let (cluster, [first, second, survivor]) = after_loss(5, 2);
+    let before = survivor.status();
+    first.reboot();
+    sleep(ms(20_000));
+    // One old node alone elects nobody.
+    assert_eq!((first.status().leader, first.status().members), (None, Members::voters(set(&cluster))));
+    second.reboot();
+    let old = cluster.leader_among(&[first, second]);
+    survivor.commit_numbers(5..10);
+    old.commit_numbers(70..75);
+    sleep(ms(20_000));
+    let after = survivor.status();
+    assert_eq!((after.term, after.role, after.members), (before.term, before.role, before.members));
+    assert_eq!([survivor.applied(), old.applied()], [numbers(0..10), numbers((0..5).chain(70..75))]);
+    assert!(survivor.refusals().cluster > 0);
 
-        // A lost node with its old log is not added.
-        let target = Members::voters(set(&[0, SURVIVOR]));
-        let node = cluster.node(SURVIVOR);
-        let change = cluster.client(async move { node.set_members(target).await });
-        cluster.sleep(Duration::from_millis(20_000)).await;
-        assert_eq!(node.members(), Members::voters(set(&[SURVIVOR])).with_learner(node_id(0)));
-        drop(change);
-        // Its blank replacement is, though the other lost node still runs.
-        cluster.erase(0);
-        cluster.reboot(0);
-        assert_eq!(node.set_members(target).await, Ok(()));
-        cluster.propose(SURVIVOR, 10..15).await;
-        cluster.sleep(Duration::from_millis(1000)).await;
-        assert_eq!(cluster.applied(0), numbers(0..15));
-    });
+    // A lost node with its old log is not added.
+    let target = Members::voters(set(&[first, survivor]));
+    survivor.set_members(target).start();
+    sleep(ms(20_000));
+    assert_eq!(survivor.members(), Members::voters(set(&[survivor])).with_learner(first.id));
+    // Its blank replacement is, though the other lost node still runs.
+    first.replace();
+    assert_eq!(survivor.set_members(target).wait(), Ok(()));
+    survivor.commit_numbers(10..15);
+    sleep(ms(1000));
+    assert_eq!(first.applied(), numbers(0..15));
 }
 
 /// Bug: the blank node first heard a lost one, whose log is newer than that of the survivor. It
@@ -119,61 +93,47 @@ fn lost_nodes_that_come_back_neither_disturb_the_cluster_nor_join_it() {
 /// covers: M1, N3
 #[test]
 fn the_last_node_can_continue_with_a_blank_one_as_the_second_voter() {
-    let cluster = SmallCluster::small();
-    cluster.run(async {
-        survivor(&cluster, 5, &[1, SURVIVOR]).await;
-        assert_eq!(cluster.status(SURVIVOR).leader, None, "one of two voters decides nothing alone");
-        LOST.into_iter().for_each(|node| cluster.reboot(node));
-        let old = cluster.leader_among(LOST).await;
-        cluster.propose(old, 70..75).await;
-        cluster.erase(1);
-        cluster.reboot(1);
-        cluster.sleep(Duration::from_millis(10_000)).await;
-        cluster.kill(0);
-        let leader = cluster.leader().await;
-        cluster.propose(leader, 5..10).await;
-        cluster.sleep(Duration::from_millis(1000)).await;
-        assert!([1, SURVIVOR].into_iter().all(|node| cluster.applied(node) == numbers(0..10)));
-    });
+    let (cluster, [lost, blank, survivor]) = after_loss(5, 1);
+    assert_eq!(survivor.status().leader, None, "one of two voters decides nothing alone");
+    [lost, blank].into_iter().for_each(Slot::reboot);
+    cluster.leader_among(&[lost, blank]).commit_numbers(70..75);
+    blank.replace();
+    sleep(ms(10_000));
+    lost.kill();
+    cluster.leader().commit_numbers(5..10);
+    sleep(ms(1000));
+    assert_eq!([blank.applied(), survivor.applied()], [numbers(0..10), numbers(0..10)]);
 }
 
 /// covers: M5
 #[test]
 fn a_repeated_or_impossible_request_writes_nothing() {
-    let cluster = SmallCluster::small();
-    cluster.run(async {
-        survivor(&cluster, 5, &[SURVIVOR]).await;
-        cluster.kill(SURVIVOR);
-        let image = cluster.store(SURVIVOR).image();
-        let request = |node: usize, id, voters: &[usize]| survive(&cluster, node, id, voters);
-        assert_eq!(request(SURVIVOR, 9, &[SURVIVOR]), Ok(true));
-        assert_eq!(request(SURVIVOR, 7, &[0, 1, SURVIVOR]), Ok(false), "a majority would be blank");
-        assert_eq!(request(SURVIVOR, 7, &[0]), Err(Some(ConfigError::UnknownId)));
-        assert!(cluster.store(SURVIVOR).image() == image);
-        cluster.erase(0);
-        assert_eq!(request(0, 9, &[0]), Ok(false), "there is no log to continue");
-        // Another id is another loss.
-        assert_eq!(request(SURVIVOR, 7, &[SURVIVOR]), Ok(true));
-        assert!(cluster.store(SURVIVOR).image() != image);
-    });
+    let (cluster, [lost, _, survivor]) = after_loss(5, 2);
+    survivor.kill();
+    let image = survivor.store.image();
+    assert_eq!(survive(survivor, 9, &[survivor]), Ok(true));
+    assert_eq!(survive(survivor, 7, &cluster), Ok(false), "a majority would be blank");
+    assert_eq!(survive(survivor, 7, &[lost]), Err(StartError::Config(ConfigError::UnknownId)));
+    assert!(survivor.store.image() == image);
+    lost.erase();
+    assert_eq!(survive(lost, 9, &[lost]), Ok(false), "there is no log to continue");
+    assert!(survive(survivor, 7, &[survivor]) == Ok(true) && survivor.store.image() != image, "another loss");
 }
 
+/// After the restart, the application takes snapshots.
+///
 /// covers: M1, P4
 #[test]
 fn a_node_with_a_full_log_can_continue() {
-    let cluster = SmallCluster::small();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        let taken = cluster.fill_log(leader).await;
-        cluster.agree(taken as usize).await;
-        (0..3).for_each(|node| cluster.kill(node));
-        assert_eq!(survive(&cluster, SURVIVOR, 9, &[SURVIVOR]), Ok(true));
-        cluster.reboot(SURVIVOR);
-        // Now the application takes snapshots.
-        cluster.sleep(Duration::from_millis(20_000)).await;
-        cluster.propose(SURVIVOR, taken..taken + 50).await;
-        assert_eq!(cluster.applied(SURVIVOR), numbers(0..taken + 50));
-    });
+    let cluster = Setup::small().start();
+    let (taken, survivor) = (cluster.fill_log(), cluster[2]);
+    cluster.agree(taken as usize);
+    cluster.kill();
+    assert_eq!(survive(survivor, 9, &[survivor]), Ok(true));
+    survivor.reboot();
+    sleep(ms(20_000));
+    survivor.commit_numbers(taken..taken + 50);
+    assert_eq!(survivor.applied(), numbers(0..taken + 50));
 }
 
 /// A blank node hears nodes of two clusters with the same id: one has the flash of an earlier
@@ -184,35 +144,24 @@ fn a_node_with_a_full_log_can_continue() {
 /// covers: N3
 #[test]
 fn a_blank_node_between_two_clusters_does_not_change_for_ever() {
-    let cluster = SmallCluster::small();
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        cluster.propose(leader, 0..5).await;
-        cluster.agree(5).await;
-        let earlier = cluster.store(0).image();
-        (0..3).for_each(|node| cluster.kill(node));
-        for node in 0..3 {
-            cluster.erase(node);
-            cluster.reboot(node);
-        }
-        let leader = cluster.leader().await;
-        cluster.propose(leader, 5..15).await;
-        cluster.agree(10).await;
-
-        (0..2).for_each(|node| cluster.kill(node));
-        let current = cluster.store(0).image();
-        cluster.store(0).set_image(&earlier);
-        cluster.erase(1);
-        (0..2).for_each(|node| cluster.reboot(node));
-        let messages = cluster.links().count(|message| matches!(message, Message::Recover(_)));
-        cluster.sleep(Duration::from_millis(20_000)).await;
-        assert!(messages.get() < 1000, "{} messages", messages.get());
-        cluster.kill(0);
-        cluster.store(0).set_image(&current);
-        cluster.reboot(0);
-        let leader = cluster.leader().await;
-        cluster.propose(leader, 15..20).await;
-        cluster.sleep(Duration::from_millis(20_000)).await;
-        assert_eq!(cluster.applied(1), numbers(5..20));
+    let cluster = Setup::small().start();
+    let [earlier, current] = [0..5, 5..15].map(|values| {
+        cluster.each(Slot::replace);
+        cluster.leader().commit_numbers(values.clone());
+        cluster.agree(values.count());
+        cluster[0].store.image()
     });
+    let reboot_with_image = |image| {
+        cluster[0].store.set_image(image);
+        cluster[0].reboot();
+    };
+    reboot_with_image(&earlier);
+    cluster[1].replace();
+    let messages = cluster.links.count(|message| matches!(message, Message::Recover(_)));
+    sleep(ms(20_000));
+    assert!(messages.get() < 1000, "{} messages", messages.get());
+    reboot_with_image(&current);
+    cluster.leader().commit_numbers(15..20);
+    sleep(ms(20_000));
+    assert_eq!(cluster[1].applied(), numbers(5..20));
 }

@@ -1,189 +1,112 @@
-//! Transfer of leadership in a cluster, in virtual time.
+//! Transfer of leadership.
 
-use quoring::{Duration, NodeId, ProposeError, Refused, Response, TransferError};
-use quoring_kit::{Client, Cluster, Fault, commands, node_id, response};
+use crate::*;
 
-type Proposal = Client<Result<Response, ProposeError>>;
-
-/// An election timeout, and the latest time at which the leader checks it.
-const TIMEOUT: Duration = Duration::from_millis(1000);
-const LATEST: Duration = Duration::from_millis(1200);
-
-fn propose(cluster: &Cluster, node: usize, command: &'static [u8]) -> Proposal {
-    let node = cluster.node(node);
-    cluster.client(async move { node.propose(command).await })
-}
-
-fn transfer(cluster: &Cluster, from: usize, to: Option<NodeId>) -> Client<Result<NodeId, TransferError>> {
-    let node = cluster.node(from);
-    cluster.client(async move { node.transfer(to).await })
+fn is_timeout_now(message: &Message<'_>) -> bool {
+    matches!(message, Message::TimeoutNow(_))
 }
 
 /// covers: E10
 #[test]
 fn leadership_moves_to_the_chosen_node() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, followers) = cluster.roles().await;
-        cluster.node(leader).propose(b"one").await.unwrap();
-        let before = cluster.now();
-        assert_eq!(cluster.node(leader).transfer(Some(node_id(followers[1]))).await, Ok(node_id(followers[1])));
-        assert_eq!(cluster.leader().await, followers[1]);
-        assert!(cluster.now() - before < Duration::from_millis(100));
-        let refused = TransferError::Refused(Refused::NotLeader { leader: node_id(followers[1]) });
-        assert_eq!(cluster.node(leader).transfer(None).await, Err(refused));
-        assert_eq!(cluster.node(followers[1]).propose(b"two").await, Ok(response(2)));
-        cluster.idle().await;
-        (0..3).for_each(|node| assert_eq!(cluster.applied(node), commands(&["one", "two"])));
-    });
-}
-
-/// covers: E10, R7
-#[test]
-fn a_transfer_to_an_unreachable_node_times_out_and_the_leader_stays() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [target, _]) = cluster.roles().await;
-        let term = cluster.node(leader).status().term;
-        cluster.links().filter(move |_, to, message| to != target || !is_timeout_now(message));
-        let before = cluster.now();
-        let outcome = cluster.node(leader).transfer(Some(node_id(target))).await;
-        assert_eq!(outcome, Err(TransferError::TimedOut));
-        let took = cluster.now() - before;
-        assert!((TIMEOUT..=LATEST).contains(&took), "{took:?}");
-        assert_eq!((cluster.leader().await, cluster.node(leader).status().term), (leader, term));
-        assert_eq!(cluster.node(leader).propose(b"on").await, Ok(response(1)));
-    });
+    let (cluster, [leader, _, chosen]) = elect();
+    leader.commit(b"one");
+    let before = now();
+    leader.hand_over(chosen);
+    assert!(cluster.leader() == chosen && now() - before < ms(100));
+    assert_eq!(leader.transfer(None).wait(), Err(TransferError::Refused(Refused::NotLeader { leader: chosen.id })));
+    chosen.commit(b"two");
+    assert_eq!(cluster.history(), "one, two");
 }
 
 /// covers: E10
 #[test]
 fn a_transfer_without_a_live_successor_is_refused() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        assert_eq!(cluster.node(0).transfer(None).await, Err(TransferError::Refused(Refused::NoLeader)));
-        let (leader, [gone, _]) = cluster.roles().await;
-        cluster.kill(gone);
-        cluster.sleep(Duration::from_millis(1500)).await;
-        for to in [gone, leader] {
-            assert_eq!(cluster.node(leader).transfer(Some(node_id(to))).await, Err(TransferError::NoSuccessor));
-        }
-        assert_eq!(cluster.node(leader).propose(b"on").await, Ok(response(1)));
-        cluster.store(leader).set_fault(Fault::Fails);
-        _ = propose(&cluster, leader, b"last");
-        cluster.idle().await;
-        assert_eq!(cluster.node(leader).transfer(None).await, Err(TransferError::Refused(Refused::Halted)));
-    });
+    let cluster = Setup::new().start();
+    assert_eq!(cluster[0].transfer(None).wait(), Err(TransferError::Refused(Refused::NoLeader)));
+    let [leader, gone, _] = cluster.roles();
+    gone.kill();
+    sleep(ms(1500));
+    assert_eq!([gone, leader].map(|to| leader.transfer(Some(to.id)).wait()), [Err(TransferError::NoSuccessor); 2]);
+    leader.commit(b"on");
+    halt(leader, leader);
+    assert_eq!(leader.transfer(None).wait(), Err(TransferError::Refused(Refused::Halted)));
 }
 
-/// The second transfer replaces the first one.
-///
 /// covers: E10, R7
 #[test]
-fn a_transfer_can_be_redirected() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [first, second]) = cluster.roles().await;
-        cluster.links().filter(move |_, to, message| to != first || !is_timeout_now(message));
-        let to_first = transfer(&cluster, leader, Some(node_id(first)));
-        cluster.sleep(Duration::from_millis(300)).await;
-        assert_eq!(cluster.node(leader).transfer(Some(node_id(second))).await, Ok(node_id(second)));
-        assert_eq!(cluster.leader().await, second);
-        cluster.idle().await;
-        assert!(to_first.is_done());
-    });
+fn a_second_transfer_replaces_the_first_one() {
+    let (cluster, [leader, first, second]) = elect();
+    first.misses(is_timeout_now);
+    let to_first = leader.transfer(Some(first.id)).start();
+    sleep(ms(300));
+    leader.hand_over(second);
+    assert_eq!(cluster.leader(), second);
+    idle();
+    assert!(to_first.is_done());
 }
 
 /// covers: E10, P10, R7
 #[test]
 fn proposals_that_wait_during_a_transfer_are_refused_after_it() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [target, _]) = cluster.roles().await;
-        cluster.store(target).set_fault(Fault::Hangs);
-        assert_eq!(cluster.node(leader).propose(b"one").await, Ok(response(1)));
-        let running_transfer = transfer(&cluster, leader, Some(node_id(target)));
-        cluster.idle().await;
-        assert_eq!(cluster.node(leader).try_propose(b"now").unwrap_err(), Refused::Busy);
-        let waiting = propose(&cluster, leader, b"wait");
-        cluster.sleep(Duration::from_millis(200)).await;
-        assert!(!waiting.is_done() && !running_transfer.is_done());
-        cluster.store(target).set_fault(Fault::None);
-        cluster.idle().await;
-        assert_eq!(running_transfer.outcome(), Ok(node_id(target)));
-        assert_eq!(
-            waiting.outcome(),
-            Err(ProposeError::Refused(Refused::NoLeader)),
-            "the node does not know the new leader yet"
-        );
-        cluster.idle().await;
-        assert_eq!(cluster.applied(target), commands(&["one"]));
-    });
+    let (cluster, [leader, target, _]) = elect();
+    target.store.set_fault(Fault::Hangs);
+    leader.commit(b"one");
+    let transfer = leader.transfer(Some(target.id)).start_waiting();
+    assert_eq!(leader.try_propose(b"now").unwrap_err(), Refused::Busy);
+    let waiting = leader.propose(b"wait").start();
+    sleep(ms(200));
+    assert!(!waiting.is_done() && !transfer.is_done());
+    target.store.set_fault(Fault::None);
+    assert_eq!((&*cluster.history(), transfer.outcome()), ("one", Ok(target.id)));
+    assert_eq!(waiting.outcome(), Err(Refused::NoLeader.into()), "the node does not know the new leader yet");
 }
 
-/// One client at a time, because on an idle leader nothing else could wake it.
+/// One client at a time, because on an idle leader nothing else could wake it. The leader checks
+/// the election timeout within 200 ms.
 ///
 /// covers: E10, P10, R7, R9
 #[test]
-fn waiting_clients_go_on_when_a_transfer_times_out() {
-    for kind in 0..5 {
-        let cluster = Cluster::new();
-        cluster.run(async {
-            let (leader, [target, other]) = cluster.roles().await;
-            let mut session = cluster.node(leader).session().await.unwrap();
-            let mut far_session = cluster.node(other).session().await.unwrap();
-            let mut stream = cluster.node(leader).stream().await.unwrap();
-            let mut far_stream = cluster.node(other).stream().await.unwrap();
-            cluster.idle().await;
-            cluster.links().filter(move |_, to, message| to != target || !is_timeout_now(message));
-            let running_transfer = transfer(&cluster, leader, Some(node_id(target)));
-            cluster.idle().await;
-            let node = cluster.node(leader);
-            let waiting = cluster.client(async move {
-                match kind {
-                    0 => node.propose(b"plain").await.is_ok(),
-                    1 => session.propose(b"session").await.is_ok(),
-                    2 => far_session.propose(b"far session").await.is_ok(),
-                    3 => stream.send(b"stream").await.unwrap().await.is_ok(),
-                    _ => far_stream.send(b"far stream").await.unwrap().await.is_ok(),
-                }
-            });
-            cluster.sleep(Duration::from_millis(500)).await;
-            assert!(!waiting.is_done());
-            cluster.until(|| running_transfer.is_done()).await;
-            assert_eq!(running_transfer.outcome(), Err(TransferError::TimedOut));
-            cluster.sleep(Duration::from_millis(500)).await;
-            assert!(waiting.is_done() && waiting.outcome(), "kind {kind}");
-            assert_eq!(cluster.leader().await, leader);
+fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
+    for (kind, role) in [("none", 0), ("plain", 0), ("session", 0), ("session", 2), ("stream", 0), ("stream", 2)] {
+        let (cluster, nodes @ [leader, target, _]) = elect();
+        let (mut session, mut stream, term) =
+            (nodes[role].open_session(), nodes[role].open_stream(), leader.status().term);
+        idle();
+        target.misses(is_timeout_now);
+        let transfer = leader.transfer(Some(target.id)).start_waiting();
+        let client = executor().client(async move {
+            match kind {
+                "plain" => leader.propose(b"plain").await.is_ok(),
+                "session" => session.propose(b"session").await.is_ok(),
+                "stream" => stream.send(b"stream").await.unwrap().await.is_ok(),
+                _ => true,
+            }
         });
+        sleep(ms(999));
+        assert!(!transfer.is_done() && client.is_done() == (kind == "none"));
+        assert!(until(|| transfer.is_done()) <= ms(210) && transfer.outcome() == Err(TransferError::TimedOut));
+        sleep(ms(500));
+        assert!(client.is_done() && client.outcome(), "{kind} on {:?}", nodes[role]);
+        assert_eq!((cluster.leader(), leader.status().term), (leader, term));
+        leader.commit(b"on");
     }
-}
-
-fn is_timeout_now(message: &quoring_core::wire::Message<'_>) -> bool {
-    matches!(message, quoring_core::wire::Message::TimeoutNow(_))
 }
 
 /// covers: K2, E10
 #[test]
 fn the_preferred_node_leads_whenever_it_can() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let preferred = 2;
-        (0..3).for_each(|node| prefer(&cluster, node, preferred));
-        cluster.sleep(Duration::from_millis(3000)).await;
-        assert_eq!(cluster.leader().await, preferred);
-        cluster.kill(preferred);
-        let other = cluster.leader_among([0, 1]).await;
-        cluster.propose(other, 0..50).await;
-        cluster.reboot(preferred);
-        prefer(&cluster, preferred, preferred);
-        cluster.sleep(Duration::from_millis(3000)).await;
-        assert_eq!(cluster.leader().await, preferred);
-        assert_eq!(cluster.node(preferred).propose(b"one").await.map(|_| ()), Ok(()));
+    let setup = Setup::new().program(async |node, committed| {
+        node.spawn(node.prefer_leader(node_id(2)));
+        node.application().run(**node, committed).await;
     });
-}
-
-fn prefer(cluster: &Cluster, node: usize, preferred: usize) {
-    let node = cluster.node(node);
-    cluster.spawn(async move { node.prefer_leader(node_id(preferred)).await });
+    let cluster = setup.start();
+    for _ in 0..2 {
+        sleep(ms(3000));
+        assert_eq!(cluster.leader(), cluster[2]);
+        cluster[2].commit(b"preferred");
+        cluster[2].kill();
+        cluster.leader().commit_numbers(0..50);
+        cluster[2].reboot();
+    }
 }

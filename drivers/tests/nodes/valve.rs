@@ -3,24 +3,12 @@
 #[path = "../../examples/valve/valve.rs"]
 mod example;
 
-use std::cell::Cell;
-use std::rc::Rc;
-
-use embassy_futures::select::select;
 use quoring::testing::Cluster;
-use quoring::{
-    Application, CommandContext, Config, Duration, Event, Instant, LocalTimer, LogIndex, Response, RestoreError,
-    SaveError, StateReader, StateWriter, TimeError, Timestamp,
-};
-use quoring_kit::Mailboxes;
 
 use self::example::Valve;
+use crate::*;
 
 const REFUSED: &[u8] = b"refused: the time does not run";
-
-const fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
-}
 
 #[test]
 fn the_valve_opens_only_with_a_time_and_closes_at_its_deadline() {
@@ -47,10 +35,9 @@ fn the_valve_closes_in_a_test_cluster_whose_leader_dies() {
 
 #[test]
 fn a_deadline_survives_snapshots_and_firmware_without_the_setting() {
-    let is_set = Rc::new(Cell::new(true));
-    let setting = Rc::clone(&is_set);
+    let is_set = &*leak(Cell::new(true));
     let cluster = Cluster::<3>::with_config(Valve::default(), move |config| {
-        (config.time_stamps, config.snapshot_after) = (setting.get(), 1);
+        (config.time_stamps, config.snapshot_after) = (is_set.get(), 1);
     });
     assert_eq!(*cluster.propose(b"open"), *b"open");
     cluster.sleep(ms(10));
@@ -139,145 +126,111 @@ fn a_deadline_that_stays_is_an_error() {
     cluster.state();
 }
 
-/// Three boards with a valve each.
-struct Boards {
-    cluster: quoring_kit::Cluster<Mailboxes, { 16 * 1024 }, 4096>,
+/// The outputs of three boards with a valve each.
+#[derive(Default)]
+struct Valves {
     /// The latest time until which each board has opened its output since its start.
-    ends: Rc<[Cell<Instant>; 3]>,
-    /// The deadline in the state of each board.
-    deadlines: Rc<[Cell<Option<Timestamp>>; 3]>,
+    ends: [Cell<Instant>; 3],
+    /// Whether the state of each board has a deadline.
+    has_deadline: [Cell<bool>; 3],
     /// How long an application waits after each update.
-    pause: Rc<Cell<Duration>>,
+    pause: Cell<Duration>,
 }
 
-impl Boards {
-    fn new(snapshot_after: u32) -> Self {
-        let cluster = quoring_kit::Cluster::sized::<256, 64, 16, 8>(move |config: &mut Config| {
-            (config.time_stamps, config.snapshot_after) = (true, snapshot_after);
-        });
-        let boards = Self { cluster, ends: Rc::default(), deadlines: Rc::default(), pause: Rc::default() };
-        (0..3).for_each(|board| boards.restart(board));
-        boards
-    }
-
-    fn restart(&self, board: usize) {
-        let (ends, deadlines, pause) = (Rc::clone(&self.ends), Rc::clone(&self.deadlines), Rc::clone(&self.pause));
-        let clock = self.cluster.clock();
-        ends[board].take();
-        self.cluster.reboot_with(board, move |_, node, mut committed| async move {
-            let (mut valve, mut timer) = (Valve::default(), LocalTimer::default());
-            let apply = async {
-                loop {
-                    committed.update(&mut valve).await.expect("the node runs");
-                    ends[board].set(timer.update(&committed, valve.open_until).max(ends[board].get()));
-                    deadlines[board].set(valve.open_until);
-                    clock.sleep(pause.get()).await;
-                }
-            };
-            select(apply, node.run_local_timers()).await;
-        });
-    }
-
-    fn leader(&self) -> usize {
-        self.cluster.run(self.cluster.leader())
-    }
-
-    fn open(&self, leader: usize) -> Response {
-        self.cluster.run(self.cluster.node(leader).propose(b"open")).expect("the leader stays")
-    }
-
-    fn sleep(&self, millis: u64) {
-        self.cluster.run(self.cluster.sleep(ms(millis)));
-    }
+fn start(snapshot_after: u32) -> (Nodes, &'static Valves) {
+    let valves = shared::<Valves>();
+    let setup = Setup::tuned(move |config| (config.time_stamps, config.snapshot_after) = (true, snapshot_after));
+    let setup = setup.program(async move |board, mut committed| {
+        let (mut valve, mut timer, end) = (Valve::default(), LocalTimer::default(), &valves.ends[board.number]);
+        board.spawn(board.run_local_timers());
+        end.take();
+        loop {
+            committed.update(&mut valve).await.expect("the node runs");
+            end.set(timer.update(&committed, valve.open_until).max(end.get()));
+            valves.has_deadline[board.number].set(valve.open_until.is_some());
+            executor().sleep(valves.pause.get()).await;
+        }
+    });
+    (setup.logs(16 * 1024, 4096).start(), valves)
 }
 
 /// covers: K5
 #[test]
 fn the_last_board_closes_its_valve_within_two_seconds_and_leaves_it_closed() {
     for last in 0..3 {
-        let boards = Boards::new(1000);
-        boards.sleep(5050);
-        assert_eq!(*boards.open(boards.leader()), *b"open");
-        let opened = boards.cluster.now();
-        boards.sleep(500);
-        let others = [(last + 1) % 3, (last + 2) % 3];
-        others.into_iter().for_each(|board| boards.cluster.kill(board));
-        boards.sleep(10_000);
-        assert!(boards.deadlines[last].get().is_some(), "the timer of the cluster needs a majority");
-        others.into_iter().for_each(|board| boards.restart(board));
-        boards.sleep(10_000);
-        assert_eq!(boards.deadlines[last].get(), None);
-        let open_for = boards.ends[last].get() - opened;
-        assert!((ms(1890)..=ms(2000)).contains(&open_for), "{open_for:?}");
+        let (cluster, valves) = start(1000);
+        sleep(ms(5050));
+        assert_eq!(*cluster.leader().commit(b"open"), *b"open");
+        let (opened, others) = (now(), [1, 2].map(|after| cluster[(last + after) % 3]));
+        sleep(ms(500));
+        others.into_iter().for_each(Slot::kill);
+        sleep(ms(10_000));
+        assert!(valves.has_deadline[last].get(), "the timer of the cluster needs a majority");
+        others.into_iter().for_each(Slot::reboot);
+        sleep(ms(10_000));
+        let open_for = valves.ends[last].get() - opened;
+        assert!(!valves.has_deadline[last].get() && (ms(1890)..=ms(2000)).contains(&open_for), "{open_for:?}");
     }
 }
 
 #[test]
 fn an_old_command_in_the_log_or_in_a_snapshot_opens_nothing() {
     for snapshot_after in [1000, 1] {
-        let boards = Boards::new(snapshot_after);
-        boards.sleep(5000);
-        let leader = boards.leader();
-        let follower = (leader + 1) % 3;
-        boards.open(leader);
-        boards.sleep(1000);
-        boards.restart(follower);
-        boards.sleep(500);
-        assert_eq!((boards.deadlines[follower].get().is_some(), boards.ends[follower].get()), (true, Instant(0)));
-        boards.open(leader);
-        boards.sleep(200);
-        assert!(boards.ends[follower].get() > boards.cluster.now(), "a new command opens it");
+        let (cluster, valves) = start(snapshot_after);
+        sleep(ms(5000));
+        let [leader, follower, _] = cluster.roles();
+        leader.commit(b"open");
+        sleep(ms(1000));
+        follower.reboot();
+        sleep(ms(500));
+        assert!(valves.has_deadline[follower.number].get() && valves.ends[follower.number].get() == Instant(0));
+        leader.commit(b"open");
+        sleep(ms(200));
+        assert!(valves.ends[follower.number].get() > now(), "a new command opens it");
     }
 }
 
 #[test]
 fn a_command_that_is_applied_late_does_not_open_for_longer() {
-    let boards = Boards::new(1000);
-    boards.sleep(5000);
-    let leader = boards.leader();
-    boards.pause.set(ms(1500));
-    boards.open(leader);
-    boards.sleep(200);
-    let (first_end, sent) = (boards.ends[leader].get(), boards.cluster.now());
-    boards.open(leader);
-    assert!(boards.cluster.now() > sent + ms(1000), "the application was late");
-    boards.sleep(200);
-    assert!(boards.ends.iter().all(|end| end.get() > first_end && end.get() <= sent + ms(2000)));
+    let (cluster, valves) = start(1000);
+    sleep(ms(5000));
+    let leader = cluster.leader();
+    valves.pause.set(ms(1500));
+    leader.commit(b"open");
+    sleep(ms(200));
+    let (first_end, sent) = (valves.ends[leader.number].get(), now());
+    leader.commit(b"open");
+    assert!(now() > sent + ms(1000), "the application was late");
+    sleep(ms(200));
+    assert!(valves.ends.iter().all(|end| end.get() > first_end && end.get() <= sent + ms(2000)));
 }
 
 #[test]
 fn the_valve_refuses_to_open_until_all_members_were_on() {
-    let boards = Boards::new(1000);
-    let leader = boards.leader();
-    let absent = (leader + 1) % 3;
-    boards.cluster.kill(absent);
-    boards.sleep(5000);
-    assert_eq!(boards.cluster.node(leader).check_time(), Err(TimeError::NotRunning));
-    assert_eq!(*boards.open(leader), *REFUSED);
-
-    boards.cluster.reboot_with(absent, |_, node, mut committed| {
-        committed.set_timer(Some(Timestamp(1)));
-        assert!(std::iter::from_fn(|| node.poll_event()).any(|event| event == Event::TimerWithoutTime));
-        async {}
-    });
-    boards.restart(absent);
-    boards.sleep(5000);
-    assert_eq!(*boards.open(leader), *b"open");
+    let [leader, absent, _] = start(1000).0.roles();
+    absent.kill();
+    sleep(ms(5000));
+    assert_eq!((leader.check_time(), &*leader.commit(b"open")), (Err(TimeError::NotRunning), REFUSED));
+    absent.reboot_with(async |_, mut committed| committed.set_timer(Some(Timestamp(1))));
+    idle();
+    assert!(absent.events().contains(&Event::TimerWithoutTime));
+    sleep(ms(5000));
+    assert_eq!(*leader.commit(b"open"), *b"open");
 }
 
 #[test]
 fn a_leader_that_stamps_before_it_has_applied_its_log_is_not_late() {
-    let boards = Boards::new(1000);
+    let (cluster, valves) = start(1000);
     for _ in 0..6 {
-        boards.sleep(10_000);
-        boards.open(boards.leader());
+        sleep(ms(10_000));
+        cluster.leader().commit(b"open");
     }
-    boards.pause.set(ms(50));
-    (0..3).for_each(|board| boards.restart(board));
-    let leader = boards.leader();
-    boards.sleep(100);
-    assert!(boards.cluster.status(leader).applied < boards.cluster.status(leader).committed);
-    assert_eq!(*boards.open(leader), *b"open");
-    boards.sleep(2100);
-    assert_eq!(boards.deadlines[leader].get(), None);
+    valves.pause.set(ms(50));
+    cluster.reboot();
+    let leader = cluster.leader();
+    sleep(ms(100));
+    assert!(leader.status().applied < leader.status().committed);
+    assert_eq!(*leader.commit(b"open"), *b"open");
+    sleep(ms(2100));
+    assert!(!valves.has_deadline[leader.number].get());
 }

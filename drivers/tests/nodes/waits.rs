@@ -1,220 +1,155 @@
 //! Each state in which an operator must act says for what the node waits.
 
-use std::cell::RefCell;
-use std::rc::Rc;
+use crate::*;
 
-use embassy_futures::select::select;
-use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::store::ram::Ram;
-use quoring::transport::memory::MemoryNetwork;
-use quoring::{Config, Duration, Members, NodeSet, ProposeError, Refused, Wait, Witness};
-use quoring_kit::{CLUSTER, Cluster, Executor, Mailboxes, node_id};
-
-const TIMEOUT: Duration = Duration::from_millis(1000);
 /// Long enough for every wait that ends by itself.
-const LONG: Duration = Duration(10 * TIMEOUT.0);
+const LONG: Duration = ms(10_000);
 
-fn set(nodes: &[usize]) -> NodeSet {
-    nodes.iter().copied().map(node_id).collect()
+/// Returns what a node still waits for after a long time.
+fn lasting_wait(node: Member) -> Option<Wait> {
+    sleep(LONG);
+    node.waits_for()
 }
 
-/// Returns a cluster of `nodes` running nodes, on a network for four.
-fn cluster(nodes: usize, tune: impl Fn(&mut Config) + 'static) -> (Cluster, impl Fn(usize) -> Mailboxes) {
-    let network: &'static MemoryNetwork<NoopRawMutex, 4, 256, 16> = Box::leak(Box::default());
-    let connect = move |id| network.endpoint(node_id(id)).unwrap();
-    (Cluster::over(Executor::default(), nodes, connect, tune), connect)
+fn set_voters(leader: Member, voters: &[Member]) {
+    leader.set_members(Members::voters(set(voters))).wait().unwrap();
 }
 
-/// Returns a cluster of the voters 0, 1 and 2, and the spare 3.
-fn with_spare() -> Cluster {
-    cluster(4, |config| (config.voters, config.spares) = (set(&[0, 1, 2]), set(&[3]))).0
+/// Starts the voters 0, 1 and 2, and the spare 3. Returns the leader, its followers and the spare.
+fn with_spare() -> [Member; 4] {
+    let spares = NodeSet::EMPTY.with(node_id(3));
+    let cluster =
+        Setup::tuned(move |config| (config.voters, config.spares) = (NodeSet::first(3), spares)).nodes(4).start();
+    sleep(LONG);
+    let leader = cluster.leader_among(&cluster[..3]).number;
+    [leader, (leader + 1) % 3, (leader + 2) % 3, 3].map(|number| cluster[number])
 }
 
 #[test]
 fn a_new_cluster_names_the_node_that_is_missing_and_then_waits_for_nothing() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        cluster.kill(2);
-        cluster.sleep(LONG).await;
-        let wait = cluster.node(0).waits_for().unwrap();
-        assert_eq!(wait, Wait::NewCluster { unanswered: set(&[2]) });
-        assert!(wait.to_string().contains("waits for node 2,"), "{wait}");
-        cluster.reboot(2);
-        cluster.sleep(LONG).await;
-        assert_eq!([0, 1, 2].map(|node| cluster.node(node).waits_for()), [None; 3]);
-    });
+    let cluster = Setup::new().start();
+    cluster[2].kill();
+    let wait = lasting_wait(cluster[0]).unwrap();
+    assert_eq!(wait, Wait::NewCluster { unanswered: set(&cluster[2..]) });
+    assert!(wait.to_string().contains("waits for node 2,"), "{wait}");
+    cluster[2].reboot();
+    assert_eq!(cluster.each(lasting_wait), [None; 3]);
 }
 
 #[test]
 fn the_leader_names_a_dead_node_and_the_last_node_names_both() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [first, second]) = cluster.roles().await;
-        cluster.sleep(TIMEOUT).await;
-        assert!(cluster.node(leader).tolerates_failure() && !cluster.node(first).tolerates_failure());
-        cluster.kill(first);
-        cluster.sleep(LONG).await;
-        assert_eq!(cluster.node(leader).waits_for(), Some(Wait::Members { silent: set(&[first]) }));
-        assert!(!cluster.node(leader).tolerates_failure());
-        cluster.kill(second);
-        cluster.sleep(LONG).await;
-        assert_eq!(cluster.node(leader).waits_for(), Some(Wait::Leader { silent: set(&[first, second]) }));
-    });
+    let (_, [leader, first, second]) = elect();
+    sleep(ms(1000));
+    assert!(leader.tolerates_failure() && !first.tolerates_failure());
+    first.kill();
+    assert_eq!(lasting_wait(leader), Some(Wait::Members { silent: set(&[first]) }));
+    assert!(!leader.tolerates_failure());
+    second.kill();
+    assert_eq!(lasting_wait(leader), Some(Wait::Leader { silent: set(&[first, second]) }));
 }
 
 #[test]
 fn a_replaced_node_names_what_it_needs_and_counts_no_other_cluster() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [replaced, other]) = cluster.roles().await;
-        cluster.propose(leader, 0..5).await;
-        cluster.links().cut(other, replaced);
-        cluster.erase(replaced);
-        cluster.reboot(replaced);
-        cluster.sleep(LONG).await;
-        assert_eq!(cluster.node(replaced).waits_for(), Some(Wait::Responses { unanswered: set(&[other]) }));
-        assert_eq!(cluster.node(leader).waits_for(), Some(Wait::Followers { behind: set(&[replaced]) }));
-        assert!(!cluster.node(leader).tolerates_failure());
-        cluster.links().heal();
-        cluster.sleep(LONG).await;
-        assert!(cluster.node(leader).tolerates_failure());
-        for node in [0, 1, 2].map(|node| cluster.node(node)) {
-            assert_eq!((node.waits_for(), node.refusals().cluster), (None, 0));
-        }
-    });
+    let (cluster, [leader, replaced, other]) = elect();
+    leader.commit_numbers(0..5);
+    other.cut_to(replaced);
+    replaced.replace();
+    assert_eq!(lasting_wait(replaced), Some(Wait::Responses { unanswered: set(&[other]) }));
+    assert_eq!(leader.waits_for(), Some(Wait::Followers { behind: set(&[replaced]) }));
+    assert!(!leader.tolerates_failure());
+    cluster.links.heal();
+    sleep(LONG);
+    assert!(leader.tolerates_failure());
+    assert_eq!(cluster.each(|node| (node.waits_for(), node.refusals().cluster)), [(None, 0); 3]);
 }
 
 #[test]
 fn a_majority_without_logs_names_the_way_out() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, lost) = cluster.roles().await;
-        cluster.propose(leader, 0..5).await;
-        lost.into_iter().for_each(|node| cluster.erase(node));
-        lost.into_iter().for_each(|node| cluster.reboot(node));
-        cluster.sleep(LONG).await;
-        for node in 0..3 {
-            assert_eq!(cluster.node(node).waits_for(), Some(Wait::LostLogs { recovering: set(&lost) }));
-        }
-        cluster.reboot(leader);
-        cluster.sleep(LONG).await;
-        assert_eq!(cluster.node(leader).waits_for(), Some(Wait::Leader { silent: NodeSet::EMPTY }));
-    });
+    let (cluster, [leader, lost @ ..]) = elect();
+    leader.commit_numbers(0..5);
+    lost.into_iter().for_each(Slot::replace);
+    sleep(LONG);
+    assert_eq!(cluster.each(|node| node.waits_for()), [Some(Wait::LostLogs { recovering: set(&lost) }); 3]);
+    leader.reboot();
+    assert_eq!(lasting_wait(leader), Some(Wait::Leader { silent: NodeSet::EMPTY }));
 }
 
 #[test]
 fn a_change_of_members_names_the_node_that_never_comes() {
-    let cluster = with_spare();
-    cluster.run(async {
-        cluster.sleep(LONG).await;
-        cluster.kill(3);
-        let leader = cluster.node(cluster.leader().await);
-        select(leader.set_members(Members::voters(set(&[0, 1, 2, 3]))), cluster.sleep(LONG)).await;
-        assert_eq!(leader.waits_for(), Some(Wait::NewVoters { silent: set(&[3]) }));
-        leader.set_members(Members::voters(set(&[0, 1, 2]))).await.unwrap();
-        assert_eq!(leader.waits_for(), None);
-    });
+    let nodes @ [leader, .., spare] = with_spare();
+    spare.kill();
+    leader.set_members(Members::voters(set(&nodes))).within(LONG);
+    assert_eq!(leader.waits_for(), Some(Wait::NewVoters { silent: set(&[spare]) }));
+    set_voters(leader, &nodes[..3]);
+    assert_eq!(leader.waits_for(), None);
 }
 
 #[test]
 fn a_blank_spare_and_a_removed_node_say_that_they_are_no_members() {
-    let cluster = with_spare();
-    cluster.run(async {
-        cluster.sleep(LONG).await;
-        let leader = (0..3).find(|&node| cluster.node(node).tolerates_failure()).unwrap();
-        let (kept, removed) = ((leader + 1) % 3, (leader + 2) % 3);
-        cluster.node(leader).set_members(Members::voters(set(&[leader, kept]))).await.unwrap();
-        cluster.sleep(LONG).await;
-        for node in [removed, 3].map(|node| cluster.node(node)) {
-            assert_eq!(node.waits_for(), Some(Wait::Membership));
-            assert_eq!(node.read().await, Err(Refused::NotMember));
-            assert_eq!(node.propose(b"one").await, Err(ProposeError::Refused(Refused::NotMember)));
-        }
-        assert_eq!(cluster.node(removed).stream().await.err(), Some(Refused::NotMember));
-        cluster.node(leader).set_members(Members::voters(set(&[0, 1, 2, 3]))).await.unwrap();
-        cluster.sleep(LONG).await;
-        assert_eq!([0, 1, 2, 3].map(|node| cluster.node(node).waits_for()), [None; 4]);
-    });
+    let nodes @ [leader, kept, removed, spare] = with_spare();
+    set_voters(leader, &[leader, kept]);
+    for node in [removed, spare] {
+        assert_eq!((lasting_wait(node), node.read().wait()), (Some(Wait::Membership), Err(Refused::NotMember)));
+        assert_eq!(node.propose(b"one").wait(), Err(Refused::NotMember.into()));
+    }
+    assert_eq!(removed.stream().wait().err(), Some(Refused::NotMember));
+    set_voters(leader, &nodes);
+    assert_eq!(nodes.map(lasting_wait), [None; 4]);
 }
 
 /// No leader sends entries to it, so its log still names it as a member.
 #[test]
 fn a_node_that_was_removed_while_it_was_off_names_this_as_a_possible_cause() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [kept, removed]) = cluster.roles().await;
-        cluster.sleep(TIMEOUT).await;
-        cluster.links().isolate(removed);
-        cluster.node(leader).set_members(Members::voters(set(&[leader, kept]))).await.unwrap();
-        cluster.sleep(LONG).await;
-        cluster.links().heal();
-        cluster.reboot(removed);
-        cluster.sleep(LONG).await;
-        let wait = cluster.node(removed).waits_for().unwrap();
-        assert!(wait.to_string().contains("was removed"), "{wait}");
-    });
+    let (cluster, [leader, kept, removed]) = elect();
+    sleep(ms(1000));
+    removed.isolate();
+    set_voters(leader, &[leader, kept]);
+    sleep(LONG);
+    cluster.links.heal();
+    removed.reboot();
+    assert!(lasting_wait(removed).unwrap().to_string().contains("was removed"), "{:?}", removed.waits_for());
 }
 
 #[test]
 fn a_full_log_asks_for_a_snapshot() {
-    let cluster = Cluster::<Mailboxes, 8192, 4096>::sized::<256, 64, 16, 8>(|_| {});
-    cluster.run(async {
-        let leader = cluster.leader().await;
-        cluster.fill_log(leader).await;
-        assert_eq!(cluster.node(leader).waits_for(), Some(Wait::Snapshot));
-    });
+    let (cluster, [leader, ..]) = Setup::new().logs(8192, 4096).elect();
+    cluster.fill_log();
+    assert_eq!(leader.waits_for(), Some(Wait::Snapshot));
 }
 
 /// Each of the three nodes fails at the first moment at which the leader says that one may.
 #[test]
 fn a_new_pair_with_a_witness_tells_when_it_survives_a_failure() {
     for victim in 0..3 {
-        let tune = |config: &mut Config| (config.voters, config.witness) = (set(&[0, 1, 2]), Some(node_id(2)));
-        let (cluster, connect) = cluster(2, tune);
-        let mut config = Config { seed: 5, ..Config::new(node_id(2), CLUSTER, NodeSet::EMPTY) };
-        tune(&mut config);
-        let link = connect(2);
-        let witness = cluster.spawn(async move {
-            let mut witness = Witness::new(&config, link, Ram::<64, 2>::new()).await.unwrap();
-            while witness.step().await.is_ok() {}
+        let (witness, mut has_waited) = (node_id(2), false);
+        let setup = Setup::tuned(move |config| (config.witness, config.seed) = (Some(witness), 5));
+        let cluster = setup.start();
+        until_every(ms(1), || {
+            has_waited |= cluster[..2].iter().any(|node| node.waits_for() == Some(Wait::Witness { witness }));
+            cluster[..2].iter().any(|node| node.tolerates_failure())
         });
-        cluster.run(async {
-            let mut has_waited = false;
-            while !(0..2).any(|node| cluster.node(node).tolerates_failure()) {
-                let wait = Some(Wait::Witness { witness: node_id(2) });
-                has_waited |= (0..2).any(|node| cluster.node(node).waits_for() == wait);
-                cluster.sleep(Duration::from_millis(1)).await;
-            }
-            assert!(has_waited);
-            match victim {
-                2 => Executor::kill(&cluster, witness),
-                node => cluster.kill(node),
-            }
-            cluster.sleep(LONG).await;
-            cluster.propose(cluster.leader().await, 0..1).await;
-        });
+        assert!(has_waited);
+        cluster[victim].kill();
+        sleep(LONG);
+        cluster.leader().commit(b"on");
     }
 }
 
 #[test]
 fn a_long_wait_is_reported_with_growing_pauses_until_it_ends() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        let (leader, [dead, _]) = cluster.roles().await;
-        let (reports, mut watch) = (Rc::new(RefCell::new(Vec::new())), cluster.node(leader).watch_waits());
-        let log = Rc::clone(&reports);
-        cluster.spawn(async move {
-            while let Some(report) = watch.next().await {
-                log.borrow_mut().push(report.to_string());
-            }
-        });
-        cluster.sleep(LONG).await;
-        cluster.kill(dead);
-        cluster.sleep(Duration(2 * LONG.0)).await;
-        cluster.reboot(dead);
-        cluster.sleep(LONG).await;
-        let wait = Wait::Members { silent: set(&[dead]) };
-        let [first, second, third] = [3, 6, 12].map(|seconds| format!("{wait} (for {seconds} s)"));
-        assert_eq!(*reports.borrow(), [&first, &second, &third, "is no longer waiting"]);
+    let ((_, [leader, dead, _]), reports) = (elect(), shared::<RefCell<Vec<String>>>());
+    let mut watch = leader.watch_waits();
+    leader.spawn(async move {
+        while let Some(report) = watch.next().await {
+            reports.borrow_mut().push(report.to_string());
+        }
     });
+    sleep(LONG);
+    dead.kill();
+    sleep(ms(20_000));
+    dead.reboot();
+    sleep(LONG);
+    let wait = Wait::Members { silent: set(&[dead]) };
+    let [first, second, third] = [3, 6, 12].map(|seconds| format!("{wait} (for {seconds} s)"));
+    assert_eq!(reports.take(), [&first, &second, &third, "is no longer waiting"]);
 }

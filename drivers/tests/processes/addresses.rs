@@ -1,24 +1,16 @@
 //! Address lists as people write them, errors at the start of a node, and the size of its frames.
 
-use std::fs;
-use std::net::{TcpListener, UdpSocket};
-use std::path::Path;
-use std::thread;
-
-use super::cluster::{await_some, free_ports};
-use super::mock::{Ended, MockNode, run};
-use super::{Client, Cluster, TIMEOUT};
+use crate::client::Ended;
+use crate::*;
 
 /// Starts node 0 and stops it at once.
 fn start_and_stop(peers: &str, name: &str) -> Ended {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let _ = fs::remove_dir_all(&folder);
-    run(&["--peers", peers, "--id", "0", "--dir", folder.join("node").to_str().unwrap()], b"stop\n")
+    run(&["--peers", peers, "--id", "0", "--dir", folder(name).join("node").to_str().unwrap()], b"stop\n")
 }
 
 #[test]
 fn a_list_has_the_same_nodes_however_it_is_written() {
-    let nodes = [&["ok first"; 4], &["ok second"; 4]].map(|replies| MockNode::with_replies(replies));
+    let nodes = ["ok first", "ok second"].map(|reply| MockNode::start(move |_| Some(reply.into())));
     let [a, b] = nodes.each_ref().map(|node| &node.address);
     let by_name = b.replace("127.0.0.1", "localhost");
     for list in
@@ -48,14 +40,14 @@ fn lists_and_timeouts_that_cannot_work_are_refused_with_the_way_out() {
         (&["--timeout", "1000000000000"], "from 10 to 86400000"),
     ] {
         let Ended { code, messages, .. } = run(arguments, b"");
-        assert!(code == Some(2) && messages.lines().next().unwrap().contains(reason), "{arguments:?}: {messages}");
+        assert!(code == 2 && messages.lines().next().unwrap().contains(reason), "{arguments:?}: {messages}");
     }
 }
 
 #[test]
 fn an_error_at_the_start_names_what_it_concerns() {
     let ports = free_ports();
-    let [tcp, udp, free, _] = ports.map(|port| format!("127.0.0.1:{port}"));
+    let [tcp, udp, free, _] = ports.map(local);
     let _taken = (TcpListener::bind(&tcp).unwrap(), UdpSocket::bind(&udp).unwrap());
     let six: Vec<_> = (1..=6).map(|host| format!("127.0.0.{host}:{}", ports[2])).collect();
     let mut cases = vec![
@@ -71,39 +63,37 @@ fn an_error_at_the_start_names_what_it_concerns() {
         cases.extend(["lo", "1"].map(|zone| (format!("[fe80::7%{zone}]:7100"), "at [fe80::7%1]:7100".into())));
     }
     for (peers, reason) in cases {
-        let Ended { code, messages, .. } = start_and_stop(&peers, "key-value-no-start");
-        assert!(code == Some(1) && messages.contains(&reason), "{peers}: {messages}");
+        start_and_stop(&peers, "no-start").assert(1, &[&reason]);
     }
 
-    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("key-value-file");
+    let file = folder("file").join("file");
     fs::write(&file, (0..32).collect::<Vec<u8>>()).unwrap();
     let file = file.to_str().unwrap();
-    let Ended { messages, .. } = run(&["--peers", &free, "--id", "0", "--dir", file, "--key", file], b"stop\n");
-    assert!(messages.contains(file) && messages.contains("--dir must be a folder"), "{messages}");
+    let ended = run(&["--peers", &free, "--id", "0", "--dir", file, "--key", file], b"stop\n");
+    assert_contains(&ended.messages, &[file, "--dir must be a folder"]);
 }
 
 #[test]
 fn an_unspecified_address_of_a_peer_gets_a_warning() {
     let [own, peer, ..] = free_ports();
-    let ended = start_and_stop(&format!("127.0.0.1:{own},0.0.0.0:{peer}"), "key-value-unspecified");
-    let warning = format!("warning: 0.0.0.0:{peer} stands for this machine");
-    assert!(ended.code == Some(0) && ended.messages.contains(&warning), "{ended:?}");
+    let ended = start_and_stop(&format!("127.0.0.1:{own},0.0.0.0:{peer}"), "unspecified");
+    ended.assert(0, &[&format!("warning: 0.0.0.0:{peer} stands for this machine")]);
 }
 
 /// The parts of a snapshot fill their frames.
 #[test]
 fn frames_fit_into_an_ethernet_packet_with_ipv6() {
     let mut cluster = Cluster::start_with_small_logs();
-    let mut client = Client::start(&cluster, 0);
+    let client = cluster.client(0);
     assert_eq!(client.execute("put color green"), "created");
-    (0..3).for_each(|node| drop(cluster.ask(node, "get color")));
+    cluster.expect("get color", "ok value green");
     cluster.kill(2);
     (0..200).for_each(|key| assert_eq!(client.execute(&format!("put {key} {}", "v".repeat(512))), "created"));
-    let (tap, address) = (UdpSocket::bind("127.0.0.1:0").unwrap(), cluster.address(2).to_string());
+    let (tap, address) = (UdpSocket::bind("127.0.0.1:0").unwrap(), cluster.addresses[2].clone());
     tap.set_read_timeout(Some(TIMEOUT)).unwrap();
-    let tap_address = tap.local_addr().unwrap().to_string();
+    let tap_address = tap.local_addr().unwrap();
     for node in 0..2 {
-        cluster.redirect(node, 2, &tap_address);
+        cluster.redirect(node, 2, tap_address);
         cluster.await_message(node, "now go to");
     }
     let longest = thread::spawn(move || {
@@ -114,14 +104,11 @@ fn frames_fit_into_an_ethernet_packet_with_ipv6() {
         }
         longest
     });
-    cluster.start_node(2);
+    cluster.restart(2);
     assert!(cluster.ask(2, "get 199").starts_with("ok value v"));
     // An empty datagram ends the tap.
     let stopper = UdpSocket::bind("127.0.0.1:0").unwrap();
-    await_some("the tap", || {
-        stopper.send_to(&[], &tap_address).unwrap();
-        longest.is_finished().then_some(())
-    });
+    until("the tap", || stopper.send_to(&[], tap_address).is_ok() && longest.is_finished());
     let longest = longest.join().unwrap();
     assert!((1400..=1452).contains(&longest), "{longest}");
 }

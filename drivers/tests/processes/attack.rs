@@ -1,11 +1,6 @@
 //! An attacker on the network between the nodes.
 
-use std::net::UdpSocket;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
-use std::time::{Duration, Instant};
-
-use super::Cluster;
+use crate::*;
 
 /// A vote response with the last possible term. Without authentication, a few such frames end a
 /// cluster for good.
@@ -21,8 +16,8 @@ fn forged_and_recorded_frames_have_no_effect_and_show_in_the_status() {
     let followers = [(leader + 1) % 3, (leader + 2) % 3];
     let taps = followers.map(|follower| {
         let tap = UdpSocket::bind("127.0.0.1:0").unwrap();
-        cluster.redirect(leader, follower, &tap.local_addr().unwrap().to_string());
-        (tap, cluster.address(follower).to_string())
+        cluster.redirect(leader, follower, tap.local_addr().unwrap());
+        (tap, cluster.addresses[follower].clone())
     });
     // Both at the same time, because a follower that hears nothing asks for votes.
     let recorded = thread::scope(|scope| {
@@ -36,24 +31,22 @@ fn forged_and_recorded_frames_have_no_effect_and_show_in_the_status() {
     let has_ended = AtomicBool::new(false);
     thread::scope(|scope| {
         scope.spawn(|| {
-            while !has_ended.load(Ordering::Relaxed) {
+            while !has_ended.load(Relaxed) {
                 for ((tap, address), frames) in taps.iter().zip(&recorded) {
                     for frame in frames.iter().map(Vec::as_slice).chain([&FORGED[..]]) {
                         tap.send_to(frame, address).unwrap();
                     }
                 }
-                thread::sleep(Duration::from_millis(10));
+                sleep(10);
             }
         });
         let next = cluster.leader();
-        let statuses = followers.map(|follower| cluster.status(follower).unwrap());
-        has_ended.store(true, Ordering::Relaxed);
+        let statuses = followers.map(|follower| (cluster.status(follower), cluster.number(follower, "term")));
+        has_ended.store(true, Relaxed);
         assert!(followers.contains(&next));
-        for status in statuses {
-            assert!(status.contains("messages that were sent again"), "{status}");
-            assert!(status.contains("messages without a seal"), "{status}");
-            let (_, term) = status.split_once("term ").unwrap();
-            assert!(term.split(',').next().unwrap().parse::<u32>().unwrap() < 50, "{status}");
+        for (status, term) in statuses {
+            assert_contains(&status, &["messages that were sent again", "messages without a seal"]);
+            assert!(term.unwrap() < 50, "{status}");
         }
     });
 }

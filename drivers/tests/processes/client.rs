@@ -1,36 +1,89 @@
-//! A client process of the example.
+//! Processes of the example, direct connections to the client port of a node, and a mock of it.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::process::{Child, Stdio};
-use std::sync::mpsc::{self, Receiver};
-use std::thread;
+use crate::*;
 
-use super::{Cluster, TIMEOUT, command};
+/// Returns the command for the example, which `cargo test` has built.
+pub(crate) fn command(arguments: &[&str]) -> Command {
+    let example = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join("key_value");
+    let example = example.with_extension(std::env::consts::EXE_EXTENSION);
+    assert!(example.exists(), "run: cargo build -p quoring --example key_value");
+    let mut command = Command::new(example);
+    command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+}
 
-/// A client process. Dropping it kills the process.
+/// A process that is killed when this is dropped.
+pub(crate) struct Process(pub(crate) Child);
+
+impl Process {
+    pub(crate) fn start(command: &mut Command) -> Self {
+        Self(command.spawn().unwrap())
+    }
+
+    /// Writes to its standard input.
+    pub(crate) fn tell(&self, input: impl AsRef<[u8]>) {
+        self.0.stdin.as_ref().unwrap().write_all(input.as_ref()).unwrap();
+    }
+
+    /// Closes its input, and returns its exit code.
+    pub(crate) fn end(mut self) -> Option<i32> {
+        self.0.wait().unwrap().code()
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+/// What a process has left behind.
+#[derive(Debug)]
+pub(crate) struct Ended {
+    pub(crate) code: i32,
+    pub(crate) output: String,
+    pub(crate) messages: String,
+}
+
+impl Ended {
+    /// Checks the exit code, and that the messages have all these parts.
+    #[track_caller]
+    pub(crate) fn assert(&self, code: i32, parts: &[&str]) -> &Self {
+        assert_eq!(self.code, code, "{parts:?}: {self:?}");
+        assert_contains(&self.messages, parts);
+        self
+    }
+}
+
+/// Runs the example with this standard input until it ends.
+pub(crate) fn run(arguments: &[&str], input: &[u8]) -> Ended {
+    let mut process = command(arguments).spawn().unwrap();
+    let mut pipe = process.stdin.take().unwrap();
+    let ended = thread::scope(|scope| {
+        scope.spawn(move || pipe.write_all(input));
+        process.wait_with_output().unwrap()
+    });
+    let [output, messages] = [ended.stdout, ended.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    Ended { code: ended.status.code().expect("no signal"), output, messages }
+}
+
+/// A client process that reads commands.
 pub(crate) struct Client {
-    process: Child,
+    pub(crate) process: Process,
     responses: Receiver<String>,
     messages: Receiver<String>,
 }
 
 impl Client {
-    /// Starts a client that connects to this node first.
-    pub(crate) fn start(cluster: &Cluster, node: usize) -> Self {
-        Self::with_arguments(&cluster.arguments(&["--client", "--at", &node.to_string()]))
-    }
-
-    pub(crate) fn with_arguments(arguments: &[String]) -> Self {
-        let mut command = command(arguments);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut process = command.spawn().unwrap();
-        let responses = lines_of(process.stdout.take().unwrap());
-        let messages = lines_of(process.stderr.take().unwrap());
+    /// Starts a client that connects to node `first` first.
+    pub(crate) fn start(peers: &str, first: usize) -> Self {
+        let mut process = Process::start(&mut command(&["--client", "--peers", peers, "--at", &first.to_string()]));
+        let (responses, messages) = (lines_of(process.0.stdout.take()), lines_of(process.0.stderr.take()));
         Self { process, responses, messages }
     }
 
-    pub(crate) fn send(&mut self, line: &str) {
-        writeln!(self.process.stdin.as_mut().unwrap(), "{line}").unwrap();
+    pub(crate) fn send(&self, line: &str) {
+        self.process.tell(format!("{line}\n"));
     }
 
     /// Returns the response to the oldest command without one.
@@ -38,7 +91,7 @@ impl Client {
         self.responses.recv_timeout(TIMEOUT).expect("a response in time")
     }
 
-    pub(crate) fn execute(&mut self, command: &str) -> String {
+    pub(crate) fn execute(&self, command: &str) -> String {
         self.send(command);
         self.response()
     }
@@ -47,22 +100,60 @@ impl Client {
     pub(crate) fn message(&self) -> String {
         self.messages.recv_timeout(TIMEOUT).expect("a message in time")
     }
-
-    /// Closes its input, and returns its exit code.
-    pub(crate) fn end(mut self) -> Option<i32> {
-        self.process.wait().unwrap().code()
-    }
 }
 
-impl Drop for Client {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
-fn lines_of(output: impl Read + Send + 'static) -> Receiver<String> {
-    let (sender, receiver) = mpsc::channel();
-    thread::spawn(move || BufReader::new(output).lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+fn lines_of(output: Option<impl io::Read + Send + 'static>) -> Receiver<String> {
+    let ((sender, receiver), lines) = (channel(), BufReader::new(output.unwrap()).lines());
+    thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| sender.send(line)));
     receiver
+}
+
+/// A connection to the node at an address. It is opened when it is needed.
+pub(crate) struct Link(pub(crate) String, pub(crate) Option<BufReader<TcpStream>>);
+
+impl Link {
+    /// Sends a line and returns the reply; `None` if the connection fails.
+    pub(crate) fn ask(&mut self, line: impl AsRef<[u8]>) -> Option<String> {
+        let mut stream = self.1.take().or_else(|| TcpStream::connect(&self.0).ok().map(BufReader::new))?;
+        let (socket, mut reply) = (stream.get_mut(), String::new());
+        socket.set_read_timeout(Some(TIMEOUT)).and(socket.set_nodelay(true)).ok()?;
+        socket.write_all(&[line.as_ref(), b"\n"].concat()).ok()?;
+        stream.read_line(&mut reply).ok().filter(|_| reply.ends_with('\n'))?;
+        self.1 = Some(stream);
+        Some(reply.trim_end().into())
+    }
+}
+
+/// A server that replies as the test says.
+pub(crate) struct MockNode {
+    pub(crate) address: String,
+    requests: Receiver<String>,
+}
+
+impl MockNode {
+    /// Starts a server. If `reply` returns `None`, it closes the connection instead.
+    pub(crate) fn start(mut reply: impl FnMut(&str) -> Option<String> + Send + 'static) -> Self {
+        let (listener, (sender, requests)) = (TcpListener::bind(local(0)).unwrap(), channel());
+        let address = listener.local_addr().unwrap().to_string();
+        thread::spawn(move || {
+            for client in listener.incoming().flatten() {
+                for request in BufReader::new(&client).lines().map_while(Result::ok) {
+                    _ = sender.send(request.clone());
+                    let Some(reply) = reply(&request) else { break };
+                    _ = (&client).write_all(format!("{reply}\n").as_bytes());
+                }
+            }
+        });
+        Self { address, requests }
+    }
+
+    /// Runs a client of this server until it ends.
+    pub(crate) fn run(&self, arguments: &[&str], input: &[u8]) -> Ended {
+        run(&[&["--client", "--peers", &self.address], arguments].concat(), input)
+    }
+
+    /// Waits for the next requests.
+    pub(crate) fn requests(&self, count: usize) -> Vec<String> {
+        (0..count).map(|_| self.requests.recv_timeout(TIMEOUT).expect("a request in time")).collect()
+    }
 }

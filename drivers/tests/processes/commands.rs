@@ -1,12 +1,12 @@
 //! Commands as editors and shells save them.
 
-use super::Cluster;
-use super::mock::{Ended, MockNode, run, utf16};
+use crate::client::Ended;
+use crate::*;
 
 /// Runs a client at a node that responds to each request with the request.
 fn echo(input: &[u8]) -> Ended {
     let node = MockNode::start(|request| Some(if request == "open" { "ok S".into() } else { format!("ok {request}") }));
-    run(&["--client", "--peers", &node.address], input)
+    node.run(&[], input)
 }
 
 #[test]
@@ -27,8 +27,7 @@ fn commands_arrive_unchanged_however_they_were_saved() {
         [utf16(&format!("\u{feff}{first}\r\n")), second.into()].concat(),
     ];
     for input in inputs {
-        let ended = echo(&input);
-        assert_eq!((ended.code, &*ended.output), (Some(0), &*format!("in S 1 {first}\n{second}\n")), "{input:x?}");
+        assert_eq!(echo(&input).assert(0, &[]).output, format!("in S 1 {first}\n{second}\n"), "{input:x?}");
     }
 }
 
@@ -44,8 +43,7 @@ fn a_line_that_cannot_be_read_is_refused_with_its_number_and_the_others_are_exec
         (long.as_bytes(), "longer than 8192 bytes"),
     ] {
         let ended = echo(&[b"get a\r\n\r\n", line, b"\r\nget c\r\n"].concat());
-        assert_eq!((ended.code, &*ended.output), (Some(1), "get a\nget c\n"), "{reason}");
-        assert!(ended.messages.contains(reason) && ended.messages.contains("(line 3)"), "{ended:?}");
+        assert_eq!(ended.assert(1, &[reason, "(line 3)"]).output, "get a\nget c\n");
     }
     let cut = utf16("\u{feff}get a\r\nput b 12");
     let ended = echo(&cut[..cut.len() - 1]);
@@ -54,18 +52,17 @@ fn a_line_that_cannot_be_read_is_refused_with_its_number_and_the_others_are_exec
 
 #[test]
 fn an_endless_line_ends_the_client() {
-    let ended = echo(&vec![b'x'; (64 << 20) + 1]);
-    assert!(ended.code == Some(1) && ended.messages.contains("line 1 has no end after 64 MiB"), "{ended:?}");
+    echo(&vec![b'x'; (64 << 20) + 1]).assert(1, &["line 1 has no end after 64 MiB"]);
 }
 
 #[test]
 fn a_node_reads_on_after_a_wrong_command() {
     let mut cluster = Cluster::start();
-    cluster.tell(0, b"\xE4\r\npeer 7 127.0.0.1:7100\r\npeer 1 [::1]:7100\r\n");
-    cluster.tell(0, &utf16("\u{feff}keys\r\n"));
+    cluster.process(0).tell(b"\xE4\r\npeer 7 127.0.0.1:7100\r\npeer 1 [::1]:7100\r\n");
+    cluster.process(0).tell(utf16("\u{feff}keys\r\n"));
     cluster.await_message(0, "save the text as UTF-8 (line 1)");
     cluster.await_message(0, "there is no node 7");
     cluster.await_message(0, "cannot send to [::1]:7100");
     cluster.await_message(0, "accepts no other");
-    assert_eq!(cluster.stop(0), Some(0));
+    cluster.stop(0);
 }

@@ -3,8 +3,7 @@
 use std::cell::Cell;
 use std::io::{Read, Write};
 use std::net::{self, Ipv4Addr, Shutdown, UdpSocket};
-use std::rc::Rc;
-use std::{thread, time};
+use std::thread;
 
 use embassy_futures::select::{Either, select};
 use futures_lite::future::{block_on, poll_once, yield_now};
@@ -12,7 +11,10 @@ use futures_lite::io::{AsyncReadExt, AsyncWriteExt};
 use quoring::event_loop::{EventLoop, LoopUdp, TcpListener, TcpStream};
 use quoring::testing::{check_clock, check_transport};
 use quoring::transport::udp::Error;
-use quoring::{Clock, Duration, Instant, NodeId, Transport};
+use quoring::{Clock, Instant, Transport};
+use quoring_kit::{ms, node_id, shared};
+
+use crate::sleep;
 
 const ANY: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
 
@@ -20,7 +22,7 @@ const ANY: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
 fn run<T>(event_loop: &EventLoop, main: impl Future<Output = T>) -> T {
     let clock = event_loop.clock();
     // The limit comes first, or its wake-up would hide one that was lost.
-    match event_loop.block_on(select(clock.sleep_until(clock.now() + Duration::from_millis(60_000)), main)) {
+    match event_loop.block_on(select(clock.sleep_until(clock.now() + ms(60_000)), main)) {
         Either::First(()) => panic!("the test hangs"),
         Either::Second(result) => result,
     }
@@ -38,7 +40,7 @@ fn connect(event_loop: &EventLoop) -> (net::TcpStream, TcpStream) {
 #[test]
 fn clock_and_transport_keep_their_contracts() {
     let event_loop = EventLoop::new().unwrap();
-    let (clock, [first, second]) = (event_loop.clock(), [0, 1].map(|id| NodeId::new(id).unwrap()));
+    let (clock, [first, second]) = (event_loop.clock(), [0, 1].map(node_id));
     run(&event_loop, check_clock(&clock));
     let a = LoopUdp::bind(&event_loop, ANY, &[]).unwrap();
     let b = LoopUdp::bind(&event_loop, ANY, &[(first, a.local_address().unwrap())]).unwrap();
@@ -70,10 +72,10 @@ fn a_sleep_does_not_end_before_the_frames_that_came_in_time_are_seen() {
     let event_loop = EventLoop::new().unwrap();
     let (clock, udp) = (event_loop.clock(), LoopUdp::bind(&event_loop, ANY, &[]).unwrap());
     let first = run(&event_loop, async {
-        let (deadline, mut buffer) = (clock.now() + Duration::from_millis(1), [0; 16]);
+        let (deadline, mut buffer) = (clock.now() + ms(1), [0; 16]);
         assert!(poll_once(udp.receive(&mut buffer)).await.is_none());
         UdpSocket::bind(ANY).unwrap().send_to(b"heartbeat", udp.local_address().unwrap()).unwrap();
-        thread::sleep(time::Duration::from_millis(20));
+        sleep(20);
         select(udp.receive(&mut buffer), clock.sleep_until(deadline)).await
     });
     assert!(matches!(first, Either::First(Ok(9))));
@@ -87,9 +89,9 @@ fn another_thread_can_sleep_on_the_clock_and_wake_the_loop() {
     let event_loop = EventLoop::new().unwrap();
     let clock = event_loop.clock();
     thread::spawn(move || {
-        let pause = || thread::sleep(time::Duration::from_millis(20)); // until the loop sleeps
+        let pause = || sleep(20); // until the loop sleeps
         pause();
-        let deadline = clock.now() + Duration::from_millis(5);
+        let deadline = clock.now() + ms(5);
         block_on(select(clock.sleep_until(Instant(u64::MAX)), clock.sleep_until(deadline)));
         let is_due = clock.now() >= deadline;
         pause();
@@ -114,11 +116,10 @@ fn a_client_that_does_not_read_stops_only_its_own_task() {
     const SIZE: usize = 32 << 20;
     let event_loop = EventLoop::new().unwrap();
     let ((mut slow, mut to_slow), (mut other, mut from_other)) = (connect(&event_loop), connect(&event_loop));
-    let is_written = Rc::new(Cell::new(false));
-    let flag = Rc::clone(&is_written);
+    let is_written = shared::<Cell<bool>>();
     event_loop.spawn(async move {
         to_slow.write_all(&vec![7; SIZE]).await.unwrap();
-        flag.set(true);
+        is_written.set(true);
     });
     for byte in 0..50 {
         other.write_all(&[byte]).unwrap();
@@ -140,23 +141,20 @@ fn a_task_whose_client_always_has_more_lets_others_run() {
     let event_loop = EventLoop::new().unwrap();
     let (mut client, mut server) = connect(&event_loop);
     client.write_all(&[0; 1000]).unwrap();
-    let reads = Rc::new(Cell::new(0));
-    let counter = Rc::clone(&reads);
+    let reads = shared::<Cell<u32>>();
     event_loop.spawn(async move {
         while server.read(&mut [0]).await.unwrap() > 0 {
-            counter.set(counter.get() + 1);
+            reads.update(|count| count + 1);
         }
     });
     run(&event_loop, async {
         while reads.get() < 1000 {
-            let before = reads.get();
-            let is_done = Rc::new(Cell::new(None));
-            let (seen, reads) = (Rc::clone(&is_done), Rc::clone(&reads));
+            let (before, seen) = (reads.get(), shared::<Cell<Option<u32>>>());
             event_loop.spawn(async move { seen.set(Some(reads.get())) });
-            while is_done.get().is_none() {
+            while seen.get().is_none() {
                 yield_now().await;
             }
-            assert!(is_done.get() <= Some(before + 16), "{before} reads, then {:?}", is_done.get());
+            assert!(seen.get() <= Some(before + 16), "{before} reads, then {:?}", seen.get());
         }
     });
 }
@@ -165,18 +163,17 @@ fn a_task_whose_client_always_has_more_lets_others_run() {
 #[test]
 fn the_main_future_does_not_wait_behind_a_crowd_of_tasks() {
     let event_loop = EventLoop::new().unwrap();
-    let (clock, turns) = (event_loop.clock(), Rc::new(Cell::new(0)));
+    let (clock, turns) = (event_loop.clock(), shared::<Cell<u32>>());
     for _ in 0..1000 {
-        let turns = Rc::clone(&turns);
         event_loop.spawn(async move {
             loop {
-                thread::sleep(time::Duration::from_millis(1));
+                sleep(1);
                 turns.set(turns.get() + 1);
                 yield_now().await;
             }
         });
     }
-    run(&event_loop, clock.sleep_until(clock.now() + Duration::from_millis(5)));
+    run(&event_loop, clock.sleep_until(clock.now() + ms(5)));
     assert!((1..=7).contains(&turns.get()), "{} tasks ran first", turns.get());
 
     // Nor does it wait for a task each time that it yields.

@@ -1,14 +1,11 @@
 //! The time from the failure of the leader to the next acknowledged write.
 
 use std::fs::File;
-use std::io::{Seek, Write};
-use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::io::Seek;
 
 use quoring::{ClusterId, Config, NodeId, NodeSet};
 
-use super::{Client, Cluster};
+use crate::*;
 
 /// The election timeout of the nodes.
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(50);
@@ -18,10 +15,10 @@ const ELECTION_TIMEOUT: Duration = Duration::from_millis(50);
 /// covers: K2
 #[test]
 fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
-    let kills = quoring_kit::short_or_full(10, 50);
+    let kills = short_or_full(10, 50);
     let mut cluster = Cluster::start_with(&["--timeout", "50"]);
-    let mut client = Client::start(&cluster, 0);
-    let session = cluster.ask(0, "open").split_off("ok ".len());
+    let client = cluster.client(0);
+    let session = cluster.open(0);
     let (mut times, mut counts) = (Vec::new(), 1..);
     for kill in 1..=kills {
         let leader = cluster.leader();
@@ -31,7 +28,7 @@ fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
             counts.by_ref().take(number).for_each(|count| assert_eq!(client.response(), count.to_string()));
         };
         expect_responses(10);
-        let (mut link, folder) = (cluster.link(survivor), cluster.folder().to_owned());
+        let (mut link, folder) = (cluster.link(survivor), cluster.folder.clone());
         let round_trip = thread::spawn(move || longest(|| assert!(link.ask("status").is_some())));
         let write = thread::spawn(move || longest_write(&folder));
         let killed = Instant::now();
@@ -41,7 +38,7 @@ fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
         assert_eq!(reply, format!("ok {kill}"));
         times.push((time, bound(round_trip.join().unwrap(), write.join().unwrap())));
         expect_responses(90);
-        cluster.start_node(leader);
+        cluster.restart(leader);
         // The read waits until the node has caught up.
         assert_eq!(cluster.ask(leader, "get kills"), format!("ok value {kill}"));
     }
@@ -81,7 +78,7 @@ fn longest(mut action: impl FnMut()) -> Duration {
         let start = Instant::now();
         action();
         longest = longest.max(start.elapsed());
-        thread::sleep(Duration::from_millis(1));
+        sleep(1);
     }
     longest
 }

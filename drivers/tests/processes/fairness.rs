@@ -1,34 +1,25 @@
 //! One thread serves a node and all its clients, so no client may keep it to itself.
 
-use std::io::{self, Write};
-use std::net::{Shutdown, TcpStream};
-use std::ops::RangeInclusive;
-use std::thread;
+use std::net::Shutdown;
 
-use super::Cluster;
-use super::cluster::await_some;
-
-fn term(cluster: &Cluster, node: usize) -> String {
-    let status = cluster.status(node).unwrap();
-    status.split_once("term ").unwrap().1.split(',').next().unwrap().into()
-}
+use crate::*;
 
 /// The map is almost full, and a snapshot of it is saved meanwhile.
 #[test]
 fn rude_clients_stop_neither_the_heartbeats_nor_other_clients() {
     let cluster = Cluster::start_with_small_logs();
     let leader = cluster.leader();
-    let session = cluster.ask(leader, "open").replace("ok ", "");
+    let session = cluster.open(leader);
     let mut link = cluster.link(leader);
-    let mut put = |numbers: RangeInclusive<u32>| {
+    let mut put = |numbers: std::ops::RangeInclusive<u32>| {
         for number in numbers {
             let reply = link.ask(format!("in {session} {number} put {number} {}", "v".repeat(512)));
             assert_eq!(reply.unwrap(), "ok created");
         }
     };
     put(1..=1400);
-    let before = term(&cluster, leader);
-    let connect = || TcpStream::connect(cluster.address(leader)).unwrap();
+    let before = cluster.number(leader, "term").unwrap();
+    let connect = || TcpStream::connect(&cluster.addresses[leader]).unwrap();
     let flood = |mut client: TcpStream, text: &'static str| {
         thread::spawn(move || while client.write_all(text.repeat(1000).as_bytes()).is_ok() {})
     };
@@ -42,22 +33,47 @@ fn rude_clients_stop_neither_the_heartbeats_nor_other_clients() {
     stops.write_all(b"get col").unwrap();
 
     put(1401..=1800);
-    assert_eq!([0, 1, 2].map(|node| term(&cluster, node)), [before.as_str(); 3]);
+    assert_eq!([0, 1, 2].map(|node| cluster.number(node, "term")), [Some(before); 3]);
     [never_reads, never_waits, never_ends].iter().for_each(|client| client.shutdown(Shutdown::Both).unwrap());
 }
 
 #[test]
 fn commands_beyond_the_limit_of_a_node_without_a_majority_are_told_to_retry() {
     let mut cluster = Cluster::start();
-    let session = cluster.ask(0, "open").replace("ok ", "");
+    let session = cluster.open(0);
     (1..3).for_each(|node| cluster.kill(node));
     let line = format!("in {session} 1 put color green");
     let ask = || cluster.link(0).ask(&line).unwrap();
     // 64 commands can wait. On a slow machine, the first ones may end before the last ones begin.
-    await_some("eight refusals", || {
+    until("eight refusals", || {
         let replies = thread::scope(|scope| [0; 72].map(|_| scope.spawn(ask)).map(|client| client.join().unwrap()));
         assert!(replies.iter().all(|reply| reply.starts_with("retry ")), "{replies:?}");
         let refusal = quoring::Refused::TooManyPending.to_string();
-        (replies.iter().filter(|reply| reply.contains(&refusal)).count() == 8).then_some(())
+        replies.iter().filter(|reply| reply.contains(&refusal)).count() == 8
     });
+}
+
+/// Power returns, and far more clients come at once than the cluster keeps sessions. They start
+/// before the nodes, and the leader dies while they are served. Each adds 1 and prints the sum, so
+/// the sums show that each command took effect once.
+#[test]
+fn each_of_400_clients_learns_the_outcome_of_its_command() {
+    let mut cluster = Cluster::start();
+    cluster.open(0);
+    cluster.kill_all();
+    let start = |client: u64| {
+        let mut command =
+            command(&["--client", "--peers", &cluster.addresses.join(","), "--at", &(client % 3).to_string()]);
+        // With more pipes for each client, the test could exceed the limit for open files.
+        Process::start(command.args(["add", "count", "1"]).stdin(Stdio::null()).stderr(Stdio::null()))
+    };
+    let crowd: Vec<_> = (0..400).map(start).collect();
+    cluster.restart_all();
+    let leader = cluster.leader();
+    until("a command", || cluster.ask(leader, "get count").contains("value"));
+    cluster.restart(leader);
+    let sum = |mut client: Process| io::read_to_string(client.0.stdout.take()?).ok()?.trim().parse().ok();
+    let mut sums: Vec<Option<u64>> = crowd.into_iter().map(sum).collect();
+    sums.sort_unstable();
+    assert_eq!(sums, (1..=400).map(Some).collect::<Vec<_>>());
 }

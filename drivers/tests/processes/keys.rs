@@ -1,23 +1,11 @@
 //! Key files as people copy them, logs with another key or id, and the replacement of the key.
 
-use std::fs;
-use std::path::{Path, PathBuf};
-
-use super::cluster::{await_some, free_ports};
-use super::mock::{Ended, run, utf16};
-use super::{Client, Cluster};
-
-/// Returns an empty folder for one test.
-fn folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("key-value-{name}"));
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
-    folder
-}
+use crate::client::Ended;
+use crate::*;
 
 /// Starts one of three nodes with this log and key, and stops it at once.
 fn start_and_stop(id: &str, log: &Path, key: &Path) -> Ended {
-    let peers = free_ports().map(|port| format!("127.0.0.1:{port}"))[..3].join(",");
+    let peers = free_ports().map(local)[..3].join(",");
     run(&["--peers", &peers, "--id", id, "--dir", log.to_str().unwrap(), "--key", key.to_str().unwrap()], b"stop\n")
 }
 
@@ -38,9 +26,8 @@ fn a_key_is_the_same_as_bytes_as_hex_and_as_base64() {
     ] {
         fs::write(&key, &content).unwrap();
         // The node checks the half for the cluster, and `--new-key` copies it.
-        let ended = start_and_stop("0", &log, &key);
-        assert_eq!(ended.code, Some(0), "{content:x?}: {ended:?}");
-        assert_eq!(run(&["--new-key", key.to_str().unwrap()], b"").code, Some(0));
+        start_and_stop("0", &log, &key).assert(0, &[]);
+        run(&["--new-key", key.to_str().unwrap()], b"").assert(0, &[]);
         let new = fs::read(folder.join("key.new")).unwrap();
         assert!(new[..16] != bytes[..16] && new[16..] == bytes[16..], "{new:x?}");
         fs::remove_file(folder.join("key.new")).unwrap();
@@ -52,8 +39,7 @@ fn a_file_that_is_no_key_is_refused_with_its_path_before_a_log_is_created() {
     let folder = folder("no-key");
     let (log, key) = (folder.join("node"), folder.join("key"));
     let check = |key: &Path, reason: &str| {
-        let Ended { code, messages, .. } = start_and_stop("0", &log, key);
-        assert!(code == Some(1) && messages.contains(key.to_str().unwrap()) && messages.contains(reason), "{messages}");
+        start_and_stop("0", &log, key).assert(1, &[key.to_str().unwrap(), reason]);
         assert!(!log.exists());
     };
     for (content, reason) in [
@@ -74,31 +60,30 @@ fn a_file_that_is_no_key_is_refused_with_its_path_before_a_log_is_created() {
 fn an_empty_log_of_another_key_may_be_deleted() {
     let folder = folder("late-key");
     let (log, key) = (folder.join("node"), folder.join("key"));
-    assert_eq!(start_and_stop("1", &log, &key).code, Some(0));
+    start_and_stop("1", &log, &key).assert(0, &[]);
     fs::write(&key, (0..32).collect::<Vec<u8>>()).unwrap();
-    let Ended { code, messages, .. } = start_and_stop("1", &log, &key);
     let files = ["log", "lock"].map(|name| log.join(name));
     let advice = format!("safe to delete {} and {}", files[0].display(), files[1].display());
-    assert!(code == Some(1) && messages.contains("The log is empty") && messages.contains(&advice), "{messages}");
+    start_and_stop("1", &log, &key).assert(1, &["The log is empty", &advice]);
     files.iter().for_each(|file| fs::remove_file(file).unwrap());
-    assert_eq!(start_and_stop("1", &log, &key).code, Some(0));
+    start_and_stop("1", &log, &key).assert(0, &[]);
 }
 
 #[test]
 fn a_log_with_data_is_kept_if_the_key_or_the_id_is_wrong() {
     let mut cluster = Cluster::start();
-    assert_eq!(Client::start(&cluster, 0).execute("put color green"), "created");
+    assert_eq!(cluster.client(0).execute("put color green"), "created");
     assert_eq!(cluster.ask(0, "get color"), "ok value green");
     let node = cluster.leader();
     cluster.kill(node);
-    let [log, key, other] = [&format!("node-{node}"), "cluster.key", "other"].map(|name| cluster.folder().join(name));
+    let [log, key, other] = [&format!("node-{node}"), "cluster.key", "other"].map(|name| cluster.folder.join(name));
     fs::write(&other, (0..32).collect::<Vec<u8>>()).unwrap();
     for (id, key, cause) in [(node, other, "Probably the key file"), ((node + 1) % 3, key, "Probably the id")] {
-        let Ended { code, messages, .. } = start_and_stop(&id.to_string(), &log, &key);
-        assert!(code == Some(1) && messages.contains(cause) && messages.contains("so keep it"), "{messages}");
-        assert!(!messages.contains("delete"), "{messages}");
+        assert!(
+            !start_and_stop(&id.to_string(), &log, &key).assert(1, &[cause, "so keep it"]).messages.contains("delete")
+        );
     }
-    cluster.start_node(node);
+    cluster.restart(node);
     assert_eq!(cluster.ask(node, "get color"), "ok value green");
 }
 
@@ -106,21 +91,20 @@ fn a_log_with_data_is_kept_if_the_key_or_the_id_is_wrong() {
 #[test]
 fn the_key_is_replaced_while_the_cluster_runs() {
     let mut cluster = Cluster::start();
-    let mut client = Client::start(&cluster, 0);
+    let client = cluster.client(0);
     assert_eq!(client.execute("add steps 1"), "1");
-    let [key, new, old] = ["cluster.key", "cluster.key.new", "cluster.key.old"].map(|name| cluster.folder().join(name));
+    let [key, new, old] = ["cluster.key", "cluster.key.new", "cluster.key.old"].map(|name| cluster.folder.join(name));
     let first = fs::read(&key).unwrap();
-    let mut finish_step = |cluster: &mut Cluster, message: &str| {
+    let finish_step = |cluster: &mut Cluster, message: &str| {
         for node in 0..3 {
             if node == 2 {
-                cluster.kill(node);
-                cluster.start_node(node);
+                cluster.restart(node);
             } else {
-                cluster.tell(node, b"keys\n");
+                cluster.process(node).tell(b"keys\n");
                 cluster.await_message(node, message);
             }
             let value = format!("ok value {}", client.execute("add steps 1"));
-            (0..3).for_each(|node| assert_eq!(cluster.ask(node, "get steps"), value));
+            cluster.expect("get steps", &value);
         }
     };
     let begin = || run(&["--new-key", key.to_str().unwrap()], b"");
@@ -136,8 +120,7 @@ fn the_key_is_replaced_while_the_cluster_runs() {
     // heard, and its hellos are counted.
     cluster.kill(2);
     fs::write(&key, first).unwrap();
-    cluster.start_node(2);
-    let counts_hellos = |node| cluster.status(node).is_some_and(|status| status.contains("another key"));
-    await_some("refused hellos", || (0..3).any(counts_hellos).then_some(()));
+    cluster.restart(2);
+    until("refused hellos", || (0..3).any(|node| cluster.status(node).contains("another key")));
     assert!(cluster.link(2).ask("get steps").is_none_or(|reply| reply.starts_with("retry ")));
 }

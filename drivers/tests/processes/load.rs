@@ -1,17 +1,14 @@
 //! Clients that write, read and check the responses while the test kills nodes.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::thread::JoinHandle;
 
-use super::{Client, Cluster, Link, TIMEOUT};
+use crate::*;
 
 /// Several clients, each with one command in flight.
 pub(crate) struct Load {
     writers: Vec<JoinHandle<Written>>,
     reader: JoinHandle<[usize; 3]>,
-    progress: Arc<Progress>,
+    progress: &'static Progress,
 }
 
 #[derive(Default)]
@@ -29,77 +26,50 @@ struct Written {
 }
 
 impl Load {
-    const WRITERS: usize = 4;
-
     /// Commands in one round of a writer. One of them increments the counter.
     pub(crate) const ROUND: u64 = 3;
 
     pub(crate) fn start(cluster: &Cluster) -> Self {
-        let progress = Arc::<Progress>::default();
-        let start = |number| {
-            let (client, progress) = (Client::start(cluster, number % 3), Arc::clone(&progress));
-            thread::spawn(move || write(client, number, &progress))
-        };
-        let writers = (0..Self::WRITERS).map(start).collect();
-        let (links, shared) = (cluster.links(), Arc::clone(&progress));
-        let reader = thread::spawn(move || read(links, &shared));
-        Self { writers, reader, progress }
-    }
-
-    /// The highest count that was acknowledged.
-    pub(crate) fn count(&self) -> u64 {
-        self.progress.count()
+        let (progress, links) = (shared(), [0, 1, 2].map(|node| cluster.link(node)));
+        let clients = (0..4).map(|number| (cluster.client(number % 3), number));
+        let writers = clients.map(|(client, number)| thread::spawn(move || write(client, number, progress))).collect();
+        Self { writers, reader: thread::spawn(move || read(links, progress)), progress }
     }
 
     /// Waits until the counter has grown by `rounds`.
     pub(crate) fn await_more(&self, rounds: u64) {
-        let (goal, deadline) = (self.count() + rounds, Instant::now() + TIMEOUT);
-        while self.count() < goal {
-            assert!(Instant::now() < deadline, "at {} of {goal}", self.count());
-            thread::sleep(Duration::from_millis(2));
-        }
+        let goal = self.progress.count.load(Relaxed) + rounds;
+        until("more commands", || self.progress.count.load(Relaxed) >= goal);
     }
 
-    /// Stops the clients after their last responses, and checks that each command took effect once,
-    /// on each of `nodes` nodes. Returns the number of reads on the first three.
-    pub(crate) fn stop(self, cluster: &Cluster, nodes: usize) -> [usize; 3] {
-        self.progress.stop.store(true, Ordering::Relaxed);
-        let (mut counts, mut values) = (Vec::new(), Vec::new());
-        for writer in self.writers {
-            let written = writer.join().unwrap();
+    /// Stops the clients after their last responses, and checks on each node that each command took
+    /// effect once. Returns the number of reads on the first three.
+    pub(crate) fn stop(self, cluster: &Cluster) -> [usize; 3] {
+        self.progress.stop.store(true, Relaxed);
+        let mut counts = Vec::new();
+        for written in self.writers.into_iter().map(|writer| writer.join().unwrap()) {
+            written
+                .values
+                .iter()
+                .for_each(|(key, value)| cluster.expect(&format!("get {key}"), &format!("ok value {value}")));
             counts.extend(written.counts);
-            values.extend(written.values);
         }
         counts.sort_unstable();
         assert!(counts.iter().copied().eq(1..=counts.len() as u64), "each addition took effect once");
-        values.push(("count".into(), counts.len() as u64));
-        for (key, value) in values {
-            let read: Vec<_> = (0..nodes).map(|node| cluster.ask(node, &format!("get {key}"))).collect();
-            assert!(read.iter().all(|read| *read == format!("ok value {value}")), "{key}: {value}, {read:?}");
-        }
+        cluster.expect("get count", &format!("ok value {}", counts.len()));
         self.reader.join().unwrap()
-    }
-}
-
-impl Progress {
-    fn count(&self) -> u64 {
-        self.count.load(Ordering::Relaxed)
-    }
-
-    fn is_stopped(&self) -> bool {
-        self.stop.load(Ordering::Relaxed)
     }
 }
 
 /// Increments the shared counter, and writes keys of its own, for which it knows the right
 /// response.
-fn write(mut client: Client, number: usize, progress: &Progress) -> Written {
+fn write(client: Client, number: usize, progress: &Progress) -> Written {
     const KEYS: u64 = 20;
     let mut written = Written::default();
     let mut round = 0;
-    while !progress.is_stopped() {
+    while !progress.stop.load(Relaxed) {
         let count = client.execute("add count 1").parse().unwrap();
-        progress.count.fetch_max(count, Ordering::Relaxed);
+        progress.count.fetch_max(count, Relaxed);
         written.counts.push(count);
         let response = client.execute(&format!("put {number}.{} {round}", round % KEYS));
         assert_eq!(response, if round < KEYS { "created" } else { "replaced" }, "client {number}, round {round}");
@@ -111,28 +81,28 @@ fn write(mut client: Client, number: usize, progress: &Progress) -> Written {
     let last_rounds = round.saturating_sub(KEYS)..round;
     written.values = last_rounds.map(|round| (format!("{number}.{}", round % KEYS), round)).collect();
     written.values.push((number.to_string(), round - 1));
-    assert_eq!(client.end(), Some(0));
+    assert_eq!(client.process.end(), Some(0));
     written
 }
 
 /// Reads the counter on all nodes, and checks that no read is stale.
 fn read(mut links: [Link; 3], progress: &Progress) -> [usize; 3] {
     let mut reads = [0; 3];
-    while !progress.is_stopped() {
+    while !progress.stop.load(Relaxed) {
         for (node, link) in links.iter_mut().enumerate() {
-            let acknowledged = progress.count();
+            let acknowledged = progress.count.load(Relaxed);
             let reply = link.ask("get count").unwrap_or_default();
-            let count = if reply == "ok not found" { Some(0) } else { value(&reply) };
+            let count = if reply == "ok not found" {
+                Some(0)
+            } else {
+                reply.strip_prefix("ok value ").map(|count| count.parse().unwrap())
+            };
             if let Some(count) = count {
                 assert!(count >= acknowledged, "node {node}: {count} is older than {acknowledged}");
                 reads[node] += 1;
             }
         }
-        thread::sleep(Duration::from_millis(1));
+        sleep(1);
     }
     reads
-}
-
-fn value(reply: &str) -> Option<u64> {
-    reply.strip_prefix("ok value ").and_then(|value| value.parse().ok())
 }

@@ -5,16 +5,11 @@ mod attack;
 mod client;
 mod cluster;
 mod commands;
-mod crowd;
-mod digests;
 mod event_loop;
 mod failover;
 mod fairness;
 mod keys;
-mod link;
 mod load;
-mod members;
-mod mock;
 #[path = "../../examples/valve/node.rs"]
 mod node;
 mod outage;
@@ -26,24 +21,81 @@ mod valve;
 mod valve_timer;
 mod waits;
 
-use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::io::{self, BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::Mutex;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-pub(crate) use client::Client;
-pub(crate) use cluster::Cluster;
-pub(crate) use link::Link;
-pub(crate) use load::Load;
+use quoring_kit::{leak, node_id, shared, short_or_full};
+
+use crate::client::{Client, Link, MockNode, Process, command, run};
+use crate::cluster::Cluster;
+use crate::load::Load;
 
 /// The longest time that a test waits for anything.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns the command for the example, which `cargo test` has built.
-pub(crate) fn command(arguments: &[String]) -> Command {
-    let test = std::env::current_exe().unwrap();
-    let example = test.ancestors().nth(2).unwrap().join("examples").join("key_value");
-    let example = example.with_extension(std::env::consts::EXE_EXTENSION);
-    assert!(example.exists(), "run: cargo build -p quoring --example key_value");
-    let mut command = Command::new(example);
-    command.args(arguments).stdin(Stdio::null());
-    command
+fn sleep(millis: u64) {
+    thread::sleep(Duration::from_millis(millis));
+}
+
+/// Calls `ask` until it returns a value.
+#[track_caller]
+fn await_some<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        if let Some(found) = ask() {
+            return found;
+        }
+        assert!(Instant::now() < deadline, "timeout: {what}");
+        sleep(5);
+    }
+}
+
+/// Waits until a condition holds.
+#[track_caller]
+fn until(what: &str, mut holds: impl FnMut() -> bool) {
+    await_some(what, || holds().then_some(()));
+}
+
+/// Checks that a text has all these parts.
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} are not all in: {text}");
+}
+
+/// Returns an empty folder for one test.
+fn folder(name: &str) -> PathBuf {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("key-value-{name}"));
+    _ = fs::remove_dir_all(&folder);
+    fs::create_dir_all(&folder).unwrap();
+    folder
+}
+
+/// Returns four free ports. They are below the range for outgoing connections, so that they stay
+/// free while a node is stopped.
+fn free_ports() -> [u16; 4] {
+    static NEXT: Mutex<Option<u16>> = Mutex::new(None);
+    let mut next = NEXT.lock().unwrap();
+    let start = next.unwrap_or(10_000 + (std::process::id() % 20_000) as u16);
+    let mut free =
+        (start..).filter(|&port| TcpListener::bind(local(port)).is_ok() && UdpSocket::bind(local(port)).is_ok());
+    let ports = [0; 4].map(|_| free.next().unwrap());
+    *next = Some(ports[3] + 1);
+    ports
+}
+
+fn local(port: u16) -> String {
+    format!("127.0.0.1:{port}")
+}
+
+/// Returns a text in UTF-16, as PowerShell writes it.
+fn utf16(text: &str) -> Vec<u8> {
+    text.encode_utf16().flat_map(u16::to_le_bytes).collect()
 }

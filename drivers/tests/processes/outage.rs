@@ -1,46 +1,34 @@
 //! What a client does and says while it has no response, and when its session is gone.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
-
-use quoring::Lost;
-
-use super::Client;
-use super::mock::{MockNode, run};
+use crate::*;
 
 #[test]
 fn pauses_grow() {
-    let node = MockNode::with_replies(&["retry a", "retry a", "retry a", "retry a", "retry a", "retry a", "ok done"]);
+    let node = with_sessions(&["retry a", "retry a", "retry a", "retry a", "retry a", "retry a", "ok done"]);
     let began = Instant::now();
-    assert_eq!(run(&["--client", "--peers", &node.address, "get", "a"], b"").output, "done\n");
+    assert_eq!(node.run(&["get", "a"], b"").output, "done\n");
     assert!(began.elapsed() >= Duration::from_millis(10 + 20 + 40 + 80 + 160 + 250));
 }
 
 #[test]
 fn a_client_tells_each_reason_of_the_leader_once_and_names_dead_nodes() {
-    let missing = Arc::new(AtomicUsize::new(3));
-    let (node, mut seconds) = (Arc::clone(&missing), 0);
+    let (missing, mut seconds) = (&*leak(AtomicU64::new(3)), 0);
     let leader = MockNode::start(move |_| {
         seconds += 1;
-        Some(format!("retry the change waits for node {}, silent for {seconds} s", node.load(Ordering::Relaxed)))
+        Some(format!("retry the change waits for node {}, silent for {seconds} s", missing.load(Relaxed)))
     });
     let follower = MockNode::start(|_| Some("retry this node does not lead; ask node 1".into()));
     let dead = MockNode::start(|_| None);
     let peers = [&dead, &leader, &follower].map(|node| &*node.address).join(",");
-    let mut client = Client::with_arguments(&["--client", "--peers", &peers].map(String::from));
+    let client = Client::start(&peers, 0);
     client.send("members 0,1,3");
     // On a very slow machine, the first message can come before the first reply.
     let first = std::iter::repeat_with(|| client.message()).find(|message| message.contains("waits for")).unwrap();
-    assert!(
-        first.contains("node 3,") && first.contains(&format!("cannot reach node 0 at {}", dead.address)),
-        "{first}"
-    );
+    assert_contains(&first, &["node 3,", &format!("cannot reach node 0 at {}", dead.address)]);
     // These take longer than the shortest time between two messages.
     leader.requests(8);
-    missing.store(4, Ordering::Relaxed);
-    let second = client.message();
-    assert!(second.contains("waits for node 4,"), "{second}");
+    missing.store(4, Relaxed);
+    assert_contains(&client.message(), &["waits for node 4,"]);
 }
 
 /// Starts a node that gives these replies to commands; `lost` stands for an expired session.
@@ -53,7 +41,7 @@ fn with_sessions(replies: &'static [&'static str]) -> MockNode {
         }
         _ => match *replies.next()? {
             "" => None,
-            "lost" => Some(format!("lost {}", Lost::SessionExpired)),
+            "lost" => Some(format!("lost {}", quoring::Lost::SessionExpired)),
             reply => Some(reply.into()),
         },
     })
@@ -62,8 +50,7 @@ fn with_sessions(replies: &'static [&'static str]) -> MockNode {
 #[test]
 fn a_command_that_was_sent_once_goes_on_in_another_session_which_is_closed_at_the_end() {
     let node = with_sessions(&["ok 1", "lost", "ok 3"]);
-    let ended = run(&["--client", "--peers", &node.address], b"add a 1\nadd a 2\n");
-    assert_eq!((ended.code, &*ended.output), (Some(0), "1\n3\n"));
+    assert_eq!(node.run(&[], b"add a 1\nadd a 2\n").assert(0, &[]).output, "1\n3\n");
     assert_eq!(node.requests(6), ["open", "in S1 1 add a 1", "in S1 2 add a 2", "open", "in S2 1 add a 2", "close S2"]);
 }
 
@@ -76,17 +63,15 @@ fn a_command_that_may_have_been_applied_is_not_sent_in_another_session() {
         (&["lost"], &["--session", "S9:5"]),
     ];
     for (replies, options) in cases {
-        let node = with_sessions(replies);
-        let ended = run(&[&["--client", "--peers", &node.address], options].concat(), b"add a 1\nadd a 2\n");
-        assert_eq!((ended.code, &*ended.output), (Some(1), ""), "{replies:?}");
-        assert!(ended.messages.contains("the outcome of `add a 1` is unknown: see with `get a`"), "{ended:?}");
+        let ended = with_sessions(replies).run(options, b"add a 1\nadd a 2\n");
+        assert_eq!(ended.assert(1, &["the outcome of `add a 1` is unknown: see with `get a`"]).output, "");
     }
 }
 
 #[test]
 fn a_resumed_session_is_not_closed() {
     let node = with_sessions(&["ok 1", "ok not found"]);
-    run(&["--client", "--peers", &node.address, "--session", "S9:5", "add", "a", "1"], b"");
-    run(&["--client", "--peers", &node.address, "get", "b"], b"");
+    node.run(&["--session", "S9:5", "add", "a", "1"], b"");
+    node.run(&["get", "b"], b"");
     assert_eq!(node.requests(2), ["in S9 5 add a 1", "get b"]);
 }

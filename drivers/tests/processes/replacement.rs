@@ -1,20 +1,28 @@
-//! Nodes whose disk was replaced, lost or mixed up.
+//! Nodes that are replaced, and nodes whose disk was replaced, lost or mixed up.
 
-use std::thread;
-use std::time::{Duration, Instant};
+use crate::*;
 
-use super::{Client, Cluster, Load};
-
-/// The longest time that a node takes to recover on an empty disk.
-const RECOVERY_LIMIT: Duration = Duration::from_secs(10);
-
-/// Waits until the node has applied everything that the others had applied at its start.
-fn await_recovery(cluster: &Cluster, node: usize) {
-    let (started, held) = (Instant::now(), (0..3).filter_map(|node| cluster.applied(node)).max());
-    while cluster.applied(node) < held {
-        assert!(started.elapsed() < RECOVERY_LIMIT, "node {node} has {:?} of {held:?}", cluster.applied(node));
-        thread::sleep(Duration::from_millis(20));
-    }
+/// Clients write all the time. The node that left comes back with its old log.
+///
+/// covers: M1, M4
+#[test]
+fn a_fourth_node_takes_the_place_of_another_one_under_load() {
+    let mut cluster = Cluster::start();
+    let load = Load::start(&cluster);
+    load.await_more(20);
+    cluster.add_fourth();
+    let operator = cluster.client(0);
+    assert_eq!(operator.execute("members 0,1,3"), "0, 1, 3");
+    load.await_more(20);
+    cluster.kill(2);
+    load.await_more(20);
+    operator.send("members 0,1,2,3");
+    load.await_more(20);
+    cluster.restart(2);
+    assert_eq!(operator.response(), "0, 1, 2, 3");
+    load.await_more(20);
+    cluster.assert_alive();
+    load.stop(&cluster);
 }
 
 /// covers: N2
@@ -22,71 +30,67 @@ fn await_recovery(cluster: &Cluster, node: usize) {
 fn replacing_one_disk_at_a_time_loses_nothing() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
-    for round in 0..quoring_kit::short_or_full(4, 12) {
+    for node in (0..3).cycle().take(short_or_full(4, 12)) {
         load.await_more(20);
         cluster.assert_alive();
-        let node = round % 3;
-        cluster.kill(node);
-        cluster.replace_disk(node, None);
-        cluster.start_node(node);
-        await_recovery(&cluster, node);
+        cluster.erase(node);
+        cluster.restart(node);
+        let (started, held) = (Instant::now(), cluster.highest_applied());
+        until("all entries", || cluster.number(node, "applied") >= held);
+        assert!(started.elapsed() < Duration::from_secs(10));
         // The next disk must not be replaced before this node has recovered.
-        while cluster.status(node).is_none_or(|status| status.contains("recover")) {
-            thread::sleep(Duration::from_millis(20));
-        }
+        until("recovery", || !cluster.await_status(node, "term").contains("recover"));
     }
     load.await_more(20);
-    load.stop(&cluster, 3);
+    load.stop(&cluster);
 }
 
-/// All disks were erased since then. The node with the old disk must not join the new cluster.
+/// Starts a cluster that stores a value. Then all nodes are killed, and two lose their disks.
+fn with_one_disk_left() -> Cluster {
+    let mut cluster = Cluster::start();
+    assert_eq!(cluster.client(0).execute("put color green"), "created");
+    cluster.kill_all();
+    (0..2).for_each(|node| cluster.erase(node));
+    cluster
+}
+
+/// All disks were erased since then.
 ///
 /// covers: N3
 #[test]
 fn a_disk_of_an_earlier_cluster_cannot_join_a_new_one() {
-    let mut cluster = Cluster::start();
-    let mut client = Client::start(&cluster, 0);
-    assert_eq!(client.execute("put color green"), "created");
-    (0..3).for_each(|node| cluster.kill(node));
-    let old = cluster.replace_disk(2, None);
-    (0..2).for_each(|node| drop(cluster.replace_disk(node, None)));
-    (0..3).for_each(|node| cluster.start_node(node));
-    let mut client = Client::start(&cluster, 0);
-    assert_eq!(client.execute("get color"), "not found");
-    assert_eq!(client.execute("put color red"), "created");
+    let mut cluster = with_one_disk_left();
+    let old = cluster.folder.join("old");
+    fs::rename(cluster.disk(2), &old).unwrap();
+    cluster.restart_all();
+    let client = cluster.client(0);
+    assert_eq!([client.execute("get color"), client.execute("put color red")], ["not found", "created"]);
 
-    cluster.kill(2);
-    cluster.replace_disk(2, Some(&old));
-    cluster.start_node(2);
+    cluster.erase(2);
+    fs::rename(old, cluster.disk(2)).unwrap();
+    cluster.restart(2);
     assert_eq!(client.execute("put shape round"), "created");
-    thread::sleep(Duration::from_secs(3));
+    sleep(3000);
     assert_eq!(client.execute("get color"), "value red");
-    let status = cluster.status(2).unwrap();
+    let status = cluster.await_status(2, "term");
     assert!(!status.contains("follower") && !status.contains(": leader,"), "{status}");
 
-    cluster.kill(2);
-    cluster.replace_disk(2, None);
-    cluster.start_node(2);
+    cluster.erase(2);
+    cluster.restart(2);
     assert_eq!(cluster.ask(2, "get color"), "ok value red");
     cluster.assert_alive();
 }
 
-/// Two of three nodes have lost their logs. The third one may lack acknowledged entries, so the
-/// cluster must not go on by itself.
+/// The third node may lack acknowledged entries, so the cluster must not go on by itself.
 ///
 /// covers: N2
 #[test]
 fn a_majority_without_logs_does_not_elect_a_leader() {
-    let mut cluster = Cluster::start();
-    let mut client = Client::start(&cluster, 0);
-    assert_eq!(client.execute("put color green"), "created");
-    (0..3).for_each(|node| cluster.kill(node));
-    (0..2).for_each(|node| drop(cluster.replace_disk(node, None)));
-    (0..3).for_each(|node| cluster.start_node(node));
-    thread::sleep(Duration::from_secs(5));
+    let mut cluster = with_one_disk_left();
+    cluster.restart_all();
+    sleep(5000);
     for node in 0..3 {
-        let status = cluster.status(node).unwrap();
-        assert!(!status.contains(": leader,"), "{status}");
-        assert_eq!(status.contains("recover"), node < 2, "{status}");
+        let status = cluster.await_status(node, "term");
+        assert!(!status.contains(": leader,") && status.contains("recover") == (node < 2), "{status}");
     }
 }

@@ -1,21 +1,18 @@
 //! Nodes and clients on several threads, in real time. Finds races that a single executor hides.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::mpsc::{Receiver, channel};
-use std::thread;
-use std::time;
+use std::sync::atomic::Ordering::{Acquire, Release};
 
-use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
-use futures_lite::future::{block_on, zip};
+use futures_lite::future::{block_on, poll_once, zip};
 use quoring::clock::system::SystemClock;
+use quoring::mutex::CriticalSectionRawMutex;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
 use quoring::{
-    CloseReason, ClusterId, Committed, Config, Duration, LogIndex, Node, NodeId, NodeSet, Platform, Position, Refused,
-    Resources, Role, Step, Term, Watermarks,
+    CloseReason, Committed, Config, Node, NodeSet, Platform, Refused, Resources, Role, Step, Term, Watermarks,
 };
-use quoring_kit::{Log, log};
+use quoring_kit::{CLUSTER, Log, log, ms};
+
+use crate::*;
 
 struct Host;
 
@@ -26,59 +23,43 @@ impl Platform for Host {
     type Clock = SystemClock;
 }
 
-/// The longest time that a test waits for anything.
-const TIMEOUT: time::Duration = time::Duration::from_secs(30);
-
 async fn apply(mut committed: Committed<'static, Host>) {
-    let mut count = 0_u64;
-    while let Ok(step) = committed.next().await {
-        match step {
-            Step::Apply(entry) => {
-                count += 1;
-                entry.respond(&count.to_le_bytes());
-            }
-            step => unreachable!("the store keeps all entries: {step:?}"),
-        }
+    for count in 1_u64.. {
+        let Ok(Step::Apply(entry)) = committed.next().await else { panic!("the node runs and keeps all entries") };
+        entry.respond(&count.to_le_bytes());
     }
 }
 
-/// Starts nodes, each with its application on its own thread.
+/// Starts nodes, each with its application on its own thread, and waits for their leader.
 fn start<const NODES: usize>() -> [Node<'static, Host>; NODES] {
-    let network: &'static MemoryNetwork<CriticalSectionRawMutex, NODES, 256, 16> = Box::leak(Box::default());
-    std::array::from_fn(|id| {
-        let id = NodeId::new(id as u8).unwrap();
-        let mut config = Config::new(id, ClusterId(7), NodeSet::first(NODES as u32));
-        config.election_timeout = Duration::from_millis(200);
-        config.heartbeat_interval = Duration::from_millis(20);
-        let memory = Box::leak(Box::new(Resources::<_, 256, 64, 2, 256, 32>::new()));
-        let started =
-            quoring::new(config, log(256 * 1024, 0), network.endpoint(id).unwrap(), SystemClock::new(), memory);
+    let network = shared::<MemoryNetwork<_, NODES, 256, 16>>();
+    let nodes = std::array::from_fn(|id| {
+        let config = Config::new(node_id(id), CLUSTER, NodeSet::first(NODES as u32));
+        let config = Config { election_timeout: ms(200), heartbeat_interval: ms(20), ..config };
+        let (link, memory) = (network.endpoint(config.id).unwrap(), leak(Resources::<_, 256, 64, 2, 256, 32>::new()));
+        let started = quoring::new(config, log(256 * 1024, 0), link, SystemClock::new(), memory);
         let (node, committed, runner) = block_on(started).unwrap();
         // Created on this thread and run on another one, as some executors do.
         let tasks = zip(runner.run(), apply(committed));
         thread::spawn(move || block_on(tasks));
         node
+    });
+    leader(&nodes);
+    nodes
+}
+
+fn leader(nodes: &[Node<'static, Host>]) -> Node<'static, Host> {
+    let is_followed = |id| nodes.iter().all(|node| node.status().leader == Some(id));
+    *await_some("a leader", || {
+        nodes.iter().find(|node| node.status().role == Role::Leader && is_followed(node.status().id))
     })
 }
 
-fn leader<const NODES: usize>(nodes: &[Node<'static, Host>; NODES]) -> Node<'static, Host> {
-    let deadline = time::Instant::now() + TIMEOUT;
-    loop {
-        if let Some(leader) = nodes.iter().find(|node| node.status().role == Role::Leader)
-            && nodes.iter().all(|node| node.status().leader == Some(leader.status().id))
-        {
-            return *leader;
-        }
-        assert!(time::Instant::now() < deadline, "no leader is elected");
-        thread::sleep(time::Duration::from_millis(5));
-    }
-}
-
-/// Runs a client on its own thread.
-fn client<T: Send + 'static>(client: impl FnOnce() -> T + Send + 'static) -> Receiver<T> {
+/// Runs a client on its own thread. Returns a function that waits for its result.
+fn client<T: Send + 'static>(client: impl FnOnce() -> T + Send + 'static) -> impl Fn() -> T {
     let (sender, receiver) = channel();
     thread::spawn(move || sender.send(client()));
-    receiver
+    move || receiver.recv_timeout(TIMEOUT).expect("the client ends in time")
 }
 
 /// One thread polls the status, and the other one waits to be woken.
@@ -86,28 +67,15 @@ fn client<T: Send + 'static>(client: impl FnOnce() -> T + Send + 'static) -> Rec
 /// covers: C5
 #[test]
 fn all_threads_see_that_a_stream_is_closed() {
-    let nodes = start::<1>();
-    let node = leader(&nodes);
+    let [node] = start();
     let mut stream = block_on(node.stream()).unwrap();
     let watch = stream.watch();
     let sleeper = client(move || block_on(watch.until_closed()));
-    let looker = client(move || {
-        loop {
-            if let Some(closed) = watch.closed() {
-                return closed;
-            }
-            thread::yield_now();
-        }
-    });
-    for _ in 0..100 {
-        block_on(async { stream.send(b"more").await.unwrap().await }).unwrap();
-    }
+    let looker = client(move || std::iter::repeat_with(thread::yield_now).find_map(|()| watch.closed()));
+    assert!((0..100).all(|_| block_on(async { stream.send(b"more").await.unwrap().await }).is_ok()));
     assert_eq!(watch.closed(), None);
     stream.close();
-    assert_eq!(
-        (sleeper.recv_timeout(TIMEOUT), looker.recv_timeout(TIMEOUT)),
-        (Ok(CloseReason::ByClient), Ok(CloseReason::ByClient))
-    );
+    assert_eq!((sleeper(), looker()), (CloseReason::ByClient, Some(CloseReason::ByClient)));
 }
 
 /// Threads begin, cancel and repeat reads while sessions write on all nodes.
@@ -115,117 +83,61 @@ fn all_threads_see_that_a_stream_is_closed() {
 /// covers: C11, C12, P15, R7, R9
 #[test]
 fn no_client_on_any_thread_waits_forever() {
-    const ROUNDS: usize = 200;
     let nodes = start::<3>();
-    leader(&nodes);
-    let mut readers = Vec::new();
-    for index in 0..9 {
-        let node = nodes[index % 3];
-        readers.push(client(move || {
-            for round in 0..ROUNDS {
-                if (round + index) % 5 == 0 {
-                    // A read that is dropped after its first poll.
-                    let mut gone = Box::pin(node.read());
-                    block_on(futures_lite::future::poll_once(&mut gone));
-                }
-                while let Err(error) = block_on(node.read()) {
-                    assert_eq!(error, Refused::NoLeader);
-                    thread::sleep(time::Duration::from_millis(10));
-                }
+    let read = move |index: usize| {
+        for round in index..index + 200 {
+            if round % 5 == 0 {
+                block_on(poll_once(nodes[index % 3].read()));
             }
-        }));
-    }
-    let mut writers = Vec::new();
-    for index in 0..6 {
-        let node = nodes[index % 3];
-        writers.push(client(move || {
-            block_on(async {
-                let mut session = node.session().await.unwrap();
-                let mut counts = Vec::new();
-                for _ in 0..ROUNDS / 4 {
-                    let count = session.propose(b"more").await.unwrap();
-                    counts.push(u64::from_le_bytes(count[..8].try_into().unwrap()));
-                }
-                counts
-            })
-        }));
-    }
-    let mut counts: Vec<_> =
-        writers.into_iter().flat_map(|writer| writer.recv_timeout(TIMEOUT).expect("written")).collect();
+            while let Err(error) = block_on(nodes[index % 3].read()) {
+                assert_eq!(error, Refused::NoLeader);
+                sleep(10);
+            }
+        }
+    };
+    let write = move |index: usize| {
+        let mut session = block_on(nodes[index % 3].session()).unwrap();
+        [b"more"; 50]
+            .map(|command| u64::from_le_bytes(block_on(session.propose(command)).unwrap()[..].try_into().unwrap()))
+    };
+    let readers: Vec<_> = (0..9).map(|index| client(move || read(index))).collect();
+    let writers: Vec<_> = (0..6).map(|index| client(move || write(index))).collect();
+    let mut counts: Vec<_> = writers.iter().flat_map(|writer| writer()).collect();
     counts.sort_unstable();
-    assert!(counts.into_iter().eq(1..=6 * (ROUNDS / 4) as u64), "each command took effect once");
-    for reader in readers {
-        reader.recv_timeout(TIMEOUT).expect("every read has ended");
-    }
-}
-
-/// One reading of each watermark. The smaller one of each pair is read first.
-#[derive(Clone, Copy, Debug)]
-struct Reading {
-    leading: Option<Term>,
-    flushed: Position,
-    accepted: Position,
-    applied: LogIndex,
-    committed: LogIndex,
-}
-
-impl Reading {
-    fn of(watermarks: &mut Watermarks<'_>) -> Self {
-        Self {
-            leading: watermarks.leading(),
-            flushed: watermarks.flushed(),
-            accepted: watermarks.accepted(),
-            applied: watermarks.applied(),
-            committed: watermarks.committed(),
-        }
-    }
-
-    /// Checks this reading, and compares it with the one before.
-    fn check(&self, before: &Self) {
-        let Self { leading, flushed, accepted, applied, committed } = *self;
-        assert!(applied <= committed, "applied before it was committed: {self:?}");
-        assert!(!accepted.precedes(flushed), "flushed before it was accepted: {self:?}");
-        assert!(before.applied <= applied && before.committed <= committed, "back from {before:?} to {self:?}");
-        assert!(!flushed.precedes(before.flushed), "back from {before:?} to {self:?}");
-        assert!(!accepted.precedes(before.accepted), "back from {before:?} to {self:?}");
-        if let (Some(term), Some(earlier)) = (leading, before.leading) {
-            assert!(earlier <= term, "back from {before:?} to {self:?}");
-        }
-    }
+    assert!(counts.into_iter().eq(1..=300), "each command took effect once");
+    readers.iter().for_each(|reader| reader());
 }
 
 /// What the watching threads have seen.
 #[derive(Default)]
 struct Watched {
     /// The number of changes that were seen on each node.
-    moves: [AtomicU32; 3],
-    /// The number of times a node was seen to become leader.
-    terms: AtomicU32,
+    moves: [AtomicU64; 3],
+    /// The node that was seen to lead in each term.
+    leaders: Mutex<BTreeMap<Term, usize>>,
     is_over: AtomicBool,
 }
 
 impl Watched {
-    fn is_enough(&self) -> bool {
-        self.moves.iter().all(|moves| moves.load(Ordering::Relaxed) > 100) && self.terms.load(Ordering::Relaxed) > 3
-    }
-
-    /// Reads the watermarks of node `id` until the test ends. Returns the last reading and the
-    /// terms in which the node was leader.
-    fn watch(&self, id: usize, mut watermarks: Watermarks<'static>) -> (Reading, Vec<Term>) {
-        let (mut last, mut terms) = (Reading::of(&mut watermarks), Vec::new());
+    /// Reads the watermarks of node `id` until the test ends, and returns what it has applied.
+    fn watch(&self, id: usize, mut marks: Watermarks<'static>) -> quoring::LogIndex {
+        // The smaller one of each pair is read first.
+        let mut read = || (marks.leading(), [marks.flushed(), marks.accepted()], [marks.applied(), marks.committed()]);
+        let (mut before, mut led) = (read(), None);
         loop {
-            let is_over = self.is_over.load(Ordering::Acquire);
-            let reading = Reading::of(&mut watermarks);
-            reading.check(&last);
-            if let Some(term) = reading.leading.filter(|term| terms.last() != Some(term)) {
-                terms.push(term);
-                self.terms.fetch_add(1, Ordering::Relaxed);
+            let is_over = self.is_over.load(Acquire);
+            let reading @ (leading, [flushed, accepted], [applied, committed]) = read();
+            assert!(applied <= committed && !accepted.precedes(flushed), "out of order: {reading:?}");
+            let goes_back = |at: usize| reading.1[at].precedes(before.1[at]) || reading.2[at] < before.2[at];
+            assert!(!goes_back(0) && !goes_back(1), "back from {before:?} to {reading:?}");
+            if let Some(term) = leading.filter(|_| leading != led) {
+                assert!(led.replace(term) < leading, "back to {term:?}");
+                assert_eq!(self.leaders.lock().unwrap().insert(term, id), None, "two leaders of {term:?}");
             }
-            let moved = reading.applied != last.applied || reading.accepted != last.accepted;
-            self.moves[id].fetch_add(u32::from(moved), Ordering::Relaxed);
-            last = reading;
+            self.moves[id].fetch_add(u64::from((applied, accepted) != (before.2[0], before.1[1])), Relaxed);
+            before = reading;
             if is_over {
-                return (last, terms);
+                return applied;
             }
             thread::yield_now();
         }
@@ -237,47 +149,28 @@ impl Watched {
 /// covers: F2
 #[test]
 fn watermarks_are_monotonic_and_ordered_on_every_thread() {
-    let nodes = start::<3>();
-    leader(&nodes);
-    let (watched, written) = (Arc::new(Watched::default()), Arc::new(AtomicBool::new(false)));
-    let watchers = [0, 1, 2].map(|id| {
-        let (watched, watermarks) = (Arc::clone(&watched), nodes[id].watermarks());
-        client(move || watched.watch(id, watermarks))
-    });
+    let (nodes, watched, written) = (start::<3>(), shared::<Watched>(), shared::<AtomicBool>());
+    let watchers = [0, 1, 2].map(|id| client(move || watched.watch(id, nodes[id].watermarks())));
     let writers = nodes.map(|node| {
-        let written = Arc::clone(&written);
         client(move || {
-            block_on(async {
-                let mut session = node.session().await.unwrap();
-                while !written.load(Ordering::Relaxed) {
-                    session.propose(b"more").await.unwrap();
-                    // Not faster, because there are no snapshots and the log would be full soon.
-                    thread::sleep(time::Duration::from_millis(5));
-                }
-            });
+            let mut session = block_on(node.session()).unwrap();
+            while !written.load(Relaxed) {
+                block_on(session.propose(b"more")).unwrap();
+                // Not faster, because there are no snapshots and the log would be full soon.
+                sleep(5);
+            }
         })
     });
-    let deadline = time::Instant::now() + TIMEOUT;
-    while !watched.is_enough() {
+    until("changes of the watermarks", || {
         // An error is fine: the node may have lost leadership meanwhile.
-        let _ = block_on(leader(&nodes).transfer(None));
-        assert!(time::Instant::now() < deadline, "the watermarks do not change");
-        thread::sleep(time::Duration::from_millis(20));
-    }
-    written.store(true, Ordering::Relaxed);
-    writers.into_iter().for_each(|writer| writer.recv_timeout(TIMEOUT).expect("written"));
+        _ = block_on(leader(&nodes).transfer(None));
+        sleep(15);
+        watched.moves.iter().all(|moves| moves.load(Relaxed) > 100) && watched.leaders.lock().unwrap().len() > 3
+    });
+    written.store(true, Relaxed);
+    writers.iter().for_each(|writer| writer());
     let committed = leader(&nodes).status().committed;
-    for node in nodes {
-        while block_on(node.read()).is_err() {}
-    }
-    watched.is_over.store(true, Ordering::Release);
-
-    let mut leaders = BTreeMap::new();
-    for (id, watcher) in watchers.into_iter().enumerate() {
-        let (last, terms) = watcher.recv_timeout(TIMEOUT).expect("no check failed");
-        assert!(last.applied >= committed, "node {id} has applied {committed:?}: {last:?}");
-        for term in terms {
-            assert_eq!(*leaders.entry(term).or_insert(id), id, "two leaders of {term:?}");
-        }
-    }
+    nodes.iter().for_each(|node| until("a read", || block_on(node.read()).is_ok()));
+    watched.is_over.store(true, Release);
+    assert!(watchers.iter().all(|watcher| watcher() >= committed));
 }

@@ -1,14 +1,9 @@
 //! The example `key_value` as three processes with clients, while nodes are killed, moved and
 //! stopped.
 
-#[cfg(target_os = "linux")]
-use std::net::TcpStream;
-use std::thread;
-use std::time::{Duration, Instant};
+use quoring_kit::Random;
 
-use quoring_kit::{Random, short_or_full};
-
-use super::{Client, Cluster, Load, command};
+use crate::*;
 
 /// The leader is killed during a command and restarted, then all nodes are killed at once.
 ///
@@ -18,38 +13,35 @@ fn acknowledged_writes_survive_the_loss_of_the_leader_and_of_all_nodes() {
     let mut cluster = Cluster::start();
     let leader = cluster.leader();
     // Connected to a follower, which is not killed.
-    let mut client = Client::start(&cluster, (leader + 1) % 3);
+    let client = cluster.client((leader + 1) % 3);
     let mut count = 0;
-    let mut add = |client: &mut Client, times: u64| {
+    let mut add = |client: &Client, times: u64| {
         for _ in 0..times {
             count += 1;
             assert_eq!(client.execute("add count 1"), count.to_string());
         }
         format!("ok value {count}")
     };
-    add(&mut client, 60);
+    add(&client, 60);
     assert_eq!(client.execute("put color green"), "created");
 
     client.send("cas color green red");
     cluster.kill(leader);
     assert_eq!(client.response(), "swapped");
-    add(&mut client, 40);
+    add(&client, 40);
 
-    cluster.start_node(leader);
-    let first = add(&mut client, 30);
-    (0..3).for_each(|node| assert_eq!(cluster.ask(node, "get count"), first));
+    cluster.restart(leader);
+    let first = add(&client, 30);
+    cluster.expect("get count", &first);
 
-    (0..3).for_each(|node| cluster.kill(node));
-    (0..3).for_each(|node| cluster.start_node(node));
-    (0..3).for_each(|node| assert_eq!(cluster.ask(node, "get count"), first));
-    let second = add(&mut client, 10);
-    for node in 0..3 {
-        assert_eq!(cluster.ask(node, "get count"), second);
-        assert_eq!(cluster.ask(node, "get color"), "ok value red");
-    }
+    cluster.restart_all();
+    cluster.expect("get count", &first);
+    let second = add(&client, 10);
+    cluster.expect("get count", &second);
+    cluster.expect("get color", "ok value red");
     assert_eq!(client.execute("delete color"), "deleted");
     assert_eq!(client.execute("get color"), "not found");
-    assert_eq!(client.end(), Some(0));
+    assert_eq!(client.process.end(), Some(0));
 }
 
 /// First a follower moves, then the leader.
@@ -61,11 +53,13 @@ fn running_nodes_find_a_node_at_its_new_address() {
     let leader = cluster.leader();
     for node in [(leader + 1) % 3, leader] {
         cluster.kill(node);
-        cluster.move_away(node);
-        let mut client = Client::start(&cluster, (node + 1) % 3);
+        cluster.addresses[node] = local(free_ports()[0]);
+        (1..3).for_each(|after| cluster.redirect((node + after) % 3, node, &cluster.addresses[node]));
+        cluster.restart(node);
+        let client = cluster.client((node + 1) % 3);
         client.execute("add moves 1");
         assert_eq!(cluster.ask(node, "get moves"), cluster.ask((node + 1) % 3, "get moves"));
-        assert_eq!(client.end(), Some(0));
+        assert_eq!(client.process.end(), Some(0));
     }
 }
 
@@ -95,15 +89,15 @@ fn kills_under_load_lose_no_acknowledged_write() {
         }
         match round % 10 {
             4 => load.await_more(LOG_ENTRIES / Load::ROUND),
-            _ => thread::sleep(Duration::from_millis(random.below(150) as u64)),
+            _ => sleep(random.below(150) as u64),
         }
         for &node in &killed {
             catch_ups.begin(&cluster, node);
-            cluster.start_node(node);
+            cluster.restart(node);
         }
     }
     load.await_more(10);
-    let reads = load.stop(&cluster, 3);
+    let reads = load.stop(&cluster);
     (0..3).for_each(|node| catch_ups.note(&cluster, node));
     assert!(catch_ups.from_log > 0 && catch_ups.from_snapshot > 0, "{catch_ups:?}");
     assert!(reads.iter().all(|&reads| reads > 20), "{reads:?}");
@@ -119,8 +113,6 @@ struct CatchUps {
     from_log: usize,
     /// With a snapshot from the leader.
     from_snapshot: usize,
-    /// Killed again before they had caught up.
-    not_yet: usize,
     /// The highest index that any node had applied.
     highest: u64,
     /// The value of `highest` when each node was restarted.
@@ -129,28 +121,23 @@ struct CatchUps {
 
 impl CatchUps {
     fn begin(&mut self, cluster: &Cluster, node: usize) {
-        let applied = (0..3).filter_map(|node| cluster.applied(node)).max();
-        self.highest = self.highest.max(applied.unwrap_or(0));
+        self.highest = self.highest.max(cluster.highest_applied().unwrap_or(0));
         self.known[node] = Some(self.highest);
     }
 
     /// Records how a restarted node has caught up. Called before it is killed again, and at the
     /// end.
     fn note(&mut self, cluster: &Cluster, node: usize) {
-        let applied = cluster.applied(node).unwrap_or(0);
+        let applied = cluster.number(node, "applied").unwrap_or(0);
         self.highest = self.highest.max(applied);
         let Some(known) = self.known[node].take() else { return };
         let number = |message: &str| message.rsplit(' ').next().and_then(|word| word.parse::<u64>().ok());
-        let entries: Vec<_> = cluster.messages(node).iter().filter_map(|message| number(message)).collect();
+        let entries: Vec<_> = cluster.messages(node).lines().filter_map(number).collect();
         // The first message has the last entry of the node's own log, the others those of the
         // snapshots that it has restored.
         let new = entries.split_first().is_some_and(|(own, restored)| restored.iter().any(|entry| entry > own));
-        let count = match (applied > known, new) {
-            (_, true) => &mut self.from_snapshot,
-            (true, false) => &mut self.from_log,
-            (false, false) => &mut self.not_yet,
-        };
-        *count += 1;
+        self.from_snapshot += usize::from(new);
+        self.from_log += usize::from(!new && applied > known);
     }
 }
 
@@ -160,7 +147,7 @@ impl CatchUps {
 #[test]
 fn reads_on_other_nodes_are_not_stale() {
     let cluster = Cluster::start();
-    let session = open(&cluster, 0);
+    let session = cluster.open(0);
     for number in 1..=200 {
         let writer = number % 3;
         let put = cluster.ask(writer, &format!("in {session} {number} put number {number}"));
@@ -172,65 +159,48 @@ fn reads_on_other_nodes_are_not_stale() {
     }
 }
 
-fn open(cluster: &Cluster, node: usize) -> String {
-    cluster.ask(node, "open").strip_prefix("ok ").unwrap().into()
-}
-
 /// Also after all nodes were restarted, and after the entry was purged.
 ///
 /// covers: C11, S6, R7
 #[test]
 fn a_repeated_command_gets_its_first_response_on_every_node() {
     let mut cluster = Cluster::start_with_small_logs();
-    let session = open(&cluster, 0);
+    let session = cluster.open(0);
     let first = format!("in {session} 1 add count 1");
-    let expect_reply = |cluster: &Cluster, line: &str, reply: &str| {
-        (0..3).for_each(|node| assert_eq!(cluster.ask(node, line), reply, "node {node}"));
-    };
-    expect_reply(&cluster, &first, "ok 1");
-    let mut other = Client::start(&cluster, 1);
+    cluster.expect(&first, "ok 1");
+    let other = cluster.client(1);
     assert_eq!(other.execute("put color green"), "created");
     let mut sum = 1;
     for number in 1..=450 {
         sum += number;
         assert_eq!(other.execute(&format!("add count {number}")), sum.to_string());
     }
-    (0..3).for_each(|node| cluster.kill(node));
-    (0..3).for_each(|node| cluster.start_node(node));
-    expect_reply(&cluster, &first, "ok 1");
-    expect_reply(&cluster, "get color", "ok value green");
-    expect_reply(&cluster, "get count", &format!("ok value {sum}"));
-    assert!((0..3).all(|node| cluster.messages(node).iter().any(|message| message.starts_with("restored"))));
+    cluster.restart_all();
+    cluster.expect(&first, "ok 1");
+    cluster.expect("get color", "ok value green");
+    cluster.expect("get count", &format!("ok value {sum}"));
+    assert!((0..3).all(|node| cluster.messages(node).contains("\nrestored")));
 
-    expect_reply(&cluster, &format!("in {session} 2 put count 7"), "ok replaced");
-    expect_reply(
-        &cluster,
-        &first,
+    cluster.expect(&format!("in {session} 2 put count 7"), "ok replaced");
+    cluster.expect(&first,
         "lost a snapshot or a later command of the session came before the response; the command may or may not have been applied",
     );
-    expect_reply(&cluster, "get count", "ok value 7");
-    let go_on = ["--client", "--session", &format!("{session}:3"), "add", "count", "1"];
-    for _ in 0..2 {
-        let ended = command(&cluster.arguments(&go_on)).output().unwrap();
-        assert_eq!(String::from_utf8_lossy(&ended.stdout), "8\n", "{ended:?}");
-    }
+    cluster.expect("get count", "ok value 7");
+    (0..2).for_each(|_| assert_eq!(cluster.run(&format!("--session {session}:3 add count 1")).output, "8\n"));
 }
 
 /// covers: C11, R7
 #[test]
 fn a_client_learns_that_its_session_has_expired() {
     let cluster = Cluster::start();
-    let session = open(&cluster, 0);
+    let session = cluster.open(0);
     assert_eq!(cluster.ask(0, &format!("in {session} 1 put color green")), "ok created");
-    (0..64).for_each(|number| drop(open(&cluster, number % 3)));
+    (0..64).for_each(|number| drop(cluster.open(number % 3)));
     let gone = cluster.ask(1, &format!("in {session} 2 put color red"));
     assert_eq!(gone, "lost the session has expired; open another one");
     assert_eq!(cluster.ask(2, "get color"), "ok value green");
-    let go_on = ["--client", "--session", &format!("{session}:2"), "put", "color", "red"];
-    let ended = command(&cluster.arguments(&go_on)).output().unwrap();
-    let messages = String::from_utf8_lossy(&ended.stderr);
-    assert_eq!(ended.status.code(), Some(1));
-    assert!(messages.starts_with("the session has expired") && messages.contains("is unknown"), "{messages}");
+    let ended = cluster.run(&format!("--session {session}:2 put color red"));
+    assert!(ended.assert(1, &["is unknown"]).messages.starts_with("the session has expired"), "{ended:?}");
 }
 
 /// Without the transfer, commands would wait for an election timeout of at least one second.
@@ -239,29 +209,24 @@ fn a_client_learns_that_its_session_has_expired() {
 #[test]
 fn stopping_the_leader_transfers_leadership_without_an_election_timeout() {
     let mut cluster = Cluster::start();
-    let session = open(&cluster, 0);
+    let session = cluster.open(0);
     let mut pauses = Vec::new();
     for number in 1..=5 {
         let leader = cluster.leader();
         let stopped = Instant::now();
-        assert_eq!(cluster.stop(leader), Some(0));
-        assert_eq!(
-            cluster.ask((leader + 1) % 3, &format!("in {session} {number} add count 1")),
-            format!("ok {number}")
-        );
+        cluster.stop(leader);
+        let reply = cluster.ask((leader + 1) % 3, &format!("in {session} {number} add count 1"));
+        assert_eq!(reply, format!("ok {number}"));
         pauses.push(stopped.elapsed());
-        let messages = cluster.messages(leader);
-        assert!(messages.iter().any(|message| message.starts_with("transferred leadership to node ")), "{messages:?}");
-        cluster.start_node(leader);
+        assert_contains(&cluster.messages(leader), &["\ntransferred leadership to node "]);
+        cluster.restart(leader);
         assert_eq!(cluster.ask(leader, "get count"), format!("ok value {number}"));
         // A follower stops without a message.
-        assert_eq!(cluster.stop(leader), Some(0));
-        let messages = cluster.messages(leader);
-        assert!(!messages.iter().any(|message| message.contains("leadership")), "{messages:?}");
-        cluster.start_node(leader);
+        cluster.stop(leader);
+        assert!(!cluster.messages(leader).contains("leadership"), "{}", cluster.messages(leader));
+        cluster.restart(leader);
         assert_eq!(cluster.ask(leader, "get count"), format!("ok value {number}"));
     }
-    println!("{pauses:?}");
     pauses.sort_unstable();
     assert!(pauses[2] < Duration::from_millis(500), "{pauses:?}");
 }
@@ -272,33 +237,26 @@ fn stopping_the_leader_transfers_leadership_without_an_election_timeout() {
 /// covers: S1, S6
 #[test]
 fn a_full_map_refuses_values_and_can_be_saved_and_restored() {
-    const WRITERS: usize = 4;
     let mut cluster = Cluster::start();
-    (0..64).for_each(|number| drop(open(&cluster, number % 3)));
-    let fill = |client: &mut Client, writer: usize| {
-        let mut responses = (0..).map(|number| client.execute(&format!("put {writer}.{number} {}", "v".repeat(512))));
-        responses.position(|response| response == "full").unwrap()
+    (0..64).for_each(|number| drop(cluster.open(number % 3)));
+    let fill = |writer: usize| {
+        let client = cluster.client(writer % 3);
+        let put = move |number| client.execute(&format!("put {writer}.{number} {}", "v".repeat(512)));
+        thread::spawn(move || (0..).map(put).position(|response| response == "full").unwrap())
     };
-    let mut clients: Vec<_> = (0..WRITERS).map(|writer| Client::start(&cluster, writer % 3)).collect();
-    let filled: Vec<_> = thread::scope(|scope| {
-        let writers = clients.iter_mut().enumerate().map(|(writer, client)| scope.spawn(move || fill(client, writer)));
-        writers.collect::<Vec<_>>().into_iter().map(|writer| writer.join().unwrap()).collect()
-    });
-    let client = &mut clients[0];
+    let (filled, client) = ([0, 1, 2, 3].map(fill).map(|writer| writer.join().unwrap()), cluster.client(0));
     assert_eq!(client.execute("delete 0.0"), "deleted");
     assert_eq!(client.execute("add 0.0 1"), "1");
     // More entries than there are between two snapshots.
     (2..=4200).for_each(|number| assert_eq!(client.execute("add 0.0 1"), number.to_string()));
-    (0..3).for_each(|node| cluster.kill(node));
-    (0..3).for_each(|node| cluster.start_node(node));
+    cluster.restart_all();
     for node in 0..3 {
         assert_eq!(cluster.ask(node, "get 0.0"), "ok value 4200");
         for (writer, count) in filled.iter().enumerate() {
             let read = [1, count - 1, *count].map(|number| cluster.ask(node, &format!("get {writer}.{number}")));
             assert!(read[0].len() > 512 && read[0] == read[1] && read[2] == "ok not found", "{read:?}");
         }
-        let (messages, restored) = (cluster.messages(node), format!("restored {} keys ", filled.iter().sum::<usize>()));
-        assert!(messages.iter().any(|message| message.starts_with(&restored)), "{messages:?}");
+        assert_contains(&cluster.messages(node), &[&format!("\nrestored {} keys ", filled.iter().sum::<usize>())]);
     }
 }
 
@@ -308,15 +266,19 @@ fn a_full_map_refuses_values_and_can_be_saved_and_restored() {
 #[test]
 fn a_node_with_too_many_connections_recovers_when_clients_leave() {
     let cluster = Cluster::start();
-    let session = open(&cluster, 0);
-    cluster.limit_files(0, 32);
-    let address = cluster.address(0);
-    let idle: Vec<_> = (0..60).map(|_| TcpStream::connect(address).unwrap()).collect();
-    thread::sleep(Duration::from_millis(500));
-    let before = cluster.processor_time(0);
-    thread::sleep(Duration::from_secs(2));
-    let used = cluster.processor_time(0) - before;
-    assert!(used < Duration::from_millis(200), "{used:?} of processor time in 2 s");
+    let session = cluster.open(0);
+    let process = cluster.process(0).0.id();
+    assert!(Command::new("prlimit").args([&format!("--pid={process}"), "--nofile=32"]).status().unwrap().success());
+    // In user mode and in the kernel, in hundredths of a second.
+    let ticks = || -> u64 {
+        let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
+        stat.rsplit_once(") ").unwrap().1.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<u64>().unwrap()).sum()
+    };
+    let idle: Vec<_> = (0..60).map(|_| TcpStream::connect(&cluster.addresses[0]).unwrap()).collect();
+    sleep(500);
+    let before = ticks();
+    sleep(2000);
+    assert!(ticks() - before < 20, "{} of 200 ticks", ticks() - before);
     assert_eq!(cluster.ask(1, &format!("in {session} 1 put color green")), "ok created");
     drop(idle);
     assert_eq!(cluster.ask(0, "get color"), "ok value green");
@@ -326,8 +288,8 @@ fn a_node_with_too_many_connections_recovers_when_clients_leave() {
 #[test]
 fn invalid_requests_are_refused_with_a_reason() {
     let cluster = Cluster::start();
-    let session = open(&cluster, 0);
-    let link = &mut cluster.links()[0];
+    let session = cluster.open(0);
+    let mut link = cluster.link(0);
     for (line, reason) in [
         ("", "the command is missing"),
         ("fly", "unknown command fly"),
@@ -355,11 +317,11 @@ fn invalid_requests_are_refused_with_a_reason() {
     assert_eq!(link.ask(format!("in {session} 1 put {key} {value}")).unwrap(), "ok created");
     assert_eq!(link.ask(format!("in {session} 2 cas {key} {value} {value}")).unwrap(), "ok swapped");
 
-    let mut client = Client::start(&cluster, 0);
+    let client = cluster.client(0);
     client.send("put color");
     assert!(client.message().starts_with("refused: usage: put KEY VALUE"));
     assert_eq!(client.execute("put color green"), "created");
-    assert_eq!(client.end(), Some(1));
+    assert_eq!(client.process.end(), Some(1));
 }
 
 /// covers: L10
@@ -367,29 +329,21 @@ fn invalid_requests_are_refused_with_a_reason() {
 fn invalid_arguments_are_refused_with_a_reason_and_the_usage() {
     let peers = ["--peers", "127.0.0.1:7100,127.0.0.1:7101,127.0.0.1:7102"];
     for (bad, reason) in [
-        (vec!["--id", "3", "--dir", "x"], "there is no node 3"),
-        (vec!["--id", "32", "--dir", "x"], "32 is not a node id"),
-        (vec!["--id"], "--id needs a value"),
-        (vec!["--dir", "x"], "--id is missing"),
-        (vec!["--id", "0"], "--dir is missing"),
-        (vec!["--id", "0", "--dir", "x", "put"], "--at, --session and commands need --client"),
-        (vec!["--client", "--id", "0"], "--id, --dir, --key, --existing and --timeout are options of a node"),
-        (vec!["--timeout", "0"], "0 is not a timeout"),
-        (vec!["--client", "--at", "3"], "there is no node 3"),
-        (vec!["--client", "--session", "3"], "3 is not a session"),
-        (vec!["--peers", "7100", "--client"], "7100 is not an address"),
-        (vec!["--forever"], "unknown option --forever"),
+        ("--id 3 --dir x", "there is no node 3"),
+        ("--id 32 --dir x", "32 is not a node id"),
+        ("--id", "--id needs a value"),
+        ("--dir x", "--id is missing"),
+        ("--id 0", "--dir is missing"),
+        ("--id 0 --dir x put", "--at, --session and commands need --client"),
+        ("--client --id 0", "--id, --dir, --key, --existing and --timeout are options of a node"),
+        ("--timeout 0", "0 is not a timeout"),
+        ("--client --at 3", "there is no node 3"),
+        ("--client --session 3", "3 is not a session"),
+        ("--peers 7100 --client", "7100 is not an address"),
+        ("--forever", "unknown option --forever"),
     ] {
-        let words: Vec<_> = peers.into_iter().chain(bad).map(String::from).collect();
-        let ended = command(&words).output().unwrap();
-        assert_eq!(ended.status.code(), Some(2), "{reason}");
-        let message = String::from_utf8_lossy(&ended.stderr);
-        assert!(message.starts_with(reason) && message.contains("usage: key_value"), "{reason}: {ended:?}");
+        let ended = run(&Vec::from_iter(peers.into_iter().chain(bad.split(' '))), b"");
+        assert!(ended.assert(2, &["usage: key_value"]).messages.starts_with(reason), "{reason}: {ended:?}");
     }
-}
-
-#[test]
-fn help_prints_the_usage() {
-    let ended = command(&["--help".into()]).output().unwrap();
-    assert!(ended.status.success() && ended.stdout.starts_with(b"usage: key_value"), "{ended:?}");
+    assert!(run(&["--help"], b"").assert(0, &[]).output.starts_with("usage: key_value"));
 }

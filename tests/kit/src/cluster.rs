@@ -1,434 +1,342 @@
-//! A test cluster.
+//! A test cluster, and how it is set up.
 
-use std::cell::{Cell, RefCell};
-use std::marker::PhantomData;
 use std::ops::{Deref, Range};
 use std::pin::Pin;
-use std::rc::Rc;
 
-use embassy_futures::block_on;
-use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{
-    Committed, Config, Duration, Node, NodeId, NodeSet, Platform, Replicator, Resources, Role, Runner, Status, Tasks,
-    Transport,
-};
+use quoring::{Committed, Config, Node, Replicator, Runner, Tasks, Transport};
 
-use crate::{Application, CLUSTER, Executor, Link, Links, Store, VirtualClock, log, numbers};
+use crate::member::{Memory, PEERS, memory};
+use crate::{Drive, Links, Mailboxes, Member, Slot, Store, TestPlatform};
+use crate::{executor, idle, leak, mailboxes, ms, numbers, reset_time, sleep, until};
 
-/// Bytes of a log that never has to remove entries.
-const LARGE: usize = 256 * 1024;
+/// A function that returns the task of a node's application.
+pub(crate) type Program<T> =
+    &'static dyn Fn(Member<T>, Committed<'static, TestPlatform<T>>) -> Pin<Box<dyn Future<Output = ()>>>;
 
-/// The largest number of peers of a node.
-const PEERS: usize = 6;
+/// A function that starts the tasks of a node.
+type Spawn<T> = Box<dyn Fn(Member<T>, Runner<'static, TestPlatform<T>, PEERS>)>;
 
-/// A memory network with mailboxes for `DEPTH` frames of `FRAME` bytes.
-pub type Mailboxes<const FRAME: usize = 256, const DEPTH: usize = 16> =
-    MemoryTransport<'static, NoopRawMutex, FRAME, DEPTH>;
+/// The replicators of a node.
+type Replicators<T> = [Replicator<'static, TestPlatform<T>>; PEERS];
 
-/// The platform of a node in a [`Cluster`]. The sizes of the log are no part of it, because each
-/// platform compiles the whole node again.
-#[derive(Debug)]
-pub struct TestPlatform<T = Mailboxes>(PhantomData<T>);
-
-impl<T: Transport> Platform for TestPlatform<T> {
-    type Mutex = NoopRawMutex;
-    type Store = Store;
-    type Transport = Link<T>;
-    type Clock = VirtualClock;
+/// Starts the usual three nodes. Returns them, and also their leader and its followers.
+pub fn elect() -> (Nodes, [Member; 3]) {
+    Setup::new().elect()
 }
 
-/// The parts that `quoring::new` returns.
-type Started<B> = (Node<'static, B>, Committed<'static, B>, Runner<'static, B, PEERS>);
-
-/// A function that starts a node in memory of certain sizes.
-type Start<B> = fn(Config, <B as Platform>::Store, <B as Platform>::Transport, <B as Platform>::Clock) -> Started<B>;
-
-/// A function that returns the task which runs the replicators of a node.
-type Replicate<B> = fn(Node<'static, B>, [Replicator<'static, B>; PEERS]) -> Pin<Box<dyn Future<Output = ()>>>;
-
-/// A cluster of nodes with their applications, and the executor that runs them.
-///
-/// `T` is the transport of the nodes. Each node has `LOG` bytes of log, and snapshots of up to
-/// `SNAPSHOT` bytes.
-pub struct Cluster<T: Transport + 'static = Mailboxes, const LOG: usize = LARGE, const SNAPSHOT: usize = 0> {
-    executor: Executor,
-    links: Links,
-    connect: Box<dyn Fn(usize) -> T>,
-    tune: Box<dyn Fn(&mut Config)>,
-    is_one_task: Cell<bool>,
-    replicate: Cell<Option<Replicate<TestPlatform<T>>>>,
-    members: Vec<Member<TestPlatform<T>>>,
+/// The description of a cluster whose nodes have the transport `T`.
+#[must_use]
+pub struct Setup<T: Transport + 'static = Mailboxes> {
+    pub(crate) nodes: usize,
+    pub(crate) log: usize,
+    pub(crate) snapshot: usize,
+    pub(crate) links: Links,
+    pub(crate) connect: Box<dyn Fn(usize) -> T>,
+    pub(crate) tune: Box<dyn Fn(&mut Config)>,
+    pub(crate) memory: Memory<T>,
+    pub(crate) program: Program<T>,
+    pub(crate) spawn: Spawn<T>,
 }
 
-/// A node slot: its store survives restarts of the node.
-struct Member<B: Platform + 'static> {
-    store: B::Store,
-    start: Cell<Start<B>>,
-    life: RefCell<Option<Life<B>>>,
-}
-
-/// A running node with its tasks.
-struct Life<B: Platform + 'static> {
-    node: Node<'static, B>,
-    application: Rc<Application>,
-    tasks: Vec<usize>,
-}
-
-impl Cluster {
-    /// Creates three nodes on a memory network. Each has 2 KiB of ring, 64 slots, and space for 16
-    /// waiting clients and 8 sessions.
-    #[must_use]
-    #[allow(clippy::new_without_default)] // A running cluster is no neutral default value.
+impl Setup {
+    /// Resets the time, and describes three nodes on a memory network.
+    #[allow(clippy::new_without_default)] // A default value would not reset the time.
     pub fn new() -> Self {
-        Self::tuned(|_| {})
+        reset_time();
+        Self::over(mailboxes())
     }
 
-    /// Creates the same nodes with a configuration that `tune` changes.
-    #[must_use]
+    /// Describes the same with a configuration that `tune` changes.
     pub fn tuned(tune: impl Fn(&mut Config) + 'static) -> Self {
-        Self::sized::<256, 64, 16, 8>(tune)
+        Self::new().tune(tune)
     }
-}
 
-/// Nodes whose logs hold 200 entries.
-pub type SmallCluster = Cluster<Mailboxes, { 16 * 1024 }, { 16 * 1024 }>;
-
-impl SmallCluster {
-    /// Creates three nodes that have space for 4 sessions, and save a snapshot after 50 entries.
-    #[must_use]
+    /// Describes three nodes whose logs hold 200 entries. They have space for 4 sessions, and save
+    /// a snapshot after 50 entries.
     pub fn small() -> Self {
-        Self::sized::<256, 64, 16, 4>(|config| config.snapshot_after = 50)
+        Self::tuned(|config| config.snapshot_after = 50).logs(16 * 1024, 16 * 1024).sessions::<4>()
     }
 }
 
-impl<const FRAME: usize, const DEPTH: usize, const LOG: usize, const SNAPSHOT: usize>
-    Cluster<Mailboxes<FRAME, DEPTH>, LOG, SNAPSHOT>
-{
-    /// Creates three nodes on a memory network, with [`Resources`] of these sizes.
-    #[must_use]
-    pub fn sized<const RING: usize, const ENTRIES: usize, const CLIENTS: usize, const SESSIONS: usize>(
-        tune: impl Fn(&mut Config) + 'static,
-    ) -> Self {
-        let network: &'static MemoryNetwork<NoopRawMutex, 3, FRAME, DEPTH> = Box::leak(Box::default());
-        let connect = |id| network.endpoint(node_id(id)).expect("one of three nodes");
-        let start = start::<_, RING, ENTRIES, FRAME, CLIENTS, SESSIONS, FRAME, FRAME>;
-        Self::start(Executor::default(), 3, connect, tune, start)
+impl<T: Transport> Setup<T> {
+    /// Describes three nodes whose transports `connect` creates at each start.
+    ///
+    /// Each has a log that never needs a snapshot, 2 KiB of ring, 64 slots, frames of 256 bytes,
+    /// and space for 16 waiting clients and 8 sessions. Each of its tasks is one of the executor.
+    pub fn over(connect: impl Fn(usize) -> T + 'static) -> Self {
+        Self {
+            nodes: 3,
+            log: 256 * 1024,
+            snapshot: 0,
+            links: Links::default(),
+            connect: Box::new(connect),
+            tune: Box::new(|_| {}),
+            memory: memory::<T, 256, 64, 256, 16, 8, 256, 256>(),
+            program: Self::boxed(async |node, committed| node.application().run(**node, committed).await),
+            spawn: Self::split(|node, replicators| replicators.into_iter().for_each(|each| node.spawn(each.run()))),
+        }
     }
 
-    /// Changes how many bytes a node writes to its store at once, from its next start on. Its other
-    /// sizes are those of [`Cluster::new`].
-    pub fn set_batch<const BATCH: usize>(&self, node: usize) {
-        self.members[node].start.set(start::<_, 256, 64, FRAME, 16, 8, FRAME, BATCH>);
+    /// Sets the number of nodes.
+    pub fn nodes(self, nodes: usize) -> Self {
+        Self { nodes, ..self }
     }
 
-    /// Changes the number of sessions for which a node has space, from its next start on. Its other
-    /// sizes are those of [`Cluster::new`].
-    pub fn set_sessions<const SESSIONS: usize>(&self, node: usize) {
-        self.members[node].start.set(start::<_, 256, 64, FRAME, 16, SESSIONS, FRAME, FRAME>);
-    }
-}
-
-impl<T: Transport + 'static, const LOG: usize, const SNAPSHOT: usize> Cluster<T, LOG, SNAPSHOT> {
-    /// Creates a cluster of `nodes` nodes on an executor. `connect` creates their transports.
-    #[must_use]
-    pub fn over(
-        executor: Executor,
-        nodes: usize,
-        connect: impl Fn(usize) -> T + 'static,
-        tune: impl Fn(&mut Config) + 'static,
-    ) -> Self {
-        Self::start(executor, nodes, connect, tune, start::<_, 256, 64, 256, 16, 8, 256, 256>)
+    /// Sets the bytes of each log, and of its largest snapshot.
+    pub fn logs(self, log: usize, snapshot: usize) -> Self {
+        Self { log, snapshot, ..self }
     }
 
-    /// Creates the same with a larger ring, and with `FORWARD` bytes for commands on their way to
-    /// the leader.
-    #[must_use]
-    pub fn with_long_links<const FORWARD: usize>(
-        executor: Executor,
-        connect: impl Fn(usize) -> T + 'static,
-        tune: impl Fn(&mut Config) + 'static,
-    ) -> Self {
-        Self::start(executor, 3, connect, tune, start::<_, 2048, 512, 512, 16, 8, FORWARD, 512>)
-    }
-
-    fn start(
-        executor: Executor,
-        nodes: usize,
-        connect: impl Fn(usize) -> T + 'static,
-        tune: impl Fn(&mut Config) + 'static,
-        start: Start<TestPlatform<T>>,
-    ) -> Self {
-        let member = |id| Member {
-            store: Store::new(log(LOG, SNAPSHOT), executor.clock(), id as u64 + 77),
-            start: Cell::new(start),
-            life: RefCell::default(),
+    /// Adds a change of the configuration, which is made at each start.
+    pub fn tune(self, tune: impl Fn(&mut Config) + 'static) -> Self {
+        let before = self.tune;
+        let tune = move |config: &mut Config| {
+            before(config);
+            tune(config);
         };
-        let members = (0..nodes).map(member).collect();
-        let (connect, tune) = (Box::new(connect), Box::new(tune));
-        let (links, is_one_task, replicate) = (Links::default(), Cell::default(), Cell::default());
-        let cluster = Self { executor, links, connect, tune, is_one_task, replicate, members };
-        (0..nodes).for_each(|node| cluster.reboot(node));
+        Self { tune: Box::new(tune), ..self }
+    }
+
+    /// Sets the usual memory, but with space for this number of waiting clients.
+    pub fn clients<const CLIENTS: usize>(self) -> Self {
+        self.memory::<256, 64, 256, CLIENTS, 8, 256, 256>()
+    }
+
+    /// Sets the usual memory, but with space for this number of sessions.
+    pub fn sessions<const SESSIONS: usize>(self) -> Self {
+        self.memory::<256, 64, 256, 16, SESSIONS, 256, 256>()
+    }
+
+    /// Sets all parameters of [`quoring::Resources`] but the number of peers.
+    pub fn memory<
+        const RING: usize,
+        const ENTRIES: usize,
+        const FRAME: usize,
+        const CLIENTS: usize,
+        const SESSIONS: usize,
+        const FORWARD: usize,
+        const BATCH: usize,
+    >(
+        self,
+    ) -> Self {
+        Self { memory: memory::<T, RING, ENTRIES, FRAME, CLIENTS, SESSIONS, FORWARD, BATCH>(), ..self }
+    }
+
+    /// Sets the application of all nodes. It may end with [`crate::TestApplication::run`].
+    pub fn program(self, run: impl AsyncFn(Member<T>, Committed<'static, TestPlatform<T>>) + 'static) -> Self {
+        Self { program: Self::boxed(run), ..self }
+    }
+
+    /// Runs each node as the single future [`Runner::run`].
+    pub fn in_one_future(self) -> Self {
+        Self { spawn: Box::new(|node, runner| node.spawn(runner.run())), ..self }
+    }
+
+    /// Sets a function that starts a replication loop of the test's own.
+    pub fn replicate(self, spawn: impl Fn(Member<T>, Replicators<T>) + 'static) -> Self {
+        Self { spawn: Self::split(spawn), ..self }
+    }
+
+    /// Starts the nodes with blank logs.
+    pub fn start(self) -> Nodes<T> {
+        let setup = &*leak(self);
+        let members = (0..setup.nodes).map(|number| Slot::new(setup, number)).collect::<Vec<_>>().leak();
+        let cluster = Nodes { members, links: &setup.links };
+        cluster.reboot();
         cluster
     }
 
-    /// Stops the node if it runs, and starts it from its store.
-    pub fn reboot(&self, node: usize) {
-        self.reboot_with(node, Application::run);
+    /// Starts three nodes. Returns them, and also their leader and its followers.
+    pub fn elect(self) -> (Nodes<T>, [Member<T>; 3]) {
+        let cluster = self.start();
+        let roles = cluster.roles();
+        (cluster, roles)
     }
 
-    /// Stops the node if it runs, and starts it with `run` as its application. That may end with a
-    /// call of [`Application::run`].
-    ///
-    /// # Panics
-    /// The node does not start.
-    pub fn reboot_with<F: Future<Output = ()> + 'static>(
-        &self,
-        node: usize,
-        run: impl FnOnce(Rc<Application>, Node<'static, TestPlatform<T>>, Committed<'static, TestPlatform<T>>) -> F,
-    ) {
-        self.kill(node);
-        let (id, member) = (node_id(node), &self.members[node]);
-        let mut config = Config::new(id, CLUSTER, NodeSet::first(self.members.len() as u32));
-        (self.tune)(&mut config);
-        let link = self.links.link(id, (self.connect)(node));
-        let (node, committed, runner) = member.start.get()(config, member.store.clone(), link, self.clock());
-        let application = Rc::<Application>::default();
-        let mut tasks = self.spawn_tasks(node, runner);
-        tasks.push(self.spawn(run(Rc::clone(&application), node, committed)));
-        self.check(move || node.assert_invariants());
-        *member.life.borrow_mut() = Some(Life { node, application, tasks });
+    pub(crate) fn boxed(run: impl AsyncFn(Member<T>, Committed<'static, TestPlatform<T>>) + 'static) -> Program<T> {
+        let run = &*leak(run);
+        leak(move |node, committed| -> Pin<Box<dyn Future<Output = ()>>> { Box::pin(run(node, committed)) })
     }
 
-    fn spawn_tasks(
-        &self,
-        node: Node<'static, TestPlatform<T>>,
-        runner: Runner<'static, TestPlatform<T>, PEERS>,
-    ) -> Vec<usize> {
-        // A test that wants to know why a task ended asks the node.
-        if self.is_one_task.get() {
-            return vec![self.spawn(async { _ = runner.run().await })];
-        }
-        let Tasks { log_writer, replicators, receiver, ticker } = runner.split();
-        let mut tasks: Vec<_> = match self.replicate.get() {
-            Some(replicate) => vec![self.spawn(replicate(node, replicators))],
-            None => replicators.map(Replicator::run).map(|task| self.spawn(async { _ = task.await })).into(),
-        };
-        tasks.push(self.spawn(async { _ = log_writer.run().await }));
-        tasks.push(self.spawn(async { _ = receiver.run().await }));
-        tasks.push(self.spawn(async { _ = ticker.run().await }));
-        tasks
+    fn split(replicate: impl Fn(Member<T>, Replicators<T>) + 'static) -> Spawn<T> {
+        Box::new(move |node, runner| {
+            let Tasks { log_writer, replicators, receiver, ticker } = runner.split();
+            replicate(node, replicators);
+            node.spawn(log_writer.run());
+            node.spawn(receiver.run());
+            node.spawn(ticker.run());
+        })
+    }
+}
+
+/// The nodes of a running cluster, as a slice in the order of their ids.
+pub struct Nodes<T: Transport + 'static = Mailboxes> {
+    members: &'static [Member<T>],
+    /// The links between them.
+    pub links: &'static Links,
+}
+
+impl<T: Transport> Nodes<T> {
+    /// Stops all nodes, as in a power cut.
+    pub fn kill(&self) {
+        self.iter().for_each(|node| node.kill());
     }
 
-    /// Drops all tasks of the node at their current await points.
-    pub fn kill(&self, node: usize) {
-        if let Some(life) = &mut *self.members[node].life.borrow_mut() {
-            life.tasks.drain(..).for_each(|task| self.executor.kill(task));
-        }
+    /// Restarts all nodes.
+    pub fn reboot(&self) {
+        self.iter().for_each(|node| node.reboot());
     }
 
-    /// Stops the node if it runs, and makes its medium blank.
-    pub fn erase(&self, node: usize) {
-        self.kill(node);
-        self.store(node).set_image(&vec![0; self.store(node).image().len()]);
-    }
-
-    /// Appends records to the stores of all nodes, and restarts the nodes.
-    pub fn write_and_reboot(&self, records: &[u8]) {
-        for (node, member) in self.members.iter().enumerate() {
-            self.kill(node);
-            member.store.write(records);
-            self.reboot(node);
-        }
-    }
-
-    /// Restarts all nodes, each as the single future [`Runner::run`]. Otherwise each task of a node
-    /// is a task of the executor.
-    pub fn reboot_in_one_future(&self) {
-        self.is_one_task.set(true);
-        (0..self.members.len()).for_each(|node| self.reboot(node));
-    }
-
-    /// Restarts all nodes with a replication loop of the test's own.
-    pub fn reboot_with_loop(&self, replicate: Replicate<TestPlatform<T>>) {
-        self.replicate.set(Some(replicate));
-        (0..self.members.len()).for_each(|node| self.reboot(node));
-    }
-
-    /// Polls each task of the node once, and no other task.
-    pub fn poll(&self, node: usize) {
-        let tasks = self.life(node, |life| life.tasks.clone());
-        tasks.into_iter().for_each(|task| self.executor.poll(task));
-    }
-
-    /// Returns the handle of the node since its last start.
-    #[must_use]
-    pub fn node(&self, node: usize) -> Node<'static, TestPlatform<T>> {
-        self.life(node, |life| life.node)
-    }
-
-    /// Returns the status of the node.
-    #[must_use]
-    pub fn status(&self, node: usize) -> Status {
-        self.node(node).status()
-    }
-
-    /// Returns the application of the node since its last start.
-    #[must_use]
-    pub fn application(&self, node: usize) -> Rc<Application> {
-        self.life(node, |life| Rc::clone(&life.application))
-    }
-
-    /// Returns the commands that the application of the node has applied.
-    #[must_use]
-    pub fn applied(&self, node: usize) -> Vec<Vec<u8>> {
-        self.application(node).applied()
-    }
-
-    /// Returns the store of the node.
-    #[must_use]
-    pub fn store(&self, node: usize) -> &Store {
-        &self.members[node].store
-    }
-
-    /// Returns the links between the nodes.
-    #[must_use]
-    pub const fn links(&self) -> &Links {
-        &self.links
+    /// Appends records to the stores of all nodes, and restarts them.
+    pub fn with_records(self, records: &[u8]) -> Self {
+        self.kill();
+        self.iter().for_each(|node| node.store.write(records));
+        self.reboot();
+        self
     }
 
     /// Waits until all running nodes follow the same leader, and returns it.
-    pub async fn leader(&self) -> usize {
-        let runs = |&node: &usize| self.life(node, |life| !life.tasks.is_empty() && life.node.halted().is_none());
-        self.leader_of(|| (0..self.members.len()).filter(runs).collect()).await
+    pub fn leader(&self) -> Member<T> {
+        self.leader_among(self)
     }
 
-    /// Waits until both `nodes` follow the same one of them, and returns it. The other nodes do not
-    /// matter.
-    pub async fn leader_among(&self, nodes: [usize; 2]) -> usize {
-        self.leader_of(|| nodes.into()).await
-    }
-
-    async fn leader_of(&self, nodes: impl Fn() -> Vec<usize>) -> usize {
-        loop {
-            let known: Vec<_> = nodes().into_iter().map(|node| (node, self.status(node))).collect();
-            if let Some((leader, of)) = known.iter().find(|(_, status)| status.role == Role::Leader)
-                && known.iter().all(|(_, status)| (status.term, status.leader) == (of.term, Some(of.id)))
-            {
-                return *leader;
-            }
-            self.sleep(Duration::from_millis(10)).await;
-        }
+    /// Waits until those of `nodes` that run follow the same one of them, and returns it.
+    pub fn leader_among(&self, nodes: &[Member<T>]) -> Member<T> {
+        until(|| common_leader(nodes).is_some());
+        common_leader(nodes).expect("no task has run since")
     }
 
     /// Waits for a leader in a cluster of three, and returns it and its followers.
-    pub async fn roles(&self) -> (usize, [usize; 2]) {
-        let leader = self.leader().await;
-        (leader, [(leader + 1) % 3, (leader + 2) % 3])
+    pub fn roles(&self) -> [Member<T>; 3] {
+        let leader = self.leader().number;
+        [0, 1, 2].map(|after| self[(leader + after) % 3])
     }
 
-    /// Transfers leadership to a node, unless it leads.
-    ///
-    /// # Panics
-    /// It does not become the leader.
-    pub async fn elect(&self, node: usize) {
-        let leader = self.leader().await;
-        if leader != node {
-            self.node(leader).transfer(Some(node_id(node))).await.expect("the node takes over");
+    /// Makes node 0 the leader, and returns all three nodes.
+    pub fn led_by_first(&self) -> [Member<T>; 3] {
+        let leader = self.leader();
+        if leader != self[0] {
+            leader.hand_over(self[0]);
         }
-        assert_eq!(self.leader().await, node);
-    }
-
-    /// Waits until a condition holds. It is checked every 10 ms.
-    pub async fn until(&self, holds: impl Fn() -> bool) {
-        while !holds() {
-            self.sleep(Duration::from_millis(10)).await;
-        }
+        assert_eq!(self.leader(), self[0]);
+        self.roles()
     }
 
     /// Waits until each application has applied `count` commands.
-    pub async fn agree(&self, count: usize) {
-        self.until(|| (0..self.members.len()).all(|node| self.application(node).count.get() == count)).await;
+    pub fn agree(&self, count: usize) {
+        until(|| self.iter().all(|node| node.application().count.get() == count));
     }
 
     /// Waits until all applications have the same state as that of `node`.
-    pub async fn agree_with(&self, node: usize) {
-        let has_same_state = |other| self.application(other).state == self.application(node).state;
-        self.until(|| (0..self.members.len()).all(has_same_state)).await;
+    pub fn agree_with(&self, node: Member<T>) {
+        until(|| self.iter().all(|other| other.application().state == node.application().state));
     }
 
-    /// Proposes [`numbers`] to the leader, one after the other.
-    ///
-    /// # Panics
-    /// A proposal is refused or lost.
-    pub async fn propose(&self, leader: usize, values: Range<u64>) {
-        for number in numbers(values) {
-            self.node(leader).propose(&number).await.expect("it leads on");
+    /// Returns the commands that were applied when no task is ready. All nodes must have the same.
+    #[track_caller]
+    pub fn applied(&self) -> Vec<Vec<u8>> {
+        idle();
+        for node in self.iter() {
+            assert_eq!(node.applied(), self[0].applied(), "{node:?} and node 0");
         }
+        self[0].applied()
+    }
+
+    /// Returns the same as a text, such as `one, two`.
+    #[track_caller]
+    pub fn history(&self) -> String {
+        self.applied();
+        self[0].history()
+    }
+
+    /// Returns a value of each node.
+    pub fn each<V>(&self, value: impl Fn(Member<T>) -> V) -> Vec<V> {
+        self.iter().map(|node| value(node)).collect()
     }
 
     /// Lets no application save snapshots, and proposes [`numbers`] to the leader until its log is
     /// full. Returns how many were accepted.
-    ///
-    /// # Panics
-    /// A proposal is lost.
-    pub async fn fill_log(&self, leader: usize) -> u64 {
-        (0..self.members.len()).for_each(|node| self.application(node).decline_snapshots(true));
-        let (mut taken, mut refused) = (0_u64, 0);
+    pub fn fill_log(&self) -> u64 {
+        let (leader, mut taken, mut refused) = (self.leader(), 0_u64, 0);
+        self.iter().for_each(|node| node.application().declines.set(true));
         while refused < 100 {
-            match self.node(leader).try_propose(&taken.to_le_bytes()) {
-                Ok(pending) => {
-                    pending.await.expect("it leads on");
-                    taken += 1;
-                }
-                Err(_) => {
-                    refused += 1;
-                    self.sleep(Duration::from_millis(20)).await;
-                }
+            if let Ok(proposal) = leader.try_propose(&taken.to_le_bytes()) {
+                proposal.wait().expect("it leads on");
+                taken += 1;
+            } else {
+                refused += 1;
+                sleep(ms(20));
             }
         }
         taken
     }
+}
 
-    fn life<R>(&self, node: usize, look: impl FnOnce(&Life<TestPlatform<T>>) -> R) -> R {
-        look(self.members[node].life.borrow().as_ref().expect("all nodes were started"))
+impl<T: Transport> Deref for Nodes<T> {
+    type Target = [Member<T>];
+
+    fn deref(&self) -> &Self::Target {
+        self.members
     }
 }
 
-impl<T: Transport, const LOG: usize, const SNAPSHOT: usize> Deref for Cluster<T, LOG, SNAPSHOT> {
-    type Target = Executor;
+fn common_leader<T: Transport>(nodes: &[Member<T>]) -> Option<Member<T>> {
+    let leader = *nodes.iter().find(|node| node.leads())?;
+    let view = |node: Member<T>| (node.status().term, node.status().leader);
+    nodes.iter().all(|node| !node.runs() || view(node) == view(leader)).then_some(leader)
+}
 
-    fn deref(&self) -> &Executor {
-        &self.executor
+/// The usual three nodes, for a test that is a future and names them by their numbers.
+pub struct Cluster(Nodes);
+
+#[allow(missing_docs, clippy::new_without_default)] // They are those of `Nodes` and `Member`.
+impl Cluster {
+    pub fn new() -> Self {
+        Self(Setup::new().start())
     }
-}
 
-/// Starts a node in new memory of these sizes.
-fn start<
-    B: Platform,
-    const RING: usize,
-    const ENTRIES: usize,
-    const FRAME: usize,
-    const CLIENTS: usize,
-    const SESSIONS: usize,
-    const FORWARD: usize,
-    const BATCH: usize,
->(
-    config: Config,
-    store: B::Store,
-    link: B::Transport,
-    clock: B::Clock,
-) -> Started<B> {
-    let memory = Resources::<_, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS, FORWARD, BATCH>::new();
-    let memory = Box::leak(Box::new(memory));
-    block_on(quoring::new(config, store, link, clock, memory)).expect("the node starts")
-}
+    pub fn run<T>(&self, test: impl Future<Output = T>) -> T {
+        test.wait()
+    }
 
-/// Returns the id of a node.
-///
-/// # Panics
-/// There is no such id.
-#[must_use]
-pub fn node_id(node: usize) -> NodeId {
-    u8::try_from(node).ok().and_then(NodeId::new).expect("a small number")
+    pub async fn leader(&self) -> usize {
+        Self::until(|| common_leader(&self.0).is_some()).await;
+        self.0.leader().number
+    }
+
+    pub async fn propose(&self, leader: usize, values: Range<u64>) {
+        for number in numbers(values) {
+            self.0[leader].propose(&number).await.expect("it leads on");
+        }
+    }
+
+    pub async fn agree(&self, count: usize) {
+        Self::until(|| self.0.iter().all(|node| node.applied().len() == count)).await;
+    }
+
+    pub fn kill(&self, node: usize) {
+        self.0[node].kill();
+    }
+
+    pub fn reboot(&self, node: usize) {
+        self.0[node].reboot();
+    }
+
+    pub fn node(&self, node: usize) -> Node<'static, TestPlatform> {
+        **self.0[node]
+    }
+
+    pub fn store(&self, node: usize) -> &Store {
+        &self.0[node].store
+    }
+
+    pub fn applied(&self, node: usize) -> Vec<Vec<u8>> {
+        self.0[node].applied()
+    }
+
+    async fn until(holds: impl Fn() -> bool) {
+        while !holds() {
+            executor().sleep(ms(10)).await;
+        }
+    }
 }

@@ -2,36 +2,50 @@
 //! way each time.
 //!
 //! ```
-//! use quoring_kit::{Cluster, response, commands};
+//! use quoring_kit::{Drive, elect, response};
 //!
-//! let cluster = Cluster::new();
-//! cluster.run(async {
-//!     let leader = cluster.leader().await;
-//!     assert_eq!(cluster.node(leader).propose(b"one").await, Ok(response(1)));
-//!     cluster.idle().await;
-//!     (0..3).for_each(|node| assert_eq!(cluster.applied(node), commands(&["one"])));
-//! });
+//! let (cluster, [leader, follower, _]) = elect();
+//! assert_eq!(leader.propose(b"one").at_once(), Ok(response(1)));
+//! leader.kill();
+//! assert_eq!(follower.open_session().propose(b"two").wait(), Ok(response(2)));
+//! assert_eq!(cluster.leader().history(), "one, two");
 //! ```
 //!
-//! A test can stop and restart nodes ([`Cluster`]), cut links and lose frames ([`Links`]), make
-//! stores slow or let them fail ([`Store`]), pause applications ([`Application`]), and count how
-//! often a client is polled ([`Client`]).
+//! A test is a plain function. The nodes run only while it waits: for a future ([`Drive`]), for a
+//! time ([`sleep`]) or for a condition ([`until`]). It can choose the nodes ([`Setup`]), stop and
+//! restart them ([`Member`]), lose frames ([`Links`]), make stores slow or let them fail
+//! ([`Store`]), and pause applications ([`TestApplication`]).
 
 mod application;
 mod cluster;
 mod links;
+mod member;
 mod random;
 mod store;
+mod time;
 
-pub use application::{Application, commands, numbers, response};
-pub use cluster::{Cluster, Mailboxes, SmallCluster, TestPlatform, node_id};
-pub use links::{CLUSTER, Link, Links};
+pub use application::{TestApplication, numbers, response};
+pub use cluster::{Cluster, Nodes, Setup, elect};
+pub use links::{Boxed, CLUSTER, Link, Links, Mailboxes, SEAL, intercept, mailboxes, seal};
+pub use member::{Member, Slot, TestPlatform, node_id};
 pub use quoring::testing::{Client, Executor, VirtualClock};
 pub use random::Random;
-pub use store::{Counts, Fault, Log, Store, log};
+pub use store::{Device, Fault, Log, Store, log};
+pub use time::{BoardClock, Drive, clock, executor, idle, ms, now, reset_time, sleep, until, until_every};
 
 /// Returns the size of a long test: `full` if the variable `QUORING_LONG` is 1, otherwise `short`.
 #[must_use]
 pub fn short_or_full<T>(short: T, full: T) -> T {
     if std::env::var_os("QUORING_LONG").is_some_and(|value| value == "1") { full } else { short }
+}
+
+/// Lets a value live as long as the program, like a static of firmware.
+pub fn leak<T>(value: T) -> &'static mut T {
+    Box::leak(Box::new(value))
+}
+
+/// Returns a default value that a test shares with its tasks.
+#[must_use]
+pub fn shared<T: Default>() -> &'static T {
+    leak(T::default())
 }

@@ -1,79 +1,109 @@
-//! Links between nodes that a test can cut, filter and observe.
+//! Links between nodes that a test can cut, filter and observe, and the transports below them.
 
 use std::cell::{Cell, RefCell};
-use std::fmt;
+use std::pin::Pin;
 use std::rc::Rc;
 
-use quoring::{ClusterId, NodeId, Transport};
+use quoring::clock::OnBoard;
+use quoring::mutex::NoopRawMutex;
+use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
+use quoring::transport::sealed::{Cipher, Sealed};
+use quoring::{ClusterId, Config, NodeId, NodeSet, Transport};
 use quoring_core::wire::{Envelope, Message};
 use quoring_ring::DEFAULT_CRC32C;
+
+use crate::{VirtualClock, clock, leak, node_id, shared};
 
 /// The cluster id of all tests.
 pub const CLUSTER: ClusterId = ClusterId(7);
 
-/// A function that sees the sender, receiver and message of a frame, and returns whether it
-/// arrives.
-type Filter = dyn FnMut(usize, usize, &Message<'_>) -> bool;
+/// The bytes that a sealed transport appends to a frame.
+pub const SEAL: usize = 12;
 
-/// Controls the links between the nodes of a cluster. All clones control the same network.
-#[derive(Clone)]
-pub struct Links(Rc<LinkState>);
+/// A memory network with mailboxes for `DEPTH` frames of `FRAME` bytes.
+pub type Mailboxes<const FRAME: usize = 256, const DEPTH: usize = 16> =
+    MemoryTransport<'static, NoopRawMutex, FRAME, DEPTH>;
 
-struct LinkState {
-    /// Pairs of sender and receiver whose link is cut.
-    cuts: RefCell<Vec<(usize, usize)>>,
-    filter: RefCell<Box<Filter>>,
-    pipelines: Cell<bool>,
+/// Creates a memory network for four nodes, as a function from a node to its transport.
+pub fn mailboxes<const FRAME: usize, const DEPTH: usize>() -> impl Fn(usize) -> Mailboxes<FRAME, DEPTH> + Copy {
+    let network = shared::<MemoryNetwork<_, 4, FRAME, DEPTH>>();
+    move |node| network.endpoint(node_id(node)).expect("one of four nodes")
 }
 
-impl Default for Links {
-    fn default() -> Self {
-        let filter: Box<Filter> = Box::new(|_, _, _| true);
-        // The test allocates nothing later: there are 9 links between three nodes.
-        let cuts = RefCell::new(Vec::with_capacity(9));
-        Self(Rc::new(LinkState { cuts, filter: RefCell::new(filter), pipelines: Cell::new(true) }))
-    }
+/// Seals the link of one of three nodes. `random` is the random number of its board.
+pub fn seal<T: Transport, K: Cipher>(
+    link: T,
+    node: usize,
+    cipher: K,
+    random: u64,
+) -> Sealed<NoopRawMutex, T, OnBoard<VirtualClock>, 2, K> {
+    let config = Config::new(node_id(node), CLUSTER, NodeSet::first(3));
+    Sealed::new(link, OnBoard::new(clock(), &[], random), &config, cipher, *b"a key for tests!").expect("a key")
+}
+
+/// A function that sees sender, receiver and message of a frame, and returns whether it arrives.
+type Filter = Box<dyn FnMut(usize, usize, &Message<'_>) -> bool>;
+
+/// Controls the links between the nodes of a cluster. All clones control the same network.
+#[derive(Clone, Default)]
+pub struct Links(Rc<LinkState>);
+
+#[derive(Default)]
+struct LinkState {
+    /// The nodes that each one cannot reach.
+    cuts: RefCell<[NodeSet; 32]>,
+    filter: RefCell<Option<Filter>>,
+    is_one_at_a_time: Cell<bool>,
 }
 
 impl Links {
     /// Cuts the link in this direction.
     pub fn cut(&self, from: usize, to: usize) {
-        let mut cuts = self.0.cuts.borrow_mut();
-        if !cuts.contains(&(from, to)) {
-            cuts.push((from, to));
-        }
+        let cuts = &mut self.0.cuts.borrow_mut()[from];
+        *cuts = cuts.with(node_id(to));
     }
 
-    /// Cuts all links to a node, in a cluster of three.
+    /// Cuts all links to a node.
     pub fn cut_incoming(&self, node: usize) {
-        (0..3).for_each(|other| self.cut(other, node));
+        (0..32).for_each(|other| self.cut(other, node));
     }
 
-    /// Cuts all links to and from a node, in a cluster of three.
+    /// Cuts all links to and from a node.
     pub fn isolate(&self, node: usize) {
         self.cut_incoming(node);
-        (0..3).for_each(|other| self.cut(node, other));
+        (0..32).for_each(|other| self.cut(node, other));
     }
 
     /// Repairs all links and removes the filter.
     pub fn heal(&self) {
-        self.0.cuts.borrow_mut().clear();
-        self.filter(|_, _, _| true);
+        self.0.cuts.take();
+        self.0.filter.take();
     }
 
-    /// Sets a filter, which returns whether a frame arrives. It does not see frames on links that
-    /// are cut.
+    /// Sets the filter, which returns whether a frame arrives. It does not see links that are cut.
     pub fn filter(&self, filter: impl FnMut(usize, usize, &Message<'_>) -> bool + 'static) {
-        *self.0.filter.borrow_mut() = Box::new(filter);
+        self.0.filter.replace(Some(Box::new(filter)));
     }
 
-    /// Counts the messages for which `counts` returns true, instead of using a filter.
-    #[must_use]
-    pub fn count(&self, counts: impl Fn(&Message<'_>) -> bool + 'static) -> Rc<Cell<usize>> {
-        let counter = Rc::<Cell<usize>>::default();
-        let count = Rc::clone(&counter);
+    /// Sets a filter that loses all these messages.
+    pub fn lose(&self, is_lost: fn(&Message<'_>) -> bool) {
+        self.lose_next(usize::MAX, is_lost);
+    }
+
+    /// Sets a filter that loses the next `count` of these messages.
+    pub fn lose_next(&self, mut count: usize, is_lost: fn(&Message<'_>) -> bool) {
         self.filter(move |_, _, message| {
-            count.set(count.get() + usize::from(counts(message)));
+            let is_lost = count > 0 && is_lost(message);
+            count -= usize::from(is_lost);
+            !is_lost
+        });
+    }
+
+    /// Sets a filter that loses nothing, and returns the number of these messages from now on.
+    pub fn count(&self, counts: impl Fn(&Message<'_>) -> bool + 'static) -> &'static Cell<usize> {
+        let counter = shared::<Cell<usize>>();
+        self.filter(move |_, _, message| {
+            counter.update(|count| count + usize::from(counts(message)));
             true
         });
         counter
@@ -81,48 +111,28 @@ impl Links {
 
     /// Lets nodes that are started from now on send one frame at a time.
     pub fn disable_pipelining(&self) {
-        self.0.pipelines.set(false);
+        self.0.is_one_at_a_time.set(true);
     }
 
     /// Connects the transport of a node to these links.
-    #[must_use]
     pub fn link<T: Transport>(&self, node: NodeId, transport: T) -> Link<T> {
         Link { node, transport, links: self.clone() }
     }
 
-    /// Returns whether a frame arrives. `trailer` is the size of what its transport has appended.
-    fn arrives(&self, from: NodeId, to: NodeId, frame: &[u8], trailer: usize) -> bool {
-        let frame = &frame[..frame.len() - trailer];
-        let message = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, frame).and_then(|of| of.decode(frame).ok());
-        let [from, to] = [from, to].map(|node| usize::from(node.get()));
-        let is_cut = self.0.cuts.borrow().contains(&(from, to));
-        match message {
-            Some(frame) => !is_cut && (self.0.filter.borrow_mut())(from, to, &frame.message),
-            // A frame of the transport itself, or a digest of an application's state.
-            None => !is_cut,
-        }
-    }
-}
-
-impl fmt::Debug for Links {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Links").field("cuts", &self.0.cuts).finish_non_exhaustive()
+    fn arrives(&self, from: NodeId, to: NodeId, frame: &[u8]) -> bool {
+        let is_cut = self.0.cuts.borrow()[usize::from(from.get())].contains(to);
+        let (false, Some(filter)) = (is_cut, &mut *self.0.filter.borrow_mut()) else { return !is_cut };
+        // Frames of the transport itself, and digests of an application's state, are no messages.
+        let decoded = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, frame).and_then(|of| of.decode(frame).ok());
+        decoded.is_none_or(|frame| filter(from.get().into(), to.get().into(), &frame.message))
     }
 }
 
 /// A transport whose frames a test can lose.
-#[derive(Debug)]
 pub struct Link<T> {
     node: NodeId,
     transport: T,
     links: Links,
-}
-
-impl<T> Link<T> {
-    /// Returns the transport below.
-    pub const fn link(&self) -> &T {
-        &self.transport
-    }
 }
 
 impl<T: Transport> Transport for Link<T> {
@@ -131,8 +141,6 @@ impl<T: Transport> Transport for Link<T> {
     const TRAILER: usize = T::TRAILER;
 
     const AUTHENTICATES: bool = T::AUTHENTICATES;
-
-    const BROADCASTS: bool = T::BROADCASTS;
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
         self.transport.seal(peer, buffer, len)
@@ -147,18 +155,122 @@ impl<T: Transport> Transport for Link<T> {
     }
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), T::Error> {
-        if self.links.arrives(self.node, peer, frame, T::TRAILER) {
-            self.transport.send(peer, frame).await
-        } else {
-            Ok(())
-        }
+        let arrives = self.links.arrives(self.node, peer, &frame[..frame.len() - T::TRAILER]);
+        if arrives { self.transport.send(peer, frame).await } else { Ok(()) }
     }
 
     fn pipelines(&self) -> bool {
-        self.links.0.pipelines.get() && self.transport.pipelines()
+        !self.links.0.is_one_at_a_time.get() && self.transport.pipelines()
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, T::Error> {
         self.transport.receive(buffer).await
+    }
+}
+
+/// Returns a transport that receives from `link`, but passes the frames to send to a function.
+pub fn intercept<T: Transport>(
+    link: T,
+    send: impl AsyncFn(&T, NodeId, &[u8]) -> Result<(), T::Error>,
+) -> impl Transport {
+    struct Intercepted<T, F>(T, F);
+
+    impl<T: Transport, F: AsyncFn(&T, NodeId, &[u8]) -> Result<(), T::Error>> Transport for Intercepted<T, F> {
+        type Error = T::Error;
+
+        async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), T::Error> {
+            self.1(&self.0, peer, frame).await
+        }
+
+        async fn receive(&self, buffer: &mut [u8]) -> Result<usize, T::Error> {
+            self.0.receive(buffer).await
+        }
+    }
+
+    Intercepted(link, send)
+}
+
+type Outcome<'f, T> = Pin<Box<dyn Future<Output = Result<T, String>> + 'f>>;
+
+/// A transport as a trait object.
+trait Object {
+    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize>;
+    fn set_incarnation(&self, incarnation: u32);
+    /// Returns whether it needs an incarnation, and whether it pipelines.
+    fn properties(&self) -> (bool, bool);
+    fn send<'f>(&'f self, peer: NodeId, frame: &'f [u8]) -> Outcome<'f, ()>;
+    fn receive<'f>(&'f self, buffer: &'f mut [u8]) -> Outcome<'f, usize>;
+}
+
+struct Concrete<T>(T);
+
+impl<T: Transport> Object for Concrete<T> {
+    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
+        self.0.seal(peer, buffer, len)
+    }
+
+    fn set_incarnation(&self, incarnation: u32) {
+        self.0.set_incarnation(incarnation);
+    }
+
+    fn properties(&self) -> (bool, bool) {
+        (self.0.needs_incarnation(), self.0.pipelines())
+    }
+
+    fn send<'f>(&'f self, peer: NodeId, frame: &'f [u8]) -> Outcome<'f, ()> {
+        Box::pin(async move { self.0.send(peer, frame).await.map_err(|error| format!("{error:?}")) })
+    }
+
+    fn receive<'f>(&'f self, buffer: &'f mut [u8]) -> Outcome<'f, usize> {
+        Box::pin(async move { self.0.receive(buffer).await.map_err(|error| format!("{error:?}")) })
+    }
+}
+
+/// Any transport with a trailer of this size, so that one compiled node serves all of them.
+#[derive(Clone, Copy)]
+pub struct Boxed<const TRAILER: usize = 0>(&'static dyn Object);
+
+impl<const TRAILER: usize> Boxed<TRAILER> {
+    /// Hides the type of a transport.
+    pub fn new<T: Transport + 'static>(transport: T) -> Self {
+        assert_eq!((T::TRAILER, T::AUTHENTICATES), (TRAILER, <Self as Transport>::AUTHENTICATES));
+        Self::with_other_trailer(transport)
+    }
+
+    /// Does the same for a cluster whose nodes have trailers of different sizes.
+    pub fn with_other_trailer(transport: impl Transport + 'static) -> Self {
+        Self(leak(Concrete(transport)))
+    }
+}
+
+impl<const TRAILER: usize> Transport for Boxed<TRAILER> {
+    type Error = String;
+
+    const TRAILER: usize = TRAILER;
+
+    const AUTHENTICATES: bool = TRAILER == SEAL;
+
+    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
+        self.0.seal(peer, buffer, len)
+    }
+
+    fn needs_incarnation(&self) -> bool {
+        self.0.properties().0
+    }
+
+    fn set_incarnation(&self, incarnation: u32) {
+        self.0.set_incarnation(incarnation);
+    }
+
+    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), String> {
+        self.0.send(peer, frame).await
+    }
+
+    fn pipelines(&self) -> bool {
+        self.0.properties().1
+    }
+
+    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, String> {
+        self.0.receive(buffer).await
     }
 }

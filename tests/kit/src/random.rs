@@ -6,7 +6,6 @@ pub struct Random(u64);
 
 impl Random {
     /// Creates the generator. The seed must not be 0.
-    #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -19,14 +18,17 @@ impl Random {
         (self.0.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 32) as usize % bound
     }
 
+    /// Returns true in one of `count` calls, and never if that is 0.
+    pub const fn one_in(&mut self, count: usize) -> bool {
+        count > 0 && self.below(count) == 0
+    }
+
     /// Returns `len` random bytes.
-    #[must_use]
     pub fn bytes(&mut self, len: usize) -> Vec<u8> {
         (0..len).map(|_| self.below(256) as u8).collect()
     }
 
     /// Returns `len` bytes, about half of them zeros, as in a frame.
-    #[must_use]
     pub fn frame(&mut self, len: usize) -> Vec<u8> {
         (0..len).map(|_| if self.below(2) == 0 { 0 } else { self.below(256) as u8 }).collect()
     }

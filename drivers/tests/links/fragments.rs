@@ -1,0 +1,293 @@
+//! The transport that splits frames into small datagrams.
+
+use std::collections::HashSet;
+use std::future::poll_fn;
+
+use quoring::transport::fragment::{DropCounts, Error, Fragments};
+use quoring::transport::sealed::SipMac;
+
+use crate::*;
+
+/// The largest frame for fragments of 8 bytes: it takes 256 of them.
+const FRAME: usize = 1530;
+
+type Datagrams = Vec<Vec<u8>>;
+
+/// A link that receives what it has sent. The test can read and change the datagrams.
+#[derive(Default)]
+struct Loop<const BROADCASTS: bool = false>(RefCell<VecDeque<Vec<u8>>>);
+
+impl<const BROADCASTS: bool> Transport for Loop<BROADCASTS> {
+    type Error = Infallible;
+
+    const BROADCASTS: bool = BROADCASTS;
+
+    async fn send(&self, _: NodeId, datagram: &[u8]) -> Result<(), Infallible> {
+        self.0.borrow_mut().push_back(datagram.to_vec());
+        Ok(())
+    }
+
+    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Infallible> {
+        let datagram = poll_fn(|_| self.0.borrow_mut().pop_front().map_or(Poll::Pending, Poll::Ready)).await;
+        let len = datagram.len().min(buffer.len());
+        buffer[..len].copy_from_slice(&datagram[..len]);
+        Ok(len)
+    }
+}
+
+/// The transport of one node, on a link of its own.
+struct End<const SIZE: usize = 8, const LARGEST: usize = FRAME, const NODES: usize = 32, const ALL: bool = false> {
+    link: &'static Loop<ALL>,
+    transport: Fragments<'static, NoopRawMutex, &'static Loop<ALL>, SIZE, LARGEST, NODES>,
+}
+
+impl<const SIZE: usize, const LARGEST: usize, const NODES: usize, const ALL: bool> End<SIZE, LARGEST, NODES, ALL> {
+    fn new(own: usize) -> Self {
+        let link = shared();
+        Self { link, transport: Fragments::new(node_id(own), link, Box::leak(Box::default())) }
+    }
+
+    /// Returns the datagrams of a frame for node 1.
+    fn split(&self, frame: &[u8]) -> Datagrams {
+        send(&self.transport, 1, frame);
+        self.link.0.take().into()
+    }
+
+    /// Returns the next frame that is assembled after these datagrams have arrived.
+    fn join(&self, datagrams: &[Vec<u8>]) -> Option<Vec<u8>> {
+        self.link.0.borrow_mut().extend(datagrams.iter().cloned());
+        receive(&self.transport, FRAME)
+    }
+
+    /// Returns the numbers of frames and of fragments that were dropped.
+    fn dropped(&self) -> [u32; 2] {
+        let DropCounts { frames, fragments } = self.transport.dropped();
+        [frames, fragments]
+    }
+}
+
+/// Returns a sender and its receiver.
+fn pair<const SIZE: usize>() -> [End<SIZE>; 2] {
+    [0, 1].map(End::new)
+}
+
+/// covers: T1
+#[test]
+fn fragments_have_the_documented_bytes() {
+    let (small, frame) = (End::<8>::new(3), [0x11, 0x22, 0, 0x33, 0x44, 0x55, 0x66]);
+    small.split(&[]);
+    assert_eq!(small.split(&frame), vector("fragments of 8 bytes: message 1 of node 3, 11 22 00 33 44 55 66"));
+    let large = End::<64>::new(31).split(&frame);
+    assert_eq!(large, vector("a fragment of 64 bytes: message 0 of node 31, 11 22 00 33 44 55 66"));
+}
+
+/// covers: T1
+#[test]
+fn frames_of_every_size_arrive_in_small_and_large_fragments() {
+    fn check<const SIZE: usize>() {
+        let ([sender, receiver], mut random) = (pair::<SIZE>(), Random::new(SIZE as u64));
+        for len in (0..300).chain([767, 768, 1471, 1472, FRAME]) {
+            let frame = random.frame(len);
+            let fragments = sender.split(&frame);
+            assert!(fragments.iter().all(|fragment| (3..=SIZE).contains(&fragment.len())));
+            assert_eq!((fragments.len(), receiver.join(&fragments)), ((len + 6).div_ceil(SIZE - 2), Some(frame)));
+        }
+        assert_eq!(receiver.dropped(), [0, 0]);
+        assert_eq!(sender.transport.send(node_id(1), &[0; FRAME + 1]).wait(), Err(Error::TooLarge(FRAME + 1)));
+    }
+    let sizes = [check::<8>, check::<9>, check::<10>, check::<11>, check::<12>, check::<20>, check::<33>, check::<64>];
+    sizes.iter().for_each(|check| check());
+    check::<70>();
+}
+
+/// covers: T1
+#[test]
+fn fragments_arrive_in_any_order_and_more_than_once() {
+    let ([sender, receiver], mut random) = (pair::<8>(), Random::new(5));
+    for _ in 0..500 {
+        let len = random.below(60);
+        let frame = random.frame(len);
+        let mut fragments = sender.split(&frame);
+        fragments.extend_from_within(..);
+        (1..fragments.len()).rev().for_each(|at| fragments.swap(at, random.below(at + 1)));
+        assert_eq!(receiver.join(&fragments), Some(frame));
+        // The duplicates that are left give nothing, or the same frame again.
+        receive_all(&receiver.transport, FRAME);
+    }
+}
+
+/// covers: T1
+#[test]
+fn fragments_of_different_senders_are_not_mixed() {
+    let (receiver, mut random) = (End::<8>::new(1), Random::new(9));
+    let frames = [(); 32].map(|()| random.frame(100));
+    let split: Vec<_> = (0..32).map(|from| End::<8>::new(from).split(&frames[from])).collect();
+    receiver.link.0.replace((0..split[0].len()).flat_map(|at| split.iter().map(move |of| of[at].clone())).collect());
+    assert_eq!(receive_all(&receiver.transport, FRAME), frames);
+}
+
+/// covers: T1, T2
+#[test]
+fn a_lost_or_late_fragment_costs_only_its_own_frame() {
+    let [sender, receiver] = pair::<8>();
+    for lost in 0..5 {
+        let [mut old, mut new] = [[7; 20], [8; 20]].map(|frame| sender.split(&frame));
+        new.insert(1, old.remove(lost));
+        assert_eq!(
+            (receiver.join(&[old, new].concat()), receiver.dropped()),
+            (Some(vec![8; 20]), [lost as u32 + 1; 2])
+        );
+    }
+}
+
+/// Message numbers repeat after eight messages. The checksum over the frame finds such a mix.
+///
+/// covers: T1, T2
+#[test]
+fn fragments_of_two_messages_with_the_same_number_give_no_frame() {
+    let [sender, receiver] = pair::<8>();
+    let [first, .., second] = [1, 2, 3, 4, 5, 6, 7, 8, 9].map(|byte| sender.split(&[byte; 20]));
+    assert_eq!(first[1][..2], second[1][..2]);
+    (1..first.len()).for_each(|cut| assert_eq!(receiver.join(&[&first[..cut], &second[cut..]].concat()), None));
+    assert_eq!(receiver.dropped(), [first.len() as u32 - 1, 0]);
+}
+
+/// covers: T2
+#[test]
+fn every_flipped_bit_is_detected() {
+    let (sender, frame) = (End::<8>::new(0), Random::new(3).frame(30));
+    for bit in 0..6 * 64 {
+        let mut fragments = sender.split(&frame);
+        fragments[bit / 64][bit / 8 % 8] ^= 1 << (bit % 8);
+        assert_eq!(End::<8>::new(1).join(&fragments), None, "bit {bit}");
+    }
+}
+
+/// covers: T1
+#[test]
+fn a_link_may_pad_its_datagrams() {
+    let [sender, receiver] = pair::<64>();
+    for frame in (0..200).map(|len| vec![0xA5; len]) {
+        let mut fragments = sender.split(&frame);
+        fragments.iter_mut().for_each(|fragment| fragment.resize(70, 0xCC));
+        fragments.reverse();
+        assert_eq!(receiver.join(&fragments), Some(frame));
+    }
+}
+
+/// covers: T1
+#[test]
+fn a_dropped_receive_keeps_the_fragments() {
+    let [sender, receiver] = pair::<8>();
+    let frames: Vec<_> = sender.split(&[9; 50]).into_iter().filter_map(|fragment| receiver.join(&[fragment])).collect();
+    assert_eq!(frames, [[9; 50]]);
+}
+
+/// covers: T1
+#[test]
+fn a_restarted_sender_loses_three_frames_at_most() {
+    for (sent, unfinished) in (0..8).flat_map(|sent| [(sent, 0), (sent, 2)]) {
+        let ([sender, receiver], restarted) = (pair::<8>(), End::<8>::new(0));
+        assert!((0..sent).all(|_| receiver.join(&sender.split(&[1; 9])).is_some()));
+        receiver.join(&sender.split(&[1; 9])[..unfinished]);
+        let tries = if unfinished > 0 { 4 } else { 1 };
+        assert!((0..tries).any(|_| receiver.join(&restarted.split(&[2; 9])).is_some()), "after {sent}");
+    }
+}
+
+/// covers: T5
+#[test]
+fn random_datagrams_do_no_harm() {
+    let (receiver, mut random) = (End::<8, 100, 3>::new(1), Random::new(77));
+    assert_eq!(receiver.transport.send(node_id(3), &[]).wait(), Err(Error::UnknownPeer(node_id(3))));
+    for _ in 0..2000 {
+        let lengths = [(); 100].map(|()| random.below(12));
+        assert_eq!(receiver.join(&lengths.map(|len| random.bytes(len))), None);
+    }
+    assert!(receiver.dropped()[1] > 100_000);
+}
+
+/// covers: T1, T5
+#[test]
+fn duplicate_fragments_and_frames_that_are_too_large_are_counted() {
+    let [sender, receiver] = pair::<8>();
+    let fragments = sender.split(&[1; 9]);
+    assert_eq!(receiver.join(&[&fragments[..2], &fragments[..]].concat()), Some(vec![1; 9]));
+    assert_eq!(receiver.dropped(), [0, 2]);
+
+    let small = End::<8, 100, 3>::new(1);
+    for (len, buffer, dropped) in [(101, 200, [0, 1]), (100, 99, [2, 1]), (100, 100, [2, 1])] {
+        small.link.0.replace(sender.split(&vec![2; len]).into());
+        assert_eq!((receive(&small.transport, buffer).is_some(), small.dropped()), (len == buffer, dropped));
+    }
+}
+
+/// covers: T1
+#[test]
+fn on_a_radio_fragments_for_other_nodes_are_ignored() {
+    let [sender, receivers @ ..] = [0, 1, 2].map(End::<16, 64, 3, true>::new);
+    let first = sender.split(&[1; 40]);
+    send(&sender.transport, 2, &[2; 40]);
+    assert_eq!(first[0], vector("on a radio: the first fragment of 16 bytes, from node 0 to node 1, 40 times 01")[0]);
+    let heard: Datagrams = first.into_iter().zip(sender.link.0.take()).flat_map(<[_; 2]>::from).collect();
+    for (own, receiver) in (1..).zip(receivers) {
+        assert_eq!((receiver.join(&heard), receiver.dropped()), (Some(vec![own; 40]), [0, 0]));
+    }
+}
+
+/// Returns a link that loses, duplicates and delays one of `one_of` datagrams, and counts losses.
+fn lossy<T: Transport>(link: T, seed: u64, one_of: usize, lost: &'static Cell<usize>) -> impl Transport {
+    let (random, held) = (RefCell::new(Random::new(seed)), RefCell::new(VecDeque::new()));
+    intercept(link, async move |link, peer, datagram| {
+        let event = random.borrow_mut().below(3 * one_of);
+        match event {
+            0 => lost.update(|lost| lost + 1),
+            1 => held.borrow_mut().push_back((peer, datagram.to_vec())),
+            _ => link.send(peer, datagram).await?,
+        }
+        if event == 2 {
+            link.send(peer, datagram).await?;
+        }
+        let late = random.borrow_mut().one_in(5).then(|| held.borrow_mut().pop_front());
+        if let Some(Some((peer, datagram))) = late { link.send(peer, &datagram).await } else { Ok(()) }
+    })
+}
+
+/// covers: T1, T2
+#[test]
+fn a_lossy_link_loses_frames_but_never_invents_one() {
+    for (seed, one_of) in [(1, 2), (2, 4), (3, 16), (4, 100), (5, 1000)] {
+        let ([sender, receiver], mut random) = (pair::<8>(), Random::new(seed + 100));
+        let (link, mut sent, mut received) =
+            (lossy(receiver.link, seed, one_of, shared()), HashSet::new(), HashSet::new());
+        for number in 0..5000_u32 {
+            let len = random.below(40);
+            let frame = [&number.to_le_bytes(), &random.frame(len)[..]].concat();
+            sender.split(&frame).iter().for_each(|datagram| send(&link, 1, datagram));
+            sent.insert(frame);
+            received.extend(receive_all(&receiver.transport, FRAME));
+        }
+        assert!(received.is_subset(&sent) && (501..5000).contains(&received.len()), "one fault in {one_of}");
+    }
+}
+
+/// Returns the transports of three nodes over a lossy network for datagrams of 8 bytes.
+fn network(one_of: usize, lost: &'static Cell<usize>) -> [impl Transport + use<>; 3] {
+    reset_time();
+    let connect = mailboxes::<8, 256>();
+    [0, 1, 2].map(|id| {
+        let link = lossy(connect(id), id as u64 + 1, one_of, lost);
+        Fragments::<NoopRawMutex, _, 8, 256, 3>::new(node_id(id), link, Box::leak(Box::default()))
+    })
+}
+
+/// covers: T1, T2, T4, P1
+#[test]
+fn three_nodes_agree_over_datagrams_of_8_bytes() {
+    let lost = shared();
+    elect_and_commit::<0>(network(40, lost));
+    assert!(lost.get() > 10);
+    elect_and_commit::<0>(network(1_000_000, lost));
+    let mut ids = 0..;
+    elect_and_commit::<SEAL>(network(40, lost).map(|link| seal(link, ids.next().unwrap(), SipMac, 0)));
+}

@@ -1,0 +1,271 @@
+//! One node of a test cluster.
+
+use std::cell::{Cell, RefCell};
+use std::marker::PhantomData;
+use std::ops::{Deref, Range};
+use std::rc::Rc;
+use std::{fmt, iter};
+
+use embassy_futures::block_on;
+use quoring::mutex::NoopRawMutex;
+use quoring::store::ram::Ram;
+use quoring::{
+    Committed, Config, Event, Node, NodeId, NodeSet, Platform, Resources, Response, Role, Runner, Session, Stream,
+    Transport, Witness,
+};
+use quoring_core::wire::Message;
+
+use crate::cluster::{Program, Setup};
+use crate::{BoardClock, CLUSTER, Drive, Link, Mailboxes, Store, TestApplication};
+use crate::{clock, executor, leak, log, numbers, shared};
+
+/// The largest number of peers of a node.
+pub(crate) const PEERS: usize = 6;
+
+/// The platform of a [`Member`]. Each transport `T` compiles the whole node again.
+pub struct TestPlatform<T = Mailboxes>(PhantomData<T>);
+
+impl<T: Transport> Platform for TestPlatform<T> {
+    type Mutex = NoopRawMutex;
+    type Store = Store;
+    type Transport = Link<T>;
+    type Clock = BoardClock;
+}
+
+/// The parts that `quoring::new` returns.
+type Started<P> = (Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>);
+
+/// A function that starts a node in new memory of certain sizes.
+pub(crate) type Memory<T> = fn(Config, Store, Link<T>, BoardClock) -> Started<TestPlatform<T>>;
+
+/// Returns the [`Memory`] with these parameters of [`Resources`].
+pub(crate) fn memory<
+    T: Transport + 'static,
+    const RING: usize,
+    const ENTRIES: usize,
+    const FRAME: usize,
+    const CLIENTS: usize,
+    const SESSIONS: usize,
+    const FORWARD: usize,
+    const BATCH: usize,
+>() -> Memory<T> {
+    |config, store, link, clock| {
+        let memory = leak(Resources::<_, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS, FORWARD, BATCH>::new());
+        block_on(quoring::new(config, store, link, clock, memory)).expect("the node starts")
+    }
+}
+
+/// A node of a test cluster. It has all methods of the [`Node`] since its last start.
+pub type Member<T = Mailboxes> = &'static Slot<T>;
+
+/// The place of a node in a cluster, with everything that survives a restart.
+pub struct Slot<T: Transport + 'static> {
+    /// Its place in the cluster.
+    pub number: usize,
+    /// The same number as an id.
+    pub id: NodeId,
+    /// Its log store.
+    pub store: Store,
+    setup: &'static Setup<T>,
+    firmware: Cell<fn(&mut Config)>,
+    memory: Cell<Memory<T>>,
+    program: Cell<Program<T>>,
+    clock: RefCell<BoardClock>,
+    node: Cell<Option<&'static Node<'static, TestPlatform<T>>>>,
+    application: Cell<&'static TestApplication>,
+    tasks: RefCell<Vec<usize>>,
+}
+
+impl<T: Transport> Slot<T> {
+    pub(crate) fn new(setup: &'static Setup<T>, number: usize) -> Member<T> {
+        leak(Self {
+            number,
+            id: node_id(number),
+            store: Store::new(log(setup.log, setup.snapshot), clock(), number as u64 + 77),
+            setup,
+            firmware: Cell::new(|_| {}),
+            memory: Cell::new(setup.memory),
+            program: Cell::new(setup.program),
+            clock: RefCell::new(BoardClock(Rc::new(|now| now))),
+            node: Cell::default(),
+            application: Cell::new(shared()),
+            tasks: RefCell::default(),
+        })
+    }
+
+    /// Stops the node if it runs, and starts it from its store. A witness starts blank.
+    pub fn reboot(&'static self) {
+        self.kill();
+        let mut config = Config::new(self.id, CLUSTER, NodeSet::first(self.setup.nodes as u32));
+        (self.setup.tune)(&mut config);
+        self.firmware.get()(&mut config);
+        let link = self.setup.links.link(self.id, (self.setup.connect)(self.number));
+        if config.witness == Some(self.id) {
+            return self.spawn(async move {
+                let mut witness = Witness::new(&config, link, Ram::<64, 2>::new()).await.expect("it starts");
+                loop {
+                    witness.step().await.expect("its medium works");
+                }
+            });
+        }
+        let clock = self.clock.borrow().clone();
+        let (node, committed, runner) = self.memory.get()(config, self.store.clone(), link, clock);
+        self.node.set(Some(leak(node)));
+        self.application.set(shared());
+        (self.setup.spawn)(self, runner);
+        self.spawn(self.program.get()(self, committed));
+        executor().check(move || node.assert_invariants());
+    }
+
+    /// Restarts the node with firmware that changes the configuration of the [`Setup`].
+    pub fn install(&'static self, firmware: fn(&mut Config)) {
+        self.firmware.set(firmware);
+        self.reboot();
+    }
+
+    /// Restarts the node with another application, as in [`Setup::program`].
+    pub fn reboot_with(&'static self, run: impl AsyncFn(Member<T>, Committed<'static, TestPlatform<T>>) + 'static) {
+        self.program.set(Setup::boxed(run));
+        self.reboot();
+    }
+
+    /// Restarts the node with a clock that shows a function of the virtual time.
+    pub fn reboot_with_clock(&'static self, shown: impl Fn(quoring::Instant) -> quoring::Instant + 'static) {
+        self.clock.replace(BoardClock(Rc::new(shown)));
+        self.reboot();
+    }
+
+    /// Gives the node space for this number of sessions, from its next start on.
+    pub fn set_sessions<const SESSIONS: usize>(&self) {
+        self.memory.set(memory::<T, 256, 64, 256, 16, SESSIONS, 256, 256>());
+    }
+
+    /// Starts a task that ends when the node is killed.
+    pub fn spawn(&self, task: impl Future + 'static) {
+        self.tasks.borrow_mut().push(executor().spawn(async { _ = task.await }));
+    }
+
+    /// Drops all tasks of the node at their current await points.
+    pub fn kill(&self) {
+        self.tasks.take().into_iter().for_each(|task| executor().kill(task));
+    }
+
+    /// Stops the node if it runs, and makes its medium blank.
+    pub fn erase(&self) {
+        self.kill();
+        self.store.set_image(&vec![0; self.store.image().len()]);
+    }
+
+    /// Restarts the node with a blank medium.
+    pub fn replace(&'static self) {
+        self.erase();
+        self.reboot();
+    }
+
+    /// Polls each task of the node once, and no other task.
+    pub fn poll(&self) {
+        self.tasks.borrow().iter().for_each(|task| executor().poll(*task));
+    }
+
+    /// Cuts all links to and from the node.
+    pub fn isolate(&self) {
+        self.setup.links.isolate(self.number);
+    }
+
+    /// Cuts the link from this node to another one.
+    pub fn cut_to(&self, other: &Self) {
+        self.setup.links.cut(self.number, other.number);
+    }
+
+    /// Loses these messages to the node, instead of those of an earlier filter.
+    pub fn misses(&'static self, is_lost: fn(&Message<'_>) -> bool) {
+        self.setup.links.filter(move |_, to, message| to != self.number || !is_lost(message));
+    }
+
+    /// Proposes a command, which must succeed, and returns its response.
+    #[track_caller]
+    pub fn commit(&self, command: &[u8]) -> Response {
+        self.propose(command).wait().expect("it leads on")
+    }
+
+    /// Commits [`numbers`], one after the other.
+    #[track_caller]
+    pub fn commit_numbers(&self, values: Range<u64>) {
+        for number in numbers(values) {
+            self.commit(&number);
+        }
+    }
+
+    /// Opens a session, which must succeed.
+    #[track_caller]
+    pub fn open_session(&self) -> Session<'static, TestPlatform<T>> {
+        self.session().wait().expect("a session")
+    }
+
+    /// Opens a stream, which must succeed.
+    #[track_caller]
+    pub fn open_stream(&self) -> Stream<'static, TestPlatform<T>> {
+        self.stream().wait().expect("a stream")
+    }
+
+    /// Transfers leadership, which must succeed.
+    #[track_caller]
+    pub fn hand_over(&self, successor: &Self) {
+        assert_eq!(self.transfer(Some(successor.id)).wait(), Ok(successor.id));
+    }
+
+    /// Takes all events that the node has.
+    pub fn events(&self) -> Vec<Event> {
+        iter::from_fn(|| self.poll_event()).collect()
+    }
+
+    /// Returns whether the node was neither killed nor has halted. A witness does not count.
+    pub fn runs(&self) -> bool {
+        !self.tasks.borrow().is_empty() && self.node.get().is_some_and(|node| node.halted().is_none())
+    }
+
+    /// Returns whether the node runs as a leader.
+    pub fn leads(&self) -> bool {
+        self.runs() && self.status().role == Role::Leader
+    }
+
+    /// Returns the application of the node since its last start.
+    pub fn application(&self) -> &'static TestApplication {
+        self.application.get()
+    }
+
+    /// Returns the commands that the application has applied.
+    pub fn applied(&self) -> Vec<Vec<u8>> {
+        self.application().applied()
+    }
+
+    /// Returns the same as a text, such as `one, two`.
+    pub fn history(&self) -> String {
+        String::from_utf8_lossy(&self.applied().join(&b", "[..])).into()
+    }
+}
+
+impl<T: Transport> Deref for Slot<T> {
+    type Target = Node<'static, TestPlatform<T>>;
+
+    fn deref(&self) -> &Self::Target {
+        self.node.get().expect("a witness is no node")
+    }
+}
+
+impl<T: Transport> PartialEq for Slot<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.id == other.id
+    }
+}
+
+impl<T: Transport> fmt::Debug for Slot<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "node {}", self.number)
+    }
+}
+
+/// Returns the id of a node.
+pub fn node_id(node: usize) -> NodeId {
+    u8::try_from(node).ok().and_then(NodeId::new).expect("a small number")
+}
