@@ -98,7 +98,7 @@ impl Bus {
     }
 
     /// Returns the transport of a node. Its UART reports bytes after four characters, and the task
-    /// that reads them is delayed by others. It reports bytes as flushed that are still in the UART.
+    /// that reads them is delayed by others. It reports bytes as flushed before they are sent.
     fn line<A: LineAccess>(&'static self, id: usize, access: A) -> Serial<NoopRawMutex, impl Read, impl Write, A> {
         let (own, mut random) = (&self.transceivers[id], Random::new(id as u64 + 5));
         let receiver = Receiver(async move |buffer: &mut [u8]| {

@@ -56,10 +56,7 @@ fn a_node_with_another_state_is_named_and_gets_the_state_of_the_others() {
         commit(&cluster, 200);
         assert_eq!(differences(&cluster), [(odd.id, set(&cluster).without(odd.id))]);
         let halt = odd.halted().unwrap();
-        assert!(
-            matches!(halt, Halt::StateDiffers(_)) && halt.to_string().starts_with("the state after entry"),
-            "{halt}"
-        );
+        assert!(matches!(halt, Halt::StateDiffers(_)) && halt.to_string().starts_with("the state after entry"));
 
         odd.erase();
         sums[odd.number] = start(odd, 0, None);

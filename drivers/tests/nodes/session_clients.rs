@@ -94,30 +94,27 @@ fn the_least_recently_used_session_expires_when_a_new_one_needs_space() {
 /// covers: C11, C4, L10, P15
 #[test]
 fn a_session_reports_why_a_command_is_refused() {
-    on_leader_and_follower(
-        || Setup::tuned(reject_bad).clients::<2>(),
-        |cluster, _, node| {
-            let (mut session, limit) = (node.open_session(), node.command_limit() - 16);
-            let resume = |sequence, id| leak(node.resume_session(id, sequence));
-            assert_eq!(session.propose(b"bad").wait(), Err(Refused::Rejected(BAD).into()));
-            assert_eq!(session.propose(&vec![0; limit + 1]).wait(), Err(Refused::TooLarge { limit }.into()));
-            assert_eq!((session.propose(&vec![0; limit]).wait(), session.next_sequence()), (Ok(response(1)), 4));
-            // A session that is used up, and two that are unknown.
-            let id @ SessionId { client, opened } = session.id();
-            let unknown =
-                [SessionId { client: ClientId(client.0 + 1), opened }, SessionId { client, opened: opened + 1 }];
-            for session in [resume(u32::MAX, id), resume(1, unknown[0]), resume(1, unknown[1])] {
-                assert_eq!(session.propose(b"strange").wait(), EXPIRED);
-            }
-            // Both slots for waiting clients are taken.
-            node.application().stop();
-            let waiting = [4, 4].map(|sequence| resume(sequence, id).propose(b"wait").start_waiting());
-            let refusals = [resume(5, id).propose(b"more").wait().err(), node.session().wait().err()];
-            assert_eq!(refusals, [Some(Refused::TooManyPending.into()); 2]);
-            node.application().resume();
-            assert_eq!((cluster.applied().len(), waiting.map(|client| client.outcome())), (2, [Ok(response(2)); 2]));
-        },
-    );
+    let setup = || Setup::tuned(reject_bad).clients::<2>();
+    on_leader_and_follower(setup, |cluster, _, node| {
+        let (mut session, limit) = (node.open_session(), node.command_limit() - 16);
+        let resume = |sequence, id| leak(node.resume_session(id, sequence));
+        assert_eq!(session.propose(b"bad").wait(), Err(Refused::Rejected(BAD).into()));
+        assert_eq!(session.propose(&vec![0; limit + 1]).wait(), Err(Refused::TooLarge { limit }.into()));
+        assert_eq!((session.propose(&vec![0; limit]).wait(), session.next_sequence()), (Ok(response(1)), 4));
+        // A session that is used up, and two that are unknown.
+        let id @ SessionId { client, opened } = session.id();
+        let unknown = [SessionId { client: ClientId(client.0 + 1), opened }, SessionId { client, opened: opened + 1 }];
+        for session in [resume(u32::MAX, id), resume(1, unknown[0]), resume(1, unknown[1])] {
+            assert_eq!(session.propose(b"strange").wait(), EXPIRED);
+        }
+        // Both slots for waiting clients are taken.
+        node.application().stop();
+        let waiting = [4, 4].map(|sequence| resume(sequence, id).propose(b"wait").start_waiting());
+        let refusals = [resume(5, id).propose(b"more").wait().err(), node.session().wait().err()];
+        assert_eq!(refusals, [Some(Refused::TooManyPending.into()); 2]);
+        node.application().resume();
+        assert_eq!((cluster.applied().len(), waiting.map(|client| client.outcome())), (2, [Ok(response(2)); 2]));
+    });
 }
 
 /// covers: C11, C9

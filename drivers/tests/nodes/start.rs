@@ -117,7 +117,7 @@ fn boards_without_random_numbers_come_back_and_take_commands() {
         let start = now();
         board.reboot_with_clock(move |now| Instant((now - start).0 * 32_768 / 1_000_000 * 1_000_000 / 32_768));
     };
-    let cluster = setup.logs(32 * 1024, 8000).start();
+    let cluster = setup.logs(32 * 1024, 8000).in_one_future().start();
     cluster.each(boot);
     cluster.leader();
     for number in 0..100 {
@@ -197,7 +197,7 @@ const WRAP: u64 = 1000 << 32;
 
 /// Starts nodes whose clocks wrap around after a day. Returns how far each clock is set back, too.
 fn with_counters(nodes: usize) -> (Nodes, &'static [Cell<u64>; 3]) {
-    let (cluster, back) = (Setup::new().nodes(nodes).start(), shared::<[Cell<u64>; 3]>());
+    let (cluster, back) = (Setup::new().nodes(nodes).in_one_future().start(), shared::<[Cell<u64>; 3]>());
     for (node, back) in cluster.iter().zip(back) {
         node.reboot_with_clock(move |now| Instant((now.0 + WRAP - 86_400_000_000 - back.get()) % WRAP));
     }

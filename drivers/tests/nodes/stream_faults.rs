@@ -56,10 +56,7 @@ impl Journal {
                     assert_eq!(applied[count - 1], sent[index], "a response belongs to its command");
                     answered += 1;
                 }
-                assert!(
-                    *outcome != Some(Err(Lost::NotStored)) || index >= committed.len(),
-                    "{stream}/{index} is stored"
-                );
+                assert!(*outcome != Some(Err(Lost::NotStored)) || index >= committed.len(), "{stream}/{index}");
             }
         }
         assert!(answered > 20 && streams.len() > 3, "{answered} responses in {} streams", streams.len());
@@ -73,8 +70,8 @@ impl Journal {
 #[test]
 fn a_change_of_leader_commits_a_prefix_of_each_stream() {
     for seed in 0..30 {
-        let ((cluster, [leader, ..]), journal) =
-            (Setup::tuned(move |config| config.seed = seed).elect(), shared::<Journal>());
+        let (cluster, [leader, ..]) = Setup::tuned(move |config| config.seed = seed).elect();
+        let journal = shared::<Journal>();
         let mut clients = cluster.each(|node| journal.stream_on(node).start());
         sleep(Duration(20_000 + Random::new(seed + 1).below(20_000) as u64));
         match seed % 3 {

@@ -97,8 +97,8 @@ fn a_link_without_pipelining_carries_one_command_at_a_time() {
     cluster.links.disable_pipelining();
     cluster.reboot();
     let [leader, follower, _] = cluster.roles();
-    let several =
-        cluster.links.count(|message| matches!(message, Message::Forward(it) if Items::new(it.items).count() > 1));
+    let has_several = |sent: &Message<'_>| matches!(sent, Message::Forward(it) if Items::new(it.items).count() > 1);
+    let several = cluster.links.count(has_several);
     let mut stream = follower.open_stream();
     assert!(leader.open_stream().pipelines() && !stream.pipelines());
     let first = stream.try_send(b"1").unwrap();
@@ -172,7 +172,7 @@ fn a_command_or_batch_that_is_too_large_closes_the_stream_and_is_not_stored() {
         assert_eq!(node.open_stream().try_send_batch([&[1; 80][..]; 4]).unwrap_err(), SendError::Closed(TOO_LARGE));
         assert_eq!(cluster.applied().len(), 1);
     });
-    on_leader_and_follower(two_slots, |_, _, node| {
+    on_leader_and_follower(with_slots::<2>, |_, _, node| {
         assert_eq!(node.open_stream().send_batch([&b"x"[..]; 3]).wait().unwrap_err(), TOO_LARGE);
     });
 }
@@ -315,14 +315,15 @@ fn a_batch_is_stored_whole_and_a_write_can_depend_on_the_term() {
     assert_eq!(cluster.applied().len(), 10);
 }
 
-fn two_slots() -> Setup {
-    Setup::new().clients::<2>()
+/// Describes nodes with this number of slots for waiting clients.
+fn with_slots<const SLOTS: usize>() -> Setup {
+    Setup::new().clients::<SLOTS>()
 }
 
 /// covers: P15, C6, R9
 #[test]
 fn a_stream_waits_for_a_free_slot_in_the_table_of_waiters() {
-    on_leader_and_follower(two_slots, |cluster, _, node| {
+    on_leader_and_follower(with_slots::<2>, |cluster, _, node| {
         let stream = leak(node.open_stream());
         node.application().stop();
         let [one, two] = stream.try_send_batch([b"one", b"two"]).unwrap();
@@ -343,19 +344,16 @@ fn a_stream_waits_for_a_free_slot_in_the_table_of_waiters() {
 /// covers: P10, C6, R9
 #[test]
 fn a_stream_waits_for_space_in_the_log() {
-    on_leader_and_follower(
-        || Setup::new().clients::<64>(),
-        |_, leader, node| {
-            let stream = leak(node.open_stream());
-            leader.store.set_fault(Fault::Hangs);
-            let accepted: Vec<_> = std::iter::from_fn(|| stream.try_send(&[1; 100]).ok()).inspect(|_| idle()).collect();
-            assert!((4..60).contains(&accepted.len()), "{}", accepted.len());
-            let more = stream.send(&[2; 100]).start_waiting();
-            leader.store.set_fault(Fault::None);
-            idle();
-            assert!(accepted.into_iter().chain([more.outcome().unwrap()]).all(|sent| sent.at_once().is_ok()));
-        },
-    );
+    on_leader_and_follower(with_slots::<64>, |_, leader, node| {
+        let stream = leak(node.open_stream());
+        leader.store.set_fault(Fault::Hangs);
+        let accepted: Vec<_> = std::iter::from_fn(|| stream.try_send(&[1; 100]).ok()).inspect(|_| idle()).collect();
+        assert!((4..60).contains(&accepted.len()), "{}", accepted.len());
+        let more = stream.send(&[2; 100]).start_waiting();
+        leader.store.set_fault(Fault::None);
+        idle();
+        assert!(accepted.into_iter().chain([more.outcome().unwrap()]).all(|sent| sent.at_once().is_ok()));
+    });
 }
 
 /// One future is dropped while it opens a stream, and one while it waits for space.
@@ -363,24 +361,21 @@ fn a_stream_waits_for_space_in_the_log() {
 /// covers: C1, C4, R7
 #[test]
 fn a_dropped_future_leaves_no_stream_and_no_command() {
-    on_leader_and_follower(
-        || Setup::new().clients::<1>(),
-        |cluster, leader, node| {
-            leader.isolate();
-            let opening = node.stream().start_waiting();
-            assert_eq!(node.stream().wait().unwrap_err(), Refused::InUse);
-            executor().cancel(&opening);
-            cluster.links.heal();
-            let mut stream = node.open_stream();
-            node.application().stop();
-            let pending = stream.try_send(b"pending").unwrap().start_waiting();
-            assert!(poll_once(stream.send(b"dropped")).is_pending());
-            node.application().resume();
-            idle();
-            assert!(pending.outcome().is_ok() && send(&mut stream, b"accepted").is_ok());
-            assert_eq!(cluster.history(), "pending, accepted");
-        },
-    );
+    on_leader_and_follower(with_slots::<1>, |cluster, leader, node| {
+        leader.isolate();
+        let opening = node.stream().start_waiting();
+        assert_eq!(node.stream().wait().unwrap_err(), Refused::InUse);
+        executor().cancel(&opening);
+        cluster.links.heal();
+        let mut stream = node.open_stream();
+        node.application().stop();
+        let pending = stream.try_send(b"pending").unwrap().start_waiting();
+        assert!(poll_once(stream.send(b"dropped")).is_pending());
+        node.application().resume();
+        idle();
+        assert!(pending.outcome().is_ok() && send(&mut stream, b"accepted").is_ok());
+        assert_eq!(cluster.history(), "pending, accepted");
+    });
 }
 
 /// A forwarded command is lost while the node sends other requests to the leader all the time.

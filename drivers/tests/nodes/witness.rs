@@ -70,10 +70,8 @@ impl<M: Medium> Rig<M> {
 
     /// Delivers a request of node 0, and returns the response with its term.
     fn ask(&mut self, request: WitnessRequest) -> (Term, WitnessResponse) {
-        assert_eq!(
-            self.deliver(0, 1, Message::WitnessRequest(request)).ok(),
-            Some(WitnessEvent::Responded(node_id(0)))
-        );
+        let event = self.deliver(0, 1, Message::WitnessRequest(request));
+        assert_eq!(event.ok(), Some(WitnessEvent::Responded(node_id(0))));
         let bytes = self.sent_to(0).expect("a response");
         let frame = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, &bytes).unwrap().decode(&bytes).unwrap();
         let Message::WitnessResponse(response) = frame.message else { panic!("{frame:?}") };
@@ -138,10 +136,8 @@ fn a_witness_with_a_wrong_configuration_or_medium_does_not_start() {
     let error = |config| Witness::new(&config, network()[2], Ram::<64, 2>::new()).wait().err();
     assert_eq!(error(Config { id: node_id(1), ..config() }), Some(WitnessError::Config(ConfigError::Witness)));
     assert_eq!(error(Config { seed: 0, ..config() }), Some(WitnessError::NoRandomness));
-    assert_eq!(
-        Witness::new(&config(), network()[2], Ram::<64, 1>::new()).wait().err(),
-        Some(WitnessError::TooFewPages)
-    );
+    let on_one_page = Witness::new(&config(), network()[2], Ram::<64, 1>::new()).wait();
+    assert_eq!(on_one_page.err(), Some(WitnessError::TooFewPages));
 }
 
 /// covers: N5

@@ -5,45 +5,6 @@ use quoring_kit::Random;
 
 use crate::*;
 
-/// The leader is killed during a command and restarted, then all nodes are killed at once.
-///
-/// covers: P1, P5, P14, P15, T1, R7, C2, C11, C12
-#[test]
-fn acknowledged_writes_survive_the_loss_of_the_leader_and_of_all_nodes() {
-    let mut cluster = Cluster::start();
-    let leader = cluster.leader();
-    // Connected to a follower, which is not killed.
-    let client = cluster.client((leader + 1) % 3);
-    let mut count = 0;
-    let mut add = |client: &Client, times: u64| {
-        for _ in 0..times {
-            count += 1;
-            assert_eq!(client.execute("add count 1"), count.to_string());
-        }
-        format!("ok value {count}")
-    };
-    add(&client, 60);
-    assert_eq!(client.execute("put color green"), "created");
-
-    client.send("cas color green red");
-    cluster.kill(leader);
-    assert_eq!(client.response(), "swapped");
-    add(&client, 40);
-
-    cluster.restart(leader);
-    let first = add(&client, 30);
-    cluster.expect("get count", &first);
-
-    cluster.restart_all();
-    cluster.expect("get count", &first);
-    let second = add(&client, 10);
-    cluster.expect("get count", &second);
-    cluster.expect("get color", "ok value red");
-    assert_eq!(client.execute("delete color"), "deleted");
-    assert_eq!(client.execute("get color"), "not found");
-    assert_eq!(client.process.end(), Some(0));
-}
-
 /// First a follower moves, then the leader.
 ///
 /// covers: N9
@@ -67,7 +28,7 @@ fn running_nodes_find_a_node_at_its_new_address() {
 /// Acknowledged writes must persist and take effect once, reads must not be stale, and every node
 /// must come back: with entries or with a snapshot from the leader.
 ///
-/// covers: P5, P8, D2, D6, S1, S2, S3, S5, S6, S7, T1, C2, C11, C12
+/// covers: P1, P5, P8, P14, P15, D2, D6, S1, S2, S3, S5, S6, S7, T1, R7, C2, C11, C12
 #[test]
 fn kills_under_load_lose_no_acknowledged_write() {
     let mut cluster = Cluster::start_with_small_logs();
@@ -138,24 +99,6 @@ impl CatchUps {
         let new = entries.split_first().is_some_and(|(own, restored)| restored.iter().any(|entry| entry > own));
         self.from_snapshot += usize::from(new);
         self.from_log += usize::from(!new && applied > known);
-    }
-}
-
-/// Each value is written on one node and read at once on the others.
-///
-/// covers: C2, C12
-#[test]
-fn reads_on_other_nodes_are_not_stale() {
-    let cluster = Cluster::start();
-    let session = cluster.open(0);
-    for number in 1..=200 {
-        let writer = number % 3;
-        let put = cluster.ask(writer, &format!("in {session} {number} put number {number}"));
-        assert_eq!(put, if number == 1 { "ok created" } else { "ok replaced" });
-        for reader in [(writer + 1) % 3, (writer + 2) % 3] {
-            let read = cluster.ask(reader, "get number");
-            assert_eq!(read, format!("ok value {number}"), "written on {writer}, read on {reader}");
-        }
     }
 }
 
@@ -246,7 +189,7 @@ fn a_full_map_refuses_values_and_can_be_saved_and_restored() {
     };
     let (filled, client) = ([0, 1, 2, 3].map(fill).map(|writer| writer.join().unwrap()), cluster.client(0));
     assert_eq!(client.execute("delete 0.0"), "deleted");
-    assert_eq!(client.execute("add 0.0 1"), "1");
+    assert_eq!([client.execute("get 0.0"), client.execute("add 0.0 1")], ["not found", "1"]);
     // More entries than there are between two snapshots.
     (2..=4200).for_each(|number| assert_eq!(client.execute("add 0.0 1"), number.to_string()));
     cluster.restart_all();
