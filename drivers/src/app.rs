@@ -199,7 +199,7 @@ impl<'a, P: Platform> Committed<'a, P> {
                 continue;
             }
             let index = self.applied.index.next();
-            let found = match self.has_next().then(|| self.copy_entries(index)).flatten() {
+            let found = match self.is_committed(index).then(|| self.copy_entries(index)).flatten() {
                 Some(found) => found,
                 None => self.shared.wakers.committed.until_next(|| self.copy_entries(index)).await,
             };
@@ -245,10 +245,16 @@ impl<'a, P: Platform> Committed<'a, P> {
     }
 
     /// Returns whether another entry is committed already. An application with a store of its own
-    /// can collect entries in one transaction, and end it when this returns `false`.
+    /// can collect entries in one transaction, and end it when this returns `false`. The entry may
+    /// be one that is not a step, such as the first one of a new leader.
     pub fn has_next(&self) -> bool {
-        let next = self.applied.index.next();
-        self.shared.committed(next) >= next.0
+        // An entry that was dropped without a response is completed only by the next step.
+        let last = if matches!(self.current, Current::Apply) { self.entry } else { self.applied };
+        self.is_committed(last.index.next())
+    }
+
+    fn is_committed(&self, index: LogIndex) -> bool {
+        self.shared.committed(index) >= index.0
     }
 
     /// Copies the entries from `index` on that may be applied from the ring into the buffer, as

@@ -116,7 +116,10 @@ fn entries_that_were_committed_together_fit_one_transaction() {
         let mut open = 0;
         loop {
             if let Step::Apply(entry) = committed.next().await.expect("the node runs") {
-                entry.respond(b"");
+                // Some transactions end with a response, and some without.
+                if entry.index().0.is_multiple_of(2) {
+                    entry.respond(b"");
+                }
                 open += 1;
             }
             if !committed.has_next() && open > 0 {
@@ -130,5 +133,5 @@ fn entries_that_were_committed_together_fit_one_transaction() {
         idle();
     }
     let transactions = transactions.take();
-    assert!(transactions.iter().sum::<usize>() == 45 && transactions.len() <= 10, "{transactions:?}");
+    assert!(transactions.iter().sum::<usize>() == 45 && (5..=10).contains(&transactions.len()), "{transactions:?}");
 }

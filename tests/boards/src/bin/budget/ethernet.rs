@@ -13,8 +13,8 @@ use quoring_boards::switch;
 /// The time between two checks of the boards.
 const GAP: Duration = Duration::from_micros(50);
 
-/// The longest wait for idle boards. After a longer one, on a busy machine, followers would start
-/// an election.
+/// The longest time for which a frame holds up the next. After a longer one, on a busy machine,
+/// followers would start an election.
 const LONG: Duration = Duration::from_millis(10);
 
 /// Delivers the frames of the boards until they end.
@@ -22,7 +22,7 @@ pub(crate) fn connect(boards: &[Board]) -> Result<()> {
     let ((sender, frames), mut cables) = (channel(), Vec::new());
     for board in boards {
         let (mut sent, sender) = (switch::frames(&board.cable)?, sender.clone());
-        std::thread::spawn(move || sent.try_for_each(|frame| sender.send(frame)));
+        std::thread::spawn(move || sent.try_for_each(|frame| sender.send((frame, Instant::now()))));
         cables.push(board.cable.try_clone()?);
     }
     let processes: Vec<_> = boards.iter().map(|board| board.qemu.id()).collect();
@@ -30,15 +30,15 @@ pub(crate) fn connect(boards: &[Board]) -> Result<()> {
     Ok(())
 }
 
-fn carry(frames: &Receiver<Vec<u8>>, cables: &[UnixStream], processes: &[u32]) {
-    for frame in frames {
+fn carry(frames: &Receiver<(Vec<u8>, Instant)>, cables: &[UnixStream], processes: &[u32]) {
+    for (frame, sent) in frames {
         // The last byte of an Ethernet address is the number of the board.
         if let Some(cable) = frame.get(5).and_then(|board| cables.get(usize::from(*board))) {
             let _ = switch::write_frame(cable, &frame);
         }
         // Check twice: a running thread may have just woken one that was already checked.
-        let (mut looks, began) = (0, Instant::now());
-        while looks < 2 && began.elapsed() < LONG {
+        let mut looks = 0;
+        while looks < 2 && sent.elapsed() < LONG {
             std::thread::sleep(GAP);
             looks = if processes.iter().all(|process| sleeps(*process)) { looks + 1 } else { 0 };
         }
