@@ -97,10 +97,22 @@ impl Bootstrap {
 
 #[cfg(test)]
 mod tests {
+    use quoring_ring::{DEFAULT_CRC32C as CRC, Records};
+
     use super::*;
     use crate::hard_state::HardState;
     use crate::members::Members;
     use crate::recovery::Recovery;
+
+    const CLUSTER: ClusterId = ClusterId(1);
+    const OLD: Bootstrap = Bootstrap { id: 7, voters: NodeSet::first(3) };
+
+    fn recover(term: u32, records: &[u8]) -> Recovered {
+        let mut recovery = Recovery::new(CLUSTER, CRC);
+        recovery.start(EntryId::ZERO, &HardState { term: Term(term), ..HardState::default() });
+        Records::new(records).for_each(|record| _ = recovery.record(&record.unwrap()).unwrap());
+        recovery.finish().unwrap()
+    }
 
     /// covers: N3
     #[test]
@@ -113,37 +125,25 @@ mod tests {
     /// covers: N2, N4
     #[test]
     fn a_preconfigured_node_is_a_voter() {
-        let bootstrap = Bootstrap { id: 7, voters: NodeSet::first(3) };
-        let records = bootstrap.records(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
-        let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
-        for record in quoring_ring::Records::new(&records) {
-            recovery.record(&record.unwrap()).unwrap();
-        }
-        let recovered = recovery.finish().unwrap();
-        assert_eq!((recovered.hard.is_voter, recovered.bootstrap_id), (true, bootstrap.id));
-        assert_eq!(*recovered.members(), Members::voters(bootstrap.voters));
+        let recovered = recover(0, &OLD.records(CLUSTER, CRC));
+        assert_eq!((recovered.hard.is_voter, recovered.bootstrap_id), (true, OLD.id));
+        assert_eq!(*recovered.members(), Members::voters(OLD.voters));
         assert_eq!((recovered.last.0, recovered.hard.term.0, recovered.hard.vote), (1, 1, None));
     }
 
     /// covers: M1
     #[test]
     fn a_survivor_continues_with_the_members_that_the_operator_names() {
-        let (cluster, crc) = (ClusterId(1), quoring_ring::DEFAULT_CRC32C);
-        let records = Bootstrap { id: 7, voters: NodeSet::first(3) }.records(cluster, crc);
-        let recover = |records: &[u8]| {
-            let mut recovery = Recovery::new(cluster, crc);
-            quoring_ring::Records::new(records).for_each(|record| _ = recovery.record(&record.unwrap()).unwrap());
-            recovery.finish().unwrap()
-        };
+        let (records, recover) = (OLD.records(CLUSTER, CRC), |records: &[u8]| recover(0, records));
         let survivor = Bootstrap { id: 9, voters: NodeSet::from_bits(0b100) };
-        assert_eq!(survivor.survivor_records(&Recovered::default(), cluster, crc), None);
-        let more = survivor.survivor_records(&recover(&records), cluster, crc).unwrap();
+        assert_eq!(survivor.survivor_records(&Recovered::default(), CLUSTER, CRC), None);
+        let more = survivor.survivor_records(&recover(&records), CLUSTER, CRC).unwrap();
         let recovered = recover(&[records, more].concat());
         assert_eq!((recovered.hard.term, recovered.last, recovered.bootstrap_id), (Term(2), LogIndex(2), 8));
         assert_eq!(*recovered.members(), Members::voters(survivor.voters));
         assert!(survivor.is_survivor(&recovered) && !survivor.is_survivor(&recover(&records)));
         let many = Bootstrap { voters: NodeSet::first(3), ..survivor };
-        assert_eq!(many.survivor_records(&recovered, cluster, crc), None);
+        assert_eq!(many.survivor_records(&recovered, CLUSTER, CRC), None);
     }
 
     /// Bug: the vote record came first. A loss of power after it let a node that had lost its log
@@ -152,24 +152,13 @@ mod tests {
     /// covers: N2
     #[test]
     fn a_recovering_survivor_votes_only_with_the_new_members() {
-        let (cluster, crc) = (ClusterId(1), quoring_ring::DEFAULT_CRC32C);
-        let old = Bootstrap { id: 7, voters: NodeSet::first(3) };
-        let hard = HardState { term: Term(5), ..HardState::default() };
-        let recover = |records: &[u8]| {
-            let mut recovery = Recovery::new(cluster, crc);
-            recovery.start(EntryId::ZERO, &hard);
-            let first = old.records(cluster, crc);
-            let log = [&first[..record_size(Bootstrap::SIZE)], records].concat();
-            for record in quoring_ring::Records::new(&log) {
-                recovery.record(&record.unwrap()).unwrap();
-            }
-            recovery.finish().unwrap()
-        };
+        let first_entry = &OLD.records(CLUSTER, CRC)[..record_size(Bootstrap::SIZE)];
+        let recover = |records: &[u8]| recover(5, &[first_entry, records].concat());
         let survivor = Bootstrap { id: 8, voters: NodeSet::from_bits(0b100) };
-        let records = survivor.survivor_records(&recover(&[]), cluster, crc).unwrap();
+        let records = survivor.survivor_records(&recover(&[]), CLUSTER, CRC).unwrap();
         let first = quoring_ring::Record::parse(&records).unwrap().bytes;
         for (written, is_voter, voters) in
-            [(&[][..], false, old.voters), (first, false, survivor.voters), (&records, true, survivor.voters)]
+            [(&[][..], false, OLD.voters), (first, false, survivor.voters), (&records, true, survivor.voters)]
         {
             let recovered = recover(written);
             assert_eq!((recovered.hard.is_voter, recovered.members().voters), (is_voter, voters));

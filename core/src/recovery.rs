@@ -306,22 +306,20 @@ mod tests {
     #[test]
     fn an_empty_log_ends_with_the_term_of_the_snapshot() {
         let last = EntryId { term: Term(3), index: LogIndex(20) };
-        let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
+        let mut recovery = empty();
         recovery.snapshot(&snapshot(last));
         recovery.start(EntryId { term: Term::ZERO, index: last.index }, &HardState::decode(Term(5), 0x81, 0));
         let recovered = recovery.finish().unwrap();
         assert_eq!((recovered.needs_reset, recovered.start, recovered.last), (false, last, last.index));
-        assert_eq!(
-            (recovered.terms.last_term(), recovered.hard.term, recovered.hard.vote),
-            (Term(3), Term(5), NodeId::new(1))
-        );
+        let HardState { term, vote, .. } = recovered.hard;
+        assert_eq!((recovered.terms.last_term(), term, vote), (Term(3), Term(5), NodeId::new(1)));
     }
 
     /// Bug: a snapshot with a later term than the newest vote record made the node recover without
     /// need.
     #[test]
     fn a_snapshot_of_a_later_term_keeps_the_right_to_vote() {
-        let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
+        let mut recovery = empty();
         recovery.snapshot(&snapshot(EntryId { term: Term(8), index: LogIndex(9) }));
         recovery.start(EntryId::ZERO, &HardState::decode(Term(7), 0xC1, 0));
         let recovered = recovery.finish().unwrap();
@@ -331,7 +329,7 @@ mod tests {
     #[cfg(feature = "versions")]
     #[test]
     fn the_capabilities_in_a_replaced_entry_are_not_needed() {
-        let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
+        let mut recovery = empty();
         let payload = Capabilities::NONE.with_command_version(2).bits().to_le_bytes();
         for (term, index_low, kind, needed) in [
             (1, 1, Kind::Capabilities, 2),
@@ -339,20 +337,19 @@ mod tests {
             (2, 2, Kind::Command, 2),
             (3, 1, Kind::Command, 0),
         ] {
-            let mut header = Header { checksum: 0, term, index_low, len: 4, kind, flags: 0 };
-            header.checksum = recovery.checksum.of(&header, 0, &payload);
-            let mut bytes = [&header.encode()[..], &payload].concat();
-            bytes.resize(header.size(), 0);
-            take(&mut recovery, &bytes).unwrap();
+            take(&mut recovery, &record(kind, term, index_low, 0, &payload)).unwrap();
             assert_eq!(recovery.needed_capabilities().command_version(), needed);
         }
     }
 
-    /// Returns a vote record with its checksum.
-    fn vote(term: u32, flags: u8, incarnation: u32) -> [u8; quoring_ring::HEADER] {
-        let header = Header { checksum: 0, term, index_low: incarnation, len: 0, kind: Kind::Vote, flags };
-        let checksum = Checksum::new(1, quoring_ring::DEFAULT_CRC32C).of(&header, 0, &[]);
-        Header { checksum, ..header }.encode()
+    fn empty() -> Recovery {
+        Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C)
+    }
+
+    fn record(kind: Kind, term: u32, index_low: u32, flags: u8, payload: &[u8]) -> std::vec::Vec<u8> {
+        let header = Header { checksum: 0, term, index_low, len: payload.len() as u16, kind, flags };
+        let checksum = empty().checksum.of(&header, 0, payload);
+        [&Header { checksum, ..header }.encode(), payload, &[0; 16]].concat()[..header.size()].to_vec()
     }
 
     fn take(recovery: &mut Recovery, bytes: &[u8]) -> Result<RecoveredRecord, RecoveryError> {
@@ -362,31 +359,31 @@ mod tests {
     /// covers: R15
     #[test]
     fn the_highest_incarnation_counts_whatever_the_term_of_its_record() {
-        let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
+        let mut recovery = empty();
         recovery.start(EntryId { term: Term(5), index: LogIndex(0) }, &HardState::decode(Term(5), 0x81, 3));
         for (term, incarnation, highest) in
             [(4, 0x8000_0009, 0x8000_0009), (6, 2, 0x8000_0009), (5, u32::MAX, u32::MAX)]
         {
-            assert_eq!(take(&mut recovery, &vote(term, 0x82, incarnation)), Ok(RecoveredRecord::Vote));
+            assert_eq!(
+                take(&mut recovery, &record(Kind::Vote, term, incarnation, 0x82, &[])),
+                Ok(RecoveredRecord::Vote)
+            );
             assert_eq!(recovery.state.hard.incarnation, highest);
         }
         // This describes an older log.
         recovery.start(EntryId { term: Term(6), index: LogIndex(0) }, &HardState::decode(Term(6), 0x83, 4));
-        let recovered = recovery.finish().unwrap();
-        assert_eq!(
-            (recovered.hard.term, recovered.hard.vote, recovered.hard.incarnation),
-            (Term(6), NodeId::new(3), u32::MAX)
-        );
+        let HardState { term, vote, incarnation, .. } = recovery.finish().unwrap().hard;
+        assert_eq!((term, vote, incarnation), (Term(6), NodeId::new(3), u32::MAX));
     }
 
     /// covers: R15
     #[test]
     fn the_incarnation_survives_a_reset_of_the_log() {
         let last = EntryId { term: Term(3), index: LogIndex(20) };
-        let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
+        let mut recovery = empty();
         recovery.snapshot(&snapshot(last));
-        take(&mut recovery, &vote(2, 0, 7)).unwrap();
-        let mut damaged = vote(2, 0, 8);
+        take(&mut recovery, &record(Kind::Vote, 2, 7, 0, &[])).unwrap();
+        let mut damaged = record(Kind::Vote, 2, 8, 0, &[]);
         damaged[8] ^= 0x10;
         assert!(take(&mut recovery, &damaged).is_err());
         let recovered = recovery.finish().unwrap();
@@ -396,7 +393,7 @@ mod tests {
     /// covers: E2
     #[test]
     fn a_vote_of_an_earlier_term_is_ignored() {
-        let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
+        let mut recovery = empty();
         recovery.start(EntryId { term: Term(5), index: LogIndex(0) }, &HardState::decode(Term(3), 0x81, 0));
         let recovered = recovery.finish().unwrap();
         assert_eq!((recovered.hard.term, recovered.hard.vote), (Term(5), None));
@@ -408,18 +405,10 @@ mod tests {
     #[test]
     fn an_index_above_the_maximum_is_refused() {
         for (index, is_believed) in [(LogIndex::CEILING, true), (LogIndex(LogIndex::CEILING.0 + 1), false)] {
-            let payload = index.0.to_le_bytes();
-            let len = payload.len() as u16;
-            let header = Header { checksum: 0, term: 3, index_low: index.0 as u32, len, kind: Kind::Reset, flags: 0 };
-            let checksum = Checksum::new(1, quoring_ring::DEFAULT_CRC32C).of(&header, 0, &payload);
-            let mut bytes = Header { checksum, ..header }.encode().to_vec();
-            bytes.extend(payload);
-            bytes.resize(header.size(), 0);
-            let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
-            assert_eq!(take(&mut recovery, &bytes).is_ok(), is_believed);
-
+            let reset = record(Kind::Reset, 3, index.0 as u32, 0, &index.0.to_le_bytes());
+            assert_eq!(take(&mut empty(), &reset).is_ok(), is_believed);
             let last = EntryId { term: Term(3), index };
-            let mut recovery = Recovery::new(ClusterId(1), quoring_ring::DEFAULT_CRC32C);
+            let mut recovery = empty();
             recovery.snapshot(&snapshot(last));
             assert_eq!(recovery.finish().is_ok(), is_believed);
         }

@@ -9,6 +9,15 @@ use super::*;
 use crate::log_state::LogState;
 
 const PAGE: &str = include_str!("../../../drivers/SNAPSHOT.md");
+const EXPIRED: RequestAction = RequestAction::Respond(Err(Lost::SessionExpired));
+
+fn with_slots(count: usize) -> SessionTable<'static> {
+    SessionTable::new(vec![Session::FREE; count].leak())
+}
+
+fn repeated(text: &str) -> RequestAction {
+    RequestAction::Respond(Ok(response(text)))
+}
 
 fn request(client: u64, sequence: u32, session: u32) -> RequestId {
     RequestId { client: ClientId(client), sequence, session }
@@ -76,30 +85,20 @@ fn read<'b>(table: &mut SessionTable<'_>, last: u64, bytes: &'b [u8]) -> Option<
 /// covers: C11
 #[test]
 fn a_repeated_request_gets_the_first_response() {
-    let mut slots = [Session::FREE; 2];
-    let mut table = SessionTable::new(&mut slots);
+    let mut table = with_slots(2);
     open(&mut table, 1, 7, 2);
     apply(&mut table, 2, 7, 1, "first");
-    for index in 3..6 {
-        assert_eq!(table.process(LogIndex(index), &request(7, 1, 1)), RequestAction::Respond(Ok(response("first"))));
+    for index in 3..5 {
+        assert_eq!(table.process(LogIndex(index), &request(7, 1, 1)), repeated("first"));
     }
+    assert_eq!(table.process(LogIndex(5), &request(7, 0, 2)), opened(1), "opening it again keeps it");
+    assert_eq!(table.process(LogIndex(5), &request(7, 1, 1)), repeated("first"));
     apply(&mut table, 6, 7, 2, "second");
     assert_eq!(table.process(LogIndex(7), &request(7, 1, 1)), RequestAction::Respond(Err(Lost::Superseded)));
-    assert_eq!(table.process(LogIndex(8), &request(7, 2, 1)), RequestAction::Respond(Ok(response("second"))));
+    assert_eq!(table.process(LogIndex(8), &request(7, 2, 1)), repeated("second"));
     // The client may skip numbers.
     apply(&mut table, 9, 7, u32::MAX, "last");
-    assert_eq!(table.process(LogIndex(10), &request(7, u32::MAX, 1)), RequestAction::Respond(Ok(response("last"))));
-}
-
-/// covers: C11
-#[test]
-fn opening_a_session_again_keeps_it() {
-    let mut slots = [Session::FREE; 2];
-    let mut table = SessionTable::new(&mut slots);
-    open(&mut table, 1, 7, 2);
-    apply(&mut table, 2, 7, 1, "on");
-    assert_eq!(table.process(LogIndex(3), &request(7, 0, 2)), opened(1), "also after commands");
-    assert_eq!(table.process(LogIndex(4), &request(7, 1, 1)), RequestAction::Respond(Ok(response("on"))));
+    assert_eq!(table.process(LogIndex(10), &request(7, u32::MAX, 1)), repeated("last"));
 }
 
 /// Otherwise the requests of an expired session would be new ones, after a late copy of the request
@@ -108,50 +107,45 @@ fn opening_a_session_again_keeps_it() {
 /// covers: C11
 #[test]
 fn an_expired_session_stays_expired() {
-    let mut slots = [Session::FREE; 2];
-    let mut table = SessionTable::new(&mut slots);
+    let mut table = with_slots(2);
     open(&mut table, 1, 7, 2);
     apply(&mut table, 2, 7, 1, "on");
     open(&mut table, 3, 8, 2);
     open(&mut table, 4, 9, 2);
     open(&mut table, 5, 7, 2);
     for sequence in [1, 2, u32::MAX] {
-        assert_eq!(
-            table.process(LogIndex(6), &request(7, sequence, 1)),
-            RequestAction::Respond(Err(Lost::SessionExpired))
-        );
+        assert_eq!(table.process(LogIndex(6), &request(7, sequence, 1)), EXPIRED);
     }
     apply(&mut table, 7, 7, 1, "new");
-    assert_eq!(table.process(LogIndex(8), &request(7, 1, 1)), RequestAction::Respond(Err(Lost::SessionExpired)));
-    assert_eq!(table.process(LogIndex(9), &request(7, 1, 5)), RequestAction::Respond(Ok(response("new"))));
+    assert_eq!(table.process(LogIndex(8), &request(7, 1, 1)), EXPIRED);
+    assert_eq!(table.process(LogIndex(9), &request(7, 1, 5)), repeated("new"));
     // After 2^32 entries, the low half of the index identifies the session.
     let far = 1 << 32 | 10;
     open(&mut table, far, 6, 1);
     apply(&mut table, far + 1, 6, 1, "far");
-    assert_eq!(table.process(LogIndex(far + 2), &request(6, 1, 10)), RequestAction::Respond(Ok(response("far"))));
+    assert_eq!(table.process(LogIndex(far + 2), &request(6, 1, 10)), repeated("far"));
 }
 
 /// covers: C11
 #[test]
 fn the_least_recently_used_session_expires() {
-    let mut slots = [Session::FREE; 3];
-    let mut table = SessionTable::new(&mut slots);
+    let mut table = with_slots(3);
     (1..=3).for_each(|client| open(&mut table, client, client, 3));
     apply(&mut table, 4, 1, 1, "used");
     // A repeated request does not count as use, but opening the session again does.
-    assert_eq!(table.process(LogIndex(5), &request(1, 1, 1)), RequestAction::Respond(Ok(response("used"))));
+    assert_eq!(table.process(LogIndex(5), &request(1, 1, 1)), repeated("used"));
     assert_eq!(table.process(LogIndex(6), &request(2, 0, 3)), opened(2));
     open(&mut table, 7, 4, 3);
     assert_eq!(clients(&table), [1, 2, 4]);
     open(&mut table, 8, 5, 3);
     assert_eq!(clients(&table), [2, 4, 5]);
-    assert_eq!(table.process(LogIndex(9), &request(1, 2, 1)), RequestAction::Respond(Err(Lost::SessionExpired)));
+    assert_eq!(table.process(LogIndex(9), &request(1, 2, 1)), EXPIRED);
     // This session never existed and may still be opened.
     assert_eq!(table.outcome(LogIndex(9), &request(9, 0, 3)), None);
     assert_eq!(table.outcome(LogIndex(9), &request(1, 2, 1)), Some(Err(Lost::SessionExpired)));
     // This node may lag behind the entry that opened the session.
     assert_eq!(table.outcome(LogIndex(9), &request(9, 2, 10)), None);
-    assert_eq!(table.process(LogIndex(12), &request(9, 2, 10)), RequestAction::Respond(Err(Lost::SessionExpired)));
+    assert_eq!(table.process(LogIndex(12), &request(9, 2, 10)), EXPIRED);
 }
 
 /// All nodes must expire the same sessions, so the entry says how many are kept.
@@ -159,11 +153,10 @@ fn the_least_recently_used_session_expires() {
 /// covers: C11
 #[test]
 fn each_opening_entry_limits_the_number_of_sessions() {
-    let mut slots = [Session::FREE; 5];
-    let mut table = SessionTable::new(&mut slots);
+    let mut table = with_slots(5);
     (1..=5).for_each(|client| open(&mut table, client, client, 5));
     apply(&mut table, 6, 1, 1, "used");
-    assert_eq!(table.process(LogIndex(7), &request(6, 0, 0)), RequestAction::Respond(Err(Lost::SessionExpired)));
+    assert_eq!(table.process(LogIndex(7), &request(6, 0, 0)), EXPIRED);
     assert_eq!(clients(&table), [1, 2, 3, 4, 5], "a limit of 0 opens and expires none");
     assert_eq!(table.process(LogIndex(8), &request(2, 0, 3)), opened(2));
     assert_eq!(clients(&table), [1, 2, 5], "an existing session enforces the limit too");
@@ -179,8 +172,8 @@ fn each_opening_entry_limits_the_number_of_sessions() {
     assert_eq!(clients(&table), [8]);
     let mut none = SessionTable::new(&mut []);
     assert_eq!(none.process(LogIndex(1), &request(9, 0, 1)), RequestAction::TooManySessions(1));
-    assert_eq!(none.process(LogIndex(1), &request(9, 0, 0)), RequestAction::Respond(Err(Lost::SessionExpired)));
-    assert_eq!(none.process(LogIndex(1), &request(9, 1, 0)), RequestAction::Respond(Err(Lost::SessionExpired)));
+    assert_eq!(none.process(LogIndex(1), &request(9, 0, 0)), EXPIRED);
+    assert_eq!(none.process(LogIndex(1), &request(9, 1, 0)), EXPIRED);
     assert_eq!(image(&none), [1, 0, 0]);
 }
 
@@ -191,7 +184,7 @@ type Model = BTreeMap<u64, (u32, u64, Response, u32)>;
 fn model(model: &mut Model, slots: usize, index: u64, request: &RequestId, response_text: &Response) -> RequestAction {
     let (client, limit) = (request.client.0, request.session as usize);
     match (request.sequence, model.get_mut(&client)) {
-        (0, _) if limit == 0 => RequestAction::Respond(Err(Lost::SessionExpired)),
+        (0, _) if limit == 0 => EXPIRED,
         (0, _) if limit > slots => RequestAction::TooManySessions(request.session),
         (0, session) => {
             match session {
@@ -205,8 +198,8 @@ fn model(model: &mut Model, slots: usize, index: u64, request: &RequestId, respo
             }
             opened(opened_at)
         }
-        (_, Some((.., opened))) if *opened != request.session => RequestAction::Respond(Err(Lost::SessionExpired)),
-        (_, None) => RequestAction::Respond(Err(Lost::SessionExpired)),
+        (_, Some((.., opened))) if *opened != request.session => EXPIRED,
+        (_, None) => EXPIRED,
         (sequence, Some((last, _, kept, _))) if sequence == *last => RequestAction::Respond(Ok(*kept)),
         (sequence, Some((last, ..))) if sequence < *last => RequestAction::Respond(Err(Lost::Superseded)),
         (sequence, Some(session)) => {
@@ -226,9 +219,7 @@ fn the_table_and_its_image_match_the_model() {
             (state >> 33) % bound
         };
         let slots = seed as usize % 6;
-        let (mut here, mut there) = (vec![Session::FREE; slots], vec![Session::FREE; slots + 2]);
-        let (mut table, mut other) = (SessionTable::new(&mut here), SessionTable::new(&mut there));
-        let mut expected = Model::new();
+        let (mut table, mut other, mut expected) = (with_slots(slots), with_slots(slots + 2), Model::new());
         for index in 1..600 {
             let opens = below(3) == 0;
             let sequence = if opens { 0 } else { 1 + below(index / 40 + 2) as u32 };
@@ -240,19 +231,12 @@ fn the_table_and_its_image_match_the_model() {
             let request = request(client, sequence, if opens { limit as u32 } else { known });
             let response_text = response(&format!("{index}")[..below(4).min(format!("{index}").len() as u64) as usize]);
             let action = table.process(LogIndex(index), &request);
-            assert_eq!(
-                action,
-                model(&mut expected, slots, index, &request, &response_text),
-                "seed {seed}, {index}: {request:?}"
-            );
+            assert_eq!(action, model(&mut expected, slots, index, &request, &response_text), "seed {seed}, {index}");
             if action == RequestAction::Apply {
                 table.record_response(LogIndex(index), &request, &response_text);
             }
-            let known: Model = table
-                .sessions()
-                .iter()
-                .map(|s| (s.client.0, (s.sequence, s.last_used.0, s.response, s.opened_at)))
-                .collect();
+            let entry = |it: &Session| (it.client.0, (it.sequence, it.last_used.0, it.response, it.opened_at));
+            let known: Model = table.sessions().iter().map(entry).collect();
             assert_eq!((&known, table.len), (&expected, expected.len()), "seed {seed}, {index}: {request:?}");
             let bytes = image(&table);
             assert_eq!(read(&mut other, index, &[&bytes[..], b"state"].concat()), Some(&b"state"[..]));
@@ -268,17 +252,13 @@ fn the_table_and_its_image_match_the_model() {
 /// covers: S6
 #[test]
 fn the_image_matches_the_documented_bytes() {
-    let blocks: Vec<_> = PAGE.split("```vector ").skip(1).map(|block| block.split_once("```").unwrap().0).collect();
-    let vectors: Vec<Vec<u8>> = blocks
-        .iter()
-        .map(|block| {
-            let digits: Vec<_> = block.split_once('\n').unwrap().1.bytes().filter(u8::is_ascii_hexdigit).collect();
-            let hex = |pair: &[u8]| u8::from_str_radix(core::str::from_utf8(pair).unwrap(), 16).unwrap();
-            digits.chunks(2).map(hex).collect()
-        })
-        .collect();
-    let mut slots = [Session::FREE; 2];
-    let mut table = SessionTable::new(&mut slots);
+    let bytes = |block: &str| {
+        let lines = block.split_once("```").unwrap().0.lines().skip(1);
+        let digits: Vec<_> = lines.flat_map(str::chars).filter_map(|digit| digit.to_digit(16)).collect();
+        digits.chunks(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect()
+    };
+    let vectors: Vec<Vec<u8>> = PAGE.split("```vector ").skip(1).map(bytes).collect();
+    let mut table = with_slots(2);
     assert_eq!((image(&table), vectors.len()), (vectors[0].clone(), 3));
     #[cfg(feature = "versions")]
     {
@@ -304,14 +284,12 @@ fn the_image_matches_the_documented_bytes() {
 /// covers: S6, T5
 #[test]
 fn an_invalid_image_is_refused() {
-    let mut slots = [Session::FREE; 2];
-    let mut table = SessionTable::new(&mut slots);
+    let mut table = with_slots(2);
     open(&mut table, 3, 1, 2);
     open(&mut table, 4, 2, 2);
     apply(&mut table, 5, 2, 1, "on");
     let good = image(&table);
-    let mut slots = [Session::FREE; 2];
-    let mut table = SessionTable::new(&mut slots);
+    let mut table = with_slots(2);
     let mut refuses = |last: u64, bytes: &[u8], why: &str| assert_eq!(read(&mut table, last, bytes), None, "{why}");
     refuses(4, &good, "used after the end of the log");
     (0..good.len()).for_each(|len| refuses(5, &good[..len], "truncated"));
@@ -330,14 +308,12 @@ fn an_invalid_image_is_refused() {
     refuses(5, &damaged(IMAGE_HEADER + 16, 5), "two sessions used by one entry");
     refuses(5, &[&damaged(second + 24, 33)[..], &[0; 40]].concat(), "a response that is too long");
     assert_eq!(read(&mut table, 5, &good), Some(&b""[..]));
-    let mut one = [Session::FREE];
-    assert!(!SessionTable::new(&mut one).begin_restore(2), "more sessions than memory");
+    assert!(!with_slots(1).begin_restore(2), "more sessions than memory");
 }
 
 #[test]
 fn any_two_sessions_with_one_last_use_are_refused() {
-    let (mut slots, mut others) = ([Session::FREE; 6], [Session::FREE; 6]);
-    let (mut table, mut other) = (SessionTable::new(&mut slots), SessionTable::new(&mut others));
+    let (mut table, mut other) = (with_slots(6), with_slots(6));
     (1..=6).for_each(|client| open(&mut table, client, client, 6));
     for (earlier, later) in (0..6).flat_map(|later| (0..later).map(move |earlier| (earlier, later))) {
         let mut bytes = image(&table);
@@ -351,12 +327,10 @@ fn any_two_sessions_with_one_last_use_are_refused() {
 /// covers: S6, T5
 #[test]
 fn no_image_causes_a_panic() {
-    let mut slots = [Session::FREE; 3];
-    let mut table = SessionTable::new(&mut slots);
+    let mut table = with_slots(3);
     (1..=3).for_each(|client| open(&mut table, client, client, 3));
     let good = image(&table);
-    let mut slots = [Session::FREE; 3];
-    let mut table = SessionTable::new(&mut slots);
+    let mut table = with_slots(3);
     for at in 0..good.len() {
         for byte in 0..=255 {
             let mut bytes = good.clone();

@@ -1,10 +1,7 @@
 //! Driver for the chip's flash. The pages after the program hold the log and the identity of the
 //! node.
 
-use core::fmt;
-use core::ops::Range;
-
-use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashError, NorFlashErrorKind, ReadNorFlash};
+use embedded_storage::nor_flash::{self, ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
 use quoring::{NodeId, NodeSet};
 
 use quoring_mmio::Register;
@@ -42,10 +39,6 @@ pub struct Identity {
 #[derive(Debug)]
 pub struct Flash(());
 
-/// The error of an access that is misaligned or outside of [`Flash`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct FlashError(NorFlashErrorKind);
-
 /// The mode of the flash controller.
 #[derive(Clone, Copy)]
 enum Mode {
@@ -64,18 +57,6 @@ impl Flash {
             }
         }
         Self(())
-    }
-
-    /// Returns the addresses of `len` bytes from `offset` on. Both must be multiples of `unit`.
-    fn range(offset: u32, len: usize, unit: usize) -> Result<Range<usize>, FlashError> {
-        let offset = offset as usize;
-        if !offset.is_multiple_of(unit) || !len.is_multiple_of(unit) {
-            return Err(FlashError(NorFlashErrorKind::NotAligned));
-        }
-        match offset.checked_add(len) {
-            Some(end) if end <= CAPACITY => Ok(LOG + offset..LOG + end),
-            _ => Err(FlashError(NorFlashErrorKind::OutOfBounds)),
-        }
     }
 }
 
@@ -106,27 +87,16 @@ fn program(mode: Mode, act: impl FnOnce()) {
     CONFIG.write(Mode::Read as u32);
 }
 
-impl NorFlashError for FlashError {
-    fn kind(&self) -> NorFlashErrorKind {
-        self.0
-    }
-}
-
-impl fmt::Display for FlashError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
 impl ErrorType for Flash {
-    type Error = FlashError;
+    type Error = NorFlashErrorKind;
 }
 
 impl ReadNorFlash for Flash {
     const READ_SIZE: usize = 1;
 
-    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), FlashError> {
-        for (at, byte) in Self::range(offset, bytes.len(), 1)?.zip(bytes) {
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), NorFlashErrorKind> {
+        nor_flash::check_read(self, offset, bytes.len())?;
+        for (at, byte) in (LOG + offset as usize..).zip(bytes) {
             let word = word(at - at % WORD).read();
             *byte = (word >> (at % WORD * 8)) as u8;
         }
@@ -142,16 +112,17 @@ impl NorFlash for Flash {
     const WRITE_SIZE: usize = WORD;
     const ERASE_SIZE: usize = PAGE;
 
-    fn erase(&mut self, from: u32, to: u32) -> Result<(), FlashError> {
-        for page in Self::range(from, to.saturating_sub(from) as usize, PAGE)?.step_by(PAGE) {
+    fn erase(&mut self, from: u32, to: u32) -> Result<(), NorFlashErrorKind> {
+        nor_flash::check_erase(self, from, to)?;
+        for page in (LOG + from as usize..LOG + to as usize).step_by(PAGE) {
             program(Mode::Erase, || ERASEPAGE.write(page as u32));
         }
         Ok(())
     }
 
-    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), FlashError> {
-        let words = Self::range(offset, bytes.len(), WORD)?.step_by(WORD);
-        for (at, bytes) in words.zip(bytes.as_chunks::<WORD>().0) {
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), NorFlashErrorKind> {
+        nor_flash::check_write(self, offset, bytes.len())?;
+        for (at, bytes) in (LOG + offset as usize..).step_by(WORD).zip(bytes.as_chunks::<WORD>().0) {
             program(Mode::Write, || word(at).write(u32::from_le_bytes(*bytes)));
         }
         Ok(())

@@ -17,7 +17,7 @@ use quoring::ClusterId;
 
 #[cfg(feature = "node")]
 pub use self::executor::{forever, run};
-pub use self::flash::{Flash, FlashError, Identity};
+pub use self::flash::{Flash, Identity};
 #[cfg(feature = "node")]
 pub use self::line::{Client, Line};
 pub use self::sleep::block_on;

@@ -4,9 +4,7 @@
 //! A word of 4 bytes is programmed once between two erases, and a page of 4096 bytes is erased as a
 //! whole. One instruction writes one word, so power can fail between any two words.
 
-use core::fmt;
-
-use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashError, NorFlashErrorKind, ReadNorFlash};
+use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
 
 use quoring_mmio::Register;
 
@@ -25,11 +23,6 @@ const ERASED: u32 = u32::MAX;
 /// The flash memory.
 #[derive(Debug)]
 pub struct Flash(());
-
-/// The error of the flash: the word is not erased, or the access is misaligned or outside of the
-/// flash.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct FlashError(NorFlashErrorKind);
 
 /// What all boards of a machine have in common. It was written when the machine was set up.
 #[derive(Clone, Copy, Debug)]
@@ -62,14 +55,14 @@ impl Flash {
         unsafe { Register::at(BASE + offset) }
     }
 
-    fn check(offset: u32, len: usize, whole: usize) -> Result<usize, FlashError> {
+    fn check(offset: u32, len: usize, whole: usize) -> Result<usize, NorFlashErrorKind> {
         let offset = offset as usize;
         if !offset.is_multiple_of(whole) || !len.is_multiple_of(whole) {
-            return Err(FlashError(NorFlashErrorKind::NotAligned));
+            return Err(NorFlashErrorKind::NotAligned);
         }
         match offset.checked_add(len) {
             Some(end) if end <= SIZE => Ok(offset),
-            _ => Err(FlashError(NorFlashErrorKind::OutOfBounds)),
+            _ => Err(NorFlashErrorKind::OutOfBounds),
         }
     }
 }
@@ -77,7 +70,7 @@ impl Flash {
 impl ReadNorFlash for Flash {
     const READ_SIZE: usize = 1;
 
-    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), FlashError> {
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), NorFlashErrorKind> {
         let mut at = Self::check(offset, bytes.len(), 1)?;
         let mut rest = bytes;
         while !rest.is_empty() {
@@ -100,19 +93,19 @@ impl NorFlash for Flash {
     const WRITE_SIZE: usize = WORD;
     const ERASE_SIZE: usize = PAGE;
 
-    fn erase(&mut self, from: u32, to: u32) -> Result<(), FlashError> {
+    fn erase(&mut self, from: u32, to: u32) -> Result<(), NorFlashErrorKind> {
         let from = Self::check(from, to.saturating_sub(from) as usize, PAGE)?;
         (from..to as usize).step_by(WORD).for_each(|at| Self::word(at).write(ERASED));
         Ok(())
     }
 
-    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), FlashError> {
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), NorFlashErrorKind> {
         let at = Self::check(offset, bytes.len(), WORD)?;
         let (words, _) = bytes.as_chunks::<WORD>();
         for (bytes, at) in words.iter().zip((at..).step_by(WORD)) {
             let word = Self::word(at);
             if word.read() != ERASED {
-                return Err(FlashError(NorFlashErrorKind::Other));
+                return Err(NorFlashErrorKind::Other);
             }
             word.write(u32::from_le_bytes(*bytes));
         }
@@ -121,17 +114,5 @@ impl NorFlash for Flash {
 }
 
 impl ErrorType for Flash {
-    type Error = FlashError;
-}
-
-impl NorFlashError for FlashError {
-    fn kind(&self) -> NorFlashErrorKind {
-        self.0
-    }
-}
-
-impl fmt::Display for FlashError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
+    type Error = NorFlashErrorKind;
 }

@@ -5,7 +5,7 @@ use core::sync::atomic::{AtomicU32, Ordering};
 use embassy_executor::{SendSpawner, Spawner};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_time::Timer;
-use embedded_storage::nor_flash::{ErrorType, NorFlash, ReadNorFlash};
+use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
 use quoring::clock::embassy::EmbassyClock;
 use quoring::store::nor::Nor;
 use quoring::store::paged::{Layout, Owner, PagedLog};
@@ -14,7 +14,7 @@ use quoring::{
     ClusterId, Committed, Config, LogWriter, Node, NodeId, NodeSet, Platform, Position, Receiver, Replicator,
     Resources, Role, Tasks, Ticker,
 };
-use quoring_mps2::{Flash, FlashError, ticks};
+use quoring_mps2::{Flash, ticks};
 use quoring_registers::Application;
 use static_cell::ConstStaticCell;
 
@@ -109,11 +109,8 @@ async fn tick(task: Ticker<'static, Priorities>) {
 
 #[embassy_executor::task]
 async fn apply(committed: Committed<'static, Priorities>) {
-    REGISTERS
-        .run(committed, || {
-            _ = LONGEST.fetch_max(ticks().wrapping_sub(LAST_WRITE.load(Ordering::Relaxed)), Ordering::Relaxed)
-        })
-        .await;
+    let measure = || _ = LONGEST.fetch_max(ticks().wrapping_sub(LAST_WRITE.load(Ordering::Relaxed)), Ordering::Relaxed);
+    REGISTERS.run(committed, measure).await;
 }
 
 /// Compares the watermarks with the status of the node, repeatedly.
@@ -138,13 +135,13 @@ async fn check_watermarks(node: OneNode) {
 pub(crate) struct TimedFlash(Flash);
 
 impl ErrorType for TimedFlash {
-    type Error = FlashError;
+    type Error = NorFlashErrorKind;
 }
 
 impl ReadNorFlash for TimedFlash {
     const READ_SIZE: usize = Flash::READ_SIZE;
 
-    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), FlashError> {
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), NorFlashErrorKind> {
         self.0.read(offset, bytes)
     }
 
@@ -157,11 +154,11 @@ impl NorFlash for TimedFlash {
     const WRITE_SIZE: usize = Flash::WRITE_SIZE;
     const ERASE_SIZE: usize = Flash::ERASE_SIZE;
 
-    fn erase(&mut self, from: u32, to: u32) -> Result<(), FlashError> {
+    fn erase(&mut self, from: u32, to: u32) -> Result<(), NorFlashErrorKind> {
         self.0.erase(from, to)
     }
 
-    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), FlashError> {
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), NorFlashErrorKind> {
         let written = self.0.write(offset, bytes);
         LAST_WRITE.store(ticks(), Ordering::Relaxed);
         written
