@@ -72,8 +72,6 @@ pub mod mock;
 pub mod nor;
 pub mod paged;
 pub mod ram;
-#[cfg(all(test, feature = "std"))]
-mod testing;
 
 pub use paged::{Layout, Owner, PagedLog};
 pub use quoring_ports::{Geometry, LogStore, Medium, ReadError, SnapshotError};

@@ -1,17 +1,16 @@
 //! Simulated flash in RAM that can lose power at any word, for tests.
 
 mod error;
-mod random;
 #[cfg(test)]
 mod tests;
 mod wear;
 
+use std::vec;
 use std::vec::Vec;
 
 use quoring_ports::{Geometry, Medium};
 
 pub use self::error::Error;
-use self::random::Random;
 
 /// A medium in RAM that enforces the rules of flash and simulates power cuts.
 ///
@@ -122,16 +121,16 @@ impl MockFlash {
         assert!(size <= u64::from(u32::MAX), "offsets have 32 bits");
         Self {
             geometry,
-            bytes: vec_of(geometry.erased.unwrap_or(0), size as usize),
-            words: vec_of(Word::Erased, (size / u64::from(word)) as usize),
-            wear: vec_of(0, pages as usize),
+            bytes: vec![geometry.erased.unwrap_or(0); size as usize],
+            words: vec![Word::Erased; (size / u64::from(word)) as usize],
+            wear: vec![0; pages as usize],
             endurance: None,
             worn_bits: Vec::new(),
             counters: Counters::default(),
             operations: 0,
             power: Power::On,
             unsynced: Vec::new(),
-            random: Random::new(0),
+            random: Random(0),
         }
     }
 
@@ -163,7 +162,7 @@ impl MockFlash {
 
     /// Sets the seed of the random choices.
     pub const fn set_seed(&mut self, seed: u64) {
-        self.random = Random::new(seed);
+        self.random = Random(seed);
     }
 
     /// Schedules a power cut in the operation after the next `operations` ones. `tear` says what
@@ -261,7 +260,7 @@ impl MockFlash {
         self.wear[from / page] += 1;
         self.age(from / page);
         for index in from / self.word()..(from + page) / self.word() {
-            let target = vec_of(erased, self.word());
+            let target = vec![erased; self.word()];
             match cut {
                 None => self.put(index, &target, Word::Erased),
                 // Leave some words of the page finished and others not.
@@ -278,19 +277,13 @@ impl MockFlash {
     /// See [`Error`].
     pub fn sync_now(&mut self) -> Result<(), Error> {
         self.powered()?;
-        if !self.has_cache() {
-            self.counters.syncs += 1;
-            return Ok(());
-        }
-        let cut = self.interrupts();
         self.counters.syncs += 1;
-        match cut {
-            Some(_) => self.end(cut),
-            None => {
-                self.unsynced.clear();
-                Ok(())
-            }
+        if self.has_cache() {
+            let cut = self.interrupts();
+            self.end(cut)?;
+            self.unsynced.clear();
         }
+        Ok(())
     }
 
     /// Returns whether written data can be lost until it is synced.
@@ -313,20 +306,22 @@ impl MockFlash {
         for (index, word) in (first..).zip(content.chunks(size)) {
             self.counters.words += 1;
             if self.has_cache() {
-                let before = self.bytes[index * size..][..size].to_vec();
-                self.unsynced.push((index, before));
+                self.unsynced.push((index, self.bytes[index * size..][..size].to_vec()));
             }
             let tear = match cut {
                 Some(_) if mixed && self.random.chance(3) => Some(Tear::Whole),
                 Some(_) if mixed && self.random.chance(3) => Some(Tear::Unchanged),
                 cut => cut,
             };
-            match tear {
-                None => self.put(index, word, Word::Programmed),
-                Some(tear) => {
-                    self.tear(index, word, tear);
-                    self.spare_erased(index);
-                }
+            let Some(tear) = tear else {
+                self.put(index, word, Word::Programmed);
+                continue;
+            };
+            self.tear(index, word, tear);
+            // A word that the interruption left unchanged is still erased.
+            let erased = |byte: &u8| Some(*byte) == self.geometry.erased;
+            if self.words[index] == Word::Programmed && self.bytes[index * size..][..size].iter().all(erased) {
+                self.words[index] = Word::Erased;
             }
         }
         self.end(cut)
@@ -342,28 +337,16 @@ impl MockFlash {
     fn tear(&mut self, index: usize, target: &[u8], tear: Tear) {
         let from = index * self.word();
         let old = self.bytes[from..from + target.len()].to_vec();
-        let mut mixed = |old: u8, new: u8| {
-            let mask = self.random.byte();
-            old & mask | new & !mask
-        };
+        let mix = |old: u8, new: u8, mask: u8| old & mask | new & !mask;
         let content: Vec<u8> = match tear {
             Tear::Unchanged | Tear::Unreadable => old,
-            Tear::Partial => old.iter().zip(target).map(|(&old, &new)| mixed(old, new)).collect(),
+            Tear::Partial => old.iter().zip(target).map(|(&old, &new)| mix(old, new, self.random.byte())).collect(),
             Tear::AllButOneBit => self.all_but_one_bit(&old, target),
             Tear::Whole => target.to_vec(),
             Tear::Random => target.iter().map(|_| self.random.byte()).collect(),
         };
         let unreadable = tear == Tear::Unreadable && self.geometry.erased.is_some();
         self.put(index, &content, if unreadable { Word::Unreadable } else { Word::Programmed });
-    }
-
-    /// Marks a word as erased if the interruption left it unchanged.
-    fn spare_erased(&mut self, index: usize) {
-        let from = index * self.word();
-        let erased = |byte: &u8| Some(*byte) == self.geometry.erased;
-        if self.words[index] == Word::Programmed && self.bytes[from..from + self.word()].iter().all(erased) {
-            self.words[index] = Word::Erased;
-        }
     }
 
     fn all_but_one_bit(&mut self, old: &[u8], target: &[u8]) -> Vec<u8> {
@@ -428,10 +411,6 @@ impl MockFlash {
     }
 }
 
-fn vec_of<T: Clone>(value: T, count: usize) -> Vec<T> {
-    std::vec![value; count]
-}
-
 impl Medium for MockFlash {
     fn wears_out(&self) -> bool {
         self.geometry.erased.is_some()
@@ -447,16 +426,13 @@ impl Medium for MockFlash {
         self.powered()?;
         self.counters.reads += 1;
         self.counters.bytes_read += bytes.len() as u64;
-        let from = offset as usize;
-        let source = self.bytes.get(from..from + bytes.len());
-        let source = source.ok_or(Error::OutOfBounds(offset)).inspect_err(|_| self.counters.violations += 1)?;
-        let word = self.geometry.word as usize;
-        if let Some(bad) = (from / word..(from + bytes.len()).div_ceil(word))
-            .find(|&index| self.words.get(index) == Some(&Word::Unreadable))
-        {
+        self.check(offset, bytes.len(), 1)?;
+        let (from, word) = (offset as usize, self.word());
+        let mut words = from / word..(from + bytes.len()).div_ceil(word);
+        if let Some(bad) = words.find(|&index| self.words[index] == Word::Unreadable) {
             return Err(Error::Unreadable((bad * word) as u32));
         }
-        bytes.copy_from_slice(source);
+        bytes.copy_from_slice(&self.bytes[from..][..bytes.len()]);
         Ok(())
     }
 
@@ -488,5 +464,32 @@ impl Medium for MockFlash {
 
     async fn sync(&mut self) -> Result<(), Error> {
         self.sync_now()
+    }
+}
+
+/// A small random number generator (SplitMix64).
+#[derive(Clone, Debug)]
+struct Random(u64);
+
+impl Random {
+    /// Returns a number below `bound`, which must not be zero.
+    const fn below(&mut self, bound: usize) -> usize {
+        (self.next() % bound as u64) as usize
+    }
+
+    /// Returns true with probability 1 / `n`.
+    const fn chance(&mut self, n: usize) -> bool {
+        self.below(n) == 0
+    }
+
+    const fn byte(&mut self) -> u8 {
+        self.next() as u8
+    }
+
+    const fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
+        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
+        mixed ^ mixed >> 31
     }
 }

@@ -90,7 +90,6 @@ impl Folder {
         }
     }
 
-    /// Locks a file of the folder.
     fn lock_file(&self, file: &NamedFile) -> Result<(), Error> {
         match file.file().try_lock() {
             Ok(()) => Ok(()),
@@ -110,11 +109,8 @@ impl Folder {
         #[cfg(target_os = "linux")]
         draft.avoid_copy_on_write();
         let end = header.size.file();
-        let mut at = 0;
-        while at < end {
-            let zeros = ZEROS.get(..(end - at) as usize).unwrap_or(&ZEROS);
-            draft.write_at(at, zeros)?;
-            at += zeros.len() as u64;
+        for at in (0..end).step_by(ZEROS.len()) {
+            draft.write_at(at, &ZEROS[..(end - at).min(ZEROS.len() as u64) as usize])?;
         }
         // The mark distinguishes a new log from a file whose content the disk has lost, which is
         // all zeros.

@@ -99,21 +99,19 @@ fn put<const N: usize>(bytes: &mut [u8; SIZE], at: usize, field: [u8; N]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::file::tests::node;
 
     /// covers: D7
     #[test]
     fn the_file_header_matches_its_golden_image() {
         let size = FileSize { page: 0x0002_0000, log_pages: 0x81, snapshot_pages: 0x21 };
-        let header = FileHeader { owner: Owner { cluster: ClusterId(0x0403_0201), node: node(7) }, size };
+        let header =
+            FileHeader { owner: Owner { cluster: ClusterId(0x0403_0201), node: NodeId::new(7).unwrap() }, size };
         let bytes = header.encode();
         assert_eq!(bytes[..8], *b"QUORLOG\0");
         assert_eq!(bytes[8..16], [2, 0, 7, 0, 1, 2, 3, 4]);
         assert_eq!(bytes[16..24], [0, 0, 2, 0, 0x81, 0, 0x21, 0]);
-        assert_eq!(bytes[24..], GOLDEN);
+        // Computed from the format description by an independent CRC-32C.
+        assert_eq!(bytes[24..], [0, 0, 0, 0, 0x39, 0x45, 0x71, 0x74]);
         assert_eq!(FileHeader::decode(&bytes), Some(header));
     }
-
-    // Computed from the format description by an independent CRC-32C.
-    const GOLDEN: [u8; 8] = [0, 0, 0, 0, 0x39, 0x45, 0x71, 0x74];
 }

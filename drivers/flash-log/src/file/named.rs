@@ -3,6 +3,8 @@
 use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io;
+#[cfg(unix)]
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -39,7 +41,6 @@ impl NamedFile {
         Self::open_as(OpenOptions::new().write(true).create(true).truncate(true), path.into())
     }
 
-    /// Opens a file for reading only.
     pub(super) fn open_read_only(path: impl Into<Arc<Path>>) -> Result<Self, IoError> {
         Self::open_as(OpenOptions::new().read(true), path.into())
     }
@@ -66,11 +67,11 @@ impl NamedFile {
 
     /// Fills `bytes` from `offset` on. It is an error if the file ends before that.
     pub(super) fn read_at(&self, offset: u64, bytes: &mut [u8]) -> Result<(), IoError> {
-        self.with_path("read", read_at(&self.file, offset, bytes))
+        self.with_path("read", self.file.read_exact_at(bytes, offset))
     }
 
     pub(super) fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), IoError> {
-        self.with_path("write", write_at(&self.file, offset, bytes))
+        self.with_path("write", self.file.write_all_at(bytes, offset))
     }
 
     /// Asks btrfs to overwrite this file in place, so that writes need no free space. The file must
@@ -92,32 +93,27 @@ impl NamedFile {
     }
 
     /// Returns whether the rest of the file is all zeros.
-    pub(super) fn is_zero_from(&self, mut at: u64) -> Result<bool, IoError> {
-        let mut chunk = [0; 16 * 1024];
-        let end = self.length()?;
-        while at < end {
-            let size = chunk.len().min((end - at) as usize);
-            self.read_at(at, &mut chunk[..size])?;
-            if chunk.iter().any(|&byte| byte != 0) {
-                return Ok(false);
-            }
-            at += size as u64;
-        }
-        Ok(true)
+    pub(super) fn is_zero_from(&self, start: u64) -> Result<bool, IoError> {
+        self.all_chunks(start, |_, bytes| Ok(bytes.iter().all(|&byte| byte == 0)))
     }
 
     /// Rewrites the whole file with its own content.
     pub(super) fn rewrite(&self) -> Result<(), IoError> {
-        let mut chunk = [0; 16 * 1024];
-        let (mut at, end) = (0, self.length()?);
-        while at < end {
-            let size = chunk.len().min((end - at) as usize);
-            let bytes = &mut chunk[..size];
+        self.all_chunks(0, |at, bytes| self.write_at(at, bytes).map(|()| true)).map(drop)
+    }
+
+    /// Returns whether `test` holds for the offset and the bytes of each chunk from `start` on.
+    fn all_chunks(&self, start: u64, test: impl Fn(u64, &[u8]) -> Result<bool, IoError>) -> Result<bool, IoError> {
+        const CHUNK: usize = 16 * 1024;
+        let (mut chunk, end) = ([0; CHUNK], self.length()?);
+        for at in (start..end).step_by(CHUNK) {
+            let bytes = &mut chunk[..(end - at).min(CHUNK as u64) as usize];
             self.read_at(at, bytes)?;
-            self.write_at(at, bytes)?;
-            at += size as u64;
+            if !test(at, bytes)? {
+                return Ok(false);
+            }
         }
-        Ok(())
+        Ok(true)
     }
 
     pub(super) fn with_path<T>(&self, action: &'static str, result: io::Result<T>) -> Result<T, IoError> {
@@ -125,28 +121,20 @@ impl NamedFile {
     }
 }
 
-/// Reads with one system call.
-#[cfg(unix)]
-fn read_at(file: &File, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
-    std::os::unix::fs::FileExt::read_exact_at(file, bytes, offset)
-}
+/// The methods of files on Unix, with two system calls each.
+#[cfg(not(unix))]
+trait FileExt: io::Read + io::Write + io::Seek + Copy {
+    fn read_exact_at(mut self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        self.seek(io::SeekFrom::Start(offset)).and_then(|_| self.read_exact(bytes))
+    }
 
-#[cfg(unix)]
-fn write_at(file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
-    std::os::unix::fs::FileExt::write_all_at(file, bytes, offset)
+    fn write_all_at(mut self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.seek(io::SeekFrom::Start(offset)).and_then(|_| self.write_all(bytes))
+    }
 }
 
 #[cfg(not(unix))]
-fn read_at(mut file: &File, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
-    use std::io::{Read, Seek, SeekFrom};
-    file.seek(SeekFrom::Start(offset)).and_then(|_| file.read_exact(bytes))
-}
-
-#[cfg(not(unix))]
-fn write_at(mut file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
-    use std::io::{Seek, SeekFrom, Write};
-    file.seek(SeekFrom::Start(offset)).and_then(|_| file.write_all(bytes))
-}
+impl FileExt for &File {}
 
 impl fmt::Display for IoError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

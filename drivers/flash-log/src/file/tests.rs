@@ -2,28 +2,27 @@
 
 mod cache;
 
-use std::fs;
+#[cfg(unix)]
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::PathBuf;
 use std::string::ToString;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::vec::Vec;
+use std::{fs, vec};
 
 use embassy_futures::block_on;
 use quoring_core::{Members, NodeSet, Recovered, Term};
-use quoring_ring::DEFAULT_CRC32C;
+use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
 
 use super::named::NamedFile;
 use super::*;
-use crate::testing::{CLUSTER, Script, recovery, vote};
 
-pub(super) fn node(id: u8) -> NodeId {
-    NodeId::new(id).expect("a valid node id")
-}
-
+const CLUSTER: ClusterId = ClusterId(0xC1A5_7E12);
+const NODE: NodeId = NodeId::new(1).unwrap();
 /// A small size, so that pages are reused often.
 const SIZE: FileSize = FileSize { page: 1024, log_pages: 4, snapshot_pages: 2 };
 const RECORD: usize = 256;
-const HEADER: FileHeader = FileHeader { owner: Owner { cluster: CLUSTER, node: NodeId::new(1).unwrap() }, size: SIZE };
+const HEADER: FileHeader = FileHeader { owner: Owner { cluster: CLUSTER, node: NODE }, size: SIZE };
 
 type Log = FileLog<RECORD>;
 
@@ -40,10 +39,10 @@ impl Scratch {
         Self(folder)
     }
 
-    /// Creates a folder with this log file.
-    fn with(log: &[u8]) -> Self {
+    /// Creates a folder with an empty log.
+    fn with_log() -> Self {
         let scratch = Self::new();
-        fs::write(scratch.log(), log).unwrap();
+        scratch.start().unwrap();
         scratch
     }
 
@@ -56,15 +55,20 @@ impl Scratch {
     }
 
     fn open(&self) -> Result<Log, Error> {
-        Log::open(&self.0, CLUSTER, node(1), SIZE)
+        Log::open(&self.0, CLUSTER, NODE, SIZE)
     }
 
-    /// Opens and recovers the log.
     fn start(&self) -> Result<(Log, Recovered), Error> {
-        let mut log = self.open()?;
-        let mut found = recovery();
-        block_on(log.recover(&mut found))?;
-        Ok((log, found.finish().unwrap()))
+        recover(self.open()?)
+    }
+
+    /// Returns the error if the folder has nothing but this log file, which must stay unchanged.
+    fn refuse(&self, bytes: &[u8]) -> Error {
+        fs::remove_file(self.0.join("lock")).unwrap();
+        fs::write(self.log(), bytes).unwrap();
+        let error = self.start().unwrap_err();
+        assert_eq!(self.bytes(), bytes);
+        error
     }
 }
 
@@ -74,89 +78,127 @@ impl Drop for Scratch {
     }
 }
 
-/// Creates a log with this size on any medium.
-fn begin<M: Medium>(medium: M) -> Pages<M, RECORD> {
-    pages(medium, &HEADER).unwrap().with_salt(7)
+/// The expected content of a log.
+#[derive(Clone, Default)]
+struct Content {
+    /// All entries, also those that were purged.
+    entries: Vec<Vec<u8>>,
+    /// How often a new term has replaced entries.
+    truncations: u32,
+    /// The number of entries that the newest snapshot covers.
+    saved: usize,
 }
 
-fn read(log: &mut Log, index: u64) -> Result<Vec<u8>, ReadError<Error>> {
-    let mut buffer = [0; 1024];
-    let size = block_on(log.read(LogIndex(index), &mut buffer))?;
-    Ok(buffer[..size].to_vec())
-}
-
-fn assert_holds(log: &mut Log, entries: &[Vec<u8>]) {
-    for (index, entry) in (1..).zip(entries) {
-        assert_eq!(&read(log, index).unwrap(), entry, "entry {index}");
+impl Content {
+    /// Adds an entry, and returns its record.
+    fn add(&mut self, payload: &[u8]) -> Vec<u8> {
+        let entry = record(Kind::Command, 1 + self.truncations, self.entries.len() as u32 + 1, 0, payload);
+        self.entries.push(entry.clone());
+        entry
     }
-    assert!(matches!(read(log, entries.len() as u64 + 1), Err(ReadError::Missing)));
+
+    /// Begins a term that keeps so many entries.
+    fn truncate(&mut self, kept: usize) {
+        self.entries.truncate(kept);
+        self.truncations += 1;
+    }
+
+    /// Covers all entries with a snapshot of these bytes, and returns it.
+    fn save(&mut self, bytes: &[u8]) -> Snapshot {
+        self.saved = self.entries.len();
+        let last = EntryId { term: Term(1 + self.truncations), index: LogIndex(self.saved as u64) };
+        let (length, checksum) = (bytes.len() as u64, DEFAULT_CRC32C(0, bytes));
+        Snapshot { last, length, checksum, bootstrap_id: NonZeroU32::MIN, members: Members::voters(NodeSet::first(3)) }
+    }
+
+    /// Returns whether the log has these entries and no more, except for those that may be purged.
+    fn is_in(&self, log: &mut impl LogStore) -> bool {
+        let (start, mut buffer) = (log.capacity().start.0 as usize, [0; 1024]);
+        start <= self.saved
+            && (start..=self.entries.len()).all(|at| match block_on(log.read(LogIndex(at as u64 + 1), &mut buffer)) {
+                Ok(len) => self.entries.get(at).is_some_and(|entry| buffer[..len] == *entry),
+                Err(error) => at == self.entries.len() && matches!(error, ReadError::Missing),
+            })
+    }
+
+    /// Returns whether a log has recovered exactly this content.
+    fn is_recovered(&self, (log, found): &mut (impl LogStore, Recovered)) -> bool {
+        let saved = found.snapshot.map_or(0, |snapshot| snapshot.last.index.0);
+        (found.last.0, saved) == (self.entries.len() as u64, self.saved as u64)
+            && found.start.index.0 <= saved
+            && self.is_in(log)
+    }
+}
+
+fn record(kind: Kind, term: u32, index_low: u32, flags: u8, payload: &[u8]) -> Vec<u8> {
+    let mut header = Header { checksum: 0, term, index_low, len: payload.len().try_into().unwrap(), kind, flags };
+    header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, payload);
+    let mut bytes = [&header.encode(), payload].concat();
+    bytes.resize(header.size(), 0);
+    bytes
+}
+
+/// Returns a vote record of term 1 for node 0.
+fn vote() -> Vec<u8> {
+    record(Kind::Vote, 1, 0, 0x80, b"")
+}
+
+fn recover<L: LogStore>(mut log: L) -> Result<(L, Recovered), L::Error> {
+    let mut found = Recovery::new(CLUSTER, DEFAULT_CRC32C);
+    block_on(log.recover(&mut found))?;
+    Ok((log, found.finish().unwrap()))
+}
+
+/// Recovers a log with this size on any medium.
+fn start_on<M: Medium>(medium: M) -> (Pages<M, RECORD>, Recovered) {
+    recover(pages(medium, &HEADER).unwrap().with_salt(7)).unwrap()
+}
+
+/// Writes a snapshot in pieces, and allows the removal of the entries that it covers.
+fn save(log: &mut impl LogStore, snapshot: &Snapshot, bytes: &[u8]) -> Option<()> {
+    block_on(log.begin_snapshot(snapshot.last)).ok()?;
+    for (offset, piece) in (0..).step_by(700).zip(bytes.chunks(700)) {
+        block_on(log.write_snapshot(snapshot.last, offset, piece)).ok()?;
+    }
+    block_on(log.finish_snapshot(snapshot)).ok()?;
+    log.purge(snapshot.last.index);
+    Some(())
+}
+
+#[track_caller]
+fn assert_says(error: &Error, text: &str) {
+    assert!(error.to_string().contains(text), "{error}");
 }
 
 /// covers: D7
 #[test]
 fn appended_entries_are_read_before_and_after_reopening() {
-    let scratch = Scratch::new();
-    let mut script = Script::starting_at(LogIndex(1));
-    let mut entries = Vec::new();
+    let (scratch, mut content) = (Scratch::new(), Content::default());
     for round in 0..5 {
-        let (mut log, found) = scratch.start().unwrap();
-        if round % 2 == 1 {
-            log = log.with_sync_thread(|| true).unwrap();
-        }
-        assert_eq!(found.last, LogIndex(entries.len() as u64));
-        assert_holds(&mut log, &entries);
-        for _ in 0..3 {
-            entries.push(script.entry(&[round; 20]));
-            block_on(log.append(&[vote(), entries.last().unwrap().clone()].concat())).unwrap();
-        }
-        entries.truncate(entries.len() - 1);
-        script.truncate(LogIndex(entries.len() as u64 + 1));
-        entries.push(script.entry(b"replaced"));
-        block_on(log.append(entries.last().unwrap())).unwrap();
-        assert_holds(&mut log, &entries);
+        let mut started = scratch.start().unwrap();
+        assert!(content.is_recovered(&mut started));
+        let mut log = if round % 2 == 1 { started.0.with_sync_thread(|| true).unwrap() } else { started.0 };
+        (0..3).for_each(|_| block_on(log.append(&[vote(), content.add(&[round; 20])].concat())).unwrap());
+        content.truncate(content.entries.len() - 1);
+        block_on(log.append(&content.add(b"replaced"))).unwrap();
+        assert!(content.is_in(&mut log));
     }
 }
 
 /// covers: P12, S3, S7
 #[test]
 fn a_log_with_snapshots_never_outgrows_its_file() {
-    let scratch = Scratch::new();
-    let mut script = Script::starting_at(LogIndex(1));
-    let mut entries = Vec::new();
-    for round in 1..=100_u64 {
-        let (mut log, found) = scratch.start().unwrap();
-        assert_eq!(found.last.0, entries.len() as u64);
-        assert_eq!(found.snapshot.map_or(0, |snapshot| snapshot.last.index.0), entries.len() as u64);
-        for _ in 0..20 {
-            entries.push(script.entry(&round.to_le_bytes()));
-            block_on(log.append(&[vote(), entries.last().unwrap().clone()].concat())).unwrap();
-        }
-        let start = log.capacity().start.0;
-        assert!(start <= entries.len() as u64 - 20);
-        for index in start + 1..=entries.len() as u64 {
-            assert_eq!(read(&mut log, index).unwrap(), entries[index as usize - 1], "entry {index}");
-        }
-        let state = std::vec![round as u8; 1500];
-        let last = EntryId { term: Term(1), index: LogIndex(entries.len() as u64) };
-        let checksum = DEFAULT_CRC32C(0, &state);
-        let snapshot = Snapshot {
-            last,
-            length: state.len() as u64,
-            checksum,
-            bootstrap_id: std::num::NonZeroU32::MIN,
-            members: Members::voters(NodeSet::first(3)),
-        };
-        block_on(async {
-            log.begin_snapshot(last).await.unwrap();
-            log.write_snapshot(last, 0, &state[..700]).await.unwrap();
-            log.write_snapshot(last, 700, &state[700..]).await.unwrap();
-            log.finish_snapshot(&snapshot).await.unwrap();
-            let mut back = [0; 1500];
-            assert_eq!(log.read_snapshot(&snapshot, 0, &mut back).await.unwrap(), 1500);
-            assert_eq!(back[..], state);
-            log.purge(last.index);
-            while log.maintain().await.unwrap() {}
-        });
+    let (scratch, mut content) = (Scratch::new(), Content::default());
+    for round in 1..=100 {
+        let mut started = scratch.start().unwrap();
+        assert!(content.is_recovered(&mut started));
+        let (log, mut back) = (&mut started.0, [0; 1500]);
+        (0..20).for_each(|_| block_on(log.append(&[vote(), content.add(&[round; 8])].concat())).unwrap());
+        assert!(content.is_in(log));
+        let snapshot = content.save(&[round; 1500]);
+        save(log, &snapshot, &[round; 1500]).unwrap();
+        assert_eq!((block_on(log.read_snapshot(&snapshot, 0, &mut back)).unwrap(), back), (1500, [round; 1500]));
+        while block_on(log.maintain()).unwrap() {}
         assert_eq!(fs::metadata(scratch.log()).unwrap().len(), SIZE.file());
     }
 }
@@ -165,12 +207,8 @@ fn a_log_with_snapshots_never_outgrows_its_file() {
 #[cfg(unix)]
 #[test]
 fn a_new_file_has_all_its_blocks() {
-    use std::os::unix::fs::MetadataExt;
-    let scratch = Scratch::new();
-    scratch.start().unwrap();
-    let metadata = fs::metadata(scratch.log()).unwrap();
-    assert_eq!(metadata.len(), SIZE.file());
-    assert!(metadata.blocks() * 512 >= metadata.len(), "{} blocks", metadata.blocks());
+    let metadata = fs::metadata(Scratch::with_log().log()).unwrap();
+    assert!(metadata.len() == SIZE.file() && metadata.blocks() * 512 >= metadata.len(), "{metadata:?}");
 }
 
 /// covers: D6
@@ -178,14 +216,13 @@ fn a_new_file_has_all_its_blocks() {
 #[test]
 fn a_full_disk_prevents_the_creation_of_a_log() {
     let scratch = Scratch::new();
-    let draft = scratch.0.join("log.new");
-    std::os::unix::fs::symlink("/dev/full", &draft).unwrap();
+    symlink("/dev/full", scratch.0.join("log.new")).unwrap();
     let error = scratch.open().unwrap_err();
     assert!(matches!(&error, Error::Io(IoError { action: "write", cause, .. })
         if cause.kind() == std::io::ErrorKind::StorageFull));
-    assert!(error.to_string().contains("log.new"), "{error}");
+    assert_says(&error, "log.new");
     assert!(!scratch.log().exists());
-    fs::remove_file(draft).unwrap();
+    fs::remove_file(scratch.0.join("log.new")).unwrap();
     assert_eq!(scratch.start().unwrap().1.last, LogIndex::ZERO);
 }
 
@@ -194,15 +231,10 @@ fn a_full_disk_prevents_the_creation_of_a_log() {
 /// covers: D6
 #[test]
 fn after_a_failed_write_the_log_is_halted() {
-    let scratch = Scratch::new();
-    let (mut log, _) = scratch.start().unwrap();
-    let mut script = Script::starting_at(LogIndex(1));
-    block_on(log.append(&script.entry(b"first"))).unwrap();
-    drop(log);
-    let medium = FileMedium::open_read_only(scratch.log()).unwrap();
-    let mut log = begin(medium);
-    block_on(log.recover(&mut recovery())).unwrap();
-    let second = script.entry(b"second");
+    let (scratch, mut content) = (Scratch::new(), Content::default());
+    block_on(scratch.start().unwrap().0.append(&content.add(b"first"))).unwrap();
+    let (mut log, _) = start_on(FileMedium::open_read_only(scratch.log()).unwrap());
+    let second = content.add(b"second");
     assert!(matches!(block_on(log.append(&second)), Err(paged::Error::Medium(IoError { action: "write", .. }))));
     assert!(matches!(block_on(log.append(&second)), Err(paged::Error::Halted)));
     assert_eq!(scratch.start().unwrap().1.last, LogIndex(1));
@@ -211,17 +243,13 @@ fn after_a_failed_write_the_log_is_halted() {
 /// covers: D5
 #[test]
 fn the_error_for_damage_names_the_file() {
-    let scratch = Scratch::new();
+    let (scratch, mut content) = (Scratch::new(), Content::default());
     let (mut log, _) = scratch.start().unwrap();
-    let mut script = Script::starting_at(LogIndex(1));
-    for _ in 0..10 {
-        block_on(log.append(&script.entry(&[1; 100]))).unwrap();
-    }
+    (0..10).for_each(|_| block_on(log.append(&content.add(&[1; 100]))).unwrap());
     drop(log);
     let mut bytes = scratch.bytes();
     bytes[RESERVED as usize + 300] ^= 1;
-    let scratch = Scratch::with(&bytes);
-    let error = scratch.start().unwrap_err();
+    let error = scratch.refuse(&bytes);
     assert!(matches!(&error, Error::Log { error: paged::Error::Corrupt { page: 0, .. }, .. }), "{error}");
     assert!(error.to_string().starts_with(&*scratch.log().to_string_lossy()), "{error}");
 }
@@ -231,10 +259,8 @@ fn the_error_for_damage_names_the_file() {
 /// covers: D6
 #[test]
 fn the_first_sync_rewrites_the_file() {
-    let scratch = Scratch::new();
-    scratch.start().unwrap();
-    let read_only = NamedFile::open_read_only(scratch.log()).unwrap();
-    let mut medium = FileMedium::new(read_only, &HEADER);
+    let scratch = Scratch::with_log();
+    let mut medium = FileMedium::new(NamedFile::open_read_only(scratch.log()).unwrap(), &HEADER);
     assert_eq!(block_on(medium.sync()).unwrap_err().action, "write");
     assert_eq!(block_on(medium.sync()).unwrap_err().action, "write", "until it succeeds");
     assert!(block_on(FileMedium::open_read_only(scratch.log()).unwrap().sync()).is_ok());
@@ -242,10 +268,8 @@ fn the_first_sync_rewrites_the_file() {
 
 #[test]
 fn joined_writes_can_be_read_at_once_and_are_in_the_file_after_a_sync() {
-    let scratch = Scratch::new();
-    scratch.start().unwrap();
+    let (scratch, mut read) = (Scratch::with_log(), [0; 48]);
     let mut medium = FileMedium::new(NamedFile::open_existing(scratch.log()).unwrap(), &HEADER);
-    let mut read = [0; 48];
     // Adjacent, then over the first one.
     [(0, 1), (16, 2), (0, 3)].iter().for_each(|&(at, byte)| medium.write(at, &[byte; 16]).unwrap());
     medium.read(0, &mut read).unwrap();
@@ -258,42 +282,27 @@ fn joined_writes_can_be_read_at_once_and_are_in_the_file_after_a_sync() {
 /// covers: D5, D7
 #[test]
 fn every_flipped_bit_in_the_file_header_is_detected() {
-    let scratch = Scratch::new();
-    scratch.start().unwrap();
+    let scratch = Scratch::with_log();
     let good = scratch.bytes();
     for at in 0..32 {
         let mut bytes = good.clone();
         bytes[at] ^= 1 << (at % 8);
-        let scratch = Scratch::with(&bytes);
-        match (scratch.start().unwrap_err(), at) {
+        match (scratch.refuse(&bytes), at) {
             (Error::NotALog(_), 0..8) | (Error::Version { .. }, 8..10) | (Error::Header(_), 10..32) => {}
             (error, _) => panic!("byte {at}: {error}"),
         }
-        assert_eq!(scratch.bytes(), bytes);
     }
 }
 
 #[test]
 fn files_with_a_wrong_length_or_content_are_refused_and_unchanged() {
-    let scratch = Scratch::new();
-    scratch.start().unwrap();
-    let good = scratch.bytes();
-    for bytes in [
-        &b""[..],
-        &std::vec![0; good.len()],
-        b"Q",
-        &good[..31],
-        b"#!/bin/sh\necho this is a script and no log\n",
-        &[7; 5000],
-    ] {
-        let scratch = Scratch::with(bytes);
-        assert!(matches!(scratch.start(), Err(Error::NotALog(path)) if *path == *scratch.log()));
-        assert_eq!(scratch.bytes(), bytes);
+    let scratch = Scratch::with_log();
+    let (good, script) = (scratch.bytes(), b"#!/bin/sh\necho this is a script and no log\n");
+    for bytes in [&b""[..], &vec![0; good.len()], b"Q", &good[..31], script, &[7; 5000]] {
+        assert!(matches!(scratch.refuse(bytes), Error::NotALog(path) if *path == *scratch.log()));
     }
     for bytes in [&good[..good.len() - 1], &good[..4096], &[&good[..], &[0]].concat()] {
-        let scratch = Scratch::with(bytes);
-        assert!(matches!(scratch.start(), Err(Error::Length { found, .. }) if found == bytes.len() as u64));
-        assert_eq!(scratch.bytes(), bytes);
+        assert!(matches!(scratch.refuse(bytes), Error::Length { found, .. } if found == bytes.len() as u64));
     }
 }
 
@@ -307,58 +316,42 @@ fn a_file_of_zeros_is_refused_and_unchanged() {
     assert_eq!(scratch.start().unwrap().1.last, LogIndex::ZERO);
     let mut bytes = scratch.bytes();
     bytes[RESERVED as usize..].fill(0);
-    let scratch = Scratch::with(&bytes);
-    let error = scratch.start().unwrap_err();
+    let error = scratch.refuse(&bytes);
     assert!(matches!(&error, Error::Zeros(path) if **path == *scratch.log()), "{error}");
-    assert!(
-        error.to_string().contains("contains only zeros: check its disk; if the log is lost, start the node"),
-        "{error}"
-    );
-    assert_eq!(scratch.bytes(), bytes);
+    assert_says(&error, "contains only zeros: check its disk; if the log is lost, start the node");
 }
 
 #[test]
 fn the_log_of_another_node_cluster_or_size_is_refused() {
-    let scratch = Scratch::new();
-    drop(scratch.start().unwrap());
-    let other_node = Log::open(&scratch.0, CLUSTER, node(2), SIZE).unwrap_err();
-    assert!(matches!(other_node, Error::WrongOwner { owner, .. } if owner == HEADER.owner));
-    assert!(other_node.to_string().contains("belongs to node 1 of cluster 0xc1a57e12: keep the log, and check"));
-    let other_cluster = Log::open(&scratch.0, ClusterId(1), node(1), SIZE).unwrap_err();
-    assert!(matches!(other_cluster, Error::WrongOwner { owner, .. } if owner == HEADER.owner));
-    let other_size = Log::open(&scratch.0, CLUSTER, node(1), FileSize::default()).unwrap_err();
-    assert!(matches!(other_size, Error::WrongSize { found: SIZE, .. }));
-    assert!(other_size.to_string().contains("4 log pages and 2 pages per snapshot, of 1024 bytes each"));
+    let scratch = Scratch::with_log();
+    for (cluster, node) in [(CLUSTER, NodeId::new(2).unwrap()), (ClusterId(1), NODE)] {
+        let error = Log::open(&scratch.0, cluster, node, SIZE).unwrap_err();
+        assert!(matches!(error, Error::WrongOwner { owner, .. } if owner == HEADER.owner));
+        assert_says(&error, "belongs to node 1 of cluster 0xc1a57e12: keep the log, and check");
+    }
+    let error = Log::open(&scratch.0, CLUSTER, NODE, FileSize::default()).unwrap_err();
+    assert!(matches!(error, Error::WrongSize { found: SIZE, .. }));
+    assert_says(&error, "4 log pages and 2 pages per snapshot, of 1024 bytes each");
 }
 
 #[test]
 fn invalid_sizes_are_refused_before_a_file_is_created() {
-    for size in [
-        FileSize { page: 1000, ..SIZE },
-        FileSize { page: 0, ..SIZE },
-        FileSize { page: 512, ..SIZE },
-        FileSize { log_pages: 2, ..SIZE },
-        FileSize { log_pages: PAGES as u16 + 1, ..SIZE },
-        FileSize { page: 1 << 20, log_pages: 200, snapshot_pages: u16::MAX },
-    ] {
+    let pages = [1000, 0, 512].map(|page| FileSize { page, ..SIZE });
+    let logs = [2, PAGES as u16 + 1].map(|log_pages| FileSize { log_pages, ..SIZE });
+    for size in pages.into_iter().chain(logs).chain([FileSize::new(1 << 20, 200, u16::MAX)]) {
         let scratch = Scratch::new();
-        let error = Log::open(&scratch.0, CLUSTER, node(1), size).unwrap_err();
-        assert!(matches!(error, Error::Layout(_)), "{size}: {error}");
-        assert!(!scratch.log().exists());
+        let error = Log::open(&scratch.0, CLUSTER, NODE, size).unwrap_err();
+        assert!(matches!(error, Error::Layout(_)) && !scratch.log().exists(), "{size}: {error}");
     }
 }
 
 #[test]
 fn a_log_of_the_default_size_accepts_the_largest_record() {
-    let scratch = Scratch::new();
-    let mut log = FileLog::<LARGEST>::open(&scratch.0, CLUSTER, node(1), FileSize::default()).unwrap();
-    block_on(log.recover(&mut recovery())).unwrap();
-    let largest = Script::starting_at(LogIndex(1)).entry(&std::vec![9; u16::MAX as usize]);
-    assert_eq!(largest.len(), LARGEST);
+    let (scratch, mut back) = (Scratch::new(), vec![0; LARGEST]);
+    let (mut log, _) = recover(<FileLog>::open(&scratch.0, CLUSTER, NODE, FileSize::default()).unwrap()).unwrap();
+    let largest = Content::default().add(&vec![9; u16::MAX as usize]);
     block_on(log.append(&largest)).unwrap();
-    let mut back = std::vec![0; LARGEST];
-    assert_eq!(block_on(log.read(LogIndex(1), &mut back)).unwrap(), LARGEST);
-    assert_eq!(back, largest);
+    assert_eq!((block_on(log.read(LogIndex(1), &mut back)).unwrap(), back), (LARGEST, largest));
 }
 
 /// This also holds for another path to the folder, and if someone has deleted `lock`.
@@ -368,15 +361,12 @@ fn a_log_of_the_default_size_accepts_the_largest_record() {
 #[test]
 fn a_folder_cannot_be_opened_twice() {
     let scratch = Scratch::new();
-    let first = scratch.open().unwrap();
-    assert!(matches!(scratch.start(), Err(Error::Locked(path)) if *path == *scratch.0));
-    let link = scratch.0.join("link");
-    std::os::unix::fs::symlink(&scratch.0, &link).unwrap();
-    assert!(matches!(Log::open(&link, CLUSTER, node(1), SIZE), Err(Error::Locked(path)) if *path == *link));
+    let (first, link) = (scratch.open().unwrap(), scratch.0.join("link"));
+    let is_locked = |at: &Path| matches!(Log::open(at, CLUSTER, NODE, SIZE), Err(Error::Locked(path)) if *path == *at);
+    symlink(&scratch.0, &link).unwrap();
+    assert!(is_locked(&scratch.0) && is_locked(&link));
     fs::remove_file(scratch.0.join("lock")).unwrap();
-    for _ in 0..2 {
-        assert!(matches!(scratch.start(), Err(Error::Locked(path)) if *path == *scratch.0));
-    }
+    (0..2).for_each(|_| assert!(is_locked(&scratch.0)));
     drop(first);
     assert!(scratch.start().is_ok());
 }
@@ -385,19 +375,17 @@ fn a_folder_cannot_be_opened_twice() {
 #[cfg(unix)]
 #[test]
 fn a_link_to_a_missing_log_is_an_error_and_remains() {
-    let (scratch, disk) = (Scratch::new(), Scratch::new());
-    scratch.start().unwrap();
-    fs::copy(scratch.log(), disk.log()).unwrap();
-    fs::remove_file(scratch.log()).unwrap();
-    std::os::unix::fs::symlink(disk.log(), scratch.log()).unwrap();
+    let (scratch, disk) = (Scratch::with_log(), Scratch::new());
+    fs::rename(scratch.log(), disk.log()).unwrap();
+    symlink(disk.log(), scratch.log()).unwrap();
     assert!(scratch.start().is_ok());
     fs::rename(disk.log(), disk.0.join("unmounted")).unwrap();
     // This also holds if only the link shows that there was a log.
     for _ in 0..2 {
         let error = scratch.start().unwrap_err();
         assert!(matches!(&error, Error::Missing(path) if **path == *scratch.log()), "{error}");
-        assert!(error.to_string().contains("mount its disk"), "{error}");
-        assert!(fs::symlink_metadata(scratch.log()).unwrap().is_symlink() && !disk.log().exists());
+        assert_says(&error, "mount its disk");
+        assert!(scratch.log().is_symlink() && !disk.log().exists());
         fs::remove_file(scratch.0.join("lock")).unwrap();
     }
 }
@@ -405,46 +393,36 @@ fn a_link_to_a_missing_log_is_an_error_and_remains() {
 /// covers: N1
 #[test]
 fn a_deleted_log_is_reported_and_not_replaced() {
-    let scratch = Scratch::new();
-    scratch.start().unwrap();
+    let scratch = Scratch::with_log();
+    assert!(Log::open_existing(&scratch.0, CLUSTER, NODE, SIZE).is_ok());
     fs::remove_file(scratch.log()).unwrap();
     assert!(matches!(scratch.start(), Err(Error::Missing(path)) if *path == *scratch.log()));
     assert!(!scratch.log().exists());
 
     let scratch = Scratch::new();
     for folder in [scratch.0.clone(), scratch.0.join("not/mounted")] {
-        let error = Log::open_existing(&folder, CLUSTER, node(1), SIZE).unwrap_err();
+        let error = Log::open_existing(&folder, CLUSTER, NODE, SIZE).unwrap_err();
         assert!(matches!(&error, Error::Missing(path) if **path == *folder.join("log")), "{error}");
     }
     assert_eq!(fs::read_dir(&scratch.0).unwrap().count(), 0, "the folder is still empty");
-    scratch.start().unwrap();
-    assert!(Log::open_existing(&scratch.0, CLUSTER, node(1), SIZE).is_ok());
 }
 
-/// Before the log file gets its name, only `lock` exists.
+/// Before the log file gets its name, there is `lock` or a partial file.
 ///
 /// covers: D2
 #[test]
 fn a_log_can_be_created_after_a_crash_during_its_creation() {
-    let scratch = Scratch::new();
-    fs::write(scratch.0.join("lock"), "").unwrap();
-    assert_eq!(scratch.start().unwrap().1.last, LogIndex::ZERO);
-}
-
-/// covers: D2
-#[test]
-fn a_partial_file_left_by_a_crash_is_replaced() {
-    let scratch = Scratch::new();
-    fs::write(scratch.0.join("log.new"), [7; 100_000]).unwrap();
-    assert_eq!(scratch.start().unwrap().1.last, LogIndex::ZERO);
-    assert_eq!(scratch.bytes().len() as u64, SIZE.file());
+    for (name, len) in [("lock", 0), ("log.new", 100_000)] {
+        let scratch = Scratch::new();
+        fs::write(scratch.0.join(name), vec![7; len]).unwrap();
+        assert_eq!(scratch.start().unwrap().1.last, LogIndex::ZERO);
+        assert_eq!(scratch.bytes().len() as u64, SIZE.file());
+    }
 }
 
 #[test]
 fn parent_folders_are_created() {
     let scratch = Scratch::new();
-    let deep = scratch.0.join("a/b");
-    drop(Log::open(&deep, CLUSTER, node(1), SIZE).unwrap());
-    let error = Log::open(deep.join("log/c"), CLUSTER, node(1), SIZE).unwrap_err();
-    assert!(error.to_string().contains("a/b/log"), "{error}");
+    drop(Log::open(scratch.0.join("a/b"), CLUSTER, NODE, SIZE).unwrap());
+    assert_says(&Log::open(scratch.0.join("a/b/log/c"), CLUSTER, NODE, SIZE).unwrap_err(), "a/b/log");
 }
