@@ -398,7 +398,6 @@ impl<'a, P: Platform> Committed<'a, P> {
         })
     }
 
-    /// Returns the command in the buffer.
     fn command(&self) -> &[u8] {
         let start = if self.request.is_some() { RequestId::SIZE } else { 0 };
         self.copied.payload(self.buffer).get(start..).expected().unwrap_or_default()

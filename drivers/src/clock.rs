@@ -18,3 +18,26 @@ pub mod system;
 
 pub use on_board::OnBoard;
 pub use quoring_ports::Clock;
+
+#[cfg(test)]
+mod tests {
+    use embassy_futures::select::{Either, select};
+    use futures_lite::future::block_on;
+
+    use super::{Clock, OnBoard, embassy::EmbassyClock, system::SystemClock};
+    use crate::{Duration, Instant};
+
+    /// covers: F3
+    #[test]
+    fn a_sleep_ends_at_its_deadline_and_a_longer_one_does_not_delay_it() {
+        fn check(clock: impl Clock) {
+            let deadline = clock.now() + Duration::from_millis(5);
+            let first = block_on(select(clock.sleep_until(Instant(u64::MAX)), clock.sleep_until(deadline)));
+            assert!(matches!(first, Either::Second(())) && clock.now() >= deadline);
+            block_on(clock.sleep_until(Instant(0)));
+        }
+        check(EmbassyClock);
+        check(SystemClock::new());
+        check(OnBoard::new(SystemClock::new(), &[], 0));
+    }
+}

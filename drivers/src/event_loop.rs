@@ -17,7 +17,6 @@
 //! clients can hold up heartbeats or snapshots.
 
 mod clock;
-mod inbox;
 mod queue;
 mod source;
 mod tcp;

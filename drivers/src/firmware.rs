@@ -4,9 +4,7 @@ use core::fmt;
 
 use quoring_core::{Capabilities, Config, Refused};
 
-use crate::halt::Halt;
-use crate::node::Node;
-use crate::platform::Platform;
+use crate::{Halt, Node, Platform};
 
 /// The reason why firmware must not be installed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -387,7 +387,6 @@ impl State<'_> {
         Ok((slot, entry))
     }
 
-    /// Returns a free slot for a client.
     fn free_slot(&self) -> Result<usize, Refused> {
         // First: "not the leader" helps a client more than "too many are waiting".
         self.raft.check_leader()?;

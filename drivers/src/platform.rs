@@ -2,9 +2,7 @@
 
 use embassy_sync::blocking_mutex::raw::RawMutex;
 
-use crate::clock::Clock;
-use crate::store::LogStore;
-use crate::transport::Transport;
+use crate::{Clock, LogStore, Transport};
 
 /// The four things that a board or host provides to a node. They are named here once, so that every
 /// handle has only one type parameter.

@@ -227,13 +227,11 @@ impl<
 }
 
 impl<'a, T> InitGuard<'a, T> {
-    /// Stores the value in the place.
     pub(crate) fn new(place: &'a mut Late<T>, value: T) -> Self {
         place.fill(value);
         Self(Some(place))
     }
 
-    /// Returns the value.
     pub(crate) fn get(&mut self) -> &mut T {
         match &mut self.0 {
             Some(Late::Filled(value)) => value,

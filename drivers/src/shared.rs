@@ -321,7 +321,6 @@ impl<'a, P: Platform> Shared<'a, P> {
         self.with(|state| state.halt)
     }
 
-    /// Returns whether the node has stopped.
     pub(crate) fn is_halted(&self) -> bool {
         // The lock orders the access to the reason.
         self.halted.load(Ordering::Relaxed)
@@ -389,7 +388,6 @@ impl<'a, P: Platform> Shared<'a, P> {
         }
     }
 
-    /// Wakes the replicators to these peers.
     pub(crate) fn notify_replicators(&self, peers: NodeSet) {
         // The doorbells are in the order of the peers.
         let mut rest = self.peers.bits();

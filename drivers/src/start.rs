@@ -15,22 +15,17 @@ use quoring_core::wire::CHUNK_HEADER;
 use quoring_core::{Bootstrap, Config, ConfigError, Recovered, Recovery, RecoveryError};
 use quoring_ring::{ALIGN, Checksum};
 
-use crate::app::Committed;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionGuard;
 use crate::client::waiter_table::WaiterTable;
-use crate::clock::Clock;
 #[cfg(feature = "versions")]
 use crate::firmware::check_own_firmware;
-use crate::node::Node;
 use crate::parts::{Assembled, Parts};
-use crate::platform::Platform;
 use crate::resources::{Devices, InitGuard, Resources};
-use crate::runner::{Runner, Tasks};
 use crate::shared::Shared;
-use crate::store::LogStore;
-use crate::task::{LogWriter, Receiver, Replicator, Ticker};
-use crate::transport::Transport;
+use crate::{
+    Clock, Committed, LogStore, LogWriter, Node, Platform, Receiver, Replicator, Runner, Tasks, Ticker, Transport,
+};
 
 /// The reason why a node did not start. The node has written nothing, except for repairs that the
 /// store made by itself.

@@ -40,7 +40,6 @@
 mod check_clock;
 mod check_store;
 mod check_transport;
-mod client;
 mod cluster;
 mod executor;
 mod flash;
@@ -48,6 +47,5 @@ mod flash;
 pub use check_clock::{check_clock, check_clock_over_time};
 pub use check_store::check_store;
 pub use check_transport::check_transport;
-pub use client::Client;
 pub use cluster::{Cluster, TestNode, TestPlatform};
-pub use executor::{Executor, VirtualClock};
+pub use executor::{Client, Executor, VirtualClock};

@@ -147,7 +147,6 @@ impl<T: Transport, M: Medium> Witness<T, M> {
         self.witness.vote()
     }
 
-    /// Writes a vote to a page.
     async fn write(&mut self, page: u32, vote: WitnessVote) -> Result<(), M::Error> {
         let Geometry { word, page: size, .. } = self.medium.geometry();
         // The largest word.

@@ -36,7 +36,6 @@ impl CopiedRecords {
         buffer.get(self.start + HEADER..self.payload_end).expected().unwrap_or_default()
     }
 
-    /// Moves on to the next record.
     pub(super) const fn advance(&mut self) {
         self.start = self.payload_end.next_multiple_of(ALIGN);
     }

@@ -1,7 +1,6 @@
 //! Membership changes (Raft paper, section 6).
 
 use core::fmt;
-use core::future::Future;
 use core::pin::Pin;
 use core::task::{Context, Poll};
 

@@ -1,7 +1,6 @@
 //! Linearizable reads on any node (Raft thesis, section 6.4).
 
 use core::fmt;
-use core::future::Future;
 use core::pin::Pin;
 use core::task::{Context, Poll};
 

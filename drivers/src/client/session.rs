@@ -15,10 +15,9 @@ use crate::client::read::ReadBarrier;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::OpenTurn;
 use crate::client::waiter_table::RequestKey;
-use crate::clock::Clock;
 use crate::node::{ProposeError, Waiter};
-use crate::platform::Platform;
 use crate::shared::{Shared, State};
+use crate::{Clock, Platform};
 
 /// A session of a client with the cluster. The cluster remembers the number of the last command
 /// and its response, so a command that is sent again does not take effect again.
@@ -293,20 +292,14 @@ mod tests {
 
     /// covers: C11
     #[test]
-    fn a_session_id_survives_formatting_and_parsing() {
+    fn a_session_id_survives_formatting_and_parsing_and_other_texts_are_errors() {
         let ids = [(0, 0), (0x0200_0000_0700_0001, 9), (u64::MAX, u32::MAX)];
         for id in ids.map(|(client, opened)| SessionId { client: ClientId(client), opened }) {
             assert_eq!(id.to_string().parse(), Ok(id));
         }
         assert_eq!("200000007000001-9".parse(), Ok(SessionId { client: ClientId(0x0200_0000_0700_0001), opened: 9 }));
-    }
-
-    /// covers: C11
-    #[test]
-    fn a_text_that_is_not_a_session_id_is_an_error() {
-        for text in
-            ["", "-", "1", "1-", "-1", "g-1", "1-a", "1--1", "1-1-1", "1 -1", "10000000000000000-1", "1-4294967296"]
-        {
+        let too_large = ["10000000000000000-1", "1-4294967296"];
+        for text in ["", "-", "1", "1-", "-1", "g-1", "1-a", "1--1", "1-1-1", "1 -1"].into_iter().chain(too_large) {
             assert_eq!(text.parse::<SessionId>(), Err(ParseSessionIdError), "{text}");
         }
     }

@@ -13,9 +13,8 @@ use quoring_core::sessions::SessionTable;
 use quoring_core::{ClientId, Duration, Instant, LogIndex, Refused, RequestId};
 
 use crate::client::waiter_list::ListWaiter;
-use crate::clock::Clock;
-use crate::platform::Platform;
 use crate::shared::{Shared, State};
+use crate::{Clock, Platform};
 
 /// The last use of a session. Its initial value consists of zeros.
 #[derive(Clone, Copy)]

@@ -4,7 +4,6 @@ mod state;
 mod status;
 
 use core::fmt;
-use core::future::Future;
 use core::pin::Pin;
 use core::sync::atomic::Ordering;
 use core::task::{Context, Poll};
@@ -15,10 +14,9 @@ use self::status::{read_status, status_word};
 
 pub(crate) use self::state::StreamState;
 use self::state::{Route, SendFailure};
-use crate::clock::Clock;
 use crate::node::Waiter;
-use crate::platform::Platform;
 use crate::shared::Shared;
+use crate::{Clock, Platform};
 
 /// An open stream of commands to the leader. A node has at most one; drop it to open another.
 ///

@@ -1,7 +1,6 @@
 //! Leadership transfer (Raft thesis, section 3.10).
 
 use core::fmt;
-use core::future::Future;
 use core::pin::Pin;
 use core::task::{Context, Poll};
 

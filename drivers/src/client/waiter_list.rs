@@ -174,21 +174,17 @@ mod tests {
             self.list.leave(&mut self.tasks[task].1).wake();
         }
 
-        /// The tasks that were woken since the last call.
-        fn take_woken(&self) -> Vec<usize> {
-            (0..self.tasks.len()).filter(|&task| self.tasks[task].0.0.swap(0, SeqCst) > 0).collect()
-        }
-
-        /// Runs `act` for each task that is woken, until none is. Returns how many were.
-        fn run_woken(&mut self, act: impl Fn(&mut Self, usize)) -> usize {
-            let mut count = 0;
+        /// Runs `act` for each task that is woken, until none is. Returns these tasks.
+        fn run_woken(&mut self, act: impl Fn(&mut Self, usize)) -> Vec<usize> {
+            let mut all = Vec::new();
             loop {
-                let woken = self.take_woken();
+                let woken = (0..self.tasks.len()).filter(|&task| self.tasks[task].0.0.swap(0, SeqCst) > 0);
+                let woken: Vec<_> = woken.collect();
                 if woken.is_empty() {
-                    return count;
+                    return all;
                 }
-                count += woken.len();
-                woken.into_iter().for_each(|task| act(self, task));
+                woken.iter().for_each(|&task| act(self, task));
+                all.extend(woken);
             }
         }
     }
@@ -197,9 +193,9 @@ mod tests {
     #[test]
     fn each_woken_task_wakes_the_next_one() {
         let mut tasks = Tasks::new(1000);
-        assert_eq!(tasks.take_woken(), []);
+        assert_eq!(tasks.run_woken(Tasks::leave), []);
         tasks.list.wake_all().wake();
-        assert_eq!(tasks.run_woken(Tasks::leave), 1000);
+        assert_eq!(tasks.run_woken(Tasks::leave).len(), 1000);
     }
 
     /// covers: R7, R9
@@ -216,18 +212,7 @@ mod tests {
         tasks.join(3);
         tasks.run_woken(Tasks::join);
         tasks.list.wake_all().wake();
-        let mut woken = Vec::new();
-        loop {
-            let next = tasks.take_woken();
-            if next.is_empty() {
-                break;
-            }
-            next.iter().for_each(|&task| tasks.leave(task));
-            woken.extend(next);
-        }
-        woken.retain(|task| ![4, 9].contains(task));
-        woken.sort_unstable();
-        woken.dedup();
-        assert_eq!(woken, [0, 1, 2, 3, 5, 6, 7, 8]);
+        let woken = tasks.run_woken(Tasks::leave);
+        assert!([0, 1, 2, 3, 5, 6, 7, 8].iter().all(|task| woken.contains(task)), "{woken:?}");
     }
 }

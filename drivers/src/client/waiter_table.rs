@@ -112,7 +112,6 @@ impl<'a> WaiterTable<'a> {
         Self { slots, used: WakeSet::NONE, awaiting_outcome: WakeSet::NONE, awaiting_space: 0, next: 0 }
     }
 
-    /// Returns a free slot, if there is one.
     pub(crate) fn free_slot(&self) -> Option<usize> {
         self.free_slots().map(|[slot]| slot)
     }
@@ -172,7 +171,6 @@ impl<'a> WaiterTable<'a> {
         }
     }
 
-    /// Frees `slot`.
     pub(crate) fn release(&mut self, slot: usize) {
         self.put(slot, WaiterState::Free);
     }

@@ -5,9 +5,7 @@ use core::mem::discriminant;
 
 use quoring_core::{Duration, Instant, Wait};
 
-use crate::clock::Clock;
-use crate::node::Node;
-use crate::platform::Platform;
+use crate::{Clock, Node, Platform};
 
 /// The number of election timeouts for which any wait is normal.
 const NORMAL: u64 = 3;

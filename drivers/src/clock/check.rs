@@ -3,9 +3,8 @@
 use quoring_core::{Duration, Instant};
 
 use super::Clock;
-use crate::halt::Halt;
-use crate::platform::Platform;
 use crate::shared::Shared;
+use crate::{Halt, Platform};
 
 impl<P: Platform> Shared<'_, P> {
     /// Returns the time, and stops the node if it is before `latest`, which is then updated. With

@@ -77,79 +77,27 @@ const _: () = assert!(TICK_HZ < 1 << 33, "`scale` would overflow with a faster c
 
 #[cfg(test)]
 mod tests {
-    use std::vec::Vec;
-
-    use embassy_futures::select::{Either, select};
-    use futures_lite::future::block_on;
-    use quoring_core::Duration;
-
     use super::*;
 
-    /// Tick rates: slow and fast ones, powers of two and of ten, and those of some chips.
-    const RATES: [u64; 12] = [
-        1,
-        100,
-        1000,
-        32_768,
-        1_000_000,
-        1_048_576,
-        12_500_000,
-        25_000_000,
-        131_072_000,
-        168_000_000,
-        1_000_000_000,
-        5_242_880_000,
-    ];
-
-    fn values() -> Vec<u64> {
-        let powers = (0..64).map(|bits| 1 << bits);
-        let round = powers.chain((0..20).map(|digits| 10_u64.pow(digits)));
-        let near = round.flat_map(|value| (0..4).map(move |step| value.saturating_add(step)));
-        near.chain([0, 999_999, 1_500_001, u64::MAX]).collect()
-    }
-
-    fn exact(value: u64, from: u64, to: u64) -> (u64, u64) {
-        let product = u128::from(value) * u128::from(to);
-        let fit = |value: u128| u64::try_from(value).unwrap_or(u64::MAX);
-        (fit(product / u128::from(from)), fit(product.div_ceil(u128::from(from))))
-    }
-
+    /// So a deadline becomes the first tick that is not before it.
+    ///
     /// covers: F3
     #[test]
     fn conversions_are_exact_and_do_not_overflow() {
-        for hertz in RATES {
-            let rate = Rate::of(hertz);
-            for value in values() {
-                assert_eq!(rate.instant(value).0, exact(value, hertz, 1_000_000).0, "{value} ticks at {hertz}");
-                assert_eq!(rate.ticks(Instant(value)), exact(value, 1_000_000, hertz).1, "{value} us at {hertz}");
+        let round_rates = [1, 100, 1000, 32_768, 1_000_000, 1_048_576, 1_000_000_000];
+        let rates_of_chips = [12_500_000, 25_000_000, 131_072_000, 168_000_000, 5_242_880_000];
+        let fit = |value: u128| u64::try_from(value).unwrap_or(u64::MAX);
+        for hertz in round_rates.into_iter().chain(rates_of_chips) {
+            let round = (0..64).map(|bits| 1 << bits).chain((0..20).map(|digits| 10_u64.pow(digits)));
+            for value in round.flat_map(|value| value..value + 4).chain([0, 999_999, 1_500_001, u64::MAX]) {
+                let (rate, wide, hertz) = (Rate::of(hertz), u128::from(value), u128::from(hertz));
+                assert_eq!(rate.instant(value).0, fit(wide * 1_000_000 / hertz), "{value} ticks at {hertz}");
+                assert_eq!(
+                    rate.ticks(Instant(value)),
+                    fit((wide * hertz).div_ceil(1_000_000)),
+                    "{value} us at {hertz}"
+                );
             }
         }
-    }
-
-    /// covers: F3
-    #[test]
-    fn a_deadline_becomes_the_first_tick_that_is_not_before_it() {
-        for hertz in RATES {
-            let rate = Rate::of(hertz);
-            for deadline in values().into_iter().map(Instant) {
-                let tick = rate.ticks(deadline);
-                assert!(tick == u64::MAX || rate.instant(tick) >= deadline, "{deadline:?} at {hertz}");
-                assert!(tick == 0 || rate.instant(tick - 1) < deadline, "{deadline:?} at {hertz}");
-            }
-        }
-    }
-
-    /// covers: F3
-    #[test]
-    fn sleep_ends_at_the_deadline_and_not_before() {
-        let clock = EmbassyClock;
-        block_on(async {
-            let deadline = clock.now() + Duration::from_millis(5);
-            clock.sleep_until(deadline).await;
-            assert!(clock.now() >= deadline);
-            clock.sleep_until(Instant(0)).await;
-            let never = select(clock.sleep_until(Instant(u64::MAX)), clock.sleep_until(clock.now() + Duration(1)));
-            assert!(matches!(never.await, Either::Second(())));
-        });
     }
 }

@@ -74,19 +74,12 @@ impl<C: Clock> Clock for OnBoard<C> {
 
 #[cfg(test)]
 mod tests {
-    use std::vec::Vec;
-
-    use futures_lite::future::block_on;
+    use std::collections::BTreeSet;
 
     use super::*;
-    use crate::clock::system::SystemClock;
-    use crate::testing::check_clock;
 
-    /// A clock without time.
-    #[derive(Clone, Copy)]
-    struct Stopped {
-        seed: u64,
-    }
+    /// A clock without time, and its seed.
+    struct Stopped(u64);
 
     impl Clock for Stopped {
         fn now(&self) -> Instant {
@@ -94,76 +87,44 @@ mod tests {
         }
 
         fn seed(&self) -> u64 {
-            self.seed
+            self.0
         }
 
         async fn sleep_until(&self, _: Instant) {}
     }
 
-    const NO_SEED: Stopped = Stopped { seed: 0 };
-
     fn board(uid: &[u8]) -> u32 {
-        OnBoard::new(NO_SEED, uid, 0).board()
-    }
-
-    fn seed(inner: u64, random: u64) -> u64 {
-        OnBoard::new(Stopped { seed: inner }, b"a chip", random).seed()
-    }
-
-    /// The id of an STM32: the position on the wafer, the number of the wafer, and the lot.
-    #[test]
-    fn all_chips_of_a_lot_have_different_numbers() {
-        let positions = (0..64_u16).flat_map(|x| (0..64_u16).map(move |y| (x, y)));
-        let chips = positions.flat_map(|(x, y)| (1..=25).map(move |wafer| (x.to_le_bytes(), y.to_le_bytes(), wafer)));
-        let mut boards: Vec<_> = chips
-            .map(|([a, b], [c, d], wafer)| board(&[a, b, c, d, wafer, b'Q', b'0', b'1', b'2', b'3', b'4', b'5']))
-            .collect();
-        let count = boards.len();
-        boards.sort_unstable();
-        boards.dedup();
-        assert_eq!((boards.len(), boards.first() > Some(&0)), (count, true));
+        OnBoard::new(Stopped(0), uid, 0).board()
     }
 
     #[test]
-    fn ids_that_differ_in_up_to_three_bits_have_different_numbers() {
+    fn chips_with_similar_ids_have_different_numbers() {
+        // The id of an STM32: the position on the wafer, the number of the wafer, and the lot.
+        let lot = (0..64).flat_map(|x| (0..64).flat_map(move |y| (1..=25).map(move |wafer| [x, 0, y, 0, wafer])));
+        let boards: BTreeSet<_> = lot.map(|chip| board(&[&chip[..], b"Q012345"].concat())).collect();
+        assert!(boards.len() == 64 * 64 * 25 && !boards.contains(&0));
+
+        // Ids that differ in up to three bits.
         let flips = || (0..96).map(|bit| 1_u128 << bit);
-        let changes = flips().flat_map(|a| flips().flat_map(move |b| flips().map(move |c| a | b | c)));
-        let id = |change: u128| (0x0123_4567_89AB_CDEF_0011_2233 ^ change).to_le_bytes();
-        let own = board(&id(0)[..12]);
-        assert!(changes.into_iter().all(|change| board(&id(change)[..12]) != own));
+        let mut changes = flips().flat_map(|a| flips().flat_map(move |b| flips().map(move |c| a | b | c)));
+        let changed = |change: u128| board(&(0x0123_4567_89AB_CDEF_0011_2233 ^ change).to_le_bytes()[..12]);
+        let own = changed(0);
+        assert!(changes.all(|change| changed(change) != own));
     }
 
     /// Logs may contain the number.
     #[test]
-    fn a_board_has_the_same_number_in_all_versions() {
-        assert_eq!(board(b"123456789"), 0xE306_9283);
+    fn a_board_has_the_same_number_in_all_versions_and_a_blank_id_is_none() {
+        assert_eq!([board(b"123456789"), board(&[]), board(&[0; 12]), board(&[0xFF; 8])], [0xE306_9283, 0, 0, 0]);
+        let outer = OnBoard::new(OnBoard::new(Stopped(0), b"a chip", 0), &[], 0);
+        assert_eq!((outer.board(), outer.now()), (board(b"a chip"), Instant(7)));
     }
 
     #[test]
-    fn a_missing_or_blank_id_is_none() {
-        assert_eq!([board(&[]), board(&[0; 12]), board(&[0xFF; 8])], [0; 3]);
-        let known = OnBoard::new(NO_SEED, b"a chip", 0);
-        assert_eq!(OnBoard::new(known, &[], 0).board(), known.board());
-    }
-
-    /// Ciphers that need random numbers refuse to start then.
-    #[test]
-    fn without_a_generator_there_is_no_seed() {
-        assert_eq!(seed(0, 0), 0);
+    fn there_is_a_seed_only_with_a_generator_and_32_bits_change_its_upper_half() {
+        let seed = |inner, random| OnBoard::new(Stopped(inner), b"a chip", random).seed();
+        assert_eq!(seed(0, 0), 0, "ciphers that need random numbers refuse to start then");
         assert!(seed(0, 1) != 0 && seed(1, 0) != 0 && seed(1, 1) != 0);
-    }
-
-    #[test]
-    fn a_random_number_of_32_bits_changes_the_upper_half_of_the_seed() {
-        let mut halves: Vec<_> = (0..32).map(|bit| seed(0, 1 << bit) >> 33).collect();
-        halves.sort_unstable();
-        halves.dedup();
-        assert_eq!(halves.len(), 32);
-    }
-
-    #[test]
-    fn the_time_is_that_of_the_inner_clock() {
-        assert_eq!(OnBoard::new(NO_SEED, &[], 0).now(), Instant(7));
-        block_on(check_clock(&OnBoard::new(SystemClock::new(), &[], 0)));
+        assert_eq!((0..32).map(|bit| seed(0, 1 << bit) >> 33).collect::<BTreeSet<_>>().len(), 32);
     }
 }

@@ -46,31 +46,3 @@ impl Clock for SystemClock {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use embassy_futures::select::{Either, select};
-    use futures_lite::future::block_on;
-    use quoring_core::Duration;
-
-    use super::*;
-
-    #[test]
-    fn sleep_ends_at_the_deadline_and_not_before() {
-        let clock = SystemClock::new();
-        block_on(async {
-            let deadline = clock.now() + Duration::from_millis(5);
-            clock.sleep_until(deadline).await;
-            assert!(clock.now() >= deadline);
-            clock.sleep_until(Instant(0)).await;
-        });
-    }
-
-    #[test]
-    fn a_long_sleep_does_not_delay_a_shorter_one() {
-        let clock = SystemClock::new();
-        let soon = clock.now() + Duration::from_millis(2);
-        let first = block_on(select(clock.sleep_until(Instant(u64::MAX)), clock.sleep_until(soon)));
-        assert!(matches!(first, Either::Second(())));
-    }
-}

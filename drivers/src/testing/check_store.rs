@@ -1,7 +1,7 @@
 //! The test of a log store. The rules are those of [`LogStore`].
 
 use std::collections::BTreeMap;
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::num::NonZeroU32;
 use std::pin::pin;
 use std::task::Poll;
@@ -119,7 +119,6 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         recovery.finish().expect("rule 3: the records are whole and in their order")
     }
 
-    /// Reads all entries.
     async fn check_entries(&self, store: &mut S) {
         let mut buffer = vec![0; LARGEST];
         let start = store.capacity().start.0;

@@ -1,6 +1,6 @@
 //! The test of a transport. The rules are those of [`Transport`].
 
-use std::future::{Future, ready};
+use std::future::ready;
 use std::vec;
 use std::vec::Vec;
 
@@ -8,8 +8,7 @@ use embassy_futures::join::join;
 use embassy_futures::select::{Either, select};
 use quoring_core::{Duration, NodeId};
 
-use crate::clock::Clock;
-use crate::transport::Transport;
+use crate::{Clock, Transport};
 
 /// How long a frame may be on its way, and how long `send` may wait for a dead peer.
 const TIMEOUT: Duration = Duration(5_000_000);
@@ -40,11 +39,9 @@ const FRAMES: usize = 200;
 pub async fn check_transport<T: Transport>(ends: [(NodeId, T); 2], frame: usize, clock: &impl Clock) {
     let [(first, a), (second, b)] = &ends;
     // Rules 1 to 3: both ends send and receive at the same time.
-    let exchange = join(
-        join(send_all(a, *second, 0, frame, clock), receive_all(a, 1, frame, clock)),
-        join(send_all(b, *first, 1, frame, clock), receive_all(b, 0, frame, clock)),
-    );
-    exchange.await;
+    let at_a = join(send_all(a, *second, 0, frame, clock), receive_all(a, 1, frame, clock));
+    let at_b = join(send_all(b, *first, 1, frame, clock), receive_all(b, 0, frame, clock));
+    join(at_a, at_b).await;
 
     // Rule 5: a future that is dropped half-way costs one frame at most.
     for number in 0..20 {
@@ -80,20 +77,15 @@ async fn send_all<T: Transport>(link: &T, to: NodeId, sender: u8, limit: usize, 
 
 async fn receive_all<T: Transport>(link: &T, sender: u8, limit: usize, clock: &impl Clock) {
     let (mut buffer, mut whole) = (vec![0; limit], 0);
-    let (end, mut quiet) = (clock.now() + TIMEOUT, false);
-    while whole < FRAMES && !quiet && clock.now() < end {
-        match within(link.receive(&mut buffer), Duration::from_millis(500), clock).await {
-            Some(Ok(len)) => {
-                let frame = &buffer[..len];
-                let is_whole = (0..FRAMES).any(|number| content(sender, number, limit) == frame);
-                let is_joined = |sent: &[u8]| len > sent.len() && frame.starts_with(sent);
-                let joined = (0..FRAMES).find(|&number| is_joined(&content(sender, number, limit)));
-                assert_eq!(joined, None, "rule 1: more bytes follow on the frame with this number");
-                whole += usize::from(is_whole);
-            }
-            Some(Err(_)) => {}
-            None => quiet = true,
-        }
+    let end = clock.now() + TIMEOUT;
+    while whole < FRAMES && clock.now() < end {
+        let Some(received) = within(link.receive(&mut buffer), Duration::from_millis(500), clock).await else { break };
+        let Ok(len) = received else { continue };
+        let frame = &buffer[..len];
+        let is_joined = |sent: &[u8]| len > sent.len() && frame.starts_with(sent);
+        let joined = (0..FRAMES).find(|&number| is_joined(&content(sender, number, limit)));
+        assert_eq!(joined, None, "rule 1: more bytes follow on the frame with this number");
+        whole += usize::from((0..FRAMES).any(|number| content(sender, number, limit) == frame));
     }
     assert!(whole >= FRAMES * 9 / 10, "{whole} of {FRAMES} frames arrived whole and in time");
 }

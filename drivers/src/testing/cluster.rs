@@ -10,17 +10,13 @@ use std::vec::Vec;
 use embassy_futures::block_on;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring_core::{ClusterId, Config, Duration, NodeId, NodeSet, Response, Role};
-use quoring_flash_log::{Layout, Owner, PagedLog};
+use quoring_flash_log::mock::MockFlash;
+use quoring_flash_log::{Layout, Medium, Owner, PagedLog};
 
 use super::flash::TestFlash;
 use super::{Executor, VirtualClock};
-use crate::app::Application;
-use crate::client::SessionId;
-use crate::node::Node;
-use crate::platform::Platform;
-use crate::resources::Resources;
-use crate::transport::Transport;
 use crate::transport::memory::{Error, MemoryNetwork, MemoryTransport};
+use crate::{Application, Node, Platform, Resources, SessionId, Transport};
 
 /// The largest number of nodes in a test cluster.
 const MAX_NODES: usize = 7;
@@ -221,14 +217,14 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     /// Replaces the board of a node: starts it with blank flash. It recovers from the others.
     pub fn replace(&self, node: usize) {
         self.kill(node);
-        self.members[node].flash.replace();
+        self.members[node].flash.0.replace_with(|old| MockFlash::new(old.geometry()));
         self.restart(node);
     }
 
     /// Lets each page of a node's flash wear out after `erases` to twice as many erases.
     /// [`Node::worn_pages`] tells when that has begun.
     pub fn wear_out(&self, node: usize, erases: u32) {
-        self.members[node].flash.wear_out(erases);
+        self.members[node].flash.0.borrow_mut().set_endurance(erases);
     }
 
     /// Cuts all links of a node.

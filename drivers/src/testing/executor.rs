@@ -100,6 +100,26 @@ impl Executor {
         drop(killed);
     }
 
+    /// Starts a client.
+    pub fn client<T: 'static>(&self, client: impl Future<Output = T> + 'static) -> Client<T> {
+        let (outcome, polls) = (Rc::<RefCell<Option<T>>>::default(), Rc::<Cell<usize>>::default());
+        let (found, counter) = (Rc::clone(&outcome), Rc::clone(&polls));
+        let task = self.spawn(async move {
+            let mut client = pin!(client);
+            let polled = poll_fn(|cx| {
+                counter.set(counter.get() + 1);
+                client.as_mut().poll(cx)
+            });
+            found.replace(Some(polled.await));
+        });
+        Client { outcome, polls, task }
+    }
+
+    /// Drops the future of a client at its current await point.
+    pub fn cancel<T>(&self, client: &Client<T>) {
+        self.kill(client.task);
+    }
+
     /// Calls `check` after each poll of any task.
     pub fn check(&self, check: impl Fn() + 'static) {
         self.0.checks.borrow_mut().push(Box::new(check));
@@ -211,13 +231,40 @@ impl fmt::Debug for Executor {
 
 impl Wake for Signal {
     fn wake(self: Arc<Self>) {
-        self.wake_by_ref();
-    }
-
-    fn wake_by_ref(self: &Arc<Self>) {
         if !self.is_ready.swap(true, Relaxed) {
             self.ready.lock().unwrap().push_back(self.task);
         }
+    }
+}
+
+/// A client that runs concurrently with a test.
+#[derive(Debug)]
+pub struct Client<T> {
+    outcome: Rc<RefCell<Option<T>>>,
+    polls: Rc<Cell<usize>>,
+    task: usize,
+}
+
+impl<T> Client<T> {
+    /// Returns whether the client has ended and its result is still there.
+    #[must_use]
+    pub fn is_done(&self) -> bool {
+        self.outcome.borrow().is_some()
+    }
+
+    /// Takes the result of the client.
+    ///
+    /// # Panics
+    /// The client has not ended, or its result was already taken.
+    #[must_use]
+    pub fn outcome(&self) -> T {
+        self.outcome.take().expect("the client has ended, and its result is taken once")
+    }
+
+    /// Returns how often the client was polled.
+    #[must_use]
+    pub fn polls(&self) -> usize {
+        self.polls.get()
     }
 }
 
@@ -260,12 +307,8 @@ impl VirtualClock {
     fn pass(&self, span: Duration) {
         let now = self.now() + span;
         self.0.now.set(now);
-        self.0
-            .sleepers
-            .borrow()
-            .iter()
-            .filter(|(deadline, ..)| *deadline <= now)
-            .for_each(|(.., waker)| waker.wake_by_ref());
+        let sleepers = self.0.sleepers.borrow();
+        sleepers.iter().filter(|(deadline, ..)| *deadline <= now).for_each(|(.., waker)| waker.wake_by_ref());
     }
 }
 

@@ -8,24 +8,13 @@ use quoring_ports::{Geometry, Medium};
 
 /// The flash of a test node. All clones are the same chip.
 #[derive(Clone, Debug)]
-pub struct TestFlash(Rc<RefCell<MockFlash>>);
+pub struct TestFlash(pub(super) Rc<RefCell<MockFlash>>);
 
 impl TestFlash {
     /// Creates an erased chip with this number of pages, of 4 KiB each.
     pub(super) fn new(pages: u32) -> Self {
         let geometry = Geometry { word: 4, page: 4096, pages, erased: Some(0xFF), ordered: true };
         Self(Rc::new(RefCell::new(MockFlash::new(geometry))))
-    }
-
-    /// Puts a new chip in the place of this one.
-    pub(super) fn replace(&self) {
-        let mut flash = self.0.borrow_mut();
-        *flash = MockFlash::new(flash.geometry());
-    }
-
-    /// Lets pages wear out after `erases` to twice as many erases.
-    pub(super) fn wear_out(&self, erases: u32) {
-        self.0.borrow_mut().set_endurance(erases);
     }
 }
 
@@ -49,11 +38,10 @@ impl Medium for TestFlash {
     }
 
     async fn erase(&mut self, offset: u32) -> Result<(), mock::Error> {
-        // The mock never waits.
-        embassy_futures::block_on(self.0.borrow_mut().erase(offset))
+        self.0.borrow_mut().erase_now(offset)
     }
 
     async fn sync(&mut self) -> Result<(), mock::Error> {
-        embassy_futures::block_on(self.0.borrow_mut().sync())
+        self.0.borrow_mut().sync_now()
     }
 }

@@ -32,7 +32,6 @@ const MAX_RANGE: u8 = 7;
 /// The heartbeat interval for one peer, in microseconds, times the baud rate.
 const HEARTBEAT: u64 = 5_000_000_000;
 
-/// The election timeout in heartbeat intervals.
 const HEARTBEATS_IN_TIMEOUT: u64 = 6;
 
 /// Access to a shared line by carrier sense (CSMA): a node listens before it sends, and waits for a

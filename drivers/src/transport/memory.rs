@@ -3,7 +3,7 @@
 use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
-use core::task::{Context, Poll, Waker};
+use core::task::{Poll, Waker};
 
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
@@ -77,12 +77,18 @@ impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Transport for MemoryTr
             return Err(Error::TooLarge(frame.len()));
         }
         let mailbox = self.mailboxes.get(usize::from(peer.get())).ok_or(Error::UnknownPeer(peer))?;
-        mailbox.put(frame);
+        mailbox.with(|queue| (queue.push(frame), queue.receiver.take()));
         Ok(())
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {
-        Ok(poll_fn(|cx| self.own.poll_take(cx, buffer)).await)
+        poll_fn(|cx| {
+            self.own.with(|queue| match queue.pop(buffer) {
+                Some(size) => (Poll::Ready(Ok(size)), None),
+                None => (Poll::Pending, queue.register(cx.waker())),
+            })
+        })
+        .await
     }
 }
 
@@ -94,33 +100,16 @@ struct Mailbox<M: RawMutex, const FRAME: usize, const DEPTH: usize> {
 
 impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Mailbox<M, FRAME, DEPTH> {
     const fn new() -> Self {
-        Self { queue: Mutex::new(RefCell::new(Queue::new())) }
+        let queue = Queue { frames: [[0; FRAME]; DEPTH], sizes: [0; DEPTH], first: 0, count: 0, receiver: None };
+        Self { queue: Mutex::new(RefCell::new(queue)) }
     }
 
-    fn put(&self, frame: &[u8]) {
-        let receiver = self.queue.lock(|queue| {
-            let mut queue = queue.borrow_mut();
-            queue.push(frame);
-            queue.receiver.take()
-        });
-        // After the lock is released: `wake` runs code of the executor.
-        if let Some(receiver) = receiver {
-            receiver.wake();
-        }
-    }
-
-    fn poll_take(&self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<usize> {
-        let (taken, displaced) = self.queue.lock(|queue| {
-            let mut queue = queue.borrow_mut();
-            match queue.pop(buffer) {
-                Some(size) => (Poll::Ready(size), None),
-                None => (Poll::Pending, queue.register(cx.waker())),
-            }
-        });
-        if let Some(displaced) = displaced {
-            displaced.wake();
-        }
-        taken
+    /// Runs `access`, then wakes the task that it returns. That is after the lock is released,
+    /// because `wake` runs code of the executor.
+    fn with<R>(&self, access: impl FnOnce(&mut Queue<FRAME, DEPTH>) -> (R, Option<Waker>)) -> R {
+        let (result, waker) = self.queue.lock(|queue| access(&mut queue.borrow_mut()));
+        waker.into_iter().for_each(Waker::wake);
+        result
     }
 }
 
@@ -135,22 +124,13 @@ struct Queue<const FRAME: usize, const DEPTH: usize> {
 }
 
 impl<const FRAME: usize, const DEPTH: usize> Queue<FRAME, DEPTH> {
-    const fn new() -> Self {
-        Self { frames: [[0; FRAME]; DEPTH], sizes: [0; DEPTH], first: 0, count: 0, receiver: None }
-    }
-
-    /// Appends a frame of at most `FRAME` bytes. Drops it if the queue is full.
-    fn push(&mut self, frame: &[u8]) {
-        let slot = (self.first + self.count) % DEPTH;
-        if let (true, Some(place), Some(size)) = (
-            self.count < DEPTH,
-            self.frames.get_mut(slot).and_then(|bytes| bytes.get_mut(..frame.len())),
-            self.sizes.get_mut(slot),
-        ) {
-            place.copy_from_slice(frame);
-            *size = frame.len();
-            self.count += 1;
-        }
+    /// Appends a frame of at most `FRAME` bytes. Drops it and returns `None` if the queue is full.
+    fn push(&mut self, frame: &[u8]) -> Option<()> {
+        let slot = (self.count < DEPTH).then_some((self.first + self.count) % DEPTH)?;
+        self.frames.get_mut(slot)?.get_mut(..frame.len())?.copy_from_slice(frame);
+        *self.sizes.get_mut(slot)? = frame.len();
+        self.count += 1;
+        Some(())
     }
 
     /// Copies the oldest frame that fits into `buffer`, and returns its length. Drops larger frames
@@ -161,10 +141,8 @@ impl<const FRAME: usize, const DEPTH: usize> Queue<FRAME, DEPTH> {
             self.first = (slot + 1) % DEPTH;
             self.count -= 1;
             let size = self.sizes.get(slot).copied()?;
-            if let (Some(frame), Some(place)) =
-                (self.frames.get(slot).and_then(|bytes| bytes.get(..size)), buffer.get_mut(..size))
-            {
-                place.copy_from_slice(frame);
+            if let Some(place) = buffer.get_mut(..size) {
+                place.copy_from_slice(self.frames.get(slot)?.get(..size)?);
                 return Some(size);
             }
         }
@@ -194,96 +172,56 @@ impl core::error::Error for Error {}
 
 #[cfg(test)]
 mod tests {
-    use embassy_futures::join::join;
-    use embassy_futures::{poll_once, yield_now};
-    use embassy_sync::blocking_mutex::raw::NoopRawMutex;
+    use embassy_futures::poll_once;
     use futures_lite::future::block_on;
 
     use super::*;
+    use crate::mutex::CriticalSectionRawMutex;
 
-    type Network<M> = MemoryNetwork<M, 3, 8, 2>;
+    type Network = MemoryNetwork<CriticalSectionRawMutex, 3, 8, 2>;
 
-    fn node(id: u8) -> NodeId {
+    fn id(id: u8) -> NodeId {
         NodeId::new(id).unwrap()
     }
 
     #[test]
-    fn frames_arrive_in_order_at_their_receiver() {
-        let network = Network::<NoopRawMutex>::new();
-        let [a, b, c] = [0, 1, 2].map(|id| network.endpoint(node(id)).unwrap());
-        block_on(async {
-            a.send(node(1), b"one").await.unwrap();
-            c.send(node(1), b"").await.unwrap();
-            let mut buffer = [0; 8];
-            assert_eq!((b.receive(&mut buffer).await, &buffer[..3]), (Ok(3), &b"one"[..]));
-            assert_eq!(b.receive(&mut buffer).await, Ok(0));
+    fn frames_arrive_in_order_at_their_receiver_if_they_fit() {
+        let (network, mut buffer) = (Network::new(), [0; 4]);
+        let [a, b, c] = [0, 1, 2].map(|node| network.endpoint(id(node)).unwrap());
+        assert!(network.endpoint(id(3)).is_none());
+        assert_eq!(block_on(a.send(id(3), b"?")), Err(Error::UnknownPeer(id(3))));
+        assert_eq!(block_on(a.send(id(1), &[0; 9])), Err(Error::TooLarge(9)));
+        // The mailbox holds two frames, and the buffer four bytes.
+        let cases: [(&[&str], &[&str]); 4] = [
+            (&["one", ""], &["one", ""]),
+            (&["x"], &["x"]),
+            (&["a", "b", "c"], &["a", "b"]),
+            (&["too long", "fits"], &["fits"]),
+        ];
+        for (sent, received) in cases.repeat(3) {
+            for (frame, sender) in sent.iter().zip([a, c, a]) {
+                assert_eq!(block_on(sender.send(id(1), frame.as_bytes())), Ok(()));
+            }
             assert!(poll_once(a.receive(&mut buffer)).is_pending());
-        });
-    }
-
-    #[test]
-    fn a_full_mailbox_drops_new_frames_until_it_has_space() {
-        let network = Network::<NoopRawMutex>::new();
-        let [a, b] = [0, 1].map(|id| network.endpoint(node(id)).unwrap());
-        let mut buffer = [0; 8];
-        block_on(async {
-            for round in 0..5_u8 {
-                for frame in [round, round + 100, round + 200] {
-                    assert_eq!(a.send(node(1), &[frame]).await, Ok(()));
-                }
-                for expected in [round, round + 100] {
-                    assert_eq!((b.receive(&mut buffer).await, buffer[0]), (Ok(1), expected));
-                }
-                assert!(poll_once(b.receive(&mut buffer)).is_pending());
+            for frame in received {
+                assert_eq!(block_on(b.receive(&mut buffer)).map(|len| &buffer[..len]), Ok(frame.as_bytes()));
             }
-        });
+            assert!(poll_once(b.receive(&mut buffer)).is_pending());
+        }
     }
 
     #[test]
-    fn frames_that_are_too_large_are_refused_or_dropped() {
-        let network = Network::<NoopRawMutex>::new();
-        let [a, b] = [0, 1].map(|id| network.endpoint(node(id)).unwrap());
-        assert!(network.endpoint(node(3)).is_none());
-        block_on(async {
-            assert_eq!(a.send(node(3), b"?").await, Err(Error::UnknownPeer(node(3))));
-            assert_eq!(a.send(node(1), &[0; 9]).await, Err(Error::TooLarge(9)));
-            a.send(node(1), &[1; 8]).await.unwrap();
-            a.send(node(1), &[2; 4]).await.unwrap();
-            assert_eq!(b.receive(&mut [0; 4]).await, Ok(4));
-        });
-    }
-
-    #[test]
-    fn a_waiting_receiver_is_woken() {
-        let network = Network::<NoopRawMutex>::new();
-        let [a, b] = [0, 1].map(|id| network.endpoint(node(id)).unwrap());
-        let mut buffer = [0; 8];
-        let received = block_on(join(b.receive(&mut buffer), async {
-            yield_now().await;
-            a.send(node(1), b"late").await
-        }));
-        assert_eq!(received, (Ok(4), Ok(())));
-    }
-
-    #[cfg(feature = "std")] // For the critical section between threads.
-    #[test]
-    fn a_receiver_on_another_thread_gets_every_frame() {
-        use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
-        static NETWORK: Network<CriticalSectionRawMutex> = Network::new();
-        let [a, b] = [0, 1].map(|id| NETWORK.endpoint(node(id)).unwrap());
-        std::thread::scope(|scope| {
-            scope.spawn(move || {
-                for round in 0..1000_u32 {
-                    let mut buffer = [0; 8];
-                    assert_eq!(block_on(b.receive(&mut buffer)), Ok(4));
-                    assert_eq!(buffer[..4], round.to_le_bytes());
-                    block_on(b.send(node(0), b"ack")).unwrap();
-                }
-            });
-            for round in 0..1000_u32 {
-                block_on(a.send(node(1), &round.to_le_bytes())).unwrap();
-                assert_eq!(block_on(a.receive(&mut [0; 8])), Ok(3));
+    fn a_receiver_on_another_thread_is_woken_for_every_frame() {
+        static NETWORK: Network = Network::new();
+        let exchange = |own, peer| {
+            let (link, mut buffer) = (NETWORK.endpoint(id(own)).unwrap(), [0; 4]);
+            for round in (0..1000).map(u32::to_le_bytes) {
+                block_on(link.send(id(peer), &round)).unwrap();
+                assert_eq!((block_on(link.receive(&mut buffer)), buffer), (Ok(4), round));
             }
-        });
+        };
+        let other = std::thread::spawn(move || exchange(1, 0));
+        exchange(0, 1);
+        other.join().unwrap();
     }
 }

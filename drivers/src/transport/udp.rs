@@ -152,70 +152,36 @@ mod tests {
     use super::*;
 
     const ANY: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
+    const PEER: NodeId = NodeId::new(1).unwrap();
+    const OTHER: NodeId = NodeId::new(31).unwrap();
 
-    fn node(id: u8) -> NodeId {
-        NodeId::new(id).unwrap()
-    }
-
-    fn pair() -> (UdpTransport, UdpTransport) {
-        let a = UdpTransport::bind(ANY, &[]).unwrap();
-        let b = UdpTransport::bind(ANY, &[(node(0), a.local_address().unwrap())]).unwrap();
-        a.set_peer(node(1), b.local_address().unwrap());
-        (a, b)
-    }
-
+    /// The receiver does not know the address of the sender.
     #[test]
     fn a_frame_arrives_unchanged_and_is_cut_to_the_buffer() {
-        let (a, b) = pair();
-        block_on(async {
-            let mut buffer = [0; 1472];
-            a.send(node(1), &[7; 1472]).await.unwrap();
-            assert_eq!((b.receive(&mut buffer).await.unwrap(), buffer), (1472, [7; 1472]));
-            b.send(node(0), b"").await.unwrap();
-            assert_eq!(a.receive(&mut buffer).await.unwrap(), 0);
-            a.send(node(1), &[9; 100]).await.unwrap();
-            assert!(b.receive(&mut buffer[..10]).await.unwrap() <= 10);
-        });
+        let (receiver, mut buffer) = (UdpTransport::bind(ANY, &[]).unwrap(), [0; 1472]);
+        let sender = UdpTransport::bind(ANY, &[(PEER, receiver.local_address().unwrap())]).unwrap();
+        for (len, space) in [(1472, 1472), (0, 1472), (100, 10)] {
+            block_on(sender.send(PEER, &[7; 1472][..len])).unwrap();
+            assert_eq!((block_on(receiver.receive(&mut buffer[..space])).unwrap(), buffer), (len.min(space), [7; _]));
+        }
+        assert!(matches!(block_on(sender.send(OTHER, b"x")), Err(Error::UnknownPeer(OTHER))));
     }
 
-    #[test]
-    fn a_frame_from_an_unknown_address_is_received() {
-        let (a, _) = pair();
-        let sender = UdpSocket::bind(ANY).unwrap();
-        sender.send_to(b"hello", a.local_address().unwrap()).unwrap();
-        assert_eq!(block_on(a.receive(&mut [0; 8])).unwrap(), 5);
-    }
-
-    /// Frames to a host that does not answer must fill only their own socket.
+    /// Each peer has its own socket: frames to a host that does not answer must fill only that.
     ///
-    /// covers: T6
-    #[test]
-    fn each_peer_has_its_own_socket() {
-        let peers = [0, 1].map(|_| UdpSocket::bind(ANY).unwrap());
-        let addresses = [0, 1].map(|id| (node(id), peers[usize::from(id)].local_addr().unwrap()));
-        let transport = UdpTransport::bind(ANY, &addresses).unwrap();
-        let ports = [0, 1].map(|id| {
-            block_on(transport.send(node(id), b"x")).unwrap();
-            peers[usize::from(id)].recv_from(&mut [0; 8]).unwrap().1.port()
-        });
-        assert_ne!(ports[0], ports[1]);
-        assert!(!ports.contains(&transport.local_address().unwrap().port()));
-    }
-
+    /// covers: N9, T6
     #[test]
     fn frames_follow_a_peer_to_its_new_address() {
-        // covers: N9
-        let (a, _) = pair();
-        let moved = UdpSocket::bind(ANY).unwrap();
-        a.set_peer(node(1), moved.local_addr().unwrap());
-        block_on(a.send(node(1), b"hello")).unwrap();
-        assert_eq!(moved.recv_from(&mut [0; 8]).unwrap().0, 5);
-    }
-
-    #[test]
-    fn a_peer_without_an_address_is_an_error() {
-        let (a, _) = pair();
-        assert!(matches!(block_on(a.send(node(31), b"x")), Err(Error::UnknownPeer(peer)) if peer == node(31)));
+        let transport = UdpTransport::bind(ANY, &[]).unwrap();
+        let [_, moved, other] = [PEER, PEER, OTHER].map(|peer| {
+            let socket = UdpSocket::bind(ANY).unwrap();
+            transport.set_peer(peer, socket.local_addr().unwrap());
+            block_on(transport.send(peer, b"hello")).unwrap();
+            let (len, from) = socket.recv_from(&mut [0; 8]).unwrap();
+            assert!(len == 5 && from != transport.local_address().unwrap());
+            from
+        });
+        assert_ne!(moved, other);
     }
 
     /// The socket is connected, because only then every system reports that the peer is dead. The
@@ -223,14 +189,14 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn a_dead_peer_does_not_end_the_receiver() {
-        let (a, _) = pair();
+        let transport = UdpTransport::bind(ANY, &[]).unwrap();
         let peer = UdpSocket::bind((Ipv4Addr::new(127, 0, 0, 2), 0)).unwrap();
         let address = peer.local_addr().unwrap();
-        a.socket.get_ref().connect(address).unwrap();
+        transport.socket.get_ref().connect(address).unwrap();
         drop(peer);
-        a.socket.get_ref().send(b"lost").unwrap();
+        transport.socket.get_ref().send(b"lost").unwrap();
         let restarted = UdpSocket::bind(address).unwrap();
-        restarted.send_to(b"alive", a.local_address().unwrap()).unwrap();
-        assert_eq!(block_on(a.receive(&mut [0; 8])).unwrap(), 5);
+        restarted.send_to(b"alive", transport.local_address().unwrap()).unwrap();
+        assert_eq!(block_on(transport.receive(&mut [0; 8])).unwrap(), 5);
     }
 }

@@ -10,9 +10,8 @@ use quoring_ring::Kind;
 
 use super::status::{read_status, status_word};
 use crate::client::waiter_table::{RequestKey, WaiterState, WakeSet};
-use crate::clock::Clock;
-use crate::platform::Platform;
 use crate::shared::{Shared, State};
+use crate::{Clock, Platform};
 
 /// How the commands of a stream get to the leader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -37,18 +37,22 @@ fn a_request_is_completed_by_any_entry_that_contains_it() {
     table.wait_for_request(1, session(1));
     table.wait_for_request(2, stream(1));
     table.wait_for_request(3, session(2));
-    assert_eq!(table.complete_entry(entry(2, 5), None, Ok(&response("other"))).0, 0, "an entry of another term");
-    let wrong_session = of_session(CLIENT, 1, 4);
-    assert_eq!(table.complete_entry(entry(1, 6), Some(wrong_session), Err(Lost::SessionExpired)).0, 0);
-    assert_eq!(table.complete_entry(entry(1, 6), Some(session(2)), Err(Lost::SessionExpired)).0, 0b1000);
-    assert_eq!(table.complete_entry(entry(1, 6), Some(session(1)), Ok(&response("one"))).0, 0b0010);
-    assert_eq!(
-        table.complete_entry(entry(1, 6), Some(session(1)), Ok(&response("again"))).0,
-        0,
-        "it has its outcome already"
-    );
-    assert_eq!(table.complete_entry(entry(1, 6), Some(stream(1)), Ok(&response("item"))).0, 0b0100);
-    assert_eq!(table.complete_entry(entry(1, 5), None, Ok(&response("entry"))).0, 0b0001);
+    let completions = [
+        (entry(2, 5), None, Ok(response("of another term")), 0),
+        (entry(1, 6), Some(of_session(CLIENT, 1, 4)), Err(Lost::SessionExpired), 0),
+        (entry(1, 6), Some(session(2)), Err(Lost::SessionExpired), 0b1000),
+        (entry(1, 6), Some(session(1)), Ok(response("one")), 0b0010),
+        (entry(1, 6), Some(session(1)), Ok(response("again")), 0),
+        (entry(1, 6), Some(stream(1)), Ok(response("item")), 0b0100),
+        (entry(1, 5), None, Ok(response("entry")), 0b0001),
+    ];
+    for (entry, request, outcome, woken) in completions {
+        assert_eq!(
+            table.complete_entry(entry, request, outcome.as_ref().map_err(|lost| *lost)).0,
+            woken,
+            "{outcome:?}"
+        );
+    }
     let outcomes = [Ok(response("entry")), Ok(response("one")), Ok(response("item")), Err(Lost::SessionExpired)];
     (0..4).for_each(|slot| assert_eq!(table.outcome(slot), Some(outcomes[slot])));
     assert_eq!(table.awaiting_outcome, WakeSet::NONE);
@@ -81,41 +85,27 @@ fn a_restored_snapshot_completes_the_waits_for_what_it_covers() {
 
     let mut slots = [WaiterState::Free; 14];
     let mut table = WaiterTable::new(&mut slots);
-    let superseded = Some(Err(Lost::Superseded));
-    let unknown_client = |sequence| of_session(ClientId(9), sequence, 2);
+    let (superseded, expired) = (Some(Err(Lost::Superseded)), Some(Err(Lost::SessionExpired)));
     table.wait_for_entry(0, entry(1, 20));
     table.wait_for_entry(1, entry(1, 21));
-    [session(0), session(3), session(4), session(5), stream(1), unknown_client(0), unknown_client(1)]
-        .into_iter()
-        .zip(2..)
-        .for_each(|(request, slot)| table.wait_for_request(slot, request));
-    table.wait_for_space(9);
-    table.release(10);
-    // Other sessions of the same client: one opened by the last entry that the snapshot covers, and
-    // one by the entry after it.
-    table.wait_for_request(12, of_session(CLIENT, 1, 20));
-    table.wait_for_request(13, of_session(CLIENT, 1, 21));
-    let expected = [
-        superseded,
-        None,
-        Some(Ok(Response::new(&[3, 0, 0, 0]).unwrap())),
-        superseded,
-        Some(Ok(response("four"))),
-        // It may be in an entry after the snapshot.
-        None,
-        superseded,
-        None,
-        Some(Err(Lost::SessionExpired)),
-        None,
-        None,
-        None,
-        Some(Err(Lost::SessionExpired)),
-        None,
+    table.wait_for_space(2);
+    table.release(3);
+    let requests = [
+        (session(0), Some(Ok(Response::new(&[3, 0, 0, 0]).unwrap()))),
+        (session(3), superseded),
+        (session(4), Some(Ok(response("four")))),
+        (session(5), None), // it may be in an entry after the snapshot
+        (stream(1), superseded),
+        (of_session(ClientId(9), 0, 2), None),
+        (of_session(ClientId(9), 1, 2), expired),
+        (of_session(CLIENT, 1, 20), expired), // opened by the last entry that the snapshot covers
+        (of_session(CLIENT, 1, 21), None),
     ];
+    (5..).zip(requests).for_each(|(slot, (request, _))| table.wait_for_request(slot, request));
     let woken = table.complete_restored(LogIndex(20), &sessions);
-    for (slot, outcome) in expected.into_iter().enumerate() {
-        assert_eq!(table.outcome(slot), outcome, "slot {slot}");
-        assert_eq!(woken.0 >> slot & 1 == 1, outcome.is_some(), "slot {slot}");
+    let expected = [superseded, None, None, None, None].into_iter().chain(requests.map(|(_, outcome)| outcome));
+    for (slot, outcome) in expected.enumerate() {
+        assert_eq!((table.outcome(slot), woken.0 >> slot & 1 == 1), (outcome, outcome.is_some()), "slot {slot}");
     }
     assert_eq!((table.awaiting_outcome.count(), table.awaiting_space), (4, 1));
 }

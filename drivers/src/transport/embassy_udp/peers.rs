@@ -52,7 +52,6 @@ pub(super) struct Peers<'d, const PEERS: usize> {
     next_at: Cell<Option<Instant>>,
 }
 
-/// The queue to a peer.
 struct PeerQueue<'d> {
     socket: RefCell<UdpSocket<'d>>,
     /// Until when the peer is known.
@@ -169,7 +168,6 @@ impl PeerQueue<'_> {
         now < self.known_until.get()
     }
 
-    /// Whether the peer needs a turn.
     fn needs_turn(&self, now: Instant) -> bool {
         let has_frames = || self.socket.try_borrow_mut().is_ok_and(|mut socket| poll_once(socket.flush()).is_pending());
         !self.is_known(now) && (self.has_dropped.get() || has_frames())

@@ -10,9 +10,8 @@ use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::{Config, NodeId};
 
 use super::{Cipher, SEAL, SealError, Sealed, SipMac, SipMac24};
-use crate::clock::Clock;
-use crate::transport::Transport;
 use crate::transport::can::{Can, CanError, CanPort};
+use crate::{Clock, Transport};
 
 /// A cipher that leaves the message as it is: a message authentication code. Any four bytes of its
 /// tag must be as hard to guess as four random ones.

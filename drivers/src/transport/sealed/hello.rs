@@ -7,7 +7,6 @@ use super::cipher::{Cipher, TAG, equal};
 /// Size in bytes of a hello. Sealed frames are longer.
 pub(super) const HELLO: usize = 32;
 
-/// The offset of the tag.
 const TAG_AT: usize = HELLO - TAG;
 
 /// The value of byte 4, where frames have their version and kind. No frame has this one.

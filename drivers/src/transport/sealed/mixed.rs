@@ -9,8 +9,7 @@ use quoring_ring::ALIGN;
 
 use super::hello::{HELLO, Hello};
 use super::{Cipher, SEAL, Sealed, SipMac};
-use crate::clock::Clock;
-use crate::transport::Transport;
+use crate::{Clock, Transport};
 
 /// A transport that accepts both plain and sealed frames, so that a running cluster can change to
 /// [`Sealed`] node by node. **It protects against nothing.**

@@ -317,18 +317,15 @@ impl Window {
 mod tests {
     use super::*;
 
+    fn session(numbers: (u64, u64), sent: u32) -> SealedSession {
+        let (seal_key, open_key) = (SessionKey([1; 16]), SessionKey([2; 16]));
+        SealedSession { key: 1, numbers, seal_key, open_key, sent, received: Window::EMPTY, before: Window::EMPTY }
+    }
+
     /// covers: T4
     #[test]
     fn a_session_ends_before_its_numbers_repeat() {
-        let session = SealedSession {
-            key: 1,
-            numbers: (1, 1),
-            seal_key: SessionKey([1; 16]),
-            open_key: SessionKey([2; 16]),
-            sent: LAST_FRAME - 1,
-            received: Window::EMPTY,
-            before: Window::EMPTY,
-        };
+        let session = session((1, 1), LAST_FRAME - 1);
         let mut peer = SealedPeer::new(None, 7);
         let node = NodeId::default();
         let context = Context { now: Instant(0), heartbeat: Duration(1), incarnation: 3, key: 1, planted: None };
@@ -352,10 +349,7 @@ mod tests {
     /// covers: N5, T4
     #[test]
     fn only_a_session_with_another_node_takes_the_id() {
-        let (key, keys) = (1, [SessionKey([1; 16]), SessionKey([2; 16])]);
-        let (received, before) = (Window::EMPTY, Window::EMPTY);
-        let session =
-            SealedSession { key, numbers: (8, 9), seal_key: keys[0], open_key: keys[1], sent: 0, received, before };
+        let (key, session) = (1, session((8, 9), 0));
         let context = Context { now: Instant(0), heartbeat: Duration(1), incarnation: 0, key, planted: None };
         let node = NodeId::default();
         for (working, last) in [(8, HelloOutcome::Answered), (7, HelloOutcome::IdTaken)] {

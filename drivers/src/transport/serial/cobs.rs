@@ -107,7 +107,6 @@ impl Decoder {
 
 #[cfg(test)]
 mod tests {
-    use std::vec;
     use std::vec::Vec;
 
     use super::*;
@@ -116,35 +115,14 @@ mod tests {
         Encoder::new(bytes.iter().copied()).collect()
     }
 
-    fn decode(line: &[u8]) -> Vec<u8> {
-        let mut decoder = Decoder::default();
-        let mut bytes = Vec::new();
-        for &byte in line {
-            match decoder.feed(byte) {
-                Decoded::Byte(byte) => bytes.push(byte),
-                Decoded::Nothing => {}
-                ended => panic!("{ended:?}"),
-            }
-        }
-        assert_eq!(decoder.feed(DELIMITER), Decoded::End);
-        bytes
-    }
-
     /// covers: T1
     #[test]
     fn the_encoding_is_that_of_the_cobs_paper() {
         let run: Vec<u8> = (1..=254).collect();
-        let cases: [(&[u8], Vec<u8>); 6] = [
-            (&[], vec![1]),
-            (&[0], vec![1, 1]),
-            (&[0, 0], vec![1, 1, 1]),
-            (&[0x11, 0x22, 0, 0x33], vec![3, 0x11, 0x22, 2, 0x33]),
-            (&[0x11, 0, 0, 0], vec![2, 0x11, 1, 1, 1]),
-            (&run, [&[255], &run[..]].concat()),
-        ];
-        for (bytes, line) in cases {
-            assert_eq!(encode(bytes), line);
-        }
+        assert_eq!([encode(&[]), encode(&[0]), encode(&[0, 0])], [&[1][..], &[1, 1], &[1, 1, 1]]);
+        assert_eq!(encode(&[0x11, 0x22, 0, 0x33]), [3, 0x11, 0x22, 2, 0x33]);
+        assert_eq!(encode(&[0x11, 0, 0, 0]), [2, 0x11, 1, 1, 1]);
+        assert_eq!(encode(&run), [&[255], &run[..]].concat());
         assert_eq!(encode(&[&run[..], &[0]].concat()), [&[255], &run[..], &[1, 1]].concat());
         assert_eq!(encode(&[&run[..], &[255]].concat()), [&[255], &run[..], &[2, 255]].concat());
     }
@@ -157,7 +135,10 @@ mod tests {
                 let bytes: Vec<u8> = (0..len).map(|at| if at % zero_every == 0 { 0 } else { at as u8 | 1 }).collect();
                 let line = encode(&bytes);
                 assert!(!line.contains(&DELIMITER) && line.len() <= len + 1 + len / 254);
-                assert_eq!(decode(&line), bytes);
+                let mut decoder = Decoder::default();
+                let decoded = line.iter().map(|&byte| decoder.feed(byte)).filter(|byte| *byte != Decoded::Nothing);
+                assert!(decoded.eq(bytes.into_iter().map(Decoded::Byte)), "{len} bytes, a zero in {zero_every}");
+                assert_eq!(decoder.feed(DELIMITER), Decoded::End);
             }
         }
     }
