@@ -15,8 +15,9 @@ mod status;
 mod stream;
 #[cfg(test)]
 mod tests;
-mod violation;
 mod witness;
+
+use std::fmt;
 
 use quoring_core::wire::{Append, Frame, Message};
 use quoring_core::{EntryId, Members, RequestId, Snapshot, Status};
@@ -32,16 +33,105 @@ pub(crate) use self::session::SessionChecker;
 pub(crate) use self::state_machine::StateMachineChecker;
 pub(crate) use self::status::CompletenessChecker;
 pub(crate) use self::stream::StreamChecker;
-pub(crate) use self::violation::Report;
-pub use self::violation::{Checker, Violation};
 pub(crate) use self::witness::WitnessChecker;
 use crate::node::{
     Command, DurableRecord, Op, PendingWrite, RecoveredState, RecoveryResult, Reply, Route, SubmitMode, id_of,
 };
+use crate::world::Micros;
 
 /// The result of a check, with a description of the violation.
 pub(crate) type CheckResult = Result<(), String>;
 
+named_enum! {
+    /// A checked property.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+    pub enum Checker {
+        /// A term has at most one leader, which a quorum has elected. A node votes once in a term.
+        ElectionSafety = "election safety",
+        /// Logs that share an entry are equal up to it, on media and in frames.
+        LogMatching = "log matching",
+        /// A new leader has every committed entry.
+        LeaderCompleteness = "leader completeness",
+        /// A committed entry is durable on a quorum and is never replaced.
+        Commit = "commit",
+        /// A node uses the newest configuration in its log.
+        Membership = "membership",
+        /// All nodes apply the same committed commands in the same order.
+        StateMachineSafety = "state machine safety",
+        /// A command that is reported as applied is committed.
+        AcknowledgedIsDurable = "acknowledged is durable",
+        /// A node claims in a frame only what is durable on its own medium.
+        SentIsDurable = "sent is durable",
+        /// Term, commit index and the other watermarks of a node never go back, and stay in order.
+        Watermarks = "watermarks",
+        /// A snapshot covers only committed entries, and only covered entries are purged.
+        Snapshots = "snapshots",
+        /// No leader is elected while an earlier one holds a lease.
+        Leases = "leases",
+        /// The clients' commands and reads are linearizable.
+        Linearizability = "linearizability",
+        /// A command of a session takes effect once, and all responses to it are equal.
+        Sessions = "sessions",
+        /// The items of a stream that take effect are a prefix, and each has its own response.
+        Streams = "streams",
+        /// A started node never allocates.
+        ConstantMemory = "constant memory",
+        /// A node recovers everything that was durable, and nothing else.
+        Recovery = "recovery",
+        /// A node follows the contract of its store, and the store the rules of its chip. A node
+        /// accepts no command above its limit, and stops only for a reason.
+        Contracts = "contracts",
+        /// A node with sealed links receives only what another node has sent to this start of it,
+        /// and nothing twice. Nobody else ends a session.
+        Seals = "seals",
+        /// After the last fault, everything gets done in time.
+        Liveness = "liveness",
+        /// No code panics.
+        NoPanic = "no panic",
+    }
+    pub const ALL: [Self; 20];
+}
+
+/// A violation of a checked property.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Violation {
+    /// The property.
+    pub checker: Checker,
+    /// The virtual time in microseconds.
+    pub micros: u64,
+    /// The node, if it concerns one node.
+    pub node: Option<usize>,
+    /// A description of what happened.
+    pub what: String,
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at {}.{:06} s", self.checker.name(), self.micros / 1_000_000, self.micros % 1_000_000)?;
+        if let Some(node) = self.node {
+            write!(f, " on node {node}")?;
+        }
+        write!(f, ": {}", self.what)
+    }
+}
+
+/// The violations of a run, and the time and the node that are being checked.
+#[derive(Default)]
+pub(crate) struct Report {
+    pub(crate) violations: Vec<Violation>,
+    pub(crate) now: Micros,
+    pub(crate) node: Option<usize>,
+}
+
+impl Report {
+    pub(crate) fn check(&mut self, checker: Checker, result: CheckResult) {
+        if let Err(what) = result {
+            self.violations.push(Violation { checker, micros: self.now, node: self.node, what });
+        }
+    }
+}
+
+#[derive(Default)]
 pub(crate) struct Checkers {
     pub(crate) report: Report,
     pub(crate) logs: DurableLogs,
@@ -72,19 +162,9 @@ impl Checkers {
     pub(crate) fn new(nodes: usize, state: u64, lax_nodes: u32, witness: Option<usize>) -> Self {
         // The last slot belongs to a second board with the id of a node.
         let slots = nodes + 1;
-        Self {
-            report: Report::default(),
-            logs: DurableLogs::new(slots, nodes),
-            election: ElectionChecker::default(),
-            commit: CommitChecker::default(),
-            state_machine: StateMachineChecker::new(slots, state),
-            linearizability: LinearizabilityChecker::default(),
-            sessions: SessionChecker::default(),
-            streams: StreamChecker::default(),
-            witness: WitnessChecker::new(witness),
-            nodes: vec![WatchedNode::default(); slots],
-            lax_nodes,
-        }
+        let (logs, state_machine) = (DurableLogs::new(slots, nodes), StateMachineChecker::new(slots, state));
+        let (witness, nodes) = (WitnessChecker::new(witness), vec![WatchedNode::default(); slots]);
+        Self { logs, state_machine, witness, nodes, lax_nodes, ..Self::default() }
     }
 
     // The life of a node.

@@ -28,7 +28,7 @@ use self::inspect::Inspect;
 use self::merge::Merge;
 use self::recover::Recover;
 use self::replay::Replay;
-use self::replicate::with_lines;
+use self::replicate::{Replicate, with_lines};
 use self::report::{run_json, run_text, sweep_json, sweep_text};
 use self::serve::{ClientCommand, Serve};
 use self::sweep::{SweepSum, run_demo};
@@ -84,24 +84,6 @@ enum CliCommand {
     Wear(Wear),
     /// Calculate how long a cluster has no leader after the old one failed.
     Bound(Bound),
-}
-
-#[derive(Debug, Args)]
-struct Replicate {
-    /// The file. It can contain any bytes.
-    file: PathBuf,
-    /// The number of nodes, 1 to 32.
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=32))]
-    nodes: u8,
-    /// The seed of all random numbers.
-    #[arg(long, value_name = "S", default_value_t = 1)]
-    seed: u64,
-    /// The faults to draw from: none, net, crash, leader or all.
-    #[arg(long, value_name = "SET", default_value = "none")]
-    faults: FaultSet,
-    /// The folder for the files node-0.log, node-1.log and so on.
-    #[arg(long, value_name = "DIR")]
-    out: PathBuf,
 }
 
 /// The options of `run` and `replay`.
@@ -355,7 +337,6 @@ impl FromStr for Shard {
     }
 }
 
-/// Parses a size in bytes.
 pub(crate) fn size(text: &str) -> Result<u32, String> {
     address(text)?.try_into().map_err(|_| "write a size below 4 GiB".into())
 }
@@ -382,7 +363,6 @@ pub(crate) fn address(text: &str) -> Result<i64, String> {
     bytes.ok_or_else(|| "write a number of bytes, such as 2048, 0x800, 2k or 4KiB".into())
 }
 
-/// Parses the size of a flash page.
 pub(crate) fn page_size(text: &str) -> Result<u32, String> {
     let range = 64..=1 << 20;
     Some(size(text)?).filter(|page| range.contains(page)).ok_or("a page has 64 bytes to 1 MiB".into())

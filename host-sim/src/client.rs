@@ -36,7 +36,6 @@ pub(crate) const REQUEST_TIMEOUT: Micros = 1_500_000;
 /// Size in bytes of everything but the command in a frame with one command, at most.
 const COMMAND_OVERHEAD: usize = 128;
 
-/// All clients of a simulation.
 pub(crate) struct Clients {
     each: Vec<Client>,
     shared: Rc<ClientContext>,
@@ -185,7 +184,6 @@ impl Clients {
         self.each[id].act();
     }
 
-    /// Delivers a response to its client.
     pub(crate) fn receive(&mut self, response: &Response) {
         let client = &mut self.each[response.key.client];
         match response.key.kind {

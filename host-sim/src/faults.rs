@@ -86,14 +86,13 @@ pub(crate) struct ClientFaults {
 }
 
 /// A period with its own faults.
-#[derive(Debug)]
 pub(crate) struct Epoch {
     pub(crate) length: Micros,
     pub(crate) links: LinkProfile,
     /// The partition: bit `to` of `blocked[from]`.
     pub(crate) blocked: Vec<u32>,
-    /// The injections, with their times since the beginning of the epoch.
-    pub(crate) injections: Vec<(Micros, Injection)>,
+    /// The injections, with their times since the beginning of the epoch, and their nodes.
+    pub(crate) injections: Vec<(Micros, usize, Injection)>,
     /// Whether clients only read.
     pub(crate) pauses_writes: bool,
 }
@@ -180,8 +179,9 @@ impl FaultPlan {
         is_lossy.then(|| prng.between(frame as u64 / 2, frame as u64) as usize)
     }
 
+    /// Returns a profile without faults: every frame arrives, in order.
     pub(crate) fn fair_links(&self) -> LinkProfile {
-        LinkProfile::fair(self.worst_links.delay)
+        LinkProfile { delay: self.worst_links.delay, jitter: self.worst_links.jitter, ..LinkProfile::default() }
     }
 
     /// Separates the nodes in `side` from the others.
@@ -213,7 +213,7 @@ impl FaultPlan {
         let links = self.links();
         if self.set == FaultSet::Leader {
             let failure = Injection::FailLeader { outage: self.prng.between(SECOND / 2, SECOND) };
-            let injections = vec![(self.prng.below(length), failure)];
+            let injections = vec![(self.prng.below(length), 0, failure)];
             let (length, blocked) = (length + 2 * SECOND, self.blocked.clone());
             return Epoch { length, links, blocked, injections, pauses_writes: false };
         }
@@ -227,12 +227,12 @@ impl FaultPlan {
             // A node that loses power during a partition comes back with an outdated log.
             if self.weights[0] > 0 && self.blocked[special] != 0 && self.prng.below(2) == 0 {
                 let outage = self.prng.octaves(100 * MILLISECOND, 4 * SECOND);
-                injections.push((self.prng.below(length), Injection::Crash { node: special, steps: 0, outage }));
+                injections.push((self.prng.below(length), special, Injection::Crash { steps: 0, outage }));
             }
         }
         for _ in 0..self.prng.below(self.max_injections + 1) {
             let at = self.prng.below(length);
-            injections.extend(self.draw_injection(leader).map(|injection| (at, injection)));
+            injections.extend(self.draw_injection(leader).map(|(node, injection)| (at, node, injection)));
         }
         self.boards.add_injections(length, &mut injections);
         Epoch { length, links, blocked: self.blocked.clone(), injections, pauses_writes: false }
@@ -282,35 +282,35 @@ impl FaultPlan {
         blocked
     }
 
-    fn draw_injection(&mut self, leader: Option<usize>) -> Option<Injection> {
+    fn draw_injection(&mut self, leader: Option<usize>) -> Option<(usize, Injection)> {
         let kind = self.prng.weighted(&self.weights)?;
         let node = self.pick_node(leader);
         let prng = &mut self.prng;
         let steps = prng.octaves(1, 300) as u32 - 1;
-        Some(match kind {
-            0 => Injection::Crash { node, steps, outage: outage(prng) },
-            1 => Injection::CrashInWrite { node, outage: outage(prng) },
+        let injection = match kind {
+            0 => Injection::Crash { steps, outage: outage(prng) },
+            1 => Injection::CrashInWrite { outage: outage(prng) },
             2 => Injection::PowerLoss { steps, outage: outage(prng) },
-            3 => Injection::StallStore { node, span: prng.octaves(MILLISECOND, 2 * SECOND) },
+            3 => Injection::StallStore { span: prng.octaves(MILLISECOND, 2 * SECOND) },
             4 => {
                 let most = (50 * MILLISECOND / self.store_latency).max(20);
-                Injection::SlowStore { node, slowness: prng.between(10, most) }
+                Injection::SlowStore { slowness: prng.between(10, most) }
             }
-            5 => Injection::FailStore { node },
-            6 => Injection::HangStore { node, span: prng.octaves(200 * MILLISECOND, 3 * SECOND) },
-            7 => Injection::FlipBits { node, tail: prng.below(2) == 0, outage: outage(prng) },
-            STOP_CLOCK => Injection::StopClock { node, span: prng.octaves(MILLISECOND, SECOND) },
+            5 => Injection::FailStore,
+            6 => Injection::HangStore { span: prng.octaves(200 * MILLISECOND, 3 * SECOND) },
+            7 => Injection::FlipBits { tail: prng.below(2) == 0, outage: outage(prng) },
+            STOP_CLOCK => Injection::StopClock { span: prng.octaves(MILLISECOND, SECOND) },
             9 => {
                 let most = self.lease_drift.unwrap_or(MAX_DRIFT);
-                Injection::ChangeClockRate { node, ppm: prng.between(0, 2 * u64::from(most)) as i32 - most as i32 }
+                Injection::ChangeClockRate { ppm: prng.between(0, 2 * u64::from(most)) as i32 - most as i32 }
             }
-            10 => Injection::Pause { node, span: prng.octaves(100, SECOND) },
+            10 => Injection::Pause { span: prng.octaves(100, SECOND) },
             _ => {
                 let to = (prng.below(2) == 0).then(|| prng.below(self.nodes as u64) as usize);
-                // A node that does not lead refuses.
-                Injection::TransferLeadership { node: leader.unwrap_or(node), to }
+                return Some((leader.unwrap_or(node), Injection::TransferLeadership { to }));
             }
-        })
+        };
+        Some((node, injection))
     }
 
     fn pick_node(&mut self, leader: Option<usize>) -> usize {
@@ -359,7 +359,7 @@ mod tests {
     fn most_seeds_leave_out_some_kinds_and_twenty_seeds_draw_all() {
         let kinds = |seed, set| -> HashSet<_> {
             let injections = epochs(seed, set, 5).flat_map(|epoch| epoch.injections);
-            injections.map(|(_, injection)| std::mem::discriminant(&injection)).collect()
+            injections.map(|(.., injection)| std::mem::discriminant(&injection)).collect()
         };
         // Three more are those of boards.
         for (set, count) in [(FaultSet::None, 0), (FaultSet::Net, 0), (FaultSet::Crash, 3), (FaultSet::All, KINDS + 3)]

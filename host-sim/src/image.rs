@@ -5,7 +5,7 @@
 //! | `headers` | the headers of pages and snapshots in a dump, and where their log can begin |
 //! | `placement` | the choice of a log, the addresses of its pages, and those that the file lacks |
 //! | `no_log` | what a dump without a log is |
-//! | `contents`, `store` | the pages, as the store of a node reads them |
+//! | `contents` | the pages, as the store of a node reads them |
 //! | `output` | text and JSON |
 
 mod contents;
@@ -13,7 +13,6 @@ mod headers;
 mod no_log;
 mod output;
 mod placement;
-mod store;
 
 use std::path::{Path, PathBuf};
 
@@ -23,16 +22,13 @@ use quoring::store::file::{self, FileMedium};
 use quoring::store::medium::Geometry;
 use quoring::store::paged::PageHeader;
 
-pub(crate) use self::contents::{
-    Contents, EntryRange, FoundRecord, ItemKind, PAGES, Page, PageItem, PageState, StartOutcome, WORD,
-};
+pub(crate) use self::contents::{Contents, FoundRecord, LogLocation, Page, PageState, RECORD_LIMITS, StartOutcome};
 pub(crate) use self::headers::{
     FILE_HEADER, FILE_MAGIC, Headers, PageGroup, VERSION, has_file_header, is_in_slot, page_count, possible_starts,
 };
 pub(crate) use self::no_log::{other_version, outcome_without_pages};
 pub(crate) use self::output::{contents_json, contents_text, describe_notes, describe_outcome, describe_state};
 pub(crate) use self::placement::{Certainty, Gaps, LogSearch, Placement};
-pub(crate) use self::store::{Image, LogAction, LogLocation, with_record_limit};
 use crate::dump::{Dump, DumpFormat, FILE_LIMIT, SIZE_ADVICE, describe_packed, read_file};
 
 /// The image of a log. Most sizes are also in the page headers, so the options are rarely
@@ -75,25 +71,12 @@ pub(crate) struct LogImage {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Erased(Option<u8>);
 
-fn erased(text: &str) -> Result<Erased, String> {
-    match text {
-        "none" => Ok(Erased(None)),
-        _ => u8::from_str_radix(text.trim_start_matches("0x"), 16)
-            .map(|byte| Erased(Some(byte)))
-            .map_err(|_| "use ff, 00 or none".into()),
-    }
-}
-
-/// What a file contains.
-#[derive(Debug)]
-pub(crate) struct Reading {
-    pub(crate) contents: Contents,
-    /// The log, if its place is known.
-    pub(crate) log: Option<PlacedLog>,
+fn erased(text: &str) -> Result<Erased, &'static str> {
+    let byte = (text != "none").then(|| u8::from_str_radix(text.trim_start_matches("0x"), 16));
+    byte.transpose().map(Erased).or(Err("use ff, 00 or none"))
 }
 
 /// A log in a dump.
-#[derive(Debug)]
 pub(crate) struct PlacedLog {
     pub(crate) dump: Dump,
     pub(crate) placement: Placement,
@@ -101,8 +84,8 @@ pub(crate) struct PlacedLog {
 }
 
 impl LogImage {
-    /// Reads the image, and finds the log in it.
-    pub(crate) fn read(&self) -> Result<Reading> {
+    /// Returns the contents of the image, and the log in it if its place is known.
+    pub(crate) fn read(&self) -> Result<(Contents, Option<PlacedLog>)> {
         let path = log_file(&self.path)?;
         // A node may have created a log file of any size. A pipe can be opened only once.
         let opened = path.is_file().then(|| FileMedium::open_read_only(&path));
@@ -111,17 +94,17 @@ impl LogImage {
         let is_file = bytes.starts_with(FILE_MAGIC);
         let refusal = opened.and_then(Result::err).filter(|_| is_file || self.path.is_dir());
         if let Some(error @ file::Error::Version { .. }) = refusal {
-            return Ok(Reading::without_log(file_outcome(&error)));
+            return Ok((Contents::without_log(file_outcome(&error)), None));
         }
-        let mut reading = match self.place(bytes)? {
-            Ok(log) => Reading { contents: self.contents(&log)?, log: Some(log) },
-            Err(outcome) => Reading::without_log(outcome),
+        let (mut contents, log) = match self.place(bytes)? {
+            Ok(log) => (self.contents(&log)?, Some(log)),
+            Err(outcome) => (Contents::without_log(outcome), None),
         };
         // With an offset, the user has chosen a part of the file.
         if let Some(error) = refusal.filter(|_| self.offset.is_none() || self.path.is_dir()) {
-            reading.contents.outcome = file_outcome(&error);
+            contents.outcome = file_outcome(&error);
         }
-        Ok(reading)
+        Ok((contents, log))
     }
 
     /// Finds the log in the bytes of a file. Returns `Ok(Err(..))` if that is not possible.
@@ -201,7 +184,7 @@ impl LogImage {
             Some(gaps) => {
                 contents.outcome = StartOutcome::Incomplete(gaps.explain(dump));
                 for page in contents.pages.iter_mut().filter(|page| gaps.pages.binary_search(&page.number).is_ok()) {
-                    (page.state, page.header, page.items) = (PageState::Missing, None, Vec::new());
+                    *page = Page::new(page.number, PageState::Missing, None);
                 }
             }
         }
@@ -228,20 +211,12 @@ impl LogImage {
     }
 }
 
-impl Reading {
-    const fn without_log(outcome: StartOutcome) -> Self {
-        Self { contents: Contents::without_log(outcome), log: None }
-    }
-}
-
 impl PlacedLog {
     /// Returns the pages one after the other. Bytes that the dump lacks are erased.
     pub(crate) fn bytes(&self, erased: Option<u8>) -> Vec<u8> {
         let page = self.placement.header.page as usize;
         let mut bytes = Vec::with_capacity(page * self.placement.pages.len());
-        for address in &self.placement.pages {
-            bytes.append(&mut self.dump.read(*address, page, erased.unwrap_or(0)));
-        }
+        self.placement.pages.iter().for_each(|&at| bytes.append(&mut self.dump.read(at, page, erased.unwrap_or(0))));
         bytes
     }
 

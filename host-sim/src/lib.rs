@@ -22,6 +22,7 @@
 //! | `faults` | the random faults, and counts of those that took effect |
 //! | `checker` | the checked properties |
 //! | `dump`, `image` | dumps of the memory of a board, and the log in them |
+//! | `log_memory` | flash logs whose sizes are chosen at run time |
 //! | `recording` | recordings that boards have made |
 //! | `pictures` | pages and traces that show a run or a log |
 //! | `cli` | the command `quoring` |
@@ -36,6 +37,7 @@ mod client;
 mod dump;
 mod faults;
 mod image;
+mod log_memory;
 mod node;
 mod options;
 mod pictures;

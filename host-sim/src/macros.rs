@@ -1,4 +1,4 @@
-//! The two macros of this crate.
+//! The macros that several modules use.
 
 /// Returns the description of a violation unless the condition holds.
 macro_rules! require {

@@ -25,6 +25,7 @@ mod subject;
 mod witness;
 
 use std::future::poll_fn;
+use std::marker::PhantomData;
 use std::rc::Rc;
 use std::task::Poll;
 
@@ -48,18 +49,19 @@ pub(crate) use self::executor::{Executor, ReadySet, WaitingTask};
 pub(crate) use self::inbox::{
     Inbox, QueueKind, Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response, SubmitMode,
 };
-pub(crate) use self::requests::{Workers, dispatch_requests, run_worker};
+pub(crate) use self::requests::{WORKERS, Workers, dispatch_requests, run_worker};
 pub(crate) use self::snapshots::{DetachedSnapshots, restore, save, write_detached};
 #[cfg(test)]
 pub(crate) use self::store::encode_record;
 pub(crate) use self::store::{
-    DurableRecord, FlashLog, PendingWrite, RecoveredState, RecoveryResult, SimStore, describe_recovery, describe_vote,
+    DurableRecord, PendingWrite, RecoveredState, RecoveryResult, SimStore, describe_recovery, describe_vote,
 };
 pub(crate) use self::streams::{SentItems, collect, serve_streams};
 pub use self::subject::Subject;
 pub(crate) use self::subject::Subjects;
 pub(crate) use self::witness::run_witness;
 use crate::faults::NEW;
+use crate::log_memory::LogMemory;
 use crate::prng::Prng;
 use crate::world::{SimEvent, SimLink, World, uncounted};
 use crate::{Action, Checker, Fault, PlantedFault};
@@ -74,15 +76,16 @@ pub(crate) const CLIENTS: usize = 12;
 /// expire.
 pub(crate) const SESSIONS: usize = 4;
 
-/// The platform of the simulated nodes. `RECORD` is the size in bytes of their largest record.
-pub(crate) struct SimPlatform<const RECORD: usize>;
+pub(crate) struct SimPlatform<'a>(PhantomData<&'a LogMemory>);
 
-impl<const RECORD: usize> Platform for SimPlatform<RECORD> {
+impl<'a> Platform for SimPlatform<'a> {
     type Mutex = NoopRawMutex;
-    type Store = SimStore<RECORD>;
+    type Store = SimStore<'a>;
     type Transport = SimLink;
     type Clock = SimClock;
 }
+
+pub(crate) type SimNode<'a> = Node<'a, SimPlatform<'a>>;
 
 /// Everything that a node needs to start.
 #[derive(Clone)]
@@ -105,15 +108,15 @@ pub(crate) struct NodeSpec {
 }
 
 pub(crate) type NodeMemory<'a, const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize> =
-    Resources<'a, SimPlatform<FRAME>, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS>;
+    Resources<'a, SimPlatform<'a>, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS>;
 
 /// Runs a node until it is dropped or fails to start. Each poll polls one task once.
 pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize>(
     spec: NodeSpec,
 ) {
-    let (world, id) = (Rc::clone(&spec.world), spec.node);
+    let (world, id, memory) = (Rc::clone(&spec.world), spec.node, LogMemory::default());
     let mut resources = NodeMemory::<RING, ENTRIES, PEERS, FRAME>::new();
-    let store = SimStore::new(Rc::clone(&world), id, spec.choice as u32);
+    let store = SimStore::new(Rc::clone(&world), id, spec.choice as u32, &memory);
     let transport = SimLink::new(&world, id, &spec.config);
     let clock = SimClock { world: Rc::clone(&world), node: id, seed: 0 };
     let (node, committed, runner) = match quoring::new(spec.config, store, transport, clock, &mut resources).await {
@@ -149,9 +152,7 @@ pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEER
     tasks.spawn("inbox", dispatch_requests(&spec, node, &workers));
     tasks.spawn("stream", serve_streams(&spec, node, &items, Prng::new(prng.next(), "stream")));
     tasks.spawn("collector", collect(&spec, &items));
-    for worker in &workers.each {
-        tasks.spawn("client", run_worker(&spec, node, &workers, worker));
-    }
+    (0..WORKERS).for_each(|number| tasks.spawn("client", run_worker(&spec, node, &workers, number)));
     poll_fn(|_| {
         step(&spec, &mut prng, &node, &mut tasks);
         Poll::<()>::Pending
@@ -160,7 +161,7 @@ pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEER
 }
 
 /// Polls one task, and shows the result to the checkers.
-fn step(spec: &NodeSpec, prng: &mut Prng, node: &Node<'_, impl Platform>, tasks: &mut Executor<'_>) {
+fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Executor<'_>) {
     let (world, id) = (&spec.world, spec.node);
     let Some(task) = tasks.choose(prng) else { return };
     if prng.chance(world.task_faults.delay_rate) {
@@ -186,18 +187,18 @@ fn step(spec: &NodeSpec, prng: &mut Prng, node: &Node<'_, impl Platform>, tasks:
         }
         world.trace(id, "event", event);
     }
-    world.trace_status(id, world.statuses[id].replace(Some(status)), &status);
-    world.leases[id].set(lease.map(|end| (status.term, end)));
+    world.trace_status(id, world.slots[id].status.replace(Some(status)), &status);
+    world.slots[id].lease.set(lease.map(|end| (status.term, end)));
     world.observe(id, |checkers| checkers.on_status(id, &status));
     world.check_leases();
-    world.halts[id].update(|before| halt.or(before));
+    world.slots[id].halt.update(|before| halt.or(before));
 }
 
 /// Applies and answers committed commands, saves and restores snapshots.
-async fn apply<'a, P: Platform>(
+async fn apply<'a>(
     spec: &NodeSpec,
-    mut committed: Committed<'a, P>,
-    detached: &DetachedSnapshots<'a, P>,
+    mut committed: Committed<'a, SimPlatform<'a>>,
+    detached: &DetachedSnapshots<'a>,
     mut prng: Prng,
 ) -> Option<Halt> {
     let (world, id) = (&spec.world, spec.node);
@@ -260,7 +261,7 @@ async fn apply<'a, P: Platform>(
 
 impl World {
     fn apply(&self, node: usize, entry: &Entry<'_, '_, impl Platform>) -> Option<Reply> {
-        let application = &mut *self.applications[node].borrow_mut();
+        let application = &mut *self.slots[node].application.borrow_mut();
         let (index, term, command) = (entry.index().0, entry.term().0, entry.command());
         let id = EntryId { index: entry.index(), term: entry.term() };
         self.observe(node, |checkers| checkers.on_apply(node, id, entry.request(), command));

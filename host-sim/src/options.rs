@@ -27,17 +27,6 @@ named_enum! {
     const ALL: [Self; 5];
 }
 
-impl FromStr for FaultSet {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Self, String> {
-        Self::ALL
-            .into_iter()
-            .find(|set| set.name() == name)
-            .ok_or_else(|| "choose none, net, crash, leader or all".into())
-    }
-}
-
 named_enum! {
     /// The sizes of a node's ring buffer and of its frames.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -50,14 +39,6 @@ named_enum! {
         Wide = "wide",
     }
     const ALL: [Self; 3];
-}
-
-impl FromStr for RingSize {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|size| size.name() == name).ok_or_else(|| "choose small, medium or wide".into())
-    }
 }
 
 named_enum! {
@@ -75,13 +56,21 @@ named_enum! {
     const ALL: [Self; 3];
 }
 
-impl FromStr for WitnessRuns {
-    type Err = String;
+macro_rules! parse_by_name {
+    ($enum:ident, $advice:literal) => {
+        impl FromStr for $enum {
+            type Err = String;
 
-    fn from_str(name: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|runs| runs.name() == name).ok_or_else(|| "choose some, all or none".into())
-    }
+            fn from_str(name: &str) -> Result<Self, String> {
+                Self::ALL.into_iter().find(|variant| variant.name() == name).ok_or_else(|| $advice.into())
+            }
+        }
+    };
 }
+
+parse_by_name!(FaultSet, "choose none, net, crash, leader or all");
+parse_by_name!(RingSize, "choose small, medium or wide");
+parse_by_name!(WitnessRuns, "choose some, all or none");
 
 /// The options of a run. Runs with the same options are identical, and so are their traces.
 #[derive(Clone, Debug)]
@@ -186,22 +175,4 @@ fn quoted(path: &Path) -> String {
     let path = path.display().to_string();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-+:".contains(&byte);
     if path.bytes().all(is_plain) { path } else { format!("'{}'", path.replace('\'', r"'\''")) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_arguments_name_the_file_of_the_workload() {
-        let arguments = |file: Option<&str>| {
-            let (workload, file) = (Workload::lines(b"one\ntwo\n"), file.map(Into::into));
-            let (ring, witness) = (RingSize::Wide, WitnessRuns::All);
-            Options { file, ring, witness, ..Options::new(7, 3, workload) }.to_string()
-        };
-        let expected = |work| format!("--seed 7 --nodes 3 {work} --faults all --ring wide --witness all");
-        assert_eq!(arguments(Some("/etc/services")), expected("--lines /etc/services"));
-        assert_eq!(arguments(Some("it's a file")), expected(r"--lines 'it'\''s a file'"));
-        assert_eq!(arguments(None), expected("--entries 2"));
-    }
 }

@@ -2,20 +2,21 @@
 
 mod events;
 mod perfetto;
-mod timeline;
 
-use serde_json::Value;
+use std::collections::HashSet;
+
+use serde_json::{Value, json};
 
 pub(crate) use self::events::sides;
 pub use self::events::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
-pub(crate) use self::timeline::RunPicture;
+use crate::{Outcome, Violation};
 
 const STYLE: &str = include_str!("pictures/style.css");
 const COMMON_SCRIPT: &str = include_str!("pictures/common.js");
 
 /// Returns the page. The template contains the comments `style`, `data` and `script`, each in its
 /// own element.
-pub(crate) fn web_page(template: &str, script: &str, data: &Value) -> String {
+fn web_page(template: &str, script: &str, data: &Value) -> String {
     // A text in the data cannot end its element.
     let data = data.to_string().replace('<', r"\u003c");
     let (head, rest) = template.split_once("<!-- data -->").unwrap_or((template, ""));
@@ -25,4 +26,73 @@ pub(crate) fn web_page(template: &str, script: &str, data: &Value) -> String {
 /// Returns the page of a log. `contents` is the output of `quoring inspect --json --entries`.
 pub(crate) fn log_page(contents: &Value) -> String {
     web_page(include_str!("pictures/log.html"), include_str!("pictures/log.js"), contents)
+}
+
+/// A run and what is known about it.
+pub(crate) struct RunPicture {
+    /// The command that repeats the run.
+    pub(crate) command: String,
+    /// The result in one sentence.
+    pub(crate) result: String,
+    /// Whether the checkers found nothing.
+    pub(crate) is_clean: bool,
+    pub(crate) nodes: usize,
+    pub(crate) events: Vec<RunEvent>,
+}
+
+impl RunPicture {
+    /// Returns the picture of a simulated run with these events.
+    pub(crate) fn of(outcome: &Outcome, mut events: Vec<RunEvent>) -> Self {
+        // From the end, so that a frame that its receiver did not take is known when it is sent.
+        let mut lost = HashSet::new();
+        for RunEvent { micros, what } in events.iter_mut().rev() {
+            match what {
+                Happening::NotReceived { from, to } => _ = lost.insert((*from, *to, Some(*micros))),
+                Happening::Frame(frame) if lost.remove(&(frame.from, frame.to, frame.arrival)) => {
+                    frame.fault = Some("not received");
+                }
+                _ => {}
+            }
+        }
+        events.extend(outcome.violations.iter().map(|Violation { micros, node, what, .. }| RunEvent {
+            micros: *micros,
+            what: Happening::Note { node: *node, name: "violation".into(), text: what.clone() },
+        }));
+        let (options, is_clean) = (&outcome.options, outcome.is_clean());
+        let result = if is_clean { "No check failed".into() } else { outcome.first_violation() };
+        Self { command: format!("quoring replay {options}"), result, is_clean, nodes: options.nodes, events }
+    }
+
+    /// Returns the page of the run: a lane for each node, and the frames between them.
+    pub(crate) fn html(&self) -> String {
+        let script = concat!(include_str!("pictures/run.js"), include_str!("pictures/timeline.js"));
+        web_page(include_str!("pictures/timeline.html"), script, &self.data())
+    }
+
+    fn data(&self) -> Value {
+        json!({
+            "command": self.command,
+            "result": self.result,
+            "isClean": self.is_clean,
+            "nodes": self.nodes,
+            "events": self.events.iter().filter_map(event_value).collect::<Vec<_>>(),
+        })
+    }
+}
+
+/// Returns an event as a list: its kind, its time, and its parts in the order in which the script
+/// of the page names them.
+fn event_value(RunEvent { micros, what }: &RunEvent) -> Option<Value> {
+    Some(match what {
+        Happening::State { node, state } => {
+            let NodeState { role, term, accepted, flushed, committed, applied } = state;
+            json!(["state", micros, node, role.name(), term, accepted, flushed, committed, applied])
+        }
+        Happening::Frame(SentFrame { from, to, purpose, text, arrival, fault }) => {
+            json!(["frame", micros, from, to, purpose.name(), text, arrival, fault])
+        }
+        Happening::Partition(blocked) => json!(["links", micros, sides(blocked), blocked.iter().any(|&to| to != 0)]),
+        Happening::Note { node, name, text } => json!(["note", micros, node, name, text]),
+        Happening::NotReceived { .. } => return None,
+    })
 }

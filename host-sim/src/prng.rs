@@ -1,7 +1,6 @@
 //! The source of all random numbers: splitmix64. Each purpose has its own stream, so that an
 //! additional draw for one purpose does not change the others.
 
-/// A stream of pseudo-random numbers.
 #[derive(Clone, Debug)]
 pub(crate) struct Prng(u64);
 

@@ -1,26 +1,19 @@
 //! Recordings that boards have made: repeats them, and puts those of several boards together.
-//!
-//! | module | contents |
-//! |---|---|
-//! | `parts` | finds a recording in a dump of the RAM or in the log of a debug probe |
-//! | `repeat` | gives the recorded inputs to a core, and compares the states |
-//! | `join` | the common time of several boards, and the frames between them |
+//! `parts` finds a recording in a file, and `repeat` gives its inputs to a core.
 
-mod join;
 mod parts;
 mod repeat;
-#[cfg(test)]
-mod tests;
 
+use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 
-pub(crate) use self::join::join_boards;
 pub(crate) use self::parts::{Parts, find_parts};
 pub(crate) use self::repeat::{Board, BoardEvent, READ_AGAIN, RecordedItem, repeat_board};
-use crate::RunEvent;
 use crate::dump::{FILE_LIMIT, SIZE_ADVICE, read_file};
+use crate::world::decode_frame;
+use crate::{Happening, RunEvent, SentFrame};
 
 /// What boards have recorded, repeated on this computer.
 #[derive(Clone, Debug)]
@@ -52,4 +45,112 @@ pub fn repeat(files: &[PathBuf]) -> Result<Repetition> {
         differences: boards.iter().filter_map(|board| board.difference.clone()).collect(),
         events: join_boards(&boards),
     })
+}
+
+/// A frame that one end has recorded, or both.
+struct Passage {
+    frame: SentFrame,
+    /// The board that sent it and its time, and the same for the receiver.
+    sent: Option<(usize, u64)>,
+    received: Option<(usize, u64)>,
+}
+
+/// Returns the events of all boards in the order of time, from time 0 on. Their clocks
+/// began at different times. The frames that both ends have recorded tell the difference.
+fn join_boards(boards: &[Board]) -> Vec<RunEvent> {
+    // Frames can be equal, such as heartbeats. Once the clocks are known, a frame that arrives is
+    // the newest one of them, and those before it were lost.
+    let unset = vec![i128::MIN; boards.len()];
+    let clocks = clocks(boards.len(), &passages(boards, &unset));
+    let passages = passages(boards, &clocks);
+    let time = |(board, local): (usize, u64)| i128::from(local) - clocks[board];
+    let mut events: Vec<(i128, Happening)> = Vec::new();
+    for (number, board) in boards.iter().enumerate() {
+        for (local, event) in &board.events {
+            if let BoardEvent::Happening(happening) = event {
+                events.push((time((number, *local)), happening.clone()));
+            }
+        }
+    }
+    let first = events.iter().map(|(time, _)| *time).min().unwrap_or(0);
+    let since_first = |time: i128| u64::try_from(time - first).unwrap_or(0);
+    for Passage { mut frame, sent, received } in passages {
+        let Some(sending) = sent.or(received).map(time) else { continue };
+        let has_receiver = boards.iter().any(|board| usize::from(board.id.get()) == frame.to);
+        frame.arrival = match received {
+            Some(received) => Some(since_first(time(received).max(sending))),
+            None if has_receiver => None,
+            // It is unknown when it arrived.
+            None => Some(since_first(sending)),
+        };
+        frame.fault = (frame.arrival.is_none()).then_some("not received");
+        events.push((sending, Happening::Frame(frame)));
+    }
+    events.sort_by_key(|(time, _)| *time);
+    events.into_iter().map(|(time, what)| RunEvent { micros: since_first(time), what }).collect()
+}
+
+/// Finds the frames, and both ends of those that arrived. `clocks` is [`i128::MIN`] for unknown
+/// clocks.
+fn passages(boards: &[Board], clocks: &[i128]) -> Vec<Passage> {
+    let mut passages: Vec<Passage> = Vec::new();
+    let mut on_their_way: HashMap<&[u8], VecDeque<usize>> = HashMap::new();
+    let all =
+        || boards.iter().enumerate().flat_map(|(number, board)| board.events.iter().map(move |event| (number, event)));
+    for (number, (local, event)) in all() {
+        let BoardEvent::Sent(bytes) = event else { continue };
+        let Ok(frame) = decode_frame(boards[number].cluster, bytes) else { continue };
+        on_their_way.entry(bytes).or_default().push_back(passages.len());
+        passages.push(Passage { frame: SentFrame::of(&frame), sent: Some((number, *local)), received: None });
+    }
+    for (number, (local, event)) in all() {
+        let BoardEvent::Received(bytes) = event else { continue };
+        let (received, time) = (Some((number, *local)), i128::from(*local).saturating_sub(clocks[number]));
+        let is_earlier = |passage: &Passage| {
+            passage.sent.is_some_and(|(board, local)| i128::from(local).saturating_sub(clocks[board]) <= time)
+        };
+        let equal = on_their_way.entry(bytes).or_default();
+        while clocks[number] > i128::MIN && equal.get(1).is_some_and(|&next| is_earlier(&passages[next])) {
+            equal.pop_front();
+        }
+        if let Some(sent) = equal.pop_front() {
+            passages[sent].received = received;
+        } else if let Ok(frame) = decode_frame(boards[number].cluster, bytes) {
+            passages.push(Passage { frame: SentFrame::of(&frame), sent: None, received });
+        }
+    }
+    passages
+}
+
+/// Returns what each clock shows when the clock of the first board shows 0. The fastest frames in
+/// both directions are assumed to take the same time.
+fn clocks(boards: usize, passages: &[Passage]) -> Vec<i128> {
+    let mut fastest: HashMap<(usize, usize), i128> = HashMap::new();
+    for passage in passages {
+        if let (Some((from, sent)), Some((to, received))) = (passage.sent, passage.received) {
+            let span = i128::from(received) - i128::from(sent);
+            fastest.entry((from, to)).and_modify(|least| *least = span.min(*least)).or_insert(span);
+        }
+    }
+    let difference = |a: usize, b: usize| match (fastest.get(&(a, b)), fastest.get(&(b, a))) {
+        (Some(there), Some(back)) => Some((there - back) / 2),
+        (Some(there), None) => Some(*there),
+        (None, Some(back)) => Some(-back),
+        (None, None) => None,
+    };
+    let mut clocks = vec![None; boards];
+    // A board without a frame to or from the others keeps its own time.
+    while let Some(alone) = clocks.iter().position(Option::is_none) {
+        clocks[alone] = Some(0);
+        let mut reached = vec![alone];
+        while let Some(from) = reached.pop() {
+            for to in 0..boards {
+                if let (None, Some(base), Some(span)) = (clocks[to], clocks[from], difference(from, to)) {
+                    clocks[to] = Some(base + span);
+                    reached.push(to);
+                }
+            }
+        }
+    }
+    clocks.into_iter().flatten().collect()
 }

@@ -11,7 +11,6 @@ mod id_conflict;
 mod members;
 mod power;
 
-use std::cell::Cell;
 use std::rc::Rc;
 use std::task::{Context, Waker};
 
@@ -140,7 +139,7 @@ impl Simulation {
             }
         }
         if let Some((node, moment)) = self.plan.boards.duplicate_id {
-            self.world.schedule(moment, SimEvent::Injection(Injection::AddDuplicateId { node, tries: 100 }));
+            self.world.schedule(moment, SimEvent::Injection(node, Injection::AddDuplicateId { tries: 100 }));
         }
         self.world.schedule(0, SimEvent::EpochStart);
         self.clients.use_nodes(self.with_log(NodeSet::first(self.options.nodes as u32)));
@@ -184,7 +183,7 @@ impl Simulation {
             Phase::Faults(_) => {}
             Phase::Healing(deadline) if now > deadline => self.stuck("not everything was done in time"),
             Phase::Healing(_) => {
-                let all_answered = || self.world.inboxes.iter().all(|inbox| inbox.borrow().is_idle());
+                let all_answered = || self.world.slots.iter().all(|slot| slot.inbox.borrow().is_idle());
                 return self.clients.are_done()
                     && self.all_applied()
                     && all_answered()
@@ -196,12 +195,12 @@ impl Simulation {
 
     /// Returns the status of a node that runs.
     fn status(&self, node: usize) -> Option<Status> {
-        self.world.statuses[node].get().filter(|_| self.slots[node].running.is_some())
+        self.world.slots[node].status.get().filter(|_| self.slots[node].running.is_some())
     }
 
     /// Returns the statuses of all nodes that believe that they lead.
     fn leaders(&self) -> impl Iterator<Item = Status> {
-        let statuses = self.world.statuses[..self.options.nodes].iter().filter_map(Cell::get);
+        let statuses = self.world.slots[..self.options.nodes].iter().filter_map(|slot| slot.status.get());
         statuses.filter(|status| status.role == Role::Leader)
     }
 
@@ -256,7 +255,7 @@ impl Simulation {
 
     /// Does what was scheduled after a number of steps, and handles the result of this step.
     fn after_step(&mut self, node: usize) {
-        match self.world.halts[node].take() {
+        match self.world.slots[node].halt.take() {
             Some(halt) if node == self.options.nodes => self.on_second_board_halt(&halt),
             Some(halt) => self.on_halt(node, &halt),
             None => {}
@@ -291,7 +290,7 @@ impl Simulation {
                 self.on_operator_response(&response)
             }
             SimEvent::ResponseArrival(response) => self.clients.receive(&response),
-            SimEvent::Injection(injection) => self.inject(injection),
+            SimEvent::Injection(node, injection) => self.inject(node, injection),
             SimEvent::PowerLoss(..) | SimEvent::EpochStart | SimEvent::OperatorTimer(_) if self.are_faults_paused() => {
                 world.schedule_after(10_000, event)
             }
@@ -319,58 +318,59 @@ impl Simulation {
         world.set_blocked(epoch.blocked);
         world.writes_paused_until.set(if epoch.pauses_writes { now + epoch.length } else { 0 });
         world.chips.iter().for_each(|chip| chip.borrow_mut().slowness = 1);
-        for (at, injection) in epoch.injections {
-            world.schedule(now + at, SimEvent::Injection(injection));
+        for (at, node, injection) in epoch.injections {
+            world.schedule(now + at, SimEvent::Injection(node, injection));
         }
         world.schedule(now + epoch.length, SimEvent::EpochStart);
     }
 
-    fn inject(&mut self, injection: Injection) {
+    fn inject(&mut self, node: usize, injection: Injection) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
-        if matches!(self.phase, Phase::Healing(_)) || self.are_faults_paused() || self.is_senseless(&injection) {
+        let is_senseless = world.witness == Some(node) && injection.spares_witness();
+        if matches!(self.phase, Phase::Healing(_)) || self.are_faults_paused() || is_senseless {
             return;
         }
         // These two may have to be repeated until the moment is right.
         if !matches!(injection, Injection::RollBackMedium { .. } | Injection::AddDuplicateId { .. }) {
-            world.trace_fault(&injection);
+            world.trace_fault(node, injection);
         }
         match injection {
-            Injection::Crash { node, steps: 0, outage } => self.crash(node, outage),
-            Injection::Crash { node, steps, outage } => self.slots[node].crash = Some((steps - 1, outage)),
+            Injection::Crash { steps: 0, outage } => self.crash(node, outage),
+            Injection::Crash { steps, outage } => self.slots[node].crash = Some((steps - 1, outage)),
             Injection::FailLeader { outage } => self.fail_leader(outage),
-            Injection::CrashInWrite { node, outage } => self.slots[node].crash_in_write = Some(outage),
+            Injection::CrashInWrite { outage } => self.slots[node].crash_in_write = Some(outage),
             Injection::PowerLoss { steps, outage } => self.power_loss = Some((steps, outage)),
-            Injection::StallStore { node, span } => world.chips[node].borrow_mut().stalled_until = now + span,
-            Injection::SlowStore { node, slowness } => world.chips[node].borrow_mut().slowness = slowness,
-            Injection::FailStore { node } => world.chips[node].borrow_mut().fails_next = true,
-            Injection::HangStore { node, span } => {
+            Injection::StallStore { span } => world.chips[node].borrow_mut().stalled_until = now + span,
+            Injection::SlowStore { slowness } => world.chips[node].borrow_mut().slowness = slowness,
+            Injection::FailStore => world.chips[node].borrow_mut().fails_next = true,
+            Injection::HangStore { span } => {
                 world.chips[node].borrow_mut().hang(now + span);
                 world.schedule(now + span, SimEvent::PowerLoss(node, self.prng.octaves(100, 500_000)));
             }
-            Injection::FlipBits { node, tail, outage } => {
+            Injection::FlipBits { tail, outage } => {
                 self.crash(node, outage);
                 self.corrupt(node, tail);
             }
-            Injection::StopClock { node, span } => world.clocks[node].borrow_mut().stop(now, now + span),
-            Injection::ChangeClockRate { node, ppm } => {
+            Injection::StopClock { span } => world.slots[node].clock.borrow_mut().stop(now, now + span),
+            Injection::ChangeClockRate { ppm } => {
                 world.count_fault(Fault::ClockRateChanges);
                 self.slots[node].clock_ppm = ppm;
-                world.clocks[node].borrow_mut().set_rate(now, ppm);
+                world.slots[node].clock.borrow_mut().set_rate(now, ppm);
             }
-            Injection::Pause { node, span } => {
+            Injection::Pause { span } => {
                 let slot = &mut self.slots[node];
                 (slot.paused_until, slot.is_pause_uncounted) = (now + span, true);
                 world.schedule(now + span, SimEvent::PauseEnd);
             }
-            Injection::ReplaceBoard { node, outage, again, moves } => self.replace_board(node, outage, again, moves),
-            Injection::BackUpMedium { node, outage, age } => self.back_up_medium(node, outage, age),
-            Injection::RollBackMedium { node, tries } => self.roll_back_medium(node, tries),
-            Injection::ChangeVoters { node, outage } => {
+            Injection::ReplaceBoard { outage, again, moves } => self.replace_board(node, outage, again, moves),
+            Injection::BackUpMedium { outage, age } => self.back_up_medium(node, outage, age),
+            Injection::RollBackMedium { tries } => self.roll_back_medium(node, tries),
+            Injection::ChangeVoters { outage } => {
                 self.crash(node, outage);
                 self.slots[node].is_misconfigured = true;
             }
-            Injection::AddDuplicateId { node, tries } => self.add_second_board(node, tries),
-            Injection::TransferLeadership { node, to } => {
+            Injection::AddDuplicateId { tries } => self.add_second_board(node, tries),
+            Injection::TransferLeadership { to } => {
                 self.transfers += 1;
                 let key =
                     RequestKey { client: OPERATOR, kind: RequestKind::Unawaited, sequence: 0, attempt: self.transfers };

@@ -32,11 +32,7 @@ use crate::node::{Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, 
 use crate::simulation::IdConflict;
 use crate::{Action, Checker, Counts, Fault, Options, PlantedFault, Workload};
 
-/// The id of the simulated cluster.
 pub(crate) const CLUSTER: ClusterId = ClusterId(0x5155_4F52);
-
-/// A version of the contents of a chip, and the state that a node recovers from it.
-type CachedState = (u64, Rc<RecoveryResult>);
 
 /// The state of one simulation. Nodes reach it only through their devices. What a device allocates
 /// does not count as an allocation of the node.
@@ -55,25 +51,13 @@ pub(crate) struct World {
     /// Two boards with one id, while there are any. The second board has the slot after the last
     /// node.
     pub(crate) id_conflict: Cell<Option<IdConflict>>,
-    /// These lists have an item for each node and one for the second board.
+    /// The chip and everything else of each node, and of the second board.
     pub(crate) chips: Vec<RefCell<Chip>>,
-    pub(crate) pending_writes: Vec<RefCell<PendingWrite>>,
-    /// The state that a node would recover from each chip, as far as it is known.
-    pub(crate) recovered_states: Vec<RefCell<Option<CachedState>>>,
-    pub(crate) clocks: Vec<RefCell<LocalClock>>,
-    pub(crate) inboxes: Vec<RefCell<Inbox>>,
-    pub(crate) statuses: Vec<Cell<Option<Status>>>,
-    /// The term and the end of each node's lease. The end is a time of the node's own clock.
-    pub(crate) leases: Vec<Cell<Option<(Term, Instant)>>>,
-    pub(crate) applications: Vec<RefCell<Application>>,
+    pub(crate) slots: Vec<SharedSlot>,
     /// The application under test, if there is one.
     pub(crate) subjects: RefCell<Option<Subjects>>,
-    /// The last entry covered by the snapshot that each node's application saved last.
-    pub(crate) saving_up_to: Vec<Cell<Option<u64>>>,
     /// Clients send only reads before this time.
     pub(crate) writes_paused_until: Cell<Micros>,
-    /// The reason why each node has stopped.
-    pub(crate) halts: Vec<Cell<Option<Halt>>>,
     pub(crate) checkers: RefCell<Checkers>,
     /// The tasks that were polled last, as a ring buffer, and its next position.
     recent_tasks: Cell<([&'static str; 8], usize)>,
@@ -87,6 +71,24 @@ pub(crate) struct World {
     planted: Option<PlantedFault>,
 }
 
+/// The state of a node that both its tasks and the simulator use.
+#[derive(Default)]
+pub(crate) struct SharedSlot {
+    pub(crate) pending_write: RefCell<PendingWrite>,
+    /// A version of the contents of its chip, and the state that it would recover from that.
+    pub(crate) recovered: RefCell<Option<(u64, Rc<RecoveryResult>)>>,
+    pub(crate) clock: RefCell<LocalClock>,
+    pub(crate) inbox: RefCell<Inbox>,
+    pub(crate) status: Cell<Option<Status>>,
+    /// The term and the end of its lease. The end is a time of its own clock.
+    pub(crate) lease: Cell<Option<(Term, Instant)>>,
+    pub(crate) application: RefCell<Application>,
+    /// The last entry covered by the snapshot that its application saved last.
+    pub(crate) saving_up_to: Cell<Option<u64>>,
+    /// The reason why it has stopped.
+    pub(crate) halt: Cell<Option<Halt>>,
+}
+
 /// Runs code of the simulator within a task. What it allocates does not count for the node.
 pub(crate) fn uncounted<T>(action: impl FnOnce() -> T) -> T {
     let mut result = None;
@@ -96,11 +98,8 @@ pub(crate) fn uncounted<T>(action: impl FnOnce() -> T) -> T {
 
 impl World {
     pub(crate) fn new(options: &Options, plan: &FaultPlan, voters: NodeSet, trace: Trace) -> Self {
-        fn each<T: Default>(slots: usize) -> Vec<T> {
-            (0..slots).map(|_| T::default()).collect()
-        }
         let (seed, slots, size) = (options.seed, options.nodes + 1, options.node_size());
-        let (hardware, witness) = (Hardware::new(options), choose_witness(options));
+        let (hardware, witness) = (Hardware::new(options, size.frame), choose_witness(options));
         let state = Application::new(hardware.journal).digest();
         let longest = plan.max_frame(size.frame).filter(|_| !matches!(options.workload, Workload::Lines(_)));
         // A cluster starts only with all its nodes, unless the media hold the bootstrap record.
@@ -116,17 +115,9 @@ impl World {
             task_faults: plan.tasks,
             id_conflict: Cell::new(None),
             chips: (0..slots).map(|slot| Chip::new(seed, slot, hardware.geometry, plan.store_latency).into()).collect(),
-            pending_writes: each(slots),
-            recovered_states: each(slots),
-            clocks: each(slots),
-            inboxes: each(slots),
-            statuses: each(slots),
-            leases: each(slots),
-            applications: each(slots),
+            slots: (0..slots).map(|_| SharedSlot::default()).collect(),
             subjects: options.subject.clone().map(|source| Subjects::new(source, slots)).into(),
-            saving_up_to: each(slots),
             writes_paused_until: Cell::new(0),
-            halts: each(slots),
             checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness).into(),
             recent_tasks: Cell::default(),
             clock_reads: Cell::new(0),
@@ -168,7 +159,6 @@ impl World {
         uncounted(|| event(checkers))
     }
 
-    /// Runs a check of one property.
     pub(crate) fn check(
         &self,
         checker: Checker,
@@ -227,9 +217,9 @@ impl World {
 
     /// Checks the leases of all nodes. A step of any node can elect a new leader.
     pub(crate) fn check_leases(&self) {
-        for (node, lease) in self.leases.iter().enumerate() {
-            if let Some((term, end)) = lease.get() {
-                let clock = Instant(self.clocks[node].borrow().local_time(self.now()));
+        for (node, slot) in self.slots.iter().enumerate() {
+            if let Some((term, end)) = slot.lease.get() {
+                let clock = Instant(slot.clock.borrow().local_time(self.now()));
                 self.check(Checker::Leases, node, |checkers| checkers.election.check_lease(term, end - clock));
             }
         }

@@ -95,7 +95,6 @@ impl CommitChecker {
         self.check_truncation(log, index)
     }
 
-    /// Checks a truncation after entry `index`.
     pub(super) fn check_truncation(&self, log: &DurableLog, index: u64) -> CheckResult {
         for place in index + 1..=log.last().min(self.last()) {
             let is_committed = log.get(place) == self.get(place);

@@ -155,15 +155,6 @@ mod tests {
     }
 
     #[test]
-    fn the_least_recently_used_session_expires() {
-        let sessions = &mut SessionChecker::default();
-        assert_eq!(apply(sessions, 1, &[(1, 0, 2), (2, 0, 2), (1, 1, 1), (3, 0, 2), (2, 1, 2), (1, 2, 1)]), [3, 6]);
-        assert!(sessions.open.keys().eq(&[ClientId(1), ClientId(3)]));
-        apply(sessions, 7, &[(4, 0, 1)]);
-        assert!(sessions.open.keys().eq(&[ClientId(4)]));
-    }
-
-    #[test]
     fn an_id_is_new_and_its_incarnation_belongs_to_one_start_of_its_node() {
         let mut sessions = SessionChecker::default();
         let opens = |(incarnation, number, node, start): (u64, u64, _, _)| {

@@ -9,7 +9,7 @@ use super::{CheckResult, CommitChecker, DurableLog, EntryDigest, SessionChecker}
 use crate::node::digest;
 
 /// The progress of each node's application, and the states that applications had.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct StateMachineChecker {
     last_applied: Vec<u64>,
     /// The digest of the state after each command, as the first application had it.
@@ -28,7 +28,6 @@ impl StateMachineChecker {
         self.last_applied[node] = 0;
     }
 
-    /// Checks an entry that the application gets.
     pub(super) fn check_apply(
         &mut self,
         node: usize,

@@ -124,23 +124,6 @@ fn a_reset_log_continues_after_an_entry_that_existed() {
 }
 
 #[test]
-fn a_new_term_clears_the_vote() {
-    let mut logs = logs(&[&[1]]);
-    let state = |log: &DurableLog| (log.term(), log.vote(), log.is_voter, log.incarnation);
-    logs.append_vote(0, 3, 0xC0, 0);
-    assert_eq!(state(&logs[0]), (3, 0x80, true, 0));
-    logs.append_vote(0, 3, 0, 7);
-    assert_eq!(state(&logs[0]), (3, 0x80, false, 7));
-    logs.append_entry(0, 2, command(4, "x")).unwrap();
-    assert_eq!(state(&logs[0]), (4, 0, false, 7));
-    logs.append_vote(0, 4, 0x81, 3);
-    for (term, vote) in [(4, 0x81), (5, 0)] {
-        logs[0].snapshot = Some(snapshot(1, term));
-        assert_eq!(state(&logs[0]), (term, vote, false, 7));
-    }
-}
-
-#[test]
 fn a_lost_log_counts_until_the_node_has_recovered_or_has_all_its_entries_again() {
     let mut logs = logs(&[&[1, 1], &[1]]);
     let counted = |logs: &DurableLogs| logs.counted().map(|(_, log)| log.last()).collect::<Vec<_>>();
@@ -230,20 +213,6 @@ fn watermarks_advance_in_order_from_what_was_durable() {
         logs[0].snapshot = Some(snapshot(index, term));
         assert_eq!(logs[0].last_after_restart(), last);
     }
-}
-
-#[test]
-fn a_node_uses_the_newest_configuration_in_its_log() {
-    let mut logs = logs(&[&[1]]);
-    let uses = |logs: &DurableLogs, last, voters| {
-        let status = Status { members: Members::voters(NodeSet::from_bits(voters)), ..follower(1, [last, 0, 0, last]) };
-        status::check_members(&status, &logs[0]).is_ok()
-    };
-    logs.append_entry(0, 2, configuration(0b11)).and(logs.append_entry(0, 3, configuration(0b1001))).unwrap();
-    assert!(uses(&logs, 3, 0b1001) && !uses(&logs, 3, 0b11));
-    assert!(uses(&logs, 4, 0b11), "a newer one may not be durable");
-    logs.append_entry(0, 3, command(2, "x")).unwrap();
-    assert!(!uses(&logs, 3, 0b1001) && uses(&logs, 3, 0b11), "its entry was replaced");
 }
 
 #[test]

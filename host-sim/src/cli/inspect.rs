@@ -29,7 +29,7 @@ pub(crate) struct Inspect {
 impl Inspect {
     /// Shows the image. Returns whether a node would start from it.
     pub(super) fn execute(self) -> Result<bool> {
-        let contents = self.image.read()?.contents;
+        let (contents, _) = self.image.read()?;
         print(if self.json {
             contents_json(&contents, self.entries).to_string()
         } else {

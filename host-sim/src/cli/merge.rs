@@ -61,11 +61,7 @@ impl Merge {
 
 impl<'f> MergedSweeps<'f> {
     fn add_file(&mut self, file: &'f Path, content: &[u8]) -> Result<()> {
-        let SweepResults { results, other_lines } = SweepResults::parse(content)?;
-        if other_lines > 0 {
-            eprintln!("note: skipped lines of {} that are no results: {other_lines}", file.display());
-        }
-        for result in results {
+        for result in find_results(file, content)? {
             if let Some((first, last)) = result["first_seed"].as_u64().zip(result["last_seed"].as_u64()) {
                 if let Some(other) = self.files.insert(result.to_string(), file) {
                     let (other, file) = (other.display(), file.display());
@@ -135,71 +131,67 @@ fn add(name: &str, total: &mut Value, result: Value) -> Result<()> {
 const COUNTS: &str =
     "first_seed last_seed runs committed elections witness_commits virtual_ms allocations clients faults";
 
-/// What a file holds.
-#[derive(Debug, Default)]
-struct SweepResults {
-    results: Vec<Value>,
-    /// The number of lines with something else, such as the messages of a scheduler.
-    other_lines: usize,
-}
-
-impl SweepResults {
-    /// Finds the results in the content of a file. A part of one is an error, because the sum would
-    /// lack its seeds.
-    fn parse(content: &[u8]) -> Result<Self> {
-        let text = decode(content)?;
-        let (mut found, mut rest) = (Self::default(), text.trim_start());
-        while !rest.is_empty() {
-            let number = || 1 + text[..text.len() - rest.len()].matches('\n').count();
-            let length = if rest.strip_prefix('[').unwrap_or(rest).trim_start().starts_with('{') {
-                let mut values = Deserializer::from_str(rest).into_iter();
-                match values.next().unwrap_or(Ok(Value::Null)) {
-                    Ok(Value::Array(values)) => values.into_iter().try_for_each(|value| found.add(value))?,
-                    Ok(value) => found.add(value)?,
-                    Err(error) => bail!(
-                        "the result from line {} on is not complete JSON ({error} of it): wait until its job has \
-                         ended, copy the file again, or repeat the job",
-                        number()
-                    ),
-                }
-                values.byte_offset()
-            } else {
-                let line = rest.split('\n').next().unwrap_or(rest);
-                ensure!(
-                    !["\"runs\"", "\"witness_commits\""].iter().any(|key| line.contains(key)),
-                    "line {} is a part of a result that has no beginning: copy the whole output, without a prefix \
-                     before its lines",
-                    number()
-                );
-                found.other_lines += 1;
-                line.len()
-            };
-            rest = rest[length..].trim_start();
-        }
-        ensure!(
-            !found.results.is_empty(),
-            "it contains no result of `quoring sweep --json`: wait until its job has ended, repeat the job, or leave \
-             the file out"
-        );
-        Ok(found)
-    }
-
-    fn add(&mut self, value: Value) -> Result<()> {
+/// Finds the results in the content of a file. A part of one is an error, because the sum would
+/// lack its seeds.
+fn find_results(file: &Path, content: &[u8]) -> Result<Vec<Value>> {
+    let text = decode(content)?;
+    let (mut results, mut other_lines, mut rest) = (Vec::new(), 0, text.trim_start());
+    let mut take = |value: Value| {
+        // Schedulers write messages between the results, some of them in JSON.
         if ["runs", "failed", "violations"].iter().all(|key| value.get(key).is_none()) {
-            self.other_lines += 1; // a message in JSON
+            other_lines += 1;
             return Ok(());
         }
-        let (Some(runs), Some(failed)) = (value.get("runs"), value["failed"].as_array()) else {
-            bail!("it contains something other than results of sweeps: use the whole output of `quoring sweep --json`");
+        check_result(&value).map(|()| results.push(value))
+    };
+    while !rest.is_empty() {
+        let number = || 1 + text[..text.len() - rest.len()].matches('\n').count();
+        let length = if rest.strip_prefix('[').unwrap_or(rest).trim_start().starts_with('{') {
+            let mut values = Deserializer::from_str(rest).into_iter();
+            match values.next().unwrap_or(Ok(Value::Null)) {
+                Ok(Value::Array(values)) => values.into_iter().try_for_each(&mut take)?,
+                Ok(value) => take(value)?,
+                Err(error) => bail!(
+                    "the result from line {} on is not complete JSON ({error} of it): wait until its job has \
+                         ended, copy the file again, or repeat the job",
+                    number()
+                ),
+            }
+            values.byte_offset()
+        } else {
+            let line = rest.split('\n').next().unwrap_or(rest);
+            ensure!(
+                !["\"runs\"", "\"witness_commits\""].iter().any(|key| line.contains(key)),
+                "line {} is a part of a result that has no beginning: copy the whole output, without a prefix \
+                     before its lines",
+                number()
+            );
+            take(line.into())?;
+            line.len()
         };
-        COUNTS.split(' ').try_for_each(|name| value.get(name).map_or(Ok(()), |count| check_count(name, count)))?;
-        let has_enough_runs = runs.as_u64().is_some_and(|runs| runs >= failed.len() as u64);
-        ensure!(has_enough_runs, "\"runs\" is {runs}, with {} that failed: repeat the job", failed.len());
-        let is_ordered = value["first_seed"].as_u64() <= value["last_seed"].as_u64();
-        ensure!(is_ordered, "\"first_seed\" is larger than \"last_seed\": repeat the job");
-        self.results.push(value);
-        Ok(())
+        rest = rest[length..].trim_start();
     }
+    ensure!(
+        !results.is_empty(),
+        "it contains no result of `quoring sweep --json`: wait until its job has ended, repeat the job, or leave \
+             the file out"
+    );
+    if other_lines > 0 {
+        eprintln!("note: skipped lines of {} that are no results: {other_lines}", file.display());
+    }
+    Ok(results)
+}
+
+fn check_result(value: &Value) -> Result<()> {
+    let (Some(runs), Some(failed)) = (value.get("runs"), value["failed"].as_array()) else {
+        bail!("it contains something other than results of sweeps: use the whole output of `quoring sweep --json`");
+    };
+    COUNTS.split(' ').try_for_each(|name| value.get(name).map_or(Ok(()), |count| check_count(name, count)))?;
+    let has_enough_runs = runs.as_u64().is_some_and(|runs| runs >= failed.len() as u64);
+    ensure!(has_enough_runs, "\"runs\" is {runs}, with {} that failed: repeat the job", failed.len());
+    let is_ordered = value["first_seed"].as_u64() <= value["last_seed"].as_u64();
+    ensure!(is_ordered, "\"first_seed\" is larger than \"last_seed\": repeat the job");
+    Ok(())
 }
 
 /// Checks that a field is a count, or an object of counts.

@@ -1,26 +1,26 @@
 //! `quoring recover`: lets the last node of a cluster go on after a majority was lost.
 
-use std::collections::hash_map::RandomState;
 use std::fs::{self, File};
-use std::hash::{BuildHasher, Hasher};
+use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Args;
 use embassy_futures::block_on;
 use quoring::store::LogStore;
 use quoring::store::file::{self, FileLog, FileSize};
 use quoring::store::mock::MockFlash;
-use quoring::store::paged::{LayoutError, Owner, PagedLog};
+use quoring::store::paged::{LayoutError, Owner};
 use quoring_core::{Bootstrap, Config, NodeId, NodeSet, Recovered};
 
 use super::print;
 use crate::dump::{DumpFormat, UF2_PAYLOAD, write_intel_hex, write_srec, write_uf2};
 use crate::image::{
-    Certainty, Contents, LogAction, LogImage, LogLocation, PAGES, PlacedLog, Reading, StartOutcome, WORD,
-    describe_notes, describe_outcome, describe_state, with_record_limit,
+    Certainty, Contents, LogImage, LogLocation, PlacedLog, RECORD_LIMITS, StartOutcome, describe_notes,
+    describe_outcome, describe_state,
 };
+use crate::log_memory::LogMemory;
 
 const NAME_FILE: &str = "name a new file for the changed image: --output FILE";
 /// How to add members to the cluster.
@@ -47,25 +47,12 @@ pub(crate) struct Recover {
     force: bool,
 }
 
-/// The log to continue.
-struct Survivor<'a> {
-    location: &'a LogLocation,
-    bootstrap: Bootstrap,
-    target: Target<'a>,
-}
-
-enum Target<'a> {
-    /// A copy of the pages, and the salt for a new one.
-    Image(&'a mut MockFlash, u32),
-    Folder(&'a Path),
-}
-
 impl Recover {
     /// Shows the log before and after the change, and writes it with `--force`.
     pub(super) fn execute(self) -> Result<bool> {
         let is_folder = self.image.path.is_dir();
         ensure!(!is_folder || self.output.is_none(), "the log in a folder is changed there: leave out --output");
-        let Reading { contents: before, log: placed } = self.image.read()?;
+        let (before, placed) = self.image.read()?;
         let (Some(placed), Some(location), StartOutcome::Continues(log)) = (&placed, &before.location, &before.outcome)
         else {
             let is_absent = matches!(before.outcome, StartOutcome::NoLog(_) | StartOutcome::BeginsEmpty(_));
@@ -88,7 +75,7 @@ impl Recover {
         let mut flash = MockFlash::from_image(location.geometry, &pages);
         // On flash, a node takes any other salt for the number of another board.
         let salt = if placed.placement.is_file { random() } else { before.newest_salt() };
-        Survivor { location, bootstrap, target: Target::Image(&mut flash, salt) }.write()?;
+        append(&mut location.open(&mut flash, &LogMemory::default())?.with_salt(salt), location.owner, &bootstrap)?;
         let after = Contents::read(flash.image(), *location)?;
         let StartOutcome::Continues(continued) = &after.outcome else {
             bail!("the changed log would be invalid, so nothing was written: {}", describe_outcome(&after.outcome))
@@ -100,12 +87,12 @@ impl Recover {
         match &self.output {
             _ if !self.force => print("\nNothing was written. Add --force to write."),
             Some(output) => {
-                let Flashable { bytes, advice } = Flashable::new(placed, flash.image(), output)?;
+                let (bytes, advice) = changed_file(placed, flash.image(), output)?;
                 write_new(output, &bytes).with_context(|| format!("cannot write {}", output.display()))?;
                 print(format_args!("\nWritten to {}. {advice} Then start node {node}. {others}", output.display()));
             }
             None if is_folder => {
-                Survivor { location, bootstrap, target: Target::Folder(&self.image.path) }.write()?;
+                append_in_folder(&self.image.path, location, &bootstrap)?;
                 print(format_args!("\nWritten. Start node {node}. {others}"));
             }
             None if placed.placement.is_file => bail!("name the folder of the log to change it there, or {NAME_FILE}"),
@@ -114,7 +101,6 @@ impl Recover {
         Ok(true)
     }
 
-    /// Returns the new voters.
     fn voters(&self, node: NodeId, log: &Recovered) -> Result<NodeSet> {
         let mut voters = NodeSet::EMPTY;
         for &id in &self.voters {
@@ -155,38 +141,33 @@ fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
     lines.join("\n")
 }
 
-impl Survivor<'_> {
-    /// Appends the records that continue the log.
-    fn write(mut self) -> Result<()> {
-        with_record_limit(self.location.geometry.page, &mut self)
-    }
-}
-
-impl LogAction for Survivor<'_> {
-    type Output = ();
-
-    fn run<const RECORD: usize>(&mut self) -> Result<Option<()>> {
-        let LogLocation { owner, layout, geometry, .. } = *self.location;
-        let bootstrap = &self.bootstrap;
-        match &mut self.target {
-            Target::Image(flash, salt) => match PagedLog::<_, PAGES, WORD, RECORD>::new(&mut **flash, owner, layout) {
-                Err(LayoutError::PageTooSmall(_)) => return Ok(None),
-                log => append(&mut log?.with_salt(*salt), owner, bootstrap)?,
-            },
-            Target::Folder(folder) => {
-                let (page, log_pages, snapshot_pages) = (geometry.page, layout.log_pages, layout.snapshot_pages);
-                let (Owner { cluster, node }, size) = (owner, FileSize { page, log_pages, snapshot_pages });
-                match FileLog::<RECORD>::open_existing(&**folder, cluster, node, size) {
-                    Err(file::Error::Layout(LayoutError::PageTooSmall(_))) => return Ok(None),
-                    Err(error @ file::Error::Locked(_)) => {
-                        bail!("{error}: stop node {node} first; nothing was written")
-                    }
-                    log => append(&mut log?, owner, bootstrap)?,
-                }
+/// Continues the log in a folder, with the largest record limit that fits its pages.
+fn append_in_folder(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap) -> Result<()> {
+    fn with<const RECORD: usize>(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap) -> Option<Result<()>> {
+        let LogLocation { owner, layout, geometry, .. } = *location;
+        let size = FileSize::new(geometry.page, layout.log_pages, layout.snapshot_pages);
+        Some(match FileLog::<RECORD>::open_existing(folder, owner.cluster, owner.node, size) {
+            Ok(mut log) => append(&mut log, owner, bootstrap),
+            Err(file::Error::Layout(LayoutError::PageTooSmall(_))) => return None,
+            Err(error @ file::Error::Locked(_)) => {
+                Err(anyhow!("{error}: stop node {} first; nothing was written", owner.node))
             }
-        }
-        Ok(Some(()))
+            Err(error) => Err(error.into()),
+        })
     }
+    let attempts: [_; RECORD_LIMITS.len()] = [
+        with::<{ RECORD_LIMITS[0] }>,
+        with::<{ RECORD_LIMITS[1] }>,
+        with::<{ RECORD_LIMITS[2] }>,
+        with::<{ RECORD_LIMITS[3] }>,
+        with::<{ RECORD_LIMITS[4] }>,
+        with::<{ RECORD_LIMITS[5] }>,
+        with::<{ RECORD_LIMITS[6] }>,
+        with::<{ RECORD_LIMITS[7] }>,
+        with::<{ RECORD_LIMITS[8] }>,
+    ];
+    let result = attempts.iter().find_map(|attempt| attempt(folder, location, bootstrap));
+    result.with_context(|| format!("a log cannot have pages of {} bytes", location.geometry.page))?
 }
 
 /// Appends the records that continue the log of `owner`.
@@ -208,7 +189,7 @@ fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 fn random() -> u32 {
-    RandomState::new().build_hasher().finish() as u32
+    RandomState::new().hash_one(()) as u32
 }
 
 /// Checks that the pages of a log, which are `before`, may become `after`: the change concerns only
@@ -246,75 +227,65 @@ fn check_change(log: &PlacedLog, contents: &Contents, before: &[u8], after: &[u8
     )
 }
 
-/// A file with a changed log.
-struct Flashable {
-    bytes: Vec<u8>,
-    /// What to do with the file.
-    advice: String,
+/// Returns the file `path` for a log whose pages are now `changed`, and what to do with it.
+///
+/// A raw dump is copied as a whole. Of other dumps the file has only the log, with its erased
+/// bytes, and its name decides about its format.
+fn changed_file(log: &PlacedLog, changed: &[u8], path: &Path) -> Result<(Vec<u8>, String)> {
+    let page = changed.len() / log.placement.pages.len();
+    let pages: Vec<(i64, &[u8])> = log.placement.pages.iter().copied().zip(changed.chunks(page)).collect();
+    if log.dump.format == DumpFormat::Raw {
+        return Ok(changed_copy(log, &pages));
+    }
+    let start = pages[0].0;
+    let parts = || -> Result<Vec<(u32, &[u8])>> {
+        let fits = |address: i64| u32::try_from(address + page as i64 - 1).ok().map(|_| address as u32);
+        let parts = pages.iter().map(|&(address, bytes)| Some((fits(address)?, bytes)));
+        parts.collect::<Option<_>>().context("the addresses of the log have more than 32 bits: name a .bin file")
+    };
+    let extension = path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    let (format, bytes) = match (extension.as_str(), log.dump.format) {
+        ("hex" | "ihex" | "ihx", _) => (DumpFormat::IntelHex, write_intel_hex(&parts()?).into()),
+        ("srec" | "s19" | "s28" | "s37" | "mot", _) => (DumpFormat::Srec, write_srec(&parts()?).into()),
+        ("uf2", format @ DumpFormat::Uf2(family)) => {
+            let is_aligned = |number: i64| number % UF2_PAYLOAD as i64 == 0;
+            ensure!(
+                is_aligned(page as i64) && pages.iter().all(|(address, _)| is_aligned(*address)),
+                "the pages do not consist of whole UF2 blocks: name a .bin or .hex file"
+            );
+            (format, write_uf2(&parts()?, family))
+        }
+        ("uf2", _) => bail!("only a dump in UF2 tells the family of the chip: name a .bin, .hex or .srec file"),
+        ("elf", _) => bail!("the changed log cannot be written as ELF: name a .bin, .hex or .srec file"),
+        _ => {
+            ensure!(
+                pages.windows(2).all(|pair| pair[0].0 + page as i64 == pair[1].0),
+                "raw bytes cannot leave out what lies between the sectors: name a .hex or .srec file"
+            );
+            let advice = format!("It holds only the log, as raw bytes: write it to the flash at address {start:#x}");
+            return Ok((changed.into(), format!("{advice}, {KEEP}")));
+        }
+    };
+    let what = format!("It holds only the log, in the {} format, from address {start:#x} on", format.name());
+    Ok((bytes, format!("{what}: write it to the flash, {KEEP}")))
 }
 
-impl Flashable {
-    /// Returns the file `path` for a log whose pages are now `changed`.
-    ///
-    /// A raw dump is copied as a whole. Of other dumps the file has only the log, with its erased
-    /// bytes, and its name decides about its format.
-    fn new(log: &PlacedLog, changed: &[u8], path: &Path) -> Result<Self> {
-        let page = changed.len() / log.placement.pages.len();
-        let pages: Vec<(i64, &[u8])> = log.placement.pages.iter().copied().zip(changed.chunks(page)).collect();
-        if log.dump.format == DumpFormat::Raw {
-            return Ok(Self::copy(log, &pages));
-        }
-        let start = pages[0].0;
-        let parts = || -> Result<Vec<(u32, &[u8])>> {
-            let fits = |address: i64| u32::try_from(address + page as i64 - 1).ok().map(|_| address as u32);
-            let parts = pages.iter().map(|&(address, bytes)| Some((fits(address)?, bytes)));
-            parts.collect::<Option<_>>().context("the addresses of the log have more than 32 bits: name a .bin file")
-        };
-        let extension = path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-        let (format, bytes) = match (extension.as_str(), log.dump.format) {
-            ("hex" | "ihex" | "ihx", _) => (DumpFormat::IntelHex, write_intel_hex(&parts()?).into()),
-            ("srec" | "s19" | "s28" | "s37" | "mot", _) => (DumpFormat::Srec, write_srec(&parts()?).into()),
-            ("uf2", format @ DumpFormat::Uf2(family)) => {
-                let is_aligned = |number: i64| number % UF2_PAYLOAD as i64 == 0;
-                ensure!(
-                    is_aligned(page as i64) && pages.iter().all(|(address, _)| is_aligned(*address)),
-                    "the pages do not consist of whole UF2 blocks: name a .bin or .hex file"
-                );
-                (format, write_uf2(&parts()?, family))
-            }
-            ("uf2", _) => bail!("only a dump in UF2 tells the family of the chip: name a .bin, .hex or .srec file"),
-            ("elf", _) => bail!("the changed log cannot be written as ELF: name a .bin, .hex or .srec file"),
-            _ => {
-                ensure!(
-                    pages.windows(2).all(|pair| pair[0].0 + page as i64 == pair[1].0),
-                    "raw bytes cannot leave out what lies between the sectors: name a .hex or .srec file"
-                );
-                let advice =
-                    format!("It holds only the log, as raw bytes: write it to the flash at address {start:#x}");
-                return Ok(Self { bytes: changed.into(), advice: format!("{advice}, {KEEP}") });
-            }
-        };
-        let what = format!("It holds only the log, in the {} format, from address {start:#x} on", format.name());
-        Ok(Self { bytes, advice: format!("{what}: write it to the flash, {KEEP}") })
+/// Returns a copy of a raw dump with these pages, and what to do with it.
+fn changed_copy(log: &PlacedLog, pages: &[(i64, &[u8])]) -> (Vec<u8>, String) {
+    let mut bytes = log.dump.bytes().to_vec();
+    for &(address, page) in pages {
+        let end = address as usize + page.len();
+        // The tool may have left out erased bytes at the end.
+        bytes.resize(bytes.len().max(end), 0xFF);
+        bytes[address as usize..end].copy_from_slice(page);
     }
-
-    /// Returns a copy of a raw dump with these pages.
-    fn copy(log: &PlacedLog, pages: &[(i64, &[u8])]) -> Self {
-        let mut bytes = log.dump.bytes().to_vec();
-        for &(address, page) in pages {
-            let end = address as usize + page.len();
-            // The tool may have left out erased bytes at the end.
-            bytes.resize(bytes.len().max(end), 0xFF);
-            bytes[address as usize..end].copy_from_slice(page);
-        }
-        let advice = if log.placement.is_file {
-            "It is a copy with the changed log: put it in place of the original while the node is stopped."
-        } else {
-            "It is a copy of the dump in which only pages of the log differ: \
+    let advice = if log.placement.is_file {
+        "It is a copy with the changed log: put it in place of the original while the node is stopped."
+    } else {
+        "It is a copy of the dump in which only pages of the log differ: \
              write it to the flash at the address from which the dump was read."
-        };
-        Self { bytes, advice: advice.into() }
-    }
+    };
+    (bytes, advice.into())
 }
 
 /// The advice for a file that holds nothing but the log.

@@ -4,15 +4,34 @@ use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail, ensure};
+use clap::Args;
 
-use super::{Replicate, print, run_text, run_with_bar};
+use super::{print, run_text, run_with_bar};
 use crate::client::line_limit;
 use crate::dump::read_file;
-use crate::{Options, RingSize, Workload};
+use crate::{FaultSet, Options, RingSize, Workload};
 
 /// The most bytes and lines of a file. Each simulated node holds a copy in memory.
 const TEXT_LIMIT: u64 = 64 << 20;
 const LINE_COUNT_LIMIT: usize = 1_000_000;
+
+#[derive(Debug, Args)]
+pub(crate) struct Replicate {
+    /// The file. It can contain any bytes.
+    file: PathBuf,
+    /// The number of nodes, 1 to 32.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=32))]
+    nodes: u8,
+    /// The seed of all random numbers.
+    #[arg(long, value_name = "S", default_value_t = 1)]
+    seed: u64,
+    /// The faults to draw from: none, net, crash, leader or all.
+    #[arg(long, value_name = "SET", default_value = "none")]
+    faults: FaultSet,
+    /// The folder for the files node-0.log, node-1.log and so on.
+    #[arg(long, value_name = "DIR")]
+    out: PathBuf,
+}
 
 impl Replicate {
     /// Returns whether every node received exactly the file.

@@ -10,7 +10,6 @@ fn replay_command(options: &Options) -> String {
     format!("quoring replay {options} --trace")
 }
 
-/// Returns the report of a run as text.
 pub(crate) fn run_text(outcome: &Outcome) -> String {
     let Outcome { options, committed, last_index, elections, witness_commits, counts, .. } = outcome;
     let Outcome { ram_bytes_per_node: ram, allocations, allocated_bytes: bytes, .. } = outcome;
@@ -60,7 +59,6 @@ fn counts_text(counts: &Counts) -> String {
     format!("clients   {actions}\nfaults    {faults}\n")
 }
 
-/// Returns the report of a run as a JSON object.
 pub(crate) fn run_json(outcome: &Outcome) -> Value {
     let options = &outcome.options;
     json!({
@@ -104,7 +102,6 @@ fn violation(violation: &Violation) -> Value {
     json!({ "checker": checker.name(), "virtual_us": micros, "node": node, "message": what })
 }
 
-/// Returns the report of a sweep as text.
 pub(crate) fn sweep_text(summary: &SweepSum) -> String {
     let SweepSum { runs, failed, entries, elections, allocations, .. } = summary;
     let minutes = summary.virtual_millis as f64 / 60e3;
@@ -123,7 +120,6 @@ pub(crate) fn sweep_text(summary: &SweepSum) -> String {
     }
 }
 
-/// Returns the report of a sweep as a JSON object.
 pub(crate) fn sweep_json(summary: &SweepSum, first: u64, last: u64) -> String {
     let value = json!({
         "first_seed": first,

@@ -9,7 +9,6 @@ use anyhow::Result;
 use super::{ClusterOptions, Seeds, Sweep, print, progress_bar, run_text, run_with_bar, sweep_json, sweep_text};
 use crate::{Counts, Options, Outcome, Outputs, Workload, run};
 
-/// The sum of all runs.
 #[derive(Debug, Default)]
 pub(crate) struct SweepSum {
     pub(crate) runs: u64,
@@ -29,7 +28,7 @@ impl Sweep {
     pub(super) fn execute(self) -> Result<bool> {
         let Self { seeds, shard, cluster, jobs, json } = self;
         let seeds = shard.map_or(Ok(seeds), |shard| seeds.shard(shard))?;
-        let jobs = jobs.map(usize::from).unwrap_or_else(cores);
+        let jobs = jobs.map_or_else(cores, usize::from);
         if !json {
             print(format_args!("{} --jobs {jobs}", command(seeds, cluster)));
         }

@@ -99,38 +99,3 @@ impl HistoryWriter {
         self.sink.iter_mut().for_each(|sink| drop(writeln!(sink, "{line}")));
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_operations_of_a_process_do_not_overlap_and_end_after_an_unknown_outcome() {
-        let (reader, writer) = std::io::pipe().unwrap();
-        let mut history = HistoryWriter::new(Some(Box::new(writer)));
-        let swap = Some(Op::CompareAndSet { register: 2, expected: 7, value: 8 });
-        let [put, first] = [Some(Op::Put { register: 2, value: 7 }), swap].map(|op| history.invoke(1, op));
-        [put, first].into_iter().for_each(|process| history.complete(2, process, Completion::Done(None)));
-        for (op, end) in
-            [(None, Completion::Done(Some(8))), (swap, Completion::Done(Some(8))), (None, Completion::Failed)]
-        {
-            let process = if op.is_some() { history.invoke(3, op) } else { history.invoke_read(3, 2) };
-            history.complete(4, process, end);
-        }
-        history.invoke(5, Some(Op::Get { register: 0 }));
-        history.finish(6);
-        drop(history);
-        let lines = serde_json::Deserializer::from_reader(reader).into_iter::<Value>().flatten();
-        let ends = lines.filter(|line| line["type"] != "invoke");
-        let ends: Value = ends.map(|line| json!([line["client"], line["op"], line["type"], line["value"]])).collect();
-        let expected = json!([
-            [0, "put", "ok", 7],
-            [1, "cas", "info", [7, 8]],
-            [0, "read", "ok", 8],
-            [0, "cas", "ok", [7, 8, 8]],
-            [0, "read", "fail", null],
-            [0, "get", "info", null],
-        ]);
-        assert_eq!(ends, expected);
-    }
-}

@@ -15,7 +15,6 @@ use crate::world::{Micros, SimEvent, Source, World};
 /// The operator's number in place of that of a client.
 pub(crate) const OPERATOR: usize = usize::MAX;
 
-/// The state of the operator.
 pub(crate) struct Operator {
     pub(crate) plan: MembershipPlan,
     change: Option<MembersRequest>,
@@ -25,7 +24,8 @@ pub(crate) struct Operator {
     requests: u32,
     /// The number of the newest timer event. Earlier ones have no effect.
     timer: u32,
-    phase: OperatorPhase,
+    /// Whether the operator asks for nothing more, because the last members are in force.
+    pub(crate) is_done: bool,
     prng: Prng,
 }
 
@@ -39,40 +39,24 @@ struct MembersRequest {
     until: Micros,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum OperatorPhase {
-    /// Asks for other members again and again.
-    Changing,
-    /// Asks for the last members, because the faults have ended.
-    Finishing,
-    /// Asks for nothing more.
-    Done,
-}
-
 impl Operator {
     pub(crate) fn new(seed: u64, plan: MembershipPlan) -> Self {
-        let phase = if plan.has_changes { OperatorPhase::Changing } else { OperatorPhase::Done };
-        Self { plan, change: None, node: 0, requests: 0, timer: 0, phase, prng: Prng::new(seed, "operator") }
+        let is_done = !plan.has_changes;
+        Self { plan, change: None, node: 0, requests: 0, timer: 0, is_done, prng: Prng::new(seed, "operator") }
     }
 
     /// Schedules the first request.
     pub(crate) fn start(&mut self, world: &World) {
-        if self.phase == OperatorPhase::Changing {
+        if !self.is_done {
             let pause = self.plan.pause();
             self.act_after(world, pause);
         }
     }
 
-    /// Whether the last members are in force.
-    pub(crate) fn is_done(&self) -> bool {
-        self.phase == OperatorPhase::Done
-    }
-
     /// The faults have ended: begins the last change. `all` says whether all nodes must vote after
     /// it.
     pub(crate) fn finish(&mut self, world: &World, all: bool) {
-        if self.phase == OperatorPhase::Changing {
-            self.phase = OperatorPhase::Finishing;
+        if !self.is_done {
             let target = self.plan.last_members(all);
             self.want(world, target, Micros::MAX);
             self.ask(world);
@@ -113,8 +97,8 @@ impl Operator {
                 if change.is_change {
                     world.count_action(Action::MemberChanges);
                 }
-                if self.phase == OperatorPhase::Finishing {
-                    self.phase = OperatorPhase::Done;
+                if change.until == Micros::MAX {
+                    self.is_done = true;
                     return;
                 }
                 self.plan.pause()

@@ -48,8 +48,16 @@ impl Workload {
         prng: &mut Prng,
     ) -> Rc<[u8]> {
         let op = match self {
-            // All written values differ, so a read value identifies the write that it comes from.
-            Self::Registers(_) => draw(seen, u64::from(sequence) * MAX_CLIENTS as u64 + client as u64 + 1, prng),
+            Self::Registers(_) => {
+                // All written values differ, so a read value identifies its write.
+                let value = u64::from(sequence) * MAX_CLIENTS as u64 + client as u64 + 1;
+                let register = prng.below(REGISTERS as u64) as u8;
+                match prng.below(4) {
+                    0 => Op::Get { register },
+                    1 => Op::CompareAndSet { register, expected: seen[usize::from(register)], value },
+                    _ => Op::Put { register, value },
+                }
+            }
             Self::Lines(lines) => Op::Line(lines.get(sequence as usize).map_or(&[], Vec::as_slice)),
         };
         let mut bytes = Command::proposal(client as u8, sequence, op);
@@ -64,16 +72,6 @@ impl Workload {
             bytes.resize(bytes.len() + filler as usize, client as u8);
         }
         bytes.into()
-    }
-}
-
-fn draw(seen: &[u64; REGISTERS], value: u64, prng: &mut Prng) -> Op<'static> {
-    let place = prng.below(REGISTERS as u64) as usize;
-    let register = place as u8;
-    match prng.below(4) {
-        0 => Op::Get { register },
-        1 => Op::CompareAndSet { register, expected: seen[place], value },
-        _ => Op::Put { register, value },
     }
 }
 

@@ -10,13 +10,6 @@ use super::{Dump, DumpFormat};
 /// The number of bytes that may follow the last part of a file.
 const PADDING: u64 = 256;
 
-/// Bytes of the file that belong into the memory.
-struct Loaded {
-    address: u64,
-    offset: u64,
-    size: u64,
-}
-
 /// Reads a file. Returns `None` if it is a raw dump that only begins like an ELF file.
 pub(crate) fn read_elf(file: &[u8]) -> Result<Option<Dump>> {
     match (FileHeader32::<Endianness>::parse(file), FileHeader64::<Endianness>::parse(file)) {
@@ -41,45 +34,26 @@ fn read_as<H: FileHeader<Endian = Endianness>>(header: &H, file: &[u8]) -> Resul
         return Ok(None);
     }
     let is_cut = end > file.len() as u64;
-    let mut loaded = loaded_segments(segments, endian);
-    ensure!(!loaded.is_empty() || !is_cut, damaged);
+    let segments = || segments.iter().filter(|segment| segment.p_type(endian) == PT_LOAD);
+    ensure!(segments().next().is_some() || !is_cut, damaged);
+    // Flash tools use the physical addresses. Core files have none.
+    let is_physical = segments().any(|segment| segment.p_paddr(endian).into() != 0);
+    let address = if is_physical { H::ProgramHeader::p_paddr } else { H::ProgramHeader::p_vaddr };
+    let loaded = segments().map(|segment| (address(segment, endian), segment.file_range(endian)));
     // Objects have no segments, and a section that was added to a program may lie in none.
-    let mut others = loaded_sections(sections, endian);
-    others.retain(|section| {
-        !loaded
-            .iter()
-            .any(|segment| (segment.offset..segment.offset.saturating_add(segment.size)).contains(&section.offset))
-    });
-    loaded.append(&mut others);
+    let is_loaded = |at| loaded.clone().any(|(_, (offset, size))| (offset..offset.saturating_add(size)).contains(&at));
+    let others = sections
+        .iter()
+        .filter(|section| section.sh_type(endian) == SHT_PROGBITS && section.sh_flags(endian).contains(SHF_ALLOC))
+        .filter_map(|section| Some((section.sh_addr(endian), section.file_range(endian)?)))
+        .filter(|&(_, (offset, _))| !is_loaded(offset));
     let mut dump = Dump::empty(DumpFormat::Elf);
     dump.defect = is_cut.then(|| format!("the ELF file is cut off: it has {} of {end} bytes", file.len()));
-    for Loaded { address, offset, size } in loaded {
+    for (address, (offset, size)) in loaded.clone().chain(others) {
         let rest = usize::try_from(offset).ok().and_then(|offset| file.get(offset..)).unwrap_or_default();
-        dump.add(address, &rest[..size.min(rest.len() as u64) as usize])?;
+        dump.add(address.into(), &rest[..size.min(rest.len() as u64) as usize])?;
         // A damaged table could name the same bytes again and again.
         ensure!(dump.bytes.len() <= 2 * file.len(), damaged);
     }
     Ok(Some(dump))
-}
-
-fn loaded_segments<P: ProgramHeader>(segments: &[P], endian: P::Endian) -> Vec<Loaded> {
-    let segments = || segments.iter().filter(|segment| segment.p_type(endian) == PT_LOAD);
-    // Flash tools use the physical addresses. Core files have none.
-    let is_physical = segments().any(|segment| segment.p_paddr(endian).into() != 0);
-    let loaded = segments().map(|segment| {
-        let (offset, size) = segment.file_range(endian);
-        let address = if is_physical { segment.p_paddr(endian) } else { segment.p_vaddr(endian) };
-        Loaded { address: address.into(), offset, size }
-    });
-    loaded.collect()
-}
-
-fn loaded_sections<S: SectionHeader>(sections: &[S], endian: S::Endian) -> Vec<Loaded> {
-    let is_loaded =
-        |section: &&S| section.sh_type(endian) == SHT_PROGBITS && section.sh_flags(endian).contains(SHF_ALLOC);
-    let loaded = sections.iter().filter(is_loaded).filter_map(|section| {
-        let (offset, size) = section.file_range(endian)?;
-        Some(Loaded { address: section.sh_addr(endian).into(), offset, size })
-    });
-    loaded.collect()
 }

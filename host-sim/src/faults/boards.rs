@@ -64,7 +64,7 @@ impl BoardFaults {
         }
     }
 
-    pub(super) fn add_injections(&mut self, length: Micros, injections: &mut Vec<(Micros, Injection)>) {
+    pub(super) fn add_injections(&mut self, length: Micros, injections: &mut Vec<(Micros, usize, Injection)>) {
         let prng = &mut self.prng;
         for (kind, share) in [self.replace_rate, self.rollback_rate, self.wrong_voters_rate].into_iter().enumerate() {
             if !prng.chance(share) {
@@ -76,12 +76,12 @@ impl BoardFaults {
                 0 => {
                     // During the recovery of the new board, or shortly after it.
                     let again = (prng.below(3) == 0).then(|| outage + prng.octaves(50 * MILLISECOND, 2 * SECOND));
-                    Injection::ReplaceBoard { node, outage, again, moves: prng.below(2) == 0 }
+                    Injection::ReplaceBoard { outage, again, moves: prng.below(2) == 0 }
                 }
-                1 => Injection::BackUpMedium { node, outage, age: prng.octaves(50 * MILLISECOND, 2 * SECOND) },
-                _ => Injection::ChangeVoters { node, outage },
+                1 => Injection::BackUpMedium { outage, age: prng.octaves(50 * MILLISECOND, 2 * SECOND) },
+                _ => Injection::ChangeVoters { outage },
             };
-            injections.push((at, injection));
+            injections.push((at, node, injection));
         }
     }
 }

@@ -48,19 +48,19 @@ impl LeaseAttacks {
             0 => {
                 unheard = 0;
                 let (node, at) = (voters[0], isolation - late);
-                injections.push((at, Injection::StallStore { node, span: late }));
-                injections.push((at, Injection::TransferLeadership { node: leader, to: Some(node) }));
+                injections.push((at, node, Injection::StallStore { span: late }));
+                injections.push((at, leader, Injection::TransferLeadership { to: Some(node) }));
             }
             // The voters restart.
             1 => last_injections.extend(voters.iter().map(|&node| {
                 let outage = prng.octaves(100, 10 * MILLISECOND);
-                (prng.below(10 * MILLISECOND), Injection::Crash { node, steps: 0, outage })
+                (prng.below(10 * MILLISECOND), node, Injection::Crash { steps: 0, outage })
             })),
             // The leader is paused most of the time, so that it handles the voters' responses late.
             2 => {
                 let span = prng.between(100, 180) * MILLISECOND;
                 let moments = (0..isolation / span).map(|count| count * (span + prng.octaves(10, 500)));
-                injections.extend(moments.map(|at| (at, Injection::Pause { node: leader, span })));
+                injections.extend(moments.map(|at| (at, leader, Injection::Pause { span })));
             }
             _ => {}
         }

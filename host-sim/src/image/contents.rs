@@ -1,22 +1,23 @@
 //! The contents of a log image: pages, batches, records and snapshots.
 
-use anyhow::{Result, bail};
+use std::io;
+
+use anyhow::{Result, anyhow, bail};
 use embassy_futures::block_on;
 use quoring::store::LogStore;
-use quoring::store::paged::{Error, Finding, LayoutError, Origin, PageHeader, PagedLog, SnapshotHeader};
+use quoring::store::file::LARGEST;
+use quoring::store::medium::{Geometry, Medium};
+use quoring::store::paged::{Error, Finding, Layout, LayoutError, Origin, Owner, PageHeader, SnapshotHeader};
 use quoring_core::{Recovered, Recovery, RequestId};
 use quoring_ring::{DEFAULT_CRC32C, HEADER, Header, Kind, extend};
 
-use super::{Image, LogAction, LogLocation, other_version, with_record_limit};
+use super::other_version;
+use crate::dump::DumpFormat;
+use crate::log_memory::{FlashLog, LogMemory};
 
-/// The largest number of pages of a log.
-pub(crate) const PAGES: usize = 4096;
-/// Size in bytes of the largest word.
-pub(crate) const WORD: usize = 256;
 /// The number of bytes that are shown of a command.
 const PREVIEW: usize = 24;
 
-#[derive(Debug)]
 pub(crate) struct Contents {
     pub(crate) location: Option<LogLocation>,
     pub(super) pages: Vec<Page>,
@@ -28,7 +29,6 @@ pub(crate) struct Contents {
 }
 
 /// What a node would do if it started from the image.
-#[derive(Debug)]
 pub(crate) enum StartOutcome {
     /// It continues from this state.
     Continues(Box<Recovered>),
@@ -44,12 +44,14 @@ pub(crate) enum StartOutcome {
     Unreadable(String),
 }
 
-#[derive(Debug)]
 pub(crate) struct Page {
     pub(super) number: u32,
     pub(super) state: PageState,
     pub(super) header: Option<PageHeader>,
-    pub(super) items: Vec<PageItem>,
+    /// The batches, be they complete, torn or damaged.
+    pub(super) items: Vec<Finding>,
+    /// The records of all complete batches.
+    pub(super) records: Vec<FoundRecord>,
 }
 
 named_enum! {
@@ -71,24 +73,6 @@ named_enum! {
         /// The file lacks bytes of it.
         Missing = "missing",
     }
-}
-
-#[derive(Debug)]
-pub(crate) struct PageItem {
-    pub(super) offset: u32,
-    pub(super) kind: ItemKind,
-}
-
-#[derive(Debug)]
-pub(crate) enum ItemKind {
-    /// A complete batch.
-    Batch { number: u16, bytes: u32, records: Vec<FoundRecord> },
-    /// A batch that was interrupted by a loss of power.
-    Torn { bytes: u32 },
-    /// The first bytes of a batch that was interrupted at once.
-    TornStart,
-    /// Something that no store wrote.
-    Damaged(String),
 }
 
 #[derive(Clone, Debug)]
@@ -114,14 +98,6 @@ named_enum! {
     }
 }
 
-/// Consecutive entries of one term.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct EntryRange {
-    pub(super) term: u32,
-    pub(super) first: u64,
-    pub(super) last: u64,
-}
-
 impl Contents {
     /// Returns the contents of an image in which no log was found.
     pub(super) const fn without_log(outcome: StartOutcome) -> Self {
@@ -130,15 +106,33 @@ impl Contents {
 
     /// Reads the log whose pages are these bytes.
     pub(crate) fn read(bytes: &[u8], location: LogLocation) -> Result<Self> {
-        let mut reader = Reader { image: Image { bytes, geometry: location.geometry }, location };
-        let mut contents = with_record_limit(location.geometry.page, &mut reader)?;
-        let pages = bytes.chunks(location.geometry.page as usize);
-        for (page, bytes) in contents.pages.iter_mut().zip(pages) {
+        let (geometry, memory) = (location.geometry, LogMemory::default());
+        let mut log = location.open(Image { bytes, geometry }, &memory)?;
+        let mut contents = Self { location: Some(location), ..Self::without_log(StartOutcome::NoLog(String::new())) };
+        log.inspect(|finding| contents.add(finding))?;
+        let mut recovery = Recovery::new(location.owner.cluster, DEFAULT_CRC32C);
+        contents.outcome = match block_on(log.recover(&mut recovery)) {
+            Ok(()) => match recovery.finish() {
+                Ok(recovered) => StartOutcome::Continues(Box::new(recovered)),
+                Err(error) => StartOutcome::Refuses(error.to_string()),
+            },
+            Err(Error::TooLarge(size)) => bail!("a record of {size} bytes is too large for pages of this size"),
+            Err(Error::Version(version)) => other_version("a page", version.into()),
+            // The store would advise to begin anew, but only this copy of the log may be damaged.
+            Err(Error::Corrupt { page, offset, damage }) => StartOutcome::Refuses(format!(
+                "page {page} is damaged at byte {offset}: {damage}; read or copy the log again, \
+                 and if the damage is still there, see \"A node has stopped\" in the guide to operations"
+            )),
+            Err(error) => StartOutcome::Refuses(error.to_string()),
+        };
+        contents.find_roles();
+        contents.find_uses();
+        for (page, bytes) in contents.pages.iter_mut().zip(bytes.chunks(geometry.page as usize)) {
             let is_written = |erased| bytes.iter().any(|&byte| byte != erased);
-            if page.state == PageState::Free && location.geometry.erased.is_some_and(is_written) {
+            if page.state == PageState::Free && geometry.erased.is_some_and(is_written) {
                 page.state = PageState::NotErased;
             }
-            page.add_previews(bytes);
+            page.records.iter_mut().for_each(|record| record.preview = preview(bytes, record.offset, &record.header));
         }
         Ok(contents)
     }
@@ -167,31 +161,16 @@ impl Contents {
     }
 
     fn add(&mut self, finding: Finding) {
-        let mut page = |number, state, header| self.pages.push(Page { number, state, header, items: Vec::new() });
-        let (offset, kind) = match finding {
-            Finding::Page { number, header } => return page(number, PageState::Live, Some(header)),
-            Finding::Free { number } => return page(number, PageState::Free, None),
-            Finding::Unknown { number } => return page(number, PageState::OtherVersion, None),
-            Finding::Snapshot { slot, header } => return self.snapshots.push((slot, header)),
-            Finding::Record { offset, header } => return self.add_record(offset, header),
-            Finding::Batch { offset, number, bytes } => {
-                (offset, ItemKind::Batch { number, bytes, records: Vec::new() })
+        match (finding, self.pages.last_mut()) {
+            (Finding::Page { number, header }, _) => self.pages.push(Page::new(number, PageState::Live, Some(header))),
+            (Finding::Free { number }, _) => self.pages.push(Page::new(number, PageState::Free, None)),
+            (Finding::Unknown { number }, _) => self.pages.push(Page::new(number, PageState::OtherVersion, None)),
+            (Finding::Snapshot { slot, header }, _) => self.snapshots.push((slot, header)),
+            (Finding::Record { offset, header }, Some(page)) => {
+                let index = header.kind.is_entry().then(|| extend(page.last_index(), header.index_low));
+                page.records.push(FoundRecord { offset, header, index, preview: None, usage: RecordUse::Dead });
             }
-            Finding::Torn { offset, bytes } => (offset, ItemKind::Torn { bytes }),
-            Finding::Stray { offset } => (offset, ItemKind::TornStart),
-            Finding::Corrupt { offset, damage } => (offset, ItemKind::Damaged(damage.to_string())),
-            _ => return,
-        };
-        if let Some(page) = self.pages.last_mut() {
-            page.items.push(PageItem { offset, kind });
-        }
-    }
-
-    fn add_record(&mut self, offset: u32, header: Header) {
-        let Some(page) = self.pages.last_mut() else { return };
-        let index = header.kind.is_entry().then(|| extend(page.last_index(), header.index_low));
-        if let Some(PageItem { kind: ItemKind::Batch { records, .. }, .. }) = page.items.last_mut() {
-            records.push(FoundRecord { offset, header, index, preview: None, usage: RecordUse::Dead });
+            (_, page) => page.into_iter().for_each(|page| page.items.push(finding)),
         }
     }
 
@@ -202,7 +181,7 @@ impl Contents {
         let headers: Vec<PageHeader> = self.pages.iter().filter(is_finished).filter_map(|page| page.header).collect();
         let can_start = self.outcome.can_start();
         for page in &mut self.pages {
-            let (has_batches, is_damaged) = (page.batches() > 0, page.is_damaged());
+            let (has_batches, is_damaged) = (page.batches() > 0, page.damages() > 0);
             let Some(header) = page.header else { continue };
             let replaces = |other: &PageHeader| {
                 other.sequence > header.sequence
@@ -227,15 +206,10 @@ impl Contents {
         };
         let mut pages: Vec<&mut Page> = self.pages.iter_mut().filter(|page| page.state == PageState::Live).collect();
         pages.sort_by_key(|page| page.header.map(|header| header.first_rank));
-        let items = pages.into_iter().flat_map(|page| &mut page.items);
-        let records = items.flat_map(|item| match &mut item.kind {
-            ItemKind::Batch { records, .. } => records.as_mut_slice(),
-            _ => &mut [],
-        });
         // From the last record to the first: an entry replaces those with the same or a higher
         // index before it.
         let (mut next, mut has_vote) = (u64::MAX, false);
-        for record in records.rev() {
+        for record in pages.into_iter().flat_map(|page| &mut page.records).rev() {
             let is_needed = match (record.header.kind, record.index) {
                 (_, Some(index)) if index < next => {
                     next = index;
@@ -254,46 +228,6 @@ impl Contents {
     }
 }
 
-/// Reads the log in an image.
-struct Reader<'b> {
-    image: Image<'b>,
-    location: LogLocation,
-}
-
-impl LogAction for Reader<'_> {
-    type Output = Contents;
-
-    fn run<const RECORD: usize>(&mut self) -> Result<Option<Contents>> {
-        let Self { image, location } = *self;
-        let mut log = match PagedLog::<_, PAGES, WORD, RECORD>::new(image, location.owner, location.layout) {
-            Ok(log) => Box::new(log),
-            Err(LayoutError::PageTooSmall(_)) => return Ok(None),
-            Err(error) => bail!("a log cannot have these sizes: {error}"),
-        };
-        let no_log = StartOutcome::NoLog(String::new());
-        let mut contents = Contents { location: Some(location), ..Contents::without_log(no_log) };
-        log.inspect(|finding| contents.add(finding))?;
-        let mut recovery = Recovery::new(location.owner.cluster, DEFAULT_CRC32C);
-        contents.outcome = match block_on(log.recover(&mut recovery)) {
-            Ok(()) => match recovery.finish() {
-                Ok(recovered) => StartOutcome::Continues(Box::new(recovered)),
-                Err(error) => StartOutcome::Refuses(error.to_string()),
-            },
-            Err(Error::TooLarge(size)) => bail!("a record of {size} bytes is too large for pages of this size"),
-            Err(Error::Version(version)) => other_version("a page", version.into()),
-            // The store would advise to begin anew, but only this copy of the log may be damaged.
-            Err(Error::Corrupt { page, offset, damage }) => StartOutcome::Refuses(format!(
-                "page {page} is damaged at byte {offset}: {damage}; read or copy the log again, \
-                 and if the damage is still there, see \"A node has stopped\" in the guide to operations"
-            )),
-            Err(error) => StartOutcome::Refuses(error.to_string()),
-        };
-        contents.find_roles();
-        contents.find_uses();
-        Ok(Some(contents))
-    }
-}
-
 impl StartOutcome {
     pub(crate) const fn can_start(&self) -> bool {
         matches!(self, Self::Continues(_) | Self::BeginsEmpty(_))
@@ -301,50 +235,41 @@ impl StartOutcome {
 }
 
 impl Page {
-    pub(super) fn records(&self) -> impl DoubleEndedIterator<Item = &FoundRecord> {
-        self.items.iter().flat_map(|item| match &item.kind {
-            ItemKind::Batch { records, .. } => records.as_slice(),
-            _ => &[],
-        })
+    pub(super) const fn new(number: u32, state: PageState, header: Option<PageHeader>) -> Self {
+        Self { number, state, header, items: Vec::new(), records: Vec::new() }
     }
 
-    /// Returns the entries, in the order in which they were written.
-    pub(super) fn entry_ranges(&self) -> Vec<EntryRange> {
-        let mut ranges: Vec<EntryRange> = Vec::new();
-        for (index, term) in self.records().filter_map(|record| Some((record.index?, record.header.term))) {
-            match ranges.last_mut() {
-                Some(range) if range.term == term && range.last + 1 == index => range.last = index,
-                _ => ranges.push(EntryRange { term, first: index, last: index }),
-            }
-        }
-        ranges
+    /// Returns the term and the first and the last index of each run of entries, in the order in
+    /// which they were written.
+    pub(super) fn entry_ranges(&self) -> Vec<(u32, u64, u64)> {
+        let entries: Vec<_> =
+            self.records.iter().filter_map(|record| Some((record.header.term, record.index?))).collect();
+        let runs = entries.chunk_by(|&(term, index), &next| next == (term, index + 1));
+        runs.map(|run| (run[0].0, run[0].1, run[run.len() - 1].1)).collect()
+    }
+
+    /// Returns the records of the batch at this offset, which have this many bytes.
+    pub(super) fn records_in(&self, offset: u32, bytes: u32) -> &[FoundRecord] {
+        let later = &self.records[self.records.partition_point(|record| record.offset < offset)..];
+        &later[..later.partition_point(|record| record.offset - later[0].offset < bytes)]
     }
 
     pub(super) fn batches(&self) -> usize {
-        self.items.iter().filter(|item| matches!(item.kind, ItemKind::Batch { .. })).count()
+        self.items.iter().filter(|item| matches!(item, Finding::Batch { .. })).count()
     }
 
-    fn is_damaged(&self) -> bool {
-        self.items.iter().any(|item| matches!(item.kind, ItemKind::Damaged(_)))
+    pub(super) fn damages(&self) -> usize {
+        self.items.iter().filter(|item| matches!(item, Finding::Corrupt { .. })).count()
     }
 
     pub(super) fn votes(&self) -> usize {
-        self.records().filter(|record| record.header.kind == Kind::Vote).count()
+        self.records.iter().filter(|record| record.header.kind == Kind::Vote).count()
     }
 
     /// Returns the index of the last entry so far. Records hold only the low half of their index.
     fn last_index(&self) -> u64 {
         let before = self.header.map_or(0, |header| header.before.index.0);
-        self.records().rev().find_map(|record| record.index).unwrap_or(before)
-    }
-
-    /// Copies the beginnings of all commands from the bytes of this page.
-    fn add_previews(&mut self, page: &[u8]) {
-        for item in &mut self.items {
-            if let ItemKind::Batch { records, .. } = &mut item.kind {
-                records.iter_mut().for_each(|record| record.preview = preview(page, record.offset, &record.header));
-            }
-        }
+        self.records.iter().rev().find_map(|record| record.index).unwrap_or(before)
     }
 }
 
@@ -356,4 +281,73 @@ fn preview(page: &[u8], offset: u32, header: &Header) -> Option<Vec<u8>> {
         _ => return None,
     };
     Some(command[..command.len().min(PREVIEW)].to_vec())
+}
+
+/// A read-only medium with the bytes of an image. Bytes after its end read as erased.
+#[derive(Clone, Copy, Debug)]
+struct Image<'b> {
+    bytes: &'b [u8],
+    geometry: Geometry,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LogLocation {
+    pub(crate) format: DumpFormat,
+    /// The address of the first page.
+    pub(crate) start: i64,
+    pub(crate) geometry: Geometry,
+    pub(crate) owner: Owner,
+    pub(crate) layout: Layout,
+}
+
+impl Medium for Image<'_> {
+    type Error = io::Error;
+
+    fn geometry(&self) -> Geometry {
+        self.geometry
+    }
+
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> io::Result<()> {
+        bytes.fill(self.geometry.erased.unwrap_or(0));
+        let available = self.bytes.get(offset as usize..).unwrap_or_default();
+        bytes.iter_mut().zip(available).for_each(|(to, &byte)| *to = byte);
+        Ok(())
+    }
+
+    fn write(&mut self, _: u32, _: &[u8]) -> io::Result<()> {
+        Err(io::Error::other("an image cannot be written"))
+    }
+
+    async fn erase(&mut self, _: u32) -> io::Result<()> {
+        Err(io::Error::other("an image cannot be written"))
+    }
+
+    async fn sync(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The record limits to try, the largest one first. The real one is a constant of the node's
+/// program, and not stored with the log.
+pub(crate) const RECORD_LIMITS: [usize; 9] =
+    [LARGEST, limit(64), limit(32), limit(16), limit(8), limit(4), limit(2), limit(1), 64];
+
+impl LogLocation {
+    /// Returns the log on a medium, with the largest record limit that fits its pages.
+    pub(crate) fn open<M: Medium>(self, medium: M, memory: &LogMemory) -> Result<FlashLog<'_, M>> {
+        let Self { geometry, owner, layout, .. } = self;
+        let empty = Image { bytes: &[], geometry };
+        let fits =
+            |&limit: &usize| !matches!(memory.open(empty, owner, layout, limit), Err(LayoutError::PageTooSmall(_)));
+        let Some(limit) = RECORD_LIMITS.into_iter().find(fits) else {
+            bail!("a log cannot have pages of {} bytes", geometry.page)
+        };
+        memory.open(medium, owner, layout, limit).map_err(|error| anyhow!("a log cannot have these sizes: {error}"))
+    }
+}
+
+/// Returns the size in bytes of the largest record on pages of this many KiB. Together with the
+/// page's headers it takes four fifths of a page.
+const fn limit(kib: usize) -> usize {
+    (kib * 1024 / 5 * 4 - 368) / 16 * 16
 }

@@ -18,7 +18,6 @@ const HEADER: usize = 64;
 const HEADER_LIMIT: usize = 1 << 16;
 
 /// The headers in a dump, each with its address.
-#[derive(Debug)]
 pub(crate) struct Headers {
     /// The page headers, divided into logs.
     pub(super) logs: Vec<PageGroup>,
@@ -28,7 +27,6 @@ pub(crate) struct Headers {
 }
 
 /// Pages in use that lie as those of one log do. There is at least one.
-#[derive(Debug)]
 pub(crate) struct PageGroup {
     /// The addresses and the headers of the pages, in the order of the addresses.
     pub(super) pages: Vec<(i64, PageHeader)>,
@@ -93,7 +91,6 @@ fn first_copies(dump: &Dump, headers: &[(i64, PageHeader)]) -> Vec<(i64, PageHea
     pages.collect()
 }
 
-/// Divides pages into logs.
 fn groups(pages: Vec<(i64, PageHeader)>) -> Vec<PageGroup> {
     let mut groups: Vec<PageGroup> = Vec::new();
     for (address, header) in pages {

@@ -1,14 +1,14 @@
 //! Prints the contents of an image as text and as JSON.
 
-use std::fmt::{Display, Write};
+use std::fmt::Write;
 
 use quoring::store::medium::Geometry;
-use quoring::store::paged::{Origin, PageHeader, SnapshotHeader};
+use quoring::store::paged::{Finding, Origin, PageHeader, SnapshotHeader};
 use quoring_core::{HardState, Members, NodeId, NodeSet, Recovered, RequestId, Term};
 use quoring_ring::Kind;
 use serde_json::{Value, json};
 
-use super::{Contents, EntryRange, FoundRecord, ItemKind, LogLocation, Page, PageItem, PageState, StartOutcome};
+use super::{Contents, FoundRecord, LogLocation, Page, PageState, StartOutcome};
 
 /// Returns the contents as text, with all records if `entries` is true.
 pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
@@ -29,9 +29,7 @@ pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
     for page in &contents.pages {
         let sequence = page.header.map_or_else(|| "-".into(), |header| header.sequence.to_string());
         let _ = writeln!(text, "{:>4}  {sequence:>8}  {}", page.number, summary(page));
-        for item in &page.items {
-            write_item(&mut text, item, entries);
-        }
+        page.items.iter().for_each(|item| write_item(&mut text, page, item, entries));
     }
     for (slot, SnapshotHeader { sequence, snapshot, .. }) in &contents.snapshots {
         let (bytes, index, term) = (snapshot.length, snapshot.last.index, snapshot.last.term);
@@ -105,7 +103,7 @@ fn summary(page: &Page) -> String {
     parts.join(", ") + remark
 }
 
-fn describe_range(&EntryRange { term, first, last }: &EntryRange) -> String {
+fn describe_range(&(term, first, last): &(u32, u64, u64)) -> String {
     let entries = if first == last { format!("entry {first}") } else { format!("entries {first} to {last}") };
     format!("{entries} of term {term}")
 }
@@ -116,21 +114,18 @@ fn count(number: usize, one: &str, many: &str) -> String {
 
 /// Writes a line for each torn or damaged item, and for every batch and record if `entries` is
 /// true.
-fn write_item(text: &mut String, item: &PageItem, entries: bool) {
-    let mut line = |offset: u32, what: &dyn Display| {
-        let _ = writeln!(text, "{:>16} {offset:>8}  {what}", "at byte");
-    };
-    match &item.kind {
-        ItemKind::Torn { bytes } => {
-            line(item.offset, &format_args!("torn by a loss of power, ignored: a batch of {bytes} bytes"));
+fn write_item(text: &mut String, page: &Page, item: &Finding, entries: bool) {
+    const TORN: &str = "torn by a loss of power, ignored";
+    let mut line = |offset: u32, what: String| _ = writeln!(text, "{:>16} {offset:>8}  {what}", "at byte");
+    match *item {
+        Finding::Torn { offset, bytes } => line(offset, format!("{TORN}: a batch of {bytes} bytes")),
+        Finding::Stray { offset } => line(offset, format!("{TORN}: the beginning of a batch")),
+        Finding::Corrupt { offset, damage } => line(offset, format!("damaged: {damage}")),
+        Finding::Batch { offset, number, bytes } if entries => {
+            line(offset, format!("batch {number}, {bytes} bytes"));
+            page.records_in(offset, bytes).iter().for_each(|record| line(record.offset, describe_record(record)));
         }
-        ItemKind::TornStart => line(item.offset, &"torn by a loss of power, ignored: the beginning of a batch"),
-        ItemKind::Damaged(damage) => line(item.offset, &format_args!("damaged: {damage}")),
-        ItemKind::Batch { number, bytes, records } if entries => {
-            line(item.offset, &format_args!("batch {number}, {bytes} bytes"));
-            records.iter().for_each(|record| line(record.offset, &describe_record(record)));
-        }
-        ItemKind::Batch { .. } => {}
+        _ => {}
     }
 }
 
@@ -253,35 +248,38 @@ fn location_value(location: &LogLocation, erases_per_page: Option<u32>) -> Value
 
 fn page_value(page: &Page, entries: bool) -> Value {
     let header = page.header;
-    let count = |wanted: fn(&ItemKind) -> bool| page.items.iter().filter(|item| wanted(&item.kind)).count();
+    let torn = page.items.iter().filter(|item| matches!(item, Finding::Torn { .. } | Finding::Stray { .. }));
     let ranges = page.entry_ranges();
-    let ranges = ranges.iter().map(|range| json!({ "term": range.term, "first": range.first, "last": range.last }));
+    let ranges = ranges.iter().map(|(term, first, last)| json!({ "term": term, "first": first, "last": last }));
     let mut value = json!({
         "page": page.number, "state": page.state.name(),
         "sequence": header.map(|header| header.sequence),
         "incarnation": header.map(|header| header.incarnation),
         "merged": header.map(|header| header.origin == Origin::Merged),
         "batches": page.batches(),
-        "torn": count(|kind| matches!(kind, ItemKind::Torn { .. } | ItemKind::TornStart)),
-        "damaged": count(|kind| matches!(kind, ItemKind::Damaged(_))),
+        "torn": torn.count(),
+        "damaged": page.damages(),
         "entries": ranges.collect::<Vec<Value>>(), "votes": page.votes(),
     });
     if entries {
-        value["items"] = page.items.iter().map(item_value).collect();
+        value["items"] = page.items.iter().filter_map(|item| item_value(page, item)).collect();
     }
     value
 }
 
-fn item_value(item: &PageItem) -> Value {
-    match &item.kind {
-        ItemKind::Batch { number, bytes, records } => json!({
-            "offset": item.offset, "kind": "batch", "number": number, "bytes": bytes,
-            "records": records.iter().map(record_value).collect::<Vec<Value>>(),
-        }),
-        ItemKind::Torn { bytes } => json!({ "offset": item.offset, "kind": "torn", "bytes": bytes }),
-        ItemKind::TornStart => json!({ "offset": item.offset, "kind": "torn start" }),
-        ItemKind::Damaged(damage) => json!({ "offset": item.offset, "kind": "damaged", "damage": damage }),
-    }
+fn item_value(page: &Page, item: &Finding) -> Option<Value> {
+    Some(match *item {
+        Finding::Batch { offset, number, bytes } => {
+            let records: Value = page.records_in(offset, bytes).iter().map(record_value).collect();
+            json!({ "offset": offset, "kind": "batch", "number": number, "bytes": bytes, "records": records })
+        }
+        Finding::Torn { offset, bytes } => json!({ "offset": offset, "kind": "torn", "bytes": bytes }),
+        Finding::Stray { offset } => json!({ "offset": offset, "kind": "torn start" }),
+        Finding::Corrupt { offset, damage } => {
+            json!({ "offset": offset, "kind": "damaged", "damage": damage.to_string() })
+        }
+        _ => return None,
+    })
 }
 
 fn record_value(record: &FoundRecord) -> Value {

@@ -5,15 +5,14 @@ use std::ops::Range;
 use StartOutcome::Unreadable;
 use quoring::store::paged::{Layout, Owner, PageHeader};
 
-use super::{
-    Headers, LogImage, PAGES, PageGroup, StartOutcome, has_file_header, is_in_slot, page_count, possible_starts,
-};
+use super::{Headers, LogImage, PageGroup, StartOutcome, has_file_header, is_in_slot, page_count, possible_starts};
 use crate::dump::{Dump, DumpFormat, FILE_LIMIT};
 
+/// The largest number of pages of a log.
+const PAGES: usize = 4096;
 /// The largest number of logs in a file among which one is chosen without `--offset`.
 const LOGS: usize = 16;
 
-#[derive(Debug)]
 pub(crate) struct Placement {
     /// A page header of the log, with the sizes that the user has given.
     pub(super) header: PageHeader,
@@ -203,7 +202,6 @@ impl LogSearch<'_> {
 
 /// The addresses of a log for which a dump has no bytes. Either they were not read, or the tool has
 /// left them out because they are erased.
-#[derive(Debug)]
 pub(crate) struct Gaps {
     ranges: Vec<Range<i64>>,
     /// The numbers of the pages that they concern.

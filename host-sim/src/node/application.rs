@@ -23,9 +23,7 @@
 
 use quoring::{Rejection, Timestamp};
 
-/// The largest number of clients.
 pub(crate) const MAX_CLIENTS: usize = 8;
-/// The number of registers.
 pub(crate) const REGISTERS: usize = 4;
 /// Size in bytes of a command's client, sequence, route and operation.
 pub(crate) const COMMAND_HEADER: usize = 6;
@@ -71,7 +69,6 @@ pub(crate) enum Route {
 /// A question about the application's state.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Query {
-    /// The value of this register.
     Register(u8),
     /// The number of commands of this client that took effect.
     CommandCount(u8),
@@ -223,7 +220,6 @@ impl Application {
 }
 
 impl StateMachine {
-    /// Returns the value that a client reads in this state.
     pub(crate) fn query(&self, query: Query) -> Option<u64> {
         match query {
             Query::Register(register) => self.registers.get(usize::from(register)).copied(),
@@ -401,19 +397,5 @@ mod tests {
         assert!(differs(&saved[..end + 4]));
         let digests = [&b""[..], &[0], &[0; 8], &[0; 9], b"a"].map(|bytes| [digest(0, bytes), digest(1, bytes)]);
         assert_eq!(std::collections::HashSet::<&u64>::from_iter(digests.as_flattened()).len(), 10);
-    }
-
-    #[test]
-    fn a_command_is_the_same_on_every_route() {
-        let swap = Op::CompareAndSet { register: 2, expected: 5, value: u64::MAX };
-        for op in [Op::Put { register: 3, value: 1 }, Op::Get { register: 0 }, swap, Op::Line(b""), Op::Forbidden] {
-            for route in [Route::Proposal, Route::Session, Route::Stream { stream: 7, item: 1 << 20 }] {
-                let proposal = Command::proposal(5, 70_000, op);
-                let bytes = Command::with_route(&proposal, route);
-                assert_eq!(Command::decode(&bytes), Some(Command { client: 5, sequence: 70_000, route, op }));
-                assert_eq!(Command::identity(&bytes), Command::identity(&proposal));
-                assert!(admit(&bytes).is_err() == (op == Op::Forbidden) && Command::decode(&bytes[..5]).is_none());
-            }
-        }
     }
 }

@@ -5,32 +5,24 @@ use std::rc::Rc;
 use allocation_counter::opt_out;
 use quoring::store::medium::{Geometry, Medium};
 use quoring::store::mock;
-use quoring::store::paged::{Owner, PagedLog};
+use quoring::store::paged::Owner;
 
-use super::{ChipError, ChipOperation, FlashLog, id_of};
+use super::{ChipError, ChipOperation, id_of};
+use crate::log_memory::{FlashLog, LogMemory};
 use crate::world::{CLUSTER, World, uncounted};
 use crate::{Checker, Fault, PlantedFault};
 
 pub(crate) struct Bus {
-    world: Rc<World>,
-    node: usize,
+    pub(crate) world: Rc<World>,
+    pub(crate) node: usize,
     /// Whether operations take no time and never fail. The checkers and the simulator use this.
-    is_instant: bool,
+    pub(crate) is_instant: bool,
 }
 
 impl Bus {
-    pub(crate) const fn new(world: Rc<World>, node: usize) -> Self {
-        Self { world, node, is_instant: false }
-    }
-
-    /// Returns an access that takes no time and never fails.
-    pub(crate) const fn instant(world: Rc<World>, node: usize) -> Self {
-        Self { world, node, is_instant: true }
-    }
-
-    pub(crate) fn open<const RECORD: usize>(self) -> FlashLog<RECORD> {
-        let (owner, layout) = (Owner { cluster: CLUSTER, node: id_of(self.node) }, self.world.hardware.layout);
-        PagedLog::new(self, owner, layout).expect("the hardware has space for a log")
+    pub(crate) fn open(self, memory: &LogMemory) -> FlashLog<'_, Self> {
+        let (owner, world) = (Owner { cluster: CLUSTER, node: id_of(self.node) }, Rc::clone(&self.world));
+        memory.open(self, owner, world.hardware.layout, world.size.frame).expect("the hardware has space for a log")
     }
 
     /// Begins to wait for the chip. After a cancelled write, the store must be recovered first.

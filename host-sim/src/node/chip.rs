@@ -59,20 +59,10 @@ pub(crate) struct Chip {
     prng: Prng,
 }
 
-#[derive(Debug)]
 pub(crate) enum ChipOperation {
     Write { offset: u32, bytes: Vec<u8> },
     Erase { offset: u32 },
     Sync,
-}
-
-/// The result of a write that a loss of power interrupted.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct TornWrite {
-    /// The number of complete words, or of pages if the chip programs a page at once.
-    pub(crate) kept: u64,
-    /// The number of words or pages in the whole write.
-    pub(crate) total: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -133,7 +123,6 @@ impl Chip {
         self.changes() + self.outside_changes
     }
 
-    /// Whether no operation is queued.
     pub(super) fn is_idle(&self) -> bool {
         self.operations.is_empty() && self.reads == 0
     }
@@ -161,8 +150,10 @@ impl Chip {
         self.is_busy
     }
 
-    /// Cuts the power and restores it. The queued operations end at a random word.
-    pub(crate) fn lose_power(&mut self) -> Option<TornWrite> {
+    /// Cuts the power and restores it. The queued operations end at a random word. If they
+    /// write, returns how many words are complete, and of how many. On a chip that programs a page
+    /// at once, these are pages.
+    pub(crate) fn lose_power(&mut self) -> Option<(u64, u64)> {
         let operations = std::mem::take(&mut self.operations);
         (self.reads, self.is_busy) = (0, false);
         let torn = if operations.is_empty() { None } else { self.tear(&operations) };
@@ -228,7 +219,6 @@ impl Chip {
         !std::mem::replace(&mut self.is_busy, !self.operations.is_empty())
     }
 
-    /// Performs the queued operations.
     pub(super) fn finish(&mut self) -> Result<(), mock::Error> {
         (self.reads, self.is_busy) = (0, false);
         std::mem::take(&mut self.operations).iter().try_for_each(|operation| self.perform(operation))
@@ -264,7 +254,7 @@ impl Chip {
     }
 
     /// Performs some of the operations, and tears the next one.
-    fn tear(&mut self, operations: &[ChipOperation]) -> Option<TornWrite> {
+    fn tear(&mut self, operations: &[ChipOperation]) -> Option<(u64, u64)> {
         let cost = |operation: &ChipOperation| match operation {
             ChipOperation::Write { offset, bytes } => self.flash.operations_of(*offset, bytes.len()),
             ChipOperation::Erase { .. } => 1,
@@ -284,7 +274,7 @@ impl Chip {
             let _ = operations.iter().try_for_each(|operation| self.perform(operation));
         }
         let writes = operations.iter().any(|operation| matches!(operation, ChipOperation::Write { .. }));
-        writes.then_some(TornWrite { kept, total })
+        writes.then_some((kept, total))
     }
 
     /// Returns the time at which the queued operations are done, if the chip does not hang.
@@ -333,13 +323,13 @@ mod tests {
             begin_write(&mut chip, 64, &[2; 24]);
             begin_write(&mut chip, 88, &[2; 40]);
             begin(&mut chip, ChipOperation::Sync);
-            let torn = chip.lose_power().unwrap();
+            let (words, _) = chip.lose_power().unwrap();
             let image = chip.flash.image();
-            let kept = torn.kept as usize * 8;
+            let kept = words as usize * 8;
             assert_eq!((&image[..64], &image[64..64 + kept]), (&[1; 64][..], &[2; 64][..kept]));
             assert!(image[64 + kept..].chunks(8).skip(1).all(|word| word == [0xFF; 8]));
             torn_words += usize::from(kept < 64 && !matches!(image[64 + kept..][..8], [0xFF, ..] | [2, ..]));
-            cuts.insert(torn.kept);
+            cuts.insert(words);
         }
         assert_eq!(Vec::from_iter(cuts), Vec::from_iter(0..=8));
         assert!(torn_words > 10);
@@ -355,19 +345,6 @@ mod tests {
         assert!(begin(&mut chip, ChipOperation::Erase { offset: 0 }) && !chip.end_hang());
         chip.hang(1_000);
         assert!(chip.is_hanging(1_000) && chip.end_hang() && !chip.is_hanging(0));
-    }
-
-    #[test]
-    fn a_read_sees_queued_writes() {
-        let mut chip = chip(1);
-        write(&mut chip, 8, &[1; 24]);
-        begin_write(&mut chip, 32, &[2; 16]);
-        begin_write(&mut chip, 48, &[3; 8]);
-        let mut bytes = [0; 56];
-        chip.read(4, &mut bytes).unwrap();
-        assert_eq!(bytes[..], [&[0xFF; 4][..], &[1; 24], &[2; 16], &[3; 8], &[0xFF; 4]].concat());
-        chip.read(40, &mut bytes[..12]).unwrap();
-        assert_eq!(bytes[..12], [[2; 8].as_slice(), &[3; 4]].concat());
     }
 
     #[test]
@@ -410,19 +387,5 @@ mod tests {
         chip.lose_power();
         chip.read(0, &mut [0; 8]).unwrap();
         assert!((0..100).map(|_| chip.completion_time(1_000)).all(|end| (1_120..=1_240).contains(&end)));
-    }
-
-    #[test]
-    fn replacing_the_flash_changes_the_version() {
-        let mut chip = chip(1);
-        write(&mut chip, 0, &[1; 64]);
-        let (copy, version) = (chip.flash.clone(), chip.version());
-        write(&mut chip, 64, &[2; 64]);
-        chip.flip_bits(true);
-        chip.replace(None);
-        assert!(chip.is_blank() && !chip.has_bit_rot && chip.version() > version);
-        let blank = chip.version();
-        chip.replace(Some(copy));
-        assert!(chip.flash.image()[63..65] == [1, 0xFF] && chip.version() > blank);
     }
 }

@@ -95,7 +95,7 @@ impl Clock for SimClock {
     fn now(&self) -> Instant {
         let (world, now) = (&self.world, self.world.now());
         world.record_clock_read();
-        let mut clock = world.clocks[self.node].borrow_mut();
+        let mut clock = world.slots[self.node].clock.borrow_mut();
         if clock.notice_stop(now) {
             world.count_fault(Fault::ClockStops);
         }
@@ -110,7 +110,7 @@ impl Clock for SimClock {
         // The clock may have been stopped or slowed down since the time to wake was computed, so
         // check again.
         while self.now() < deadline {
-            let moment = self.world.clocks[self.node].borrow().world_time(deadline.0);
+            let moment = self.world.slots[self.node].clock.borrow().world_time(deadline.0);
             self.world.sleep_until(moment).await;
         }
     }

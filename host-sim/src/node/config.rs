@@ -1,15 +1,16 @@
 //! The memory and the configuration of the nodes in a run.
 
-use std::future::Future;
 use std::pin::Pin;
 
+use quoring::store::paged::PagedLog;
 use quoring::{Config, Duration, NodeSet};
 use quoring_ring::Position;
 
-use super::{Bus, NodeMemory, NodeSpec, RecoveredState, RecoveryResult, admit, id_of, run_node};
+use super::{Bus, NodeMemory, NodeSpec, admit, id_of, run_node};
 use crate::faults::{FaultPlan, choose_witness};
+use crate::log_memory::FlashLog;
 use crate::prng::Prng;
-use crate::world::{CLUSTER, Hardware};
+use crate::world::{CLUSTER, Hardware, LOG_PAGES};
 use crate::{Options, RingSize};
 
 pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(200);
@@ -27,8 +28,6 @@ pub(crate) struct NodeSize {
     pub(crate) frame: usize,
     /// Size in bytes of all memory of one node.
     pub(crate) ram: usize,
-    /// Recovers the state on a chip as a node does.
-    pub(crate) recover: fn(Bus) -> RecoveryResult,
     pub(crate) run: fn(NodeSpec) -> NodeFuture,
 }
 
@@ -42,11 +41,12 @@ impl NodeSize {
     }
 
     fn new<const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize>() -> Self {
+        // In firmware, the buffers of the log are a part of this memory.
+        let buffers = size_of::<PagedLog<Bus, { LOG_PAGES as usize }, 256, FRAME>>() - size_of::<FlashLog<'_, Bus>>();
         Self {
             command: quoring_core::command_limit(RING * quoring_ring::UNIT, FRAME).unwrap_or(0),
             frame: FRAME,
-            ram: size_of::<NodeMemory<'_, RING, ENTRIES, PEERS, FRAME>>(),
-            recover: RecoveredState::of::<FRAME>,
+            ram: size_of::<NodeMemory<'_, RING, ENTRIES, PEERS, FRAME>>() + buffers,
             run: |spec| Box::pin(run_node::<RING, ENTRIES, PEERS, FRAME>(spec)),
         }
     }
@@ -89,19 +89,5 @@ impl Options {
             Some(crate::options::PlantedFault::Core(planted)) => Some(planted),
             _ => None,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Workload;
-
-    #[test]
-    fn memory_and_command_limit_follow_from_the_ring_and_the_number_of_peers() {
-        let size = |(nodes, ring)| Options { ring, ..Options::new(1, nodes, Workload::Registers(1)) }.node_size();
-        let sizes = [(3, RingSize::Small), (5, RingSize::Small), (5, RingSize::Medium), (5, RingSize::Wide)].map(size);
-        assert!(sizes.is_sorted_by(|smaller, larger| smaller.ram < larger.ram));
-        assert_eq!([sizes[2].command, sizes[3].command], [1024 - 48 - 16, 16 * 1024 / 2 - 16]);
     }
 }

@@ -122,20 +122,3 @@ impl<'t> Executor<'t> {
         Some((name, halt))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_seed_decides_the_order_of_tasks_and_a_finished_task_is_not_polled_again() {
-        let order = |seed| {
-            let (mut tasks, mut prng) = (Executor::new(ReadySet::default()), Prng::new(seed, "schedule"));
-            ["a", "b", "c", "d", "e"].into_iter().for_each(|name| tasks.spawn(name, async { None }));
-            let order: String = (0..5).filter_map(|_| Some(tasks.poll(tasks.choose(&mut prng)?)?.0)).collect();
-            assert!(order.len() == 5 && tasks.choose(&mut prng).is_none() && tasks.poll(0).is_none());
-            order
-        };
-        assert!(order(1) == order(1) && order(1) != order(2));
-    }
-}

@@ -31,7 +31,6 @@ pub(crate) struct RequestKey {
 pub(crate) enum RequestKind {
     /// A command, or the session or stream that it is to be sent in.
     Command,
-    /// A read.
     Read,
     /// None: the client ignores the response.
     Unawaited,
@@ -46,10 +45,8 @@ pub(crate) struct Request {
     pub(crate) cancel_after: Option<Micros>,
 }
 
-/// What a request asks the node to do.
 #[derive(Clone, Debug)]
 pub(crate) enum RequestBody {
-    /// Apply a command.
     Apply(SubmitMode, Rc<[u8]>),
     OpenSession,
     OpenStream(u32),
@@ -58,7 +55,6 @@ pub(crate) enum RequestBody {
     Read(Query, u32),
     /// Transfer leadership to this node, or to any.
     Transfer(Option<usize>),
-    /// Change the members of the cluster.
     SetMembers(Members),
 }
 
@@ -123,7 +119,6 @@ struct Queue {
     waker: Option<Waker>,
 }
 
-/// Selects one of the two queues of an inbox.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum QueueKind {
     /// Requests to open and close streams, and their items.
@@ -147,7 +142,7 @@ impl World {
 
     /// Puts a request that has arrived into the inbox of its node.
     pub(crate) fn receive_request(&self, request: Request) {
-        let inbox = &mut *self.inboxes[request.node].borrow_mut();
+        let inbox = &mut *self.slots[request.node].inbox.borrow_mut();
         if !inbox.is_open {
             return self.send_response(request.node, request.key, RequestOutcome::Disconnected);
         }
@@ -165,7 +160,7 @@ impl World {
     pub(crate) async fn next_request(&self, node: usize, kind: QueueKind) -> Request {
         std::future::poll_fn(|cx| {
             let Some(request) = self.take_if(node, kind, |_| true) else {
-                self.inboxes[node].borrow_mut().queues[kind as usize].waker = Some(cx.waker().clone());
+                self.slots[node].inbox.borrow_mut().queues[kind as usize].waker = Some(cx.waker().clone());
                 return Poll::Pending;
             };
             Poll::Ready(request)
@@ -175,7 +170,7 @@ impl World {
 
     /// Takes the next request from a queue if there is one and it `fits`.
     pub(crate) fn take_if(&self, node: usize, kind: QueueKind, fits: impl Fn(&Request) -> bool) -> Option<Request> {
-        let Inbox { queues, in_progress, .. } = &mut *self.inboxes[node].borrow_mut();
+        let Inbox { queues, in_progress, .. } = &mut *self.slots[node].inbox.borrow_mut();
         let key = queues[kind as usize].requests.front().filter(|request| fits(request))?.key;
         opt_out(|| in_progress.push(key));
         queues[kind as usize].requests.pop_front()
@@ -183,17 +178,17 @@ impl World {
 
     /// Answers a request that the node has taken.
     pub(crate) fn respond(&self, node: usize, key: RequestKey, outcome: RequestOutcome) {
-        self.inboxes[node].borrow_mut().in_progress.retain(|other| *other != key);
+        self.slots[node].inbox.borrow_mut().in_progress.retain(|other| *other != key);
         self.send_response(node, key, outcome);
     }
 
     pub(crate) fn open_inbox(&self, node: usize) {
-        self.inboxes[node].borrow_mut().is_open = true;
+        self.slots[node].inbox.borrow_mut().is_open = true;
     }
 
     /// Answers all open requests with `Disconnected`, and all later ones until the inbox is opened.
     pub(crate) fn close_inbox(&self, node: usize) {
-        let Inbox { queues, in_progress, .. } = std::mem::take(&mut *self.inboxes[node].borrow_mut());
+        let Inbox { queues, in_progress, .. } = std::mem::take(&mut *self.slots[node].inbox.borrow_mut());
         let queued = queues.into_iter().flat_map(|queue| queue.requests).map(|request| request.key);
         for key in in_progress.into_iter().chain(queued) {
             self.send_response(node, key, RequestOutcome::Disconnected);

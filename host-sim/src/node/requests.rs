@@ -10,11 +10,11 @@ use std::pin::pin;
 use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
-use quoring::{Halt, Lost, MembersError, Node, NodeId, Platform, Proposal, ProposeError, Refused, Role, SessionId};
+use quoring::{Halt, Lost, MembersError, NodeId, Platform, Proposal, ProposeError, Refused, Role, SessionId};
 use quoring_core::{EntryId, LogIndex};
 
 use super::{
-    Command, NodeSpec, Query, QueueKind, Reply, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode,
+    Command, NodeSpec, Query, QueueKind, Reply, Request, RequestBody, RequestOutcome, SimNode, SimPlatform, SubmitMode,
     WaitingTask,
 };
 use crate::client::REQUEST_TIMEOUT;
@@ -27,26 +27,22 @@ use crate::{Action, Checker, Fault, PlantedFault};
 pub(crate) const WORKERS: usize = 16;
 
 #[derive(Default)]
-pub(crate) struct Workers<'a, const RECORD: usize> {
-    pub(crate) each: [Worker<'a, RECORD>; WORKERS],
+pub(crate) struct Workers<'a> {
+    each: [Worker<'a>; WORKERS],
     dispatcher: WaitingTask,
 }
 
 /// A worker and the request that it works on.
 #[derive(Default)]
-pub(crate) struct Worker<'a, const RECORD: usize> {
-    job: RefCell<Option<(Request, Option<Proposal<'a, SimPlatform<RECORD>>>)>>,
+struct Worker<'a> {
+    job: RefCell<Option<(Request, Option<Proposal<'a, SimPlatform<'a>>>)>>,
     /// Whether the worker has a job, finished or not yet begun.
     is_busy: Cell<bool>,
     waker: WaitingTask,
 }
 
 /// Takes requests from the inbox in order and assigns each to a free worker.
-pub(crate) async fn dispatch_requests<'a, const RECORD: usize>(
-    spec: &NodeSpec,
-    node: Node<'a, SimPlatform<RECORD>>,
-    workers: &Workers<'a, RECORD>,
-) -> Option<Halt> {
+pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, workers: &Workers<'a>) -> Option<Halt> {
     let (world, id) = (&spec.world, spec.node);
     loop {
         let worker = workers.dispatcher.wait_for(|| workers.each.iter().find(|worker| !worker.is_busy.get())).await;
@@ -76,18 +72,18 @@ pub(crate) async fn dispatch_requests<'a, const RECORD: usize>(
 }
 
 /// Returns the command in the newest form that all members know.
-fn in_newest_form<'c>(node: Node<'_, impl Platform>, command: &'c [u8]) -> Cow<'c, [u8]> {
+fn in_newest_form<'c>(node: SimNode<'_>, command: &'c [u8]) -> Cow<'c, [u8]> {
     if node.command_version() >= NEW { uncounted(|| Command::in_new_form(command)).into() } else { command.into() }
 }
 
 /// Works on one request after the other.
-pub(crate) async fn run_worker<'a, const RECORD: usize>(
+pub(crate) async fn run_worker<'a>(
     spec: &NodeSpec,
-    node: Node<'a, SimPlatform<RECORD>>,
-    workers: &Workers<'a, RECORD>,
-    worker: &Worker<'a, RECORD>,
+    node: SimNode<'a>,
+    workers: &Workers<'a>,
+    number: usize,
 ) -> Option<Halt> {
-    let (world, id) = (&spec.world, spec.node);
+    let (world, id, worker) = (&spec.world, spec.node, &workers.each[number]);
     loop {
         let (request, pending) = worker.waker.wait_for(|| worker.job.take()).await;
         let outcome = match pending {
@@ -116,7 +112,7 @@ async fn await_response(spec: &NodeSpec, request: &Request, pending: Proposal<'_
 }
 
 /// Makes the call of the node's API that the request asks for.
-async fn execute(spec: &NodeSpec, node: Node<'_, impl Platform>, request: &Request) -> RequestOutcome {
+async fn execute(spec: &NodeSpec, node: SimNode<'_>, request: &Request) -> RequestOutcome {
     let (world, id, body) = (&*spec.world, spec.node, &request.body);
     match body {
         RequestBody::Apply(SubmitMode::Session { session, number }, command) => {
@@ -160,7 +156,7 @@ async fn execute(spec: &NodeSpec, node: Node<'_, impl Platform>, request: &Reque
 }
 
 /// Reads the application's state as soon as the node allows it.
-async fn read(spec: &NodeSpec, node: Node<'_, impl Platform>, query: Query, read: (u8, u32)) -> RequestOutcome {
+async fn read(spec: &NodeSpec, node: SimNode<'_>, query: Query, read: (u8, u32)) -> RequestOutcome {
     let (world, id) = (&spec.world, spec.node);
     let mut reading = pin!(node.read());
     let at_once = poll_fn(|cx| Poll::Ready(reading.as_mut().poll(cx))).await;
@@ -198,7 +194,7 @@ impl World {
     }
 
     fn serve_read(&self, id: usize, wanted: LogIndex, query: Query, read: (u8, u32)) -> RequestOutcome {
-        let application = self.applications[id].borrow();
+        let application = self.slots[id].application.borrow();
         let (value, applied) = (application.machine.query(query), application.applied);
         let what = format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required");
         self.trace(id, "read", what);
@@ -269,7 +265,6 @@ impl World {
         }
     }
 
-    /// Counts a command that the application rejected.
     pub(crate) fn reject(&self, id: usize) -> RequestOutcome {
         self.count_action(Action::Rejected);
         self.trace(id, "reject", "a forbidden command");

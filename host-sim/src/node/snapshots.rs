@@ -6,7 +6,7 @@ use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::channel::Channel;
 use quoring::{Halt, Platform, Restore, RestoreError, Save, SaveError};
 
-use super::Application;
+use super::{Application, SimPlatform};
 use crate::checker::Checkers;
 use crate::prng::Prng;
 use crate::world::{World, uncounted};
@@ -16,14 +16,14 @@ use crate::{Action, Checker, Fault, PlantedFault};
 const PIECE: usize = 4096;
 
 /// Passes detached snapshots, each with a copy of the state, to the future that writes them.
-pub(crate) type DetachedSnapshots<'a, P> = Channel<NoopRawMutex, (Save<'a, 'a, P>, Vec<u8>, Prng), 1>;
+pub(crate) type DetachedSnapshots<'a> = Channel<NoopRawMutex, (Save<'a, 'a, SimPlatform<'a>>, Vec<u8>, Prng), 1>;
 
 /// Saves the application's state, or detaches the snapshot if `detached` is given.
-pub(crate) async fn save<'a, P: Platform>(
+pub(crate) async fn save<'a>(
     world: &World,
     node: usize,
-    save: Save<'_, 'a, P>,
-    detached: Option<&DetachedSnapshots<'a, P>>,
+    save: Save<'_, 'a, SimPlatform<'a>>,
+    detached: Option<&DetachedSnapshots<'a>>,
     prng: &mut Prng,
 ) {
     let index = save.index().0;
@@ -40,15 +40,11 @@ pub(crate) async fn save<'a, P: Platform>(
     }
 }
 
-pub(crate) async fn write_detached<P: Platform>(
-    world: &World,
-    node: usize,
-    detached: &DetachedSnapshots<'_, P>,
-) -> Option<Halt> {
+pub(crate) async fn write_detached(world: &World, node: usize, detached: &DetachedSnapshots<'_>) -> Option<Halt> {
     loop {
         let (save, mut state, mut prng) = detached.receive().await;
         if world.has_planted(PlantedFault::LateSnapshot) {
-            opt_out(|| state = world.applications[node].borrow().save());
+            opt_out(|| state = world.slots[node].application.borrow().save());
         }
         write(world, node, save, &state, &mut prng).await;
     }
@@ -75,7 +71,7 @@ async fn write(world: &World, node: usize, mut save: Save<'_, '_, impl Platform>
         return world.trace(node, "save", format_args!("aborted after {written} bytes"));
     }
     match save.finish().await {
-        Ok(()) if world.applications[node].borrow().applied > index => world.count_action(Action::DetachedSaves),
+        Ok(()) if world.slots[node].application.borrow().applied > index => world.count_action(Action::DetachedSaves),
         Ok(()) => {}
         Err(error) => world.save_failed(node, &error),
     }
@@ -110,8 +106,8 @@ pub(crate) async fn restore(world: &World, node: usize, mut restore: Restore<'_,
 impl World {
     /// Encodes the state of a node's application, and shows it to the checkers.
     fn encode_state(&self, node: usize, index: u64) -> Vec<u8> {
-        self.saving_up_to[node].set(Some(index));
-        let application = self.applications[node].borrow();
+        self.slots[node].saving_up_to.set(Some(index));
+        let application = self.slots[node].application.borrow();
         let (state, digest) = (application.save(), application.digest());
         if application.has_alarms || self.subjects.borrow().is_some() {
             // An alarm changes the state at an entry that is not for the application.
@@ -131,7 +127,7 @@ impl World {
         });
         let application = Application { applied: index, ..application.unwrap_or_default() };
         self.check(Checker::StateMachineSafety, node, |_| self.restore_subject(node, &application));
-        self.applications[node].replace(application);
+        self.slots[node].application.replace(application);
     }
 
     /// Reports an error that must not happen. The store has space for every state, so saving may

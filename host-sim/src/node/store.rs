@@ -6,22 +6,19 @@ use std::rc::Rc;
 
 use allocation_counter::opt_out;
 use embassy_futures::block_on;
-use quoring::store::ReadError;
-use quoring::store::paged::{self, PagedLog};
+use quoring::store::{ReadError, paged};
 use quoring::{Capacity, LogStore, SnapshotError};
 use quoring_core::{Bootstrap, EntryId, HardState, LogIndex, Recovered, Recovery, Snapshot, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record, Records, extend};
 
 use super::{Bus, ChipError, id_of};
-use crate::checker::{Checkers, EntryDigest, vote_for};
-use crate::world::{CLUSTER, LOG_PAGES, World, uncounted};
+use crate::checker::{EntryDigest, vote_for};
+use crate::log_memory::{FlashLog, LogMemory};
+use crate::world::{CLUSTER, World, uncounted};
 use crate::{Action, Checker, Fault, PlantedFault};
 
 /// The flag of a vote record that says that the node grants leases. It is not part of the vote.
 const GRANTS_LEASES: u8 = 0x20;
-
-/// The flash log, with records of up to `RECORD` bytes and words of up to 256 bytes.
-pub(crate) type FlashLog<const RECORD: usize> = PagedLog<Bus, { LOG_PAGES as usize }, 256, RECORD>;
 
 type Error = paged::Error<ChipError>;
 
@@ -34,7 +31,6 @@ pub(crate) struct PendingWrite {
     pub(crate) snapshot: Option<Snapshot>,
 }
 
-/// A record that has become durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DurableRecord<'b> {
     /// An entry. It replaces everything that the log held from its index on.
@@ -62,23 +58,23 @@ impl<'b> DurableRecord<'b> {
     }
 }
 
-pub(crate) struct SimStore<const RECORD: usize> {
+pub(crate) struct SimStore<'a> {
     world: Rc<World>,
     node: usize,
-    log: FlashLog<RECORD>,
+    log: FlashLog<'a, Bus>,
     /// The batch that [`PlantedFault::EarlyDurability`] has reported as durable and not written.
     delayed_batch: Vec<u8>,
 }
 
-impl<const RECORD: usize> SimStore<RECORD> {
-    pub(crate) fn new(world: Rc<World>, node: usize, salt: u32) -> Self {
-        let log = Bus::new(Rc::clone(&world), node).open().with_salt(salt);
+impl<'a> SimStore<'a> {
+    pub(crate) fn new(world: Rc<World>, node: usize, salt: u32, memory: &'a LogMemory) -> Self {
+        let log = Bus { world: Rc::clone(&world), node, is_instant: false }.open(memory).with_salt(salt);
         Self { world, node, log, delayed_batch: Vec::new() }
     }
 
     async fn write(&mut self, batch: &[u8]) -> Result<(), Error> {
         let (world, node) = (Rc::clone(&self.world), self.node);
-        world.pending_writes[node].borrow_mut().batch = uncounted(|| batch.to_vec());
+        world.slots[node].pending_write.borrow_mut().batch = uncounted(|| batch.to_vec());
         world.trace(node, "write", format_args!("{} bytes", batch.len()));
         world.chips[node].borrow_mut().is_appending = true;
         let written = self.log.append(batch).await;
@@ -86,7 +82,7 @@ impl<const RECORD: usize> SimStore<RECORD> {
         // The store refuses records that do not continue the log. Show them to the checkers all the
         // same: the node should not have tried.
         if matches!(written, Ok(()) | Err(Error::Record(_))) {
-            world.pending_writes[node].borrow_mut().batch.clear();
+            world.slots[node].pending_write.borrow_mut().batch.clear();
             world.record_durable(node, batch);
         }
         if written.is_ok() {
@@ -101,7 +97,6 @@ impl<const RECORD: usize> SimStore<RECORD> {
         done.and_then(|done| finished.map(|()| done).map_err(|error| Error::Medium(error).into()))
     }
 
-    /// Counts and traces a failure of the store.
     fn report(&self, error: &Error) {
         self.world.count_fault(Fault::StoreFailures);
         self.world.trace(self.node, "store error", format_args!("{error:?}"));
@@ -114,13 +109,17 @@ impl<const RECORD: usize> SimStore<RECORD> {
     }
 }
 
-impl<const RECORD: usize> LogStore for SimStore<RECORD> {
+impl LogStore for SimStore<'_> {
     type Error = Error;
 
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
         let (world, node) = (Rc::clone(&self.world), self.node);
-        world.provision::<RECORD>(node);
-        world.apply_planted_fault::<RECORD>(node);
+        world.provision(node);
+        if world.has_planted(PlantedFault::LostLastRecord) {
+            world.chips[node].borrow_mut().spoil_last_word();
+        } else if world.has_planted(PlantedFault::InventedRecord) {
+            world.append_unseen(node, |last| encode_record(Kind::NoOp, (u32::MAX, last as u32 + 1), 0, &[]));
+        }
         let (before, blank) = (world.chips[node].borrow().changes(), world.chips[node].borrow().is_blank());
         let recovered = self.log.recover(log).await;
         let recovered = self.settle(recovered).await;
@@ -193,9 +192,18 @@ impl<const RECORD: usize> LogStore for SimStore<RECORD> {
         if self.world.has_planted(PlantedFault::UnfinishedSnapshot) {
             return Ok(());
         }
-        opt_out(|| self.world.snapshot_finishing(self.node, snapshot));
+        let (world, node, Snapshot { last: EntryId { index, term }, length, .. }) = (&self.world, self.node, snapshot);
+        world.slots[node].pending_write.borrow_mut().snapshot = Some(*snapshot);
+        // A snapshot that the node made itself can be overtaken by one from the leader. The store
+        // then refuses it, so there is nothing to check yet.
+        if world.slots[node].saving_up_to.get() != Some(index.0) {
+            world.observe(node, |checkers| checkers.on_snapshot_finish(node, snapshot));
+        }
         let finished = self.log.finish_snapshot(snapshot).await;
-        opt_out(|| self.world.snapshot_finished(self.node, finished.is_ok()));
+        if world.slots[node].pending_write.borrow_mut().snapshot.take_if(|_| finished.is_ok()).is_some() {
+            world.observe(node, |checkers| checkers.on_snapshot_durable(node, snapshot));
+            world.trace(node, "durable", format_args!("snapshot up to entry {index} of term {term}, {length} bytes"));
+        }
         finished.inspect_err(|error| self.report_snapshot_error(error))
     }
 
@@ -216,24 +224,24 @@ impl World {
     /// changes.
     pub(crate) fn recovered_state(self: &Rc<Self>, node: usize) -> Rc<RecoveryResult> {
         let version = self.chips[node].borrow().version();
-        let known = self.recovered_states[node].take().filter(|(of, _)| *of == version);
+        let known = self.slots[node].recovered.take().filter(|(of, _)| *of == version);
         let (_, recovered) = known.unwrap_or_else(|| {
             // The store marks a blank chip. Undo that: looking at a chip must not change it.
             let blank = Some(self.chips[node].borrow()).filter(|chip| chip.is_blank()).map(|chip| chip.flash.clone());
-            let recovered = Rc::new((self.size.recover)(Bus::instant(Rc::clone(self), node)));
+            let recovered = Rc::new(RecoveredState::of(Bus { world: Rc::clone(self), node, is_instant: true }));
             if let Some(blank) = blank {
                 self.chips[node].borrow_mut().flash = blank;
             }
             (version, recovered)
         });
-        self.recovered_states[node].replace(Some((version, Rc::clone(&recovered))));
+        self.slots[node].recovered.replace(Some((version, Rc::clone(&recovered))));
         recovered
     }
 
     /// Finds out how much of a node's last write survived a loss of power. Returns false if bit rot
     /// keeps the node from starting.
     pub(crate) fn settle_power_loss(self: &Rc<Self>, node: usize) -> bool {
-        let pending = self.pending_writes[node].take();
+        let pending = self.slots[node].pending_write.take();
         let recovered = self.recovered_state(node);
         self.trace(node, "durable", describe_recovery(&recovered));
         if recovered.is_err() && self.chips[node].borrow().has_bit_rot {
@@ -245,70 +253,36 @@ impl World {
 
     /// Writes the bootstrap records to the new medium of a voter, in runs where they are installed
     /// before the first start.
-    fn provision<const RECORD: usize>(self: &Rc<Self>, node: usize) {
+    fn provision(self: &Rc<Self>, node: usize) {
         let is_new = self.chips[node].borrow().version() == 0;
         let is_voter = |bootstrap: &Bootstrap| bootstrap.voters.contains(id_of(node));
         let Some(bootstrap) = self.bootstrap.filter(|bootstrap| is_new && is_voter(bootstrap)) else { return };
         let records = bootstrap.records(CLUSTER, DEFAULT_CRC32C);
-        assert!(
-            self.append_unseen::<RECORD>(node, |_| records.to_vec()),
-            "a new chip has space for the bootstrap records"
-        );
+        assert!(self.append_unseen(node, |_| records.to_vec()), "a new chip has space for the bootstrap records");
         self.record_durable(node, &records);
     }
 
-    /// Damages the medium as the planted fault says.
-    fn apply_planted_fault<const RECORD: usize>(self: &Rc<Self>, node: usize) {
-        if self.has_planted(PlantedFault::LostLastRecord) {
-            self.chips[node].borrow_mut().spoil_last_word();
-        }
-        if self.has_planted(PlantedFault::InventedRecord) {
-            self.append_unseen::<RECORD>(node, |last| encode_record(Kind::NoOp, (u32::MAX, last as u32 + 1), 0, &[]));
-        }
-    }
-
     /// Appends records to the log on a chip, without its node. `batch` gets the last index.
-    fn append_unseen<const RECORD: usize>(self: &Rc<Self>, node: usize, batch: impl FnOnce(u64) -> Vec<u8>) -> bool {
-        let (mut log, mut recovery) =
-            (Bus::instant(Rc::clone(self), node).open::<RECORD>(), Recovery::new(CLUSTER, DEFAULT_CRC32C));
+    fn append_unseen(self: &Rc<Self>, node: usize, batch: impl FnOnce(u64) -> Vec<u8>) -> bool {
+        let (memory, mut recovery) = (LogMemory::default(), Recovery::new(CLUSTER, DEFAULT_CRC32C));
+        let mut log = Bus { world: Rc::clone(self), node, is_instant: true }.open(&memory);
         block_on(log.recover(&mut recovery)).is_ok() && block_on(log.append(&batch(recovery.last().0))).is_ok()
     }
 
     fn record_durable(&self, node: usize, batch: &[u8]) {
-        for record in Records::new(batch) {
-            match record {
-                Ok(record) => self.observe(node, |checkers| self.show_record(node, &record, checkers)),
-                Err(error) => {
-                    let what = format_args!("wrote a batch that does not consist of whole records: {error}");
-                    return self.report(Checker::Contracts, node, what);
+        self.check(Checker::Contracts, node, |checkers| {
+            for record in Records::new(batch) {
+                let record =
+                    record.map_err(|error| format!("wrote a batch that does not consist of whole records: {error}"))?;
+                let (log, record) = (&checkers.logs[node], DurableRecord::of(&record, checkers.logs[node].last()));
+                if matches!(record, DurableRecord::Vote { incarnation, .. } if incarnation > log.incarnation) {
+                    self.count_action(Action::Incarnations);
                 }
+                checkers.on_durable(node, record);
+                self.trace(node, "durable", record);
             }
-        }
-    }
-
-    fn show_record(&self, node: usize, record: &Record<'_>, checkers: &mut Checkers) {
-        let record = DurableRecord::of(record, checkers.logs[node].last());
-        if matches!(record, DurableRecord::Vote { incarnation, .. } if incarnation > checkers.logs[node].incarnation) {
-            self.count_action(Action::Incarnations);
-        }
-        checkers.on_durable(node, record);
-        self.trace(node, "durable", record);
-    }
-
-    fn snapshot_finishing(&self, node: usize, snapshot: &Snapshot) {
-        self.pending_writes[node].borrow_mut().snapshot = Some(*snapshot);
-        // A snapshot that the node made itself can be overtaken by one from the leader. The store
-        // then refuses it, so there is nothing to check yet.
-        if self.saving_up_to[node].get() != Some(snapshot.last.index.0) {
-            self.observe(node, |checkers| checkers.on_snapshot_finish(node, snapshot));
-        }
-    }
-
-    fn snapshot_finished(&self, node: usize, finished: bool) {
-        let Some(snapshot) = self.pending_writes[node].borrow_mut().snapshot.take_if(|_| finished) else { return };
-        self.observe(node, |checkers| checkers.on_snapshot_durable(node, &snapshot));
-        let Snapshot { last: EntryId { index, term }, length, .. } = snapshot;
-        self.trace(node, "durable", format_args!("snapshot up to entry {index} of term {term}, {length} bytes"));
+            Ok(())
+        });
     }
 
     fn record_purge(&self, node: usize, space: &Capacity) {
@@ -378,8 +352,9 @@ pub(crate) struct RecoveredState {
 
 impl RecoveredState {
     /// Recovers the log as a starting node does.
-    pub(crate) fn of<const RECORD: usize>(bus: Bus) -> RecoveryResult {
-        let store = &mut bus.open::<RECORD>();
+    pub(crate) fn of(bus: Bus) -> RecoveryResult {
+        let memory = LogMemory::default();
+        let store = &mut bus.open(&memory);
         let mut log = Recovery::new(CLUSTER, DEFAULT_CRC32C);
         block_on(store.recover(&mut log)).map_err(|error| format!("the store cannot be recovered: {error:?}"))?;
         let (start, last) = (store.capacity().start.0, log.last().0);
@@ -401,7 +376,10 @@ fn read_entry<S: LogStore>(store: &mut S, index: u64) -> Result<EntryDigest, Str
     let read = block_on(store.read(LogIndex(index), &mut buffer));
     let length = read.map_err(|error| format!("entry {index} cannot be read: {error:?}"))?;
     let record = Record::parse(&buffer[..length]).map_err(|error| format!("entry {index} is invalid: {error}"))?;
-    let is_entry = record.header.kind.is_entry() && extend(index, record.header.index_low) == index;
-    require!(is_entry, "another record was found instead of entry {index}: {:?}", record.header);
+    require!(
+        record.header.is_entry_of(index),
+        "another record was found instead of entry {index}: {:?}",
+        record.header
+    );
     Ok(EntryDigest::new(record.header.term, record.header.kind, record.payload))
 }

@@ -7,9 +7,9 @@ use std::pin::Pin;
 use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
-use quoring::{CloseReason, Halt, Node, Refused, Role, SendError, Sent, Stream};
+use quoring::{CloseReason, Halt, Refused, Role, SendError, Sent, Stream};
 
-use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SimPlatform, SubmitMode, WaitingTask};
+use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SimNode, SimPlatform, SubmitMode, WaitingTask};
 use crate::prng::Prng;
 use crate::world::World;
 use crate::{Action, PlantedFault};
@@ -19,21 +19,21 @@ const ITEMS: usize = 16;
 
 /// The items that wait for their responses.
 #[derive(Default)]
-pub(crate) struct SentItems<'a, const RECORD: usize> {
-    each: [RefCell<Option<SentItem<'a, RECORD>>>; ITEMS],
+pub(crate) struct SentItems<'a> {
+    each: [RefCell<Option<SentItem<'a>>>; ITEMS],
     /// Wakes the task that sends items, when there is space for more.
     sender: WaitingTask,
     /// Wakes the task that collects responses, when an item was sent.
     collector: WaitingTask,
 }
 
-type SentItem<'a, const RECORD: usize> = (Request, Sent<'a, SimPlatform<RECORD>>);
+type SentItem<'a> = (Request, Sent<'a, SimPlatform<'a>>);
 
 /// Opens a stream whenever a client asks for one, and serves it until it closes.
-pub(crate) async fn serve_streams<'a, const RECORD: usize>(
+pub(crate) async fn serve_streams<'a>(
     spec: &NodeSpec,
-    node: Node<'a, SimPlatform<RECORD>>,
-    items: &SentItems<'a, RECORD>,
+    node: SimNode<'a>,
+    items: &SentItems<'a>,
     mut prng: Prng,
 ) -> Option<Halt> {
     let (world, id) = (&spec.world, spec.node);
@@ -70,16 +70,16 @@ impl World {
 }
 
 /// An open stream of a client.
-struct ServedStream<'s, 'a, const RECORD: usize> {
+struct ServedStream<'s, 'a> {
     spec: &'s NodeSpec,
-    node: Node<'a, SimPlatform<RECORD>>,
-    items: &'s SentItems<'a, RECORD>,
+    node: SimNode<'a>,
+    items: &'s SentItems<'a>,
     number: u32,
-    stream: Stream<'a, SimPlatform<RECORD>>,
+    stream: Stream<'a, SimPlatform<'a>>,
     is_leader: bool,
 }
 
-impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
+impl<'a> ServedStream<'_, 'a> {
     async fn run(mut self, prng: &mut Prng) {
         let NodeSpec { world, node: id, .. } = self.spec;
         let watch = self.stream.watch();
@@ -180,7 +180,7 @@ impl<'a, const RECORD: usize> ServedStream<'_, 'a, RECORD> {
     }
 }
 
-pub(crate) async fn collect<const RECORD: usize>(spec: &NodeSpec, items: &SentItems<'_, RECORD>) -> Option<Halt> {
+pub(crate) async fn collect(spec: &NodeSpec, items: &SentItems<'_>) -> Option<Halt> {
     let (world, id, mut previous) = (&spec.world, spec.node, quoring::Response::EMPTY);
     poll_fn(|cx| {
         items.collector.register(cx);
@@ -204,8 +204,8 @@ pub(crate) async fn collect<const RECORD: usize>(spec: &NodeSpec, items: &SentIt
     .await
 }
 
-impl<'a, const RECORD: usize> SentItems<'a, RECORD> {
-    fn free_places(&self) -> impl Iterator<Item = &RefCell<Option<SentItem<'a, RECORD>>>> {
+impl<'a> SentItems<'a> {
+    fn free_places(&self) -> impl Iterator<Item = &RefCell<Option<SentItem<'a>>>> {
         self.each.iter().filter(|place| place.borrow().is_none())
     }
 }

@@ -175,13 +175,13 @@ impl World {
     /// Returns the earliest deadline of a node: its alarm, or that of the application under test.
     pub(crate) fn next_deadline(&self, node: usize) -> Option<Timestamp> {
         let subject = self.subjects.borrow().as_ref().and_then(|subjects| subjects.each[node].deadline());
-        subject.into_iter().chain(self.applications[node].borrow().alarm()).min()
+        subject.into_iter().chain(self.slots[node].application.borrow().alarm()).min()
     }
 
     /// Handles the deadlines of a node that have come. Returns what is wrong with the application
     /// under test.
     pub(crate) fn handle_deadlines(&self, node: usize, now: Timestamp) -> Result<(), String> {
-        let application = &mut *self.applications[node].borrow_mut();
+        let application = &mut *self.slots[node].application.borrow_mut();
         if application.alarm().is_some_and(|alarm| alarm <= now) {
             application.raise_alarm(now);
         }

@@ -22,7 +22,7 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
     world.chips[node].borrow_mut().is_appending = true;
     // A read may fail only while there is a second copy.
     world.chips[node].borrow_mut().fails_next &= first == second;
-    let medium = Bus::new(Rc::clone(&world), node);
+    let medium = Bus { world: Rc::clone(&world), node, is_instant: false };
     let transport = SimLink::new(&world, node, &config);
     let mut witness = match Witness::new(&config, transport, medium).await {
         Ok(witness) => witness,
@@ -52,7 +52,7 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
         polled
     });
     let halt = halt.await;
-    world.halts[node].set(Some(halt));
+    world.slots[node].halt.set(Some(halt));
     pending().await
 }
 

@@ -20,16 +20,6 @@ pub(crate) struct Parts {
     pub(super) lost: usize,
 }
 
-/// The memory of a `RamRecorder`, whose documentation describes it.
-struct RecorderMemory<'d> {
-    lost: usize,
-    /// The start of the node, with its length.
-    start: &'d [u8],
-    ring: &'d [u8],
-    oldest: usize,
-    used: usize,
-}
-
 /// Returns the recording in this file: a dump of the RAM, or the log of a debug probe.
 pub(crate) fn find_parts(file: Vec<u8>) -> Result<Parts> {
     let packed = describe_packed(&file);
@@ -47,8 +37,8 @@ fn in_dump(dump: &Dump) -> Result<Parts> {
     let mut first_error = None;
     for (_, bytes) in dump.segments() {
         for at in memmem::find_iter(bytes, &MAGIC) {
-            match RecorderMemory::new(&bytes[at + MAGIC.len()..]) {
-                Ok(memory) => return memory.parts(),
+            match recorder_memory(&bytes[at + MAGIC.len()..]) {
+                Ok((memory, pinned, lost)) => return Ok(Parts { parts: split(&memory, pinned)?, lost }),
                 Err(error) => _ = first_error.get_or_insert(error),
             }
         }
@@ -76,53 +66,50 @@ fn describe_without_recording(dump: &Dump) -> String {
     }
 }
 
-impl<'d> RecorderMemory<'d> {
-    /// Reads and checks what follows the magic number.
-    fn new(dump: &'d [u8]) -> Result<Self, String> {
-        let (numbers, memory) = dump
-            .split_first_chunk::<20>()
-            .ok_or("the dump ends in the header of the recorder; read more of the RAM")?;
-        let [size, lost, pinned, oldest, used] =
-            [0, 1, 2, 3, 4].map(|field| u32::from_le_bytes(numbers.as_chunks().0[field]) as usize);
-        let ring = size.saturating_sub(pinned);
-        // The oldest part moves only when one is lost.
-        let is_ring = oldest < ring && used <= ring && (lost > 0 || oldest == 0);
-        if size < SMALLEST || !is_ring || pinned + used == 0 {
-            return Err(format!(
-                "the header of the recorder is damaged: size {size}, lost {lost}, pinned {pinned}, oldest {oldest} \
+/// Reads what follows the magic number of a `RamRecorder`, whose documentation describes it.
+/// Returns its bytes in order, how many of them are the start of the node, and the lost parts.
+fn recorder_memory(dump: &[u8]) -> Result<(Vec<u8>, usize, usize), String> {
+    let (numbers, memory) =
+        dump.split_first_chunk::<20>().ok_or("the dump ends in the header of the recorder; read more of the RAM")?;
+    let [size, lost, pinned, oldest, used] =
+        [0, 1, 2, 3, 4].map(|field| u32::from_le_bytes(numbers.as_chunks().0[field]) as usize);
+    let ring = size.saturating_sub(pinned);
+    // The oldest part moves only when one is lost.
+    let is_ring = oldest < ring && used <= ring && (lost > 0 || oldest == 0);
+    if size < SMALLEST || !is_ring || pinned + used == 0 {
+        return Err(format!(
+            "the header of the recorder is damaged: size {size}, lost {lost}, pinned {pinned}, oldest {oldest} \
                  and used {used} do not fit together; {READ_AGAIN}"
-            ));
-        }
-        let Some(memory) = memory.get(..size) else {
-            return Err(format!(
-                "the dump has only {} of the {size} bytes of the recorder; read more of the RAM, unless this size \
+        ));
+    }
+    let Some(memory) = memory.get(..size) else {
+        return Err(format!(
+            "the dump has only {} of the {size} bytes of the recorder; read more of the RAM, unless this size \
                  is damaged",
-                memory.len()
-            ));
-        };
-        let (start, ring) = memory.split_at(pinned);
-        Ok(Self { lost, start, ring, oldest, used })
-    }
+            memory.len()
+        ));
+    };
+    let (start, ring) = memory.split_at(pinned);
+    Ok((start.iter().chain(ring.iter().cycle().skip(oldest).take(used)).copied().collect(), pinned, lost))
+}
 
-    fn parts(&self) -> Result<Parts> {
-        let ring = self.ring.iter().cycle().skip(self.oldest).take(self.used);
-        let bytes: Vec<u8> = self.start.iter().chain(ring).copied().collect();
-        let (mut rest, mut parts) = (&bytes[..], Vec::new());
-        while let Some((length, next)) = rest.split_first_chunk::<LENGTH>() {
-            let length = u32::from_le_bytes(*length) as usize;
-            let damaged = || format!("the length of part {} is damaged; {READ_AGAIN}", parts.len() + 1);
-            let is_pinned = parts.is_empty() && !self.start.is_empty();
-            ensure!(length > 0 && (!is_pinned || LENGTH + length == self.start.len()), damaged());
-            let Some((part, next)) = next.split_at_checked(length) else {
-                // The newest part may be incomplete, but then it is not a whole item.
-                ensure!(RecordedItem::take(next).is_none(), damaged());
-                break;
-            };
-            parts.push(part.to_vec());
-            rest = next;
-        }
-        Ok(Parts { parts, lost: self.lost })
+/// Divides the bytes of a recorder into parts. The first `pinned` ones are one part.
+fn split(mut rest: &[u8], pinned: usize) -> Result<Vec<Vec<u8>>> {
+    let mut parts = Vec::new();
+    while let Some((length, next)) = rest.split_first_chunk::<LENGTH>() {
+        let length = u32::from_le_bytes(*length) as usize;
+        let damaged = || format!("the length of part {} is damaged; {READ_AGAIN}", parts.len() + 1);
+        let is_pinned = parts.is_empty() && pinned > 0;
+        ensure!(length > 0 && (!is_pinned || LENGTH + length == pinned), damaged());
+        let Some((part, next)) = next.split_at_checked(length) else {
+            // The newest part may be incomplete, but then it is not a whole item.
+            ensure!(RecordedItem::take(next).is_none(), damaged());
+            break;
+        };
+        parts.push(part.to_vec());
+        rest = next;
     }
+    Ok(parts)
 }
 
 /// Reads the lines that a `DefmtRecorder` has written, among others.

@@ -27,7 +27,6 @@ pub(crate) const READ_AGAIN: &str =
     "read the RAM again while the board is halted, or take the recording of another board";
 
 /// What happened on a board.
-#[derive(Debug)]
 pub(crate) struct Board {
     pub(super) id: NodeId,
     /// The number of nodes that the board knows, from node 0 on.
@@ -41,7 +40,6 @@ pub(crate) struct Board {
     pub(super) difference: Option<String>,
 }
 
-#[derive(Clone, Debug)]
 pub(crate) enum BoardEvent {
     Happening(Happening),
     Sent(Vec<u8>),
@@ -187,7 +185,7 @@ impl Board {
             match item {
                 RecordedItem::Input(Input::State(summary)) => {
                     recorded = summary;
-                    self.add(now.0, Happening::State { node, state: state(&summary) });
+                    self.add(now.0, Happening::State { node, state: state(summary) });
                 }
                 RecordedItem::Input(Input::Message(frame)) => {
                     self.events.push((now.0, BoardEvent::Received(frame.to_vec())))
@@ -315,7 +313,6 @@ impl RepeatedCore<'_, '_> {
     }
 }
 
-fn state(summary: &Summary) -> NodeState {
-    let Summary { role, is_recovering, term, accepted, flushed, committed, applied } = *summary;
+fn state(Summary { role, is_recovering, term, accepted, flushed, committed, applied }: Summary) -> NodeState {
     NodeState { role: NodeRole::new(role, is_recovering), term, accepted, flushed, committed, applied }
 }

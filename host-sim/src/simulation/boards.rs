@@ -54,8 +54,8 @@ impl Simulation {
             self.world.set_blocked(cut);
         }
         if let Some(later) = again {
-            let injection = Injection::ReplaceBoard { node, outage, again: None, moves: false };
-            self.world.schedule_after(later, SimEvent::Injection(injection));
+            let injection = Injection::ReplaceBoard { outage, again: None, moves: false };
+            self.world.schedule_after(later, SimEvent::Injection(node, injection));
         }
     }
 
@@ -81,8 +81,8 @@ impl Simulation {
         self.next_epoch = now + SPLIT;
         let node = (leader + 1) % nodes;
         let outage = self.prng.octaves(100, 20_000);
-        let injection = Injection::ReplaceBoard { node, outage, again: None, moves: true };
-        world.schedule(now + self.prng.octaves(5_000, 200_000), SimEvent::Injection(injection));
+        let injection = Injection::ReplaceBoard { outage, again: None, moves: true };
+        world.schedule(now + self.prng.octaves(5_000, 200_000), SimEvent::Injection(node, injection));
     }
 
     pub(super) fn restart_blank(&mut self, node: usize, outage: Micros) {
@@ -98,7 +98,7 @@ impl Simulation {
         world.trace(node, "medium", what);
         let (flash, log) = backup.map(|backup| (Some(backup.flash), backup.log)).unwrap_or_default();
         world.chips[node].borrow_mut().replace(flash);
-        world.pending_writes[node].take();
+        world.slots[node].pending_write.take();
         world.checkers.borrow_mut().on_medium_replaced(node, log);
         self.slots[node].backup = None;
     }
@@ -113,8 +113,8 @@ impl Simulation {
         if world.checkers.borrow().has_full_log(node) && !world.chips[node].borrow().has_bit_rot {
             let flash = world.chips[node].borrow().flash.clone();
             self.slots[node].backup = Some(Backup { flash, log: world.checkers.borrow().logs[node].clone() });
-            let injection = Injection::RollBackMedium { node, tries: 40 };
-            world.schedule_after(outage + age, SimEvent::Injection(injection));
+            let injection = Injection::RollBackMedium { tries: 40 };
+            world.schedule_after(outage + age, SimEvent::Injection(node, injection));
         }
     }
 
@@ -125,11 +125,11 @@ impl Simulation {
         let leader = self.leader_with_proof(node).filter(|_| self.may_lose_log(node));
         let Some(leader) = leader else {
             if tries > 0 && self.slots[node].backup.is_some() {
-                world.schedule(now + PAUSE, SimEvent::Injection(Injection::RollBackMedium { node, tries: tries - 1 }));
+                world.schedule(now + PAUSE, SimEvent::Injection(node, Injection::RollBackMedium { tries: tries - 1 }));
             }
             return;
         };
-        world.trace_fault(&Injection::RollBackMedium { node, tries });
+        world.trace_fault(node, Injection::RollBackMedium { tries });
         let backup = self.slots[node].backup.take();
         let end = backup.as_ref().map_or(0, |backup| backup.log.end());
         let outage = self.prng.octaves(100, 20_000);
@@ -158,7 +158,7 @@ impl Simulation {
         let has_missing_entries = checkers.logs[leader].start < backup.log.end();
         // A leader whose store hangs may be unable to send what the other nodes need. One of them
         // could then be elected by the node that does not know what it has lost.
-        let is_awake = !world.clocks[leader].borrow().is_stopped(world.now())
+        let is_awake = !world.slots[leader].clock.borrow().is_stopped(world.now())
             && !world.chips[leader].borrow().is_hanging(world.now());
         (is_safe && has_missing_entries && is_awake && checkers.leader_knows_more(node, newest, &backup.log))
             .then_some(newest)
@@ -174,7 +174,7 @@ impl Simulation {
     /// instead of the missing entries, the node may fail to notice. Then it gets a blank medium.
     pub(super) fn watch_rollback(&mut self) {
         let Some(Rollback { node, leader: (leader, term), end, until }) = self.rollback else { return };
-        let status = self.world.statuses[leader].get();
+        let status = self.world.slots[leader].status.get();
         let leads = status.is_some_and(|status| status.role == Role::Leader && status.term.0 == term);
         let has_snapshot = self.world.checkers.borrow().logs[node].covered() > end;
         if !self.world.checkers.borrow().logs[node].is_voter {

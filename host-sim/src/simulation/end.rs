@@ -29,7 +29,7 @@ impl Simulation {
             status.leader == Some(leader.id) && !status.is_recovering && status.applied.0 + 4 >= leader.committed.0
         };
         let mut nodes = (0..self.options.nodes).filter(|&node| world.witness != Some(node));
-        if !self.is_witness_ready() || !nodes.all(|node| world.statuses[node].get().is_some_and(is_ready)) {
+        if !self.is_witness_ready() || !nodes.all(|node| world.slots[node].status.get().is_some_and(is_ready)) {
             return;
         }
         let (node, links) = (usize::from(leader.id.get()), self.plan.fair_links());
@@ -59,8 +59,8 @@ impl Simulation {
         let describe = |Status { role, term, last, durable, committed, applied, .. }| {
             format!("{role:?} of term {term} {last}/{durable}/{committed}/{applied}")
         };
-        let statuses = self.world.statuses[..self.options.nodes].iter();
-        let nodes: Vec<_> = statuses.map(|status| status.get().map_or("down".into(), describe)).collect();
+        let slots = self.world.slots[..self.options.nodes].iter();
+        let nodes: Vec<_> = slots.map(|slot| slot.status.get().map_or("down".into(), describe)).collect();
         let (done, entries, nodes) = (self.clients.done(), self.options.workload.entries(), nodes.join("; "));
         let commands = format!("{done} of {entries} commands are complete");
         let what = format!("{why}: {commands}; accepted/flushed/committed/applied of each node: {nodes}");
@@ -76,10 +76,10 @@ impl Simulation {
     pub(super) fn all_applied(&self) -> bool {
         let last = self.world.checkers.borrow().commit.last_command;
         let has_applied = |node: usize| {
-            let has_alarm = self.world.applications[node].borrow().alarm().is_some();
+            let has_alarm = self.world.slots[node].application.borrow().alarm().is_some();
             !has_alarm && self.status(node).is_some_and(|status| status.applied.0 >= last && !status.is_recovering)
         };
-        self.operator.is_done() && self.replicas().all(has_applied) && self.is_witness_ready()
+        self.operator.is_done && self.replicas().all(has_applied) && self.is_witness_ready()
     }
 
     /// Checks that all nodes have the same state, and that all commands took effect.
@@ -87,7 +87,7 @@ impl Simulation {
         let Options { workload, subject, .. } = &self.options;
         let Some(one) = self.replicas().next() else { return };
         for node in self.replicas() {
-            let [first, own] = [one, node].map(|node| self.world.applications[node].borrow());
+            let [first, own] = [one, node].map(|node| self.world.slots[node].application.borrow());
             let (effects, entries) = (own.machine.command_count(), workload.entries());
             let wrong = if own.machine != first.machine {
                 format!("its state differs from that of node {one}")
@@ -107,9 +107,9 @@ impl Simulation {
         self.clients.finish();
         self.world.trace.flush();
         let (world, checkers) = (&self.world, self.world.checkers.borrow());
-        let application = |node: usize| world.applications[node].borrow();
+        let application = |node: usize| world.slots[node].application.borrow();
         let node =
-            |node: usize| NodeOutcome { status: world.statuses[node].get(), text: application(node).text.clone() };
+            |node: usize| NodeOutcome { status: world.slots[node].status.get(), text: application(node).text.clone() };
         let wear: Vec<_> =
             world.chips[..world.nodes()].iter().map(|chip| chip.borrow().flash.wear().to_vec()).collect();
         let log_pages = usize::from(world.hardware.layout.log_pages);

@@ -25,7 +25,6 @@ const MAX_SILENCE: Micros = HEARTBEAT.0 * 5 / 2;
 
 #[derive(Clone, Copy)]
 pub(crate) struct IdConflict {
-    /// The id.
     pub(crate) node: usize,
     /// The time at which the second board started, or at which the cluster last had no leader.
     since: Micros,
@@ -55,12 +54,12 @@ impl Simulation {
     pub(super) fn add_second_board(&mut self, node: usize, tries: u32) {
         const PAUSE: Micros = 50_000;
         if self.is_in_majority(node) && self.can_notice_second_board(node) {
-            self.world.trace_fault(&Injection::AddDuplicateId { node, tries });
+            self.world.trace_fault(node, Injection::AddDuplicateId { tries });
             self.clear_faults();
             self.start_second_board(node);
         } else if tries > 0 {
-            let injection = Injection::AddDuplicateId { node, tries: tries - 1 };
-            self.world.schedule_after(PAUSE, SimEvent::Injection(injection));
+            let injection = Injection::AddDuplicateId { tries: tries - 1 };
+            self.world.schedule_after(PAUSE, SimEvent::Injection(node, injection));
         }
     }
 
@@ -96,7 +95,7 @@ impl Simulation {
         // Other members notice the conflict, if any of them run and the node is one.
         let members = self.members().all();
         let runs = |other: NodeId| {
-            let status = world.statuses[usize::from(other.get())].get();
+            let status = world.slots[usize::from(other.get())].status.get();
             other != id_of(node) && status.is_some_and(|status| status.role != Role::Halted)
         };
         let is_noticeable =
@@ -104,7 +103,7 @@ impl Simulation {
         let (slot, may_be_gone) = (world.nodes(), longest_silence.max(now - last_frame) > MAX_SILENCE);
         let (is_voter, is_late) = (world.checkers.borrow().logs[slot].is_voter, now > since + STOP_TIMEOUT);
         // With all responses, a recovering node may already vote.
-        let has_responses = world.statuses[slot].get().is_some_and(|status| status.unanswered.is_empty());
+        let has_responses = world.slots[slot].status.get().is_some_and(|status| status.unanswered.is_empty());
         if instances[0] == instances[1] && (is_voter || is_late) {
             // Both boards have drawn the same instance number. No node can distinguish them before
             // one of them starts again.

@@ -7,7 +7,6 @@
 use quoring::{Members, NodeSet};
 
 use super::{Phase, Simulation};
-use crate::faults::Injection;
 use crate::node::{Response, id_of};
 
 impl Simulation {
@@ -45,20 +44,13 @@ impl Simulation {
     pub(super) fn configured_nodes(&mut self, node: usize) -> (NodeSet, NodeSet, bool) {
         let voters = self.operator.plan.first_voters;
         let spares = NodeSet::first(self.options.nodes as u32).difference(voters);
-        let missing = if std::mem::take(&mut self.slots[node].is_misconfigured) { self.named_node(node) } else { None };
-        match missing.filter(|_| matches!(self.phase, Phase::Faults(_))) {
-            Some(missing) => (voters.difference(missing), spares.difference(missing), true),
+        let is_wrong = std::mem::take(&mut self.slots[node].is_misconfigured) && matches!(self.phase, Phase::Faults(_));
+        let named = self.world.checkers.borrow().logs[node].members_after_restart().unwrap_or_default().all();
+        let mut others = (1..self.options.nodes).map(|next| id_of((node + next) % self.options.nodes));
+        match others.find(|&other| is_wrong && named.contains(other)) {
+            Some(missing) => (voters.without(missing), spares.without(missing), true),
             None => (voters, spares, false),
         }
-    }
-
-    /// Returns another member that the log of this node names.
-    fn named_node(&self, node: usize) -> Option<NodeSet> {
-        let checkers = self.world.checkers.borrow();
-        let members = checkers.logs[node].members_after_restart()?;
-        let nodes = self.options.nodes;
-        let mut others = (1..nodes).map(|next| id_of((node + next) % nodes));
-        others.find(|&other| members.all().contains(other)).map(|named| NodeSet::EMPTY.with(named))
     }
 
     pub(super) fn on_operator_timer(&mut self, timer: u32) {
@@ -71,7 +63,7 @@ impl Simulation {
     /// other nodes let them wait for a leader.
     pub(super) fn on_operator_response(&mut self, response: &Response) {
         self.operator.receive(&self.world, response);
-        if self.operator.is_done() {
+        if self.operator.is_done {
             self.clients.use_nodes(self.with_log(self.members().all()));
         }
     }
@@ -79,20 +71,6 @@ impl Simulation {
     /// Returns these nodes without the witness.
     pub(crate) fn with_log(&self, nodes: NodeSet) -> NodeSet {
         self.world.witness.map_or(nodes, |witness| nodes.without(id_of(witness)))
-    }
-
-    /// Whether this fault makes no sense, because its node is the witness.
-    pub(super) fn is_senseless(&self, injection: &Injection) -> bool {
-        match *injection {
-            Injection::StopClock { node, .. }
-            | Injection::ChangeClockRate { node, .. }
-            | Injection::TransferLeadership { node, .. }
-            | Injection::BackUpMedium { node, .. }
-            | Injection::RollBackMedium { node, .. }
-            | Injection::ChangeVoters { node, .. }
-            | Injection::AddDuplicateId { node, .. } => self.world.witness == Some(node),
-            _ => false,
-        }
     }
 
     /// Returns these nodes, which have lost their logs, with the witness if it may count for the

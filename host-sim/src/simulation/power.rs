@@ -25,13 +25,13 @@ impl Simulation {
         let start_alike = self.plan.boards.start_alike;
         let mut clock = LocalClock::new(now, self.prng.below(1 << 40) * u64::from(!start_alike));
         clock.set_rate(now, slot.clock_ppm);
-        world.clocks[node].replace(clock);
+        world.slots[node].clock.replace(clock);
         if slot.starts == 1 && now > 0 && node < world.nodes() {
             world.count_fault(Fault::LateStarts);
         }
-        world.applications[node].replace(Application::new(world.hardware.journal));
+        world.slots[node].application.replace(Application::new(world.hardware.journal));
         world.reset_subject(node);
-        world.halts[node].set(None);
+        world.slots[node].halt.set(None);
         let mut config = self.options.config(world.node_id(node), &world.hardware, &self.plan, &mut self.prng);
         let choice = config.seed;
         // A witness does not start without a random number.
@@ -83,18 +83,17 @@ impl Simulation {
         }
         let torn = world.chips[node].borrow_mut().lose_power();
         match torn {
-            Some(torn) if torn.kept == 0 => world.count_fault(Fault::LostWrites),
-            Some(torn) if torn.kept < torn.total => world.count_fault(Fault::TornWrites),
+            Some((0, _)) => world.count_fault(Fault::LostWrites),
+            Some((kept, total)) if kept < total => world.count_fault(Fault::TornWrites),
             _ => {}
         }
-        let written =
-            torn.map_or_else(String::new, |torn| format!("{} of {} words were written", torn.kept, torn.total));
+        let written = torn.map_or_else(String::new, |(kept, total)| format!("{kept} of {total} words were written"));
         world.trace(node, "power off", written);
         world.record_without_log(node, NodeRole::Off, 0);
         world.network.borrow_mut().set_open(node, false);
         world.close_inbox(node);
-        world.statuses[node].set(None);
-        world.leases[node].set(None);
+        world.slots[node].status.set(None);
+        world.slots[node].lease.set(None);
         true
     }
 

@@ -48,7 +48,6 @@ pub(crate) struct Attacker {
     hides_restarts: bool,
 }
 
-/// What is known about a node.
 #[derive(Clone)]
 struct Endpoint {
     started_at: Micros,
@@ -141,7 +140,6 @@ impl Attacker {
         Ok(())
     }
 
-    /// Checks a session that has begun.
     fn check_session(&mut self, now: Micros, node: usize) -> Result<(), String> {
         let from = self.nodes[node].last.1;
         let Endpoint { renewed_at, peers, .. } = &self.nodes[from];

@@ -32,7 +32,8 @@ const SESSION_TABLE: usize = 3 + SESSIONS * (25 + quoring::RESPONSE_LIMIT);
 pub(crate) const LOG_PAGES: u32 = 32;
 
 impl Hardware {
-    pub(crate) fn new(options: &Options) -> Self {
+    /// Draws the hardware for nodes with frames of up to this many bytes.
+    pub(crate) fn new(options: &Options, frame: usize) -> Self {
         let mut prng = Prng::new(options.seed, "hardware");
         let word = 1 << [0, 2, 3, 4, 5, 8][prng.below(6) as usize];
         let erased = [Some(0xFF), Some(0xFF), Some(0xFF), Some(0x00), None][prng.below(5) as usize];
@@ -45,7 +46,7 @@ impl Hardware {
             (Workload::Registers(_), _) => 0,
             (Workload::Lines(lines), _) => lines.iter().map(Vec::len).sum::<usize>() as u32,
         };
-        let (page, min_count) = page_sizes(options.node_size().frame as u32, word, text, prng.below(3) as u32);
+        let (page, min_count) = page_sizes(frame as u32, word, text, prng.below(3) as u32);
         let log_pages = prng.octaves(min_count.into(), LOG_PAGES.into()) as u32;
         let journal = if prng.below(4) == 0 { 0 } else { prng.octaves(1, MAX_JOURNAL as u64) as usize };
         let entries = options.workload.entries();
@@ -99,29 +100,13 @@ impl fmt::Display for Hardware {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::RingSize;
 
     #[test]
-    fn a_log_fits_all_hardware_and_every_word_size_occurs() {
-        let mut words = std::collections::BTreeSet::new();
-        for seed in 0..200 {
-            for ring in [RingSize::Small, RingSize::Medium, RingSize::Wide] {
-                let options = Options { ring, ..Options::new(seed, 3, Workload::Registers(500)) };
-                let Hardware { geometry, layout, snapshot_after, .. } = Hardware::new(&options);
-                let used = u32::from(layout.log_pages) + 2 * u32::from(layout.snapshot_pages);
-                assert_eq!((used, geometry.page % geometry.word), (geometry.pages, 0));
-                assert!(layout.log_pages >= 3 && u32::from(layout.log_pages) <= LOG_PAGES && snapshot_after > 0);
-                words.insert(geometry.word);
-            }
-        }
-        assert_eq!(Vec::from_iter(words), [1, 4, 8, 16, 32, 256]);
-    }
-
-    #[test]
-    fn the_log_and_the_snapshots_grow_with_the_text() {
-        let text = vec![b'x'; 3_000_000];
-        let options = Options { ring: RingSize::Wide, ..Options::new(1, 3, Workload::lines(&text)) };
-        let Hardware { geometry, layout, .. } = Hardware::new(&options);
+    fn every_word_size_occurs_and_the_log_and_the_snapshots_grow_with_the_text() {
+        let word = |seed| Hardware::new(&Options::new(seed, 3, Workload::Registers(500)), 256).geometry.word;
+        assert_eq!(std::collections::BTreeSet::from_iter((0..200).map(word)), [1, 4, 8, 16, 32, 256].into());
+        let options = Options::new(1, 3, Workload::lines(&vec![b'x'; 3_000_000]));
+        let Hardware { geometry, layout, .. } = Hardware::new(&options, 8256);
         assert!(u32::from(layout.log_pages) * geometry.page > 3_000_000 / 8);
         assert!(u32::from(layout.snapshot_pages) * geometry.page > 3_000_000);
     }

@@ -39,15 +39,7 @@ pub(crate) struct LinkProfile {
     pub(crate) long_delays: u32,
 }
 
-impl LinkProfile {
-    /// Returns a profile without faults: every frame arrives, in order.
-    pub(crate) fn fair(delay: Micros) -> Self {
-        Self { delay, jitter: delay, ..Self::default() }
-    }
-}
-
 /// A frame in flight.
-#[derive(Debug)]
 pub(crate) struct Delivery {
     pub(crate) from: usize,
     pub(crate) to: usize,
@@ -71,7 +63,6 @@ pub(crate) struct Network {
     faults: Vec<Fault>,
 }
 
-/// The link from one node to another.
 #[derive(Clone, Copy, Default)]
 struct Link {
     sent: u64,
@@ -94,16 +85,9 @@ struct Port {
 
 impl Network {
     pub(crate) fn new(nodes: usize, seed: u64, profile: LinkProfile, longest_frame: usize) -> Self {
-        Self {
-            profile,
-            longest_frame,
-            blocked: vec![0; nodes],
-            is_partition_counted: false,
-            links: vec![Link::default(); nodes * nodes],
-            ports: (0..nodes).map(|_| Port::default()).collect(),
-            prng: Prng::new(seed, "network"),
-            faults: Vec::new(),
-        }
+        let (blocked, links) = (vec![0; nodes], vec![Link::default(); nodes * nodes]);
+        let (ports, prng) = ((0..nodes).map(|_| Port::default()).collect(), Prng::new(seed, "network"));
+        Self { profile, longest_frame, blocked, is_partition_counted: false, links, ports, prng, faults: Vec::new() }
     }
 
     /// Lets the node receive, or stop receiving. Frames that wait for it are lost.
@@ -345,7 +329,8 @@ mod tests {
     /// Sends 100 frames from node 0 to node 1, one in each microsecond. Returns those that arrive,
     /// in their order, and all faults.
     fn carry(change: impl FnOnce(&mut Network)) -> (Vec<Vec<u8>>, Vec<Fault>) {
-        let mut network = Network::new(2, 1, LinkProfile::fair(100), usize::MAX);
+        let mut network =
+            Network::new(2, 1, LinkProfile { delay: 100, jitter: 100, ..LinkProfile::default() }, usize::MAX);
         network.set_open(1, true);
         change(&mut network);
         let mut copies: Vec<_> = (0..100).flat_map(|n| network.send(n, (0, 1), &[n as u8; 40])).collect();
@@ -380,7 +365,7 @@ mod tests {
     fn a_closed_or_full_port_and_a_short_buffer_lose_frames() {
         assert!(carry(|network| network.set_open(1, false)).0.is_empty());
         assert!(carry(|network| network.ports[1].frames.resize(BACKLOG, vec![])).0.is_empty());
-        let mut network = Network::new(1, 1, LinkProfile::fair(0), usize::MAX);
+        let mut network = Network::new(1, 1, LinkProfile::default(), usize::MAX);
         network.ports[0].frames.extend([vec![0; 5], vec![0; 4], vec![0; 3]]);
         assert_eq!(network.receive(0, &mut [0; 4], Waker::noop()), Poll::Ready(4));
         network.set_open(0, true);

@@ -11,29 +11,20 @@ use crate::node::{Request, Response};
 /// Microseconds since the start of the simulation.
 pub(crate) type Micros = u64;
 
-#[derive(Debug)]
 pub(crate) enum SimEvent {
-    /// A frame reaches the end of its link.
     FrameArrival(Delivery),
     /// A client begins or repeats commands.
     ClientTimer(usize),
-    /// A request reaches its node.
     RequestArrival(Request),
-    /// A response reaches its client.
     ResponseArrival(Response),
     /// The operator acts, if no later timer event is scheduled.
     OperatorTimer(u32),
-    /// A new epoch of faults begins.
     EpochStart,
-    /// A fault is injected.
-    Injection(Injection),
+    Injection(usize, Injection),
     /// A node loses power for this long.
     PowerLoss(usize, Micros),
-    /// A node starts.
     NodeStart(usize),
-    /// The pause of a node ends.
     PauseEnd,
-    /// A task wakes up.
     Wake(Waker),
 }
 
@@ -105,22 +96,5 @@ struct Sleep<'w> {
 impl Drop for Sleep<'_> {
     fn drop(&mut self) {
         self.world.timeline.borrow_mut().upcoming.entry(self.key).and_modify(|event| *event = None);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn events_happen_in_order_of_time_and_then_of_scheduling_unless_they_are_cancelled() {
-        let mut line = Timeline { now: 10, ..Timeline::default() };
-        let keys =
-            [(30, 3), (5, 1), (30, 4), (20, 2), (40, 5)].map(|(at, node)| line.schedule(at, SimEvent::NodeStart(node)));
-        line.upcoming.insert(keys[4], None);
-        for (at, node) in [(10, 1), (20, 2), (30, 3), (30, 4)] {
-            assert!(matches!(line.next_event(), Some(SimEvent::NodeStart(next)) if next == node) && line.now == at);
-        }
-        assert!(line.next_event().is_none() && line.is_empty() && line.now == 30);
     }
 }

@@ -19,7 +19,7 @@ use crate::faults::Injection;
 use crate::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
 
 /// The explanation at the beginning of a trace.
-pub(crate) const LEGEND: &str = "\
+const LEGEND: &str = "\
 # time    simulated time in seconds
 # who     n3: node 3; c0: client 0; op: the operator; net: the links; sim: the simulator
 # what    send: a node sends a frame
@@ -113,8 +113,9 @@ impl World {
         }
     }
 
-    pub(crate) fn trace_fault(&self, injection: &Injection) {
-        self.trace(injection.node().map_or(Source::Simulator, Source::Node), "fault", injection);
+    pub(crate) fn trace_fault(&self, node: usize, injection: Injection) {
+        let has_node = !matches!(injection, Injection::FailLeader { .. } | Injection::PowerLoss { .. });
+        self.trace(if has_node { Source::Node(node) } else { Source::Simulator }, "fault", injection);
     }
 
     /// Adds a frame to the text. Returns it for the receiver of events.

@@ -83,7 +83,7 @@ fn line(mark: &str, bytes: &[u8], checksum: fn(u8) -> u8) -> String {
     format!("{mark}{}{sum:02X}\n", bytes.iter().map(|byte| format!("{byte:02X}")).collect::<String>())
 }
 
-fn intel_hex(pieces: &[Piece<'_>]) -> String {
+pub(crate) fn intel_hex(pieces: &[Piece<'_>]) -> String {
     let lines = pieces.iter().map(|(address, data)| {
         let [a, b, c, d] = address.to_be_bytes();
         line(":", &[2, 0, 0, 4, a, b], u8::wrapping_neg)

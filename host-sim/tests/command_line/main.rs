@@ -6,5 +6,6 @@ mod histories;
 mod logs;
 mod pictures;
 mod protocol;
+mod recordings;
 mod runs;
 mod serve;

@@ -21,6 +21,7 @@ fn replicate_gives_every_node_exactly_the_file() {
     }
     write("file", [&long[..], b"\n"].concat());
     quoring("replicate file --out out").refused("line 2 has 8171 bytes");
+    quoring("run --lines file").refused("nodes with a medium ring accept lines of up to 954 bytes");
     assert!(!path("out/node-0.log").exists() && !path("all/node-3.log").exists());
 }
 
@@ -36,6 +37,9 @@ fn run_and_replay_repeat_the_replication_of_a_file() {
     assert_eq!(report("run --ring wide --lines file"), first);
     assert_eq!(report("replay --trace --ring wide --lines file"), first);
     quoring("run --lines file --entries 5").refused("cannot be used with");
+    write("it's", "");
+    let command = r"quoring run --seed 7 --nodes 3 --lines 'it'\''s' --faults all --ring wide --witness all";
+    contains(&quoring("run --lines it's --seed 7 --nodes 3 --ring wide --witness all").text(0), command);
 }
 
 #[test]

@@ -182,6 +182,9 @@ fn replaced_boards_recover_in_clusters_of_any_size() {
 fn the_memory_of_a_node_does_not_depend_on_the_number_of_commands() {
     let ram = |entries| clean(&options(3, 5, entries)).ram_bytes_per_node;
     assert_eq!(ram(10), ram(3000));
+    let sizes = [(3, RingSize::Small), (5, RingSize::Small), (5, RingSize::Medium), (5, RingSize::Wide)];
+    let rams = sizes.map(|(nodes, ring)| clean(&Options { ring, ..options(3, nodes, 1) }).ram_bytes_per_node);
+    assert!(rams.is_sorted_by(|smaller, larger| smaller < larger), "but on the ring and the peers: {rams:?}");
 }
 
 /// covers: P14

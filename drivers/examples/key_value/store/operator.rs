@@ -6,11 +6,10 @@ use futures_lite::future::block_on;
 use quoring::{ClusterId, Node, Refused, TransferError};
 
 use super::addresses::{check_route, parse_address};
-use super::input;
 use super::key::ClusterKey;
 use super::node::Host;
 use super::options::{NodeOptions, parse_id};
-use super::text::TextLine;
+use super::text::{self, TextLine};
 
 /// The operator's access to a node.
 pub(crate) struct Console {
@@ -22,7 +21,7 @@ pub(crate) struct Console {
 impl Console {
     /// Executes the commands on standard input.
     pub(crate) fn run(&self) {
-        for line in input::commands() {
+        for line in text::commands() {
             let TextLine { number, text } = match line {
                 Ok(line) => line,
                 Err(error) => return eprintln!("{error}; the node runs on without commands"),

@@ -13,8 +13,7 @@ use anyhow::{Context, Result, anyhow};
 use quoring::Duration;
 
 use super::store::client::Client;
-use super::store::input;
-use super::store::text::TextLine;
+use super::store::text::{self, TextLine};
 
 /// The time between two updates of the table.
 const UPDATE: time::Duration = time::Duration::from_millis(250);
@@ -63,7 +62,7 @@ pub(super) fn run(addresses: Vec<SocketAddr>, folder: &Path, existing: bool, tim
         client.close();
     });
     screen.print(HELP);
-    for line in input::commands() {
+    for line in text::commands() {
         let TextLine { number, text } = line.map_err(|error| anyhow!(error))?;
         let Ok(line) = text.inspect_err(|reason| screen.print(&format!("refused: {reason} (line {number})"))) else {
             continue;
