@@ -4,14 +4,9 @@ use std::ops::Deref;
 
 use embassy_futures::join::join_array;
 use embassy_futures::select::{Either, select};
-use quoring::transport::can::{CanBuffers, SealedCan};
-use quoring::transport::sealed::{Sealed, SipMac};
 
-use crate::bus::{Controller, extended};
-use crate::link::{Sent, fragments};
+use crate::link::Sent;
 use crate::*;
-
-pub const KEY: [u8; 16] = *b"a key for tests!";
 
 /// A bus and the settings of its cluster.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +25,8 @@ pub struct Setup {
     pub has_witness: bool,
     /// Whether each node is one future. Its tasks then take turns in another order.
     pub is_one_future: bool,
+    /// A rule that the transports leave out.
+    pub fault: Option<CanFault>,
     pub seed: u64,
 }
 
@@ -44,6 +41,7 @@ pub const CLASSIC: Setup = Setup {
     snapshot_after: None,
     has_witness: false,
     is_one_future: false,
+    fault: None,
     seed: 1,
 };
 
@@ -63,6 +61,10 @@ impl Setup {
             (config.election_timeout, config.heartbeat_interval) = (ms(timeout), ms(timeout / 5));
         }
         config.snapshot_after = self.snapshot_after.unwrap_or(config.snapshot_after);
+        #[cfg(feature = "planted-faults")]
+        if self.fault == Some(CanFault::OldNumbers) {
+            config.planted = Some(quoring::Planted::NoWindow);
+        }
         config
     }
 
@@ -72,54 +74,19 @@ impl Setup {
         if self.format == Format::Classic { config } else { config.with_fd() }
     }
 
-    pub fn can<P: CanPort>(self, node: usize, port: P) -> Can<'static, NoopRawMutex, P, VirtualClock> {
-        Can::new(port, clock(), &self.config(node), self.can_config(), leak(CanBuffers::<256, 7>::new())).unwrap()
-    }
-
     /// Powers on a controller that accepts the identifiers of the cluster.
     pub fn port(self, place: usize, bus: &Bus) -> Port {
         let ids =
             if self.is_extended { [0x18FF_0000, 0x18FF_001F].map(extended) } else { [0x680, 0x69F].map(standard) };
-        let mut controller = Controller::default();
-        controller.accepts = Box::new(move |id| (ids[0]..=ids[1]).contains(&id));
-        bus.attach(place, controller, self.format)
-    }
-
-    pub fn plain_link(self, node: usize, port: impl CanPort + 'static) -> Link {
-        Link::new(self.can(node, port), Can::status)
-    }
-
-    /// Returns a link that leaves out a rule.
-    pub fn faulty_link(self, node: usize, port: Port, fault: CanFault) -> Link {
-        let can = self.can(node, port);
-        can.plant(fault);
-        Link::new(can, Can::status)
-    }
-
-    pub fn sealed_link(self, node: usize, port: impl CanPort + 'static) -> Link<SEAL> {
-        let sealed = SealedCan::<_, _, _, 6>::new(self.can(node, port), clock(), &self.config(node), SipMac, KEY);
-        Link::new(sealed.unwrap(), |sealed| sealed.can().status())
-    }
-
-    /// Puts `Sealed` on top of a link.
-    pub fn seal(self, node: usize, link: Link) -> Link<SEAL> {
-        let sealed = Sealed::<NoopRawMutex, _, _, 6>::new(link, clock(), &self.config(node), SipMac, KEY);
-        Link::new(sealed.unwrap(), |_| CanStatus::default())
-    }
-
-    pub fn fragment_link(self, _: usize, port: Port) -> Link {
-        match self.format {
-            Format::Classic => Link::new(fragments::<8>(port), |_| CanStatus::default()),
-            Format::Fd(_) => Link::new(fragments::<64>(port), |_| CanStatus::default()),
-        }
+        bus.attach(place, Controller::new(move |id| (ids[0]..=ids[1]).contains(&id)), self.format)
     }
 
     pub fn plain(self) -> Bench {
-        self.start(Self::plain_link)
+        self.start(Self::link)
     }
 
     pub fn sealed(self) -> Bench<SEAL> {
-        self.start(Self::sealed_link)
+        self.start(Self::link)
     }
 
     /// Resets the time, and starts a cluster. `link` gets a controller that was just powered on.
@@ -140,10 +107,9 @@ impl Setup {
     ) -> Bench<TRAILER> {
         let links = shared::<[Cell<Option<Link<TRAILER>>>; 8]>();
         let nodes = quoring_kit::Setup::over(move |node| {
-            let mut link = connect(node, bus);
-            link.sent = Some(sent);
+            let link = connect(node, bus);
             links[node].set(Some(link));
-            link
+            link.checked(sent)
         });
         let nodes = nodes.nodes(self.nodes).logs(256 * 1024, 64 * 1024);
         let nodes = nodes.tune(move |config| *config = self.config(config.id.get().into()));
@@ -158,11 +124,11 @@ pub struct Bench<const TRAILER: usize = 0> {
     pub bus: &'static Bus,
     pub sent: Sent,
     links: &'static [Cell<Option<Link<TRAILER>>>; 8],
-    cluster: Nodes<Link<TRAILER>>,
+    cluster: Nodes<Boxed<TRAILER>>,
 }
 
 impl<const TRAILER: usize> Deref for Bench<TRAILER> {
-    type Target = Nodes<Link<TRAILER>>;
+    type Target = Nodes<Boxed<TRAILER>>;
 
     fn deref(&self) -> &Self::Target {
         &self.cluster
@@ -170,11 +136,11 @@ impl<const TRAILER: usize> Deref for Bench<TRAILER> {
 }
 
 impl<const TRAILER: usize> Bench<TRAILER> {
-    pub fn can_status(&self, node: Member<Link<TRAILER>>) -> CanStatus {
+    pub fn can_status(&self, node: Member<Boxed<TRAILER>>) -> CanStatus {
         (self.links[node.number].get().expect("it was started").status)()
     }
 
-    pub fn power_off(&self, node: Member<Link<TRAILER>>) {
+    pub fn power_off(&self, node: Member<Boxed<TRAILER>>) {
         node.kill();
         self.bus.wires().controllers[node.number] = None;
     }
@@ -204,11 +170,8 @@ impl<const TRAILER: usize> Bench<TRAILER> {
             sleep(ms(50 + 7 * round as u64 % 40));
             self.bus.take_traffic();
             let command = random.bytes(size);
-            if node == leader {
-                node.commit(&command)
-            } else {
-                session.propose(&command).wait().unwrap()
-            };
+            let outcome = if node == leader { node.propose(&command).wait() } else { session.propose(&command).wait() };
+            outcome.expect("it leads on");
             sleep(ms(40));
             self.bus.take_traffic().frames
         });

@@ -1,18 +1,13 @@
 //! A model of a CAN bus and its controllers: arbitration, acknowledgement, error counters, bus-off,
 //! full queues, lost and doubled frames, and the traffic of other devices.
 
-use std::cell::{RefCell, RefMut};
-use std::collections::VecDeque;
-use std::future::poll_fn;
-use std::rc::Rc;
-use std::task::{Context, Poll, Waker};
+use std::cell::RefMut;
 
 use embassy_futures::select::select;
-use quoring::transport::can::{BusState, CanFrame, CanPort, ExtendedId, Id, StandardId};
-use quoring::{Clock, Duration, Instant};
-use quoring_kit::{Random, executor, now};
+use quoring::transport::can::{ExtendedId, StandardId};
 
-use crate::timing::{Format, nanoseconds};
+use crate::timing::nanoseconds;
+use crate::*;
 
 pub fn standard(raw: u16) -> Id {
     StandardId::new(raw).unwrap().into()
@@ -23,8 +18,9 @@ pub fn extended(raw: u32) -> Id {
 }
 
 /// Which of its waiting frames a controller sends first.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, Default)]
 pub enum Order {
+    #[default]
     Fifo,
     /// The lowest identifier; of equal ones the oldest.
     IdThenAge,
@@ -33,12 +29,14 @@ pub enum Order {
 }
 
 /// A controller with its driver.
+#[derive(Default)]
 pub struct Controller {
     pub order: Order,
     pub mailboxes: usize,
     /// How many received frames can wait. More are lost.
     pub depth: usize,
-    pub accepts: Box<dyn Fn(Id) -> bool>,
+    /// The identifiers that it accepts, if not all.
+    pub filter: Option<Box<dyn Fn(Id) -> bool>>,
     /// Whether the driver wakes a task that waits for a free mailbox.
     pub wakes_sender: bool,
     /// Whether its transmitter is broken, so that each of its frames has a bit error.
@@ -57,28 +55,11 @@ pub struct Controller {
     receiver: Option<Waker>,
 }
 
-impl Default for Controller {
-    fn default() -> Self {
-        Self {
-            order: Order::Fifo,
-            mailboxes: 3,
-            depth: 16,
-            accepts: Box::new(|_| true),
-            wakes_sender: true,
-            is_broken: false,
-            stalled_until: Instant(0),
-            overruns: 0,
-            errors: 0,
-            off_until: None,
-            waiting: Vec::new(),
-            received: VecDeque::new(),
-            senders: Vec::new(),
-            receiver: None,
-        }
-    }
-}
-
 impl Controller {
+    pub fn new(filter: impl Fn(Id) -> bool + 'static) -> Self {
+        Self { mailboxes: 3, depth: 16, filter: Some(Box::new(filter)), wakes_sender: true, ..Self::default() }
+    }
+
     pub fn state(&self) -> BusState {
         match self.errors {
             ..128 => BusState::Active,
@@ -212,11 +193,7 @@ impl Bus {
                     self.wires().idle = Some(cx.waker().clone());
                     if std::mem::replace(&mut has_waited, true) { Poll::Ready(()) } else { Poll::Pending }
                 });
-                select(
-                    woken,
-                    executor().clock().sleep_until(foreign_at.min(recovery).min(now() + Duration(1_000_000))),
-                )
-                .await;
+                select(woken, clock().sleep_until(foreign_at.min(recovery).min(now() + ms(1000)))).await;
                 continue;
             };
             let time = nanoseconds(&transmission.frame, transmission.format, self.bit_rate);
@@ -304,7 +281,7 @@ impl Wires {
                 }
             } else if is_destroyed && listens(place, controller) {
                 controller.receive(now, None);
-            } else if listens(place, controller) && (controller.accepts)(frame.id()) {
+            } else if listens(place, controller) && controller.filter.iter().all(|accepts| accepts(frame.id())) {
                 let copies = 1 + usize::from(self.random.one_in(self.noise.doubled));
                 let copies = if self.random.one_in(self.noise.lost) { 0 } else { copies };
                 (0..copies).for_each(|_| controller.receive(now, Some(frame)));

@@ -44,7 +44,7 @@ fn a_node_receives_only_what_was_sent() {
 #[test]
 #[should_panic = "never sent"]
 fn without_the_checksum_a_node_receives_what_was_never_sent() {
-    disturb(&CLASSIC.start(|setup, node, port| setup.faulty_link(node, port, CanFault::NoCheck)));
+    disturb(&Setup { fault: Some(CanFault::NoCheck), ..CLASSIC }.plain());
 }
 
 /// Such a controller breaks the contract of a port. It must show in the status.

@@ -1,17 +1,11 @@
 //! A model of the FDCAN driver of `embassy-stm32` 0.6, as far as the port uses it. Its defaults
 //! and its behaviour are those in the driver's source.
 
-use std::cell::RefCell;
-use std::task::{Context, Poll, Waker};
-
-use quoring::transport::can::{BusState, CanFrame, Id};
-
 use self::config::{FdCanConfig, GlobalFilter, TxBufferMode};
 use self::enums::BusErrorMode;
 use self::filter::{ExtendedFilterSlot, Filter, FilterType, StandardFilterSlot};
-use self::frame::FdFrame;
-use crate::bus::{Bus, Controller, Order, Port};
-use crate::timing::Format;
+use self::frame::{FdEnvelope, FdFrame, Header};
+use crate::*;
 
 pub mod config {
     #[derive(Clone, Copy, PartialEq, Default)]
@@ -76,13 +70,11 @@ pub mod filter {
         pub action: Action,
     }
 
-    pub enum ExtendedFilterSlot {
-        _0,
-    }
-
     pub enum StandardFilterSlot {
         _0,
     }
+
+    pub type ExtendedFilterSlot = StandardFilterSlot;
 }
 
 pub mod frame {
@@ -131,15 +123,9 @@ pub mod frame {
 
 pub struct TxFdBuf<const SIZE: usize>;
 
-pub struct RxFdBuf<const SIZE: usize>;
+pub type RxFdBuf<const SIZE: usize> = TxFdBuf<SIZE>;
 
 impl<const SIZE: usize> TxFdBuf<SIZE> {
-    pub(crate) const fn new() -> Self {
-        Self
-    }
-}
-
-impl<const SIZE: usize> RxFdBuf<SIZE> {
     pub(crate) const fn new() -> Self {
         Self
     }
@@ -199,13 +185,13 @@ impl<'d> CanConfigurator<'d> {
     ) -> BufferedCanFd<'d, TX, RX> {
         let FdCanConfig { mode, global: GlobalFilter { rejects }, bit_rate, data_rate } = self.config;
         assert_eq!(bit_rate, self.bus.bit_rate);
-        let (mut controller, filter) = (Controller::default(), self.filter.take());
+        let filter = self.filter.take();
         let matches = move |id| match (id, filter) {
             (Id::Standard(id), Some((false, first, mask))) => u32::from(id.as_raw()) & mask == first & mask,
             (Id::Extended(id), Some((true, first, mask))) => id.as_raw() & mask == first & mask,
             _ => false,
         };
-        controller.accepts = Box::new(move |id| matches(id) || !rejects);
+        let mut controller = Controller::new(move |id| matches(id) || !rejects);
         // The chip has three mailboxes. Frames in the driver's queue follow them in order.
         (controller.order, controller.mailboxes) =
             if mode == TxBufferMode::Fifo { (Order::Fifo, 3 + TX) } else { (Order::IdThenMailbox, 3) };
@@ -247,10 +233,8 @@ impl<const TX: usize, const RX: usize> BufferedCanFd<'_, TX, RX> {
     }
 
     /// Bus errors arrive in the queue of the frames.
-    pub fn poll_receive(&self, cx: &Context<'_>) -> Poll<Result<frame::FdEnvelope, &'static str>> {
-        let envelope = |frame: CanFrame| frame::FdEnvelope {
-            frame: FdFrame(frame::Header::new_fd(frame.id(), 0, false, true), frame),
-        };
+    pub fn poll_receive(&self, cx: &Context<'_>) -> Poll<Result<FdEnvelope, &'static str>> {
+        let envelope = |it: CanFrame| FdEnvelope { frame: FdFrame(Header::new_fd(it.id(), 0, false, true), it) };
         self.port.poll_read(cx).map(|frame| frame.map(envelope).ok_or("bus error"))
     }
 

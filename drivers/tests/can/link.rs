@@ -1,63 +1,67 @@
-//! Any transport as the link of a node, with a check that it delivers only what was sent.
+//! The transports of a node, and a check that they deliver only what was sent.
 
-use std::collections::HashSet;
-use std::future::poll_fn;
-
-use quoring::NodeId;
+use quoring::transport::can::SealedCan;
 use quoring::transport::fragment::Fragments;
+use quoring::transport::sealed::{Sealed, SipMac};
 
 use crate::*;
+
+const KEY: [u8; 16] = *b"a key for tests!";
 
 /// All messages that nodes have sent, without their seals.
 pub type Sent = &'static RefCell<HashSet<Vec<u8>>>;
 
-/// A link whose messages have a seal of `TRAILER` bytes.
+/// A transport whose messages have a seal of `TRAILER` bytes.
 #[derive(Clone, Copy)]
 pub struct Link<const TRAILER: usize = 0> {
-    transport: Boxed<TRAILER>,
+    pub transport: Boxed<TRAILER>,
     pub status: &'static dyn Fn() -> CanStatus,
-    /// Without it, nothing is checked.
-    pub sent: Option<Sent>,
 }
 
 impl<const TRAILER: usize> Link<TRAILER> {
     pub fn new<T: Transport + 'static>(transport: T, status: fn(&T) -> CanStatus) -> Self {
         let transport = &*leak(transport);
-        Self { transport: Boxed::new(transport), status: leak(move || status(transport)), sent: None }
+        Self { transport: Boxed::new(transport), status: leak(move || status(transport)) }
+    }
+
+    /// Returns the transport with a check that it never fails, and delivers only what was sent.
+    pub fn checked(self, sent: Sent) -> Boxed<TRAILER> {
+        let noting = self.transport.sending(async move |link, peer, frame| {
+            sent.borrow_mut().insert(frame[..frame.len() - TRAILER].to_vec());
+            link.send(peer, frame).await.map_err(|error| panic!("the bus is no reason to fail: {error}"))
+        });
+        noting.receiving(async move |link, buffer| {
+            let len = link.receive(buffer).await.expect("the bus is no reason to fail");
+            // A transport itself can tell the node that its id is taken, in a message of kind 20.
+            assert!(sent.borrow().contains(&buffer[..len]) || buffer[4] & 31 == 20, "never sent: {buffer:02x?}");
+            Ok(len)
+        })
     }
 }
 
-impl<const TRAILER: usize> Transport for Link<TRAILER> {
-    type Error = ();
-
-    const TRAILER: usize = TRAILER;
-
-    const AUTHENTICATES: bool = TRAILER > 0;
-
-    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
-        self.sent.inspect(|sent| _ = sent.borrow_mut().insert(buffer[..len].to_vec()));
-        self.transport.seal(peer, buffer, len)
+impl Setup {
+    pub fn can<P: CanPort>(self, node: usize, port: P) -> Can<'static, NoopRawMutex, P, VirtualClock> {
+        let can = Can::new(port, clock(), &self.config(node), self.can_config(), leak(CanBuffers::<256, 7>::new()));
+        can.inspect(|can| self.fault.into_iter().for_each(|fault| can.plant(fault))).unwrap()
     }
 
-    fn needs_incarnation(&self) -> bool {
-        self.transport.needs_incarnation()
+    /// Returns the transport for CAN, with short tags if it has a seal.
+    pub fn link<const TRAILER: usize>(self, node: usize, port: impl CanPort + 'static) -> Link<TRAILER> {
+        if const { TRAILER == 0 } {
+            return Link::new(self.can(node, port), Can::status);
+        }
+        let sealed = SealedCan::<_, _, _, 7>::new(self.can(node, port), clock(), &self.config(node), SipMac, KEY);
+        Link::new(sealed.unwrap(), |sealed| sealed.can().status())
     }
 
-    fn set_incarnation(&self, incarnation: u32) {
-        self.transport.set_incarnation(incarnation);
+    /// Puts `Sealed` on top of a link.
+    pub fn seal(self, node: usize, link: Link) -> Link<SEAL> {
+        let sealed = Sealed::<NoopRawMutex, _, _, 6>::new(link.transport, clock(), &self.config(node), SipMac, KEY);
+        Link::new(sealed.unwrap(), |_| CanStatus::default())
     }
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), ()> {
-        self.transport.send(peer, frame).await.map_err(|error| panic!("the bus is no reason to fail: {error}"))
-    }
-
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, ()> {
-        let len = self.transport.receive(buffer).await.expect("the bus is no reason to fail");
-        // A transport itself can tell the node that its id is taken, in a message of kind 20.
-        let message = &buffer[..len];
-        let was_sent = self.sent.is_none_or(|sent| sent.borrow().contains(message));
-        assert!(was_sent || message[4] & 31 == 20, "never sent: {message:02x?}");
-        Ok(len)
+    pub fn fragment_link(self, _: usize, port: Port) -> Link {
+        if self.format == Format::Classic { fragments::<8>(port) } else { fragments::<64>(port) }
     }
 }
 
@@ -67,13 +71,14 @@ pub fn fragment_id(from: NodeId, to: NodeId) -> Id {
 }
 
 /// The link below `Fragments`, as a program of version 0.1.0 has it.
-pub struct Datagrams(NodeId, Port);
+struct Datagrams(NodeId, Port);
 
-pub fn fragments<const SIZE: usize>(port: Port) -> Fragments<'static, NoopRawMutex, Datagrams, SIZE, 272, 3> {
+fn fragments<const SIZE: usize>(port: Port) -> Link {
     let own = node_id(port.place);
-    port.bus.controller(port.place).accepts =
-        Box::new(move |id| (0..3).any(|from| id == fragment_id(node_id(from), own)));
-    Fragments::new(own, Datagrams(own, port), Box::leak(Box::default()))
+    let ids = [0, 1, 2].map(|from| fragment_id(node_id(from), own));
+    port.bus.controller(port.place).filter = Some(Box::new(move |id| ids.contains(&id)));
+    let link = Fragments::<NoopRawMutex, _, SIZE, 272, 3>::new(own, Datagrams(own, port), leak(Default::default()));
+    Link::new(link, |_| CanStatus::default())
 }
 
 impl Transport for Datagrams {

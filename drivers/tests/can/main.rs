@@ -19,18 +19,25 @@ mod pair;
 mod ports;
 mod rules;
 mod same_id;
+#[cfg(target_os = "linux")]
+mod socket;
 mod tags;
 mod timing;
 mod update;
 
 use std::cell::{Cell, RefCell};
+use std::collections::{HashSet, VecDeque};
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
 
 use quoring::mutex::NoopRawMutex;
-use quoring::transport::can::{BusState, Can, CanConfig, CanFault, CanFrame, CanPort, CanStatus, Id};
-use quoring::{Config, NodeSet, Role, Transport};
+use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFault, CanFrame, CanPort, CanStatus, Id};
+use quoring::{Clock, Config, Duration, Instant, NodeId, NodeSet, Role, Transport};
 use quoring_kit::*;
 
 use crate::bench::{Bench, CLASSIC, FD, Setup};
-use crate::bus::{Bus, Noise, Order, Port, standard};
+use crate::bus::{Bus, Controller, Noise, Order, Port, extended, standard};
 use crate::link::Link;
+use crate::pair::{End, Ends, append, confirm, confirm_response, flipped, message, response};
 use crate::timing::Format;

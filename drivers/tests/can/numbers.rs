@@ -5,17 +5,11 @@ use quoring::Role::{Follower, Leader};
 
 use crate::*;
 
-/// Returns the rows of a table, from their names and cells.
-fn table(head: &str, rows: impl IntoIterator<Item = (String, Vec<String>)>) -> String {
+/// Checks that the guide has a table with this head, and rows with these names and cells.
+fn publish(head: &str, rows: impl IntoIterator<Item = (&'static str, Vec<String>)>) {
     let line = "|--:".repeat(head.matches('|').count() - 2);
     let rows = rows.into_iter().map(|(name, cells)| format!("| {name} | {} |\n", cells.join(" | ")));
-    format!("{head}\n|---{line}|\n{}", rows.collect::<String>())
-}
-
-/// Prints a table, and checks that the guide has it.
-fn publish(table: &str) {
-    println!("\n{table}");
-    assert!(include_str!("../../guide/can.md").contains(table), "put this table into guide/can.md:\n{table}");
+    assert_published(include_str!("../../guide/can.md"), &format!("{head}\n|---{line}|\n{}", String::from_iter(rows)));
 }
 
 const RATES: [(&str, Setup); 4] = [
@@ -32,11 +26,8 @@ fn three_nodes_need_few_frames() {
         if is_new { setup.plain() } else { setup.start(Setup::fragment_link) }
     }
     fn sealed(setup: Setup, is_new: bool) -> Bench<SEAL> {
-        if is_new {
-            setup.sealed()
-        } else {
-            setup.start(|setup, node, port| setup.seal(node, setup.fragment_link(node, port)))
-        }
+        let on_fragments = |setup: Setup, node, port| setup.seal(node, setup.fragment_link(node, port));
+        if is_new { setup.sealed() } else { setup.start(on_fragments) }
     }
     // The most frames on CAN and on CAN FD.
     let rows: [(&str, Measure, [f64; 2]); 8] = [
@@ -49,16 +40,12 @@ fn three_nodes_need_few_frames() {
         ("64 bytes from the leader", |s, new| plain(s, new).frames_of_command(64, Leader), [14.0, 5.0]),
         ("16 bytes from the leader, authenticated", |s, new| sealed(s, new).frames_of_command(16, Leader), [9.0, 5.0]),
     ];
-    let measured = rows.map(|(name, measure, most)| {
-        (name, [(CLASSIC, false), (CLASSIC, true), (FD, false), (FD, true)].map(|(s, new)| measure(s, new)), most)
+    let rows = rows.map(|(name, measure, most)| {
+        let frames = [(CLASSIC, false), (CLASSIC, true), (FD, false), (FD, true)].map(|(s, new)| measure(s, new));
+        assert!(frames[1] <= most[0] && frames[3] <= most[1], "{name}: {frames:?}");
+        (name, frames.map(|frames| format!("{frames:.0}")).into())
     });
-    let cells = measured.map(|(name, frames, _)| (name.into(), frames.map(|frames| format!("{frames:.0}")).into()));
-    let table =
-        table("| frames of three nodes | CAN, `fragment` | CAN, `can` | CAN FD, `fragment` | CAN FD, `can` |", cells);
-    for (name, [_, classic, _, fd], most) in measured {
-        assert!(classic <= most[0] && fd <= most[1], "{name}: at most {most:?}\n{table}");
-    }
-    publish(&table);
+    publish("| frames of three nodes | CAN, `fragment` | CAN, `can` | CAN FD, `fragment` | CAN FD, `can` |", rows);
 }
 
 #[test]
@@ -69,12 +56,11 @@ fn an_idle_cluster_takes_little_of_the_bus() {
         let shares = benches.map(|setup| setup.plain().idle().1).into_iter().chain([lease.sealed().idle().1]);
         let shares: Vec<_> = shares.collect();
         assert!(shares.iter().all(|share| *share < 5.0), "{shares:?}");
-        (name.into(), shares.iter().map(|share| format!("{share:.1}")).collect())
+        (name, shares.iter().map(|share| format!("{share:.1}")).collect())
     });
-    publish(&table(
-        "| % of the bus, idle | three nodes | with lease | lease, 29 bits | lease, five nodes | lease, authenticated |",
-        rows,
-    ));
+    let head =
+        "| % of the bus, idle | three nodes | with lease | lease, 29 bits | lease, five nodes | lease, authenticated |";
+    publish(head, rows);
 }
 
 #[test]
@@ -86,11 +72,11 @@ fn commands_are_fast_beside_other_traffic() {
         assert!(speeds[0] >= least[0] && speeds[1] >= least[1], "{name}: {speeds:?}");
         let others =
             [busy.plain().speed::<8>(), busy.sealed().speed::<1>(), busy.start(Setup::fragment_link).speed::<1>()];
-        (name.into(), speeds.iter().chain(&others).map(|speed| format!("{speed:.0}")).collect())
+        (name, speeds.iter().chain(&others).map(|speed| format!("{speed:.0}")).collect())
     });
     let head =
         "| commands a second | free bus | 60 % in use | 60 %, 8 at once | 60 %, authenticated | 60 %, `fragment` |";
-    publish(&table(head, rows));
+    publish(head, rows);
 }
 
 /// Returns the worst failover of ten, after the cluster has kept its leader for 50 commands.
@@ -117,12 +103,9 @@ fn short_timeouts_give_a_fast_failover() {
         let times = [quiet, Setup { foreign: 60, ..quiet }].map(worst_failover);
         assert!(times.iter().all(|time| *time <= 2 * timeout), "{name}: {times:?}");
         let share = format!("{:.0}", quiet.plain().idle().1);
-        (name.into(), vec![timeout.to_string(), share, times[0].to_string(), times[1].to_string()])
+        (name, vec![timeout.to_string(), share, times[0].to_string(), times[1].to_string()])
     });
-    publish(&table(
-        "| with lease | election timeout, ms | % of the bus, idle | failover, ms | with 60 % in use |",
-        rows,
-    ));
+    publish("| with lease | election timeout, ms | % of the bus, idle | failover, ms | with 60 % in use |", rows);
 }
 
 #[test]

@@ -1,37 +1,10 @@
 //! Transports without nodes and without a bus: a test writes the messages, and carries each frame.
 
-use std::collections::VecDeque;
-use std::rc::Rc;
-use std::task::{Context, Poll};
-
 use embassy_futures::poll_once;
-use quoring::transport::can::{CanBuffers, SealedCan};
-use quoring::transport::sealed::SipMac;
-use quoring::{Clock, DEFAULT_CRC32C, Duration, Instant};
+use quoring::DEFAULT_CRC32C;
 use quoring_ring::{Checksum, Header, Kind};
 
-use crate::bench::KEY;
 use crate::*;
-
-/// A clock that only the test advances.
-#[derive(Clone, Default)]
-pub struct Time(Rc<Cell<Instant>>);
-
-impl Time {
-    pub fn pass(&self, span: Duration) {
-        self.0.set(self.0.get() + span);
-    }
-}
-
-impl Clock for Time {
-    fn now(&self) -> Instant {
-        self.0.get()
-    }
-
-    async fn sleep_until(&self, _: Instant) {
-        std::future::pending().await
-    }
-}
 
 /// The frames that a transport has sent, and those that it will receive.
 #[derive(Clone, Default)]
@@ -54,34 +27,18 @@ impl CanPort for Queues {
 
 /// The transport of one node.
 pub struct End<const TRAILER: usize> {
-    pub link: Link<TRAILER>,
+    link: Link<TRAILER>,
     queues: Queues,
 }
 
 impl<const TRAILER: usize> End<TRAILER> {
     /// Creates a transport, with short tags if it has a seal. It has finished listening.
-    pub fn new(setup: Setup, node: usize, time: &Time, fault: Option<CanFault>, incarnation: u32) -> Self {
-        let (queues, config) = (Queues::default(), setup.config(node));
-        #[cfg(feature = "planted-faults")]
-        let config = {
-            let planted = (fault == Some(CanFault::OldNumbers)).then_some(quoring::Planted::NoWindow);
-            quoring::Config { planted, ..config }
-        };
-        let buffers = leak(CanBuffers::<256, 7>::new());
-        let can = Can::<NoopRawMutex, _, _>::new(queues.clone(), time.clone(), &config, setup.can_config(), buffers);
-        let can = can.unwrap();
-        fault.into_iter().for_each(|fault| can.plant(fault));
-        let link = match TRAILER {
-            0 => Link::new(can, Can::status),
-            _ => {
-                let sealed = SealedCan::<_, _, _, 7>::new(can, time.clone(), &config, SipMac, KEY).unwrap();
-                Link::new(sealed, |sealed| sealed.can().status())
-            }
-        };
-        link.set_incarnation(incarnation);
-        let end = Self { link, queues };
+    pub fn new(setup: Setup, node: usize, incarnation: u32) -> Self {
+        let queues = Queues::default();
+        let end = Self { link: setup.link(node, queues.clone()), queues };
+        end.link.transport.set_incarnation(incarnation);
         end.receive(&[]);
-        time.pass(ms(300));
+        sleep(ms(300));
         end
     }
 
@@ -89,8 +46,8 @@ impl<const TRAILER: usize> End<TRAILER> {
     pub fn send(&self, messages: &[Vec<u8>]) -> Vec<CanFrame> {
         for message in messages {
             let (mut buffer, to) = ([message, &[0; 32][..]].concat(), node_id(message[7].into()));
-            if let Some(len) = self.link.seal(to, &mut buffer, message.len()) {
-                assert!(poll_once(self.link.send(to, &buffer[..len])).is_ready());
+            if let Some(len) = self.link.transport.seal(to, &mut buffer, message.len()) {
+                assert_eq!(poll_once(self.link.transport.send(to, &buffer[..len])), Poll::Ready(Ok(())));
             }
         }
         assert_eq!(self.receive(&[]), Vec::<Vec<u8>>::new());
@@ -102,7 +59,7 @@ impl<const TRAILER: usize> End<TRAILER> {
         self.queues.0.borrow_mut().1.extend(frames);
         let receive = |_| {
             let mut buffer = [0; 272];
-            let Poll::Ready(len) = poll_once(self.link.receive(&mut buffer)) else { return None };
+            let Poll::Ready(len) = poll_once(self.link.transport.receive(&mut buffer)) else { return None };
             Some(buffer[..len.unwrap()].to_vec())
         };
         (0..16 + frames.len()).filter_map(receive).collect()
@@ -116,7 +73,6 @@ impl<const TRAILER: usize> End<TRAILER> {
 /// The transports of a leader, node 0, and its followers.
 pub struct Ends<const TRAILER: usize> {
     pub ends: Vec<End<TRAILER>>,
-    pub time: Time,
     /// All frames that were carried, each with its sender.
     pub carried: RefCell<Vec<(usize, CanFrame)>>,
 }
@@ -124,9 +80,9 @@ pub struct Ends<const TRAILER: usize> {
 impl<const TRAILER: usize> Ends<TRAILER> {
     /// Creates them, and carries the messages of a first heartbeat. The next ones can be short.
     pub fn running(nodes: usize, fault: Option<CanFault>) -> Self {
-        let time = Time::default();
-        let ends = (0..nodes).map(|node| End::new(Setup { nodes, ..CLASSIC }, node, &time, fault, 2)).collect();
-        let ends = Self { ends, time, carried: RefCell::default() };
+        reset_time();
+        let ends = (0..nodes).map(|node| End::new(Setup { nodes, fault, ..CLASSIC }, node, 2)).collect();
+        let ends = Self { ends, carried: RefCell::default() };
         ends.settle();
         // A hello of the seal takes the place of this message.
         assert!(TRAILER == 0 || (1..nodes as u8).all(|to| ends.carry(0, &[confirm(to, 0)]).concat().is_empty()));

@@ -1,8 +1,8 @@
 //! The rules of the short forms, each also left out, and input that is wrong.
 
-use quoring::transport::can::{CanBuffers, CanError};
+use quoring::transport::can::CanError;
 
-use crate::pair::{Ends, Queues, Time, append, confirm, confirm_response, flipped, message, response};
+use crate::pair::Queues;
 use crate::*;
 
 /// The follower must see the wrong checksum. A short form would give the entry a new, right one.
@@ -117,7 +117,7 @@ fn random_frames_give_no_message_and_the_link_recovers() {
             // Each message that is not rebuilt may be the one after which the receiver asks again.
             assert!((0..6).any(|_| !ends.carry(0, &[append(1, 1, 9, 9, &[])])[1].is_empty()));
             ends.carry(1, &[response(1, 1, 9, 4096)]);
-            ends.time.pass(ms(100));
+            sleep(ms(100));
         }
     }
     check::<0>();
@@ -128,7 +128,7 @@ fn random_frames_give_no_message_and_the_link_recovers() {
 fn wrong_settings_are_refused() {
     let create = |config: &Config, bus| {
         let buffers = leak(CanBuffers::<128, 2>::new());
-        Can::<NoopRawMutex, _, _>::new(Queues::default(), Time::default(), config, bus, buffers)
+        Can::<NoopRawMutex, _, _>::new(Queues::default(), clock(), config, bus, buffers)
     };
     let (config, bus) = (CLASSIC.config(0), CLASSIC.can_config());
     let wrong = [(0x681, 1), (0x800, 1), (0x680, 0)].map(|(first, rate)| CanConfig::standard(first, rate));

@@ -12,7 +12,7 @@ fn spare<const TRAILER: usize>(
     bench: &Bench<TRAILER>,
     node: usize,
     link: Connect<TRAILER>,
-) -> (Bench<TRAILER>, Member<Link<TRAILER>>) {
+) -> (Bench<TRAILER>, Member<Boxed<TRAILER>>) {
     let (setup, own) = (bench.setup, Setup { seed: bench.setup.seed + 99, ..bench.setup });
     let spares = own.start_on(bench.bus, bench.sent, move |_, bus| link(setup, node, setup.port(8, bus)));
     spares.iter().filter(|other| other.number != node).for_each(|other| other.kill());
@@ -21,7 +21,7 @@ fn spare<const TRAILER: usize>(
 }
 
 /// Checks that a spare board halts because of its id, while the cluster serves clients.
-fn assert_gives_way<const TRAILER: usize>(bench: &Bench<TRAILER>, spare: Member<Link<TRAILER>>) {
+fn assert_gives_way<const TRAILER: usize>(bench: &Bench<TRAILER>, spare: Member<Boxed<TRAILER>>) {
     assert!(bench.with_clients(|| assert!(until(|| !spare.runs()) <= ms(30_000))) > 0);
     assert_eq!((spare.halted(), bench[spare.number].halted()), (Some(Halt::DuplicateId), None));
 }
@@ -30,7 +30,7 @@ fn assert_gives_way<const TRAILER: usize>(bench: &Bench<TRAILER>, spare: Member<
 fn a_second_node_with_an_id_stops_before_it_sends_a_frame() {
     let bench = CLASSIC.plain();
     let [_, node, _] = bench.roles();
-    let (spares, spare) = spare(&bench, node.number, Setup::plain_link);
+    let (spares, spare) = spare(&bench, node.number, Setup::link);
     sleep(ms(1000));
     let status = spares.can_status(spare);
     assert!(status.duplicate_id_frames > 0 && status.is_listening, "{status:?}");
@@ -44,16 +44,15 @@ fn a_second_node_that_has_not_listened_gives_way() {
     for seed in 1..=8 {
         let (bench, node) = (Setup { seed, lease: seed % 2 == 0, ..CLASSIC }.plain(), seed as usize % 3);
         sleep(ms(4000));
-        let (_, spare) = spare(&bench, node, |setup, node, port| setup.faulty_link(node, port, CanFault::NoListening));
-        assert_gives_way(&bench, spare);
+        let deaf = |setup, node, port| Setup { fault: Some(CanFault::NoListening), ..setup }.link(node, port);
+        assert_gives_way(&bench, spare(&bench, node, deaf).1);
         assert!(bench.can_status(bench[node]).duplicate_id_frames > 0);
     }
 }
 
 #[test]
 fn a_second_sealed_node_with_an_id_is_stopped_by_its_peers() {
-    let links: [Connect<SEAL>; 2] =
-        [Setup::sealed_link, |setup, node, port| setup.seal(node, setup.plain_link(node, port))];
+    let links: [Connect<SEAL>; 2] = [Setup::link, |setup, node, port| setup.seal(node, setup.link(node, port))];
     for (seed, link) in (1..=3).flat_map(|seed| links.map(|link| (seed, link))) {
         let bench = Setup { seed, ..CLASSIC }.start(link);
         bench.leader();
@@ -63,11 +62,11 @@ fn a_second_sealed_node_with_an_id_is_stopped_by_its_peers() {
 
 #[test]
 fn of_two_nodes_with_an_id_that_start_together_one_stops() {
-    fn collisions<const TRAILER: usize>(setup: Setup, link: Connect<TRAILER>) -> u32 {
-        let bench = setup.start(link);
+    fn collisions<const TRAILER: usize>(setup: Setup) -> u32 {
+        let bench = setup.start::<TRAILER>(Setup::link);
         let [_, node, other] = bench.roles();
         node.reboot();
-        let mut twins = [node, spare(&bench, node.number, link).1];
+        let mut twins = [node, spare(&bench, node.number, Setup::link).1];
         assert!(until(|| twins.iter().any(|twin| !twin.runs())) <= ms(30_000));
         sleep(ms(5000));
         twins.sort_by_key(|twin| twin.runs());
@@ -78,7 +77,7 @@ fn of_two_nodes_with_an_id_that_start_together_one_stops() {
         bench.bus.wires().collisions
     }
     let setups = (1..=6).map(|seed| Setup { seed, lease: seed % 2 == 0, ..CLASSIC });
-    let all = setups.map(|setup| collisions(setup, Setup::plain_link) + collisions(setup, Setup::sealed_link));
+    let all = setups.map(|setup| collisions::<0>(setup) + collisions::<SEAL>(setup));
     assert!(all.sum::<u32>() > 0);
 }
 

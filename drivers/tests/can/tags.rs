@@ -1,6 +1,5 @@
 //! The argument for short tags in `LINKS.md`. Each test runs with its rule, and without it.
 
-use crate::pair::{End, Ends, append, confirm, flipped};
 use crate::*;
 
 type Sealed = Ends<12>;
@@ -57,7 +56,7 @@ fn a_recording_is_refused_after_a_restart() {
     for (incarnation, accepted) in [(3, 0), (2, 3)] {
         let ends = Sealed::running(2, None);
         assert_eq!(ends.check(0, &[append(1, 1, 9, 9, &[])]).len(), 1);
-        let restarted = End::<12>::new(Setup { nodes: 2, ..CLASSIC }, 1, &ends.time, None, incarnation);
+        let restarted = End::<12>::new(Setup { nodes: 2, ..CLASSIC }, 1, incarnation);
         let recording = ends.carried.take().into_iter().filter(|(from, _)| *from == 0);
         assert_eq!(recording.flat_map(|(_, frame)| restarted.receive(&[frame])).count(), accepted);
     }
@@ -67,11 +66,11 @@ fn a_recording_is_refused_after_a_restart() {
 /// restores the history. Returns how many tags were checked.
 fn wrong_tags(ends: &Sealed) -> u32 {
     let full: Vec<CanFrame> = ends.check(0, &[append(1, 2, 9, 9, &[])]);
-    ends.check(1, &[crate::pair::response(1, 2, 9, 4096)]);
+    ends.check(1, &[response(1, 2, 9, 4096)]);
     let [short] = ends.check(0, &[append(1, 2, 9, 9, &[])])[..] else { panic!("one frame") };
     for round in 0..1800 {
         assert!(ends.ends[1].receive(&[&full[..], &[flipped(&short, 4, round as u8 | 1)]].concat()).is_empty());
-        ends.time.pass(ms(100));
+        sleep(ms(100));
     }
     ends.ends[1].status().wrong_tags
 }

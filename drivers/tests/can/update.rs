@@ -14,7 +14,7 @@ enum Firmware {
 }
 
 fn both<const SIZE: usize>(setup: Setup, node: usize, port: Port) -> Link {
-    port.bus.controller(node).accepts = Box::new(|_| true);
+    port.bus.controller(node).filter = None;
     let can = leak(setup.can(node, port));
     let both = CanWithFragments::<_, _, _, SIZE, 272, 3>::new(can, fragment_id, Box::leak(Box::default()));
     Link::new(both, |both| both.can().status())
@@ -25,7 +25,7 @@ fn link(firmware: Firmware, setup: Setup, node: usize, port: Port) -> Link {
         Firmware::Fragments => setup.fragment_link(node, port),
         Firmware::Both if setup.format == Format::Classic => both::<8>(setup, node, port),
         Firmware::Both => both::<64>(setup, node, port),
-        Firmware::Can => setup.plain_link(node, port),
+        Firmware::Can => setup.link(node, port),
     }
 }
 
@@ -63,7 +63,7 @@ fn no_command_is_lost_while_nodes_are_updated_and_taken_back() {
 #[test]
 fn a_sealed_cluster_is_updated_in_the_same_steps() {
     let idle = update(CLASSIC, |firmware, setup, node, port| match firmware {
-        Firmware::Can => setup.sealed_link(node, port),
+        Firmware::Can => setup.link(node, port),
         _ => setup.seal(node, link(firmware, setup, node, port)),
     });
     assert_eq!(idle[1], 40.0);

@@ -1,18 +1,12 @@
 //! The transport over `embassy-net`, on models of network chips. The stack runs in real time.
 
-use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
-use std::task::{Context, Wake, Waker};
 use std::thread;
 
-use embassy_futures::join::join;
 use embassy_futures::select::{Either3, select, select_slice, select3};
 use embassy_net::udp::{PacketMetadata, UdpSocket};
-use embassy_net::{
-    ConfigV6, IpEndpoint, Ipv4Address, Ipv4Cidr, Ipv6Address, Ipv6Cidr, Runner, Stack, StackResources, StaticConfigV4,
-    StaticConfigV6,
-};
+use embassy_net::{ConfigV6, IpEndpoint, Ipv4Address, Ipv4Cidr, Ipv6Address, Ipv6Cidr};
+use embassy_net::{Runner, Stack, StackResources, StaticConfigV4, StaticConfigV6};
 use embassy_time::{Timer, with_timeout};
 use futures_lite::future::block_on;
 use quoring::clock::embassy::EmbassyClock;
@@ -206,25 +200,6 @@ fn a_frame_from_an_unknown_address_is_received() {
     assert_eq!(wired(boards, join(sender.send_to(b"hello", endpoint(0)), next(&udp))), (Ok(()), b"hello".into()));
 }
 
-/// Polls a future always with the same waker, like an executor. The stack would otherwise wake the
-/// previous waker at each poll.
-async fn with_fixed_waker<T>(future: impl Future<Output = T>) -> T {
-    #[derive(Default)]
-    struct FixedWaker(Mutex<Option<Waker>>);
-    impl Wake for FixedWaker {
-        fn wake(self: Arc<Self>) {
-            self.0.lock().unwrap().take().into_iter().for_each(Waker::wake);
-        }
-    }
-    let (fixed, mut future) = (Arc::<FixedWaker>::default(), pin!(future));
-    let waker = Waker::from(Arc::clone(&fixed));
-    poll_fn(|cx| {
-        *fixed.0.lock().unwrap() = Some(cx.waker().clone());
-        future.as_mut().poll(&mut Context::from_waker(&waker))
-    })
-    .await
-}
-
 /// covers: T1, T2, P1
 #[test]
 fn three_nodes_agree_over_a_network_stack() {
@@ -233,7 +208,7 @@ fn three_nodes_agree_over_a_network_stack() {
         let boards = [0, 1, 2].map(ip);
         let (chips, transports) = (boards.each_ref().map(|board| board.chip), boards.each_ref().map(Board::udp::<2>));
         for mut board in boards {
-            executor().spawn(async move { with_fixed_waker(board.runner.run()).await });
+            executor().spawn(async move { board.runner.run().await });
         }
         agree_on_segment(chips, transports, one_of);
     }

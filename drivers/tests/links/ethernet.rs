@@ -1,6 +1,6 @@
 //! The transport over raw Ethernet, on a model of a network chip.
 
-use embassy_futures::join::{join, join_array};
+use embassy_futures::join::join_array;
 use embassy_net_driver::{HardwareAddress, LinkState};
 use quoring::transport::ethernet::{Address, BROADCAST, ETHERTYPE, Error, Ethernet, NotEthernet};
 

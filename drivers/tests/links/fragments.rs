@@ -3,8 +3,7 @@
 use std::collections::HashSet;
 use std::future::poll_fn;
 
-use quoring::transport::fragment::{DropCounts, Error, Fragments};
-use quoring::transport::sealed::SipMac;
+use quoring::transport::fragment::{DropCounts, Error};
 
 use crate::*;
 
@@ -133,10 +132,8 @@ fn a_lost_or_late_fragment_costs_only_its_own_frame() {
     for lost in 0..5 {
         let [mut old, mut new] = [[7; 20], [8; 20]].map(|frame| sender.split(&frame));
         new.insert(1, old.remove(lost));
-        assert_eq!(
-            (receiver.join(&[old, new].concat()), receiver.dropped()),
-            (Some(vec![8; 20]), [lost as u32 + 1; 2])
-        );
+        assert_eq!(receiver.join(&[old, new].concat()), Some(vec![8; 20]));
+        assert_eq!(receiver.dropped(), [lost as u32 + 1; 2]);
     }
 }
 
@@ -236,9 +233,9 @@ fn on_a_radio_fragments_for_other_nodes_are_ignored() {
 }
 
 /// Returns a link that loses, duplicates and delays one of `one_of` datagrams, and counts losses.
-fn lossy<T: Transport>(link: T, seed: u64, one_of: usize, lost: &'static Cell<usize>) -> impl Transport {
+fn lossy(link: impl Transport + 'static, seed: u64, one_of: usize, lost: &'static Cell<usize>) -> Boxed {
     let (random, held) = (RefCell::new(Random::new(seed)), RefCell::new(VecDeque::new()));
-    intercept(link, async move |link, peer, datagram| {
+    Boxed::new(link).sending(async move |link, peer, datagram| {
         let event = random.borrow_mut().below(3 * one_of);
         match event {
             0 => lost.update(|lost| lost + 1),

@@ -1,11 +1,8 @@
 //! The transport over a serial line that all nodes share.
 
-use embassy_futures::join::join;
 use embedded_hal::digital::{ErrorType, OutputPin};
 use embedded_io_async::{Read, Write};
-use quoring::clock::OnBoard;
 use quoring::transport::half_duplex::{HalfDuplex, NoPin, tune};
-use quoring::transport::sealed::{Sealed, SipMac};
 use quoring::transport::serial::{FullDuplex, LineAccess, Serial};
 
 use crate::serial::{Receiver, Transmitter, Wire, wire};
@@ -15,6 +12,7 @@ use crate::*;
 #[derive(Default)]
 struct Bus {
     baud: u32,
+    seed: u64,
     /// Whether nodes receive what they send.
     echoes: bool,
     /// Whether the transmitters enable themselves for each byte. Otherwise pins enable them.
@@ -118,20 +116,14 @@ impl Bus {
     fn config(&self, id: usize) -> Config {
         let mut config = Config::new(node_id(id), CLUSTER, NodeSet::first(self.transceivers.len() as u32));
         tune(&mut config, self.baud);
-        config
+        Config { seed: self.seed, ..config }
     }
 
     /// Starts nodes. They have `time` to elect a leader, are idle as long, and have it again to
     /// commit 20 commands one after the other.
-    fn run<T: Transport + 'static>(
-        &'static self,
-        line: fn(&'static Self, usize) -> T,
-        time: Duration,
-        seed: u64,
-    ) -> Report {
+    fn run<T: Transport + 'static>(&'static self, line: fn(&'static Self, usize) -> T, time: Duration) -> Report {
         let setup = Setup::over(move |id| line(self, id)).nodes(self.transceivers.len());
-        let cluster =
-            setup.tune(move |config| *config = Config { seed, ..self.config(config.id.get().into()) }).start();
+        let cluster = setup.tune(move |config| *config = self.config(config.id.get().into())).start();
         cluster.each(|node| node.store.set_fault(Fault::Slow));
         let leader = || cluster.iter().find(|node| node.leads());
         let share = |bytes, span: Duration| 100.0 * self.characters(bytes).0 as f64 / span.0 as f64;
@@ -141,10 +133,7 @@ impl Bus {
         let (begin, idle, mut commands) = (now(), self.sent.get() - before, 0);
         while commands < 20 && now() - begin < time {
             match leader() {
-                Some(leader) => {
-                    commands +=
-                        usize::from(matches!(leader.propose(&[7; 32]).within(begin + time - now()), Some(Ok(_))))
-                }
+                Some(it) => commands += it.propose(&[7; 32]).within(begin + time - now()).iter().flatten().count(),
                 None => sleep(ms(1)),
             }
         }
@@ -152,11 +141,8 @@ impl Bus {
         let (span, sent) = (now() - begin, self.sent.get());
         let collided = 100.0 * self.collided.get() as f64 / sent as f64;
         let (seconds, busy) = (election.0 as f64 / 1e6, share(sent - before - idle, span));
-        Report {
-            works: election < time && commands == 20,
-            commands,
-            row: [seconds, 2e7 / span.0 as f64, share(idle, time), busy, collided],
-        }
+        let row = [seconds, 2e7 / span.0 as f64, share(idle, time), busy, collided];
+        Report { works: election < time && commands == 20, commands, row }
     }
 }
 
@@ -201,11 +187,9 @@ fn without_pin(bus: &'static Bus, id: usize) -> Boxed {
 /// covers: T7
 #[test]
 fn three_nodes_agree_on_one_pair_of_wires() {
-    let run = |echoes, is_automatic, line| {
-        Bus { echoes, is_automatic, ..bus(115_200) }.start(3).run::<Boxed>(line, ms(20_000), 0)
-    };
+    let run = |echoes, is_automatic, line| Bus { echoes, is_automatic, ..bus(115_200) }.start(3).run(line, ms(20_000));
     for echoes in [false, true] {
-        assert!(run(echoes, false, with_pin).works && run(echoes, true, without_pin).works);
+        assert!(run(echoes, false, with_pin as fn(_, _) -> Boxed).works && run(echoes, true, without_pin).works);
     }
     let without_listening = run(false, true, |bus, id| Boxed::new(bus.line(id, FullDuplex)));
     assert!(without_listening.commands <= 2, "{without_listening:?}");
@@ -216,30 +200,29 @@ fn three_nodes_agree_on_one_pair_of_wires() {
 fn three_sealed_nodes_agree_on_one_pair_of_wires() {
     let sealed = |bus: &'static Bus, id| {
         let (clock, key) = (OnBoard::new(clock(), &[], 0), *b"a key for tests!");
-        Boxed::<SEAL>::new(
-            Sealed::<NoopRawMutex, _, _, 2>::new(with_pin(bus, id), clock, &bus.config(id), SipMac, key).unwrap(),
-        )
+        let sealed = Sealed::<NoopRawMutex, _, _, 2>::new(with_pin(bus, id), clock, &bus.config(id), SipMac, key);
+        Boxed::<SEAL>::new(sealed.unwrap())
     };
-    assert!(bus(115_200).start(3).run(sealed, ms(20_000), 0).works);
+    assert!(bus(115_200).start(3).run(sealed, ms(20_000)).works);
 }
 
-/// Prints the table of `LINKS.md` with this command:
-/// `cargo test -p quoring --test links shared -- --nocapture`
+/// Measures the table of `LINKS.md`.
 ///
 /// covers: T7
 #[test]
 fn clusters_on_slow_shared_lines_elect_and_commit() {
-    for (baud, nodes) in [(115_200, 3), (115_200, 5), (115_200, 7), (19_200, 3), (19_200, 5), (9600, 3)] {
+    let rows = [(115_200, 3), (115_200, 5), (115_200, 7), (19_200, 3), (19_200, 5), (9600, 3)].map(|(baud, nodes)| {
         let config = bus(baud).start(nodes).config(0);
         let [heartbeat, timeout] = [config.heartbeat_interval, config.election_timeout].map(|span| span.0 / 1000);
         let time = Duration(config.election_timeout.0 * 12);
-        let reports = [0, 1, 2, 3, 4].map(|seed| bus(baud).start(nodes).run(with_pin, time, seed));
+        let reports = [0, 1, 2, 3, 4].map(|seed| Bus { seed, ..bus(baud) }.start(nodes).run(with_pin, time));
         assert!(reports.iter().all(|report| report.works), "{baud} {nodes} {reports:?}");
         let mean = |column: usize| reports.iter().map(|report| report.row[column]).sum::<f64>() / 5.0;
         let [elected, speed, idle, busy, collided] = [0, 1, 2, 3, 4].map(mean);
-        print!("| {baud} | {nodes} | {heartbeat} | {timeout} ");
-        println!("| {elected:.1} | {speed:.1} | {idle:.0} | {busy:.0} | {collided:.0} |");
-    }
+        let settings = format!("| {baud} | {nodes} | {heartbeat} | {timeout}");
+        format!("{settings} | {elected:.1} | {speed:.1} | {idle:.0} | {busy:.0} | {collided:.0} |\n")
+    });
+    assert_published(include_str!("../../LINKS.md"), &rows.concat());
 }
 
 /// covers: T7

@@ -16,9 +16,13 @@ use std::convert::Infallible;
 use std::pin::pin;
 use std::task::Poll;
 
+use embassy_futures::join::join;
 use embassy_futures::poll_once;
+use quoring::clock::OnBoard;
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::DroppedFrames;
+use quoring::transport::fragment::Fragments;
+use quoring::transport::sealed::{Sealed, SipMac};
 use quoring::{Config, Duration, NodeId, NodeSet, Transport};
 use quoring_kit::*;
 

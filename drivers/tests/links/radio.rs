@@ -1,7 +1,6 @@
 //! The transport over packet radios.
 
 use embassy_sync::channel::Channel;
-use quoring::transport::fragment::Fragments;
 use quoring::transport::radio::{PacketRadio, Radio};
 
 use crate::*;
@@ -13,10 +12,6 @@ struct Air {
     /// A radio hears nothing unless a task waits for a packet.
     listens: [Cell<bool>; 3],
     unheard: Cell<usize>,
-}
-
-fn air() -> &'static Air {
-    leak(Air { heard: [const { Channel::new() }; 3], listens: Default::default(), unheard: Cell::new(0) })
 }
 
 struct Device(usize, &'static Air);
@@ -54,23 +49,17 @@ impl PacketRadio for Device {
     }
 }
 
-fn radio(own: usize, air: &'static Air) -> Radio<NoopRawMutex, Device, 2> {
-    Radio::new(Device(own, air))
-}
-
+/// First with whole frames, then with short packets.
+///
 /// covers: T1
 #[test]
 fn three_radios_that_cannot_hear_while_they_send_are_a_cluster() {
-    let air = air();
-    elect_and_commit::<0>([0, 1, 2].map(|own| radio(own, air)));
-    assert!(air.unheard.get() > 0, "some packets come while the receiver is off");
-}
-
-/// covers: T1
-#[test]
-fn three_radios_with_short_packets_are_a_cluster() {
-    let air = air();
+    let air = || &*leak(Air { heard: [const { Channel::new() }; 3], listens: Default::default(), unheard: 0.into() });
+    let (airs, radio) = ([air(), air()], |own, air| Radio::<NoopRawMutex, _, 2>::new(Device(own, air)));
+    elect_and_commit::<0>([0, 1, 2].map(|own| radio(own, airs[0])));
+    assert!(airs[0].unheard.get() > 0, "some packets come while the receiver is off");
+    reset_time();
     elect_and_commit::<0>([0, 1, 2].map(|own| {
-        Fragments::<NoopRawMutex, _, 125, 256, 3>::new(node_id(own), radio(own, air), Box::leak(Box::default()))
+        Fragments::<NoopRawMutex, _, 125, 256, 3>::new(node_id(own), radio(own, airs[1]), Box::leak(Box::default()))
     }));
 }

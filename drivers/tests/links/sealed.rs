@@ -1,8 +1,7 @@
 //! Clusters on sealed links, with an attacker who can record and send everything. And a running
 //! cluster that changes from plain to sealed links and back.
 
-use quoring::clock::OnBoard;
-use quoring::transport::sealed::{Ascon, Cipher, Mixed, Sealed, SipMac};
+use quoring::transport::sealed::{Ascon, Cipher, Mixed};
 use quoring::{Clock, ClusterId, DEFAULT_CRC32C, Instant, Term};
 use quoring_core::wire::{Envelope, Message, VoteResponse};
 
@@ -30,10 +29,10 @@ impl Network {
     }
 
     fn link(&'static self, own: usize) -> Boxed {
-        Boxed::new(intercept(self.ends[own], async move |link, peer, frame| {
+        Boxed::new(self.ends[own]).sending(async move |link, peer, frame| {
             self.tape.borrow_mut().push((own, peer, frame.to_vec()));
             link.send(peer, frame).await
-        }))
+        })
     }
 
     /// Starts three nodes with this cipher. Returns a function for the transport of each, too.
@@ -218,31 +217,17 @@ fn sealed_frames_have_the_documented_bytes() {
     check(Ascon, "Ascon");
 }
 
-/// The link of firmware without seals. It has smaller buffers.
-struct Plain(Mailboxes);
-
-impl Transport for Plain {
-    type Error = quoring::transport::memory::Error;
-
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
-        self.0.send(peer, frame).await
-    }
-
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Self::Error> {
-        self.0.receive(&mut buffer[..256 - 16]).await
-    }
-}
-
 /// Starts plain nodes with small logs. Later a node starts with the transport of the step that is
 /// returned: 1 and 2 are mixed, and 3 is sealed.
 fn in_steps(cipher: impl Cipher + Copy + 'static) -> (Nodes<Boxed<16>>, &'static Cell<u8>) {
     reset_time();
-    let (connect, step, starts) = (mailboxes(), shared::<Cell<u8>>(), Cell::new(0));
+    let (connect, step, starts) = (mailboxes::<256, 16>(), shared::<Cell<u8>>(), Cell::new(0));
     let setup = Setup::over(move |id| {
         starts.update(|starts| starts + 1);
         let sealed = seal(connect(id), id, cipher, starts.get());
         match step.get() {
-            0 => Boxed::with_other_trailer(Plain(connect(id))),
+            // Firmware without seals has smaller buffers.
+            0 => Boxed::with_other_trailer(connect(id)).receiving(async |it, all| it.receive(&mut all[..240]).await),
             1 => Boxed::new(Mixed::sending_plain(sealed)),
             2 => Boxed::new(Mixed::sending_sealed(sealed)),
             _ => Boxed::with_other_trailer(sealed),

@@ -129,25 +129,31 @@ fn clients_get_an_empty_response_when_the_application_gives_none() {
     });
 }
 
-/// covers: P10, P15, R7
+/// The leader's store hangs, or it is cut off from its followers: scenario 20.
+///
+/// covers: P10, P15, E5, R7
 #[test]
 fn clients_that_wait_for_space_get_an_outcome_when_leadership_is_lost() {
-    let (cluster, [leader, followers @ ..]) = small().elect();
-    let (stream, session) = (leak(leader.open_stream()), leak(leader.open_session()));
-    leader.store.set_fault(Fault::Hangs);
-    let taken: Vec<_> = std::iter::from_fn(|| leader.try_propose(&[0; 100]).ok()).collect();
-    let plain = leader.propose(&[1; 100]).start_waiting();
-    let in_stream = stream.send(&[2; 100]).start_waiting();
-    let in_session = session.propose(&[3; 100]).start_waiting();
-    cluster.leader_among(&followers);
-    sleep(ms(500));
-    assert_eq!(plain.outcome(), Err(Refused::NoLeader.into()));
-    assert_eq!(in_stream.outcome().err(), Some(CloseReason::LeaderLost));
-    taken.into_iter().for_each(|proposal| assert_eq!(proposal.wait(), Err(LOST)));
-    // The session submits its command to the next leader when the store works again.
-    leader.store.set_fault(Fault::None);
-    sleep(ms(2000));
-    assert!(in_session.outcome().is_ok());
+    for hinder in [|leader: Member| leader.store.set_fault(Fault::Hangs), |leader: Member| leader.isolate()] {
+        let (cluster, [leader, followers @ ..]) = small().clients::<64>().elect();
+        let (stream, session) = (leak(leader.open_stream()), leak(leader.open_session()));
+        hinder(leader);
+        let taken: Vec<_> = std::iter::from_fn(|| leader.try_propose(&[0; 100]).ok()).inspect(|_| idle()).collect();
+        let plain = leader.propose(&[1; 100]).start_waiting();
+        let in_stream = stream.send(&[2; 100]).start_waiting();
+        let in_session = session.propose(&[3; 100]).start_waiting();
+        cluster.leader_among(&followers);
+        until(|| !leader.leads());
+        idle();
+        assert_eq!((plain.outcome(), &*leader.history()), (Err(Refused::NoLeader.into()), ""));
+        assert_eq!(in_stream.outcome().err(), Some(CloseReason::LeaderLost));
+        taken.into_iter().for_each(|proposal| assert_eq!(proposal.wait(), Err(LOST)));
+        // The session submits its command to the next leader.
+        leader.store.set_fault(Fault::None);
+        cluster.links.heal();
+        sleep(ms(2000));
+        assert!(in_session.outcome().is_ok());
+    }
 }
 
 /// Scenario 52: the leader has purged the entries, and the client's node gets a snapshot instead.
@@ -156,7 +162,9 @@ fn clients_that_wait_for_space_get_an_outcome_when_leadership_is_lost() {
 /// covers: P15, R7, S4, C6, C11
 #[test]
 fn clients_get_an_outcome_when_a_snapshot_replaces_their_entries() {
-    for hinder in [|node: Member| node.application().stop(), |node: Member| node.misses(has_data)] {
+    let hindrances: [fn(Member); 3] =
+        [|node| node.application().stop(), |node| node.application().pause_before_step(), |node| node.misses(has_data)];
+    for hinder in hindrances {
         let (cluster, [leader, follower, _]) = small().elect();
         let mut id = None;
         let clients = Clients::start(follower, |session| {

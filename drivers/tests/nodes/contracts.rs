@@ -2,7 +2,6 @@
 //! in others.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::rc::Rc;
 
 use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
@@ -53,28 +52,16 @@ fn a_store_is_tested_against_its_contract() {
     }
 }
 
-/// A transport that delivers two frames as one.
-struct Joining(Mailboxes<512, 8>);
-
-impl Transport for Joining {
-    type Error = quoring::transport::memory::Error;
-
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
-        self.0.send(peer, frame).await
-    }
-
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Self::Error> {
-        let first = self.0.receive(buffer).await?;
-        Ok(first + self.0.receive(&mut buffer[first..]).await?)
-    }
-}
-
 /// covers: X1
 #[test]
 fn a_transport_is_tested_against_its_contract() {
     let connect = mailboxes::<512, 8>();
     check_transport([0, 1].map(|id| (node_id(id), connect(id))), 256, &clock()).wait();
-    let wrong = [0, 1].map(|id| (node_id(id), Joining(connect(id))));
+    let two_as_one = async |link: Boxed, buffer: &mut [u8]| {
+        let first = link.receive(buffer).await?;
+        Ok(first + link.receive(&mut buffer[first..]).await?)
+    };
+    let wrong = [0, 1].map(|id| (node_id(id), Boxed::new(connect(id)).receiving(two_as_one)));
     assert_found(&["rule 1"], || check_transport(wrong, 256, &clock()).wait());
 }
 

@@ -75,9 +75,7 @@ fn start_holding() -> (Nodes, [Member; 2], Held) {
     follower.reboot_with(async move |_, mut committed| {
         while let Ok(step) = committed.next().await {
             match step {
-                Step::Save(save) => {
-                    assert!(held.replace(Some(save.detach().await.unwrap())).is_none(), "one at a time")
-                }
+                Step::Save(save) => assert!(held.replace(Some(save.detach().await.unwrap())).is_none(), "a second one"),
                 Step::Restore(mut restore) => {
                     while restore.read(&mut [0; 64]).await.expect("the store works") > 0 {}
                     restore.finish().expect("it was read to its end");

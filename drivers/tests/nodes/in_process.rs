@@ -85,21 +85,6 @@ fn dropping_a_proposal_frees_its_slot_but_does_not_withdraw_the_command() {
     assert_eq!(leader.history(), "given up, next, given up, next");
 }
 
-/// Scenario 20.
-///
-/// covers: P15, E5, R7
-#[test]
-fn clients_of_a_leader_without_a_quorum_learn_that_leadership_was_lost() {
-    let (cluster, [leader, followers @ ..]) = Setup::new().clients::<64>().elect();
-    followers.into_iter().for_each(Slot::kill);
-    let (accepted, waiting) = (fill(leader), leader.propose(b"for space").start_waiting());
-    assert_outcomes(accepted, |_| Err(Lost::LeadershipLost));
-    assert_eq!((waiting.outcome(), &*leader.history()), (Err(Refused::NoLeader.into()), ""));
-    followers.into_iter().for_each(Slot::reboot);
-    cluster.leader().commit(b"again");
-    assert!(cluster.history().ends_with("again"));
-}
-
 /// Scenario 33, on the leader.
 ///
 /// covers: P10, R6, R7

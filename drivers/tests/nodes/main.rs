@@ -17,7 +17,6 @@ mod session_guard;
 mod sessions;
 mod snapshots;
 mod start;
-mod stream_faults;
 mod streams;
 mod survivor;
 mod time;
@@ -30,10 +29,12 @@ mod witness;
 
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
+use std::rc::Rc;
 use std::task::Poll;
 
 use embassy_futures::poll_once;
 use embassy_futures::select::{Either, select};
+use quoring::transport::sealed::SipMac;
 use quoring::*;
 use quoring_core::wire::Message;
 use quoring_kit::*;

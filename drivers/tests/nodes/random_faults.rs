@@ -18,12 +18,16 @@ struct Run {
     cluster: Nodes,
     random: RefCell<Random>,
     clients: RefCell<Vec<Started>>,
-    /// Commands whose clients got a response.
-    acknowledged: RefCell<Vec<Vec<u8>>>,
+    /// The commands whose clients got an outcome.
+    outcomes: RefCell<Vec<(Vec<u8>, Outcome)>>,
 }
 
 impl Run {
-    fn new(seed: u64) -> &'static Self {
+    fn new(cluster: Nodes, random: Random) -> &'static Self {
+        leak(Self { cluster, random: random.into(), clients: RefCell::default(), outcomes: RefCell::default() })
+    }
+
+    fn with_random_nodes(seed: u64) -> &'static Self {
         let mut random = Random::new(seed);
         let [leases, has_few_sessions, is_old] = [2, 3, 10].map(|count| random.one_in(count));
         let setup = Setup::tuned(move |config| {
@@ -39,7 +43,7 @@ impl Run {
         if random.one_in(4) {
             cluster.links.disable_pipelining();
         }
-        leak(Self { cluster, random: random.into(), clients: RefCell::default(), acknowledged: RefCell::default() })
+        Self::new(cluster, random)
     }
 
     fn below(&self, limit: usize) -> usize {
@@ -56,18 +60,28 @@ impl Run {
         command
     }
 
+    fn add(&self, step: u8, node: Member, client: impl Future + 'static) {
+        self.clients.borrow_mut().push((step, Some(node), async { _ = client.await }.start()));
+    }
+
+    async fn note(&self, command: Vec<u8>, outcome: impl Future<Output = Result<Response, impl Into<ProposeError>>>) {
+        let outcome = outcome.await.map_err(Into::into);
+        self.outcomes.borrow_mut().push((command, outcome));
+    }
+
+    fn reboot(&self, node: Member) {
+        node.reboot();
+        self.clients.borrow_mut().iter_mut().for_each(|(_, own, _)| _ = own.take_if(|own| *own == node));
+    }
+
     /// Starts a client, or causes a fault.
     fn step(&'static self, step: u8, action: usize) {
-        let (node, links, mut clients) = (self.cluster[self.below(3)], self.cluster.links, self.clients.borrow_mut());
-        let mut add = |client| clients.push((step, Some(node), client));
+        let (node, links) = (self.cluster[self.below(3)], self.cluster.links);
         match action {
-            0 => (0..self.below(5)).for_each(|_| add(async move { _ = node.read().await }.start())),
-            1 | 2 => add(self.use_session(node, step).start()),
-            3 | 4 => add(self.use_stream(node, step).start()),
-            5 => {
-                let transfer = node.transfer((self.below(2) == 0).then(|| node_id(self.below(3))));
-                add(async move { _ = transfer.await }.start());
-            }
+            0 => (0..self.below(5)).for_each(|_| self.add(step, node, node.read())),
+            1 | 2 => self.add(step, node, self.use_session(node, step)),
+            3 | 4 => self.add(step, node, self.use_stream(node, step)),
+            5 => self.add(step, node, node.transfer((self.below(2) == 0).then(|| node_id(self.below(3))))),
             6 => self.lose_frames(),
             7 => match self.below(3) {
                 0 => node.isolate(),
@@ -76,11 +90,9 @@ impl Run {
             },
             8 if self.below(2) == 0 => node.application().stop(),
             8 => node.application().resume(),
-            _ if self.below(3) == 0 => {
-                node.reboot();
-                clients.iter_mut().for_each(|(_, own, _)| _ = own.take_if(|own| *own == node));
-            }
+            _ if self.below(3) == 0 => self.reboot(node),
             _ => {
+                let mut clients = self.clients.borrow_mut();
                 let waiting = clients.iter().position(|(.., client)| !client.is_done());
                 waiting.into_iter().for_each(|at| executor().cancel(&clients.remove(at).2));
             }
@@ -91,9 +103,7 @@ impl Run {
         let Ok(mut session) = node.session().await else { return };
         for number in 0..=self.below(6) {
             let command = self.command(SESSION, step, number, 120);
-            if session.propose(&command).await.is_ok() {
-                self.acknowledged.borrow_mut().push(command);
-            }
+            self.note(command.clone(), session.propose(&command)).await;
         }
     }
 
@@ -102,8 +112,20 @@ impl Run {
         for number in 0..=self.below(20) {
             let command = self.command(STREAM, step, number, 100);
             let Ok(sent) = stream.send(&command).await else { return };
-            if self.below(2) == 0 && sent.await.is_ok() {
-                self.acknowledged.borrow_mut().push(command);
+            if self.below(2) == 0 {
+                self.note(command, sent).await;
+            }
+        }
+    }
+
+    /// Sends commands in ten streams, one after the other, without waiting for their outcomes.
+    async fn keep_sending(&'static self, node: Member) {
+        for step in (0..10).map(|count| 10 * node.id.get() + count) {
+            let Ok(mut stream) = node.stream().await else { continue };
+            for command in (0..20).map(|number| vec![STREAM, step, number]) {
+                let Ok(sent) = stream.send(&command).await else { break };
+                self.add(step, node, self.note(command, sent));
+                executor().sleep(ms(7)).await;
             }
         }
     }
@@ -119,22 +141,13 @@ impl Run {
         });
     }
 
-    fn run(&'static self) {
-        self.cluster.leader();
-        let weights = [(); 10].map(|()| self.below(4).max(1));
-        for step in 0..120 {
-            let mut actions = std::iter::repeat_with(|| self.below(10));
-            self.step(step, actions.find(|action| self.below(4) < weights[*action]).unwrap());
-            sleep(ms([0, 1, 20, 150, 700][self.below(5)]));
-        }
+    /// Ends all faults, and checks the outcomes. Returns the number of applied commands.
+    fn check(&self) -> usize {
         self.cluster.links.heal();
         self.cluster.iter().for_each(|node| node.application().resume());
         sleep(ms(30_000));
         self.cluster.leader().commit(b"end");
         sleep(ms(1000));
-    }
-
-    fn check(&self) {
         let states = self.cluster.each(|node| (node.status(), node.refusals()));
         for (step, node, client) in self.clients.take() {
             assert!(client.is_done() || node.is_none(), "step {step} on {node:?} waits forever: {states:#?}");
@@ -147,9 +160,13 @@ impl Run {
             // A stream closes when a command is refused. A session does not.
             assert!(number == next || kind == SESSION && number > next, "{command:?} instead of number {next}");
         }
-        for command in self.acknowledged.take() {
-            assert!(seen.contains(&command), "{command:?} was acknowledged and is not applied");
+        for (command, outcome) in self.outcomes.take() {
+            match outcome.map(|count| usize::from_le_bytes(count[..].try_into().unwrap())) {
+                Ok(count) => assert_eq!(applied[count - 1], command, "a response belongs to its command"),
+                Err(error) => assert!(error != Lost::NotStored.into() || !seen.contains(&command), "{command:?}"),
+            }
         }
+        applied.len()
     }
 }
 
@@ -158,8 +175,38 @@ impl Run {
 fn clients_get_correct_outcomes_under_random_faults() {
     for seed in 1..=short_or_full(200, 10_000) {
         println!("seed {seed}");
-        let run = Run::new(seed);
-        run.run();
+        let run = Run::with_random_nodes(seed);
+        run.cluster.leader();
+        let weights = [(); 10].map(|()| run.below(4).max(1));
+        for step in 0..120 {
+            let mut actions = std::iter::repeat_with(|| run.below(10));
+            run.step(step, actions.find(|action| run.below(4) < weights[*action]).unwrap());
+            sleep(ms([0, 1, 20, 150, 700][run.below(5)]));
+        }
         run.check();
+    }
+}
+
+/// Scenario 48: the leader is isolated, killed, or transfers leadership while each node has an
+/// active stream.
+///
+/// covers: C1, C5, C6, R7
+#[test]
+fn a_change_of_leader_commits_a_prefix_of_each_stream() {
+    for seed in 0..30 {
+        let (cluster, nodes @ [leader, ..]) = Setup::tuned(move |config| config.seed = seed).elect();
+        let run = Run::new(cluster, Random::new(seed + 1));
+        nodes.into_iter().for_each(|node| run.add(0, node, run.keep_sending(node)));
+        sleep(Duration(20_000 + run.below(20_000) as u64));
+        match seed % 3 {
+            0 => leader.isolate(),
+            1 => leader.kill(),
+            _ => _ = leader.transfer(None).wait(),
+        }
+        sleep(ms(4000));
+        if !leader.runs() {
+            run.reboot(leader);
+        }
+        assert!(run.check() > 60, "later streams work");
     }
 }

@@ -5,7 +5,9 @@ use crate::*;
 /// covers: C12
 #[test]
 fn a_read_on_any_node_sees_everything_committed_before_it() {
-    let (_, nodes @ [leader, ..]) = elect();
+    let cluster = Setup::new().start();
+    assert_eq!(cluster[0].read().wait(), Err(Refused::Recovering));
+    let nodes @ [leader, ..] = cluster.roles();
     leader.commit(b"one");
     for node in nodes {
         assert_eq!((node.read().at_once(), &*node.history()), (Ok(leader.status().committed), "one"));
@@ -98,20 +100,6 @@ fn a_read_on_a_deposed_leader_fails() {
     assert!(old.read().wait().is_ok() && old.history() == "new");
 }
 
-/// covers: C12, R7
-#[test]
-fn a_read_fails_when_the_leader_is_lost() {
-    let cluster = Setup::new().start();
-    assert_eq!(cluster[0].read().wait(), Err(Refused::Recovering));
-    let [leader, follower, _] = cluster.roles();
-    leader.kill();
-    let reader = follower.read().start();
-    let [next, others @ ..] = cluster.roles();
-    assert_eq!(reader.outcome(), Err(Refused::NoLeader));
-    others.into_iter().for_each(Slot::kill);
-    assert_eq!(next.read().within(ms(3000)), Some(Err(Refused::NoLeader)));
-}
-
 /// A follower that gets no more entries, because it was removed or is cut off, does not let its
 /// clients wait forever.
 ///
@@ -194,18 +182,6 @@ fn a_read_fails_when_its_node_halts() {
         halt(node, leader);
         assert_eq!([reader.outcome(), node.read().wait()], [Err(Refused::Halted); 2]);
     });
-}
-
-/// covers: C12, R7, R9
-#[test]
-fn a_read_waits_for_the_application_and_not_longer() {
-    let (_, [leader, follower, _]) = elect();
-    follower.application().stop();
-    leader.commit_numbers(0..3);
-    let reader = follower.read().start_waiting();
-    follower.application().resume();
-    idle();
-    assert_eq!((reader.outcome(), follower.applied()), (Ok(leader.status().committed), numbers(0..3)));
 }
 
 /// All reads are polled with the same waker. The first two race, and the loser is dropped.

@@ -6,23 +6,24 @@ mod example;
 use std::future::poll_fn;
 
 use embassy_futures::select::select_array;
-use quoring::transport::sealed::SipMac;
 
 use self::example::{Multicast, replicate};
 use crate::*;
 
+/// The datagrams and bytes that a node has sent.
+type Traffic = (usize, usize);
+
 /// A link that carries each datagram to all three nodes.
 #[derive(Default)]
 struct Bus {
-    /// The datagrams and bytes that each node has sent.
-    sent: [Cell<(usize, usize)>; 3],
+    sent: [Cell<Traffic>; 3],
     /// Decides which receiver misses a datagram.
     losses: RefCell<Option<Random>>,
 }
 
 impl Bus {
     fn port(&'static self, node: usize, mailboxes: Mailboxes<512, 64>) -> Multicast<Boxed> {
-        let link = intercept(mailboxes, async move |mailboxes, _, datagram| {
+        let link = Boxed::new(mailboxes).sending(async move |mailboxes, _, datagram| {
             self.sent[node].update(|(datagrams, bytes)| (datagrams + 1, bytes + datagram.len()));
             for receiver in NodeSet::first(3).without(node_id(node)).iter() {
                 if !self.losses.borrow_mut().as_mut().is_some_and(|random| random.one_in(10)) {
@@ -31,24 +32,20 @@ impl Bus {
             }
             Ok(())
         });
-        Multicast { node: node_id(node), link: Boxed::new(link) }
+        Multicast { node: node_id(node), link }
     }
 }
 
-/// Replicates 300 commands of 100 bytes, one after the other. Returns the datagrams and bytes that
-/// the leader sends with the loop of the nodes, and with that of the example.
-fn compare<T: Transport + 'static>(
-    link: fn(Multicast<Boxed>, usize) -> T,
-    losses: Option<Random>,
-) -> [(usize, usize); 2] {
-    let traffic = [false, true].map(|uses_example| {
+/// Replicates 300 commands of 100 bytes, one after the other. Returns what the leader sends
+/// with the loop of the nodes, and with that of the example.
+fn compare<T: Transport + 'static>(link: fn(Multicast<Boxed>, usize) -> T, losses: Option<Random>) -> [Traffic; 2] {
+    [false, true].map(|uses_example| {
         reset_time();
         let (bus, connect) = (shared::<Bus>(), mailboxes());
         let port = move |node| bus.port(node, connect(node));
         let mut setup = Setup::over(move |node| link(port(node), node));
         if uses_example {
-            setup =
-                setup.replicate(move |node, replicators| node.spawn(replicate(replicators, leak(port(node.number)))));
+            setup = setup.replicate(move |node, all| node.spawn(replicate(all, leak(port(node.number)))));
         }
         let (cluster, [leader, ..]) = setup.elect();
         bus.losses.replace(losses.clone());
@@ -57,29 +54,24 @@ fn compare<T: Transport + 'static>(
         cluster.agree(300);
         cluster.applied();
         bus.sent[leader.number].get()
-    });
-    println!("the leader sends {:?} datagrams and bytes instead of {:?}", traffic[1], traffic[0]);
-    traffic
+    })
 }
 
-/// On sealed links, each frame has a tag of its own after the entries.
+/// On sealed links, each frame has a tag of its own after the entries. Followers that miss
+/// different datagrams need different entries.
 ///
 /// covers: X3
 #[test]
 fn entries_for_two_followers_are_sent_once() {
-    let sealed = compare(|port, node| Boxed::<SEAL>::new(seal(port, node, SipMac, 0)), None);
-    for [usual, shared] in [compare(|port, _| Boxed::<0>::new(port), None), sealed] {
+    let [plain, lossy] = [None, Some(Random::new(7))].map(|losses| compare(|port, _| Boxed::<0>::new(port), losses));
+    for [usual, shared] in [plain, compare(|port, node| Boxed::<SEAL>::new(seal(port, node, SipMac, 0)), None)] {
         assert!(shared.0 * 100 <= usual.0 * 55 && shared.1 * 100 <= usual.1 * 70, "{shared:?}, {usual:?}");
     }
-}
-
-/// Followers that miss different datagrams need different entries.
-///
-/// covers: X3
-#[test]
-fn nodes_agree_although_followers_miss_different_datagrams() {
-    let [usual, shared] = compare(|port, _| Boxed::<0>::new(port), Some(Random::new(7)));
-    assert!(shared.1 < usual.1, "{shared:?}, {usual:?}");
+    assert!(lossy[1].1 < lossy[0].1, "{lossy:?}");
+    let names = ["`Replicator::run`", "the loop of the example"];
+    let names = ["", ", with losses"].into_iter().flat_map(|losses| names.map(|name| format!("{name}{losses}")));
+    let rows = names.zip([plain, lossy].concat()).map(|(name, sent)| format!("| {name} | {} | {} |\n", sent.0, sent.1));
+    assert_published(include_str!("../../guide/links.md"), &String::from_iter(rows));
 }
 
 /// Runs a replicator, but drops calls of `next` after different numbers of polls.

@@ -1,7 +1,5 @@
 //! Two running boards with one id, for instance because of a wrong switch.
 
-use quoring::transport::sealed::SipMac;
-
 use crate::*;
 
 /// The board that starts later, with the id of another one.
@@ -23,14 +21,14 @@ impl Bus {
     }
 
     fn plug(&'static self, own: usize, mailboxes: Mailboxes<256, 64>) -> Boxed {
-        Boxed::new(intercept(mailboxes, async move |mailboxes, peer, frame| {
+        Boxed::new(mailboxes).sending(async move |mailboxes, peer, frame| {
             for board in (0..4).filter(|board| *board != own && self.other_side[*board] == self.other_side[own]) {
                 if node_id(self.id(board)) == peer {
                     mailboxes.send(node_id(board), frame).await?;
                 }
             }
             Ok(())
-        }))
+        })
     }
 }
 
@@ -70,14 +68,9 @@ fn start_spare<T: Transport + 'static>(link: fn(Boxed, usize, u64) -> T) {
     }
 }
 
-/// covers: N5
-#[test]
-fn a_second_board_with_one_id_stops() {
-    start_spare(|plug, _, _| plug);
-}
-
 /// covers: N5, T4
 #[test]
-fn a_second_board_with_one_id_stops_on_sealed_links() {
+fn a_second_board_with_one_id_stops_on_plain_and_sealed_links() {
+    start_spare(|plug, _, _| plug);
     start_spare(|plug, id, random| Boxed::<SEAL>::new(seal(plug, id, SipMac, random)));
 }

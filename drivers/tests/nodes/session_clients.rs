@@ -30,11 +30,8 @@ fn a_command_on_an_isolated_leader_has_an_unknown_outcome_except_in_a_session() 
         session.propose(b"first").wait().unwrap();
         idle();
         // The followers' responses are lost, so the leader commits nothing.
-        if are_replicated {
-            cluster.links.cut_incoming(leader.number)
-        } else {
-            leader.isolate()
-        }
+        cluster.links.cut_incoming(leader.number);
+        followers.into_iter().filter(|_| !are_replicated).for_each(|follower| leader.cut_to(follower));
         let (id, plain) = (session.id(), leader.propose(b"plain").start());
         let in_session = session.propose(b"session").start_waiting();
         assert_eq!(followers.map(|node| node.status().last.0 > 3), [are_replicated; 2]);
@@ -49,6 +46,9 @@ fn a_command_on_an_isolated_leader_has_an_unknown_outcome_except_in_a_session() 
         cluster.leader();
         sleep(ms(500));
         assert_eq!((in_session.outcome(), &*cluster.history()), (Ok(response(count)), history));
+        leader.reboot();
+        cluster.agree(count);
+        assert_eq!(leader.resume_session(id, 2).propose(b"session").wait(), Ok(response(count)));
     }
 }
 
@@ -150,9 +150,7 @@ fn sessions_work_as_soon_as_the_last_node_supports_them() {
 #[test]
 fn the_smallest_session_limit_of_all_nodes_counts() {
     let cluster = Setup::new().start();
-    cluster[..2]
-        .iter()
-        .for_each(|node| node.install(|config| config.capabilities = Capabilities::ALL.with_sessions(4)));
+    (0..2).for_each(|node| cluster[node].install(|config| config.capabilities = Capabilities::ALL.with_sessions(4)));
     let [.., node] = cluster.led_by_first();
     let (mut stream, mut sessions) = (node.open_stream(), [node; 5].map(Slot::open_session));
     assert_eq!(send(&mut stream, b"item"), Ok(response(1)));

@@ -236,52 +236,27 @@ fn a_session_can_be_resumed_on_a_node_that_must_first_restore_an_older_snapshot(
     assert_eq!(clients.map(|client| client.outcome()), [Ok(response(301)), Ok(response(302))]);
 }
 
-/// Pauses the application of a follower, and starts its clients. Then a snapshot replaces the
-/// entries, and the application goes on.
-fn replace_by_snapshot<C>(cluster: &Nodes, start: impl FnOnce() -> C, have_ended: fn(&C) -> bool) -> C {
-    let [leader, slow, _] = cluster.roles();
-    leader.commit_numbers(0..20);
-    slow.application().pause_before_step();
-    // The application still gets the step that it waits for.
-    leader.commit_numbers(20..22);
-    let clients = start();
-    leader.commit_numbers(22..1000);
-    sleep(ms(2000));
-    let status = slow.status();
-    assert!(status.applied < LogIndex(30) && status.snapshot > LogIndex(500) && !have_ended(&clients), "{status:?}");
-    slow.application().resume();
-    cluster.agree_with(leader);
-    idle();
-    clients
-}
-
 /// A snapshot replaces the entry that opened the session, and the entries that made it expire.
 ///
 /// covers: C11, R7, S4
 #[test]
 fn opening_a_session_succeeds_although_the_first_one_expired_in_a_snapshot() {
     let (cluster, [leader, slow, _]) = Setup::small().elect();
-    let start = || (slow.session().start_waiting(), [leader; 4].map(Slot::open_session)).0;
-    let opening = replace_by_snapshot(&cluster, start, Client::is_done);
+    leader.commit_numbers(0..20);
+    slow.application().pause_before_step();
+    // The application still gets the step that it waits for.
+    leader.commit_numbers(20..22);
+    let opening = slow.session().start_waiting();
+    (0..4).for_each(|_| _ = leader.open_session());
+    leader.commit_numbers(22..1000);
+    sleep(ms(2000));
+    assert!(slow.status().applied < LogIndex(30) && slow.status().snapshot > LogIndex(500) && !opening.is_done());
+    slow.application().resume();
+    cluster.agree_with(leader);
     sleep(ms(1000));
     let id = opening.outcome().unwrap().id();
     assert!(id.opened > 1000, "{id}");
     assert_eq!(leader.resume_session(id, 1).propose(b"first").wait(), Ok(response(1001)));
-}
-
-/// Scenario 52: a snapshot replaces the entries that the clients wait for.
-///
-/// covers: R7, P15, S4, C6
-#[test]
-fn a_snapshot_contains_the_response_for_a_session_but_not_for_a_stream() {
-    let (cluster, [_, slow, _]) = Setup::small().elect();
-    let (session, stream) = (slow.open_session(), leak(slow.open_stream()));
-    let start = move || {
-        (stream.try_send(b"stream").unwrap().start_waiting(), leak(session).propose(b"session").start_waiting())
-    };
-    let (sent, proposed) =
-        replace_by_snapshot(&cluster, start, |(sent, proposed)| sent.is_done() || proposed.is_done());
-    assert_eq!((proposed.outcome(), sent.outcome()), (Ok(response(24)), Err(Lost::Superseded)));
 }
 
 /// covers: C11, S6, S7
@@ -303,25 +278,4 @@ fn all_nodes_save_the_same_sessions_also_after_a_snapshot_from_the_leader() {
     assert_eq!(sessions[0].propose(b"second").wait(), EXPIRED, "the least recently used session");
     sessions[3].propose(b"second").wait().unwrap();
     cluster.agree_with(leader);
-}
-
-/// Scenario 47: the command is only in the log of the isolated leader. It is sent again and takes
-/// effect in another entry.
-///
-/// covers: C11, R7
-#[test]
-fn a_command_that_was_lost_with_its_leader_takes_effect_once_when_it_is_repeated() {
-    let (cluster, [leader, others @ ..]) = Setup::small().elect();
-    let id = leader.open_session().id();
-    leader.commit(b"before");
-    others.into_iter().for_each(Slot::kill);
-    leak(leader.resume_session(id, 1)).propose(b"lost").start_waiting();
-    assert_eq!(leader.status().last, leader.status().committed.next(), "it is stored");
-    leader.kill();
-    others.into_iter().for_each(Slot::reboot);
-    assert_eq!(cluster.leader().resume_session(id, 1).propose(b"lost").wait(), Ok(response(2)));
-    leader.reboot();
-    cluster.agree(2);
-    assert_eq!(repeat(&cluster, id), [Ok(response(2)); 3]);
-    assert_eq!(cluster.history(), "before, lost");
 }

@@ -66,6 +66,7 @@ fn without_snapshots_the_log_fills_up_and_proposals_are_refused() {
     let (cluster, [leader, ..]) = Setup::small().elect();
     let taken = cluster.fill_log();
     assert!(taken > 100 && leader.leads() && leader.status().start == LogIndex::ZERO, "{taken} entries");
+    assert_eq!(leader.waits_for(), Some(Wait::Snapshot));
     // The full log still has space for votes.
     leader.kill();
     let next = cluster.leader();

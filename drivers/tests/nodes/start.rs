@@ -3,7 +3,6 @@
 use std::fs;
 use std::marker::PhantomData;
 use std::path::Path;
-use std::rc::Rc;
 
 use embassy_futures::select::select3;
 use quoring::clock::OnBoard;
@@ -108,10 +107,10 @@ fn boards_without_random_numbers_come_back_and_take_commands() {
     let (connect, random) = (mailboxes::<256, 16>(), &*leak(RefCell::new(Random::new(7))));
     let pause = move |least: u64, spread| Duration(least + random.borrow_mut().below(spread) as u64);
     let setup = Setup::over(move |node| {
-        Boxed::<0>::new(intercept(connect(node), async move |link, peer, frame| {
+        Boxed::<0>::new(connect(node)).sending(async move |link, peer, frame| {
             executor().sleep(pause(100, 20)).await;
             link.send(peer, frame).await
-        }))
+        })
     });
     let boot = |board: Member<Boxed>| {
         let start = now();

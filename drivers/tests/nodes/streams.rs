@@ -45,11 +45,8 @@ fn a_stream_appends_on_the_leader_and_forwards_on_a_follower() {
     idle();
     for node in cluster.iter() {
         let requests: Vec<_> = node.application().requests.take().into_iter().map(Option::unwrap).collect();
-        assert!(requests.iter().map(|request| request.client.node().unwrap()).eq([
-            leader.id,
-            follower.id,
-            follower.id
-        ]));
+        let clients = requests.iter().map(|request| request.client.node().unwrap());
+        assert!(clients.eq([leader.id, follower.id, follower.id]));
         assert_eq!([requests[1].sequence, requests[2].sequence], [0, 1]);
     }
 }
@@ -415,14 +412,14 @@ fn a_stream_on_a_follower_is_nearly_as_fast_as_one_on_the_leader() {
         reset_time();
         let connect = mailboxes::<512, 64>();
         let setup = Setup::over(move |node| {
-            Boxed::<0>::new(intercept(connect(node), async move |&link, peer, frame| {
+            Boxed::<0>::new(connect(node)).sending(async move |link, peer, frame| {
                 let (frame, arrival) = (frame.to_vec(), now() + Duration(round_trip / 2));
                 executor().spawn(async move {
                     clock().sleep_until(arrival).await;
                     link.send(peer, &frame).await.unwrap();
                 });
                 Ok(())
-            }))
+            })
         });
         let (_, [leader, follower, _]) = setup.logs(4 << 20, 0).memory::<2048, 512, 512, 16, 8, 8192, 512>().elect();
         let times = [leader, follower].map(|node| {

@@ -136,17 +136,15 @@ fn each_of_the_two_steps_of_an_update_can_be_taken_back() {
 
 #[test]
 fn a_node_goes_back_while_the_last_one_is_updated() {
-    for is_off_meanwhile in [false, true] {
+    // Node 1 has old firmware meanwhile, or is off.
+    for meanwhile in [&[1][..], &[]] {
         let boards = Boards::new(OLD, 1000);
         boards.install(&[0, 1], NEW);
         // The leader hears that node 1 has new firmware.
         boards.nodes.led_by_first();
         sleep(SOON);
-        if is_off_meanwhile {
-            boards.nodes[1].kill()
-        } else {
-            boards.install(&[1], OLD)
-        }
+        boards.nodes[1].kill();
+        boards.install(meanwhile, OLD);
         boards.install(&[2], NEW);
         boards.install(&[1], OLD);
         assert_eq!(boards.versions(), [1; 3]);
@@ -193,9 +191,9 @@ fn a_spare_board_with_old_firmware_applies_no_new_command() {
 fn time_stamps_are_switched_on_and_back() {
     for snapshot_after in SNAPSHOTS {
         let boards = Boards::new(WITHOUT_TIME, snapshot_after);
-        [WITH_TIME, WITHOUT_TIME, WITH_TIME, WITH_STAMPS, WITH_TIME]
-            .into_iter()
-            .for_each(|firmware| boards.install_on_all(firmware));
+        for firmware in [WITH_TIME, WITHOUT_TIME, WITH_TIME, WITH_STAMPS, WITH_TIME] {
+            boards.install_on_all(firmware);
+        }
         assert_eq!(boards.check(Capabilities::TIME), Ok(()));
         assert_eq!(boards.check(Capabilities::NONE), Err(FirmwareError::TimeStamps));
         boards.install(&[0], WITHOUT_TIME);

@@ -110,13 +110,6 @@ fn a_node_that_was_removed_while_it_was_off_names_this_as_a_possible_cause() {
     assert!(lasting_wait(removed).unwrap().to_string().contains("was removed"), "{:?}", removed.waits_for());
 }
 
-#[test]
-fn a_full_log_asks_for_a_snapshot() {
-    let (cluster, [leader, ..]) = Setup::new().logs(8192, 4096).elect();
-    cluster.fill_log();
-    assert_eq!(leader.waits_for(), Some(Wait::Snapshot));
-}
-
 /// Each of the three nodes fails at the first moment at which the leader says that one may.
 #[test]
 fn a_new_pair_with_a_witness_tells_when_it_survives_a_failure() {

@@ -1,6 +1,5 @@
 //! Address lists as people write them, errors at the start of a node, and the size of its frames.
 
-use crate::client::Ended;
 use crate::*;
 
 /// Starts node 0 and stops it at once.
@@ -89,26 +88,12 @@ fn frames_fit_into_an_ethernet_packet_with_ipv6() {
     cluster.expect("get color", "ok value green");
     cluster.kill(2);
     (0..200).for_each(|key| assert_eq!(client.execute(&format!("put {key} {}", "v".repeat(512))), "created"));
-    let (tap, address) = (UdpSocket::bind("127.0.0.1:0").unwrap(), cluster.addresses[2].clone());
-    tap.set_read_timeout(Some(TIMEOUT)).unwrap();
-    let tap_address = tap.local_addr().unwrap();
-    for node in 0..2 {
-        cluster.redirect(node, 2, tap_address);
-        cluster.await_message(node, "now go to");
-    }
-    let longest = thread::spawn(move || {
-        let (mut frame, mut longest) = ([0; 2048], 0);
-        while let Ok(size @ 1..) = tap.recv(&mut frame) {
-            longest = size.max(longest);
-            tap.send_to(&frame[..size], &address).unwrap();
-        }
-        longest
+    let longest = shared::<AtomicU64>();
+    cluster.tap(2, move |frame| {
+        longest.fetch_max(frame.len() as u64, Relaxed);
+        vec![frame]
     });
     cluster.restart(2);
     assert!(cluster.ask(2, "get 199").starts_with("ok value v"));
-    // An empty datagram ends the tap.
-    let stopper = UdpSocket::bind("127.0.0.1:0").unwrap();
-    until("the tap", || stopper.send_to(&[], tap_address).is_ok() && longest.is_finished());
-    let longest = longest.join().unwrap();
-    assert!((1400..=1452).contains(&longest), "{longest}");
+    assert!((1400..=1452).contains(&longest.load(Relaxed)), "{longest:?}");
 }

@@ -152,7 +152,6 @@ impl MockNode {
         run(&[&["--client", "--peers", &self.address], arguments].concat(), input)
     }
 
-    /// Waits for the next requests.
     pub(crate) fn requests(&self, count: usize) -> Vec<String> {
         (0..count).map(|_| self.requests.recv_timeout(TIMEOUT).expect("a request in time")).collect()
     }

@@ -3,7 +3,6 @@
 use quoring::ClusterId;
 use quoring::store::file::{FileLog, FileSize};
 
-use crate::client::Ended;
 use crate::*;
 
 /// Three node processes, and perhaps a fourth one. Dropping them kills them and removes their logs.
@@ -11,7 +10,6 @@ pub(crate) struct Cluster {
     /// The folder with everything that the nodes write.
     pub(crate) folder: PathBuf,
     pub(crate) addresses: Vec<String>,
-    /// More options of the nodes.
     options: &'static [&'static str],
     nodes: [Option<Process>; 4],
 }
@@ -21,7 +19,6 @@ impl Cluster {
         Self::start_with(&[])
     }
 
-    /// Starts nodes with more options.
     pub(crate) fn start_with(options: &'static [&'static str]) -> Self {
         let mut cluster = Self::new(options);
         cluster.restart_all();
@@ -43,12 +40,8 @@ impl Cluster {
 
     fn new(options: &'static [&'static str]) -> Self {
         let [ports @ .., _] = free_ports();
-        Self {
-            folder: folder(&ports[0].to_string()),
-            addresses: ports.map(local).into(),
-            options,
-            nodes: Default::default(),
-        }
+        let (folder, addresses) = (folder(&ports[0].to_string()), ports.map(local).into());
+        Self { folder, addresses, options, nodes: Default::default() }
     }
 
     pub(crate) fn disk(&self, node: usize) -> PathBuf {
@@ -104,6 +97,20 @@ impl Cluster {
         self.process(node).tell(format!("peer {peer} {address}\n"));
     }
 
+    /// Leads the frames for a node through a function, which returns the datagrams that arrive.
+    pub(crate) fn tap(&self, node: usize, change: impl Fn(&[u8]) -> Vec<&[u8]> + Send + 'static) {
+        let (tap, address, mut frame) = (UdpSocket::bind(local(0)).unwrap(), self.addresses[node].clone(), [0; 2048]);
+        for other in [(node + 1) % 3, (node + 2) % 3] {
+            self.redirect(other, node, tap.local_addr().unwrap());
+            self.await_message(other, "now go to");
+        }
+        thread::spawn(move || {
+            while let Ok(size) = tap.recv(&mut frame) {
+                change(&frame[..size]).iter().for_each(|datagram| _ = tap.send_to(datagram, &address));
+            }
+        });
+    }
+
     /// Sends `stop` to the node, which must end with success.
     pub(crate) fn stop(&mut self, node: usize) {
         self.process(node).tell("stop\n");
@@ -136,10 +143,8 @@ impl Cluster {
 
     /// Runs a client with these arguments until it ends.
     pub(crate) fn run(&self, arguments: &str) -> Ended {
-        run(
-            &Vec::from_iter(["--client", "--peers", &self.addresses.join(",")].into_iter().chain(arguments.split(' '))),
-            b"",
-        )
+        let peers = self.addresses.join(",");
+        run(&Vec::from_iter(["--client", "--peers", &peers].into_iter().chain(arguments.split(' '))), b"")
     }
 
     pub(crate) fn link(&self, node: usize) -> Link {
@@ -163,7 +168,6 @@ impl Cluster {
         self.ask(node, "open").strip_prefix("ok ").unwrap().into()
     }
 
-    /// Waits for a leader.
     pub(crate) fn leader(&self) -> usize {
         await_some("a leader", || (0..4).find(|&node| self.status(node).contains(": leader,")))
     }
@@ -181,11 +185,6 @@ impl Cluster {
     /// Returns the number after a word in the status of the node, such as `term` or `applied`.
     pub(crate) fn number(&self, node: usize, word: &str) -> Option<u64> {
         self.status(node).split_once(&format!("{word} "))?.1.split(',').next()?.parse().ok()
-    }
-
-    /// Returns the highest index that a running node has applied.
-    pub(crate) fn highest_applied(&self) -> Option<u64> {
-        (0..3).filter_map(|node| self.number(node, "applied")).max()
     }
 }
 

@@ -1,6 +1,5 @@
 //! Commands as editors and shells save them.
 
-use crate::client::Ended;
 use crate::*;
 
 /// Runs a client at a node that responds to each request with the request.

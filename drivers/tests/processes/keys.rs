@@ -1,6 +1,5 @@
 //! Key files as people copy them, logs with another key or id, and the replacement of the key.
 
-use crate::client::Ended;
 use crate::*;
 
 /// Starts one of three nodes with this log and key, and stops it at once.
@@ -79,9 +78,8 @@ fn a_log_with_data_is_kept_if_the_key_or_the_id_is_wrong() {
     let [log, key, other] = [&format!("node-{node}"), "cluster.key", "other"].map(|name| cluster.folder.join(name));
     fs::write(&other, (0..32).collect::<Vec<u8>>()).unwrap();
     for (id, key, cause) in [(node, other, "Probably the key file"), ((node + 1) % 3, key, "Probably the id")] {
-        assert!(
-            !start_and_stop(&id.to_string(), &log, &key).assert(1, &[cause, "so keep it"]).messages.contains("delete")
-        );
+        let ended = start_and_stop(&id.to_string(), &log, &key);
+        assert!(!ended.assert(1, &[cause, "so keep it"]).messages.contains("delete"));
     }
     cluster.restart(node);
     assert_eq!(cluster.ask(node, "get color"), "ok value green");
@@ -123,4 +121,17 @@ fn the_key_is_replaced_while_the_cluster_runs() {
     cluster.restart(2);
     until("refused hellos", || (0..3).any(|node| cluster.status(node).contains("another key")));
     assert!(cluster.link(2).ask("get steps").is_none_or(|reply| reply.starts_with("retry ")));
+}
+
+/// covers: T4
+#[test]
+fn forged_and_repeated_frames_have_no_effect_and_show_in_the_status() {
+    /// A vote response with the last possible term.
+    const FORGED: &[u8] = &[0, 0, 0, 0, 0x44, 0, 0, 0, 0, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 255, 0, 0, 0, 0];
+    let cluster = Cluster::start();
+    let follower = (cluster.leader() + 1) % 3;
+    cluster.tap(follower, |frame| vec![frame, frame, FORGED]);
+    cluster.await_status(follower, "messages that were sent again");
+    cluster.await_status(follower, "messages without a seal");
+    assert!(cluster.ask(follower, "get color") == "ok not found" && cluster.number(follower, "term").unwrap() < 50);
 }

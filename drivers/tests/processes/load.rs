@@ -48,10 +48,9 @@ impl Load {
         self.progress.stop.store(true, Relaxed);
         let mut counts = Vec::new();
         for written in self.writers.into_iter().map(|writer| writer.join().unwrap()) {
-            written
-                .values
-                .iter()
-                .for_each(|(key, value)| cluster.expect(&format!("get {key}"), &format!("ok value {value}")));
+            for (key, value) in written.values {
+                cluster.expect(&format!("get {key}"), &format!("ok value {value}"));
+            }
             counts.extend(written.counts);
         }
         counts.sort_unstable();
@@ -91,13 +90,8 @@ fn read(mut links: [Link; 3], progress: &Progress) -> [usize; 3] {
     while !progress.stop.load(Relaxed) {
         for (node, link) in links.iter_mut().enumerate() {
             let acknowledged = progress.count.load(Relaxed);
-            let reply = link.ask("get count").unwrap_or_default();
-            let count = if reply == "ok not found" {
-                Some(0)
-            } else {
-                reply.strip_prefix("ok value ").map(|count| count.parse().unwrap())
-            };
-            if let Some(count) = count {
+            let reply = link.ask("get count").unwrap_or_default().replace("not found", "value 0");
+            if let Some(count) = reply.strip_prefix("ok value ").map(|count| count.parse::<u64>().unwrap()) {
                 assert!(count >= acknowledged, "node {node}: {count} is older than {acknowledged}");
                 reads[node] += 1;
             }

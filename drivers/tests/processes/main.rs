@@ -1,12 +1,10 @@
 //! Nodes in real time, as processes and on threads. Most tests run the example `key_value`.
 
 mod addresses;
-mod attack;
 mod client;
 mod cluster;
 mod commands;
 mod event_loop;
-mod failover;
 mod fairness;
 mod keys;
 mod load;
@@ -34,7 +32,7 @@ use std::{fs, thread};
 
 use quoring_kit::{leak, node_id, shared, short_or_full};
 
-use crate::client::{Client, Link, MockNode, Process, command, run};
+use crate::client::{Client, Ended, Link, MockNode, Process, command, run};
 use crate::cluster::Cluster;
 use crate::load::Load;
 

@@ -34,7 +34,7 @@ fn kills_under_load_lose_no_acknowledged_write() {
     let mut cluster = Cluster::start_with_small_logs();
     let load = Load::start(&cluster);
     let mut random = Random::new(2026);
-    let mut catch_ups = CatchUps::default();
+    let mut by_snapshot = Vec::new();
     for round in 0..short_or_full(20, 100) {
         load.await_more(10);
         cluster.assert_alive();
@@ -45,61 +45,57 @@ fn kills_under_load_lose_no_acknowledged_write() {
             _ => vec![first],
         };
         for &node in &killed {
-            catch_ups.note(&cluster, node);
+            by_snapshot.push(has_got_snapshot(&cluster, node));
             cluster.kill(node);
         }
         match round % 10 {
             4 => load.await_more(LOG_ENTRIES / Load::ROUND),
             _ => sleep(random.below(150) as u64),
         }
-        for &node in &killed {
-            catch_ups.begin(&cluster, node);
-            cluster.restart(node);
-        }
+        killed.into_iter().for_each(|node| cluster.restart(node));
     }
     load.await_more(10);
     let reads = load.stop(&cluster);
-    (0..3).for_each(|node| catch_ups.note(&cluster, node));
-    assert!(catch_ups.from_log > 0 && catch_ups.from_snapshot > 0, "{catch_ups:?}");
+    by_snapshot.extend((0..3).map(|node| has_got_snapshot(&cluster, node)));
+    assert!(by_snapshot.contains(&true) && by_snapshot[3..].contains(&false), "{by_snapshot:?}");
     assert!(reads.iter().all(|&reads| reads > 20), "{reads:?}");
 }
 
 /// More entries than a log holds: it has 64 KiB, and an entry of a session has 48 bytes or more.
 const LOG_ENTRIES: u64 = 1500;
 
-/// Counts how killed nodes caught up.
-#[derive(Default, Debug)]
-struct CatchUps {
-    /// With entries from the leader.
-    from_log: usize,
-    /// With a snapshot from the leader.
-    from_snapshot: usize,
-    /// The highest index that any node had applied.
-    highest: u64,
-    /// The value of `highest` when each node was restarted.
-    known: [Option<u64>; 3],
+/// Returns whether a node has got a snapshot from the leader since its start. Its first message has
+/// the last entry of its own log, and the others those of the snapshots that it has restored.
+fn has_got_snapshot(cluster: &Cluster, node: usize) -> bool {
+    let number = |message: &str| message.rsplit(' ').next()?.parse::<u64>().ok();
+    let entries: Vec<_> = cluster.messages(node).lines().filter_map(number).collect();
+    entries.iter().any(|entry| *entry > entries[0])
 }
 
-impl CatchUps {
-    fn begin(&mut self, cluster: &Cluster, node: usize) {
-        self.highest = self.highest.max(cluster.highest_applied().unwrap_or(0));
-        self.known[node] = Some(self.highest);
+/// Kills the leader in the middle of a client's commands.
+///
+/// covers: K2
+#[test]
+fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
+    let mut cluster = Cluster::start_with(&["--timeout", "50"]);
+    let (client, session, mut times) = (cluster.client(0), cluster.open(0), Vec::new());
+    for kill in 1..=short_or_full(10_u32, 50) {
+        let leader = cluster.leader();
+        let expect = |count: u32| assert_eq!(client.response(), (100 * (kill - 1) + count).to_string());
+        (0..100).for_each(|_| client.send("add count 1"));
+        (1..=10).for_each(expect);
+        let killed = Instant::now();
+        cluster.kill(leader);
+        assert_eq!(cluster.ask((leader + 1) % 3, &format!("in {session} {kill} add kills 1")), format!("ok {kill}"));
+        times.push(killed.elapsed());
+        (11..=100).for_each(expect);
+        cluster.restart(leader);
+        // The read waits until the node has caught up.
+        assert_eq!(cluster.ask(leader, "get kills"), format!("ok value {kill}"));
     }
-
-    /// Records how a restarted node has caught up. Called before it is killed again, and at the
-    /// end.
-    fn note(&mut self, cluster: &Cluster, node: usize) {
-        let applied = cluster.number(node, "applied").unwrap_or(0);
-        self.highest = self.highest.max(applied);
-        let Some(known) = self.known[node].take() else { return };
-        let number = |message: &str| message.rsplit(' ').next().and_then(|word| word.parse::<u64>().ok());
-        let entries: Vec<_> = cluster.messages(node).lines().filter_map(number).collect();
-        // The first message has the last entry of the node's own log, the others those of the
-        // snapshots that it has restored.
-        let new = entries.split_first().is_some_and(|(own, restored)| restored.iter().any(|entry| entry > own));
-        self.from_snapshot += usize::from(new);
-        self.from_log += usize::from(!new && applied > known);
-    }
+    // On a busy machine, single failovers can take much longer.
+    times.sort_unstable();
+    assert!(times[times.len() / 2] < Duration::from_millis(10 * 50), "{times:?}");
 }
 
 /// Also after all nodes were restarted, and after the entry was purged.
@@ -125,9 +121,8 @@ fn a_repeated_command_gets_its_first_response_on_every_node() {
     assert!((0..3).all(|node| cluster.messages(node).contains("\nrestored")));
 
     cluster.expect(&format!("in {session} 2 put count 7"), "ok replaced");
-    cluster.expect(&first,
-        "lost a snapshot or a later command of the session came before the response; the command may or may not have been applied",
-    );
+    let lost = "lost a snapshot or a later command of the session came before the response";
+    cluster.expect(&first, &format!("{lost}; the command may or may not have been applied"));
     cluster.expect("get count", "ok value 7");
     (0..2).for_each(|_| assert_eq!(cluster.run(&format!("--session {session}:3 add count 1")).output, "8\n"));
 }

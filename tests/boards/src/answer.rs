@@ -1,14 +1,11 @@
 //! The answers of a board on its client line.
 
-use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use anyhow::{Context, Result, bail};
+use crate::*;
 
-/// An answer to a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Answer {
-    /// The answer to `status`.
     Status(Status),
     /// The answer to `put`: the command was applied at this index.
     Applied(u64),
@@ -59,39 +56,28 @@ impl Answer {
     }
 }
 
-/// The status of a node.
+/// The status of a node. Most fields are those of `quoring::Status`.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Status {
-    /// The number of the node.
     pub node: u8,
     /// The role, such as `leader`.
     pub role: String,
-    /// The current term.
     pub term: u64,
-    /// The leader of that term, if the node knows it.
     pub leader: Option<u8>,
-    /// The last entry of its log.
     pub last: u64,
-    /// The last entry that the node knows to be committed.
     pub committed: u64,
-    /// The last applied entry.
     pub applied: u64,
-    /// The last entry in the flash.
     pub durable: u64,
-    /// The entry before the first one of the log.
     pub start: u64,
-    /// The last entry that the snapshot covers.
     pub snapshot: u64,
     /// The version of commands that the cluster uses; 0 for firmware without versions.
     pub commands: u8,
     /// A checksum of all applied commands.
     pub digest: u32,
-    /// Whether the node still recovers and does not vote.
     pub is_recovering: bool,
 }
 
 impl Status {
-    /// Returns whether the node is the leader.
     pub fn is_leader(&self) -> bool {
         self.role == "leader"
     }

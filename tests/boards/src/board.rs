@@ -1,19 +1,12 @@
 //! An emulated mps2-an385 board: Cortex-M3, Ethernet, flash and a client line.
 
-use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::os::unix::fs::FileExt;
 
-use anyhow::{Result, bail};
-
-use crate::flash::Flash;
-use crate::line::{Line, Message};
-use crate::qemu::{Qemu, Socket};
-use crate::setup::QEMU_ARM;
+use crate::*;
 
 /// A running board. Dropping it cuts its power.
 #[derive(Debug)]
 pub struct Board {
-    /// The emulator.
     pub qemu: Qemu,
     /// The client line. Its first message tells whether the node has started.
     pub line: Line,
@@ -38,5 +31,51 @@ impl Board {
             Message::Ready(_) => Ok(()),
             other => bail!("the node does not start: {other:?}"),
         }
+    }
+}
+
+/// Bytes that are erased in new flash, more than a board uses.
+pub const FLASH_SIZE: usize = 1 << 20;
+
+/// Where a board finds the serial number and the key of its machine. They are not erased.
+const IDENTITY: u64 = 15 << 20;
+
+/// The serial number and the key of the machine to which all boards of this process belong.
+static MACHINE: LazyLock<[u8; 20]> = LazyLock::new(|| std::array::from_fn(|_| fastrand::u8(..)));
+
+/// The flash of a board: a file that QEMU maps into the board's memory. Each store is in the file
+/// as soon as the instruction has ended. Change it only while the board has no power.
+#[derive(Debug)]
+pub struct Flash(NamedTempFile);
+
+impl Flash {
+    pub fn zeroed() -> Result<Self> {
+        let file = NamedTempFile::new()?;
+        file.as_file().set_len(16 << 20)?;
+        Ok(Self(file))
+    }
+
+    pub fn erased() -> Result<Self> {
+        let flash = Self::zeroed()?;
+        flash.write(&vec![0xFF; FLASH_SIZE])?;
+        flash.0.as_file().write_all_at(&*MACHINE, IDENTITY)?;
+        Ok(flash)
+    }
+
+    /// Returns the options for an mps2-an385 with this flash.
+    pub fn machine(&self) -> [String; 2] {
+        let memory =
+            format!("-object memory-backend-file,id=nvm,size=16M,share=on,mem-path={}", self.0.path().display());
+        ["-M mps2-an385,memory-backend=nvm".into(), memory]
+    }
+
+    pub fn read(&self) -> Result<Vec<u8>> {
+        let mut bytes = vec![0; FLASH_SIZE];
+        self.0.as_file().read_exact_at(&mut bytes, 0)?;
+        Ok(bytes)
+    }
+
+    pub fn write(&self, bytes: &[u8]) -> Result<()> {
+        Ok(self.0.as_file().write_all_at(bytes, 0)?)
     }
 }

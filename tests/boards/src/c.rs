@@ -1,14 +1,6 @@
 //! Builds the C images of `tests/boards/c` with CMake, and runs those that measure something.
 
-use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
-use std::process::Command;
-
-use anyhow::{Context, Result};
-
-use crate::qemu::Qemu;
-use crate::setup::{self, QEMU_ARM};
+use crate::*;
 
 /// The address at which an image finds what [`load`] has put there.
 const LOADED: u32 = 0x2010_0000;
@@ -16,9 +8,7 @@ const LOADED: u32 = 0x2010_0000;
 /// The optional features of the library: authenticated links, and changes of the members.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Features {
-    /// Both, as by default.
     Both,
-    /// Neither.
     Neither,
 }
 
@@ -43,9 +33,8 @@ pub fn build(name: &str, features: Features) -> Result<PathBuf> {
         format!("-DQUORING_KEY={is_on}"),
         format!("-DQUORING_MEMBERS={is_on}"),
     ];
-    setup::run(
-        Command::new("cmake").arg("-S").arg(setup::source("tests/boards/c")).arg("-B").arg(&folder).args(options),
-    )?;
+    let source = setup::source("tests/boards/c");
+    setup::run(Command::new("cmake").arg("-S").arg(source).arg("-B").arg(&folder).args(options))?;
     setup::run(Command::new("cmake").arg("--build").arg(&folder).args(["--target", name]))?;
     Ok(folder.join(name).with_extension("elf"))
 }

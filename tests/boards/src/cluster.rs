@@ -2,24 +2,10 @@
 
 mod node;
 
-use std::os::fd::AsFd;
-use std::path::Path;
-use std::time::{Duration, Instant};
-
-use anyhow::{Context, Result};
-use fastrand::Rng;
 use serde_json::json;
-use tempfile::NamedTempFile;
 
 use self::node::{Node, Work};
-use crate::answer::Status;
-use crate::board::Board;
-use crate::firmware::Firmware;
-use crate::flash::Flash;
-use crate::history::{History, REGISTERS};
-use crate::output::{self, Pulse};
-use crate::switch::Switch;
-use crate::{setup, wait};
+use crate::*;
 
 /// Boards, a switch between them, and a client at the line of each board.
 ///
@@ -30,7 +16,6 @@ use crate::{setup, wait};
 pub struct Cluster {
     /// The switch between the boards. The port of a node has the node's number.
     pub switch: Switch,
-    /// The results of the clients so far.
     pub history: History,
     /// The random choices of the clients and of the test.
     pub rng: Rng,
@@ -40,12 +25,9 @@ pub struct Cluster {
     outputs: Vec<(usize, NamedTempFile)>,
 }
 
-/// The state of an Ethernet cable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Cable {
-    /// Plugged into the board.
     Plugged,
-    /// Not plugged in.
     Unplugged,
 }
 
@@ -76,7 +58,6 @@ impl Cluster {
         self.nodes[node].status.as_ref()
     }
 
-    /// Returns the flash of the node.
     pub fn flash(&self, node: usize) -> &Flash {
         &self.nodes[node].flash
     }
@@ -125,12 +106,10 @@ impl Cluster {
         self.nodes[node].pause()
     }
 
-    /// Resumes a paused board.
     pub fn resume(&mut self, node: usize) -> Result<()> {
         self.nodes[node].resume()
     }
 
-    /// Plugs or unplugs the Ethernet cable of a board.
     pub fn connect(&mut self, node: usize, cable: Cable) -> Result<()> {
         self.nodes[node].board()?.qemu.execute("set_link", json!({ "name": "cable", "up": cable == Cable::Plugged }))
     }
@@ -142,7 +121,6 @@ impl Cluster {
         self.run_until("a board executes a command", |cluster| cluster.nodes[node].command.is_none())
     }
 
-    /// Returns the RAM of a board.
     pub fn ram(&mut self, node: usize) -> Result<Vec<u8>> {
         self.nodes[node].board()?.qemu.memory(0x2000_0000, 4 << 20)
     }
@@ -151,7 +129,7 @@ impl Cluster {
     pub fn outputs(&self) -> Result<Vec<Pulse>> {
         let mut pulses = Vec::new();
         for (node, log) in &self.outputs {
-            pulses.extend(output::pulses(*node, &std::fs::read_to_string(log)?)?);
+            pulses.extend(output::pulses(*node, &fs::read_to_string(log)?)?);
         }
         pulses.sort_unstable();
         Ok(pulses)
@@ -173,7 +151,6 @@ impl Cluster {
         self.run_until(what, |cluster| nodes.clone().into_iter().all(|node| cluster.status(node).is_some_and(&is_so)))
     }
 
-    /// Runs the clients for this time.
     pub fn run_for(&mut self, time: Duration) -> Result<()> {
         let start = Instant::now();
         while let Some(left) = time.checked_sub(start.elapsed()) {
@@ -194,7 +171,6 @@ impl Cluster {
         self.run_until("writes are acknowledged", |cluster| cluster.history.acknowledged() >= enough)
     }
 
-    /// Runs the clients until all boards with power are ready.
     pub fn run_until_ready(&mut self) -> Result<()> {
         self.run_until("boards start", |cluster| cluster.powered().all(|node| node.is_ready))
     }

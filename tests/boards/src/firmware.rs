@@ -1,13 +1,9 @@
 //! Builds the images of `tests/firmware` when a test needs them. A link takes many seconds, so
 //! tests share images where they can.
 
-use std::fs::{self, File};
-use std::path::PathBuf;
 use std::sync::Mutex;
 
-use anyhow::Result;
-
-use crate::setup::{self, QEMU_ARM};
+use crate::*;
 
 /// A firmware image: a package of the workspace `tests/firmware` with a target and features.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -26,10 +22,8 @@ impl Firmware {
     /// that only the holder of the output lease drives.
     pub const MPS2_EXTRAS: Self = Self::MPS2.with("members,output,recording,udp");
 
-    /// The node for a micro:bit.
     pub const MICROBIT: Self = Self::new("quoring-microbit", "thumbv6m-none-eabi");
 
-    /// The witness for a micro:bit.
     pub const WITNESS: Self = Self::new("quoring-witness", "thumbv6m-none-eabi");
 
     /// Returns the image of a package without features.
@@ -37,7 +31,6 @@ impl Firmware {
         Self { package, target, features: "", is_unmerged: false }
     }
 
-    /// Returns the image of a package for a Cortex-M3.
     pub const fn cortex_m3(package: &'static str) -> Self {
         Self::new(package, "thumbv7m-none-eabi")
     }
@@ -47,8 +40,8 @@ impl Firmware {
         Self { features, ..self }
     }
 
-    /// Returns the same image for the search for [panics](crate::panics). The compiler keeps equal
-    /// branches apart, and inlines enough to remove branches that are never taken.
+    /// Returns the same image for the search for panics. The compiler keeps equal branches apart,
+    /// and inlines enough to remove branches that are never taken.
     pub const fn unmerged(self) -> Self {
         Self { is_unmerged: true, ..self }
     }

@@ -4,11 +4,7 @@
 //! last acknowledged value or one that was tried later. Each value contains its register and the
 //! number of the attempt, so no value is right by chance.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use anyhow::{Result, bail, ensure};
-
-use crate::answer::{Answer, Status};
+use crate::*;
 
 /// The number of registers that the history checks. The request `load` writes another one.
 pub const REGISTERS: u8 = 15;
@@ -32,7 +28,6 @@ pub struct History {
 
 #[derive(Clone, Default, Debug)]
 struct Register {
-    /// The number of attempts so far.
     attempts: u32,
     /// Attempts of which nothing was stored.
     refused: BTreeSet<u32>,
@@ -52,21 +47,18 @@ pub struct Put {
 /// A read without a result yet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Get {
-    /// The register.
     pub key: u8,
     /// The oldest attempt that the read may return.
     oldest: u32,
 }
 
 impl Put {
-    /// Returns the request for the board.
     pub fn request(self) -> String {
         format!("put {} {}", self.key, self.value)
     }
 }
 
 impl Get {
-    /// Returns the request for the board.
     pub fn request(self) -> String {
         format!("get {}", self.key)
     }
@@ -102,10 +94,7 @@ impl History {
         let register = self.registers.entry(put.key).or_default();
         match *answer {
             Answer::Applied(index) => {
-                ensure!(
-                    index > put.acknowledged_before,
-                    "{put:?} was acknowledged at {index}, before an earlier write"
-                );
+                ensure!(index > put.acknowledged_before, "{put:?} was acknowledged at {index}, before an earlier one");
                 ensure!(self.indices.insert(index), "{put:?} was acknowledged at {index}, like another write");
                 register.oldest = register.oldest.max(put.value % ATTEMPTS);
             }
@@ -116,7 +105,6 @@ impl History {
         Ok(matches!(answer, Answer::Applied(_)))
     }
 
-    /// Begins a read.
     pub fn get(&self, key: u8) -> Get {
         Get { key, oldest: self.registers.get(&key).map_or(0, |register| register.oldest) }
     }
@@ -130,26 +118,18 @@ impl History {
         };
         let register = self.registers.entry(get.key).or_default();
         let attempt = value % ATTEMPTS;
-        ensure!(
-            value == 0 || value / ATTEMPTS == u32::from(get.key),
-            "{get:?} returned {value:#x}, which was written to another register"
-        );
+        ensure!(value == 0 || value / ATTEMPTS == u32::from(get.key), "{get:?} returned {value:#x}, of another key");
         ensure!(attempt <= register.attempts, "{get:?} returned attempt {attempt}, which was never made");
-        ensure!(
-            attempt >= get.oldest,
-            "{get:?} returned attempt {attempt}: a later one was acknowledged or read before"
-        );
+        ensure!(attempt >= get.oldest, "{get:?} returned attempt {attempt}, after a later one was known");
         ensure!(!register.refused.contains(&attempt), "{get:?} returned attempt {attempt}, which was refused");
         register.oldest = register.oldest.max(attempt);
         Ok(true)
     }
 
-    /// Checks the status of a node.
     pub fn status(&mut self, status: &Status) -> Result<()> {
         let Status { node, term, last, committed, applied, start, snapshot, digest, .. } = *status;
-        if !(applied <= committed && committed <= last && start <= snapshot && status.durable <= last) {
-            bail!("the indices contradict each other: {status:?}");
-        }
+        let are_ordered = applied <= committed && committed <= last && start <= snapshot && status.durable <= last;
+        ensure!(are_ordered, "the indices contradict each other: {status:?}");
         let newest = self.terms.entry(node).or_default();
         ensure!(term >= *newest, "the term was {newest} before: {status:?}");
         *newest = term;
@@ -165,9 +145,8 @@ impl History {
 
 #[cfg(test)]
 mod tests {
-    use super::History;
+    use super::*;
     use crate::answer::Answer::{Applied, Refused, Value};
-    use crate::answer::Status;
 
     #[test]
     fn a_register_holds_the_last_acknowledged_value_or_a_later_one() {

@@ -1,13 +1,11 @@
 //! The sections and symbols of a firmware image, and the functions that its code comes from.
 
-use std::collections::BTreeMap;
-use std::path::{Component, Path, PathBuf};
+use std::path::Component;
 
 use addr2line::gimli::{Dwarf, EndianSlice, LittleEndian};
-use anyhow::{Context as _, Result};
 use object::{Object, ObjectSection, ObjectSymbol, Section, SectionFlags, SectionKind, Symbol, elf};
 
-use crate::setup;
+use crate::*;
 
 /// An ELF file for a 32-bit core, with debug information in the DWARF format.
 pub struct Image {
@@ -35,7 +33,6 @@ pub struct Sizes {
 /// A function that contains an instruction, inlined or not.
 #[derive(Clone, Debug, Default)]
 pub struct Frame {
-    /// The part of the image that its file belongs to.
     pub part: Part,
     /// The name of the function; empty if it is unknown.
     pub function: String,
@@ -46,21 +43,17 @@ pub struct Frame {
 /// A part of an image.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub enum Part {
-    /// `quoring-ring`.
     Ring,
     /// `quoring-core` without its wire format.
     Core,
-    /// The wire format.
     Wire,
     /// The crates in `drivers`.
     Drivers,
     /// The application of the image, and the code for the board.
     Application,
-    /// Another crate.
     Dependency,
     /// The compiler's libraries.
     Library,
-    /// The source is unknown.
     #[default]
     Unknown,
 }
@@ -74,7 +67,6 @@ impl Image {
         Ok(Self { file, debug: addr2line::Context::from_dwarf(dwarf)?, root: setup::source("").canonicalize()? })
     }
 
-    /// Returns the sizes of the sections.
     pub fn sizes(&self) -> Sizes {
         let mut sizes = Sizes::default();
         for section in self.loaded().filter(|section| section.name() != Ok(".stack")) {
@@ -150,7 +142,6 @@ impl Image {
 }
 
 impl Sizes {
-    /// Returns the size of everything in flash.
     pub const fn flash(&self) -> u64 {
         self.text + self.rodata + self.data
     }
@@ -172,7 +163,6 @@ impl Part {
         }
     }
 
-    /// Returns whether this code was written for this project.
     pub fn is_project(self) -> bool {
         self <= Self::Application
     }

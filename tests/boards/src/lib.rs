@@ -11,22 +11,42 @@
 //! besides Rust. Without it, the tests of boards are skipped, or fail if the environment variable
 //! `CI` is set: see [`setup::has`].
 
-pub mod answer;
-pub mod board;
+#![allow(missing_docs)] // Some items say everything with their names.
+
+mod answer;
+mod board;
 pub mod c;
-pub mod cluster;
-pub mod firmware;
-pub mod flash;
-pub mod history;
-pub mod image;
-pub mod line;
-pub mod lockstep;
-pub mod microbit;
-pub mod output;
-pub mod panics;
-pub mod probe;
-pub mod qemu;
-pub mod serial;
+mod cluster;
+mod firmware;
+mod history;
+mod image;
+mod line;
+mod lockstep;
+mod microbit;
+mod output;
+mod panics;
+mod probe;
+mod qemu;
+mod serial;
 pub mod setup;
 pub mod switch;
 pub mod wait;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use fastrand::Rng;
+use tempfile::{NamedTempFile, TempDir};
+
+pub use self::switch::{Faults, Switch};
+use self::wait::TIMEOUT;
+pub use self::{answer::*, board::*, cluster::*, firmware::*, history::*, image::*, line::*, lockstep::*};
+pub use self::{microbit::*, output::*, panics::*, probe::*, qemu::*, serial::*};

@@ -4,24 +4,8 @@
 //! two steps, while this module carries the bytes of the UARTs. So the speed of the host has no
 //! effect on what the boards do.
 
-use std::collections::VecDeque;
-use std::fs::File;
-use std::io::{Read, Write};
-use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::Duration;
+use crate::*;
 
-use anyhow::{Context, Result, ensure};
-use tempfile::TempDir;
-
-use crate::c;
-use crate::flash::Flash;
-use crate::qemu::{Qemu, Socket};
-use crate::setup::QEMU_ARM;
-use crate::wait::TIMEOUT;
-
-/// The number of boards.
 pub const BOARDS: usize = 3;
 
 /// The boards' time in a step.
@@ -43,9 +27,8 @@ pub struct Rack {
     /// `None` for a board without power.
     boards: [Option<SteppedBoard>; BOARDS],
     image: PathBuf,
-    /// The flash of each board.
     pub flashes: [Flash; BOARDS],
-    random: fastrand::Rng,
+    random: Rng,
     now: Duration,
     /// The board whose two cables are unplugged.
     pub unplugged: Option<usize>,
@@ -76,22 +59,19 @@ struct Uart {
 impl Rack {
     /// Starts all boards with blank flash. `seed` determines their random numbers.
     pub fn start(image: PathBuf, seed: u64) -> Result<Self> {
-        let (flashes, random) =
-            ([Flash::zeroed()?, Flash::zeroed()?, Flash::zeroed()?], fastrand::Rng::with_seed(seed));
+        let (flashes, random) = ([Flash::zeroed()?, Flash::zeroed()?, Flash::zeroed()?], Rng::with_seed(seed));
         let mut rack =
             Self { boards: [const { None }; BOARDS], image, flashes, random, now: Duration::ZERO, unplugged: None };
         (0..BOARDS).try_for_each(|id| rack.power_on(id))?;
         Ok(rack)
     }
 
-    /// Starts a board.
     pub fn power_on(&mut self, id: usize) -> Result<()> {
         let identity = [id as u64, self.random.u64(..), 0xC41B + id as u64];
         self.boards[id] = Some(SteppedBoard::start(&self.image, &self.flashes[id], &identity)?);
         Ok(())
     }
 
-    /// Cuts the power of a board.
     pub fn power_off(&mut self, id: usize) {
         self.boards[id] = None;
     }
@@ -162,10 +142,8 @@ impl SteppedBoard {
         for name in (0..UARTS).map(|uart| format!("uart{uart}")) {
             let path = folder.path().join(&name);
             uarts.push(Uart::create(&path)?);
-            options.extend([
-                format!("-chardev pipe,id={name},path={}", path.display()),
-                format!("-serial chardev:{name}"),
-            ]);
+            options.push(format!("-chardev pipe,id={name},path={}", path.display()));
+            options.push(format!("-serial chardev:{name}"));
         }
         options.extend([socket.chardev("test"), "-serial chardev:test".into()]);
         // An instruction takes 64 ns, which is 1.6 cycles of the board.

@@ -3,19 +3,7 @@
 //! The flash is in the memory of QEMU. It survives a [reset](MicrobitCluster::reset), but not the
 //! end of QEMU.
 
-use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
-
-use anyhow::{Context, Result, bail, ensure};
-use tempfile::NamedTempFile;
-
-use crate::answer::{Answer, Status};
-use crate::firmware::Firmware;
-use crate::history::{History, REGISTERS};
-use crate::qemu::{Qemu, Socket};
-use crate::serial::SerialSwitch;
-use crate::setup::{self, QEMU_ARM};
-use crate::wait;
+use crate::*;
 
 /// The address at which the image reads the number of its node, the set of voters and the number of
 /// the witness, one word each: the last page of the flash.
@@ -24,7 +12,6 @@ const IDENTITY: u32 = 0x3_FC00;
 /// The address of the term of the last vote of a witness.
 const VOTED_TERM: u64 = 0x3_DC08;
 
-/// Bytes of RAM.
 pub const RAM_SIZE: u64 = 16 * 1024;
 
 /// The board that is the witness, if there is one. It has no log and no client.
@@ -39,7 +26,6 @@ pub const SHARED: Firmware = Firmware::MICROBIT.with("paint-stack,witness").unme
 /// of all boards.
 #[derive(Debug)]
 pub struct MicrobitCluster {
-    /// The switch between the boards.
     pub switch: SerialSwitch,
     boards: Vec<Microbit>,
     /// The image of the witness, if there is one.
@@ -64,9 +50,7 @@ struct Microbit {
 pub enum Loss {
     /// The board stands still, and then continues as if nothing had happened.
     Stopped,
-    /// Its power is cut.
     Off,
-    /// Its line is cut.
     Disconnected,
 }
 
@@ -270,7 +254,7 @@ impl Microbit {
     fn start(image: &Path, node: usize, witness: Option<usize>) -> Result<(Self, UnixStream)> {
         let (identity, socket) = (NamedTempFile::new()?, Socket::new()?);
         let words = [node as u32, 0b111, witness.map_or(u32::MAX, |witness| witness as u32)];
-        std::fs::write(&identity, words.map(u32::to_le_bytes).concat())?;
+        fs::write(&identity, words.map(u32::to_le_bytes).concat())?;
         let loader = format!("-device loader,addr={IDENTITY:#x},force-raw=on,file={}", identity.path().display());
         let mut qemu =
             Qemu::start(QEMU_ARM, image, &["-M microbit", "-serial chardev:line"], &[loader, socket.chardev("line")])?;

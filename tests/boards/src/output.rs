@@ -4,10 +4,9 @@
 //! host. So the outputs of several boards can be compared to a microsecond, however late this
 //! program runs.
 
-use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result};
+use crate::*;
 
 /// The offsets of the timer's registers in the dual timer.
 const LOAD: u64 = 0x20;
@@ -21,11 +20,9 @@ const TICK: u64 = 40;
 /// A time in which a board drove its output. The times are those of [`now`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Pulse {
-    /// The time when the board switched the output on.
     pub start: Duration,
     /// The time when the board or its timer switched the output off.
     pub end: Duration,
-    /// The number of the node.
     pub node: usize,
 }
 
@@ -82,10 +79,6 @@ fn parse(line: &str) -> Result<(Duration, Option<(u64, u64)>)> {
 
 /// Returns two pulses of different boards that overlap.
 pub fn overlap(pulses: &[Pulse]) -> Option<(Pulse, Pulse)> {
-    let others = |pulse: &Pulse| pulses.iter().find(|other| other.node != pulse.node && overlaps(pulse, other));
-    pulses.iter().find_map(|pulse| Some((*pulse, *others(pulse)?)))
-}
-
-fn overlaps(one: &Pulse, other: &Pulse) -> bool {
-    one.start < other.end && other.start < one.end
+    let mut pairs = pulses.iter().flat_map(|one| pulses.iter().map(move |other| (*one, *other)));
+    pairs.find(|(one, other)| one.node != other.node && one.start < other.end && other.start < one.end)
 }

@@ -15,18 +15,15 @@
 
 mod thumb;
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use anyhow::{Result, ensure};
 use object::{Object, ObjectSection, ObjectSymbol, SectionKind, SymbolKind};
 
 use self::thumb::Operand;
-use crate::image::{Frame, Image, Part, name_of};
+use crate::image::name_of;
+use crate::*;
 
 /// A branch in code of this project that leads to the panic handler.
 #[derive(Debug)]
 pub struct Call {
-    /// The part that the branch belongs to.
     pub part: Part,
     /// The function that it calls, or another one with equal code.
     pub target: String,

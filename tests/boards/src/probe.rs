@@ -1,14 +1,7 @@
 //! The QEMU plugin in `tests/boards/plugin`, which counts instructions and simulates power cuts.
 //! Its documentation describes its options and its report.
 
-use std::fs;
-use std::path::PathBuf;
-use std::sync::LazyLock;
-
-use anyhow::{Context, Result, bail};
-use tempfile::TempDir;
-
-use crate::setup;
+use crate::*;
 
 /// The marker that an image executes after each applied entry.
 pub const APPLIED: u8 = 0x51;
@@ -31,7 +24,6 @@ pub struct Report {
 }
 
 impl Probe {
-    /// Creates a folder for the files.
     pub fn new() -> Result<Self> {
         Ok(Self(tempfile::tempdir()?))
     }
@@ -65,7 +57,7 @@ impl Probe {
 fn build() -> Result<PathBuf> {
     // Use a separate folder: cargo may hold the lock of the one in which it built this program.
     let folder = setup::built("probe");
-    let host = setup::run(std::process::Command::new("rustc").args(["--print", "host-tuple"]))?;
+    let host = setup::run(Command::new("rustc").args(["--print", "host-tuple"]))?;
     setup::run(setup::cargo("build", "tests/boards/plugin", host.trim(), &folder)?.arg("--locked"))?;
     Ok(folder.join(host.trim()).join("release/libquoring_probe.so"))
 }

@@ -1,19 +1,14 @@
 //! A QEMU process that ends with the thread that started it.
 
-use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Write};
-use std::os::fd::AsFd;
-use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::LazyLock;
-use std::time::Duration;
+use std::os::unix::net::UnixListener;
+use std::process::{Child, ExitStatus, Stdio};
 
-use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
-use tempfile::{NamedTempFile, TempDir};
 
-use crate::wait::{self, TIMEOUT};
+use crate::*;
+
+/// The emulator of the Cortex-M boards.
+pub const QEMU_ARM: &str = "qemu-system-arm";
 
 /// A QEMU process. Dropping it kills the process, like a power cut.
 #[derive(Debug)]
@@ -48,8 +43,7 @@ impl Qemu {
         Self::start(emulator, image, &[fixed, &["-serial file:/dev/stdout"]].concat(), more)
     }
 
-    /// Returns the process id.
-    pub fn id(&self) -> u32 {
+    pub fn process_id(&self) -> u32 {
         self.child.id()
     }
 
@@ -60,9 +54,8 @@ impl Qemu {
 
     /// Waits until QEMU connects to a socket.
     pub fn accept(&mut self, socket: &Socket) -> Result<UnixStream> {
-        wait::until("QEMU connects", || {
-            socket.accept().map_or_else(|| self.alive().map(|()| None), |new| Ok(Some(new)))
-        })
+        let attempt = || socket.accept().map_or_else(|| self.alive().map(|()| None), |new| Ok(Some(new)));
+        wait::until("QEMU connects", attempt)
     }
 
     /// Fails with the status and the messages of QEMU if it has ended.
@@ -94,7 +87,6 @@ impl Qemu {
         self.wait().map(drop)
     }
 
-    /// Returns memory of the board.
     pub fn memory(&mut self, address: u64, size: u64) -> Result<Vec<u8>> {
         let file = self.folder.path().join("memory");
         // Use virtual addresses: the RAM of a micro:bit is not in QEMU's physical memory.
@@ -138,7 +130,6 @@ impl Drop for Qemu {
 }
 
 impl Socket {
-    /// Creates a socket in the folder for temporary files.
     pub fn new() -> Result<Self> {
         let socket = tempfile::Builder::new().make(|path| UnixListener::bind(path))?;
         socket.as_file().set_nonblocking(true)?;
@@ -178,7 +169,6 @@ fn killed_with_this_thread(program: &str) -> Command {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::setup::{self, QEMU_ARM};
 
     #[test]
     fn the_emulator_ends_with_its_thread() -> Result<()> {

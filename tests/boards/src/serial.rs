@@ -4,17 +4,9 @@
 //! encoding. Bytes 6 and 7 are the sender and the receiver, and the switch forwards frames by them.
 //! The client has an address as well. `tests/firmware/microbit/src/line.rs` describes its frames.
 
-use std::collections::VecDeque;
-use std::io::{ErrorKind, Read, Write};
-use std::os::fd::AsFd;
-use std::os::unix::net::UnixStream;
-use std::time::{Duration, Instant};
-
-use anyhow::{Context, Result, bail};
-use fastrand::Rng;
 use rustix::event::{PollFd, PollFlags};
 
-use crate::wait;
+use crate::*;
 
 /// The address of the client.
 const CLIENT: u8 = 0xFF;
@@ -31,11 +23,9 @@ const SILENCE: Duration = Duration::from_millis(100);
 /// The faults between nodes, as probabilities per 1000 frames. The client's frames have no faults.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct LineFaults {
-    /// Frames that are lost.
     pub lost: u32,
     /// Frames with one to three changed bytes. This includes the zeros around a frame.
     pub damaged: u32,
-    /// Frames that are cut off.
     pub cut: u32,
     /// Frames with up to 20 random bytes before them.
     pub noise_before: u32,
@@ -47,7 +37,6 @@ pub struct LineFaults {
 pub struct SerialSwitch {
     /// The lines in the order of the nodes.
     lines: Vec<SerialLine>,
-    /// The faults from now on.
     pub faults: LineFaults,
     /// The number of frames so far that had a fault.
     pub faulty: u64,
@@ -64,11 +53,9 @@ struct Incoming {
     text: Vec<u8>,
 }
 
-/// The line of a board.
 #[derive(Debug)]
 struct SerialLine {
     stream: UnixStream,
-    /// Whether the node is connected to the others.
     is_connected: bool,
     /// When the last bytes arrived, or the last empty frame was sent.
     active: Instant,
@@ -101,7 +88,6 @@ impl SerialSwitch {
         Ok(())
     }
 
-    /// Sends text from the client to a node.
     pub fn send_text(&mut self, node: usize, text: &str) {
         let header = [0, 1, 0, 0, 0, 0, CLIENT, node as u8];
         self.lines[node].queue.push_back(encode(&[&header[..], text.as_bytes()].concat()));
@@ -148,11 +134,9 @@ impl SerialSwitch {
         let (lost, damaged, cut, noise_before) =
             (happens(faults.lost), happens(faults.damaged), happens(faults.cut), happens(faults.noise_before));
         *faulty += u64::from(lost || damaged || cut || noise_before);
-        if damaged {
-            for _ in 0..rng.usize(1..=3) {
-                let byte = rng.usize(..bytes.len());
-                bytes[byte] = rng.u8(..);
-            }
+        for _ in 0..if damaged { rng.usize(1..=3) } else { 0 } {
+            let byte = rng.usize(..bytes.len());
+            bytes[byte] = rng.u8(..);
         }
         if cut {
             bytes.truncate(rng.usize(..bytes.len()));

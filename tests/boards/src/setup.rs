@@ -1,13 +1,8 @@
 //! The tools of this machine, and the settings of a run.
 
-use std::io::{Write, stderr};
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::io::stderr;
 
-use anyhow::{Context, Result, ensure};
-
-/// The emulator of the Cortex-M boards.
-pub const QEMU_ARM: &str = "qemu-system-arm";
+use crate::*;
 
 /// Returns whether `QUORING_LONG=1` asks for all images and all repetitions.
 pub fn is_long() -> bool {

@@ -4,15 +4,11 @@
 //! The last byte of an Ethernet address is the number of the port, and broadcasts go to all other
 //! ports. The switch never waits for a board: frames are queued, and lost if the queue is full.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufReader, Read, Write};
-use std::os::unix::net::UnixStream;
+use std::io::{self};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
 
-use anyhow::Result;
-use fastrand::Rng;
+use crate::*;
 
 /// The largest number of frames that wait for a board.
 const QUEUE: usize = 256;
@@ -20,9 +16,7 @@ const QUEUE: usize = 256;
 /// The faults of a switch, as probabilities per 1000 frames.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Faults {
-    /// Frames that are lost.
     pub lost: u32,
-    /// Frames that arrive twice.
     pub duplicated: u32,
     /// Frames that arrive with one to three flipped bits.
     pub corrupted: u32,
@@ -82,7 +76,6 @@ impl Switch {
         }
     }
 
-    /// Sets the faults from now on.
     pub fn set_faults(&self, faults: Faults) {
         self.state().faults = faults;
     }
@@ -146,7 +139,6 @@ pub fn frames(cable: &UnixStream) -> Result<impl Iterator<Item = Vec<u8>> + use<
     }))
 }
 
-/// Sends a frame to a board.
 pub fn write_frame(mut cable: impl Write, frame: &[u8]) -> io::Result<()> {
     cable.write_all(&[&(frame.len() as u32).to_be_bytes(), frame].concat())
 }

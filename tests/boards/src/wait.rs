@@ -1,11 +1,11 @@
 //! Waiting, with a time limit.
 
 use std::os::fd::BorrowedFd;
-use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
+
+use crate::*;
 
 /// The time limit for every wait. It is long because machines may be busy.
 pub const TIMEOUT: Duration = Duration::from_secs(120);

@@ -1,8 +1,6 @@
 //! The sizes and instructions of a node on a chip.
 
-use anyhow::Result;
-use quoring_boards::firmware::Firmware;
-use quoring_boards::image::{Image, Part};
+use crate::*;
 
 /// covers: F4
 #[test]

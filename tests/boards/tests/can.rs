@@ -1,8 +1,6 @@
 //! The code of the transport for CAN on a Cortex-M3: its size, and that no input makes it panic.
 
-use anyhow::{Result, ensure};
-use quoring_boards::firmware::Firmware;
-use quoring_boards::image::{Image, Part};
+use crate::*;
 
 const CAN: Firmware = Firmware::cortex_m3("quoring-can");
 

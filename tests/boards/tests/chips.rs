@@ -1,8 +1,6 @@
 //! The example programs for boards that people own.
 
-use std::fs;
-
-use quoring_boards::setup::source;
+use crate::*;
 
 /// The longest program, in lines.
 const LINES: usize = 105;

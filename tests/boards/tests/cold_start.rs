@@ -1,12 +1,6 @@
 //! All boards lose power, and one of them stays off, so nothing answers for its address.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
-use quoring_boards::cluster::Cluster;
-use quoring_boards::firmware::Firmware;
-
-use crate::rounds;
+use crate::*;
 
 /// Scenario 40.
 /// covers: D2, T6

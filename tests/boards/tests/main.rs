@@ -20,19 +20,20 @@ mod witness;
 
 /// Clusters with faults. Clients write and read all the time, and their results are checked.
 mod clusters {
-    mod agreement;
     mod crashes;
     mod links;
-    mod members;
     mod mixture;
     mod replaced;
     mod rot;
 }
 
-use anyhow::Result;
-use quoring_boards::cluster::Cluster;
-use quoring_boards::firmware::Firmware;
-use quoring_boards::setup::{is_long, number};
+use std::fs;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use quoring_boards::setup::{is_long, number, source};
+use quoring_boards::*;
 
 /// Starts a cluster of three.
 fn cluster(seed: u64) -> Result<Option<Cluster>> {

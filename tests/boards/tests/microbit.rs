@@ -1,11 +1,6 @@
 //! Three micro:bits, each with a complete node in 16 KiB of RAM, connected by serial lines.
 
-use anyhow::{Context, Result, bail, ensure};
-use quoring_boards::answer::Answer;
-use quoring_boards::history::REGISTERS;
-use quoring_boards::microbit::{Loss, MicrobitCluster, RAM_SIZE};
-use quoring_boards::serial::LineFaults;
-use quoring_boards::wait;
+use crate::*;
 
 // There are more writes than the log has space for. At the end, only the flash survives.
 // Scenario 40.
@@ -25,10 +20,7 @@ fn three_boards_commit_and_read_all_registers() -> Result<()> {
         ensure!(unused > RAM_SIZE / 10, "node {node} leaves only {unused} bytes of its RAM unused");
     }
     let before = cluster.until("all answer", |statuses| Some(statuses.to_vec()))?;
-    ensure!(
-        before.iter().all(|status| status.start > 100 && status.snapshot > 200),
-        "no entry was removed: {before:?}"
-    );
+    ensure!(before.iter().all(|it| it.start > 100 && it.snapshot > 200), "no entry was removed: {before:?}");
     cluster.reset(&[0, 1, 2])?;
     cluster.put([1])?;
     cluster.read_back()
@@ -80,9 +72,6 @@ fn keys(writes: usize) -> impl Iterator<Item = u8> {
 fn silence(cluster: &mut MicrobitCluster, node: usize, peer: usize) -> Result<u64> {
     let answer = cluster.ask(node, "peers")?;
     let Answer::Peers(peers) = &answer else { bail!("{answer:?} as answer to peers") };
-    let silence =
-        peers.split(' ').find_map(|answers| answers.strip_prefix(&format!("{peer}:heard="))?.split(',').next());
-    silence
-        .and_then(|silence| silence.parse().ok())
-        .with_context(|| format!("there were no frames from node {peer}: {peers}"))
+    let silence = peers.split(' ').find_map(|it| it.strip_prefix(&format!("{peer}:heard="))?.split(',').next());
+    silence.and_then(|silence| silence.parse().ok()).with_context(|| format!("no frames from node {peer}: {peers}"))
 }

@@ -1,11 +1,6 @@
 //! Boards that drive one output: at most one of them does at any instant.
 
-use std::time::Duration;
-
-use anyhow::{Context, Result, ensure};
-use quoring_boards::cluster::{Cable, Cluster};
-use quoring_boards::firmware::Firmware;
-use quoring_boards::output::{Pulse, now, overlap};
+use crate::*;
 
 /// The longest time in which no board drives the output: ten election timeouts. It takes two at
 /// most, but the machine may be busy.
@@ -16,11 +11,9 @@ const LIMIT: Duration = Duration::from_secs(4);
 enum Fault {
     /// It is told to transfer the leadership.
     Transfer,
-    /// Its Ethernet cable is unplugged.
     Unplugged,
     /// Its program stands still, with interrupts disabled.
     Hang,
-    /// Its power is cut.
     PowerCut,
 }
 

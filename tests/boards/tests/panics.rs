@@ -1,11 +1,6 @@
 //! Tests that no code of `ring` and `core` can panic, and that the images have no allocator.
 
-use anyhow::{Result, ensure};
-use quoring_boards::firmware::Firmware;
-use quoring_boards::image::{Image, Part};
-use quoring_boards::microbit::SHARED;
-use quoring_boards::panics::Call;
-use quoring_boards::setup::is_long;
+use crate::*;
 
 /// Fails if code of `ring` or `core` can panic. Returns the image and the other calls that can,
 /// mostly futures that are polled after their end; or `None` if the test must be skipped.

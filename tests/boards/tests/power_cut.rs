@@ -6,18 +6,8 @@
 //! a few thousand `ROUNDS`, power is cut after each relevant store.
 
 use std::os::unix::process::ExitStatusExt;
-use std::path::PathBuf;
 
-use anyhow::{Context, Result, ensure};
-use quoring_boards::answer::{Answer, Status};
-use quoring_boards::board::Board;
-use quoring_boards::firmware::Firmware;
-use quoring_boards::flash::{self, Flash};
-use quoring_boards::history::History;
-use quoring_boards::probe::Probe;
-use quoring_boards::wait;
-
-use crate::rounds;
+use crate::*;
 
 /// The address of the flash in the board's memory.
 const FLASH: u64 = 0x2100_0000;
@@ -91,7 +81,7 @@ impl Bench {
 
     /// Starts the board, which loses power after store number `cut`; never if that is 0.
     fn start(&mut self, cut: u64) -> Result<Board> {
-        let probe = self.probe.option(&format!(",window={FLASH},size={},cut={cut}", flash::SIZE));
+        let probe = self.probe.option(&format!(",window={FLASH},size={},cut={cut}", FLASH_SIZE));
         self.history.restart(0);
         Board::start(&self.image, 0, 1, &self.flash, &["-icount shift=6,sleep=off".into(), probe])
     }

@@ -3,10 +3,7 @@
 
 use std::collections::HashMap;
 
-use anyhow::{Context, Result, ensure};
-use quoring_boards::firmware::Firmware;
-use quoring_boards::qemu::Qemu;
-use quoring_boards::setup::QEMU_ARM;
+use crate::*;
 
 /// The report of the image: its numbers by the names of their line and their own.
 #[derive(Debug)]
@@ -64,12 +61,9 @@ fn an_interrupt_at_any_instruction_sees_a_consistent_ring() -> Result<()> {
     let Some(report) = Report::of_run(&["-icount shift=6,sleep=off".into()])? else { return Ok(()) };
     assert!(report.interrupts()? > 50_000, "{report:?}");
     report.all_above(500, "watermarks", &["in_sections", "unflushed", "unapplied", "moved"])?;
-    report.all_above(200, "readers", &["nested", "appended", "replaced", "copied", "missing"])?;
-    report.all_above(
-        100,
-        "writers",
-        &["nested", "appended", "replaced", "copied", "missing", "interrupted", "discarded"],
-    )?;
+    let both = ["nested", "appended", "replaced", "copied", "missing"];
+    report.all_above(200, "readers", &both)?;
+    report.all_above(100, "writers", &[&both[..], &["interrupted", "discarded"]].concat())?;
 
     // The longest time under the core's lock is for the largest command, 224 bytes, because of its
     // checksum.

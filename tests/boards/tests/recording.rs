@@ -1,11 +1,8 @@
 //! Boards record their inputs in RAM, and the host repeats them.
 
-use std::path::PathBuf;
-
-use anyhow::{Result, ensure};
-use quoring_boards::cluster::{Cable, Cluster};
-use quoring_boards::firmware::Firmware;
 use quoring_sim::{Happening, NodeRole, repeat};
+
+use crate::*;
 
 /// The core behaves the same on a Cortex-M3 and on this computer.
 ///
@@ -25,7 +22,7 @@ fn the_host_repeats_what_three_boards_have_recorded() -> Result<()> {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
     let files = [0, 1, 2].map(|node| folder.join(format!("board-{node}.ram")));
     for (node, file) in files.iter().enumerate() {
-        std::fs::write(file, cluster.ram(node)?)?;
+        fs::write(file, cluster.ram(node)?)?;
     }
     let repetition = repeat(&files)?;
     println!("{} inputs, {} events", repetition.inputs, repetition.events.len());

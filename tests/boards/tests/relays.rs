@@ -1,13 +1,6 @@
 //! The C library on emulated Cortex-M3 boards: the example `relays`, and the macros for memory.
 
-use std::time::Duration;
-
-use anyhow::{Context, Result, ensure};
-use quoring_boards::flash::Flash;
-use quoring_boards::lockstep::{BOARDS, Rack};
-use quoring_boards::qemu::Qemu;
-use quoring_boards::setup::{QEMU_ARM, is_long, number};
-use quoring_boards::{c, wait};
+use crate::*;
 
 /// The boards' time in which another one must drive the relays.
 const TAKEOVER: Duration = Duration::from_secs(1);

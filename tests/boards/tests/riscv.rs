@@ -1,9 +1,6 @@
 //! Three nodes on one RISC-V chip.
 
-use anyhow::{Result, ensure};
-use quoring_boards::firmware::Firmware;
-use quoring_boards::qemu::Qemu;
-use quoring_boards::setup;
+use crate::*;
 
 const QEMU: &str = "qemu-system-riscv32";
 

@@ -1,11 +1,6 @@
 //! Updates of the firmware, board by board, while clients write.
 
-use std::time::Duration;
-
-use anyhow::{Result, ensure};
-use quoring_boards::cluster::Cluster;
-use quoring_boards::firmware::Firmware;
-use quoring_boards::setup::source;
+use crate::*;
 
 /// Writes before, between and after the updates.
 const WRITES: u64 = 20;

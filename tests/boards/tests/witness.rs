@@ -1,10 +1,6 @@
 //! Two micro:bits with logs and a third one that is their witness.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
-use quoring_boards::history::REGISTERS;
-use quoring_boards::microbit::{Loss, MicrobitCluster, WITNESS};
+use crate::*;
 
 /// How long a board is lost: longer than the longest election timeout.
 const OUTAGE: Duration = Duration::from_millis(1500);

@@ -16,7 +16,6 @@ type Detached<P> = Channel<NoopRawMutex, (Save<'static, 'static, P>, Vec<u8>), 1
 pub struct TestApplication {
     /// The commands, each after a byte with its length. A snapshot has the same format.
     pub state: RefCell<Vec<u8>>,
-    /// The number of commands.
     pub count: Cell<usize>,
     /// The request of each command that was applied, except for those from a snapshot.
     pub requests: RefCell<Vec<Option<RequestId>>>,
@@ -26,9 +25,8 @@ pub struct TestApplication {
     pub declines: Cell<bool>,
     /// Whether it applies commands while it writes a snapshot.
     pub detaches: Cell<bool>,
-    /// How many snapshots it has taken.
+    /// How many snapshots it has taken, and restored.
     pub saved: Cell<usize>,
-    /// How many snapshots it has restored.
     pub restored: Cell<usize>,
     /// The size limit of its last snapshot.
     pub limit: Cell<u64>,
@@ -51,7 +49,6 @@ impl TestApplication {
         self.stop.set(Some(Stop::WithinStep));
     }
 
-    /// Pauses the application before its next step.
     pub fn pause_before_step(&self) {
         self.stop.set(Some(Stop::BeforeStep));
     }
@@ -61,7 +58,6 @@ impl TestApplication {
         self.resumed.signal(());
     }
 
-    /// Resumes the application.
     pub fn resume(&self) {
         self.stop.set(None);
         self.finish_step();

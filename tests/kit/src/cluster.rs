@@ -16,7 +16,6 @@ pub(crate) type Program<T> =
 /// A function that starts the tasks of a node.
 type Spawn<T> = Box<dyn Fn(Member<T>, Runner<'static, TestPlatform<T>, PEERS>)>;
 
-/// The replicators of a node.
 type Replicators<T> = [Replicator<'static, TestPlatform<T>>; PEERS];
 
 /// Starts the usual three nodes. Returns them, and also their leader and its followers.
@@ -77,7 +76,6 @@ impl<T: Transport> Setup<T> {
         }
     }
 
-    /// Sets the number of nodes.
     pub fn nodes(self, nodes: usize) -> Self {
         Self { nodes, ..self }
     }
@@ -172,7 +170,6 @@ impl<T: Transport> Setup<T> {
 /// The nodes of a running cluster, as a slice in the order of their ids.
 pub struct Nodes<T: Transport + 'static = Mailboxes> {
     members: &'static [Member<T>],
-    /// The links between them.
     pub links: &'static Links,
 }
 
@@ -182,7 +179,6 @@ impl<T: Transport> Nodes<T> {
         self.iter().for_each(|node| node.kill());
     }
 
-    /// Restarts all nodes.
     pub fn reboot(&self) {
         self.iter().for_each(|node| node.reboot());
     }
@@ -249,7 +245,6 @@ impl<T: Transport> Nodes<T> {
         self[0].history()
     }
 
-    /// Returns a value of each node.
     pub fn each<V>(&self, value: impl Fn(Member<T>) -> V) -> Vec<V> {
         self.iter().map(|node| value(node)).collect()
     }
@@ -289,7 +284,7 @@ fn common_leader<T: Transport>(nodes: &[Member<T>]) -> Option<Member<T>> {
 /// The usual three nodes, for a test that is a future and names them by their numbers.
 pub struct Cluster(Nodes);
 
-#[allow(missing_docs, clippy::new_without_default)] // They are those of `Nodes` and `Member`.
+#[allow(clippy::new_without_default)] // A default value would not reset the time.
 impl Cluster {
     pub fn new() -> Self {
         Self(Setup::new().start())

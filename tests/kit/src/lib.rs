@@ -16,6 +16,8 @@
 //! restart them ([`Member`]), lose frames ([`Links`]), make stores slow or let them fail
 //! ([`Store`]), and pause applications ([`TestApplication`]).
 
+#![allow(missing_docs)] // Some items say everything with their names.
+
 mod application;
 mod cluster;
 mod links;
@@ -26,7 +28,7 @@ mod time;
 
 pub use application::{TestApplication, numbers, response};
 pub use cluster::{Cluster, Nodes, Setup, elect};
-pub use links::{Boxed, CLUSTER, Link, Links, Mailboxes, SEAL, intercept, mailboxes, seal};
+pub use links::{Boxed, CLUSTER, Link, Links, Mailboxes, SEAL, mailboxes, seal};
 pub use member::{Member, Slot, TestPlatform, node_id};
 pub use quoring::testing::{Client, Executor, VirtualClock};
 pub use random::Random;
@@ -34,7 +36,6 @@ pub use store::{Device, Fault, Log, Store, log};
 pub use time::{BoardClock, Drive, clock, executor, idle, ms, now, reset_time, sleep, until, until_every};
 
 /// Returns the size of a long test: `full` if the variable `QUORING_LONG` is 1, otherwise `short`.
-#[must_use]
 pub fn short_or_full<T>(short: T, full: T) -> T {
     if std::env::var_os("QUORING_LONG").is_some_and(|value| value == "1") { full } else { short }
 }
@@ -45,7 +46,13 @@ pub fn leak<T>(value: T) -> &'static mut T {
 }
 
 /// Returns a default value that a test shares with its tasks.
-#[must_use]
 pub fn shared<T: Default>() -> &'static T {
     leak(T::default())
+}
+
+/// Prints measured rows of a table, and checks that a page has them. Commas do not count.
+#[track_caller]
+pub fn assert_published(page: &str, rows: &str) {
+    println!("{rows}");
+    assert!(page.replace(',', "").contains(&rows.replace(',', "")), "put these rows into the page:\n{rows}");
 }

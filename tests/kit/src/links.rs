@@ -14,7 +14,6 @@ use quoring_ring::DEFAULT_CRC32C;
 
 use crate::{VirtualClock, clock, leak, node_id, shared};
 
-/// The cluster id of all tests.
 pub const CLUSTER: ClusterId = ClusterId(7);
 
 /// The bytes that a sealed transport appends to a frame.
@@ -57,18 +56,15 @@ struct LinkState {
 }
 
 impl Links {
-    /// Cuts the link in this direction.
     pub fn cut(&self, from: usize, to: usize) {
         let cuts = &mut self.0.cuts.borrow_mut()[from];
         *cuts = cuts.with(node_id(to));
     }
 
-    /// Cuts all links to a node.
     pub fn cut_incoming(&self, node: usize) {
         (0..32).for_each(|other| self.cut(other, node));
     }
 
-    /// Cuts all links to and from a node.
     pub fn isolate(&self, node: usize) {
         self.cut_incoming(node);
         (0..32).for_each(|other| self.cut(node, other));
@@ -114,7 +110,6 @@ impl Links {
         self.0.is_one_at_a_time.set(true);
     }
 
-    /// Connects the transport of a node to these links.
     pub fn link<T: Transport>(&self, node: NodeId, transport: T) -> Link<T> {
         Link { node, transport, links: self.clone() }
     }
@@ -168,78 +163,53 @@ impl<T: Transport> Transport for Link<T> {
     }
 }
 
-/// Returns a transport that receives from `link`, but passes the frames to send to a function.
-pub fn intercept<T: Transport>(
-    link: T,
-    send: impl AsyncFn(&T, NodeId, &[u8]) -> Result<(), T::Error>,
-) -> impl Transport {
-    struct Intercepted<T, F>(T, F);
-
-    impl<T: Transport, F: AsyncFn(&T, NodeId, &[u8]) -> Result<(), T::Error>> Transport for Intercepted<T, F> {
-        type Error = T::Error;
-
-        async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), T::Error> {
-            self.1(&self.0, peer, frame).await
-        }
-
-        async fn receive(&self, buffer: &mut [u8]) -> Result<usize, T::Error> {
-            self.0.receive(buffer).await
-        }
-    }
-
-    Intercepted(link, send)
-}
-
 type Outcome<'f, T> = Pin<Box<dyn Future<Output = Result<T, String>> + 'f>>;
-
-/// A transport as a trait object.
-trait Object {
-    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize>;
-    fn set_incarnation(&self, incarnation: u32);
-    /// Returns whether it needs an incarnation, and whether it pipelines.
-    fn properties(&self) -> (bool, bool);
-    fn send<'f>(&'f self, peer: NodeId, frame: &'f [u8]) -> Outcome<'f, ()>;
-    fn receive<'f>(&'f self, buffer: &'f mut [u8]) -> Outcome<'f, usize>;
-}
-
-struct Concrete<T>(T);
-
-impl<T: Transport> Object for Concrete<T> {
-    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
-        self.0.seal(peer, buffer, len)
-    }
-
-    fn set_incarnation(&self, incarnation: u32) {
-        self.0.set_incarnation(incarnation);
-    }
-
-    fn properties(&self) -> (bool, bool) {
-        (self.0.needs_incarnation(), self.0.pipelines())
-    }
-
-    fn send<'f>(&'f self, peer: NodeId, frame: &'f [u8]) -> Outcome<'f, ()> {
-        Box::pin(async move { self.0.send(peer, frame).await.map_err(|error| format!("{error:?}")) })
-    }
-
-    fn receive<'f>(&'f self, buffer: &'f mut [u8]) -> Outcome<'f, usize> {
-        Box::pin(async move { self.0.receive(buffer).await.map_err(|error| format!("{error:?}")) })
-    }
-}
+type Sender = dyn Fn(NodeId, &[u8]) -> Outcome<'_, ()>;
+type Receiver = dyn Fn(&mut [u8]) -> Outcome<'_, usize>;
+type Seal = dyn Fn(NodeId, &mut [u8], usize) -> Option<usize>;
 
 /// Any transport with a trailer of this size, so that one compiled node serves all of them.
 #[derive(Clone, Copy)]
-pub struct Boxed<const TRAILER: usize = 0>(&'static dyn Object);
+pub struct Boxed<const TRAILER: usize = 0> {
+    seal: &'static Seal,
+    needs_incarnation: &'static dyn Fn() -> bool,
+    set_incarnation: &'static dyn Fn(u32),
+    pipelines: &'static dyn Fn() -> bool,
+    send: &'static Sender,
+    receive: &'static Receiver,
+}
 
 impl<const TRAILER: usize> Boxed<TRAILER> {
-    /// Hides the type of a transport.
-    pub fn new<T: Transport + 'static>(transport: T) -> Self {
+    pub fn new<T: Transport + 'static>(link: T) -> Self {
         assert_eq!((T::TRAILER, T::AUTHENTICATES), (TRAILER, <Self as Transport>::AUTHENTICATES));
-        Self::with_other_trailer(transport)
+        Self::with_other_trailer(link)
     }
 
-    /// Does the same for a cluster whose nodes have trailers of different sizes.
-    pub fn with_other_trailer(transport: impl Transport + 'static) -> Self {
-        Self(leak(Concrete(transport)))
+    /// Takes a transport for a cluster whose nodes have trailers of different sizes.
+    pub fn with_other_trailer(link: impl Transport + 'static) -> Self {
+        let (link, text) = (&*leak(link), |error| format!("{error:?}"));
+        let send: Box<Sender> = Box::new(move |to, it| Box::pin(async move { link.send(to, it).await.map_err(text) }));
+        let receive: Box<Receiver> = Box::new(move |it| Box::pin(async move { link.receive(it).await.map_err(text) }));
+        Self {
+            seal: leak(move |peer, buffer: &mut [u8], len| link.seal(peer, buffer, len)),
+            needs_incarnation: leak(move || link.needs_incarnation()),
+            set_incarnation: leak(move |incarnation| link.set_incarnation(incarnation)),
+            pipelines: leak(move || link.pipelines()),
+            send: Box::leak(send),
+            receive: Box::leak(receive),
+        }
+    }
+
+    /// Returns a transport that sends with a function, which gets this one.
+    pub fn sending(self, send: impl AsyncFn(Self, NodeId, &[u8]) -> Result<(), String> + 'static) -> Self {
+        let send = &*leak(send);
+        Self { send: Box::<Sender>::leak(Box::new(move |peer, frame| Box::pin(send(self, peer, frame)))), ..self }
+    }
+
+    /// Returns a transport that receives with a function, which gets this one.
+    pub fn receiving(self, receive: impl AsyncFn(Self, &mut [u8]) -> Result<usize, String> + 'static) -> Self {
+        let receive = &*leak(receive);
+        Self { receive: Box::<Receiver>::leak(Box::new(move |buffer| Box::pin(receive(self, buffer)))), ..self }
     }
 }
 
@@ -251,26 +221,26 @@ impl<const TRAILER: usize> Transport for Boxed<TRAILER> {
     const AUTHENTICATES: bool = TRAILER == SEAL;
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
-        self.0.seal(peer, buffer, len)
+        (self.seal)(peer, buffer, len)
     }
 
     fn needs_incarnation(&self) -> bool {
-        self.0.properties().0
+        (self.needs_incarnation)()
     }
 
     fn set_incarnation(&self, incarnation: u32) {
-        self.0.set_incarnation(incarnation);
+        (self.set_incarnation)(incarnation);
     }
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), String> {
-        self.0.send(peer, frame).await
+        (self.send)(peer, frame).await
     }
 
     fn pipelines(&self) -> bool {
-        self.0.properties().1
+        (self.pipelines)()
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, String> {
-        self.0.receive(buffer).await
+        (self.receive)(buffer).await
     }
 }

@@ -62,9 +62,7 @@ pub type Member<T = Mailboxes> = &'static Slot<T>;
 pub struct Slot<T: Transport + 'static> {
     /// Its place in the cluster.
     pub number: usize,
-    /// The same number as an id.
     pub id: NodeId,
-    /// Its log store.
     pub store: Store,
     setup: &'static Setup<T>,
     firmware: Cell<fn(&mut Config)>,
@@ -172,7 +170,6 @@ impl<T: Transport> Slot<T> {
         self.setup.links.isolate(self.number);
     }
 
-    /// Cuts the link from this node to another one.
     pub fn cut_to(&self, other: &Self) {
         self.setup.links.cut(self.number, other.number);
     }
@@ -196,13 +193,11 @@ impl<T: Transport> Slot<T> {
         }
     }
 
-    /// Opens a session, which must succeed.
     #[track_caller]
     pub fn open_session(&self) -> Session<'static, TestPlatform<T>> {
         self.session().wait().expect("a session")
     }
 
-    /// Opens a stream, which must succeed.
     #[track_caller]
     pub fn open_stream(&self) -> Stream<'static, TestPlatform<T>> {
         self.stream().wait().expect("a stream")
@@ -234,12 +229,11 @@ impl<T: Transport> Slot<T> {
         self.application.get()
     }
 
-    /// Returns the commands that the application has applied.
     pub fn applied(&self) -> Vec<Vec<u8>> {
         self.application().applied()
     }
 
-    /// Returns the same as a text, such as `one, two`.
+    /// Returns the applied commands as a text, such as `one, two`.
     pub fn history(&self) -> String {
         String::from_utf8_lossy(&self.applied().join(&b", "[..])).into()
     }
@@ -265,7 +259,6 @@ impl<T: Transport> fmt::Debug for Slot<T> {
     }
 }
 
-/// Returns the id of a node.
 pub fn node_id(node: usize) -> NodeId {
     u8::try_from(node).ok().and_then(NodeId::new).expect("a small number")
 }

@@ -23,7 +23,6 @@ impl Random {
         count > 0 && self.below(count) == 0
     }
 
-    /// Returns `len` random bytes.
     pub fn bytes(&mut self, len: usize) -> Vec<u8> {
         (0..len).map(|_| self.below(256) as u8).collect()
     }

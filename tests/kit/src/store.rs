@@ -14,7 +14,6 @@ use quoring_ring::{DEFAULT_CRC32C, Records};
 
 use crate::{CLUSTER, Random, VirtualClock, node_id};
 
-/// Pages of a [`Log`].
 const PAGES: u16 = 8;
 
 /// The log in the store of a test node.
@@ -38,12 +37,10 @@ pub fn log(bytes: usize, snapshot: usize) -> Log {
 /// The behaviour of a [`Store`] when the node appends a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Fault {
-    /// Writes the batch.
     #[default]
     None,
     /// Writes the batch after 1 to 5 ms, as flash does.
     Slow,
-    /// Returns an error.
     Fails,
     /// Waits until the test sets another behaviour.
     Hangs,
@@ -55,9 +52,15 @@ pub enum Fault {
 
 /// A log store that survives its node and fails on demand. All clones use the same device.
 #[derive(Clone)]
-pub struct Store(Rc<Device>);
+pub struct Store {
+    log: Rc<RefCell<Log>>,
+    clock: VirtualClock,
+    random: Rc<RefCell<Random>>,
+    device: Rc<Device>,
+}
 
-/// The device of a [`Store`].
+/// The settings and counters of a [`Store`].
+#[derive(Default)]
 pub struct Device {
     /// How long each write takes: an append, or a piece of a snapshot.
     pub write_time: Cell<Duration>,
@@ -65,15 +68,11 @@ pub struct Device {
     pub appends: Cell<usize>,
     /// The number of appends that were begun but not completed.
     pub unfinished: Cell<usize>,
-    /// The number of reads of entries.
     pub reads: Cell<usize>,
     /// The number of snapshots that were begun.
     pub snapshots: Cell<usize>,
     /// The last entry that the node allows the store to remove.
     pub purgeable: Cell<LogIndex>,
-    log: RefCell<Log>,
-    clock: VirtualClock,
-    random: RefCell<Random>,
     fault: Cell<Fault>,
     fault_changed: Signal<NoopRawMutex, ()>,
     damaged: Cell<Option<Snapshot>>,
@@ -83,27 +82,14 @@ impl Deref for Store {
     type Target = Device;
 
     fn deref(&self) -> &Device {
-        &self.0
+        &self.device
     }
 }
 
 impl Store {
     /// Creates a store on a log. The `seed` determines how long slow appends take.
     pub fn new(log: Log, clock: VirtualClock, seed: u64) -> Self {
-        Self(Rc::new(Device {
-            write_time: Cell::default(),
-            appends: Cell::default(),
-            unfinished: Cell::default(),
-            reads: Cell::default(),
-            snapshots: Cell::default(),
-            purgeable: Cell::default(),
-            log: RefCell::new(log),
-            clock,
-            random: RefCell::new(Random::new(seed)),
-            fault: Cell::default(),
-            fault_changed: Signal::new(),
-            damaged: Cell::default(),
-        }))
+        Self { log: Rc::new(log.into()), clock, random: Rc::new(Random::new(seed).into()), device: Rc::default() }
     }
 
     /// Sets the behaviour of appends, including one that waits.
@@ -129,12 +115,10 @@ impl Store {
         *log.medium_mut() = MockFlash::from_image(log.medium().geometry(), image);
     }
 
-    /// Returns the newest snapshot.
     pub fn snapshot(&self) -> Option<Snapshot> {
         self.read_all().finish().expect("a log that a node can start from").snapshot
     }
 
-    /// Returns the bytes of the newest snapshot.
     pub fn snapshot_bytes(&self) -> Vec<u8> {
         let snapshot = self.snapshot().expect("a snapshot");
         let mut bytes = vec![0; snapshot.length as usize];

@@ -25,22 +25,18 @@ pub fn reset_time() {
     EXECUTOR.set(shared());
 }
 
-/// Returns the executor of this thread.
 pub fn executor() -> &'static Executor {
     EXECUTOR.get()
 }
 
-/// Returns the clock of this thread's executor.
 pub fn clock() -> VirtualClock {
     executor().clock()
 }
 
-/// Returns the virtual time.
 pub fn now() -> Instant {
     executor().now()
 }
 
-/// Returns a span of milliseconds.
 pub const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }

@@ -1,13 +1,11 @@
 //! The counts of the plugin, and its report.
 
+use std::error::Error;
 use std::fs::File;
 use std::io::{BufWriter, Write};
-use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-
-use crate::options::Options;
 
 /// The marker after an applied entry. The options `from` and `to` count it.
 const APPLIED: u8 = 0x51;
@@ -15,13 +13,17 @@ const APPLIED: u8 = 0x51;
 /// Bytes of one store.
 const WORD: u64 = 4;
 
-/// The counts so far. Only the thread of the board's single core writes them: in code that QEMU
-/// generates, and in callbacks.
-#[derive(Debug)]
+/// The options, and the counts so far. Only the thread of the board's single core writes them: in
+/// code that QEMU generates, and in callbacks.
+#[derive(Default)]
 pub(crate) struct Counts {
-    options: Options,
-    window: Range<u64>,
-    total: AtomicU64,
+    out: String,
+    from: u64,
+    to: u64,
+    window: u64,
+    pub(crate) size: u64,
+    cut: u64,
+    pub(crate) instructions: AtomicU64,
     stores: AtomicU64,
     /// Whether blocks are written to the trace now.
     traces: AtomicBool,
@@ -29,7 +31,7 @@ pub(crate) struct Counts {
 }
 
 /// The data that callbacks collect.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Noted {
     /// Each marker with the number of instructions before it.
     markers: Vec<(u8, u64)>,
@@ -44,27 +46,22 @@ struct Noted {
 }
 
 impl Counts {
-    /// Creates the counts, and the file of the trace.
-    pub(crate) fn new(options: Options) -> std::io::Result<Self> {
-        let trace = options.trace.as_ref().map(File::create).transpose()?;
-        let noted = Noted { trace: trace.map(BufWriter::new), ..Noted::default() };
-        Ok(Self {
-            window: options.window(),
-            total: AtomicU64::new(0),
-            stores: AtomicU64::new(0),
-            traces: AtomicBool::new(false),
-            noted: Mutex::new(noted),
-            options,
-        })
-    }
-
-    /// Returns the counter of instructions.
-    pub(crate) fn total(&self) -> &AtomicU64 {
-        &self.total
-    }
-
-    pub(crate) fn watches_stores(&self) -> bool {
-        !self.window.is_empty()
+    /// Parses the options, and creates the file of the trace.
+    pub(crate) fn new(options: impl Iterator<Item = String>) -> Result<Self, Box<dyn Error>> {
+        let mut counts = Self::default();
+        for option in options {
+            match option.split_once('=') {
+                Some(("out", path)) => counts.out = path.into(),
+                Some(("trace", path)) => counts.noted().trace = Some(BufWriter::new(File::create(path)?)),
+                Some(("from", number)) => counts.from = number.parse()?,
+                Some(("to", number)) => counts.to = number.parse()?,
+                Some(("window", number)) => counts.window = number.parse()?,
+                Some(("size", number)) => counts.size = number.parse()?,
+                Some(("cut", number)) => counts.cut = number.parse()?,
+                _ => return Err(format!("there is no option `{option}`").into()),
+            }
+        }
+        Ok(counts)
     }
 
     /// Registers a new block, and returns its number if there is a trace.
@@ -88,41 +85,37 @@ impl Counts {
 
     /// Counts a store to `address`. Returns whether the power is to be cut now.
     pub(crate) fn stored(&self, address: u64) -> bool {
-        if !self.window.contains(&address) {
+        if !(self.window..self.window + self.size).contains(&address) {
             return false;
         }
-        if self.options.out.is_some() {
-            let runs = &mut self.noted().runs;
-            match runs.last_mut() {
-                Some((first, stores)) if *first + WORD * *stores == address => *stores += 1,
-                _ => runs.push((address, 1)),
-            }
+        let runs = &mut self.noted().runs;
+        match runs.last_mut() {
+            Some((first, stores)) if *first + WORD * *stores == address => *stores += 1,
+            _ => runs.push((address, 1)),
         }
-        self.stores.fetch_add(1, Relaxed) + 1 == self.options.cut
+        self.stores.fetch_add(1, Relaxed) + 1 == self.cut
     }
 
     pub(crate) fn marker(&self, hint: u8) {
         let mut noted = self.noted();
-        noted.markers.push((hint, self.total.load(Relaxed)));
+        noted.markers.push((hint, self.instructions.load(Relaxed)));
         if hint == APPLIED {
-            if noted.applied == self.options.from {
+            if noted.applied == self.from {
                 self.traces.store(true, Relaxed);
             }
-            if noted.applied == self.options.to {
+            if noted.applied == self.to {
                 self.traces.store(false, Relaxed);
             }
             noted.applied += 1;
         }
     }
 
-    /// Writes the report if there is a file for it.
     pub(crate) fn report(&self) -> std::io::Result<()> {
         let mut noted = self.noted();
         if let Some(trace) = &mut noted.trace {
             trace.flush()?;
         }
-        let Some(path) = &self.options.out else { return Ok(()) };
-        let mut out = BufWriter::new(File::create(path)?);
+        let mut out = BufWriter::new(File::create(&self.out)?);
         for (hint, total) in &noted.markers {
             writeln!(out, "marker {hint:x} {total}")?;
         }

@@ -22,7 +22,7 @@
 //!
 //! | line | meaning |
 //! |---|---|
-//! //! | `marker HINT INSTRUCTIONS` | a marker, and the number of instructions before it |
+//! | `marker HINT INSTRUCTIONS` | a marker, and the number of instructions before it |
 //! | `run STORES` | stores to consecutive words of the window |
 //! | `block ADDRESS INSTRUCTIONS` | a block; the first one has the number 0 |
 //!
@@ -30,5 +30,4 @@
 #![cfg(target_os = "linux")]
 
 mod count;
-mod options;
 mod qemu;

@@ -4,14 +4,13 @@ use core::ffi::{CStr, c_char, c_int, c_uint, c_void};
 use std::sync::OnceLock;
 
 use crate::count::{self, Counts};
-use crate::options::Options;
 
 /// The version of the plugin interface.
 // SAFETY: no other symbol of this library or of QEMU has this name: QEMU looks it up in the plugin.
 #[unsafe(no_mangle)]
 pub static qemu_plugin_version: c_int = 1;
 
-/// The counts of the board. A process emulates one board.
+/// The counts of the board. A process emulates one board. They are set before any callback runs.
 static COUNTS: OnceLock<Counts> = OnceLock::new();
 
 /// A block of translated instructions, owned by QEMU.
@@ -26,6 +25,8 @@ struct Insn {
     _opaque: [u8; 0],
 }
 
+type Callback = extern "C" fn(c_uint, *mut c_void);
+
 /// The callback reads no registers.
 const NO_REGISTERS: c_int = 0;
 /// Adds a number to a 64-bit counter.
@@ -39,21 +40,11 @@ unsafe extern "C" {
     fn qemu_plugin_tb_n_insns(block: *const Block) -> usize;
     fn qemu_plugin_tb_get_insn(block: *const Block, index: usize) -> *mut Insn;
     fn qemu_plugin_tb_vaddr(block: *const Block) -> u64;
-    fn qemu_plugin_register_vcpu_tb_exec_cb(
-        block: *mut Block,
-        callback: extern "C" fn(c_uint, *mut c_void),
-        flags: c_int,
-        data: *mut c_void,
-    );
+    fn qemu_plugin_register_vcpu_tb_exec_cb(block: *mut Block, callback: Callback, flags: c_int, data: *mut c_void);
     fn qemu_plugin_insn_data(insn: *const Insn) -> *const u8;
     fn qemu_plugin_insn_size(insn: *const Insn) -> usize;
     fn qemu_plugin_register_vcpu_insn_exec_inline(insn: *mut Insn, operation: c_int, word: *mut c_void, operand: u64);
-    fn qemu_plugin_register_vcpu_insn_exec_cb(
-        insn: *mut Insn,
-        callback: extern "C" fn(c_uint, *mut c_void),
-        flags: c_int,
-        data: *mut c_void,
-    );
+    fn qemu_plugin_register_vcpu_insn_exec_cb(insn: *mut Insn, callback: Callback, flags: c_int, data: *mut c_void);
     fn qemu_plugin_mem_is_store(info: u32) -> bool;
     fn qemu_plugin_register_vcpu_mem_cb(
         insn: *mut Insn,
@@ -79,21 +70,10 @@ pub unsafe extern "C" fn qemu_plugin_install(
     let count = usize::try_from(count).unwrap_or(0);
     let arguments = (0..count).map(|index| {
         // SAFETY: QEMU passes that many pointers to C strings, which live during this call.
-        unsafe { CStr::from_ptr(*arguments.add(index)) }.to_string_lossy()
+        unsafe { CStr::from_ptr(*arguments.add(index)) }.to_string_lossy().into_owned()
     });
-    let counts = Options::parse(arguments)
-        .and_then(|options| Counts::new(options).map_err(|error| format!("the trace cannot be written: {error}")));
-    let counts = match counts {
-        Ok(counts) => counts,
-        Err(reason) => {
-            eprintln!("quoring-probe: {reason}");
-            return 1;
-        }
-    };
-    if COUNTS.set(counts).is_err() {
-        eprintln!("quoring-probe: loaded twice");
-        return 1;
-    }
+    let Ok(counts) = Counts::new(arguments).inspect_err(|why| eprintln!("quoring-probe: {why}")) else { return 1 };
+    assert!(COUNTS.set(counts).is_ok(), "quoring-probe: loaded twice");
     // SAFETY: QEMU has just given this `id` to the plugin, and the callbacks have the types of the
     // interface.
     unsafe {
@@ -105,7 +85,7 @@ pub unsafe extern "C" fn qemu_plugin_install(
 
 /// Registers the callbacks and counters for a new block.
 extern "C" fn translated(_id: u64, block: *mut Block) {
-    let Some(counts) = COUNTS.get() else { return };
+    let counts = COUNTS.wait();
     // SAFETY: QEMU lends the block for the duration of this call.
     let (address, len) = unsafe { (qemu_plugin_tb_vaddr(block), qemu_plugin_tb_n_insns(block)) };
     if let Some(number) = counts.block(address, len) {
@@ -130,23 +110,19 @@ fn watch(counts: &'static Counts, insn: *mut Insn, hint: Option<u8>) {
         if let Some(hint) = hint {
             qemu_plugin_register_vcpu_insn_exec_cb(insn, marker, NO_REGISTERS, usize::from(hint) as *mut c_void);
         }
-        qemu_plugin_register_vcpu_insn_exec_inline(insn, ADD, counts.total().as_ptr().cast(), 1);
-        if counts.watches_stores() {
+        qemu_plugin_register_vcpu_insn_exec_inline(insn, ADD, counts.instructions.as_ptr().cast(), 1);
+        if counts.size > 0 {
             qemu_plugin_register_vcpu_mem_cb(insn, stored, NO_REGISTERS, STORES, core::ptr::null_mut());
         }
     }
 }
 
 extern "C" fn executed(_core: c_uint, block: *mut c_void) {
-    if let Some(counts) = COUNTS.get() {
-        counts.executed(block as usize as u32);
-    }
+    COUNTS.wait().executed(block as usize as u32);
 }
 
 extern "C" fn marker(_core: c_uint, hint: *mut c_void) {
-    if let Some(counts) = COUNTS.get() {
-        counts.marker(hint as usize as u8);
-    }
+    COUNTS.wait().marker(hint as usize as u8);
 }
 
 /// Handles a store. QEMU calls this function after the access, and also for loads, although it was
@@ -154,19 +130,14 @@ extern "C" fn marker(_core: c_uint, hint: *mut c_void) {
 extern "C" fn stored(_core: c_uint, info: u32, address: u64, _data: *mut c_void) {
     // SAFETY: QEMU has just passed this value.
     let is_store = unsafe { qemu_plugin_mem_is_store(info) };
-    if is_store
-        && let Some(counts) = COUNTS.get()
-        && counts.stored(address)
-    {
+    if is_store && COUNTS.wait().stored(address) {
         // SAFETY: this signal ends the process before the next instruction of the board.
         unsafe { libc::raise(libc::SIGKILL) };
     }
 }
 
 extern "C" fn ended(_id: u64, _data: *mut c_void) {
-    if let Some(counts) = COUNTS.get()
-        && let Err(error) = counts.report()
-    {
+    if let Err(error) = COUNTS.wait().report() {
         eprintln!("quoring-probe: the report cannot be written: {error}");
     }
 }

@@ -9,8 +9,7 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
-use quoring_boards::image::{Image, Sizes};
-use quoring_boards::setup;
+use quoring_boards::{Image, Sizes, setup};
 
 const EXAMPLES: &str = "drivers/examples/chips";
 

@@ -1,33 +1,19 @@
 //! A node of a cluster, with the client at its line.
 
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-
-use anyhow::{Context, Result, bail, ensure};
-use fastrand::Rng;
-
-use crate::answer::{Answer, Status};
-use crate::board::Board;
-use crate::flash::Flash;
-use crate::history::{Get, History, Put, REGISTERS};
-use crate::line::Message;
-use crate::wait::TIMEOUT;
+use crate::*;
 
 /// The pause between two requests to a follower. Emulated boards share the processors of the host.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The work of the clients.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Work {
     /// Write, read, and ask for the status.
     Load,
-    /// Only ask for the status.
     Statuses,
     /// Read each register.
     ReadBack,
 }
 
-/// A request of a client.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Request {
     Status,
@@ -43,7 +29,6 @@ enum Request {
 pub(super) struct Node {
     pub(super) id: u8,
     pub(super) flash: Flash,
-    /// The firmware.
     pub(super) image: PathBuf,
     pub(super) board: Option<Board>,
     pub(super) is_ready: bool,
@@ -63,7 +48,6 @@ pub(super) struct Node {
     boards: u8,
     is_paused: bool,
     request: Option<(Request, Instant)>,
-    /// The time of the next request.
     next_request: Instant,
 }
 
@@ -157,18 +141,13 @@ impl Node {
         }
     }
 
-    /// Handles a message from the board.
     pub(super) fn receive(&mut self, history: &mut History) -> Result<()> {
         let Some(board) = &mut self.board else { return Ok(()) };
-        let message = match board.line.receive() {
-            // If QEMU has ended, its own message explains more.
-            Err(error) => return board.qemu.alive().and(Err(error)),
-            Ok(None) => {
-                let is_late = !self.is_paused && self.request.is_some_and(|(_, asked)| asked.elapsed() > TIMEOUT);
-                ensure!(!is_late, "there is no answer");
-                return Ok(());
-            }
-            Ok(Some(message)) => message,
+        // If QEMU has ended, its own message explains more.
+        let Some(message) = board.line.receive().or_else(|error| board.qemu.alive().and(Err(error)))? else {
+            let is_late = !self.is_paused && self.request.is_some_and(|(_, asked)| asked.elapsed() > TIMEOUT);
+            ensure!(!is_late, "there is no answer");
+            return Ok(());
         };
         match message {
             Message::Ready(id) => {
@@ -220,8 +199,6 @@ impl Node {
     pub(super) fn describe(&self) -> String {
         let Self { id, is_ready, is_paused, failed, request, status, .. } = self;
         let power = if self.board.is_some() { "on" } else { "off" };
-        format!(
-            "{id}: {power}, ready: {is_ready}, paused: {is_paused}, failed: {failed:?}, asked: {request:?}, {status:?}"
-        )
+        format!("{id}: {power}, ready: {is_ready}, paused: {is_paused}, failed: {failed:?}, {request:?}, {status:?}")
     }
 }

@@ -48,13 +48,8 @@ fn narrow(at: u32, code: u32) -> Option<Operand> {
 fn wide(at: u32, first: u32, second: u32, low_halves: &mut [u32; 16]) -> Option<Operand> {
     let from = at.wrapping_add(4);
     if first & 0xFF7F == 0xF85F {
-        let offset = second & 0xFFF;
-        let up = first & 0x80 != 0;
-        return Some(Operand::Word(if up {
-            (from & !3).wrapping_add(offset)
-        } else {
-            (from & !3).wrapping_sub(offset)
-        }));
+        let offset = if first & 0x80 != 0 { second & 0xFFF } else { (second & 0xFFF).wrapping_neg() };
+        return Some(Operand::Word((from & !3).wrapping_add(offset)));
     }
     if first >> 11 != 0b11110 {
         return None;

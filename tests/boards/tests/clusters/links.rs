@@ -1,14 +1,6 @@
 //! Partitions, lost frames and foreign ones.
 
-use std::time::Duration;
-
-use anyhow::{Result, ensure};
-use quoring_boards::answer::Status;
-use quoring_boards::cluster::Cluster;
-use quoring_boards::firmware::Firmware;
-use quoring_boards::switch::Faults;
-
-use crate::{cluster, largest_cluster, rounds};
+use crate::*;
 
 const FAULTS: Faults =
     Faults { lost: 50, duplicated: 50, corrupted: 30, reordered: 100, delay: Duration::from_millis(4) };

@@ -1,14 +1,7 @@
 //! Random combinations of faults.
 
-use std::time::Duration;
+use crate::*;
 
-use anyhow::Result;
-use quoring_boards::cluster::{Cable, Cluster};
-use quoring_boards::switch::Faults;
-
-use crate::{largest_cluster, rounds};
-
-/// The condition of a board.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Condition {
     Normal,

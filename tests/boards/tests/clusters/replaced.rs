@@ -1,11 +1,6 @@
-//! Boards that are replaced by new ones with blank flash.
+//! Boards that are replaced by new ones with blank flash, or by a spare.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
-use quoring_boards::answer::Status;
-
-use crate::{cluster, rounds};
+use crate::*;
 
 /// The time in which a replaced board recovers.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -55,14 +50,8 @@ fn a_new_board_does_not_recover_without_the_last_entries() -> Result<()> {
         cluster.run_until_all([replaced, lagging], "both nodes report their status", |_| true)?;
         let is = |node, what: fn(&Status, u64) -> bool| cluster.status(node).is_some_and(|status| what(status, newest));
         ensure!(is(replaced, |status, _| status.is_recovering), "the new board recovered without the leader");
-        ensure!(
-            is(lagging, |status, newest| status.last < newest),
-            "the third board has all entries, so the test proves nothing"
-        );
-        ensure!(
-            cluster.history.acknowledged() == acknowledged,
-            "two boards without the last entries acknowledged writes"
-        );
+        ensure!(is(lagging, |status, newest| status.last < newest), "the third board must lack some entries");
+        ensure!(cluster.history.acknowledged() == acknowledged, "boards without the last entries acknowledged writes");
 
         cluster.switch.heal();
         cluster.power_on(leader)?;
@@ -85,6 +74,29 @@ fn a_power_cut_during_recovery_loses_no_acknowledged_write() -> Result<()> {
         cluster.run_for(Duration::from_millis(500))?;
         cluster.power_on(off)?;
         cluster.check_agreement()?;
+    }
+    Ok(())
+}
+
+// One of four boards is always the spare one. It comes back with blank flash.
+// covers: M1
+#[test]
+fn a_fourth_board_takes_the_place_of_another_one_under_load() -> Result<()> {
+    let Some(image) = Firmware::MPS2_EXTRAS.for_test()? else { return Ok(()) };
+    let mut cluster = Cluster::with_image(&image, 3, 1, 71)?;
+    let mut spare = 3;
+    for round in 0..rounds(2, 4) {
+        // Every other time it is the leader.
+        let leader = cluster.leader()?;
+        let retired =
+            if round % 2 == 0 { leader } else { (0..4).find(|node| ![leader, spare].contains(node)).unwrap() };
+        cluster.run_until_acknowledged(10)?;
+        cluster.set_voters((0..4).filter(|&node| node != retired))?;
+        cluster.power_off(retired);
+        cluster.run_until_acknowledged(10)?;
+        cluster.check_agreement()?;
+        cluster.replace(retired)?;
+        spare = retired;
     }
     Ok(())
 }

@@ -1,9 +1,6 @@
 //! Flipped bits in the flash.
 
-use anyhow::{Context, Result, ensure};
-use quoring_boards::flash::Flash;
-
-use crate::{cluster, rounds};
+use crate::*;
 
 /// Bytes of a page.
 const PAGE: usize = 4096;
@@ -50,10 +47,7 @@ fn a_flipped_bit_is_detected_or_harmless() -> Result<()> {
         flip(cluster.flash(follower), bit)?;
         if let Some(reason) = cluster.try_power_on(follower)? {
             // The damage is in the log, or in a snapshot that the log needs.
-            ensure!(
-                reason.starts_with("corrupt ") || reason == "recovery",
-                "unexpected reason after the flip of bit {bit}: {reason}"
-            );
+            ensure!(reason.starts_with("corrupt ") || reason == "recovery", "after the flip of bit {bit}: {reason}");
             // The other boards continue, and so does this one after its flash is repaired.
             cluster.run_until_acknowledged(20)?;
             flip(cluster.flash(follower), bit)?;

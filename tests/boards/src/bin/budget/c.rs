@@ -1,13 +1,8 @@
 //! The costs of a node in C: the image `count`, and the flash of the example `relays`.
 
-use anyhow::{Context as _, Result, ensure};
 use quoring_boards::c::{self, Features};
-use quoring_boards::image::Image;
-use quoring_boards::probe::{APPLIED, Probe, Report};
 
-use crate::Extent;
-use crate::run::{ENTRIES, median};
-use crate::table::Row;
+use crate::*;
 
 /// The limits for the instructions per command of 64 bytes, one at a time and without a key.
 const LEADER_LIMIT: u64 = 20_000;
@@ -21,7 +16,6 @@ const LEADER: u8 = 0x52;
 const FOLLOWERS: [u8; 2] = [0x53, 0x54];
 const IDLE: u8 = 0x55;
 
-/// Returns the rows of the table.
 pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     let image = c::build("count", Features::Both)?;
     let mut rows = Vec::new();

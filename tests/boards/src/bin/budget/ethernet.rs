@@ -1,14 +1,11 @@
 //! An Ethernet that delivers one frame at a time, when all boards are idle. So the boards never run
 //! at the same time, and do the same in each run, even on a busy machine.
 
-use std::fs;
 use std::os::unix::net::UnixStream;
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use anyhow::Result;
-use quoring_boards::board::Board;
-use quoring_boards::switch;
+use crate::*;
 
 /// The time between two checks of the boards.
 const GAP: Duration = Duration::from_micros(50);
@@ -25,7 +22,7 @@ pub(crate) fn connect(boards: &[Board]) -> Result<()> {
         std::thread::spawn(move || sent.try_for_each(|frame| sender.send((frame, Instant::now()))));
         cables.push(board.cable.try_clone()?);
     }
-    let processes: Vec<_> = boards.iter().map(|board| board.qemu.id()).collect();
+    let processes: Vec<_> = boards.iter().map(|board| board.qemu.process_id()).collect();
     std::thread::spawn(move || carry(&frames, &cables, &processes));
     Ok(())
 }
@@ -51,8 +48,6 @@ fn sleeps(process: u32) -> bool {
     let Ok(threads) = fs::read_dir(format!("/proc/{process}/task")) else { return true };
     let status = |thread: fs::DirEntry| fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
     // The format is `NUMBER (NAME) STATE ...`. State R means running or ready to run.
-    threads
-        .flatten()
-        .map(status)
-        .all(|status| !status.rsplit(')').next().unwrap_or_default().trim_start().starts_with('R'))
+    let runs = |status: String| status.rsplit(')').next().unwrap_or_default().trim_start().starts_with('R');
+    !threads.flatten().map(status).any(runs)
 }

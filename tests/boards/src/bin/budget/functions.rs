@@ -1,18 +1,11 @@
 //! Prints the instructions per entry and the code size of each function.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
-use quoring_boards::image::Image;
-
-use crate::profile::{Profile, Sections};
-use crate::run::{ENTRIES, Run};
+use crate::*;
 
 /// The number of sections to print.
 const SECTIONS: usize = 15;
-
-/// The smallest number of instructions per entry that is printed for a call.
-const CALLS: u64 = 15;
 
 /// Prints the costs of each part and function, and the longest sections.
 pub(crate) fn print(run: &Run) {
@@ -24,7 +17,7 @@ pub(crate) fn print(run: &Run) {
         }
     };
     for (column, profile) in profiles[..2].iter().enumerate() {
-        profile.executed().for_each(|(_, address, times)| add(image.owner(address), column, times));
+        profile.executed().for_each(|(address, times)| add(image.owner(address), column, times));
     }
     image.code().into_iter().for_each(|(owner, bytes)| add(owner, 2, bytes));
     let mut costs = Vec::from_iter(costs);
@@ -51,40 +44,5 @@ fn print_sections(image: &Image, profiles: &[Profile], of: fn(&Profile) -> &Sect
     for (address, (longest, count)) in all.into_iter().take(SECTIONS) {
         let frames = image.frames(address).into_iter().filter(|frame| frame.part.is_project());
         println!("{longest:7} {count:7}  {}", Vec::from_iter(frames.map(|frame| frame.function)).join(" < "));
-    }
-}
-
-/// A function with the instructions of all that it called or that was inlined into it.
-#[derive(Default)]
-struct Tree {
-    instructions: u64,
-    functions: BTreeMap<String, Tree>,
-}
-
-/// Prints the tree of calls on the leader and on a follower.
-pub(crate) fn print_calls(run: &Run) {
-    for (board, profile) in ["leader", "follower"].into_iter().zip(run.profiles()) {
-        let mut root = Tree::default();
-        for (call, address, times) in profile.executed() {
-            let frames: Vec<_> = profile.callers(call, address).flat_map(|address| run.image.frames(address)).collect();
-            frames.into_iter().rev().fold(&mut root, |caller, frame| {
-                let function = caller.functions.entry(frame.function).or_default();
-                function.instructions += times;
-                function
-            });
-        }
-        println!("{board}:");
-        root.print(0);
-    }
-}
-
-impl Tree {
-    fn print(&self, depth: usize) {
-        let mut functions = Vec::from_iter(&self.functions);
-        functions.sort_by_key(|(_, function)| Reverse(function.instructions));
-        for (name, function) in functions.into_iter().filter(|(_, it)| it.instructions >= CALLS * ENTRIES as u64) {
-            println!("{:7} {:depth$}{name}", function.instructions / ENTRIES as u64, "");
-            function.print(depth + 1);
-        }
     }
 }

@@ -9,8 +9,6 @@
 //! budget --write       puts the numbers into that table
 //! budget --functions   prints the instructions per entry and the code by function, and the
 //!                      longest steps
-//! budget --calls       prints the tree of calls on the leader and on a follower, with the
-//!                      instructions per entry
 //! budget c             measures a node in C, which has its own table; also with --check or --write
 //! ```
 
@@ -22,21 +20,24 @@ mod run;
 mod rust;
 mod table;
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::time::Duration;
 
-use anyhow::{Result, bail};
-use quoring_boards::setup;
+use anyhow::{Context, Result, bail, ensure};
+use quoring_boards::*;
 
-use crate::table::{Row, Table};
+use crate::profile::{Profile, Sections};
+use crate::run::{ENTRIES, Run, median};
+use crate::table::Row;
 
 fn main() -> Result<()> {
     let arguments: Vec<_> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["--functions"] => functions::print(&rust::open_run()?),
-        ["--calls"] => functions::print_calls(&rust::open_run()?),
         ref flag @ ([] | ["--check" | "--write"]) => measure("budget", rust::rows, flag)?,
         ["c", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => measure("budget c", c::rows, flag)?,
-        _ => bail!("usage: budget [--check | --write | --functions | --calls], or budget c [--check | --write]"),
+        _ => bail!("usage: budget [--check | --write | --functions], or budget c [--check | --write]"),
     }
     Ok(())
 }
@@ -51,13 +52,14 @@ enum Extent {
 
 fn measure(command: &str, rows: fn(Extent) -> Result<Vec<Row>>, flag: &[&str]) -> Result<()> {
     let extent = if flag == ["--check"] && !setup::is_long() { Extent::Shared } else { Extent::All };
-    let table = Table(rows(extent)?);
-    println!("{table}");
+    let rows = rows(extent)?;
+    println!("{}", table::format(&rows));
     let path = setup::source("benches/RESULTS.md");
     let page = fs::read_to_string(&path)?;
+    let [before, stated, after] = table::split(&page, command)?;
     match flag {
-        ["--write"] => Ok(fs::write(path, table.put_into(&page, command)?)?),
-        ["--check"] => table.check(&Table::of(&page, command)?, extent),
+        ["--write"] => Ok(fs::write(path, [before, &table::format(&rows), after].concat())?),
+        ["--check"] => table::check(&rows, stated, extent),
         _ => Ok(()),
     }
 }

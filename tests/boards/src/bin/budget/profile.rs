@@ -1,9 +1,6 @@
-//! Assigns the instructions of a trace to calls and critical sections.
+//! Assigns the instructions of a trace to critical sections.
 
-use std::collections::BTreeMap;
-
-use quoring_boards::image::Image;
-use quoring_boards::probe::Report;
+use crate::*;
 
 /// What a board has executed.
 #[derive(Default)]
@@ -12,20 +9,13 @@ pub(crate) struct Profile {
     pub(crate) steps: Sections,
     /// Sections with disabled interrupts.
     pub(crate) masked: Sections,
-    /// The instructions of each block.
     blocks: Vec<Vec<Instruction>>,
-    /// For each call, the call that made it and the address at which it did. `None` is the root.
-    calls: Vec<(CallNumber, u64)>,
-    numbers: BTreeMap<(CallNumber, u64), usize>,
-    /// How often each call has executed each block.
-    counts: BTreeMap<(CallNumber, u32), u64>,
+    /// How often each block was executed.
+    counts: BTreeMap<u32, u64>,
     stack: Vec<Unfinished>,
     /// How often interrupts were disabled and not enabled again.
     masks: u32,
 }
-
-/// The number of a call in a [`Profile`], or `None` outside of all calls.
-type CallNumber = Option<usize>;
 
 /// Sections of code, each with its first address and its number of instructions.
 #[derive(Default)]
@@ -51,7 +41,6 @@ struct Unfinished {
     to: Option<u64>,
     in_step: bool,
     in_interrupt: bool,
-    call: CallNumber,
 }
 
 /// The effect of an instruction on the flow of control or on interrupts.
@@ -73,10 +62,8 @@ impl Profile {
     /// Creates the profile of a board that executed this image.
     pub(crate) fn new(image: &Image, report: &Report) -> Self {
         let decode = |&(address, length): &(u64, u64)| {
-            let first = Instruction::at(image, address);
-            std::iter::successors(Some(first), |last| Some(Instruction::at(image, last.end)))
-                .take(length as usize)
-                .collect()
+            let next = |last: &Instruction| Some(Instruction::at(image, last.end));
+            std::iter::successors(Some(Instruction::at(image, address)), next).take(length as usize).collect()
         };
         let blocks: Vec<Vec<_>> = report.blocks.iter().map(decode).collect();
         let (mut profile, vectors, mut last) = (Self::default(), image.vectors(), None);
@@ -91,16 +78,10 @@ impl Profile {
         Self { blocks, ..profile }
     }
 
-    /// Returns calls, addresses, and how often the call has executed the instruction there.
-    pub(crate) fn executed(&self) -> impl Iterator<Item = (CallNumber, u64, u64)> {
-        self.counts.iter().flat_map(|(&(call, block), &times)| {
-            self.blocks[block as usize].iter().map(move |instruction| (call, instruction.address, times))
-        })
-    }
-
-    /// Returns an address in a call, and then the addresses of the calls that led to it.
-    pub(crate) fn callers(&self, call: CallNumber, address: u64) -> impl Iterator<Item = u64> {
-        std::iter::successors(Some((call, address)), |(call, _)| Some(self.calls[(*call)?])).map(|(_, address)| address)
+    /// Returns addresses, and how often the instruction there was executed.
+    pub(crate) fn executed(&self) -> impl Iterator<Item = (u64, u64)> {
+        let counts = self.counts.iter();
+        counts.flat_map(|(&block, &times)| self.blocks[block as usize].iter().map(move |it| (it.address, times)))
     }
 
     /// Processes the transition from an instruction to the next block, which begins at `to`.
@@ -122,18 +103,13 @@ impl Profile {
         if is_handler {
             self.stack.push(Unfinished { in_interrupt: true, ..Unfinished::default() });
         } else if from.effect == Effect::Call {
-            let call = *self.numbers.entry((above.call, from.address)).or_insert_with_key(|origin| {
-                self.calls.push(*origin);
-                self.calls.len() - 1
-            });
-            let in_step = from.in_step || above.in_step;
-            self.stack.push(Unfinished { to: Some(from.end), in_step, call: Some(call), ..above });
+            self.stack.push(Unfinished { to: Some(from.end), in_step: from.in_step || above.in_step, ..above });
         }
     }
 
     fn count(&mut self, number: u32, block: &[Instruction]) {
         let above = self.stack.last().copied().unwrap_or_default();
-        *self.counts.entry((above.call, number)).or_default() += 1;
+        *self.counts.entry(number).or_default() += 1;
         for instruction in block {
             if !above.in_interrupt {
                 self.steps.count(instruction.address, instruction.in_step || above.in_step);
@@ -203,20 +179,17 @@ impl Effect {
 
 #[cfg(test)]
 mod tests {
-    use super::Effect;
+    use super::Effect::{self, *};
 
     #[test]
     fn the_effects_of_instructions_are_decoded() {
         // push, blx, bx, pop, cpsid, cpsie, nop; then bl, b.w, ldmia.w with and without the program
         // counter, ldr.w to the program counter, msr primask.
         let short = [0xB5F0, 0x4798, 0x4770, 0xBDF0, 0xB672, 0xB662, 0xBF00].map(Effect::of_short);
-        assert_eq!(
-            short,
-            [Effect::Other, Effect::Call, Effect::Return, Effect::Return, Effect::Mask, Effect::Unmask, Effect::Other]
-        );
+        assert_eq!(short, [Other, Call, Return, Return, Mask, Unmask, Other]);
         let long = [(0xF000, 0xF801), (0xF000, 0xB801), (0xE8BD, 0x8FF0), (0xE8BD, 0x0FF0), (0xF85D, 0xFB04)];
         let long = long.map(|(first, second)| Effect::of_long(first, second));
-        assert_eq!(long, [Effect::Call, Effect::Other, Effect::Return, Effect::Other, Effect::Return]);
-        assert_eq!(Effect::of_long(0xF380, 0x8810), Effect::Restore);
+        assert_eq!(long, [Call, Other, Return, Other, Return]);
+        assert_eq!(Effect::of_long(0xF380, 0x8810), Restore);
     }
 }

@@ -1,18 +1,6 @@
 //! Measures the instructions per entry with three boards.
 
-use std::time::Duration;
-
-use anyhow::{Context as _, Result, bail, ensure};
-use quoring_boards::answer::Answer;
-use quoring_boards::board::Board;
-use quoring_boards::firmware::Firmware;
-use quoring_boards::flash::Flash;
-use quoring_boards::image::Image;
-use quoring_boards::probe::{APPLIED, Probe, Report};
-use quoring_boards::wait;
-
-use crate::ethernet;
-use crate::profile::Profile;
+use crate::*;
 
 /// The number of entries before the measured ones, since the first of a leader are different.
 const WARM_UP: usize = 100;
@@ -24,10 +12,8 @@ const COMMAND: u32 = 64;
 const PAINT: [u8; 4] = *b"free";
 /// The number of bytes with that pattern, more than the stack uses.
 const STACK: u64 = 64 << 10;
-/// The largest number of attempts.
 const ATTEMPTS: u32 = 10;
 
-/// The results of a run.
 pub(crate) struct Run {
     pub(crate) image: Image,
     /// Bytes of the deepest stack of all boards.
@@ -48,7 +34,7 @@ impl Run {
         let (path, paint) = (firmware.build()?, tempfile::NamedTempFile::new()?);
         let image = Image::open(&path)?;
         let bottom = image.symbol("_stack_start")?.0 - STACK;
-        std::fs::write(&paint, PAINT.repeat(STACK as usize / 4))?;
+        fs::write(&paint, PAINT.repeat(STACK as usize / 4))?;
         let loader = format!("-device loader,addr={bottom:#x},force-raw=on,file={}", paint.path().display());
         let (mut boards, mut files) = (Vec::new(), Vec::new());
         for node in 0..3 {

@@ -1,14 +1,6 @@
 //! The costs of a node in Rust, and of a witness.
 
-use anyhow::{Context as _, Result};
-use quoring_boards::firmware::Firmware;
-use quoring_boards::image::{Image, Part};
-use quoring_boards::microbit::{MicrobitCluster, RAM_SIZE, WITNESS};
-
-use crate::Extent;
-use crate::profile::{Profile, Sections};
-use crate::run::{ENTRIES, Run};
-use crate::table::Row;
+use crate::*;
 
 /// The limit for the code of ring, core and wire format together, in bytes.
 const CODE_LIMIT: u64 = 41_668;
@@ -35,7 +27,6 @@ pub(crate) fn open_run() -> Result<Run> {
     Run::of(Firmware::MPS2.with("open"))
 }
 
-/// Returns the rows of the table.
 pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     let (open, sealed) = (open_run()?, Run::of(Firmware::MPS2)?);
     let mut rows = sizes(&open)?;
