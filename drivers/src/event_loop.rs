@@ -17,6 +17,7 @@
 //! clients can hold up heartbeats or snapshots.
 
 mod clock;
+mod inbox;
 mod queue;
 mod source;
 mod tcp;

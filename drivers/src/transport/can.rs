@@ -11,17 +11,24 @@
 //! ```
 
 mod buffers;
+mod changes;
 mod config;
+mod cursor;
 mod duplicate_id;
+mod fault;
 mod fdcan;
 mod format;
 mod history;
 mod layout;
 mod link;
+mod outbox;
 mod peer;
+mod polled;
 mod port;
+mod pump;
 mod receive;
 mod records;
+mod segments;
 mod shorten;
 #[cfg(all(feature = "socketcan", target_os = "linux"))]
 mod socket;
@@ -33,26 +40,27 @@ mod update;
 
 use core::cell::RefCell;
 use core::fmt;
-use core::future::{pending, poll_fn};
-use core::task::{Context, Poll};
+use core::future::poll_fn;
+use core::task::Poll;
 
 use embassy_futures::select::{Either, select};
 use embassy_futures::yield_now;
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
-use embassy_sync::waitqueue::WakerRegistration;
 #[doc(no_inline)]
 pub use embedded_can::{ExtendedId, Id, StandardId};
-use quoring_core::{Config, Duration, Instant, NodeId};
+use quoring_core::{Config, Instant, NodeId};
 
 pub use self::buffers::CanBuffers;
 pub use self::config::CanConfig;
 #[cfg(feature = "testing")]
 #[doc(hidden)]
-pub use self::link::CanFault;
+pub use self::fault::CanFault;
 use self::link::CanLink;
-use self::peer::Payload;
-pub use self::port::{BusState, CanFrame, CanPort, PolledPort};
+use self::outbox::Payload;
+pub use self::polled::PolledPort;
+pub use self::port::{BusState, CanFrame, CanPort};
+use self::pump::{OtherFrames, Pump, PumpResult};
 use self::receive::Delivery;
 #[cfg(all(feature = "socketcan", target_os = "linux"))]
 pub use self::socket::SocketCan;
@@ -107,8 +115,7 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
         buffers: &'b mut CanBuffers<FRAME, PEERS>,
     ) -> Result<Self, CanError> {
         let link = CanLink::new(node, bus, buffers, P::KEEPS_ORDER)?;
-        let pump = Pump { port, link, receiver: WakerRegistration::new(), full_since: None };
-        Ok(Self { clock, pump: Mutex::new(RefCell::new(pump)) })
+        Ok(Self { clock, pump: Mutex::new(RefCell::new(Pump::new(port, link))) })
     }
 
     /// Returns the state of the bus, and the counters.
@@ -146,7 +153,7 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
         tag_of: impl Fn(&mut [u8]) -> Option<[u8; 8]>,
         other: impl Fn(&mut CanLink<'_>, &CanFrame, &mut Delivery<'_>) -> Option<usize>,
     ) -> usize {
-        let mut deadline = NEVER;
+        let mut deadline = Instant(u64::MAX);
         loop {
             let pumped = poll_fn(|cx| {
                 let (tag_of, other): (TagOf<'_>, OtherFrames<'_>) = (&tag_of, &other);
@@ -155,14 +162,19 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
                     result => Poll::Ready(result),
                 }
             });
-            let timer =
-                async { if deadline == NEVER { pending().await } else { self.clock.sleep_until(deadline).await } };
+            let timer = async {
+                if deadline.0 == u64::MAX {
+                    core::future::pending().await
+                } else {
+                    self.clock.sleep_until(deadline).await
+                }
+            };
             let result = select(pumped, timer).await;
             match result {
                 Either::First(PumpResult::Message(len)) => return len,
                 Either::First(PumpResult::WaitUntil(next)) => deadline = next,
                 Either::First(PumpResult::Yield) => yield_now().await,
-                Either::Second(()) => deadline = NEVER,
+                Either::Second(()) => deadline = Instant(u64::MAX),
             }
         }
     }
@@ -199,104 +211,6 @@ impl<M: RawMutex, P: CanPort, C: Clock> Transport for Can<'_, M, P, C> {
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, CanError> {
         Ok(self.run(buffer, |_| None, |_, _, _| None).await)
-    }
-}
-
-/// How many frames are received, and how many sent, before the other tasks run.
-const BURST: usize = 16;
-
-/// The deadline of a task that waits only until it is woken.
-const NEVER: Instant = Instant(u64::MAX);
-
-/// A function that handles a frame with another identifier. It may complete a message.
-type OtherFrames<'f> = &'f dyn Fn(&mut CanLink<'_>, &CanFrame, &mut Delivery<'_>) -> Option<usize>;
-
-/// A controller and the link on it.
-struct Pump<'b, P> {
-    port: P,
-    link: CanLink<'b>,
-    /// The task that receives, and so sends.
-    receiver: WakerRegistration,
-    /// Since when the controller has been full.
-    full_since: Option<Instant>,
-}
-
-/// What the receiving task does next.
-enum PumpResult {
-    /// It returns the message of this length.
-    Message(usize),
-    /// It lets the other tasks run.
-    Yield,
-    /// It waits until it is woken, but no longer than this.
-    WaitUntil(Instant),
-}
-
-impl<P: CanPort> Pump<'_, P> {
-    /// Puts bytes into the outbox of a peer as soon as there is space.
-    fn poll_push(&mut self, cx: &Context<'_>, now: Instant, index: usize, payload: Payload, bytes: &[u8]) -> Poll<()> {
-        if self.link.push(now, index, payload, bytes).is_some() {
-            self.receiver.wake();
-            return Poll::Ready(());
-        }
-        if let Some(peer) = self.link.peers.get_mut(index) {
-            peer.register_sender(cx.waker());
-        }
-        Poll::Pending
-    }
-
-    /// Sends what the controller takes, and receives until a message is complete.
-    fn poll(&mut self, cx: &mut Context<'_>, to: &mut Delivery<'_>, other: OtherFrames<'_>) -> PumpResult {
-        if let Some(len) = self.link.take_second(to.buffer) {
-            return PumpResult::Message(len);
-        }
-        self.receiver.register(cx.waker());
-        // First, so that frames leave even if others arrive without a pause.
-        let next = self.transmit(cx, to);
-        for received in 0..BURST {
-            let Poll::Ready(frame) = self.port.poll_receive(cx) else {
-                return match next {
-                    // A frame may have changed what there is to send.
-                    _ if received > 0 => PumpResult::Yield,
-                    PumpResult::WaitUntil(end) if !P::WAKES => {
-                        PumpResult::WaitUntil(end.min(to.now + self.half_frame()))
-                    }
-                    next => next,
-                };
-            };
-            let len = match self.link.config.sender(frame.id()) {
-                Some(sender) => self.link.handle_frame(sender, &frame, to),
-                None => other(&mut self.link, &frame, to),
-            };
-            if let Some(len) = len {
-                return PumpResult::Message(len);
-            }
-        }
-        PumpResult::Yield
-    }
-
-    fn transmit(&mut self, cx: &mut Context<'_>, to: &mut Delivery<'_>) -> PumpResult {
-        let now = to.now;
-        if let Some(end) = self.link.update(now, self.port.state()) {
-            return PumpResult::WaitUntil(end);
-        }
-        for _ in 0..BURST {
-            let frame = match self.link.next_frame(now, to.buffer) {
-                Ok(frame) => frame,
-                Err(next) => return next,
-            };
-            if self.port.poll_send(cx, frame).is_pending() {
-                // The port may wake nobody. On a bus that takes nothing, ask ever more rarely.
-                let waited = now - *self.full_since.get_or_insert(now);
-                let pause = Duration(waited.0 / 4).min(self.link.heartbeat).max(self.half_frame());
-                return PumpResult::WaitUntil(now + pause);
-            }
-            (self.link.ready, self.full_since) = (None, None);
-        }
-        PumpResult::Yield
-    }
-
-    fn half_frame(&self) -> Duration {
-        Duration(self.link.config.frame_time().0 / 2)
     }
 }
 

@@ -1,17 +1,18 @@
 //! A client: repeats each command until it has a response, on one node after the other.
 
 use std::error::Error;
-use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
+use std::io::{self, Write};
 use std::mem;
-use std::net::{SocketAddr, TcpStream};
-use std::time::{Duration, Instant};
+use std::net::SocketAddr;
 
 use quoring::Lost;
 
 use super::addresses::check_zone;
 use super::command::Command;
+use super::connection::Connection;
+use super::input;
 use super::options::ClientOptions;
-use super::text::{self, TextLine};
+use super::text::TextLine;
 use super::waiting::Waiting;
 
 /// Runs the command, or all lines of standard input, and prints the responses. Continues after a
@@ -38,7 +39,7 @@ pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
     match command {
         Some(command) => execute(Ok(command), "")?,
         None => {
-            for line in text::commands() {
+            for line in input::commands() {
                 let TextLine { number, text } = line?;
                 execute(text, &format!(" (line {number})"))
                     .map_err(|error| format!("{error}\nlater lines were not executed"))?;
@@ -204,52 +205,5 @@ impl Cluster {
             None => Connection::open(self.addresses[self.node])?,
         };
         Ok(self.connection.insert(connection))
-    }
-}
-
-/// The times after which a node counts as dead: without a connection, and without a reply.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// How often a client that waits for a reply can tell the user about it.
-const TICK: Duration = Duration::from_millis(250);
-
-/// Size in bytes of the longest reply.
-const REPLY_LIMIT: u64 = 16 * 1024;
-
-/// A connection that carries one line for each request and each reply.
-struct Connection(BufReader<TcpStream>);
-
-impl Connection {
-    fn open(address: SocketAddr) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
-        stream.set_read_timeout(Some(TICK))?;
-        stream.set_nodelay(true)?;
-        Ok(Self(BufReader::new(stream)))
-    }
-
-    /// Returns `false` if the node is known to have closed the connection.
-    fn is_open(&self) -> bool {
-        let stream = self.0.get_ref();
-        let peeked = stream.set_nonblocking(true).and_then(|()| stream.peek(&mut [0]));
-        stream.set_nonblocking(false).is_ok() && peeked.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
-    }
-
-    fn send(&mut self, line: &str) -> io::Result<()> {
-        self.0.get_mut().write_all(format!("{line}\n").as_bytes())
-    }
-
-    /// Waits for a whole line, and calls `tick` now and then meanwhile.
-    fn receive(&mut self, mut tick: impl FnMut()) -> io::Result<String> {
-        let (began, mut reply, mut input) = (Instant::now(), Vec::new(), self.0.by_ref().take(REPLY_LIMIT));
-        while began.elapsed() < REPLY_TIMEOUT {
-            match input.read_until(b'\n', &mut reply) {
-                Ok(_) if reply.ends_with(b"\n") => return Ok(String::from_utf8_lossy(&reply).trim_end().into()),
-                Ok(_) => return Err(ErrorKind::ConnectionAborted.into()),
-                Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => tick(),
-                Err(error) => return Err(error),
-            }
-        }
-        Err(ErrorKind::TimedOut.into())
     }
 }

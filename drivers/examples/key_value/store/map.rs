@@ -16,6 +16,7 @@ use super::command::Command;
 ///  |    1    |             | length     | length       |     |       |
 ///  +---------+-------------+------------+--------------+-----+-------+-----
 /// ```
+#[derive(Debug)]
 pub(crate) struct Map {
     pairs: BTreeMap<String, String>,
     /// Size of the snapshot in bytes.
@@ -58,33 +59,42 @@ impl Map {
     /// | `add` | the sum, `full`, or `not a number` (also if the sum is too large) |
     pub(crate) fn apply(&mut self, command: Command<'_>) -> String {
         match command {
-            Command::Put { key, value } => self.put(key, value, self.get(key).map_or("created", |_| "replaced")),
-            Command::Delete { key } => {
-                let freed = self.pairs.remove(key).map(|value| self.size -= size(key, &value));
-                freed.map_or("not found", |()| "deleted").into()
-            }
+            Command::Put { key, value } => match self.put(key, value) {
+                Ok(None) => "created".into(),
+                Ok(Some(_)) => "replaced".into(),
+                Err(Full) => "full".into(),
+            },
+            Command::Delete { key } => self.delete(key).into(),
             Command::Cas { key, old, .. } if self.get(key) != old => "differs".into(),
-            Command::Cas { key, new, .. } => self.put(key, new, "swapped"),
+            Command::Cas { key, new, .. } => self.put(key, new).map_or("full", |_| "swapped").into(),
             Command::Add { key, number } => self.add(key, number),
         }
     }
 
-    /// Sets a value and returns the `response`, unless the map is full.
-    fn put(&mut self, key: &str, value: &str, response: &str) -> String {
+    fn put(&mut self, key: &str, value: &str) -> Result<Option<String>, Full> {
         let present = self.get(key).map_or(0, |old| size(key, old));
         let needed = self.size - present + size(key, value);
         if needed > Self::LIMIT {
-            return "full".into();
+            return Err(Full);
         }
         self.size = needed;
-        self.pairs.insert(key.into(), value.into());
-        response.into()
+        Ok(self.pairs.insert(key.into(), value.into()))
+    }
+
+    fn delete(&mut self, key: &str) -> &'static str {
+        match self.pairs.remove(key) {
+            Some(value) => {
+                self.size -= size(key, &value);
+                "deleted"
+            }
+            None => "not found",
+        }
     }
 
     fn add(&mut self, key: &str, number: i64) -> String {
         let count = self.get(key).map_or(Some(0), |value| value.parse::<i64>().ok());
         match count.and_then(|count| count.checked_add(number)) {
-            Some(sum) => self.put(key, &sum.to_string(), &sum.to_string()),
+            Some(sum) => self.put(key, &sum.to_string()).map_or("full".into(), |_| sum.to_string()),
             None => "not a number".into(),
         }
     }
@@ -118,6 +128,9 @@ impl Map {
         rest.is_empty().then_some(Self { pairs, size: bytes.len() })
     }
 }
+
+/// The error for a command that would make the map too large.
+struct Full;
 
 /// Returns the size of a pair in a snapshot.
 fn size(key: &str, value: &str) -> usize {

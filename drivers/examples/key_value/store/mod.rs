@@ -15,12 +15,15 @@
 pub(crate) mod addresses;
 pub(crate) mod client;
 mod command;
+mod connection;
+pub(crate) mod input;
 pub(crate) mod key;
 mod link;
 mod map;
 pub(crate) mod node;
 mod operator;
 pub(crate) mod options;
+mod refusals;
 mod service;
 pub(crate) mod start;
 mod status;

@@ -20,7 +20,7 @@ use super::operator::Console;
 use super::options::NodeOptions;
 use super::service::Service;
 use super::start::{open_key, open_log, open_sockets};
-use super::status;
+use super::{refusals, status};
 
 /// The platform of a node: a host with a file system and UDP.
 pub(crate) struct Host;
@@ -90,10 +90,10 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     thread::spawn(move || Console { node, cluster, options }.run());
     thread::spawn(move || status::print_events(node));
     thread::spawn(move || status::print_waits(node));
-    thread::spawn(move || status::print_refusals(node));
+    thread::spawn(move || refusals::watch(node));
 
     // This thread does all the work: the node, its application, and a task for each client.
-    let service = Service { node, clock: event_loop.clock() };
+    let service = Service::new(node, event_loop.clock());
     match event_loop.block_on(select3(runner.run(), apply(committed), service.accept(&event_loop, clients))) {
         Either3::First(halt) => Err(halt.into()),
         Either3::Second(result) => result,

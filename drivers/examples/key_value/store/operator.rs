@@ -6,10 +6,11 @@ use futures_lite::future::block_on;
 use quoring::{ClusterId, Node, Refused, TransferError};
 
 use super::addresses::{check_route, parse_address};
+use super::input;
 use super::key::ClusterKey;
 use super::node::Host;
 use super::options::{NodeOptions, parse_id};
-use super::text::{self, TextLine};
+use super::text::TextLine;
 
 /// The operator's access to a node.
 pub(crate) struct Console {
@@ -21,7 +22,7 @@ pub(crate) struct Console {
 impl Console {
     /// Executes the commands on standard input.
     pub(crate) fn run(&self) {
-        for line in text::commands() {
+        for line in input::commands() {
             let TextLine { number, text } = match line {
                 Ok(line) => line,
                 Err(error) => return eprintln!("{error}; the node runs on without commands"),

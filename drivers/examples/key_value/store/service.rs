@@ -13,7 +13,7 @@ use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_sync::semaphore::{FairSemaphore, Semaphore};
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use quoring::event_loop::{EventLoop, LoopClock, TcpListener, TcpStream};
-use quoring::{Clock, Duration, Lost, Members, MembersError, Node, ProposeError, Refused, SessionId};
+use quoring::{Clock, Duration, Lost, Members, MembersError, Node, NodeSet, ProposeError, Refused, SessionId};
 
 use super::command::{Command, check_key};
 use super::node::{CLIENTS, Host, map};
@@ -44,8 +44,19 @@ static COMMANDS: AtomicUsize = AtomicUsize::new(0);
 
 #[derive(Clone)]
 pub(crate) struct Service {
-    pub(crate) node: Node<'static, Host>,
-    pub(crate) clock: LoopClock,
+    node: Node<'static, Host>,
+    clock: LoopClock,
+}
+
+/// A request of a client.
+enum Request<'l> {
+    Version,
+    Open,
+    Execute { session: SessionId, number: u32, command: &'l str },
+    Close { session: SessionId },
+    Get { key: &'l str },
+    Members { voters: NodeSet },
+    Status,
 }
 
 /// A reply other than `ok`.
@@ -56,6 +67,10 @@ enum Failure {
 }
 
 impl Service {
+    pub(crate) const fn new(node: Node<'static, Host>, clock: LoopClock) -> Self {
+        Self { node, clock }
+    }
+
     /// Returns whether several commands are waiting. The node then has work while its disk syncs.
     pub(crate) fn is_busy() -> bool {
         COMMANDS.load(Ordering::Relaxed) > 1
@@ -98,44 +113,26 @@ impl Service {
     async fn reply(&self, line: &[u8]) -> Result<String, Failure> {
         let line = str::from_utf8(line).map_err(|_| Failure::Refused("the line is not valid UTF-8".into()))?;
         // Editors on Windows begin a file with a byte order mark.
-        let line = line.trim_start_matches('\u{FEFF}').trim();
-        match line.split_once(' ').map_or((line, ""), |(word, rest)| (word, rest.trim())) {
-            ("version", "") => Ok(VERSION.to_string()),
-            ("open", "") => Ok(self.with_timeout(self.node.session()).await?.id().to_string()),
-            ("status", "") => Ok(status::line(self.node)),
-            (word @ ("version" | "open" | "status"), _) => Err(Failure::Refused(format!("usage: {word}"))),
-            ("in", rest) => {
-                let (session, number, command) = parse_in_session(rest).map_err(Failure::Refused)?;
+        match Request::parse(line.trim_start_matches('\u{FEFF}').trim()).map_err(Failure::Refused)? {
+            Request::Version => Ok(VERSION.to_string()),
+            Request::Open => self.open().await,
+            Request::Execute { session, number, command } => {
                 let _place = select(PLACES.acquire(1), self.sleep(QUEUE_TIME)).await;
                 COMMANDS.fetch_add(1, Ordering::Relaxed);
                 let reply = self.execute(session, number, command).await;
                 COMMANDS.fetch_sub(1, Ordering::Relaxed);
                 reply
             }
-            ("close", session) => {
-                self.node
-                    .resume_session(session.parse().map_err(|_| Failure::Refused("usage: close SESSION".into()))?, 1)
-                    .release();
-                Ok("closed".into())
-            }
-            ("get", key) if key.is_empty() || key.contains(' ') => Err(Failure::Refused("usage: get KEY".into())),
-            ("get", key) => {
-                check_key(key).map_err(Failure::Refused)?;
-                self.with_timeout(self.node.read()).await?; // until the map of this node is up to date
-                Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
-            }
-            // Only the leader can change the voters; the client asks all nodes for it.
-            ("members", ids) => {
-                let voters =
-                    ids.split(',').map(|id| parse_id(id.trim()).map_err(Failure::Refused)).collect::<Result<_, _>>()?;
-                self.with_timeout(self.node.set_members(Members::voters(voters))).await?;
-                Ok(voters.to_string())
-            }
-            (word, _) => {
-                Command::parse(line).map_err(Failure::Refused)?;
-                Err(Failure::Refused(format!("{word} needs a session: use open, then in SESSION NUMBER {line}")))
-            }
+            Request::Close { session } => Ok(self.close(session)),
+            Request::Get { key } => self.get(key).await,
+            Request::Members { voters } => self.set_members(voters).await,
+            Request::Status => Ok(status::line(self.node)),
         }
+    }
+
+    async fn open(&self) -> Result<String, Failure> {
+        let session = self.with_timeout(self.node.session()).await?;
+        Ok(session.id().to_string())
     }
 
     /// Executes a command in a session. After a timeout it may still take effect. The client can
@@ -154,6 +151,23 @@ impl Service {
         };
         let response = self.with_timeout(outcome).await?;
         Ok(String::from_utf8_lossy(&response).into())
+    }
+
+    fn close(&self, session: SessionId) -> String {
+        self.node.resume_session(session, 1).release();
+        "closed".into()
+    }
+
+    /// Reads a value. Waits first until the map of this node is up to date.
+    async fn get(&self, key: &str) -> Result<String, Failure> {
+        self.with_timeout(self.node.read()).await?;
+        Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
+    }
+
+    /// Changes the voters. The leader of the cluster can do this; the client asks all nodes for it.
+    async fn set_members(&self, voters: NodeSet) -> Result<String, Failure> {
+        self.with_timeout(self.node.set_members(Members::voters(voters))).await?;
+        Ok(voters.to_string())
     }
 
     /// Waits for an outcome for a limited time. If there is none, or the node cannot take the
@@ -186,15 +200,38 @@ async fn read_line(client: &mut BufReader<TcpStream>, line: &mut Vec<u8>) -> io:
     Ok(client.take(LINE_LIMIT).read_until(b'\n', line).await? > 0)
 }
 
-/// Parses `SESSION NUMBER COMMAND`.
-fn parse_in_session(text: &str) -> Result<(SessionId, u32, &str), String> {
-    let mut words = text.splitn(3, ' ');
-    let session = words.next().and_then(|word| word.parse().ok());
-    let number = words.next().and_then(|word| word.parse().ok()).filter(|&number| number > 0);
-    let session = session.ok_or("usage: in SESSION NUMBER COMMAND; use open to get a session")?;
-    let number = number.ok_or("NUMBER must be 1 for the first command of a session, then 2, 3, ...")?;
-    let command = words.next().unwrap_or_default();
-    Command::parse(command).map(|_| (session, number, command))
+impl<'l> Request<'l> {
+    fn parse(line: &'l str) -> Result<Self, String> {
+        let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
+        let rest = rest.trim();
+        match word {
+            "version" if rest.is_empty() => Ok(Self::Version),
+            "open" if rest.is_empty() => Ok(Self::Open),
+            "status" if rest.is_empty() => Ok(Self::Status),
+            "version" | "open" | "status" => Err(format!("usage: {word}")),
+            "close" => Ok(Self::Close { session: rest.parse().map_err(|_| "usage: close SESSION")? }),
+            "get" if !rest.is_empty() && !rest.contains(' ') => Ok(Self::Get { key: check_key(rest)? }),
+            "get" => Err("usage: get KEY".into()),
+            "members" => {
+                let ids: Result<_, _> = rest.split(',').map(|id| parse_id(id.trim())).collect();
+                Ok(Self::Members { voters: ids? })
+            }
+            "in" => {
+                let mut words = rest.splitn(3, ' ');
+                let session = words.next().and_then(|word| word.parse().ok());
+                let number = words.next().and_then(|word| word.parse().ok()).filter(|&number| number > 0);
+                let session = session.ok_or("usage: in SESSION NUMBER COMMAND; use open to get a session")?;
+                let number = number.ok_or("NUMBER must be 1 for the first command of a session, then 2, 3, ...")?;
+                let command = words.next().unwrap_or_default();
+                Command::parse(command)?;
+                Ok(Self::Execute { session, number, command })
+            }
+            _ => match Command::parse(line) {
+                Ok(_) => Err(format!("{word} needs a session: use open, then in SESSION NUMBER {line}")),
+                Err(reason) => Err(reason),
+            },
+        }
+    }
 }
 
 impl From<ProposeError> for Failure {

@@ -1,14 +1,13 @@
-//! What a node tells its operator: its status, its events, what it waits for, and refusals.
+//! What a node tells its operator: its status, its events, and what it waits for.
 
 use std::sync::Mutex;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_lite::future::block_on;
-use quoring::transport::sealed::SealCounts;
-use quoring::{LogIndex, Node, NodeSet, PeerStatus, Refusals, Role, Status, WaitReport};
+use quoring::{LogIndex, Node, NodeSet, PeerStatus, Role, Status, WaitReport};
 
 use super::node::Host;
+use super::refusals;
 
 /// The last report of a long wait, and when it was made.
 static LAST_REPORT: Mutex<Option<(WaitReport, Instant)>> = Mutex::new(None);
@@ -42,7 +41,7 @@ pub(crate) fn line(node: Node<'static, Host>) -> String {
         (_, None) => "no leader".into(),
     };
     let wait = wait.map(|wait| format!("; {wait}")).unwrap_or_default();
-    let (peers, refusals) = (peers(node), refusals(node));
+    let (peers, refusals) = (peers(node), refusals::describe(node));
     format!("node {id}: {role}, term {term}, applied {applied}, snapshot {snapshot}; {members}{wait}{peers}{refusals}")
 }
 
@@ -71,68 +70,4 @@ fn peers(node: Node<'static, Host>) -> String {
     // A follower receives messages only from its leader.
     let heard = leader.filter(|leader| *leader != id).map_or(NodeSet::first(32), |leader| NodeSet::EMPTY.with(leader));
     heard.iter().filter_map(|id| node.peer_status(id)).map(describe).collect()
-}
-
-/// The time without a refused message after which its cause counts as removed.
-const RECENT: Duration = Duration::from_secs(10);
-
-/// Each reason to refuse a message, and the advice for it if there is one.
-const REASONS: [(&str, &str); 7] = [
-    ("without a seal", ""),
-    ("with a wrong seal (a few after a restart are normal)", ""),
-    ("that were sent again", ""),
-    ("with another key", "copy the key file from a node that has the data to those that have another one"),
-    (
-        "from another cluster",
-        "a node has the log of another cluster; after `quoring recover`, keep the log that it has changed, and \
-         delete those of the other nodes",
-    ),
-    ("for another node", "are addresses swapped?"),
-    ("of another version", ""),
-];
-
-/// For each reason, the last count, and when it grew.
-static SEEN: Mutex<[(u32, Option<Instant>); REASONS.len()]> = Mutex::new([(0, None); REASONS.len()]);
-
-/// Prints advice about refused messages, which point to a wrong configuration or an attacker. It is
-/// given only while their number grows: afterwards, an operator would repair a healthy cluster.
-pub(crate) fn print_refusals(node: Node<'static, Host>) {
-    let mut before = [(0, None::<Instant>); REASONS.len()];
-    loop {
-        // Only this thread prints, and without the lock: standard error may block.
-        let now = update(node);
-        for (((count, _), (last, grew)), (reason, advice)) in now.into_iter().zip(before).zip(REASONS) {
-            if count != last && !advice.is_empty() && grew.is_none_or(|grew| grew.elapsed() >= RECENT) {
-                eprintln!("node {} refuses messages {reason}: {advice}", node.status().id);
-            }
-        }
-        before = now;
-        thread::sleep(Duration::from_secs(1));
-    }
-}
-
-/// Returns the counts of refused messages, for the status line.
-fn refusals(node: Node<'static, Host>) -> String {
-    let describe = |((count, grew), (reason, advice)): ((u32, Option<Instant>), (&str, &str))| {
-        let note = match grew?.elapsed() {
-            silence if silence >= RECENT => format!(", none for {} s", silence.as_secs()),
-            _ if advice.is_empty() => String::new(),
-            _ => format!(" ({advice})"),
-        };
-        Some(format!("; refused {count} messages {reason}{note}"))
-    };
-    update(node).into_iter().zip(REASONS).filter_map(describe).collect()
-}
-
-fn update(node: Node<'static, Host>) -> [(u32, Option<Instant>); REASONS.len()] {
-    let mut seen = SEEN.lock().expect("no thread has panicked");
-    let Refusals { cluster, receiver, version, .. } = node.refusals();
-    let SealCounts { unsealed, forged, replayed, unknown_key, .. } = node.transport().counts();
-    let counts = [unsealed, forged, replayed, unknown_key, cluster, receiver, version];
-    for (count, (last, grew)) in counts.into_iter().zip(&mut *seen) {
-        if count != *last {
-            (*last, *grew) = (count, Some(Instant::now()));
-        }
-    }
-    *seen
 }

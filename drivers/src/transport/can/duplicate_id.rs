@@ -15,8 +15,9 @@
 use quoring_core::wire::{Envelope, Message};
 use quoring_core::{Duration, Instant, NodeId, Term};
 
+use super::fault::CanFault;
 use super::layout;
-use super::link::{CanFault, CanLink};
+use super::link::CanLink;
 use super::status::count;
 use super::tags::is_sealed_hello;
 

@@ -3,7 +3,9 @@
 use quoring_core::wire::APPEND_HEADER;
 use quoring_ring::{ALIGN, Checksum, Crc32c};
 
-use super::layout::{self, COMMIT, CREDIT, Cursor, Field, MATCHED, MessageKind, PIPELINE, RECEIVED, ROUND, TERM};
+use super::changes;
+use super::cursor::Cursor;
+use super::layout::{self, COMMIT, CREDIT, Field, MATCHED, MessageKind, PIPELINE, RECEIVED, ROUND, TERM};
 use super::records::LogEnd;
 use super::tags::Unsealed;
 use crate::transport::fill;
@@ -49,8 +51,7 @@ pub(super) struct Excerpt {
 /// The last messages in one direction.
 pub(super) struct History {
     last: [Excerpt; 3],
-    /// The end of the entries so far.
-    pub(super) end: LogEnd,
+    end: LogEnd,
     /// The number of the last sealed message.
     pub(super) number: u32,
 }
@@ -135,6 +136,11 @@ impl History {
         self.last(Group::Replication).filter(|last| last.len() == APPEND_HEADER)
     }
 
+    /// Returns the end of the entries so far.
+    pub(super) const fn end(&self) -> LogEnd {
+        self.end
+    }
+
     /// Writes the message that a short form stands for, and returns its length. It is the one that
     /// was sent if the sender has the same history.
     pub(super) fn rebuild(&self, form: &ShortForm<'_>, sums: &Checksums, buffer: &mut [u8]) -> Option<usize> {
@@ -178,7 +184,7 @@ impl History {
                 out.push(self.last(Group::Confirmation)?)?;
                 advance(out.written(0), ROUND, round, ROUND_BITS);
             }
-            ShortForm::Changes { group, changes } => apply_changes(self.last(group)?, changes, &mut out)?,
+            ShortForm::Changes { group, changes } => changes::apply(self.last(group)?, changes, &mut out)?,
         }
         layout::finish(sums.crc, out.written(0));
         Some(out.len())
@@ -188,36 +194,4 @@ impl History {
 /// Returns whether an append is of an earlier pipeline than `last`, in the same term.
 fn is_earlier(append: &[u8], last: &[u8]) -> bool {
     TERM.get(append) == TERM.get(last) && (PIPELINE.get(append).wrapping_sub(PIPELINE.get(last)) as i32) < 0
-}
-
-/// Writes the changes from `last` to `message`: a number of equal bytes, a number of other bytes,
-/// and those bytes; then the same again. Bytes after the end of `last` count as 0. Checksums count
-/// as equal: the receiver computes them.
-pub(super) fn write_changes(last: &[u8], message: &[u8], changes: &mut Cursor<'_>) -> Option<()> {
-    let kind = MessageKind::of(message);
-    let is_equal = |at| kind.is_checksum(at) || message.get(at).is_none_or(|byte| byte == last.get(at).unwrap_or(&0));
-    let mut start = 0;
-    while start < message.len() {
-        let equal = (start..message.len()).take(255).take_while(|at| is_equal(*at)).count();
-        start += equal;
-        // One or two equal bytes cost no more than a new pair of numbers.
-        let other = (start..message.len()).take(255).take_while(|at| !(*at..at + 3).all(is_equal)).count();
-        changes.push(&[equal as u8, other as u8])?;
-        changes.push(message.get(start..start + other)?)?;
-        start += other;
-    }
-    Some(())
-}
-
-/// Writes the message that differs from `last` by these changes, without its checksums.
-fn apply_changes(last: &[u8], mut changes: &[u8], message: &mut Cursor<'_>) -> Option<()> {
-    while let Some((&[equal, other], rest)) = changes.split_first_chunk() {
-        for _ in 0..equal {
-            message.push(&[*last.get(message.len()).unwrap_or(&0)])?;
-        }
-        let (bytes, rest) = rest.split_at_checked(other.into())?;
-        message.push(bytes)?;
-        changes = rest;
-    }
-    changes.is_empty().then_some(())
 }

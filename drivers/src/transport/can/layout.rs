@@ -3,8 +3,6 @@
 use quoring_core::wire::{APPEND_HEADER, FORWARD_HEADER, HEADER, VERSION};
 use quoring_ring::Crc32c;
 
-use crate::transport::fill;
-
 /// A little-endian integer in a message: its offset and size in bytes.
 #[derive(Clone, Copy)]
 pub(super) struct Field(usize, usize);
@@ -134,7 +132,7 @@ impl<'m> CommonPart<'m> {
     #[inline(never)]
     pub(super) fn of(message: &'m [u8]) -> Self {
         let (mut head, kind) = ([0; APPEND_HEADER], MessageKind::of(message));
-        let len = fill(&mut head, &mut message.iter().copied());
+        let len = crate::transport::fill(&mut head, &mut message.iter().copied());
         CHECKSUM.set(&mut head, 0);
         RECEIVER.set(&mut head, 0);
         if kind.is_append() {
@@ -149,34 +147,5 @@ impl<'m> CommonPart<'m> {
     /// Continues the checksum `sum` over these bytes.
     pub(super) fn checksum(&self, crc: Crc32c, sum: u32) -> u32 {
         crc(crc(sum, self.head.get(..self.len).unwrap_or_default()), self.rest)
-    }
-}
-
-/// A buffer, and the number of bytes that were written to it.
-pub(super) struct Cursor<'b> {
-    bytes: &'b mut [u8],
-    len: usize,
-}
-
-impl<'b> Cursor<'b> {
-    pub(super) const fn new(bytes: &'b mut [u8]) -> Self {
-        Self { bytes, len: 0 }
-    }
-
-    /// Appends bytes. Returns `None` if they do not fit.
-    #[inline(never)]
-    pub(super) fn push(&mut self, bytes: &[u8]) -> Option<()> {
-        let place = self.bytes.get_mut(self.len..)?.get_mut(..bytes.len())?;
-        self.len += fill(place, &mut bytes.iter().copied());
-        Some(())
-    }
-
-    /// Returns the bytes that were written, from `start` on.
-    pub(super) fn written(&mut self, start: usize) -> &mut [u8] {
-        self.bytes.get_mut(start..self.len).unwrap_or_default()
-    }
-
-    pub(super) const fn len(&self) -> usize {
-        self.len
     }
 }

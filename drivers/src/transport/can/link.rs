@@ -7,10 +7,12 @@ use quoring_ring::Checksum;
 use super::buffers::{CanBuffers, PeerBytes};
 use super::config::{CanConfig, NODES};
 use super::duplicate_id::IdWatch;
-use super::format::Segmenter;
+use super::fault::CanFault;
 use super::history::{Checksums, Excerpt};
 use super::layout::{MessageKind, is_commit_only};
-use super::peer::{CanPeer, Outbox, Payload};
+use super::outbox::{Outbox, Payload};
+use super::peer::CanPeer;
+use super::segments::Segmenter;
 use super::status::count;
 use super::tags::{TagLimit, Unsealed};
 use super::{BusState, CanError, CanFrame, CanStatus};
@@ -131,24 +133,25 @@ impl<'b> CanLink<'b> {
 
     /// Takes a message for a peer, or drops it. Returns `None` if its outbox is full.
     pub(super) fn push(&mut self, now: Instant, index: usize, payload: Payload, frame: &[u8]) -> Option<()> {
-        let is_message = payload == Payload::Message;
-        if is_message {
+        if payload == Payload::Message {
             self.id_watch.observe(frame);
         }
         if self.status.bus == BusState::Off {
             count(&mut self.status.unsent);
             return Some(());
         }
-        if self.id_watch.is_listening() || is_message && (!self.reaches(now, index) || self.is_redundant(index, frame))
-        {
+        if self.id_watch.is_listening() || payload == Payload::Message && !self.reaches(now, index) {
             return Some(());
         }
-        let is_first = self.peers.iter().all(|peer| peer.outbox.len() == 0);
+        if payload == Payload::Message && self.is_redundant(index, frame) {
+            return Some(());
+        }
+        let (is_first, silence) = (self.is_empty(), Duration(self.election_timeout.0.saturating_mul(SILENCE)));
         let peer = self.peers.get_mut(index)?;
         peer.outbox.push(self.bytes.outbox_mut(index), payload, frame)?;
         peer.queued_at = now;
-        if is_message {
-            peer.absent_at.get_or_insert(now + Duration(self.election_timeout.0.saturating_mul(SILENCE)));
+        if payload == Payload::Message {
+            peer.absent_at.get_or_insert(now + silence);
             self.gathering = if is_first { GATHERING_ROUNDS } else { self.gathering };
         }
         Some(())
@@ -238,6 +241,10 @@ impl<'b> CanLink<'b> {
         self.peers.iter().any(|peer| peer.is_present(now))
     }
 
+    fn is_empty(&self) -> bool {
+        self.peers.iter().all(|peer| peer.outbox.len() == 0)
+    }
+
     pub(super) const fn heartbeats(&self, intervals: u64) -> Duration {
         Duration(self.heartbeat.0.saturating_mul(intervals))
     }
@@ -247,26 +254,4 @@ impl<'b> CanLink<'b> {
     pub(super) fn has_fault(&self, fault: CanFault) -> bool {
         cfg!(feature = "testing") && self.fault == Some(fault)
     }
-}
-
-/// A rule of the transport that is left out. For the project's own tests.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-#[non_exhaustive]
-#[allow(unreachable_pub)] // It is exported only with the feature `testing`.
-pub enum CanFault {
-    /// The sender does not compare its message with what the receiver will rebuild.
-    NoComparison,
-    /// The receiver ignores the checksum or the tag of a short message.
-    NoCheck,
-    /// A leader shortens appends for a follower that has not responded in their pipeline.
-    AnyPipeline,
-    /// The tag of two messages in one frame is that of the first one.
-    FirstTagOnly,
-    /// The receiver accepts a short message whose number is not new.
-    OldNumbers,
-    /// The receiver checks any number of wrong tags.
-    NoTagLimit,
-    /// A node does not listen for another one with its id at its start.
-    NoListening,
 }

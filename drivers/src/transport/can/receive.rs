@@ -5,10 +5,12 @@ use core::ops::Range;
 use quoring_core::Instant;
 
 use super::CanFrame;
-use super::format::{Content, Greeting, MessageHead, Reassembly, Single};
+use super::cursor::Cursor;
+use super::fault::CanFault;
+use super::format::{Content, Greeting, MessageHead, Single};
 use super::history::{Excerpt, History, NUMBER_BITS, ShortForm, extend};
-use super::layout::{self, ACKNOWLEDGED, CommonPart, Cursor, MessageKind};
-use super::link::{CanFault, CanLink};
+use super::layout::{self, ACKNOWLEDGED, CommonPart, MessageKind};
+use super::link::CanLink;
 use super::status::count;
 use super::tags::{self, PERIOD, TagOf, Unsealed};
 use crate::transport::fill;
@@ -95,8 +97,8 @@ impl CanLink<'_> {
             self.id_watch.joined_at = now;
         }
         let peer = self.peers.get_mut(index)?;
-        // It may count its segments from 0 again, and sends no hello within a message.
-        (peer.is_present, peer.reassembly) = (true, Reassembly::EMPTY);
+        peer.is_present = true;
+        peer.reassembly.restart();
         peer.short_from = match hello {
             Greeting { uses_tags, .. } if uses_tags != self.uses_tags => Instant(u64::MAX),
             Greeting { wants_full: true, .. } => now + PERIOD,

@@ -9,7 +9,7 @@
 
 use quoring_ring::{ALIGN, Checksum, HEADER, Header, Kind, Records};
 
-use super::layout::Cursor;
+use super::cursor::Cursor;
 
 const ANY: u8 = 128;
 const NEXT_REQUEST: u8 = 192;

@@ -5,11 +5,15 @@ use quoring_core::Instant;
 use quoring_core::wire::APPEND_HEADER;
 use quoring_ring::ALIGN;
 
+use super::changes;
 use super::config::Priority;
-use super::format::{MESSAGE_OFFSET, MessageHead, Single};
-use super::history::{Group, NUMBER_BITS, ShortForm, extend, write_changes};
-use super::layout::{self, ACKNOWLEDGED, COMMIT, CREDIT, CommonPart, Cursor, FLAGS, MessageKind, RESPOND, ROUND};
-use super::link::{CanFault, CanLink};
+use super::cursor::Cursor;
+use super::fault::CanFault;
+use super::format::{MessageHead, Single};
+use super::history::{Group, NUMBER_BITS, ShortForm, extend};
+use super::layout::{self, ACKNOWLEDGED, COMMIT, CREDIT, CommonPart, FLAGS, MessageKind, RESPOND, ROUND};
+use super::link::CanLink;
+use super::segments::MESSAGE_OFFSET;
 use super::status::count;
 use super::tags::Unsealed;
 
@@ -41,7 +45,7 @@ impl CanLink<'_> {
             MessageKind::EmptyAppend => return self.send_single(trial, index, None, Some(append_form(first)?)),
             MessageKind::Confirm => {
                 // The heartbeat may wait only for another follower.
-                let leads = |other: &usize| self.is_common(*other, first) && self.second_form(*other).is_some();
+                let leads = |other: &usize| self.is_common(*other, 0, first) && self.second_form(*other).is_some();
                 let index = [index].into_iter().chain(0..self.peers.len()).find(leads).unwrap_or(index);
                 self.send_round(trial, index, round)
             }
@@ -91,11 +95,12 @@ impl CanLink<'_> {
         let own @ Share::Waiting(messages) = self.share(trial, index, index, &single)? else { return None };
         let mut shares = [None; 7];
         for (other, (share, peer)) in shares.iter_mut().zip(&*self.peers).enumerate() {
-            if other == index {
-                *share = Some(own);
-            } else if !is_response && !self.uses_tags {
-                *share = self.share(trial, other, index, &single);
-            }
+            let can_join = !is_response && !self.uses_tags;
+            *share = if other == index {
+                Some(own)
+            } else {
+                can_join.then(|| self.share(trial, other, index, &single)).flatten()
+            };
             single.receivers |= if share.is_some() { peer.bit() } else { 0 };
         }
         let head = single.encode();
@@ -141,10 +146,10 @@ impl CanLink<'_> {
         self.write_outgoing(|link, out| {
             let first = link.waiting(index, 0)?.message;
             out.push(&[0; RECORDS])?;
-            link.peers.get(index)?.sent.end.shorten(first.get(APPEND_HEADER..)?, out)?;
+            link.peers.get(index)?.sent.end().shorten(first.get(APPEND_HEADER..)?, out)?;
             let (end, commit, respond) = (out.len(), COMMIT.get(first) as u8, FLAGS.get(first) as u8 & RESPOND);
             let (mut receivers, mut acknowledged) = (0, 0);
-            for (other, peer) in link.peers.iter().enumerate().filter(|(other, _)| link.is_common(*other, first)) {
+            for (other, peer) in link.peers.iter().enumerate().filter(|(other, _)| link.is_common(*other, 0, first)) {
                 let own = link.waiting(other, 0)?;
                 let flags = FLAGS.get(own.message) as u8 & ACKNOWLEDGED | respond;
                 let form =
@@ -172,7 +177,7 @@ impl CanLink<'_> {
             let group = Group::of(kind)?;
             let head = [MessageHead::Changes { receiver: peer.id, group }.encode()];
             out.push(&head)?;
-            write_changes(peer.sent.last(group)?, own.message, out)?;
+            changes::write(peer.sent.last(group)?, own.message, out)?;
             let form = ShortForm::Changes { group, changes: out.written(head.len()) };
             if !link.arrives(trial, index, &form, own) || out.len() > own.message.len() {
                 return None;
@@ -217,11 +222,13 @@ impl CanLink<'_> {
         let last = peer.sent.number;
         let knows_number =
             !self.uses_tags || number > last && extend(last.into(), number, NUMBER_BITS) == number.into();
-        if trial.now < peer.short_from || !knows_pipeline || !knows_number {
-            return false;
-        }
-        let len = peer.sent.rebuild(form, &self.sums, trial.scratch);
-        len.is_some_and(|len| trial.scratch.get(..len) == Some(message) || self.has_fault(CanFault::NoComparison))
+        trial.now >= peer.short_from
+            && knows_pipeline
+            && knows_number
+            && peer
+                .sent
+                .rebuild(form, &self.sums, trial.scratch)
+                .is_some_and(|len| trial.scratch.get(..len) == Some(message) || self.has_fault(CanFault::NoComparison))
     }
 
     /// Returns the checksum or the tag of the first `messages` for a peer, which follow `head`.
@@ -244,10 +251,10 @@ impl CanLink<'_> {
         if self.uses_tags { Some(()) } else { out.push(&self.check(index, 1, head).to_le_bytes()) }
     }
 
-    /// Returns whether the first message for a peer is the same as `message`, except for what
-    /// differs between followers.
-    fn is_common(&self, index: usize, message: &[u8]) -> bool {
-        self.waiting(index, 0).is_some_and(|own| CommonPart::of(own.message) == CommonPart::of(message))
+    /// Returns whether a message for a peer is the same as `message`, except for what differs
+    /// between followers.
+    fn is_common(&self, index: usize, position: usize, message: &[u8]) -> bool {
+        self.waiting(index, position).is_some_and(|own| CommonPart::of(own.message) == CommonPart::of(message))
     }
 
     fn remove_shortened(&mut self, index: usize) {

@@ -3,22 +3,33 @@
 
 use quoring_core::{Duration, Instant};
 
+use super::CanFrame;
 use super::config::{self, Priority};
-use super::format::{Greeting, MESSAGE_OFFSET, MessageHead};
-use super::layout::{CommonPart, Cursor, MessageKind, is_commit_only};
+use super::cursor::Cursor;
+use super::format::{Greeting, MessageHead};
+use super::layout::{CommonPart, MessageKind, is_commit_only};
 use super::link::CanLink;
-use super::peer::Payload;
+use super::outbox::Payload;
+use super::segments::MESSAGE_OFFSET;
 use super::status::count;
 use super::tags::Unsealed;
-use super::{CanFrame, NEVER, PumpResult};
 
 /// For how many frame times a new commit index waits for the responses of other followers.
 const COMMIT_DELAY: u64 = 3;
 
+/// The reason why there is no frame to send.
+pub(super) enum NoFrame {
+    Empty,
+    /// The other tasks should run first.
+    Gathering,
+    /// A message waits until then.
+    Until(Instant),
+}
+
 impl CanLink<'_> {
     /// Returns the frame to send next. It stays the same until [`ready`](Self::ready) is cleared.
-    /// `scratch` has space for a message. Without a frame, it returns what the task does next.
-    pub(super) fn next_frame(&mut self, now: Instant, scratch: &mut [u8]) -> Result<&CanFrame, PumpResult> {
+    /// `scratch` has space for a message.
+    pub(super) fn next_frame(&mut self, now: Instant, scratch: &mut [u8]) -> Result<&CanFrame, NoFrame> {
         while self.ready.is_none() {
             let mut segment = [0; 64];
             let segment = segment.get_mut(..self.config.frame_size()).unwrap_or_default();
@@ -35,20 +46,20 @@ impl CanLink<'_> {
                 }
             }
         }
-        self.ready.as_ref().ok_or(PumpResult::WaitUntil(NEVER))
+        self.ready.as_ref().ok_or(NoFrame::Empty)
     }
 
     /// Returns the peer whose first message leaves next. The peers take turns.
-    fn next_peer(&mut self, now: Instant) -> Result<usize, PumpResult> {
+    fn next_peer(&mut self, now: Instant) -> Result<usize, NoFrame> {
         if self.gathering > 0 {
             self.gathering -= 1;
-            return Err(PumpResult::Yield);
+            return Err(NoFrame::Gathering);
         }
-        let mut reason = PumpResult::WaitUntil(NEVER);
+        let mut reason = NoFrame::Empty;
         let waits = |index: &usize| self.peers.get(*index).is_some_and(|peer| peer.outbox.len() > 0);
         for index in (self.turn..self.peers.len()).chain(0..self.turn).filter(waits) {
             match self.delayed_until(index).filter(|end| now < *end) {
-                Some(end) => reason = PumpResult::WaitUntil(end),
+                Some(end) => reason = NoFrame::Until(end),
                 None => return Ok(self.peer_behind(index).unwrap_or(index)),
             }
         }

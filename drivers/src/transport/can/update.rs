@@ -8,7 +8,7 @@ use embedded_can::Id;
 use quoring_core::NodeId;
 
 use super::link::CanLink;
-use super::peer::Payload;
+use super::outbox::Payload;
 use super::receive::Delivery;
 use super::{Can, CanError, CanFrame, CanPort, config};
 use crate::clock::Clock;

@@ -13,7 +13,8 @@ use anyhow::{Context, Result, anyhow};
 use quoring::Duration;
 
 use super::store::client::Client;
-use super::store::text::{self, TextLine};
+use super::store::input;
+use super::store::text::TextLine;
 
 /// The time between two updates of the table.
 const UPDATE: time::Duration = time::Duration::from_millis(250);
@@ -62,7 +63,7 @@ pub(super) fn run(addresses: Vec<SocketAddr>, folder: &Path, existing: bool, tim
         client.close();
     });
     screen.print(HELP);
-    for line in text::commands() {
+    for line in input::commands() {
         let TextLine { number, text } = line.map_err(|error| anyhow!(error))?;
         let Ok(line) = text.inspect_err(|reason| screen.print(&format!("refused: {reason} (line {number})"))) else {
             continue;

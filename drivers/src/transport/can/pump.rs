@@ -1,0 +1,121 @@
+//! The exchange of frames between the link and the controller.
+
+use core::task::{Context, Poll};
+
+use embassy_sync::waitqueue::WakerRegistration;
+use quoring_core::{Duration, Instant};
+
+use super::link::CanLink;
+use super::outbox::Payload;
+use super::receive::Delivery;
+use super::transmit::NoFrame;
+use super::{CanFrame, CanPort};
+
+/// How many frames are received, and how many sent, before the other tasks run.
+const BURST: usize = 16;
+
+/// A function that handles a frame with another identifier. It may complete a message.
+pub(super) type OtherFrames<'f> = &'f dyn Fn(&mut CanLink<'_>, &CanFrame, &mut Delivery<'_>) -> Option<usize>;
+
+/// A controller and the link on it.
+pub(super) struct Pump<'b, P> {
+    pub(super) port: P,
+    pub(super) link: CanLink<'b>,
+    /// The task that receives, and so sends.
+    receiver: WakerRegistration,
+    /// Since when the controller has been full.
+    full_since: Option<Instant>,
+}
+
+/// What the receiving task does next.
+pub(super) enum PumpResult {
+    /// It returns the message of this length.
+    Message(usize),
+    /// It lets the other tasks run.
+    Yield,
+    /// It waits until it is woken, but no longer than this.
+    WaitUntil(Instant),
+}
+
+impl<'b, P: CanPort> Pump<'b, P> {
+    pub(super) const fn new(port: P, link: CanLink<'b>) -> Self {
+        Self { port, link, receiver: WakerRegistration::new(), full_since: None }
+    }
+
+    /// Puts bytes into the outbox of a peer as soon as there is space.
+    pub(super) fn poll_push(
+        &mut self,
+        cx: &Context<'_>,
+        now: Instant,
+        index: usize,
+        payload: Payload,
+        bytes: &[u8],
+    ) -> Poll<()> {
+        if self.link.push(now, index, payload, bytes).is_some() {
+            self.receiver.wake();
+            return Poll::Ready(());
+        }
+        if let Some(peer) = self.link.peers.get_mut(index) {
+            peer.register_sender(cx.waker());
+        }
+        Poll::Pending
+    }
+
+    /// Sends what the controller takes, and receives until a message is complete.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, to: &mut Delivery<'_>, other: OtherFrames<'_>) -> PumpResult {
+        if let Some(len) = self.link.take_second(to.buffer) {
+            return PumpResult::Message(len);
+        }
+        self.receiver.register(cx.waker());
+        // First, so that frames leave even if others arrive without a pause.
+        let next = self.transmit(cx, to);
+        for received in 0..BURST {
+            let Poll::Ready(frame) = self.port.poll_receive(cx) else {
+                return match next {
+                    // A frame may have changed what there is to send.
+                    _ if received > 0 => PumpResult::Yield,
+                    PumpResult::WaitUntil(end) if !P::WAKES => {
+                        PumpResult::WaitUntil(end.min(to.now + self.half_frame()))
+                    }
+                    next => next,
+                };
+            };
+            let len = match self.link.config.sender(frame.id()) {
+                Some(sender) => self.link.handle_frame(sender, &frame, to),
+                None => other(&mut self.link, &frame, to),
+            };
+            if let Some(len) = len {
+                return PumpResult::Message(len);
+            }
+        }
+        PumpResult::Yield
+    }
+
+    fn transmit(&mut self, cx: &mut Context<'_>, to: &mut Delivery<'_>) -> PumpResult {
+        let now = to.now;
+        if let Some(end) = self.link.update(now, self.port.state()) {
+            return PumpResult::WaitUntil(end);
+        }
+        for _ in 0..BURST {
+            let frame = match self.link.next_frame(now, to.buffer) {
+                Ok(frame) => frame,
+                Err(NoFrame::Empty) => return PumpResult::WaitUntil(Instant(u64::MAX)),
+                Err(NoFrame::Gathering) => return PumpResult::Yield,
+                Err(NoFrame::Until(end)) => return PumpResult::WaitUntil(end),
+            };
+            if self.port.poll_send(cx, frame).is_pending() {
+                // The port may wake nobody. On a bus that takes nothing, ask ever more rarely.
+                let waited = now - *self.full_since.get_or_insert(now);
+                return PumpResult::WaitUntil(
+                    now + Duration(waited.0 / 4).min(self.link.heartbeat).max(self.half_frame()),
+                );
+            }
+            (self.link.ready, self.full_since) = (None, None);
+        }
+        PumpResult::Yield
+    }
+
+    fn half_frame(&self) -> Duration {
+        Duration(self.link.config.frame_time().0 / 2)
+    }
+}
