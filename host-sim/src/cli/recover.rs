@@ -155,7 +155,8 @@ fn append_in_folder(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap
             Err(error) => Err(error.into()),
         })
     }
-    let attempts: [_; RECORD_LIMITS.len()] = [
+    type Attempt = fn(&Path, &LogLocation, &Bootstrap) -> Option<Result<()>>;
+    let attempts: [Attempt; RECORD_LIMITS.len()] = [
         with::<{ RECORD_LIMITS[0] }>,
         with::<{ RECORD_LIMITS[1] }>,
         with::<{ RECORD_LIMITS[2] }>,

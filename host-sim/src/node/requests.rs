@@ -53,8 +53,12 @@ pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, wo
             RequestBody::Apply(SubmitMode::Proposal, command) if request.cancel_after.is_none() => {
                 node.try_propose(&in_newest_form(node, command)).map(Some).inspect(|_| {
                     if command.len() > world.size.command {
-                        let what = format_args!("accepted a command of {} bytes, above its limit", command.len());
-                        world.report(Checker::Contracts, id, what);
+                        let len = command.len();
+                        world.report(
+                            Checker::Contracts,
+                            id,
+                            format_args!("accepted a command of {len} bytes, above its limit"),
+                        );
                     }
                 })
             }
