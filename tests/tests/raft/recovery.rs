@@ -118,12 +118,17 @@ impl Follower {
 fn entries_with_equal_terms_and_different_contents_are_replaced() {
     let [first, old, new, next] =
         [(1, "first"), (2, "old"), (2, "new"), (3, "next")].map(|(at, text)| command(1, at, text));
-    let mut follower = Follower::new(&[first.clone(), old]);
-    follower.append(1, (2, fingerprint(&new)), 0, &next);
-    let refused = follower.sends(|sent| if let Message::AppendRefusal(it) = sent { Some(it.refused.0) } else { None });
-    assert_eq!((refused, follower.status().last.0), (Some(2), 2));
-    follower.append(1, (1, fingerprint(&first)), 0, &[&new[..], &next].concat());
-    assert_eq!((follower.status().last.0, follower.node.disk.read(LogIndex(2))), (3, Some(&new[..])));
+    let (stored, mut in_ring) = (Follower::new(&[first.clone(), old.clone()]), Follower::new(&[]));
+    in_ring.append(1, Default::default(), 0, &[&first[..], &old].concat());
+    in_ring.sent();
+    for mut follower in [stored, in_ring] {
+        follower.append(1, (2, fingerprint(&new)), 0, &next);
+        let refused =
+            follower.sends(|sent| if let Message::AppendRefusal(it) = sent { Some(it.refused.0) } else { None });
+        assert_eq!((refused, follower.status().last.0), (Some(2), 2));
+        follower.append(1, (1, fingerprint(&first)), 0, &[&new[..], &next].concat());
+        assert_eq!((follower.status().last.0, follower.node.disk.read(LogIndex(2))), (3, Some(&new[..])));
+    }
 }
 
 /// covers: N6, R7

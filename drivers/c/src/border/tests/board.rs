@@ -11,7 +11,8 @@ const PAGE: usize = 1024;
 
 /// The devices and the state of a board.
 pub struct Devices {
-    flash: [Cell<u8>; 6 * PAGE],
+    /// One cell: Miri would visit each of many whenever a callback borrows the devices.
+    flash: Cell<[u8; 6 * PAGE]>,
     pub now: Rc<Cell<u64>>,
     /// The frames for each node. This board is node 0.
     pub inboxes: Rc<[RefCell<VecDeque<Vec<u8>>>; 2]>,
@@ -22,8 +23,7 @@ pub struct Devices {
 impl Devices {
     /// Creates a board whose flash consists of this byte.
     pub fn new(byte: u8) -> Self {
-        let flash = std::array::from_fn(|_| Cell::new(byte));
-        Self { flash, now: Rc::default(), inboxes: Rc::default(), count: Cell::new(0) }
+        Self { flash: Cell::new([byte; _]), now: Rc::default(), inboxes: Rc::default(), count: Cell::new(0) }
     }
 }
 
@@ -33,7 +33,7 @@ fn devices<'d>(context: UserData) -> &'d Devices {
 }
 
 fn flash(context: UserData, offset: u32) -> *mut u8 {
-    devices(context).flash[offset as usize..].as_ptr().cast_mut().cast()
+    devices(context).flash.as_ptr().cast::<u8>().wrapping_add(offset as usize)
 }
 
 extern "C" fn now(context: UserData) -> u64 {
