@@ -120,7 +120,10 @@ fn entries_with_equal_terms_and_different_contents_are_replaced() {
         [(1, "first"), (2, "old"), (2, "new"), (3, "next")].map(|(at, text)| command(1, at, text));
     let (stored, mut in_ring) = (Follower::new(&[first.clone(), old.clone()]), Follower::new(&[]));
     in_ring.append(1, Default::default(), 0, &[&first[..], &old].concat());
-    in_ring.sent();
+    // A follower trusts what its leader has sent, until that leader has been silent.
+    in_ring.now = Instant(5_000_000);
+    in_ring.node.call(|raft| raft.handle_timeout(in_ring.now));
+    assert_eq!((in_ring.sent().is_empty(), in_ring.status().leader), (false, None));
     for mut follower in [stored, in_ring] {
         follower.append(1, (2, fingerprint(&new)), 0, &next);
         let refused =
