@@ -8,6 +8,7 @@ use quoring_core::{
 };
 use quoring_ring::{Applier, Checksum, Flusher, Handles, Origin, Position, Reader, Record, Records, Storage};
 
+use crate::counts::count;
 use crate::disk::Disk;
 use crate::log::{AppState, Log};
 use crate::{Id, Settings};
@@ -127,8 +128,8 @@ impl<'m> Node<'m> {
     /// Cuts the power. Of the records that the core does not know to be durable, the first `kept`
     /// are durable all the same, and `torn` bytes of the next one.
     pub fn crash(&mut self, kept: usize, torn: usize) {
-        let Some(running) = self.running.take() else { return };
-        let mut pending = running.pending.into_iter().map(|(bytes, _)| bytes);
+        let Some(mut running) = self.running.take() else { return };
+        let mut pending = running.pending.drain(..).map(|(bytes, _)| bytes);
         pending.by_ref().take(kept).for_each(|record| self.disk.push(record));
         assert!(pending.next().is_none_or(|next| Record::parse(&next[..torn]).is_err()), "the torn record is whole");
         self.disk.unfinished = None;
@@ -329,9 +330,14 @@ impl Running<'_> {
             ("another status", Changes::STATUS, shown(old) != shown(new)),
             ("accepted records", Changes::ACCEPTED, old.accepted != new.accepted),
             ("committed entries", Changes::COMMITTED, old.committed != new.committed),
+            ("a change for clients", Changes::CLIENTS, false),
+            ("an event", Changes::EVENT, false),
+            ("that it wants a snapshot", Changes::SNAPSHOT, false),
         ] {
             assert!(!has_changed || changes.has(flag), "the core does not report {what}: {changes:?}");
+            count("reports", what, changes.has(flag));
         }
+        count("reports", "frames for a peer", changes.peers.len());
         self.pending_peers = self.pending_peers.union(changes.peers);
         self.client_changes += u32::from(changes.has(Changes::CLIENTS));
         self.forwarder_changes += u32::from(changes.has(Changes::FORWARDER));
@@ -349,9 +355,16 @@ impl Running<'_> {
             if let Some(log) = disk.reset_log(&record) {
                 self.log = log;
             }
+            count("records", record.header.kind, true);
             self.pending.push_back((record.bytes.to_vec(), self.log.insert(&record)));
         }
         assert_eq!(self.log.last(), self.observed.0.last, "the ring lacks a record that the core has accepted");
+    }
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.raft.refusals().iter().for_each(|(reason, refusals)| count("refusals", reason, refusals));
     }
 }
 

@@ -126,3 +126,58 @@ impl Raft<'_> {
         self.state.changes.peers.insert(to);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft::tests::{FRAME, NOW, follower, id, leader};
+    use crate::types::Term;
+    use crate::wire::Envelope;
+
+    fn receive(raft: &mut Raft<'_>, from: u8, term: u32, (index, value): (u64, u32)) {
+        let (envelope, mut frame) = (Envelope { node: id(from), ..raft.state.envelope }, [0; FRAME]);
+        let len = StateDigest { index: LogIndex(index), value }.encode(&envelope, id(0), Term(term), &mut frame);
+        assert!(raft.handle_message(NOW, &frame[..len.unwrap()]).is_ok());
+    }
+
+    /// Gives a leader the digests of all nodes after an entry. Returns the node that it tells.
+    fn compare(raft: &mut Raft<'_>, index: u64, values: [u32; 3]) -> Option<u8> {
+        raft.take_changes();
+        raft.handle_digest(StateDigest { index: LogIndex(index), value: values[0] });
+        (1..3).for_each(|from| receive(raft, from, 2, (index, values[usize::from(from)])));
+        let changes = raft.take_changes();
+        let own = raft.state_differs().filter(|_| changes.has(Changes::COMMITTED)).map(|_| id(0));
+        own.or(changes.peers.iter().find(|peer| raft.poll_digest(*peer, &mut [0; FRAME]).is_some())).map(NodeId::get)
+    }
+
+    /// covers: X7
+    #[test]
+    fn a_leader_tells_a_node_that_differs_if_it_can_spare_it_and_three_times_at_most() {
+        let raft = leader();
+        raft.peers[0].next = raft.committed();
+        assert_eq!(compare(raft, 1, [7, 7, 8]), None, "node 1 lacks a committed entry");
+        raft.peers[0].next = raft.committed().next();
+        let digests = [[7, 8, 9], [7, 7, 8], [8, 7, 7], [7, 8, 7], [7, 7, 8]];
+        let told = (2..).zip(digests).map(|(index, values)| compare(raft, index, values));
+        assert!(told.eq([None, Some(2), Some(0), Some(1), None]));
+        assert_eq!(raft.different_states(), NodeSet::EMPTY.with(id(2)));
+        for change in
+            [|raft: &mut Raft<'_>| raft.become_follower(NOW, None), |raft: &mut Raft<'_>| raft.become_leader(NOW)]
+        {
+            change(raft);
+            assert_eq!(raft.different_states(), NodeSet::EMPTY);
+        }
+    }
+
+    /// covers: X7
+    #[test]
+    fn a_follower_believes_only_its_leader_and_only_about_the_same_entry() {
+        let raft = follower(2);
+        raft.handle_digest(StateDigest { index: LogIndex(5), value: 7 });
+        for (from, term, digest) in [(2, 2, (5, 8)), (1, 1, (5, 8)), (1, 2, (4, 8)), (1, 2, (5, 7)), (1, 2, (5, 8))] {
+            assert_eq!(raft.state_differs(), None);
+            receive(raft, from, term, digest);
+        }
+        assert_eq!(raft.state_differs(), Some(LogIndex(5)));
+    }
+}

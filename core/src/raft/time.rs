@@ -105,3 +105,47 @@ impl Raft<'_> {
         fits
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log_state::LogState;
+    use crate::raft::tests::leader;
+
+    fn use_time(raft: &mut Raft<'_>) {
+        let mut log = LogState::EMPTY;
+        log.add_capabilities(&Capabilities::TIME.bits().to_le_bytes());
+        raft.handle_log_state(&log);
+    }
+
+    #[test]
+    fn a_timer_without_time_is_reported_once_and_never_fires() {
+        let (raft, timer) = (leader(), Some(Timestamp(9)));
+        let set = |raft: &mut Raft<'_>, timer| {
+            raft.events.clear();
+            raft.set_timer(timer);
+            (raft.events.len(), raft.timer_deadline().is_some())
+        };
+        assert_eq!(
+            [None, timer, timer, None].map(|timer| set(raft, timer)),
+            [0, 1, 0, 0].map(|events| (events, false))
+        );
+        use_time(raft);
+        assert_eq!(set(raft, timer), (0, true));
+    }
+
+    #[test]
+    fn an_entry_with_the_time_comes_only_first_and_after_a_long_pause() {
+        let (raft, stamp, mut now) = (leader(), Duration::of_stamp(1), Instant(1));
+        use_time(raft);
+        for (pause, entries, flags) in [(0, 3, 0), (5, 2, 5), (255, 2, 255), (256, 3, 0)] {
+            now = now + stamp.times(pause);
+            let before = raft.last();
+            let last = raft.propose_all(now, &[b"on", b"off"]).unwrap().index.0;
+            let stamps = [last - 1, last].map(|index| raft.ring.header(index).unwrap().flags);
+            assert_eq!((last - before.0, stamps, raft.state.clock.time.0), (entries, [flags, 0], now.0));
+        }
+        raft.transfer(now, None).unwrap();
+        assert!(!raft.append_time(now), "the successor must be able to catch up");
+    }
+}

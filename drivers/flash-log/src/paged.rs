@@ -205,7 +205,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             assert!(page.sequence <= self.sequence && !page.needs_recount);
         }
         // The page that was kept for it may have worn out.
-        let available = self.pages.free() + self.pages.droppable() + self.count_worn();
+        let available = self.pages.free() + self.pages.droppable() + usize::from(self.pages.has(PageState::Worn));
         assert!(
             self.phase != Phase::Running || self.pages.newest().is_none() || available > 0,
             "one page stays free for a merge"

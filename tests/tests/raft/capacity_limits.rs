@@ -1,7 +1,7 @@
 //! How much of the ring buffers and stores the entries of clients and leaders may fill. The rest is
 //! reserved for records that must always fit, such as votes.
 
-use quoring_core::{Refused, Wait};
+use quoring_core::{Capacity, ConfigError, Refused, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, node};
 
 /// A record of 32 bytes.
@@ -102,6 +102,7 @@ fn a_tail_is_not_replaced_while_the_store_is_full() {
         set_space(&mut cluster, 3, 1 << 20, free);
         cluster.run(2000);
         assert_eq!((cluster[3].status().leader, cluster[3].status().last.0), (Some(node(1)), last));
+        assert!(cluster[3].raft().refusals().ring_full > 0);
     }
 }
 
@@ -133,4 +134,21 @@ fn a_batch_must_fit_half_of_the_store_of_the_slots_and_of_the_ring() {
         let fits = |count| alone(ring)[0].raft().fits_batch(std::iter::repeat_n(length, count));
         assert!(fits(most) && !fits(most + 1), "{ring:?}");
     }
+}
+
+/// covers: C4
+#[test]
+fn commands_that_are_proposed_together_must_fit_half_of_the_ring_and_of_its_slots() {
+    for (ring, command, most) in [((64, 16), &[7; 48][..], 4), ((64, 8), &[], 4)] {
+        let propose = |count| alone(ring).call(0, |raft, now| raft.propose_all(now, &vec![command; count]));
+        assert_eq!([0, most].map(|count| propose(count).map(|entry| entry.index.0)), [Ok(1), Ok(1 + most as u64)]);
+        assert!(matches!(propose(most + 1), Err(Refused::TooLarge { .. })), "{ring:?}");
+    }
+}
+
+/// That is a frame of 512 bytes without the header of an append.
+#[test]
+fn the_store_must_take_the_record_of_the_largest_command() {
+    let check = |limit| alone((1024, 256))[0].raft().check_store(&Capacity::UNLIMITED, limit);
+    assert_eq!([463, 464].map(check), [Err(ConfigError::RecordTooSmall), Ok(())]);
 }

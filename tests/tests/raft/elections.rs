@@ -6,7 +6,9 @@ use quoring_core::wire::{Message, VoteRequest};
 use quoring_core::{Duration, LogIndex, Role, Term};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::TimedCluster;
-use quoring_tests::{Cluster, Id, Settings, THREE, append_ok, ms};
+use quoring_tests::{Cluster, Counts, Id, Settings, THREE, append_ok, ms};
+
+use crate::capacity_limits::set_space;
 
 /// Returns a request for `term`, from a candidate with this many entries of term 1.
 pub(crate) fn candidacy(term: u32, entries: u32) -> VoteRequest {
@@ -76,6 +78,18 @@ fn a_full_ring_allows_hundreds_of_elections_without_a_commit() {
     assert!(cluster.applied().0 >= elections as u64 / 2, "the nodes have not applied the leader's log:{cluster}");
 }
 
+/// The store must have space for four votes that are reserved, for the node's own, and for a no-op.
+/// covers: P12
+#[test]
+fn a_node_with_a_full_store_does_not_campaign() {
+    for (records, role) in [(5, Role::Follower), (6, Role::PreCandidate)] {
+        let mut cluster = Cluster::started(THREE);
+        set_space(&mut cluster, 0, 1 << 20, 16 * records);
+        cluster.time_out(0);
+        assert_eq!(cluster[0].status().role, role);
+    }
+}
+
 /// covers: E7
 #[test]
 fn an_election_in_the_last_term_is_refused_and_counted() {
@@ -117,6 +131,16 @@ fn a_refusal_replaces_a_vote_that_was_not_sent_yet() {
     cluster.forge((0, 1), 3, &Message::Vote(candidacy(3, 0)));
     cluster.play("flush 1");
     assert_eq!((cluster.count("vote-granted"), cluster.count("vote-refused")), (0, 1));
+}
+
+/// covers: R7
+#[test]
+fn a_node_that_has_halted_sends_no_vote() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("hold disk 1");
+    cluster.forge((0, 1), 2, &Message::Vote(candidacy(2, 1)));
+    cluster.play("halt 1; flush 1");
+    assert_eq!(cluster.sent, []);
 }
 
 /// covers: E9
@@ -184,6 +208,7 @@ fn failover(timed: &mut TimedCluster) -> Duration {
 /// covers: K2
 #[test]
 fn failover_never_takes_longer_than_the_bound() {
+    let _counts = Counts::of("failovers");
     let (election_timeout, heartbeat_interval) = (Duration(1000), Duration(100));
     for (nodes, witness) in [(3, None), (5, None), (3, Some(2))] {
         for delay in [(0, 1), (10, 10), (5, 50)] {

@@ -5,7 +5,9 @@ use std::num::NonZeroU32;
 use quoring_core::wire::*;
 use quoring_core::{Capabilities, ClientId, EntryId, Fingerprint, LogIndex, Rejection, Snapshot, Status, Term};
 use quoring_ring::{DEFAULT_CRC32C, Kind};
-use quoring_tests::{Cluster, Id, Random, append, catch, encode, envelope, item, members, node, record, request};
+use quoring_tests::*;
+
+use crate::wire::with_byte;
 
 /// The commands that bring node 2 into each role in term 2. The entries 1-1 to 1-3 are committed.
 const ROLES: [&str; 10] = [
@@ -132,6 +134,7 @@ fn receive(cluster: &mut Cluster, bytes: &[u8]) -> Result<Status, String> {
 /// covers: T5, L15, R12
 #[test]
 fn forged_values_in_any_field_cause_no_panic_and_undo_nothing() {
+    let _counts = Counts::of("forged-values");
     // Values near the state of the node, and at the ends of the ranges.
     let ends = [100, 0x7FFF_FFFF, 0x8000_0000, 0xFFFF_FFFE, 0xFFFF_FFFF, 1 << 32, 1 << 63, u64::MAX - 1, u64::MAX];
     let changes = Vec::from_iter((0..7).chain(ends).flat_map(|value| (0..6).map(move |field| (field, value))));
@@ -169,6 +172,7 @@ fn forged_values_in_any_field_cause_no_panic_and_undo_nothing() {
 /// covers: T5, R7
 #[test]
 fn random_messages_cause_no_panic_and_undo_nothing() {
+    let _counts = Counts::of("random-messages");
     let mut random = Random(60);
     for role in ROLES.into_iter().cycle().take(100) {
         let mut cluster = in_role(role);
@@ -203,6 +207,37 @@ fn random_messages_cause_no_panic_and_undo_nothing() {
             cluster[2].flush(now, random.pick(&[usize::MAX, 0, 0]));
         }
     }
+}
+
+/// covers: T5, N8
+#[test]
+fn a_frame_that_breaks_one_rule_is_counted_and_ignored() {
+    let assert_ignored = |role, frame: &[u8], counter: &str| {
+        let mut cluster = in_role(role);
+        let before = cluster[2].status();
+        cluster.receive(2, frame);
+        assert_eq!((cluster.command("refusals 2"), cluster[2].status()), (Some(format!("{counter} 1")), before));
+    };
+    // A follower in the steady state gets its next append with one other byte in the header.
+    let (follower, leader) = (ROLES[0], ROLES[1]);
+    let next = in_role(follower).frame("append 1>2");
+    let headers = [(6, 2, "receiver"), (6, 5, "sender"), (7, 3, "receiver"), (11, 1, "cluster"), (12, 1, "stale term")];
+    for (place, byte, counter) in headers {
+        assert_ignored(follower, &with_byte(&next, place, byte), counter);
+    }
+    let pipeline = pipeline(&in_role(follower), (1, 2)).into();
+    let frame = |kind, fields, data: &[u8]| encode(envelope(1), 2, 2, &message(kind, fields, data));
+    let chunk = |last, length, term| frame(CHUNK, [last, length, 0, pipeline, term], &[7; 32]);
+    assert_ignored(follower, &chunk(0, 32, 2), "invalid");
+    assert_ignored(follower, &chunk(100, 32, 3), "invalid");
+    assert_ignored(follower, &chunk(100, 31, 2), "damaged");
+    assert_ignored(follower, &[&chunk(100, 32, 2)[..CHUNK_HEADER], &[8; 32]].concat(), "damaged");
+    // A forwarder opens with number 0 and without commands.
+    assert_ignored(leader, &frame(FORWARD, [client(1), 0, 0, 1, 1], &[]), "stale response");
+    assert_ignored(leader, &frame(FORWARD, [client(1), 0, 0, 0, 1], &commands(client(1), 0, 1)), "stale response");
+    let vote =
+        WitnessResponse { nonce: 1, bootstrap_id: BOOTSTRAP_ID, challenge: 1, term: Term(2), vote: Some(node(2)) };
+    assert_ignored(leader, &encode(envelope(1), 2, 2, &Message::WitnessResponse(vote)), "invalid");
 }
 
 /// Forged snapshots end around the highest allowed index. The node refuses those beyond it, and can

@@ -339,6 +339,8 @@ fn nothing_after_a_rejected_command_is_appended() {
     // The leader rejects the same command of a local client, alone or in a batch.
     assert_eq!(cluster.propose(0, b"!"), Err(Refused::Rejected(Rejection(7))));
     assert_eq!(propose_batch(&mut cluster, 0, &[b"x", b"!"]), Err(Refused::Rejected(Rejection(7))));
+    let proposed = [0, 1].map(|id| cluster.call(id, |raft, now| raft.propose_all(now, &[b"x", b"!"])));
+    assert_eq!(proposed, [Refused::Rejected(Rejection(7)), Refused::NotLeader { leader: node(0) }].map(Err));
     // A new forwarder accepts commands again.
     cluster.play("open-forwarder 1; settle; forward 1 g; run 200");
     assert_eq!((forwarded_to_all(&cluster), cluster[0].status().last.0), ([3; 3], 4));

@@ -2,8 +2,8 @@
 //! change is interrupted.
 
 use quoring_core::wire::{Message, TimeoutNow};
-use quoring_core::{LogIndex, Members, MembersError, Refused, Role, Term};
-use quoring_tests::{Cluster, Id, Settings, members, node, set};
+use quoring_core::{Event, LogIndex, Members, MembersError, Refused, Role, Term};
+use quoring_tests::{Cluster, Counts, Id, Settings, members, node, set};
 
 /// Returns a cluster of this many voters and spares, led by node 0, after a script.
 pub(crate) fn played(voters: u32, spares: u32, script: &str) -> Cluster {
@@ -45,6 +45,7 @@ fn a_cluster_grows_from_one_node_to_five_and_shrinks_again() {
 /// covers: M2, M3
 #[test]
 fn a_change_that_is_interrupted_at_any_step_ends_in_one_of_the_two_configurations() {
+    let _counts = Counts::of("interrupted-changes");
     let outcomes = [members(&[0, 1, 2], &[]), members(&[0, 1, 2], &[3]), members(&[1, 2, 3], &[])];
     let mut changed = 0;
     for steps in 0..80 {
@@ -101,8 +102,10 @@ fn the_next_change_waits_until_the_last_one_is_committed() {
     _ = ask_again(&mut cluster);
     cluster.play("run 0 losing append");
     assert_eq!((ask_again(&mut cluster), members_of(&cluster, 0)), (Ok(()), first));
+    assert_eq!(cluster[0].raft().poll_members(&first), Some(Err(MembersError::Replaced)), "it is not committed");
     cluster.run(500);
     assert_eq!(members_of(&cluster, 0), second);
+    assert!([first, second].iter().all(|&members| cluster.events.contains(&Event::MembersChanged { members })));
 }
 
 /// covers: M3, M5
@@ -190,6 +193,23 @@ fn a_voter_that_never_comes_does_not_stop_the_cluster() {
     cluster.play("change-to 0 1 2; work");
 }
 
+/// The learner had all entries, but has failed like one of the other new voters.
+/// covers: M5
+#[test]
+fn voters_are_not_exchanged_for_a_majority_that_is_silent() {
+    let cluster = played(3, 1, "change-to 0 1 2 learners 3; run 500; crash 2 3; run 3000; ask-for 0 2 3; work");
+    assert_eq!(members_of(&cluster, 0), members(&[0, 1, 2], &[3]));
+}
+
+/// covers: M5, C9
+#[test]
+fn a_node_that_cannot_follow_changes_becomes_no_voter() {
+    let mut cluster = Cluster::with_leader(Settings { without_capabilities: set(&[3]), ..Settings::of(3, 1) });
+    cluster.play("ask-for 0 1 2 3; run 10000");
+    let outcome = cluster[0].raft().poll_members(&members(&[0, 1, 2, 3], &[]));
+    assert_eq!(outcome, Some(Err(MembersError::Refused(Refused::Unsupported))));
+}
+
 /// The board of a removed node is replaced by a blank one, which becomes a member again. It must
 /// not act on the old configurations that it receives.
 /// covers: M1, N2
@@ -221,12 +241,13 @@ fn a_first_voter_that_was_removed_and_replaced_begins_no_second_cluster() {
 /// covers: M1, S6
 #[test]
 fn a_snapshot_carries_the_members_as_of_its_last_entry() {
-    let mut cluster = joint("");
-    cluster.play("run 2000; save 0");
+    let mut cluster = joint("1");
+    cluster.play("run 2000; save 0; purge 0; heal; run 3000");
     let (status, snapshot) = (cluster[0].status(), *cluster[0].raft().snapshot().expect("it was saved"));
     assert_eq!((snapshot.members, snapshot.last.index), (status.members, status.applied));
     cluster.play("restart 0");
-    assert_eq!(members_of(&cluster, 0), snapshot.members);
+    assert_eq!(cluster[1].raft().snapshot(), Some(&snapshot), "this node has missed the change");
+    assert_eq!([0, 1].map(|id| members_of(&cluster, id)), [snapshot.members; 2]);
 }
 
 /// covers: M1

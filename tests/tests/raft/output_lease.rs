@@ -3,7 +3,7 @@
 use quoring_core::{Duration, Instant, Planted};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
-use quoring_tests::{Cluster, Id, Random, Settings, THREE, assert_finds, catch, ms, set};
+use quoring_tests::{Cluster, Counts, Id, Random, Settings, THREE, assert_finds, catch, ms, set};
 
 /// What happens to the node that holds the lease.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -63,6 +63,7 @@ fn wait_for_holder(timed: &mut TimedCluster) -> Id {
 /// covers: K1
 #[test]
 fn two_nodes_never_hold_the_lease_at_once() {
+    let _counts = Counts::of("leases");
     let seeds = 0..short_or_full(20, 2000);
     let all =
         Vec::from_iter(seeds.flat_map(|seed| catch(|| disturb(seed, None)).unwrap_or_else(|_| panic!("seed {seed}"))));

@@ -4,9 +4,9 @@
 use quoring_core::{Event, Planted, Raft};
 use quoring_kit::short_or_full;
 use quoring_ring::Position;
-use quoring_tests::Settings;
 use quoring_tests::search::shrink;
 use quoring_tests::trace::{Reference, TracePlayer, failure, generate};
+use quoring_tests::{Counts, Settings};
 
 /// Settings with large ring buffers. Positions wrap at 32 bits. Frames are small or large, so
 /// snapshots have many chunks or one.
@@ -43,12 +43,14 @@ fn check(reference: Reference, settings: fn(u64) -> Settings) {
 /// covers: S1, S2, S3, S5, R1, R2, R4, R8, R10, R11, R12, R15
 #[test]
 fn the_core_agrees_with_the_reference_model() {
+    let _counts = Counts::of("traces");
     check(Reference::Model, roomy);
 }
 
 /// covers: C1, C4, C12, P4, P5, P8, P9, P11, L1, L11, L12, S3, S4, R5, R6, R13
 #[test]
 fn full_rings_and_small_limits_are_safe() {
+    let _counts = Counts::of("traces-with-full-rings");
     check(Reference::Oracle, tight);
 }
 

@@ -3,8 +3,8 @@
 
 use quoring_core::wire::{Append, ConfirmLeadership, Envelope, Message, Recover};
 use quoring_core::{
-    Bootstrap, Capabilities, ClusterId, EntryId, Event, Fingerprint, Instant, LogIndex, Members, NodeSet, Role, Status,
-    StepDownReason, Term,
+    Bootstrap, Capabilities, ClusterId, EntryId, Event, Fingerprint, Instant, LogIndex, Members, NodeSet, Refused,
+    Role, Status, StepDownReason, Term,
 };
 use quoring_ring::Kind;
 use quoring_tests::disk::{Disk, fingerprint};
@@ -134,6 +134,22 @@ fn entries_with_equal_terms_and_different_contents_are_replaced() {
     }
 }
 
+/// covers: T5, L2
+#[test]
+fn an_invalid_record_replaces_no_entry() {
+    let log = [command(1, 1, "first"), command(2, 2, "second"), command(2, 3, "third")];
+    // The record has the checksum of another index, or a term above the leader's, or one below that
+    // of the entry before it, whatever the leader says about that entry.
+    let records = [command(3, 4, "x"), command(4, 3, "x"), command(1, 3, "x")];
+    for (record, counted) in records.iter().zip([(1, 0), (0, 1), (0, 1)]) {
+        let mut follower = Follower::new(&log);
+        follower.append(3, (2, fingerprint(&log[1])), 0, &[]);
+        follower.append(3, (2, fingerprint(&log[0])), 0, record);
+        let (refusals, third) = (follower.node.raft().refusals(), follower.node.disk.read(LogIndex(3)));
+        assert_eq!(((refusals.record, refusals.invalid), third), (counted, Some(&log[2][..])));
+    }
+}
+
 /// covers: N6, R7
 #[test]
 fn a_conflict_with_a_committed_entry_halts_the_node() {
@@ -155,6 +171,8 @@ fn a_node_that_lacks_an_acknowledged_entry_does_not_vote_until_it_has_recovered(
     assert!(!follower.status().is_recovering);
     follower.hear_of_acknowledged_entry();
     assert!(follower.status().is_recovering && !follower.node.disk.hard_state().is_voter);
+    // It may have used the next client ids before.
+    assert_eq!(follower.node.call(|raft| raft.open_forwarder(follower.now)), Err(Refused::NoLeader));
     let restarted = Follower::on(follower.node.disk).status();
     assert_eq!((restarted.is_recovering, restarted.unanswered), (true, set(&[0, 1])));
 }

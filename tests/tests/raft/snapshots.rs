@@ -3,8 +3,8 @@
 
 use quoring_core::wire::{InstallSnapshot, Message};
 use quoring_core::{
-    Config, ConfigError, EntryId, HardState, Instant, Late, LogIndex, Members, NodeSet, Progress, Raft, Recovered,
-    Recovery, RecoveryError, Snapshot, Term,
+    Config, ConfigError, EntryId, HardState, Instant, Late, LogIndex, Members, Progress, Raft, Recovered, Recovery,
+    RecoveryError, Snapshot, Term,
 };
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Kind, Position, Record, Storage};
 use quoring_tests::log::AppState;
@@ -164,20 +164,44 @@ fn recovery_follows_log_resets_and_truncations() {
     assert_eq!(found((1, 5), &[&once, &entries(3, &[2])]), Ok((true, 5, 5)));
 }
 
+/// covers: D4
+#[test]
+fn recovery_refuses_gaps_and_damaged_resets() {
+    let error = |record| recover(None, None, &[record]).err();
+    assert_eq!([0, 2].map(|index| error(record(Kind::NoOp, 1, index, &[]))), [Some(RecoveryError::Gap); 2]);
+    let reset = record(Kind::Reset, 1, 0, &[0; 8]);
+    assert!(matches!(error([&[!reset[0]], &reset[1..]].concat()), Some(RecoveryError::Record(_))));
+}
+
 /// covers: S6, S8
 #[test]
-fn invalid_voters_and_thresholds_are_refused_at_construction() {
-    let error = |snapshot_after, voters| {
-        let snapshot = Snapshot { members: Members::voters(voters), ..snapshot((3, 8)) };
-        let found = recover(Some(snapshot), Some((3, 8)), &entries(8, &[3])).expect("a valid log");
-        let (config, mut storage) = (Config { snapshot_after, ..THREE.config(0) }, Storage::<64, 8>::new());
+fn invalid_configurations_are_refused_at_construction() {
+    use ConfigError::*;
+    let error = |config: Config| {
+        let found = recover(Some(snapshot((3, 8))), Some((3, 8)), &entries(8, &[3])).expect("a valid log");
+        let mut storage = Storage::<64, 8>::new();
         let ring = storage.split(found.origin(config.origin), Checksum::new(CLUSTER.0, config.crc));
         Raft::new(&mut Late::Empty, config, 512, found, ring.writer, &mut [Progress::EMPTY; 2], Instant(0)).err()
     };
-    let (configured, members) = (THREE.voters, NodeSet::first(5));
-    assert_eq!(error(1, configured), None);
-    assert_eq!(error(1, members), Some(ConfigError::Members { members, configured }));
-    assert_eq!(error(0, configured), Some(ConfigError::SnapshotAfter));
+    // This one is at the limits.
+    let valid = Config { election_timeout: ms(300), lease_drift: Some(99_999), snapshot_after: 1, ..THREE.config(0) };
+    assert_eq!(error(valid), None);
+    let pair = set(&[0, 1]);
+    for (config, expected) in [
+        (Config { id: node(3), ..valid }, UnknownId),
+        (Config { voters: pair, ..valid }, Members { members: THREE.voters, configured: pair }),
+        (Config { witness: Some(node(0)), ..valid }, Witness),
+        (Config { witness: Some(node(1)), voters: pair, ..valid }, Witness),
+        (Config { heartbeat_interval: ms(0), ..valid }, Timeouts),
+        (Config { heartbeat_interval: ms(101), ..valid }, Timeouts),
+        (Config { max_in_flight: 0, ..valid }, InFlight),
+        (Config { max_in_flight: 17, ..valid }, InFlight),
+        (Config { max_in_flight_bytes: 0, ..valid }, InFlight),
+        (Config { lease_drift: Some(100_000), ..valid }, LeaseDrift),
+        (Config { snapshot_after: 0, ..valid }, SnapshotAfter),
+    ] {
+        assert_eq!(error(config), Some(expected), "{config:?}");
+    }
 }
 
 /// The snapshot of a leader has members that this node does not know, or none.
@@ -208,6 +232,17 @@ fn a_snapshot_of_known_entries_commits_them() {
     cluster.forge((0, 2), 1, &Message::InstallSnapshot(chunk));
     assert!(!cluster[2].has_chunk());
     assert_eq!(cluster[2].to_string(), "2 follows 0 in term 1: 1-1..5, committed 5");
+}
+
+/// covers: R7
+#[test]
+fn a_node_that_has_halted_neither_installs_nor_wants_a_snapshot() {
+    let mut cluster = with_purged_logs("");
+    (0..3).for_each(|_| _ = deliver_chunk(&mut cluster, 1));
+    cluster.play("hold chunks 3; deliver install-snapshot; halt 3");
+    let (now, halted) = (cluster.now, &mut cluster[3]);
+    assert!(halted.store_chunk().is_some() && halted.report_chunk(now).is_some() && halted.status().last.0 == 0);
+    assert_eq!(wants(&mut Cluster::with_leader(THREE), 1, "halt 1"), [false; 3]);
 }
 
 /// covers: S3, P9

@@ -1,8 +1,11 @@
 //! Two nodes with logs and a witness, node 2: the loss of any one of the three.
 
+use quoring_core::wire::{Message, WitnessRequest};
 use quoring_core::{Event, MembersError, Wait, Witness};
 use quoring_tests::disk::Disk;
-use quoring_tests::{Cluster, Settings, THREE, members, node};
+use quoring_tests::{Cluster, Counts, Settings, THREE, members, node};
+
+use crate::elections::candidacy;
 
 /// Returns a cluster whose witness has voted for node 1, which has then handed over to node 0.
 /// Plays a script on it.
@@ -32,6 +35,7 @@ fn assert_no_leader(cluster: &mut Cluster) {
 /// covers: M1
 #[test]
 fn a_pair_survives_the_loss_of_any_one_node() {
+    let _counts = Counts::of("witness");
     let mut cluster = pair("");
     for round in 0..30 {
         let leader = cluster.leader().expect("a leader");
@@ -199,4 +203,24 @@ fn the_witness_replaces_a_node_whose_store_hangs() {
 #[test]
 fn a_leader_whose_receiver_fails_does_not_stop_the_cluster() {
     assert_eq!(pair("cut *>0; run 5000; work").leader(), Some(1));
+}
+
+/// Late requests of its own candidate, and requests to adopt it, must not take its vote back.
+/// covers: M1, E2
+#[test]
+fn the_vote_of_a_witness_never_goes_back() {
+    let mut cluster = pair("");
+    let vote = cluster.witness.as_ref().and_then(Witness::vote).expect("it has voted");
+    for (term, response) in [(vote.term.0 - 1, "vote-refused"), (vote.term.0, "vote-granted")] {
+        cluster.forge((1, 2), term, &Message::Vote(candidacy(term, 0)));
+        assert_eq!(cluster.frames("2>1 last")[0].kind, response);
+    }
+    let mut request = WitnessRequest { nonce: 1, bootstrap_id: vote.bootstrap_id, adopted: 0 };
+    for _ in 0..2 {
+        cluster.forge((0, 2), 0, &Message::WitnessRequest(request));
+        let frames = cluster.frames("2>0 last");
+        let Message::WitnessResponse(response) = frames[0].decode().message else { panic!("{}", frames[0]) };
+        assert_eq!((response.vote, response.term), (Some(vote.node), vote.term));
+        request.adopted = response.challenge;
+    }
 }

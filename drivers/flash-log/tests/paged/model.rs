@@ -271,7 +271,9 @@ impl<R: FnMut(u64) -> u64> OpGenerator<R> {
         let random = &mut self.random;
         let length = random(400);
         let bytes: Vec<u8> = (0..length).map(|_| random(256) as u8).collect();
-        let snapshot = snapshot(last, &bytes);
+        let members =
+            Members { outgoing: NodeSet::first(2), learners: NodeSet::from_bits(8), ..snapshot(last, b"").members };
+        let snapshot = Snapshot { members, ..snapshot(last, &bytes) };
         self.ops.push_back(Op::Begin(snapshot));
         for (number, chunk) in bytes.chunks(90).enumerate() {
             self.ops.push_back(Op::Chunk(snapshot, number as u64 * 90, chunk.to_vec()));

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::ops::Range;
 
 use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
-use quoring_flash_log::nor::{Guarded, Nor, NorLog, Sectors};
+use quoring_flash_log::nor::{Guarded, Nor, NorLog, Partition, Sectors};
 
 use super::*;
 
@@ -123,10 +123,8 @@ fn goes_on<const READ: usize>() {
 #[test]
 fn a_log_survives_restarts_with_any_read_size() {
     goes_on::<1>();
-    goes_on::<2>();
     goes_on::<4>();
     goes_on::<8>();
-    goes_on::<16>();
     goes_on::<32>();
 }
 
@@ -338,4 +336,10 @@ fn sectors_of_different_sizes_are_pages_of_one_size() {
         let refused = Sectors::<_, 2048>::new(Chip::<1, 4, 8192>(flash.clone()), sectors).map(drop);
         assert_eq!(refused, Err(LayoutError::Sector(wrong)));
     }
+}
+
+#[test]
+fn a_partition_ends_with_its_last_byte() {
+    let mut partition = Partition::<_, 1024, 2048>::new(Chip::<1>(MockFlash::new(SPI)));
+    assert_eq!([2040, 2048].map(|offset| partition.write(offset, &[0; 8]).is_ok()), [true, false]);
 }

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 use std::pin::pin;
-use std::task::{Context, Poll, Waker};
 
+use embassy_futures::{block_on, poll_once};
 use quoring_flash_log::paged::find_page_header;
 
 use super::*;
@@ -15,35 +15,32 @@ fn after_a_failed_or_cancelled_write_the_log_must_be_recovered() {
     for polls in 1..40 {
         let mut log = open(Slow { flash: MockFlash::new(NOR), written: VecDeque::new() });
         scan(&mut log).unwrap();
-        now(log.append(&entry(1, 1, b"first"))).unwrap();
-        let done = drive(log.append(&batch), polls);
-        if done.is_none() {
+        block_on(log.append(&entry(1, 1, b"first"))).unwrap();
+        let is_done = {
+            let mut append = pin!(log.append(&batch));
+            (0..polls).any(|_| poll_once(&mut append).is_ready())
+        };
+        if !is_done {
+            let saved = snapshot((1, 1), b"");
             assert_eq!(now(log.append(&batch)), Err(Error::Halted));
             assert_eq!(now(log.maintain()), Err(Error::Halted));
-            assert_eq!(now(log.begin_snapshot(snapshot((1, 1), b"").last)), Err(Error::Halted));
+            assert_eq!(now(log.begin_snapshot(saved.last)), Err(Error::Halted));
+            assert_eq!(now(log.write_snapshot(saved.last, 0, b"")), Err(SnapshotError::Store(Error::Halted)));
+            assert_eq!(now(log.finish_snapshot(&saved)), Err(SnapshotError::Store(Error::Halted)));
             if polls % 2 == 0 {
                 // Discard the remaining words. Otherwise they are written during recovery.
                 log.medium_mut().written.clear();
             }
         }
         let last = scan(&mut log).unwrap().last().0;
-        assert!(last == 3 || last == 1 && done.is_none(), "{polls}: {last}");
-        now(log.append(&entry(2, last + 1, b"more"))).unwrap();
+        assert!(last == 3 || last == 1 && !is_done, "{polls}: {last}");
+        block_on(log.append(&entry(2, last + 1, b"more"))).unwrap();
         assert_eq!(scan(&mut log).unwrap().last().0, last + 1);
-        if polls > 12 && done.is_some() {
+        if polls > 12 && is_done {
             return;
         }
     }
     panic!("no append succeeded");
-}
-
-/// Polls a future at most `polls` times.
-fn drive<F: Future>(future: F, polls: usize) -> Option<F::Output> {
-    let mut future = pin!(future);
-    (0..polls).find_map(|_| match future.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(output) => Some(output),
-        Poll::Pending => None,
-    })
 }
 
 /// A medium that programs one word each time it is polled.
@@ -106,12 +103,30 @@ fn a_log_of_another_node_version_or_geometry_is_refused() {
     }
     let mut log = open(MockFlash::from_image(NOR, &image));
     assert_eq!(recover(&mut log).unwrap_err(), Refusal::Store(Error::Version(3)));
+}
+
+#[test]
+fn a_batch_that_does_not_continue_the_log_is_refused() {
     let mut log = fresh(NOR);
     assert_eq!(now(log.append(&entry(1, 1, &[0; 49]))), Err(Error::TooLarge(80)));
-    assert!(matches!(now(log.append(&entry(1, 2, b"gap"))), Err(Error::Record(_))));
+    for batch in [&entry(1, 2, b"gap"), &entry(1, 0, b"gap"), &entry(1, 1, b"cut off")[..16]] {
+        assert!(matches!(now(log.append(batch)), Err(Error::Record(_))));
+    }
     append(&mut log, &entry(1, 1, b"still works"));
     let never = now(open(MockFlash::new(NOR)).append(&vote(1, 0)));
     assert_eq!(never, Err(Error::NotRecovered));
+}
+
+/// covers: N1, D7
+#[test]
+fn a_log_is_refused_if_its_medium_is_unreadable_or_its_records_exceed_the_buffer() {
+    let mut flash = MockFlash::new(NOR);
+    (0..4).for_each(|page| flash.make_unreadable(page * NOR.page));
+    assert!(matches!(scan(&mut open(flash)), Err(Error::Medium(_))));
+    let mut log = worn::Log::new(MockFlash::new(Geometry { page: 1024, ..NOR }), owner(), LAYOUT).unwrap();
+    scan(&mut log).unwrap();
+    now(log.append(&entry(1, 1, &[1; 100]))).unwrap();
+    assert_eq!(scan(&mut open(log.into_medium())).err(), Some(Error::TooLarge(128)));
 }
 
 #[test]
@@ -125,6 +140,10 @@ fn an_invalid_layout_is_refused() {
     assert_eq!(refused(Geometry { word: 512, page: 4096, ..NOR }, LAYOUT), LayoutError::WordSize(512));
     let log = PagedLog::<_, 8, 256, 72>::new(MockFlash::new(NOR), owner(), LAYOUT);
     assert_eq!(log.unwrap_err(), LayoutError::RecordSize(72));
+    let log = PagedLog::<_, 8, 256, 48>::new(MockFlash::new(NOR), owner(), LAYOUT);
+    assert_eq!(log.unwrap_err(), LayoutError::RecordSize(48));
+    let log = PagedLog::<_, 8, 4, RECORD>::new(MockFlash::new(NOR), owner(), LAYOUT);
+    assert_eq!(log.unwrap_err(), LayoutError::WordSize(8));
 }
 
 /// The application saves a snapshot while the leader sends one. Even their bytes are the same.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::task::Poll;
 
-pub(crate) use embassy_futures::block_on as now;
 use quoring_ring::{Checksum, Header, Kind};
 
 use super::*;
@@ -16,6 +16,12 @@ pub(crate) type Failure = Error<mock::Error>;
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(0xC1A5_7E12);
 pub(crate) const LAYOUT: Layout = Layout { log_pages: 4, snapshot_pages: 2 };
+
+/// Returns the result of an operation, which must not wait if its medium does not.
+pub(crate) fn now<F: Future>(operation: F) -> F::Output {
+    let Poll::Ready(result) = embassy_futures::poll_once(operation) else { panic!("the log waits") };
+    result
+}
 
 pub(crate) fn owner() -> Owner {
     Owner { cluster: CLUSTER, node: NodeId::new(3).unwrap() }
@@ -100,7 +106,7 @@ pub(crate) fn after_restart(log: &Log) -> Result<Found, Refusal> {
 /// Recovers a log without reading its entries.
 pub(crate) fn scan<L: LogStore>(log: &mut L) -> Result<Recovery, L::Error> {
     let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
-    now(log.recover(&mut recovery)).map(|()| recovery)
+    embassy_futures::block_on(log.recover(&mut recovery)).map(|()| recovery)
 }
 
 pub(crate) fn append(log: &mut Log, batch: &[u8]) {

@@ -3,17 +3,20 @@
 use super::*;
 
 /// After any history, with any word size, all entries that may not be removed can be read, before
-/// and after a restart.
+/// and after a restart. `costs.txt` has what that takes, and a checksum of the bytes on the medium.
 ///
 /// covers: D2, D4, S3
 #[test]
 fn all_entries_that_must_be_kept_can_be_read() {
+    let mut costs = String::new();
     for (seed, word) in (0..).zip([1, 4, 8, 16, 32, 256]) {
         for erased in [Some(0xFF), None] {
             let mut random_read = random(seed);
             let mut generator = OpGenerator::new(random(seed + 100));
             let (mut log, mut model) = (fresh(geometry(word, erased)), Model::default());
+            let mut requests = 0;
             for step in 0..1500 {
+                requests += u32::from(log.needs_maintenance());
                 let op = generator.next(&model, log.capacity().free);
                 op.run(&mut log).unwrap_or_else(|error| panic!("word {word} step {step} {op:?}: {error}"));
                 op.apply(&mut model);
@@ -32,8 +35,28 @@ fn all_entries_that_must_be_kept_can_be_read() {
                     model.agrees(&recover(&mut log).unwrap()).unwrap();
                 }
             }
-            assert_eq!(log.medium().counters().violations, 0);
+            let (counters, sum) = (log.medium().counters(), DEFAULT_CRC32C(0, log.medium().image()));
+            assert_eq!(counters.violations, 0);
+            costs += &format!("word {word}, erased {erased:?}: {counters:?}, {requests} requests, {sum:08x}\n");
         }
+    }
+    assert!(
+        costs.lines().eq(include_str!("costs.txt").lines()),
+        "if this is intended, put it into costs.txt:\n{costs}"
+    );
+}
+
+/// covers: P12
+#[test]
+fn entries_beyond_the_free_capacity_leave_space_for_votes() {
+    for together in [1, 3] {
+        let mut log = fresh(NOR);
+        let batch =
+            |number: u64| Vec::from_iter((1..=together).flat_map(|more| entry(1, number * together + more, b"")));
+        assert_eq!((0..).find_map(|number| now(log.append(&batch(number))).err()), Some(Error::Full));
+        let mut log = restarted(log.medium());
+        recover(&mut log).unwrap();
+        (2..50).for_each(|term| append(&mut log, &vote(term, 0x80)));
     }
 }
 
@@ -293,11 +316,17 @@ fn the_cost_of_an_entry_is_bounded() {
 #[test]
 fn snapshots_of_several_pages_take_turns_in_their_slots() {
     let mut log = fresh(NOR);
-    for index in 1..=4 {
-        let bytes = vec![index as u8; NOR.page as usize + 1];
+    // The header takes 64 bytes of the two pages.
+    let [first, _, older, newest] = [(1, 704), (2, 705), (3, 1472), (4, 1472)].map(|(index, length)| {
+        let (bytes, erases) = (vec![index as u8; length], log.medium().counters().erases);
         let saved = save(&mut log, (1, index), &bytes).unwrap();
-        assert_eq!(read_snapshot(&mut log, &saved), bytes);
-    }
+        assert_eq!(log.medium().counters().erases - erases, index.min(2));
+        assert_eq!((read_snapshot(&mut log, &saved), after_restart(&log).unwrap().snapshot), (bytes, Some(saved)));
+        saved
+    });
+    assert_eq!(save(&mut log, (1, 5), &[5; 1473]), Err(SnapshotError::TooLarge));
+    let beyond_the_end = [first, older, newest].map(|saved| now(log.read_snapshot(&saved, 2000, &mut [0; 8])));
+    assert_eq!(beyond_the_end, [Err(SnapshotError::Superseded), Err(SnapshotError::Superseded), Ok(0)]);
 }
 
 /// An erase takes as long as a hundred appends. The log does it in advance if it gets the time

@@ -4,7 +4,7 @@ use quoring_flash_log::paged::WearEstimate;
 
 use super::*;
 
-type Log = PagedLog<MockFlash, 12, 32, 256>;
+type Log = worn::Log;
 
 /// Starts a board, which writes a vote, does its maintenance, and loses power.
 fn start(flash: MockFlash, layout: Layout, number: u32) -> MockFlash {

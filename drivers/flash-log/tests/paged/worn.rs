@@ -3,7 +3,7 @@
 
 use super::*;
 
-type Log = PagedLog<MockFlash, 8, 32, 256>;
+pub(crate) type Log = PagedLog<MockFlash, 12, 32, 256>;
 
 const LAYOUT: Layout = Layout { log_pages: 8, snapshot_pages: 1 };
 
