@@ -47,25 +47,25 @@ pages! {
         pub mod programs {
             listings! {
                 /// A node on the Raspberry Pi Pico, with serial lines.
-                pico: "guide/rustdoc/pico.rs"
+                pico: "guide/rustdoc/pico.txt"
 
                 /// A node on the Raspberry Pi Pico 2, with serial lines.
-                pico2: "guide/rustdoc/pico2.rs"
+                pico2: "guide/rustdoc/pico2.txt"
 
                 /// A node on the nRF52840, with its radio.
-                nrf52840: "guide/rustdoc/nrf52840.rs"
+                nrf52840: "guide/rustdoc/nrf52840.txt"
 
                 /// A node on the STM32G474, with CAN FD.
-                stm32g474: "guide/rustdoc/stm32g474.rs"
+                stm32g474: "guide/rustdoc/stm32g474.txt"
 
                 /// A node on the STM32H743, with Ethernet.
-                stm32h743: "guide/rustdoc/stm32h743.rs"
+                stm32h743: "guide/rustdoc/stm32h743.txt"
 
                 /// A node on the ESP32-C6, with RS-485.
-                esp32_c6: "guide/rustdoc/esp32-c6.rs"
+                esp32_c6: "guide/rustdoc/esp32-c6.txt"
 
                 /// A node on the ESP32-C6, with classic CAN.
-                esp32_c6_can: "guide/rustdoc/esp32-c6-can.rs"
+                esp32_c6_can: "guide/rustdoc/esp32-c6-can.txt"
             }
         }
     }
@@ -106,7 +106,7 @@ pages! {
     control: "guide/control.md" {
         listings! {
             /// The firmware of the test boards that drives an output.
-            firmware: "guide/rustdoc/output.rs"
+            firmware: "guide/rustdoc/output.txt"
         }
     }
 
