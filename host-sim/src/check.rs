@@ -1,6 +1,5 @@
 //! The test of a user's application.
 
-use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::{env, fs, io};
@@ -68,14 +67,12 @@ where
 ///
 /// # Panics
 /// See [`check`].
-pub fn check_update<A>(
+pub fn check_update<A: Application + Clone + Send + Sync + 'static>(
     application: A,
     version: u8,
     command: impl Fn(u64) -> Vec<u8>,
     seeds: impl IntoIterator<Item = u64>,
-) where
-    A: Application + Clone + Send + Sync + 'static,
-{
+) {
     check_with(move || application.clone(), version, command, seeds);
 }
 
@@ -104,13 +101,12 @@ pub fn check_with<A: Application + 'static>(
         assert!(longest <= limit, "a command has {longest} bytes; the simulator takes up to {limit}");
         let outcome = run(&options, Outputs::default()).expect("the system can start a thread");
         if !outcome.is_clean() {
-            let mut message = format!("seed {seed}, {nodes} nodes");
-            match draw(&options, version, seed) {
-                Ok(page) => _ = write!(message, "; {} shows the run", page.display()),
-                Err(error) => _ = write!(message, "; there is no picture of the run: {error}"),
-            }
-            outcome.violations.iter().for_each(|violation| _ = write!(message, "\n{violation}"));
-            panic!("{message}");
+            let picture = match draw(&options, version, seed) {
+                Ok(page) => format!("{} shows the run", page.display()),
+                Err(error) => format!("there is no picture of the run: {error}"),
+            };
+            let violations: String = outcome.violations.iter().map(|violation| format!("\n{violation}")).collect();
+            panic!("seed {seed}, {nodes} nodes; {picture}{violations}");
         }
     }
 }

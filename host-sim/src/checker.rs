@@ -23,21 +23,19 @@ use quoring_core::wire::{Append, Frame, Message};
 use quoring_core::{EntryId, Members, RequestId, Snapshot, Status};
 use quoring_ring::{Kind, Records};
 
-pub(crate) use self::commit::CommitChecker;
-pub(crate) use self::election::ElectionChecker;
-pub(crate) use self::linearizability::LinearizabilityChecker;
+use self::commit::CommitChecker;
+use self::election::ElectionChecker;
+use self::linearizability::LinearizabilityChecker;
 pub(crate) use self::log_matching::{DurableLog, DurableLogs, EntryDigest, VOTER, vote_for};
 pub(crate) use self::messages::check_sender;
 pub(crate) use self::recovery::Corruption;
-pub(crate) use self::session::SessionChecker;
-pub(crate) use self::state_machine::StateMachineChecker;
-pub(crate) use self::status::CompletenessChecker;
-pub(crate) use self::stream::StreamChecker;
-pub(crate) use self::witness::WitnessChecker;
-use crate::node::{
-    Command, DurableRecord, Op, PendingWrite, RecoveredState, RecoveryResult, Reply, Route, SubmitMode, id_of,
-};
-use crate::world::Micros;
+use self::session::SessionChecker;
+use self::state_machine::StateMachineChecker;
+use self::status::CompletenessChecker;
+use self::stream::StreamChecker;
+use self::witness::WitnessChecker;
+use crate::node::id_of;
+use crate::node::{Command, DurableRecord, Op, PendingWrite, RecoveredState, RecoveryResult, Reply, Route, SubmitMode};
 
 /// The result of a check, with a description of the violation.
 pub(crate) type CheckResult = Result<(), String>;
@@ -107,11 +105,9 @@ pub struct Violation {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {}.{:06} s", self.checker.name(), self.micros / 1_000_000, self.micros % 1_000_000)?;
-        if let Some(node) = self.node {
-            write!(f, " on node {node}")?;
-        }
-        write!(f, ": {}", self.what)
+        let (seconds, micros) = (self.micros / 1_000_000, self.micros % 1_000_000);
+        let node = self.node.map_or(String::new(), |node| format!(" on node {node}"));
+        write!(f, "{} at {seconds}.{micros:06} s{node}: {}", self.checker.name(), self.what)
     }
 }
 
@@ -119,7 +115,7 @@ impl fmt::Display for Violation {
 #[derive(Default)]
 pub(crate) struct Report {
     pub(crate) violations: Vec<Violation>,
-    pub(crate) now: Micros,
+    pub(crate) now: u64,
     pub(crate) node: Option<usize>,
 }
 
@@ -142,18 +138,20 @@ pub(crate) struct Checkers {
     pub(crate) sessions: SessionChecker,
     pub(crate) streams: StreamChecker,
     pub(crate) witness: WitnessChecker,
-    nodes: Vec<WatchedNode>,
+    pub(crate) nodes: Vec<WatchedNode>,
     /// The nodes that accept forbidden commands, one bit each.
     lax_nodes: u32,
 }
 
 #[derive(Clone, Default)]
-struct WatchedNode {
+pub(crate) struct WatchedNode {
     status: Option<Status>,
     completeness: CompletenessChecker,
-    is_damaged: bool,
+    /// Whether the node must not start from its medium. Its earlier acknowledgements still count:
+    /// without its vote, no other leader can replace what they helped to commit.
+    pub(crate) is_damaged: bool,
     /// The newest leader with its term, and the last entry that it knows to be acknowledged.
-    acknowledged: ((usize, u32), u64),
+    pub(crate) acknowledged: ((usize, u32), u64),
 }
 
 impl Checkers {
@@ -171,7 +169,8 @@ impl Checkers {
 
     pub(crate) fn on_start(&mut self, node: usize, status: &Status) {
         self.nodes[node].status = Some(*status);
-        self.nodes[node].completeness.restart();
+        // The node has lost the entries that were not durable.
+        self.nodes[node].completeness.unchecked = None;
         self.state_machine.restart(node);
         self.report.check(Checker::Recovery, status::check_start(status, &self.logs[node]));
     }
@@ -216,11 +215,11 @@ impl Checkers {
             DurableRecord::Vote { term, flags, incarnation } => {
                 let (vote, ends_recovery) = (flags & !VOTER, logs.ends_recovery(node, flags));
                 if ends_recovery {
-                    report.check(Checker::Recovery, recovery::check_completed(logs, node, (term, vote), commit));
+                    report.check(Checker::Recovery, recovery::check_rejoin(logs, node, (term, vote), commit));
                 }
                 // A node that recovers may have voted in this term before.
                 if ends_recovery || flags == vote_for(id_of(node)) {
-                    election.on_recovered(node, term);
+                    election.recovered_in.insert(node, term);
                 }
                 report.check(Checker::ElectionSafety, election.check_vote(node, term, vote));
                 logs.append_vote(node, term, flags, incarnation);
@@ -244,18 +243,18 @@ impl Checkers {
 
     pub(crate) fn on_snapshot_durable(&mut self, node: usize, snapshot: &Snapshot) {
         self.on_snapshot_finish(node, snapshot);
-        self.logs[node].snapshot = Some(*snapshot);
+        self.logs.each[node].snapshot = Some(*snapshot);
     }
 
     /// The node's log begins after entry `start`. Returns true if this has changed.
     pub(crate) fn on_purge(&mut self, node: usize, start: u64) -> bool {
         self.report.check(Checker::Snapshots, snapshot::check_purge(&self.logs[node], start));
-        std::mem::replace(&mut self.logs[node].start, start) != start
+        std::mem::replace(&mut self.logs.each[node].start, start) != start
     }
 
     /// The node has lost power. `found` is what its medium holds, `pending` what was being written.
     pub(crate) fn on_power_loss(&mut self, node: usize, found: &RecoveredState, pending: &PendingWrite) -> CheckResult {
-        let (durable, is_finished) = recovery::match_outcome(&self.logs[node], found, pending)?;
+        let (durable, is_finished) = recovery::match_write(&self.logs[node], found, pending)?;
         if let Some(snapshot) = pending.snapshot.filter(|_| is_finished) {
             self.on_snapshot_durable(node, &snapshot);
         }
@@ -276,22 +275,14 @@ impl Checkers {
             (Err(_), true) => Ok(()),
         };
         self.report.check(Checker::Recovery, result);
-        if has_written {
-            self.report.check(Checker::Contracts, Err("wrote to its medium during recovery".into()));
-        }
-    }
-
-    /// The medium is damaged, and the node must not start from it. Its earlier acknowledgements
-    /// still count: without its vote, no other leader can replace what they helped to commit.
-    pub(crate) fn on_medium_damaged(&mut self, node: usize) {
-        self.nodes[node].is_damaged = true;
+        self.report.check(Checker::Contracts, require!(!has_written, "wrote to its medium during recovery"));
     }
 
     /// The node has another medium, which holds this log.
     pub(crate) fn on_medium_replaced(&mut self, node: usize, log: DurableLog) {
         self.nodes[node].is_damaged = false;
         self.logs.on_medium_replaced(node, log);
-        self.commit.on_medium_replaced(node);
+        self.commit.compared.remove(&node);
         self.election.on_medium_replaced(node);
         self.witness.on_medium_replaced(node);
     }
@@ -321,12 +312,10 @@ impl Checkers {
             report.check(Checker::Streams, self.streams.check_apply(stream, item));
         }
         let is_strict = |leader| self.lax_nodes >> leader & 1 == 0;
-        if command.is_some_and(|command| command.op == Op::Forbidden)
-            && self.election.leader(term).is_some_and(is_strict)
-        {
-            let what =
-                format!("entry {index} is a forbidden command that the leader of term {term} should have rejected");
-            report.check(Checker::Contracts, Err(what));
+        let is_forbidden = command.is_some_and(|command| command.op == Op::Forbidden);
+        if is_forbidden && self.election.leader(term).is_some_and(is_strict) {
+            let what = format!("is a forbidden command that the leader of term {term} should have rejected");
+            report.check(Checker::Contracts, Err(format!("entry {index} {what}")));
         }
         report.check(Checker::Linearizability, self.linearizability.check_apply(index, bytes));
     }
@@ -337,8 +326,8 @@ impl Checkers {
         let (report, claimed) = (&mut self.report, reply.map(|reply| reply.index));
         let index = id.map(|id| id.index.0).or(claimed);
         if let Some(index) = index {
-            let term = id.map(|id| id.term.0);
-            report.check(Checker::AcknowledgedIsDurable, self.commit.check_acknowledged(index, term));
+            let result = self.commit.check_acknowledged(index, id.map(|id| id.term.0));
+            report.check(Checker::AcknowledgedIsDurable, result);
         }
         let (checker, result) = match mode {
             SubmitMode::Proposal => (Checker::Linearizability, Ok(())),
@@ -356,25 +345,19 @@ impl Checkers {
     /// Checks that a read that had to wait for entry `wanted` sees it, if the application has
     /// applied entry `applied`. Not every entry is for the application.
     pub(crate) fn check_read_index(&self, wanted: u64, applied: u64) -> CheckResult {
-        for index in applied + 1..=wanted {
-            let is_skipped = self.sessions.is_for_application(index);
-            require!(!is_skipped, "answered a read that required entry {wanted} before it had applied entry {index}");
-        }
-        Ok(())
+        let is_skipped = |&index: &u64| self.sessions.is_for_application(index);
+        let Some(index) = (applied + 1..=wanted).find(is_skipped) else { return Ok(()) };
+        Err(format!("answered a read that required entry {wanted} before it had applied entry {index}"))
     }
 
     // What the simulator must know to keep its faults within the limits of the cluster.
 
-    pub(crate) fn is_damaged(&self, node: usize) -> bool {
-        self.nodes[node].is_damaged
-    }
-
     /// Whether the node has everything that it ever acknowledged. A witness has its last vote.
     pub(crate) fn has_full_log(&self, node: usize) -> bool {
         if self.witness.is(node) {
-            return self.witness.has_voted();
+            return self.witness.last.is_some();
         }
-        self.logs[node].is_voter && self.logs.lost_log(node).is_none() && !self.is_damaged(node)
+        self.logs[node].is_voter && self.logs.lost_log(node).is_none() && !self.nodes[node].is_damaged
     }
 
     /// Whether the witness may count for the log of this node, which then may be the only one with
@@ -388,11 +371,5 @@ impl Checkers {
     pub(crate) fn newer_members(&self, node: usize) -> Option<Members> {
         let (index, members) = self.logs[node].configuration_at(u64::MAX)?;
         (index > self.commit.configuration().0).then_some(members)
-    }
-
-    /// Whether the leader of this term knows that the node has acknowledged more than `log` holds.
-    pub(crate) fn leader_knows_more(&self, node: usize, leader: (usize, u32), log: &DurableLog) -> bool {
-        let (known, end) = self.nodes[node].acknowledged;
-        known == leader && end > log.end()
     }
 }

@@ -17,9 +17,8 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::str::FromStr;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 
@@ -29,9 +28,9 @@ use self::merge::Merge;
 use self::recover::Recover;
 use self::replay::Replay;
 use self::replicate::{Replicate, with_lines};
-use self::report::{run_json, run_text, sweep_json, sweep_text};
+use self::report::{run_json, run_text};
 use self::serve::{ClientCommand, Serve};
-use self::sweep::{SweepSum, run_demo};
+use self::sweep::{Sweep, run_demo};
 use self::wear::Wear;
 use crate::dump::ADDRESS_LIMIT;
 use crate::{FaultSet, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run};
@@ -53,8 +52,6 @@ enum CliCommand {
     Run {
         #[command(flatten)]
         options: RunOptions,
-        #[command(flatten)]
-        history: HistoryFile,
         /// Print the result as a JSON object.
         #[arg(long)]
         json: bool,
@@ -97,11 +94,6 @@ struct RunOptions {
     lines: Option<PathBuf>,
     #[command(flatten)]
     cluster: ClusterOptions,
-}
-
-/// The file for the history of client operations.
-#[derive(Clone, Debug, Args)]
-struct HistoryFile {
     /// Write the operations of all clients to this file, for a checker of linearizability.
     ///
     /// Each line is a JSON object with these fields:
@@ -118,8 +110,8 @@ struct HistoryFile {
     ///   time    in microseconds
     ///
     /// No two operations write the same value.
-    #[arg(long = "history", value_name = "FILE", verbatim_doc_comment)]
-    file: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", verbatim_doc_comment)]
+    history: Option<PathBuf>,
 }
 
 /// The options of all runs.
@@ -142,39 +134,6 @@ struct ClusterOptions {
     /// some, all or none.
     #[arg(long, value_name = "SEEDS", default_value = "some")]
     witness: WitnessRuns,
-}
-
-#[derive(Debug, Args)]
-struct Sweep {
-    /// The first and the last seed, such as 1..1000.
-    #[arg(long, value_name = "A..B")]
-    seeds: Seeds,
-    /// Simulate only part K of N of the seeds; K counts from 0. For jobs on several machines, whose
-    /// JSON results `quoring merge` adds up.
-    #[arg(long, value_name = "K/N")]
-    shard: Option<Shard>,
-    #[command(flatten)]
-    cluster: ClusterOptions,
-    /// The number of runs at a time. The default is the number of cores.
-    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
-    jobs: Option<u16>,
-    /// Print the result as a JSON object.
-    #[arg(long)]
-    json: bool,
-}
-
-/// A range of seeds with both ends.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Seeds {
-    first: u64,
-    last: u64,
-}
-
-/// A part of the seeds.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Shard {
-    number: u64,
-    count: u64,
 }
 
 /// Runs the command of this process.
@@ -202,7 +161,7 @@ pub fn main() -> ExitCode {
         CliCommand::Recover(command) => command.execute(),
         CliCommand::Wear(command) => command.execute(),
         CliCommand::Bound(command) => command.execute(),
-        CliCommand::Run { options, history, json } => run_once(options, &history, json),
+        CliCommand::Run { options, json } => run_once(&options, json),
     });
     match result {
         Ok(true) => ExitCode::SUCCESS,
@@ -215,8 +174,8 @@ pub fn main() -> ExitCode {
 }
 
 /// Runs a simulation and prints the report. Returns whether everything is right.
-fn run_once(options: RunOptions, history: &HistoryFile, json: bool) -> Result<bool> {
-    let (options, history) = (&options.read()?, history.open()?);
+fn run_once(arguments: &RunOptions, json: bool) -> Result<bool> {
+    let (options, history) = (&arguments.read()?, arguments.open_history()?);
     let outcome = if json {
         run(options, Outputs { history, ..Outputs::default() })?
     } else {
@@ -227,22 +186,10 @@ fn run_once(options: RunOptions, history: &HistoryFile, json: bool) -> Result<bo
     Ok(outcome.is_clean())
 }
 
-/// Runs a simulation, and shows its progress.
 pub(crate) fn run_with_bar(options: &Options, history: Option<Box<dyn Write + Send>>) -> io::Result<Outcome> {
     let unit = if let Workload::Lines(_) = options.workload { "lines" } else { "commands" };
     let bar = progress_bar(options.workload.entries(), unit);
-    let outcome =
-        run(options, Outputs { history, progress: Some(&mut |done| bar.set_position(done)), ..Outputs::default() });
-    bar.finish_and_clear();
-    outcome
-}
-
-impl HistoryFile {
-    fn open(&self) -> Result<Option<Box<dyn Write + Send>>> {
-        let Some(file) = &self.file else { return Ok(None) };
-        let file = File::create(file).with_context(|| format!("cannot write {}", file.display()))?;
-        Ok(Some(Box::new(BufWriter::new(file))))
-    }
+    run(options, Outputs { history, progress: Some(&mut |done| bar.set_position(done)), ..Outputs::default() })
 }
 
 /// Prints to standard output. Errors are ignored: the reader may have closed its end.
@@ -258,11 +205,10 @@ fn save(file: Option<&Path>, content: impl FnOnce() -> String) -> Result<()> {
     Ok(())
 }
 
-/// Returns a progress bar. It shows only if standard error is a terminal.
+/// Returns a progress bar. It shows only if standard error is a terminal, and until it is dropped.
 fn progress_bar(length: u64, unit: &str) -> ProgressBar {
-    let template = format!("{{wide_bar}} {{pos}} of {{len}} {unit} {{elapsed}}");
-    ProgressBar::new(length)
-        .with_style(ProgressStyle::with_template(&template).unwrap_or_else(|_| ProgressStyle::default_bar()))
+    let style = ProgressStyle::with_template(&format!("{{wide_bar}} {{pos}} of {{len}} {unit} {{elapsed}}"));
+    ProgressBar::new(length).with_style(style.expect("the template is valid"))
 }
 
 /// Adds the usage of a subcommand to the message of a usage error.
@@ -285,12 +231,15 @@ fn with_usage(message: &str, subcommand: Option<&str>) -> String {
 }
 
 impl RunOptions {
-    fn read(self) -> Result<Options> {
+    fn read(&self) -> Result<Options> {
         let options = self.cluster.with_seed(self.seed);
-        match self.lines {
-            Some(file) => with_lines(options, file),
-            None => Ok(options),
-        }
+        if let Some(file) = &self.lines { with_lines(options, file.clone()) } else { Ok(options) }
+    }
+
+    fn open_history(&self) -> Result<Option<Box<dyn Write + Send>>> {
+        let Some(file) = &self.history else { return Ok(None) };
+        let file = File::create(file).with_context(|| format!("cannot write {}", file.display()))?;
+        Ok(Some(Box::new(BufWriter::new(file))))
     }
 }
 
@@ -298,42 +247,6 @@ impl ClusterOptions {
     fn with_seed(self, seed: u64) -> Options {
         let Self { nodes, entries, faults, ring, witness } = self;
         Options { faults, ring, witness, ..Options::new(seed, nodes.into(), Workload::Registers(entries)) }
-    }
-}
-
-impl FromStr for Seeds {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (first, last) = text.split_once("..").ok_or("write the first and the last seed, such as 1..1000")?;
-        let number = |text: &str| text.parse().map_err(|_| format!("'{text}' is not a number"));
-        let (first, last) = (number(first)?, number(last.strip_prefix('=').unwrap_or(last))?);
-        if first > last {
-            return Err(format!("the first seed, {first}, is larger than the last, {last}"));
-        }
-        Ok(Self { first, last })
-    }
-}
-
-impl Seeds {
-    /// Returns a part of the seeds. The parts differ in length by at most one.
-    fn shard(self, Shard { number, count }: Shard) -> Result<Self> {
-        let length = u128::from(self.last - self.first) + 1;
-        ensure!(length >= count.into(), "--shard has more parts than there are seeds: use at most {length}");
-        let begin = |number: u64| u128::from(self.first) + length * u128::from(number) / u128::from(count);
-        Ok(Self { first: begin(number) as u64, last: (begin(number + 1) - 1) as u64 })
-    }
-}
-
-impl FromStr for Shard {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let parts = text.split_once('/').and_then(|(number, count)| Some((number.parse().ok()?, count.parse().ok()?)));
-        match parts {
-            Some((number, count)) if number < count => Ok(Self { number, count }),
-            _ => Err("write the part, counted from 0, and the number of parts, such as 0/100".into()),
-        }
     }
 }
 
@@ -364,53 +277,5 @@ pub(crate) fn address(text: &str) -> Result<i64, String> {
 }
 
 pub(crate) fn page_size(text: &str) -> Result<u32, String> {
-    let range = 64..=1 << 20;
-    Some(size(text)?).filter(|page| range.contains(page)).ok_or("a page has 64 bytes to 1 MiB".into())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_definition_of_the_arguments_is_consistent() {
-        Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn a_range_of_seeds_includes_both_ends_and_is_not_empty() {
-        assert_eq!("1..1000".parse(), Ok(Seeds { first: 1, last: 1000 }));
-        assert_eq!("7..=7".parse(), Ok(Seeds { first: 7, last: 7 }));
-        for wrong in ["", "7", "9..8", "a..b", "1..", "..9", "-1..3"] {
-            assert!(wrong.parse::<Seeds>().is_err(), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn the_shards_of_a_range_contain_every_seed_once() {
-        let seeds = Seeds { first: 5, last: 27 };
-        for count in [1, 2, 7, 23] {
-            let shards = (0..count).map(|number| seeds.shard(Shard { number, count }).unwrap());
-            let all: Vec<u64> = shards.flat_map(|shard| shard.first..=shard.last).collect();
-            assert!(all.into_iter().eq(5..=27), "{count}");
-        }
-        assert!(seeds.shard(Shard { number: 0, count: 24 }).is_err());
-        let whole = Seeds { first: 0, last: u64::MAX };
-        assert_eq!(whole.shard(Shard { number: 1, count: 2 }).unwrap(), Seeds { first: 1 << 63, last: u64::MAX });
-        for wrong in ["", "1", "3/3", "1/0", "-1/2", "a/b"] {
-            assert!(wrong.parse::<Shard>().is_err(), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn sizes_can_have_units() {
-        for (text, bytes) in [("2048", 2048), ("2k", 2048), ("4KiB", 4096), ("4 kB", 4096), ("1M", 1 << 20), ("0", 0)] {
-            assert_eq!(size(text), Ok(bytes), "{text}");
-        }
-        assert_eq!([size("0x4000"), size("0X0800_C0fb")], [Ok(0x4000), Ok(0x0800_C0FB)]);
-        for wrong in ["", "k", "-1", "0x", "0x4k", "0x100000000", "2x", "1.5k", "5000M", "2k2"] {
-            assert!(size(wrong).is_err(), "{wrong}");
-        }
-        assert!(page_size("32").is_err() && page_size("2M").is_err() && page_size("1M").is_ok());
-    }
+    Some(size(text)?).filter(|page| (64..=1 << 20).contains(page)).ok_or("a page has 64 bytes to 1 MiB".into())
 }

@@ -11,22 +11,21 @@ mod stream;
 mod workload;
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::rc::Rc;
 
 use quoring_core::{NodeSet, RequestId};
 
-pub(crate) use self::history::{Completion, HistoryWriter, Process};
+pub(crate) use self::history::HistoryWriter;
+use self::history::Process;
 pub(crate) use self::operator::{OPERATOR, Operator};
-pub(crate) use self::session::ClientSession;
-pub(crate) use self::stream::ClientStream;
+use self::session::ClientSession;
+use self::stream::ClientStream;
 pub use self::workload::Workload;
-pub(crate) use self::workload::{CommandSchedule, line_limit};
-use crate::faults::ClientFaults;
-use crate::node::{
-    Command, Effect, ITEM_SIZE, Op, Query, REGISTERS, Reply, Request, RequestBody, RequestKey, RequestKind,
-    RequestOutcome, Response, Route, SubmitMode, id_of,
-};
+pub(crate) use self::workload::line_limit;
+use self::workload::start_time;
+use crate::node::{Command, Effect, ITEM_SIZE, Op, Query, REGISTERS, Reply, Route, id_of};
+use crate::node::{Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response, SubmitMode};
 use crate::prng::Prng;
 use crate::world::{Micros, SimEvent, Source, World};
 use crate::{Checker, Options};
@@ -37,15 +36,15 @@ pub(crate) const REQUEST_TIMEOUT: Micros = 1_500_000;
 const COMMAND_OVERHEAD: usize = 128;
 
 pub(crate) struct Clients {
-    each: Vec<Client>,
+    pub(crate) each: Vec<Client>,
     shared: Rc<ClientContext>,
 }
 
 /// What all clients share.
 struct ClientContext {
     workload: Workload,
-    schedule: CommandSchedule,
-    faults: ClientFaults,
+    /// The time over which commands are spread, and the number of them that begin together.
+    pace: (Micros, u64),
     /// The number of clients.
     count: u64,
     /// The number of commands that a client may have in flight.
@@ -73,8 +72,7 @@ pub(crate) struct Client {
     /// The node that it believes to be the leader, or that serves its session or stream.
     node: usize,
     /// The reads that are not complete, by their numbers, and their processes in the history.
-    reads: BTreeMap<u32, Option<Process>>,
-    /// The number of reads so far.
+    reads: HashMap<u32, Option<Process>>,
     reads_begun: u32,
     /// The last value that it wrote to or read from each register.
     known_registers: [u64; REGISTERS],
@@ -116,7 +114,7 @@ enum CommandState {
 }
 
 /// What a response means for a command.
-pub(crate) enum Verdict {
+enum Verdict {
     /// It took effect, with this reply if that is known.
     Done(Option<Reply>),
     /// It must be sent again after this time.
@@ -124,18 +122,12 @@ pub(crate) enum Verdict {
 }
 
 impl Clients {
-    pub(crate) fn new(
-        world: &Rc<World>,
-        &Options { seed, nodes, ref workload, .. }: &Options,
-        schedule: CommandSchedule,
-        faults: ClientFaults,
-        history: HistoryWriter,
-    ) -> Self {
+    pub(crate) fn new(world: &Rc<World>, options: &Options, pace: (Micros, u64), history: HistoryWriter) -> Self {
+        let Options { seed, nodes, ref workload, .. } = *options;
         let (count, window) = workload.clients(&mut Prng::new(seed, "clients"));
         let (workload, history, (serving, done, streams)) = (workload.clone(), history.into(), Default::default());
-        let shared =
-            Rc::new(ClientContext { workload, schedule, faults, count, window, serving, done, streams, history });
-        let mut kinds = Prng::new(seed, "ways");
+        let shared = ClientContext { workload, pace, count, window, serving, done, streams, history };
+        let (shared, mut kinds) = (Rc::new(shared), Prng::new(seed, "ways"));
         let client = |id: u64| {
             let mut prng = Prng::new(seed ^ id << 56, "client");
             let drawn = [ClientKind::Proposer, ClientKind::Session, ClientKind::Stream][kinds.below(3) as usize];
@@ -150,7 +142,7 @@ impl Clients {
                 next: 0,
                 window: VecDeque::new(),
                 node: if kind == ClientKind::Proposer { 0 } else { prng.below(nodes as u64) as usize },
-                reads: BTreeMap::new(),
+                reads: HashMap::new(),
                 reads_begun: 0,
                 known_registers: [0; REGISTERS],
                 unawaited: 0,
@@ -171,17 +163,8 @@ impl Clients {
         self.shared.done.get()
     }
 
-    /// Tells the clients which nodes to use from now on.
     pub(crate) fn use_nodes(&self, nodes: NodeSet) {
         self.shared.serving.set(nodes);
-    }
-
-    pub(crate) fn start(&mut self) {
-        self.each.iter_mut().for_each(Client::act);
-    }
-
-    pub(crate) fn act(&mut self, id: usize) {
-        self.each[id].act();
     }
 
     pub(crate) fn receive(&mut self, response: &Response) {
@@ -195,25 +178,14 @@ impl Clients {
     }
 
     /// Ends the history. The outcome of all open operations is unknown.
-    pub(crate) fn finish(&self) {
-        self.shared.history.borrow_mut().finish(self.each[0].world.now());
-    }
-}
-
-impl ClientContext {
-    /// Returns a random one of the nodes that serve clients.
-    fn any_node(&self, world: &World, prng: &mut Prng) -> usize {
-        let (nodes, any) = (world.nodes(), prng.below(world.nodes() as u64) as usize);
-        (any..any + nodes)
-            .map(|node| node % nodes)
-            .find(|&node| self.serving.get().contains(id_of(node)))
-            .unwrap_or(any)
+    pub(crate) fn finish(&self, now: Micros) {
+        self.shared.history.borrow_mut().finish(now);
     }
 }
 
 impl Client {
     /// Begins, sends and repeats what is due now, and sets the timer.
-    fn act(&mut self) {
+    pub(crate) fn act(&mut self) {
         let (now, next_start) = (self.world.now(), self.begin());
         if self.window.is_empty() && next_start.is_none_or(|start| start > now + REQUEST_TIMEOUT) {
             // A node serves one stream at a time, and other clients wait for it.
@@ -255,11 +227,12 @@ impl Client {
         let limit = (world.size.command - head).min(world.network.borrow().longest_frame - COMMAND_OVERHEAD);
         while self.window.len() < if self.kind == ClientKind::Session { 1 } else { shared.window } {
             let (sequence, number) = (self.next, u64::from(self.next) * shared.count + u64::from(id));
-            let start = (number < shared.workload.entries()).then(|| shared.schedule.start_time(number))?;
+            let entries = shared.workload.entries();
+            let start = (number < entries).then(|| start_time(number, entries, shared.pace))?;
             if start > world.now() {
                 return Some(start);
             }
-            let command = shared.workload.command((id.into(), sequence), &self.known_registers, limit, &mut self.prng);
+            let command = shared.workload.command(id, sequence, &self.known_registers, limit, &mut self.prng);
             world.checkers.borrow_mut().linearizability.on_invoke(id, sequence, &command);
             world.trace(Source::Client(id), "invoke", format_args!("command {sequence}, {} bytes", command.len()));
             let op = Command::decode(&command).map(|command| command.op);
@@ -270,7 +243,7 @@ impl Client {
             let (elections, state) = (world.checkers.borrow().election.count(), CommandState::Waiting(0));
             self.window.push_back(PendingCommand { sequence, command, process, attempts: 0, elections, state });
             self.next += 1;
-            let rate = shared.faults.read_rate;
+            let rate = world.rates.read;
             (0..rate / 1_000_000 + u32::from(self.prng.chance(rate % 1_000_000))).for_each(|_| self.read());
         }
         None
@@ -284,7 +257,7 @@ impl Client {
 
     fn propose(&mut self, position: usize) {
         let cancel_after = self.draw_cancel();
-        let node = if self.prng.chance(self.shared.faults.wrong_node_rate) { self.any_node() } else { self.node };
+        let node = if self.prng.chance(self.world.rates.wrong_node) { self.any_node() } else { self.node };
         if let Some(command) = self.draw_invalid_command(Route::Proposal) {
             self.send_unawaited(node, RequestBody::Apply(SubmitMode::Proposal, command));
         }
@@ -294,33 +267,34 @@ impl Client {
 
     /// Sends a request for the command at this position of the window.
     fn send(&mut self, position: usize, node: usize, body: RequestBody, cancel_after: Option<Micros>) {
-        let PendingCommand { sequence, attempts, state, .. } = &mut self.window[position];
+        let (client, PendingCommand { sequence, attempts, state, .. }) = (self.id.into(), &mut self.window[position]);
         (*attempts, *state) = (*attempts + 1, CommandState::Sent(self.world.now() + REQUEST_TIMEOUT));
-        let key =
-            RequestKey { client: self.id.into(), kind: RequestKind::Command, sequence: *sequence, attempt: *attempts };
+        let key = RequestKey { client, kind: RequestKind::Command, sequence: *sequence, attempt: *attempts };
         self.world.send_request(Request { key, node, body, cancel_after });
     }
 
-    /// Sends a request and ignores its response.
     fn send_unawaited(&mut self, node: usize, body: RequestBody) {
         self.unawaited += 1;
-        let key =
-            RequestKey { client: self.id.into(), kind: RequestKind::Unawaited, sequence: 0, attempt: self.unawaited };
+        let (client, attempt) = (self.id.into(), self.unawaited);
+        let key = RequestKey { client, kind: RequestKind::Unawaited, sequence: 0, attempt };
         self.world.send_request(Request { key, node, body, cancel_after: Some(REQUEST_TIMEOUT) });
     }
 
+    /// Returns a random one of the nodes that serve clients.
     fn any_node(&mut self) -> usize {
-        self.shared.any_node(&self.world, &mut self.prng)
+        let (nodes, any) = (self.world.nodes(), self.prng.below(self.world.nodes() as u64) as usize);
+        let serves = |node: &usize| self.shared.serving.get().contains(id_of(*node));
+        (any..any + nodes).map(|node| node % nodes).find(serves).unwrap_or(any)
     }
 
     /// Decides whether to cancel the next request early, and after what time.
     fn draw_cancel(&mut self) -> Option<Micros> {
-        self.prng.chance(self.shared.faults.cancel_rate).then(|| self.prng.octaves(10, 100_000))
+        self.prng.chance(self.world.rates.cancel).then(|| self.prng.octaves(10, 100_000))
     }
 
     /// Decides whether to send an invalid command, and returns it: it is too large or forbidden.
     fn draw_invalid_command(&mut self, route: Route) -> Option<Rc<[u8]>> {
-        self.prng.chance(self.shared.faults.invalid_rate).then(|| {
+        self.prng.chance(self.world.rates.invalid).then(|| {
             let mut command = Command::with_route(&Command::proposal(self.id, u32::MAX, Op::Forbidden), route);
             if self.prng.below(2) == 0 {
                 command.resize(self.world.size.command + 1, 0);
@@ -349,8 +323,13 @@ impl Client {
     fn receive_proposal(&mut self, response: &Response) -> Verdict {
         Verdict::Again(match response.outcome {
             RequestOutcome::Applied(Some(reply)) if reply.took_effect() => return Verdict::Done(Some(reply)),
+            RequestOutcome::NotLeader(Some(leader)) if leader != response.node => {
+                self.node = leader;
+                self.prng.between(100, 1_000)
+            }
             RequestOutcome::NotLeader(_) | RequestOutcome::Disconnected => {
-                response.redirect(&mut self.node, &mut self.prng, |prng| self.shared.any_node(&self.world, prng))
+                self.node = self.any_node();
+                self.prng.between(2_000, 40_000)
             }
             RequestOutcome::Busy | RequestOutcome::Refused => self.prng.between(500, 10_000),
             RequestOutcome::Applied(Some(_)) => self.prng.between(500, 2_000),
@@ -368,8 +347,9 @@ impl Client {
             self.known_registers[usize::from(register)] = value;
         }
         self.shared.done.update(|done| done + 1);
-        self.shared.history.borrow_mut().complete(world.now(), process, Completion::Done(value));
-        world.check(Checker::Linearizability, None, |checkers| checkers.linearizability.check_returned(id, sequence));
+        self.shared.history.borrow_mut().complete(world.now(), process, value);
+        let returned = world.checkers.borrow_mut().linearizability.check_returned(id, sequence);
+        returned.unwrap_or_else(|what| world.report(Checker::Linearizability, None, what));
         world.trace(Source::Client(id), "complete", format_args!("command {sequence}, attempt {attempts}"));
         self.window.drain(..self.window.iter().take_while(|pending| pending.state == CommandState::Done).count());
     }
@@ -398,8 +378,7 @@ impl Client {
             if let RequestOutcome::Read { value, index } = outcome { (value, Some(index)) } else { (None, None) };
         self.world.checkers.borrow_mut().linearizability.on_read_returned(self.id, number, index);
         if let Some(process) = self.reads.remove(&number).flatten() {
-            let end = if value.is_some() { Completion::Done(value) } else { Completion::Failed };
-            self.shared.history.borrow_mut().complete(self.world.now(), process, end);
+            self.shared.history.borrow_mut().complete(self.world.now(), process, value);
         }
         value
     }
@@ -409,25 +388,5 @@ impl PendingCommand {
     /// Returns the time at which the command is repeated, if it is sent.
     const fn expiry(&self) -> Option<Micros> {
         if let CommandState::Sent(until) = self.state { Some(until) } else { None }
-    }
-}
-
-impl Response {
-    /// Chooses the next `node` after a response of one that does not lead: the leader that it
-    /// names, or `any`. Returns the pause before the next request.
-    fn redirect(&self, node: &mut usize, prng: &mut Prng, any: impl FnOnce(&mut Prng) -> usize) -> Micros {
-        let pause;
-        (*node, pause) = match self.outcome {
-            RequestOutcome::NotLeader(Some(leader)) if leader != self.node => (leader, prng.between(100, 1_000)),
-            _ => (any(prng), prng.between(2_000, 40_000)),
-        };
-        pause
-    }
-}
-
-impl Reply {
-    /// Whether the command took effect now or earlier.
-    const fn took_effect(&self) -> bool {
-        matches!(self.effect, Effect::Applied(_) | Effect::Duplicate)
     }
 }

@@ -77,13 +77,11 @@ impl Dump {
         } else {
             None
         };
-        match decoded {
-            Some(dump) => dump?.sorted(),
-            None => {
-                let segments = vec![Segment { address: 0, place: 0..file.len() }];
-                Ok(Self { bytes: file, segments, ..Self::empty(DumpFormat::Raw) })
-            }
-        }
+        let Some(dump) = decoded else {
+            let segments = vec![Segment { address: 0, place: 0..file.len() }];
+            return Ok(Self { bytes: file, segments, ..Self::empty(DumpFormat::Raw) });
+        };
+        dump?.sorted()
     }
 
     const fn empty(format: DumpFormat) -> Self {
@@ -105,15 +103,14 @@ impl Dump {
 
     /// Sorts and joins the segments. Bytes may be given twice, but only with the same value.
     fn sorted(mut self) -> Result<Self> {
-        self.segments.sort_by_key(|segment| segment.address);
+        self.segments.sort_unstable_by_key(|segment| segment.address);
         let mut sorted = Self { defect: self.defect.take(), ..Self::empty(self.format) };
         for (address, bytes) in self.segments() {
             let overlap = sorted.segments.last().map_or(0, |last| (last.end() - address).max(0)) as usize;
             let (again, new) = bytes.split_at(overlap.min(bytes.len()));
-            ensure!(
-                sorted.bytes[sorted.bytes.len() - overlap..].starts_with(again),
-                "the file has two different contents for the bytes at {address:#x}: save each dump in a file of its own"
-            );
+            let is_same = sorted.bytes[sorted.bytes.len() - overlap..].starts_with(again);
+            let advice = "save each dump in a file of its own";
+            ensure!(is_same, "the file has two different contents for the bytes at {address:#x}: {advice}");
             sorted.add(address as u64 + again.len() as u64, new)?;
         }
         Ok(sorted)

@@ -42,15 +42,13 @@ pub(crate) struct FaultPlan {
     /// The relative frequency of each kind of injection.
     weights: [u32; KINDS],
     max_injections: u64,
-    pub(crate) tasks: TaskFaults,
-    pub(crate) clients: ClientFaults,
+    pub(crate) rates: FaultRates,
     /// The nodes that accept forbidden commands, one bit each.
     pub(crate) lax_nodes: u32,
     /// The largest drift of clocks in parts per million, if the leader uses leases.
     pub(crate) lease_drift: Option<u32>,
     /// A node that starts long after the others, and the time of its start.
     pub(crate) late_start: Option<(usize, Micros)>,
-    /// The normal latency of a store.
     pub(crate) store_latency: Micros,
     /// Attempts to break a lease, if the leader uses leases.
     lease_attacks: Option<LeaseAttacks>,
@@ -59,30 +57,25 @@ pub(crate) struct FaultPlan {
     prng: Prng,
 }
 
-/// How often tasks misbehave, per million.
+/// How often tasks and clients misbehave, per million.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TaskFaults {
+pub(crate) struct FaultRates {
     /// A ready task is delayed.
-    pub(crate) delay_rate: u32,
+    pub(crate) delay: u32,
     /// The application takes a long time for an entry.
-    pub(crate) slow_apply_rate: u32,
+    pub(crate) slow_apply: u32,
     /// It gives up a snapshot before that is complete.
-    pub(crate) snapshot_abort_rate: u32,
-}
-
-/// How often clients misbehave, per million commands or attempts.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ClientFaults {
-    /// They cancel the request early.
-    pub(crate) cancel_rate: u32,
-    /// They send the proposal to a random node instead of the leader.
-    pub(crate) wrong_node_rate: u32,
-    /// They first send a command that the node must refuse.
-    pub(crate) invalid_rate: u32,
-    /// They abandon a session or stream for no reason, or repeat a command that was answered.
-    pub(crate) reopen_rate: u32,
-    /// They read. Above a million there are more reads than commands.
-    pub(crate) read_rate: u32,
+    pub(crate) abort: u32,
+    /// A client cancels a request early.
+    pub(crate) cancel: u32,
+    /// It sends a proposal to a random node instead of the leader.
+    pub(crate) wrong_node: u32,
+    /// It first sends a command that the node must refuse.
+    pub(crate) invalid: u32,
+    /// It abandons a session or stream for no reason, or repeats a command that was answered.
+    pub(crate) reopen: u32,
+    /// It reads after a command. Above a million there are more reads than commands.
+    pub(crate) read: u32,
 }
 
 /// A period with its own faults.
@@ -93,7 +86,6 @@ pub(crate) struct Epoch {
     pub(crate) blocked: Vec<u32>,
     /// The injections, with their times since the beginning of the epoch, and their nodes.
     pub(crate) injections: Vec<(Micros, usize, Injection)>,
-    /// Whether clients only read.
     pub(crate) pauses_writes: bool,
 }
 
@@ -112,19 +104,12 @@ impl FaultPlan {
             _ => 0,
         };
         let (net, all) = (matches!(set, FaultSet::Net | FaultSet::All), set == FaultSet::All);
-        let worst_links = LinkProfile {
-            loss: share(net, 300_000),
-            duplication: share(net, 300_000),
-            corruption: share(net, 100_000),
-            reorder: share(net, 300_000),
-            io_errors: share(net, 50_000),
-            congestion: share(net, 300_000),
-            ..LinkProfile::default()
-        };
-        let [delay_rate, cancel_rate, wrong_node_rate, slow_apply_rate, snapshot_abort_rate] =
+        let [loss, duplication, corruption, reorder, io_errors, congestion] =
+            [300_000, 300_000, 100_000, 300_000, 50_000, 300_000].map(|most| share(net, most));
+        let [delay, cancel, wrong_node, slow_apply, abort] =
             [100_000, 50_000, 20_000, 20_000, 400_000].map(|most| share(all, most));
-        let partition_rate =
-            if net && nodes > 1 && prng.below(5) > 0 { prng.between(50_000, 800_000) as u32 } else { 0 };
+        let has_partitions = net && nodes > 1 && prng.below(5) > 0;
+        let partition_rate = if has_partitions { prng.between(50_000, 800_000) as u32 } else { 0 };
         let crash = matches!(set, FaultSet::Crash | FaultSet::All);
         let mut weights = [crash, crash, crash, all, all, all, all, all, all, all, all, all]
             .map(|allowed| if allowed && prng.below(4) > 0 { prng.octaves(4, 64) as u32 } else { 0 });
@@ -140,13 +125,16 @@ impl FaultPlan {
         }
         // The text selects the stream of random numbers. Another text would change all runs.
         let clients = &mut Prng::new(seed, "whims of clients");
-        let [invalid_rate, reopen_rate, read_rate] = [20_000, 100_000, 3_000_000]
+        let [invalid, reopen, read] = [20_000, 100_000, 3_000_000]
             .map(|most| if clients.below(5) == 0 { 0 } else { clients.octaves(most / 50, most) as u32 });
+        let rates = FaultRates { delay, slow_apply, abort, cancel, wrong_node, invalid, reopen, read };
         let lax_nodes = if clients.below(2) == 0 { 0 } else { clients.next() as u32 };
         let max_injections = prng.between(1, 5);
         let (delay, store_latency) = (prng.octaves(50, 2 * MILLISECOND), prng.octaves(20, 2 * MILLISECOND));
         let boards = BoardFaults::new(seed, set, nodes);
-        let worst_links = LinkProfile { delay, jitter: delay, long_delays: boards.long_delay_rate, ..worst_links };
+        let (jitter, long_delays) = (delay, boards.long_delay_rate);
+        let worst_links =
+            LinkProfile { delay, jitter, loss, duplication, corruption, reorder, io_errors, congestion, long_delays };
         let is_late = all && nodes > 2 && prng.below(4) == 0;
         let late_start = is_late.then(|| (prng.below(nodes as u64) as usize, prng.octaves(SECOND, 15 * SECOND)));
         Self {
@@ -158,8 +146,7 @@ impl FaultPlan {
             blocked: vec![0; nodes],
             weights,
             max_injections,
-            tasks: TaskFaults { delay_rate, slow_apply_rate, snapshot_abort_rate },
-            clients: ClientFaults { cancel_rate, wrong_node_rate, invalid_rate, reopen_rate, read_rate },
+            rates,
             lax_nodes,
             lease_drift,
             late_start,
@@ -193,12 +180,8 @@ impl FaultPlan {
 
     /// Moves a node to the other side of the partition. Returns `None` if it is on no side.
     pub(crate) fn change_sides(&mut self, node: usize) -> Option<Vec<u32>> {
-        let unreached = (0..self.nodes)
-            .filter(|&other| self.blocked[node] >> other & 1 != 0 || self.blocked[other] >> node & 1 != 0);
-        let unreached = unreached.fold(0, |set, other| set | 1 << other);
-        if unreached == 0 {
-            return None;
-        }
+        let is_cut = |&other: &usize| (self.blocked[node] >> other | self.blocked[other] >> node) & 1 != 0;
+        let unreached = (0..self.nodes).filter(is_cut).map(|other| 1_u32 << other).reduce(|set, other| set | other)?;
         let all = u32::MAX >> (32 - self.nodes);
         self.blocked[node] = all & !unreached & !(1 << node);
         for other in (0..self.nodes).filter(|&other| other != node) {
@@ -239,18 +222,12 @@ impl FaultPlan {
     }
 
     fn links(&mut self) -> LinkProfile {
-        let mut some = |most: u32| {
-            if self.prng.below(2) == 0 { 0 } else { self.prng.below(u64::from(most) + 1) as u32 }
-        };
-        LinkProfile {
-            loss: some(self.worst_links.loss),
-            duplication: some(self.worst_links.duplication),
-            corruption: some(self.worst_links.corruption),
-            reorder: some(self.worst_links.reorder),
-            io_errors: some(self.worst_links.io_errors),
-            congestion: some(self.worst_links.congestion),
-            ..self.worst_links
+        let mut links = self.worst_links;
+        let LinkProfile { loss, duplication, corruption, reorder, io_errors, congestion, .. } = &mut links;
+        for rate in [loss, duplication, corruption, reorder, io_errors, congestion] {
+            *rate = if self.prng.below(2) == 0 { 0 } else { self.prng.below(u64::from(*rate) + 1) as u32 };
         }
+        links
     }
 
     /// Draws a partition; in some kinds node `special` has a special role.
@@ -292,10 +269,7 @@ impl FaultPlan {
             1 => Injection::CrashInWrite { outage: outage(prng) },
             2 => Injection::PowerLoss { steps, outage: outage(prng) },
             3 => Injection::StallStore { span: prng.octaves(MILLISECOND, 2 * SECOND) },
-            4 => {
-                let most = (50 * MILLISECOND / self.store_latency).max(20);
-                Injection::SlowStore { slowness: prng.between(10, most) }
-            }
+            4 => Injection::SlowStore { slowness: prng.between(10, (50 * MILLISECOND / self.store_latency).max(20)) },
             5 => Injection::FailStore,
             6 => Injection::HangStore { span: prng.octaves(200 * MILLISECOND, 3 * SECOND) },
             7 => Injection::FlipBits { tail: prng.below(2) == 0, outage: outage(prng) },
@@ -322,25 +296,17 @@ impl FaultPlan {
 /// Draws the duration of a loss of power. Most are short. In a long one, the others commit much and
 /// purge entries that the node has missed.
 const fn outage(prng: &mut Prng) -> Micros {
-    if prng.chance(800_000) {
-        prng.octaves(100, 400 * MILLISECOND)
-    } else {
-        prng.octaves(400 * MILLISECOND, 10 * SECOND)
-    }
+    const LONG: Micros = 400 * MILLISECOND;
+    if prng.chance(800_000) { prng.octaves(100, LONG) } else { prng.octaves(LONG, 10 * SECOND) }
 }
 
 /// Returns the node that is a witness in this run, if there is one.
 pub(crate) fn choose_witness(options: &Options) -> Option<usize> {
     let mut prng = Prng::new(options.seed, "witness");
     // A witness has no text to compare.
-    let is_possible = matches!(options.nodes, 3 | 5)
-        && options.faults != FaultSet::None
-        && matches!(options.workload, Workload::Registers(_));
-    let is_drawn = match options.witness {
-        WitnessRuns::Some => prng.below(4) == 0,
-        WitnessRuns::All => true,
-        WitnessRuns::None => false,
-    };
+    let has_text = matches!(options.workload, Workload::Lines(_));
+    let is_possible = matches!(options.nodes, 3 | 5) && options.faults != FaultSet::None && !has_text;
+    let is_drawn = options.witness == WitnessRuns::All || options.witness == WitnessRuns::Some && prng.below(4) == 0;
     (is_possible && is_drawn).then(|| prng.below(options.nodes as u64) as usize)
 }
 
@@ -362,10 +328,9 @@ mod tests {
             injections.map(|(.., injection)| std::mem::discriminant(&injection)).collect()
         };
         // Three more are those of boards.
-        for (set, count) in [(FaultSet::None, 0), (FaultSet::Net, 0), (FaultSet::Crash, 3), (FaultSet::All, KINDS + 3)]
-        {
-            assert_eq!((0..20).flat_map(|seed| kinds(seed, set)).collect::<HashSet<_>>().len(), count);
-        }
+        let sets = [FaultSet::None, FaultSet::Net, FaultSet::Crash, FaultSet::All];
+        let count = |set| (0..20).flat_map(|seed| kinds(seed, set)).collect::<HashSet<_>>().len();
+        assert_eq!(sets.map(count), [0, 0, 3, KINDS + 3]);
         assert!((0..20).filter(|&seed| kinds(seed, FaultSet::All).len() < KINDS + 3).count() > 10);
         assert!((0..20).any(|seed| BoardFaults::new(seed, FaultSet::All, 5).is_provisioned));
     }

@@ -16,19 +16,17 @@ mod placement;
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use quoring::store::file::{self, FileMedium};
 use quoring::store::medium::Geometry;
 use quoring::store::paged::PageHeader;
 
-pub(crate) use self::contents::{Contents, FoundRecord, LogLocation, Page, PageState, RECORD_LIMITS, StartOutcome};
-pub(crate) use self::headers::{
-    FILE_HEADER, FILE_MAGIC, Headers, PageGroup, VERSION, has_file_header, is_in_slot, page_count, possible_starts,
-};
-pub(crate) use self::no_log::{other_version, outcome_without_pages};
-pub(crate) use self::output::{contents_json, contents_text, describe_notes, describe_outcome, describe_state};
-pub(crate) use self::placement::{Certainty, Gaps, LogSearch, Placement};
+pub(crate) use self::contents::*;
+pub(crate) use self::headers::*;
+use self::no_log::{other_version, outcome_without_pages};
+pub(crate) use self::output::*;
+pub(crate) use self::placement::*;
 use crate::dump::{Dump, DumpFormat, FILE_LIMIT, SIZE_ADVICE, describe_packed, read_file};
 
 /// The image of a log. Most sizes are also in the page headers, so the options are rarely
@@ -142,9 +140,8 @@ impl LogImage {
             |number: i64| if span.start + number < span.end.min(2 * span.start) { span.start + number } else { number };
         let check = |address: i64| {
             let (place, end) = (dump.format.place(address), dump.format.place(span.end));
-            let hint =
-                if dump.format == DumpFormat::Raw { "; offsets count from the beginning of the file" } else { "" };
-            ensure!(address <= span.end, "{place} is beyond the image, which ends at {end}{hint}");
+            let hint = (dump.format == DumpFormat::Raw).then_some("; offsets count from the beginning of the file");
+            ensure!(address <= span.end, "{place} is beyond the image, which ends at {end}{}", hint.unwrap_or(""));
             Ok(address)
         };
         if let Some(page) = self.page.filter(|_| !self.sectors.is_empty()) {
@@ -165,9 +162,8 @@ impl LogImage {
             return Ok(Contents::without_log(StartOutcome::Incomplete(gaps.explain(dump))));
         }
         let mut contents = self.read_pages(log)?;
-        if let (StartOutcome::Refuses(reason), false) =
-            (&mut contents.outcome, placement.certainty == Certainty::AllPages)
-        {
+        let is_certain = placement.certainty == Certainty::AllPages;
+        if let (StartOutcome::Refuses(reason), false) = (&mut contents.outcome, is_certain) {
             *reason += "; if the log lies elsewhere, name its place with --offset or --sectors";
         }
         if let Some(copy) = placement.copies.first() {
@@ -197,9 +193,8 @@ impl LogImage {
         let PageHeader { owner, layout, page, word, ordered, .. } = log.placement.header;
         let read = |erased: Option<u8>| {
             let geometry = Geometry { word, page, pages: log.placement.pages.len() as u32, erased, ordered };
-            let location =
-                LogLocation { format: log.dump.format, start: log.placement.pages[0], geometry, owner, layout };
-            Contents::read(&log.bytes(erased), location)
+            let (format, start) = (log.dump.format, log.placement.pages[0]);
+            Contents::read(&log.bytes(erased), LogLocation { format, start, geometry, owner, layout })
         };
         let (first, second) = match self.erased {
             Some(Erased(erased)) => return read(erased),
@@ -236,15 +231,12 @@ fn log_file(path: &Path) -> Result<PathBuf> {
         return Ok(path.into());
     }
     let (file, folder) = (path.join("log"), path.display());
-    ensure!(
-        file.is_file() || !path.join("vote").is_file(),
-        "the folder {folder} contains the vote of a witness, which keeps no log; name the folder of another node"
-    );
-    ensure!(
-        file.is_file(),
-        "the folder {folder} contains no file 'log'; name the folder of a log, or the file of a flash image"
-    );
-    Ok(file)
+    let (what, advice) = match (file.is_file(), path.join("vote").is_file()) {
+        (true, _) => return Ok(file),
+        (_, true) => ("the vote of a witness, which keeps no log", "another node"),
+        _ => ("no file 'log'", "a log, or the file of a flash image"),
+    };
+    bail!("the folder {folder} contains {what}; name the folder of {advice}")
 }
 
 /// Returns the outcome for a log file that a node cannot open. It may be a bad copy of a good log.
@@ -261,7 +253,6 @@ fn file_outcome(error: &file::Error) -> StartOutcome {
     StartOutcome::Refuses(format!("{cause}; if this is a copy, copy the file again"))
 }
 
-/// Returns the outcome for a log file without a page header.
 fn file_without_pages(pages: &[u8]) -> StartOutcome {
     if pages.iter().all(|byte| *byte == 0) {
         StartOutcome::Refuses("the pages of the file contain only zeros; if this is a copy, copy the file again".into())

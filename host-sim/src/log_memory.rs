@@ -8,6 +8,7 @@ use quoring_ring::Memory;
 
 /// A flash log with words of up to 256 bytes.
 pub(crate) type FlashLog<'a, M> = PagedLog<M, 0, 256, 0, Slices<'a>>;
+type Opened<'a, M> = Result<FlashLog<'a, M>, LayoutError>;
 
 /// The memory for the buffers of logs.
 #[derive(Default)]
@@ -15,13 +16,7 @@ pub(crate) struct LogMemory(Bump);
 
 impl LogMemory {
     /// Returns a log for records of up to `record` bytes.
-    pub(crate) fn open<M: Medium>(
-        &self,
-        medium: M,
-        owner: Owner,
-        layout: Layout,
-        record: usize,
-    ) -> Result<FlashLog<'_, M>, LayoutError> {
+    pub(crate) fn open<M: Medium>(&self, medium: M, owner: Owner, layout: Layout, record: usize) -> Opened<'_, M> {
         let buffers = Slices::take(layout.log_pages.into(), record, &mut &*self).expect("the memory grows");
         buffers.into_log(medium, owner, layout)
     }

@@ -1,12 +1,9 @@
 //! The macros that several modules use.
 
-/// Returns the description of a violation unless the condition holds.
+/// Evaluates to an error with the description of a violation, unless the condition holds.
 macro_rules! require {
     ($condition:expr, $($description:tt)+) => {
-        let holds: bool = $condition;
-        if !holds {
-            return Err(format!($($description)+));
-        }
+        if $condition { Ok(()) } else { Err(format!($($description)+)) }
     };
 }
 

@@ -31,35 +31,23 @@ use std::task::Poll;
 
 use allocation_counter::measure;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::{
-    Committed, Config, ConfigError, Entry, Event, Halt, Node, NodeId, Platform, Resources, StartError, Step,
-    Tasks as DriverTasks,
-};
-use quoring_core::EntryId;
+use quoring::parts::Assembled;
+use quoring::{Committed, Config, ConfigError, Entry, EntryId, Event, Halt, NodeId, Replicator, StartError, Step};
 
-pub(crate) use self::application::{
-    Application, COMMAND_HEADER, Command, Effect, ITEM_SIZE, MAX_CLIENTS, MAX_JOURNAL, Op, Query, REGISTERS,
-    REPLY_SIZE, Reply, Route, STATE_SIZE, admit, digest,
-};
-pub(crate) use self::bus::Bus;
-pub(crate) use self::chip::{Chip, ChipError, ChipOperation};
-pub(crate) use self::clock::{LocalClock, SimClock};
-pub(crate) use self::config::{ELECTION_TIMEOUT, HEARTBEAT, NodeFuture, NodeSize};
-pub(crate) use self::executor::{Executor, ReadySet, WaitingTask};
-pub(crate) use self::inbox::{
-    Inbox, QueueKind, Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response, SubmitMode,
-};
-pub(crate) use self::requests::{WORKERS, Workers, dispatch_requests, run_worker};
-pub(crate) use self::snapshots::{DetachedSnapshots, restore, save, write_detached};
-#[cfg(test)]
-pub(crate) use self::store::encode_record;
-pub(crate) use self::store::{
-    DurableRecord, PendingWrite, RecoveredState, RecoveryResult, SimStore, describe_recovery, describe_vote,
-};
-pub(crate) use self::streams::{SentItems, collect, serve_streams};
+pub(crate) use self::application::*;
+pub(crate) use self::bus::*;
+pub(crate) use self::chip::*;
+pub(crate) use self::clock::*;
+pub(crate) use self::config::*;
+pub(crate) use self::executor::*;
+pub(crate) use self::inbox::*;
+use self::requests::*;
+use self::snapshots::*;
+pub(crate) use self::store::*;
+use self::streams::*;
 pub use self::subject::Subject;
 pub(crate) use self::subject::Subjects;
-pub(crate) use self::witness::run_witness;
+pub(crate) use self::witness::*;
 use crate::faults::NEW;
 use crate::log_memory::LogMemory;
 use crate::prng::Prng;
@@ -71,24 +59,24 @@ pub(crate) fn id_of(node: usize) -> NodeId {
 }
 
 /// The number of proposals that can wait for their responses.
-pub(crate) const CLIENTS: usize = 12;
+const CLIENTS: usize = 12;
 /// The number of sessions that the cluster keeps. There can be more clients, so that some sessions
 /// expire.
 pub(crate) const SESSIONS: usize = 4;
 
-pub(crate) struct SimPlatform<'a>(PhantomData<&'a LogMemory>);
+/// The platform of a simulated node.
+pub(crate) struct Sim<'a>(PhantomData<&'a LogMemory>);
 
-impl<'a> Platform for SimPlatform<'a> {
+impl<'a> quoring::Platform for Sim<'a> {
     type Mutex = NoopRawMutex;
     type Store = SimStore<'a>;
     type Transport = SimLink;
     type Clock = SimClock;
 }
 
-pub(crate) type SimNode<'a> = Node<'a, SimPlatform<'a>>;
+type SimNode<'a> = quoring::Node<'a, Sim<'a>>;
 
 /// Everything that a node needs to start.
-#[derive(Clone)]
 pub(crate) struct NodeSpec {
     pub(crate) world: Rc<World>,
     pub(crate) node: usize,
@@ -107,66 +95,69 @@ pub(crate) struct NodeSpec {
     pub(crate) start_count: u64,
 }
 
-pub(crate) type NodeMemory<'a, const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize> =
-    Resources<'a, SimPlatform<'a>, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS>;
+type NodeMemory<'a, const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize> =
+    quoring::Resources<'a, Sim<'a>, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS>;
 
-/// Runs a node until it is dropped or fails to start. Each poll polls one task once.
-pub(crate) async fn run_node<const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize>(
-    spec: NodeSpec,
-) {
-    let (world, id, memory) = (Rc::clone(&spec.world), spec.node, LogMemory::default());
+/// Runs a node until it is dropped or fails to start. This function is compiled for each size of a
+/// node, so it leaves all that it can to [`run_tasks`].
+async fn run_node<const RING: usize, const ENTRIES: usize, const PEERS: usize, const FRAME: usize>(spec: NodeSpec) {
+    let (world, id, memory) = (&spec.world, spec.node, LogMemory::default());
     let mut resources = NodeMemory::<RING, ENTRIES, PEERS, FRAME>::new();
-    let store = SimStore::new(Rc::clone(&world), id, spec.choice as u32, &memory);
-    let transport = SimLink::new(&world, id, &spec.config);
-    let clock = SimClock { world: Rc::clone(&world), node: id, seed: 0 };
-    let (node, committed, runner) = match quoring::new(spec.config, store, transport, clock, &mut resources).await {
+    let (store, transport) = (SimStore::new(&spec, &memory), SimLink::new(world, id, &spec.config));
+    let clock = SimClock { world: Rc::clone(world), node: id, seed: 0 };
+    match quoring::new(spec.config, store, transport, clock, &mut resources).await {
         Ok(_) if spec.is_misconfigured => {
-            return world.report_failure(id, "started although its configuration lacks a member that its log names");
+            world.report_failure(id, "started although its configuration lacks a member that its log names");
         }
-        Ok(parts) => parts,
+        Ok((node, committed, runner)) => {
+            let quoring::Tasks { log_writer, replicators, receiver, ticker } = runner.split();
+            run_tasks(&spec, Assembled { node, committed, log_writer, receiver, ticker }, replicators.into()).await;
+        }
         Err(StartError::Config(ConfigError::Members { .. } | ConfigError::Witness)) if spec.is_misconfigured => {
-            return world.count_fault(Fault::WrongVoters);
+            world.count_fault(Fault::WrongVoters);
         }
         // The recovery checker decides whether the node had a reason.
-        Err(StartError::Store(_) | StartError::Recovery(_)) => return,
-        Err(error) => return world.report_failure(id, format!("did not start: {error:?}")),
-    };
+        Err(StartError::Store(_) | StartError::Recovery(_)) => {}
+        Err(error) => world.report_failure(id, format!("did not start: {error:?}")),
+    }
+}
+
+/// Runs the tasks of a started node. Each poll polls one task once.
+async fn run_tasks<'a>(spec: &NodeSpec, parts: Assembled<'a, Sim<'a>>, replicators: Vec<Replicator<'a, Sim<'a>>>) {
+    let (world, id, Assembled { node, committed, log_writer, receiver, ticker }) = (&spec.world, spec.node, parts);
     world.observe(id, |checkers| checkers.on_start(id, &node.status()));
     world.network.borrow_mut().set_open(id, true);
-    if !spec.is_quarantined {
-        world.open_inbox(id);
-    }
+    world.slots[id].inbox.borrow_mut().is_open |= !spec.is_quarantined;
 
-    let (workers, items, detached) = (Workers::default(), SentItems::default(), DetachedSnapshots::new());
-    let mut tasks = Executor::new(spec.ready.clone());
-    let DriverTasks { log_writer, replicators, receiver, ticker } = runner.split();
-    tasks.spawn("log writer", async { Some(log_writer.run().await) });
-    tasks.spawn("receiver", async { Some(receiver.run().await) });
-    tasks.spawn("ticker", async { Some(ticker.run().await) });
+    let (workers, items, detached) = (Workers::default(), SentItems::default(), Detached::new());
+    let mut tasks = Executor { ready: spec.ready.clone(), tasks: Vec::new() };
+    tasks.spawn("log writer", log_writer.run());
+    tasks.spawn("receiver", receiver.run());
+    tasks.spawn("ticker", ticker.run());
     for replicator in replicators.into_iter().filter(|replicator| replicator.peer().is_some()) {
-        tasks.spawn("replicator", async { Some(replicator.run().await) });
+        tasks.spawn("replicator", replicator.run());
     }
     let mut prng = spec.prng.clone();
-    let applying = apply(&spec, committed, &detached, Prng::new(prng.next(), "application"));
-    tasks.spawn("application", futures_lite::future::or(applying, write_detached(&world, id, &detached)));
-    tasks.spawn("inbox", dispatch_requests(&spec, node, &workers));
-    tasks.spawn("stream", serve_streams(&spec, node, &items, Prng::new(prng.next(), "stream")));
-    tasks.spawn("collector", collect(&spec, &items));
-    (0..WORKERS).for_each(|number| tasks.spawn("client", run_worker(&spec, node, &workers, number)));
+    let applying = run_steps(spec, committed, &detached, Prng::new(prng.next(), "application"));
+    tasks.spawn("application", futures_lite::future::or(applying, write_detached(world, id, &detached)));
+    tasks.spawn("inbox", dispatch_requests(spec, node, &workers));
+    tasks.spawn("stream", serve_streams(spec, node, &items, Prng::new(prng.next(), "stream")));
+    tasks.spawn("collector", collect(spec, &items));
+    (0..WORKERS).for_each(|number| tasks.spawn("client", run_worker(spec, node, &workers, number)));
     poll_fn(|_| {
-        step(&spec, &mut prng, &node, &mut tasks);
-        Poll::<()>::Pending
+        step(spec, &mut prng, &node, &mut tasks);
+        Poll::Pending
     })
-    .await;
+    .await
 }
 
 /// Polls one task, and shows the result to the checkers.
 fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Executor<'_>) {
     let (world, id) = (&spec.world, spec.node);
     let Some(task) = tasks.choose(prng) else { return };
-    if prng.chance(world.task_faults.delay_rate) {
+    if prng.chance(world.rates.delay) {
         world.count_fault(Fault::TaskDelays);
-        return world.schedule_after(prng.octaves(1, 5_000), SimEvent::Wake(tasks.waker(task)));
+        return world.schedule_after(prng.octaves(1, 5_000), SimEvent::Wake(tasks.tasks[task].waker.clone()));
     }
     let mut seen = None;
     let allocated = measure(|| {
@@ -195,30 +186,16 @@ fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Execut
 }
 
 /// Applies and answers committed commands, saves and restores snapshots.
-async fn apply<'a>(
-    spec: &NodeSpec,
-    mut committed: Committed<'a, SimPlatform<'a>>,
-    detached: &DetachedSnapshots<'a>,
-    mut prng: Prng,
-) -> Option<Halt> {
-    let (world, id) = (&spec.world, spec.node);
-    let mut previous = [0; REPLY_SIZE];
+async fn run_steps<'a>(spec: &NodeSpec, mut steps: Committed<'a, Sim<'a>>, saves: &Detached<'a>, prng: Prng) -> Halt {
+    let (world, id, mut prng, mut previous) = (&spec.world, spec.node, prng, [0; REPLY_SIZE]);
     loop {
         if spec.config.time_stamps {
-            committed.set_timer(uncounted(|| world.next_deadline(id)));
+            steps.set_timer(uncounted(|| world.next_deadline(id)));
         }
-        let entry = match committed.next().await {
-            Ok(Step::Apply(entry)) => entry,
-            Ok(Step::Save(step)) => {
-                // On half of the nodes, the application goes on while the snapshot is written.
-                let detached = (spec.choice & 1 == 1).then_some(detached);
-                save(world, id, step, detached, &mut prng).await;
-                continue;
-            }
-            Ok(Step::Restore(step)) => {
-                restore(world, id, step, &mut prng).await;
-                continue;
-            }
+        match steps.next().await {
+            Ok(Step::Apply(entry)) => apply(spec, entry, &mut previous, &mut prng).await,
+            Ok(Step::Save(step)) => save(spec, step, saves, &mut prng).await,
+            Ok(Step::Restore(step)) => restore(world, id, step, &mut prng).await,
             Ok(Step::Timer(now)) => {
                 world.count_action(Action::Timers);
                 world.trace(id, "timer", format_args!("at {} us", now.0));
@@ -227,40 +204,42 @@ async fn apply<'a>(
                     // The run ends here. The same timer might fire for ever.
                     return std::future::pending().await;
                 }
-                continue;
             }
-            Err(halt) => return Some(halt),
-        };
-        let index = entry.index().0;
-        match index {
-            300 if world.has_planted(PlantedFault::Allocate) => drop(std::hint::black_box(vec![1u8; 24])),
-            300 if world.has_planted(PlantedFault::Panic) => panic!("as planted"),
-            300 if world.has_planted(PlantedFault::SkipEntry) => continue,
-            _ => {}
-        }
-        if prng.chance(world.task_faults.slow_apply_rate) {
-            world.count_fault(Fault::SlowApply);
-            world.sleep_until(world.now() + prng.octaves(10, 20_000)).await;
-        }
-        if Command::has_new_form(entry.command()) {
-            world.count_action(Action::NewCommands);
-            if spec.config.command_version < NEW {
-                world.report_failure(id, "applied a command that its firmware does not know");
-            }
-        }
-        let Some(reply) = uncounted(|| world.apply(id, &entry)) else { continue };
-        let response = reply.encode();
-        let previous_reply = std::mem::replace(&mut previous, response);
-        // Sometimes the application gives no response. The client must get an outcome all the same.
-        // All nodes do alike, because the response to a session command is replicated state.
-        if digest(index, b"answers") % 1_000_000 >= u64::from(world.task_faults.slow_apply_rate / 4) {
-            entry.respond(if world.has_planted(PlantedFault::WrongResponse) { &previous_reply } else { &response });
+            Err(halt) => return halt,
         }
     }
 }
 
+/// Applies an entry and responds to it. `previous` is the response to the one before.
+async fn apply(spec: &NodeSpec, entry: Entry<'_, '_, Sim<'_>>, previous: &mut [u8; REPLY_SIZE], prng: &mut Prng) {
+    let (world, id, index) = (&spec.world, spec.node, entry.index().0);
+    match index {
+        300 if world.has_planted(PlantedFault::Allocate) => drop(std::hint::black_box(vec![1u8; 24])),
+        300 if world.has_planted(PlantedFault::Panic) => panic!("as planted"),
+        300 if world.has_planted(PlantedFault::SkipEntry) => return,
+        _ => {}
+    }
+    if prng.chance(world.rates.slow_apply) {
+        world.count_fault(Fault::SlowApply);
+        world.sleep_until(world.now() + prng.octaves(10, 20_000)).await;
+    }
+    if Command::has_new_form(entry.command()) {
+        world.count_action(Action::NewCommands);
+        if spec.config.command_version < NEW {
+            world.report_failure(id, "applied a command that its firmware does not know");
+        }
+    }
+    let Some(response) = uncounted(|| world.apply(id, &entry).map(Reply::encode)) else { return };
+    let previous = std::mem::replace(previous, response);
+    // Sometimes the application gives no response. The client must get an outcome all the same.
+    // All nodes do alike, because the response to a session command is replicated state.
+    if digest(index, b"answers") % 1_000_000 >= u64::from(world.rates.slow_apply / 4) {
+        entry.respond(if world.has_planted(PlantedFault::WrongResponse) { &previous } else { &response });
+    }
+}
+
 impl World {
-    fn apply(&self, node: usize, entry: &Entry<'_, '_, impl Platform>) -> Option<Reply> {
+    fn apply(&self, node: usize, entry: &Entry<'_, '_, Sim<'_>>) -> Option<Reply> {
         let application = &mut *self.slots[node].application.borrow_mut();
         let (index, term, command) = (entry.index().0, entry.term().0, entry.command());
         let id = EntryId { index: entry.index(), term: entry.term() };

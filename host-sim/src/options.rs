@@ -150,17 +150,14 @@ impl Options {
 
     /// Returns these options, without the seed, as arguments of the command line.
     pub(crate) fn arguments(&self) -> String {
-        let (nodes, faults) = (self.nodes, self.faults.name());
         let work = match &self.file {
             Some(file) => format!("--lines {}", quoted(file)),
             None => format!("--entries {}", self.workload.entries()),
         };
-        let unless = |default: &str, flag: &str, name: &str| {
-            if name == default { String::new() } else { format!(" --{flag} {name}") }
-        };
-        let (ring, witness) =
-            (unless("medium", "ring", self.ring.name()), unless("some", "witness", self.witness.name()));
-        format!("--nodes {nodes} {work} --faults {faults}{ring}{witness}")
+        let mut text = format!("--nodes {} {work} --faults {}", self.nodes, self.faults.name());
+        text.extend((self.ring != RingSize::Medium).then(|| format!(" --ring {}", self.ring.name())));
+        text.extend((self.witness != WitnessRuns::Some).then(|| format!(" --witness {}", self.witness.name())));
+        text
     }
 }
 

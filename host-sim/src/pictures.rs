@@ -28,13 +28,10 @@ pub(crate) fn log_page(contents: &Value) -> String {
     web_page(include_str!("pictures/log.html"), include_str!("pictures/log.js"), contents)
 }
 
-/// A run and what is known about it.
 pub(crate) struct RunPicture {
-    /// The command that repeats the run.
     pub(crate) command: String,
     /// The result in one sentence.
     pub(crate) result: String,
-    /// Whether the checkers found nothing.
     pub(crate) is_clean: bool,
     pub(crate) nodes: usize,
     pub(crate) events: Vec<RunEvent>,
@@ -66,17 +63,11 @@ impl RunPicture {
     /// Returns the page of the run: a lane for each node, and the frames between them.
     pub(crate) fn html(&self) -> String {
         let script = concat!(include_str!("pictures/run.js"), include_str!("pictures/timeline.js"));
-        web_page(include_str!("pictures/timeline.html"), script, &self.data())
-    }
-
-    fn data(&self) -> Value {
-        json!({
-            "command": self.command,
-            "result": self.result,
-            "isClean": self.is_clean,
-            "nodes": self.nodes,
-            "events": self.events.iter().filter_map(event_value).collect::<Vec<_>>(),
-        })
+        let Self { command, result, is_clean, nodes, events } = self;
+        let events: Vec<_> = events.iter().filter_map(event_value).collect();
+        let data =
+            json!({ "command": command, "result": result, "isClean": is_clean, "nodes": nodes, "events": events });
+        web_page(include_str!("pictures/timeline.html"), script, &data)
     }
 }
 

@@ -12,7 +12,6 @@ impl Prng {
         Self(mix(seed) ^ label)
     }
 
-    /// Returns 64 random bits.
     pub(crate) const fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         mix(self.0)
@@ -69,7 +68,7 @@ const fn mix(mut z: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::collections::HashSet;
 
     use super::*;
 
@@ -78,11 +77,11 @@ mod tests {
         let first = |seed, purpose| Prng::new(seed, purpose).next();
         assert!(first(1, "a") == first(1, "a") && first(1, "a") != first(2, "a") && first(1, "a") != first(1, "b"));
         let mut prng = Prng::new(7, "test");
-        let mut all = |draw: fn(&mut Prng) -> u64| (0..1000).map(|_| draw(&mut prng)).collect::<BTreeSet<_>>();
+        let mut all = |draw: fn(&mut Prng) -> u64| (0..1000).map(|_| draw(&mut prng)).collect::<HashSet<_>>();
         assert_eq!(all(|prng| prng.between(3, 6)), [3, 4, 5, 6].into());
         assert_eq!(all(|prng| prng.pick_bit(0b1010_0001).unwrap().into()), [0, 5, 7].into());
         let octaves = all(|prng| prng.octaves(10, 100_000));
-        assert_eq!((octaves.first(), octaves.last()), (Some(&10), Some(&100_000)));
+        assert_eq!((octaves.iter().min(), octaves.iter().max()), (Some(&10), Some(&100_000)));
         assert_eq!((prng.below(0), prng.pick_bit(0)), (0, None));
     }
 }

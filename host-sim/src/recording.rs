@@ -8,9 +8,10 @@ use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
+use quoring::ClusterId;
 
-pub(crate) use self::parts::{Parts, find_parts};
-pub(crate) use self::repeat::{Board, BoardEvent, READ_AGAIN, RecordedItem, repeat_board};
+use self::parts::{Parts, find_parts};
+use self::repeat::{Board, Frames, READ_AGAIN, RecordedItem, repeat_board};
 use crate::dump::{FILE_LIMIT, SIZE_ADVICE, read_file};
 use crate::world::decode_frame;
 use crate::{Happening, RunEvent, SentFrame};
@@ -66,11 +67,7 @@ fn join_boards(boards: &[Board]) -> Vec<RunEvent> {
     let time = |(board, local): (usize, u64)| i128::from(local) - clocks[board];
     let mut events: Vec<(i128, Happening)> = Vec::new();
     for (number, board) in boards.iter().enumerate() {
-        for (local, event) in &board.events {
-            if let BoardEvent::Happening(happening) = event {
-                events.push((time((number, *local)), happening.clone()));
-            }
-        }
+        events.extend(board.events.iter().map(|(local, what)| (time((number, *local)), what.clone())));
     }
     let first = events.iter().map(|(time, _)| *time).min().unwrap_or(0);
     let since_first = |time: i128| u64::try_from(time - first).unwrap_or(0);
@@ -95,16 +92,15 @@ fn join_boards(boards: &[Board]) -> Vec<RunEvent> {
 fn passages(boards: &[Board], clocks: &[i128]) -> Vec<Passage> {
     let mut passages: Vec<Passage> = Vec::new();
     let mut on_their_way: HashMap<&[u8], VecDeque<usize>> = HashMap::new();
-    let all =
-        || boards.iter().enumerate().flat_map(|(number, board)| board.events.iter().map(move |event| (number, event)));
-    for (number, (local, event)) in all() {
-        let BoardEvent::Sent(bytes) = event else { continue };
-        let Ok(frame) = decode_frame(boards[number].cluster, bytes) else { continue };
+    let all = |frames: fn(&Board) -> &Frames| {
+        boards.iter().enumerate().flat_map(move |(at, board)| frames(board).iter().map(move |frame| (at, frame)))
+    };
+    for (number, (local, bytes)) in all(|board| &board.sent) {
+        let Ok(frame) = decode_frame(ClusterId(boards[number].cluster), bytes) else { continue };
         on_their_way.entry(bytes).or_default().push_back(passages.len());
         passages.push(Passage { frame: SentFrame::of(&frame), sent: Some((number, *local)), received: None });
     }
-    for (number, (local, event)) in all() {
-        let BoardEvent::Received(bytes) = event else { continue };
+    for (number, (local, bytes)) in all(|board| &board.received) {
         let (received, time) = (Some((number, *local)), i128::from(*local).saturating_sub(clocks[number]));
         let is_earlier = |passage: &Passage| {
             passage.sent.is_some_and(|(board, local)| i128::from(local).saturating_sub(clocks[board]) <= time)
@@ -115,7 +111,7 @@ fn passages(boards: &[Board], clocks: &[i128]) -> Vec<Passage> {
         }
         if let Some(sent) = equal.pop_front() {
             passages[sent].received = received;
-        } else if let Ok(frame) = decode_frame(boards[number].cluster, bytes) {
+        } else if let Ok(frame) = decode_frame(ClusterId(boards[number].cluster), bytes) {
             passages.push(Passage { frame: SentFrame::of(&frame), sent: None, received });
         }
     }

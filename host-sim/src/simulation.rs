@@ -14,15 +14,14 @@ mod power;
 use std::rc::Rc;
 use std::task::{Context, Waker};
 
-use quoring::{NodeSet, Role};
-use quoring_core::Status;
+use quoring::{NodeSet, Role, Status};
 
-pub(crate) use self::boards::{Backup, Rollback};
-pub(crate) use self::end::Failover;
+use self::boards::{Backup, Rollback};
+use self::end::Failover;
 pub(crate) use self::id_conflict::IdConflict;
-use crate::client::{Clients, CommandSchedule, HistoryWriter, OPERATOR, Operator};
+use crate::client::{Client, Clients, HistoryWriter, OPERATOR, Operator};
 use crate::faults::{FaultPlan, Injection, MembershipPlan, choose_witness};
-use crate::node::{Chip, NodeFuture, ReadySet, Request, RequestBody, RequestKey, RequestKind};
+use crate::node::{Chip, NodeFuture, ReadySet};
 use crate::prng::Prng;
 use crate::world::{Micros, SimEvent, Source, Trace, World};
 use crate::{Fault, FaultSet, Options, Workload};
@@ -35,6 +34,8 @@ const HEALING_SPAN: Micros = 15_000_000;
 const HEALING_SPAN_PER_ENTRY: Micros = 40_000;
 /// More steps than this within one microsecond are an endless loop.
 const MAX_STEPS_AT_ONCE: u64 = 200_000;
+/// The pause before a fault is tried again that needs the right moment.
+const RETRY: Micros = 50_000;
 
 /// A simulated cluster with its clients and faults.
 pub(crate) struct Simulation {
@@ -54,10 +55,7 @@ pub(crate) struct Simulation {
     /// No fault begins before this time, because a second board has just stopped.
     quiet_until: Micros,
     failover: Option<Failover>,
-    /// No epoch begins before this time.
     next_epoch: Micros,
-    /// The number of leadership transfers that the operator has asked for.
-    transfers: u32,
     steps: u64,
     /// The time when it last advanced, and the number of steps until then.
     last_progress: (Micros, u64),
@@ -66,22 +64,18 @@ pub(crate) struct Simulation {
 /// A node as the simulator sees it.
 #[derive(Default)]
 struct NodeSlot {
-    /// The set of ready tasks, and the waker for the node's start.
-    ready: Option<(ReadySet, Waker)>,
-    running: Option<NodeFuture>,
+    /// The node while it has power, its ready tasks, and the waker for its start.
+    running: Option<(NodeFuture, ReadySet, Waker)>,
     starts: u64,
-    /// The command version of the node's firmware.
     command_version: u8,
     /// The node loses power after this many steps, for this long.
     crash: Option<(u32, Micros)>,
     /// The node loses power during its next write, for this long.
     crash_in_write: Option<Micros>,
-    /// No task of the node runs before this time.
     paused_until: Micros,
     /// Whether the store has failed and the node will be restarted.
     is_repair_planned: bool,
     backup: Option<Backup>,
-    /// Whether the next start has wrong voters in its configuration.
     is_misconfigured: bool,
     /// Whether a pause has begun and not yet delayed anything.
     is_pause_uncounted: bool,
@@ -103,11 +97,9 @@ impl Simulation {
         let membership = MembershipPlan::new(seed, faults, nodes, choose_witness(&options));
         let world = Rc::new(World::new(&options, &plan, membership.first_voters, trace));
         let mut prng = Prng::new(seed, "cluster");
-        let entries = workload.entries();
-        let span = (entries * FAULT_SPAN_PER_ENTRY).clamp(FAULT_SPAN.0, FAULT_SPAN.1);
+        let span = (workload.entries() * FAULT_SPAN_PER_ENTRY).clamp(FAULT_SPAN.0, FAULT_SPAN.1);
         let span = if faults == FaultSet::None { 0 } else { span };
-        let schedule = CommandSchedule { span, burst: prng.octaves(1, 64), entries };
-        let clients = Clients::new(&world, &options, schedule, plan.clients, history);
+        let clients = Clients::new(&world, &options, (span, prng.octaves(1, 64)), history);
         Self {
             world,
             slots: (0..=nodes).map(|_| NodeSlot::default()).collect(),
@@ -121,7 +113,6 @@ impl Simulation {
             quiet_until: 0,
             failover: None,
             next_epoch: 0,
-            transfers: 0,
             steps: 0,
             last_progress: (0, 0),
             options,
@@ -143,15 +134,17 @@ impl Simulation {
         }
         self.world.schedule(0, SimEvent::EpochStart);
         self.clients.use_nodes(self.with_log(NodeSet::first(self.options.nodes as u32)));
-        self.clients.start();
-        self.operator.start(&self.world);
+        self.clients.each.iter_mut().for_each(Client::act);
+        if !self.operator.is_done {
+            self.operator.pause(&self.world);
+        }
         let mut reported = 0;
         while !self.is_over() {
             if !self.step() {
                 let event = self.world.timeline.borrow_mut().next_event();
                 let is_wake = matches!(event, None | Some(SimEvent::Wake(_)));
                 event.into_iter().for_each(|event| self.handle(event));
-                if is_wake && self.world.timeline.borrow().is_empty() && self.pick_node().is_none() {
+                if is_wake && self.world.timeline.borrow().upcoming.is_empty() && self.pick_node().is_none() {
                     return self.stuck("no task is ready and no event is scheduled");
                 }
             }
@@ -161,14 +154,14 @@ impl Simulation {
             }
         }
         progress(self.clients.done());
-        if self.world.checkers.borrow().report.violations.is_empty() {
+        if self.world.is_clean() {
             self.compare_nodes();
         }
     }
 
     /// Whether everything is done, or something is wrong.
     fn is_over(&mut self) -> bool {
-        if !self.world.checkers.borrow().report.violations.is_empty() {
+        if !self.world.is_clean() {
             return true;
         }
         let now = self.world.now();
@@ -183,11 +176,9 @@ impl Simulation {
             Phase::Faults(_) => {}
             Phase::Healing(deadline) if now > deadline => self.stuck("not everything was done in time"),
             Phase::Healing(_) => {
-                let all_answered = || self.world.slots.iter().all(|slot| slot.inbox.borrow().is_idle());
-                return self.clients.are_done()
-                    && self.all_applied()
-                    && all_answered()
-                    && self.world.id_conflict.get().is_none();
+                let is_idle = || self.world.slots.iter().all(|slot| slot.inbox.borrow().is_idle());
+                let has_conflict = self.world.conflict.get().is_some();
+                return self.clients.are_done() && self.all_applied() && is_idle() && !has_conflict;
             }
         }
         false
@@ -218,7 +209,7 @@ impl Simulation {
     fn step(&mut self) -> bool {
         let Some(node) = self.pick_node() else { return false };
         let slot = &mut self.slots[node];
-        let (Some((ready, waker)), Some(running)) = (&slot.ready, &mut slot.running) else { return false };
+        let Some((running, ready, waker)) = &mut slot.running else { return false };
         ready.clear(ReadySet::START);
         if running.as_mut().poll(&mut Context::from_waker(waker)).is_ready() {
             // The node could not recover its log. An operator repairs the store, or replaces the
@@ -226,7 +217,7 @@ impl Simulation {
             slot.running = None;
             self.world.chips[node].borrow_mut().has_failed = false;
             let outage = self.prng.octaves(1_000, 500_000);
-            if self.world.checkers.borrow().is_damaged(node) {
+            if self.world.checkers.borrow().nodes[node].is_damaged {
                 self.restart_blank(node, outage);
             } else {
                 self.world.schedule_after(outage, SimEvent::NodeStart(node));
@@ -242,7 +233,7 @@ impl Simulation {
         let now = self.world.now();
         let mut ready_nodes = 0;
         for (node, slot) in self.slots.iter_mut().enumerate() {
-            if slot.ready.as_ref().is_some_and(|(ready, _)| slot.running.is_some() && ready.mask() != 0) {
+            if slot.running.as_ref().is_some_and(|(_, ready, _)| ready.mask() != 0) {
                 if slot.paused_until <= now {
                     ready_nodes |= 1 << node;
                 } else if std::mem::take(&mut slot.is_pause_uncounted) {
@@ -261,7 +252,7 @@ impl Simulation {
             None => {}
         }
         let slot = &mut self.slots[node];
-        if let Some(outage) = slot.crash_in_write.take_if(|_| self.world.chips[node].borrow().is_writing()) {
+        if let Some(outage) = slot.crash_in_write.take_if(|_| self.world.chips[node].borrow().is_writing) {
             let Chip { latency, slowness, .. } = *self.world.chips[node].borrow();
             let at = self.world.now() + self.prng.below(2 * latency * slowness);
             self.world.schedule(at, SimEvent::PowerLoss(node, outage));
@@ -284,11 +275,9 @@ impl Simulation {
         let world = Rc::clone(&self.world);
         match event {
             SimEvent::FrameArrival(delivery) => world.arrive(delivery),
-            SimEvent::ClientTimer(client) => self.clients.act(client),
+            SimEvent::ClientTimer(client) => self.clients.each[client].act(),
             SimEvent::RequestArrival(request) => world.receive_request(request),
-            SimEvent::ResponseArrival(response) if response.key.client == OPERATOR => {
-                self.on_operator_response(&response)
-            }
+            SimEvent::ResponseArrival(response) if response.key.client == OPERATOR => self.inform_operator(&response),
             SimEvent::ResponseArrival(response) => self.clients.receive(&response),
             SimEvent::Injection(node, injection) => self.inject(node, injection),
             SimEvent::PowerLoss(..) | SimEvent::EpochStart | SimEvent::OperatorTimer(_) if self.are_faults_paused() => {
@@ -358,8 +347,7 @@ impl Simulation {
                 world.slots[node].clock.borrow_mut().set_rate(now, ppm);
             }
             Injection::Pause { span } => {
-                let slot = &mut self.slots[node];
-                (slot.paused_until, slot.is_pause_uncounted) = (now + span, true);
+                (self.slots[node].paused_until, self.slots[node].is_pause_uncounted) = (now + span, true);
                 world.schedule(now + span, SimEvent::PauseEnd);
             }
             Injection::ReplaceBoard { outage, again, moves } => self.replace_board(node, outage, again, moves),
@@ -370,12 +358,7 @@ impl Simulation {
                 self.slots[node].is_misconfigured = true;
             }
             Injection::AddDuplicateId { tries } => self.add_second_board(node, tries),
-            Injection::TransferLeadership { to } => {
-                self.transfers += 1;
-                let key =
-                    RequestKey { client: OPERATOR, kind: RequestKind::Unawaited, sequence: 0, attempt: self.transfers };
-                world.send_request(Request { key, node, body: RequestBody::Transfer(to), cancel_after: None });
-            }
+            Injection::TransferLeadership { to } => self.operator.transfer(&world, node, to),
         }
     }
 

@@ -18,8 +18,7 @@ use std::fmt::Display;
 use std::rc::Rc;
 
 use allocation_counter::{AllocationInfo, opt_out};
-use quoring::{Halt, NodeSet};
-use quoring_core::{Bootstrap, ClusterId, Instant, Status, Term};
+use quoring::{Bootstrap, ClusterId, Halt, Instant, NodeSet, Status, Term};
 
 pub(crate) use self::attacker::{Attacker, SimLink, unsealed};
 pub(crate) use self::hardware::{Hardware, LOG_PAGES};
@@ -27,7 +26,7 @@ pub(crate) use self::network::{Delivery, LinkError, LinkProfile, Network, SimTra
 pub(crate) use self::timeline::{Micros, SimEvent, Timeline};
 pub(crate) use self::trace::{Source, Trace, decode_frame};
 use crate::checker::{CheckResult, Checkers};
-use crate::faults::{FaultPlan, TaskFaults, choose_witness};
+use crate::faults::{FaultPlan, FaultRates, choose_witness};
 use crate::node::{Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects};
 use crate::simulation::IdConflict;
 use crate::{Action, Checker, Counts, Fault, Options, PlantedFault, Workload};
@@ -42,25 +41,23 @@ pub(crate) struct World {
     /// The attacker, if the links are sealed.
     pub(crate) attacker: Option<RefCell<Attacker>>,
     pub(crate) hardware: Hardware,
-    /// The node that is a witness.
     pub(crate) witness: Option<usize>,
     /// The bootstrap record, if it is written to all media before the first start.
     pub(crate) bootstrap: Option<Bootstrap>,
     pub(crate) size: NodeSize,
-    pub(crate) task_faults: TaskFaults,
+    pub(crate) rates: FaultRates,
     /// Two boards with one id, while there are any. The second board has the slot after the last
     /// node.
-    pub(crate) id_conflict: Cell<Option<IdConflict>>,
+    pub(crate) conflict: Cell<Option<IdConflict>>,
     /// The chip and everything else of each node, and of the second board.
     pub(crate) chips: Vec<RefCell<Chip>>,
     pub(crate) slots: Vec<SharedSlot>,
-    /// The application under test, if there is one.
     pub(crate) subjects: RefCell<Option<Subjects>>,
     /// Clients send only reads before this time.
     pub(crate) writes_paused_until: Cell<Micros>,
     pub(crate) checkers: RefCell<Checkers>,
-    /// The tasks that were polled last, as a ring buffer, and its next position.
-    recent_tasks: Cell<([&'static str; 8], usize)>,
+    /// The tasks that were polled last, the newest last.
+    recent_tasks: RefCell<[&'static str; 8]>,
     /// The number of clock reads in the current poll.
     clock_reads: Cell<u32>,
     pub(crate) counts: RefCell<Counts>,
@@ -112,14 +109,14 @@ impl World {
             witness,
             bootstrap: is_provisioned.then_some(Bootstrap { id: seed as u32 | 1, voters }),
             size,
-            task_faults: plan.tasks,
-            id_conflict: Cell::new(None),
+            rates: plan.rates,
+            conflict: Cell::new(None),
             chips: (0..slots).map(|slot| Chip::new(seed, slot, hardware.geometry, plan.store_latency).into()).collect(),
             slots: (0..slots).map(|_| SharedSlot::default()).collect(),
             subjects: options.subject.clone().map(|source| Subjects::new(source, slots)).into(),
             writes_paused_until: Cell::new(0),
             checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness).into(),
-            recent_tasks: Cell::default(),
+            recent_tasks: RefCell::default(),
             clock_reads: Cell::new(0),
             counts: RefCell::default(),
             allocations: Cell::default(),
@@ -136,7 +133,7 @@ impl World {
 
     /// Returns the id of the node in this slot.
     pub(crate) fn node_id(&self, slot: usize) -> usize {
-        if slot == self.nodes() { self.id_conflict.get().map_or(slot, |conflict| conflict.node) } else { slot }
+        if slot == self.nodes() { self.conflict.get().map_or(slot, |conflict| conflict.node) } else { slot }
     }
 
     pub(crate) fn count_fault(&self, fault: Fault) {
@@ -147,9 +144,12 @@ impl World {
         self.counts.borrow_mut().actions[action as usize] += 1;
     }
 
-    /// Whether the code under test has this fault.
     pub(crate) fn has_planted(&self, fault: PlantedFault) -> bool {
         self.planted == Some(fault)
+    }
+
+    pub(crate) fn is_clean(&self) -> bool {
+        self.checkers.borrow().report.violations.is_empty()
     }
 
     /// Shows the checkers an event of a node, or of none.
@@ -159,20 +159,14 @@ impl World {
         uncounted(|| event(checkers))
     }
 
-    pub(crate) fn check(
-        &self,
-        checker: Checker,
-        node: impl Into<Option<usize>>,
-        check: impl FnOnce(&mut Checkers) -> CheckResult,
-    ) {
-        self.observe(node, |checkers| {
-            let result = check(checkers);
-            checkers.report.check(checker, result);
-        });
+    pub(crate) fn check(&self, checker: Checker, node: usize, check: impl FnOnce(&mut Checkers) -> CheckResult) {
+        if let Err(what) = self.observe(node, check) {
+            self.report(checker, node, what);
+        }
     }
 
     pub(crate) fn report(&self, checker: Checker, node: impl Into<Option<usize>>, what: impl Display) {
-        self.check(checker, node, |_| Err(what.to_string()));
+        self.observe(node, |checkers| checkers.report.check(checker, Err(what.to_string())));
     }
 
     /// Reports a node that has failed although nothing was wrong with its store.
@@ -183,9 +177,8 @@ impl World {
     /// Records that a task was polled. A started node must never allocate.
     pub(crate) fn record_poll(&self, node: usize, task: &'static str, allocated: AllocationInfo) {
         // P13
-        let (mut tasks, place) = self.recent_tasks.get();
-        tasks[place] = task;
-        self.recent_tasks.set((tasks, (place + 1) % tasks.len()));
+        self.recent_tasks.borrow_mut().copy_within(1.., 0);
+        self.recent_tasks.borrow_mut()[7] = task;
         self.clock_reads.set(0);
         let AllocationInfo { count_total: count, bytes_total: bytes, .. } = allocated;
         if count > 0 {
@@ -201,18 +194,13 @@ impl World {
     /// The task has read its clock 100,000 times without returning.
     pub(crate) fn record_clock_read(&self) {
         let reads = self.clock_reads.replace(self.clock_reads.get() + 1);
-        assert!(
-            reads < 100_000,
-            "a task reads its clock without end; the last polled tasks were {}",
-            self.recent_polls()
-        );
+        let recent = || self.recent_polls();
+        assert!(reads < 100_000, "a task reads its clock without end; the last polled tasks were {}", recent());
     }
 
     /// Returns the names of the tasks that were polled last, the newest last.
     pub(crate) fn recent_polls(&self) -> String {
-        let (mut tasks, place) = self.recent_tasks.get();
-        tasks.rotate_left(place);
-        tasks.join(", ")
+        self.recent_tasks.borrow().join(", ")
     }
 
     /// Checks the leases of all nodes. A step of any node can elect a new leader.

@@ -255,12 +255,9 @@ fn public_documentation_names_no_requirements() {
     report(&wrong, "lines of documentation name requirements");
 }
 
-/// A crate cannot include the files of another one.
 #[test]
 fn the_valve_of_the_guide_is_the_one_that_is_tested() {
-    for name in ["drivers/examples/valve/valve.rs", "host-sim/tests/simulator/valve.rs"] {
-        let source = read(name);
-        let (_, code) = source.split_once("\n\n").expect("a comment comes first");
-        assert!(read("drivers/guide/time.md").contains(code), "{name} differs from the guide");
-    }
+    let source = read("drivers/examples/valve/valve.rs");
+    let (_, code) = source.split_once("\n\n").expect("a comment comes first");
+    assert!(read("drivers/guide/time.md").contains(code), "the example differs from the guide");
 }

@@ -1,7 +1,7 @@
 //! Commitment (Raft section 5.4.2): when a node considers an entry committed, it is durable on a
 //! quorum of the members and never replaced on any node.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use quoring_core::{Members, NodeSet, Role, Status};
 use quoring_ring::Kind;
@@ -20,7 +20,7 @@ pub(crate) struct CommitChecker {
     /// The committed configurations, and the indices of their entries.
     configurations: Vec<(u64, Members)>,
     /// For each node, the last entry whose durable copy was compared with the committed one.
-    compared: BTreeMap<usize, u64>,
+    pub(super) compared: HashMap<usize, u64>,
 }
 
 impl CommitChecker {
@@ -58,7 +58,7 @@ impl CommitChecker {
         let compared = self.compared.get(&node).copied().unwrap_or(0);
         for index in compared + 1..=status.committed.min(status.durable).0 {
             let is_same = logs[node].holds(index, self.get(index));
-            require!(is_same, "considers its entry {index} committed, but another entry is committed there");
+            require!(is_same, "considers its entry {index} committed, but another entry is committed there")?;
             self.compared.insert(node, index);
         }
         Ok(())
@@ -81,42 +81,33 @@ impl CommitChecker {
         // two voters, it is enough that it has such an entry.
         let (end, own) = (self.get(committed).map_or(0, |entry| entry.term), &logs[node]);
         let has_own_entry = own.get(own.last()).is_some_and(|entry| entry.term == term);
-        require!(
-            status.role != Role::Leader || end == term || status.members.electorate().len() <= 2 && has_own_entry,
-            "the leader of term {term} committed entry {committed} of the earlier term {end} by counting replicas"
-        );
-        Ok(())
+        let is_safe = end == term || status.members.electorate().len() <= 2 && has_own_entry;
+        let what = format_args!("committed entry {committed} of the earlier term {end} by counting replicas");
+        require!(status.role != Role::Leader || is_safe, "the leader of term {term} {what}")
     }
 
     /// Checks a write of entry `index`, which truncates the log if the entry is not the next one.
     pub(super) fn check_write(&self, log: &DurableLog, index: u64, entry: &EntryDigest) -> CheckResult {
         let replaces = self.get(index).is_some_and(|committed| log.get(index) == Some(committed) && committed != entry);
-        require!(!replaces, "replaced the committed entry {index} by one of term {}", entry.term);
+        require!(!replaces, "replaced the committed entry {index} by one of term {}", entry.term)?;
         self.check_truncation(log, index)
     }
 
     pub(super) fn check_truncation(&self, log: &DurableLog, index: u64) -> CheckResult {
         for place in index + 1..=log.last().min(self.last()) {
             let is_committed = log.get(place) == self.get(place);
-            require!(!is_committed, "removed the committed entry {place}: the log now ends with entry {index}");
+            require!(!is_committed, "removed the committed entry {place}: the log now ends with entry {index}")?;
         }
         Ok(())
-    }
-
-    pub(super) fn on_medium_replaced(&mut self, node: usize) {
-        self.compared.remove(&node);
     }
 
     /// Checks that the command at `index` may be reported as applied. `term` is the term of the
     /// proposal, if the node knows it.
     pub(super) fn check_acknowledged(&self, index: u64, term: Option<u32>) -> CheckResult {
         let (entry, last) = (self.get(index), self.last());
-        require!(entry.is_some(), "told a client that entry {index} is applied; only {last} entries are committed");
-        require!(
-            term.is_none() || term == entry.map(|entry| entry.term),
-            "told a client that its command is applied at index {index}; another entry is committed there"
-        );
-        Ok(())
+        require!(entry.is_some(), "told a client that entry {index} is applied; only {last} entries are committed")?;
+        let what = format_args!("its command is applied at index {index}; another entry is committed there");
+        require!(term.is_none() || term == entry.map(|entry| entry.term), "told a client that {what}")
     }
 }
 
@@ -135,9 +126,8 @@ fn find_on_quorum<'l>(index: u64, newest: &Members, logs: &'l DurableLogs) -> Re
     let counted = || logs.counted().map(|(_, log)| (log, holders(log)));
     let Some((log, nodes)) = counted().find(|&(log, nodes)| is_quorum(log, nodes)) else {
         let most = counted().map(|(_, nodes)| nodes).max_by_key(|nodes| nodes.len()).unwrap_or_default();
-        return Err(format!(
-            "considers entry {index} committed, but of the members ({newest}) only nodes {most} hold it"
-        ));
+        let holders = format!("of the members ({newest}) only nodes {most} hold it");
+        return Err(format!("considers entry {index} committed, but {holders}"));
     };
     Ok((log, logs.witness.is_some_and(|(witness, _)| !is_quorum(log, nodes.without(witness)))))
 }

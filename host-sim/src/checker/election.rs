@@ -2,23 +2,22 @@
 //! and a node votes at most once in a term. This holds over restarts, and even if the node loses
 //! its medium.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use quoring_core::{Duration, NodeId, NodeSet, Role, Status, Term};
 
 use super::CheckResult;
 
-/// The leaders and the votes of all terms.
 #[derive(Default)]
 pub(crate) struct ElectionChecker {
     leaders: BTreeMap<u32, usize>,
     /// The candidate that each node has voted for in each term.
-    votes: BTreeMap<(usize, u32), usize>,
+    votes: HashMap<(usize, u32), usize>,
     /// The terms whose leaders had the votes of a quorum.
-    elected: BTreeSet<u32>,
+    elected: HashSet<u32>,
     /// The term in which each node has recovered. In this term its vote counts as given to itself,
     /// because it may have voted before.
-    recovered_in: BTreeMap<usize, u32>,
+    pub(super) recovered_in: HashMap<usize, u32>,
 }
 
 impl ElectionChecker {
@@ -34,16 +33,14 @@ impl ElectionChecker {
     /// The node is the leader of a term. There must be no other.
     pub(crate) fn check_leader(&mut self, node: usize, term: u32) -> CheckResult {
         let first = *self.leaders.entry(term).or_insert(node);
-        require!(first == node, "became leader of term {term}, but node {first} is its leader");
-        Ok(())
+        require!(first == node, "became leader of term {term}, but node {first} is its leader")
     }
 
     /// Checks a lease that holds for this time: meanwhile, no later term may have a leader.
     pub(crate) fn check_lease(&self, Term(term): Term, Duration(rest): Duration) -> CheckResult {
         let newest = self.leaders.last_key_value().map_or(0, |(&term, _)| term);
         let is_safe = rest == 0 || term >= newest;
-        require!(is_safe, "holds a lease of term {term} for another {rest} us, although term {newest} has a leader");
-        Ok(())
+        require!(is_safe, "holds a lease of term {term} for another {rest} us, although term {newest} has a leader")
     }
 
     /// Checks the role of a node. If it has become leader, a quorum of its members must have voted
@@ -54,18 +51,13 @@ impl ElectionChecker {
             return Ok(());
         }
         self.check_leader(node, term)?;
+        if !self.elected.insert(term) {
+            return Ok(());
+        }
         let has_voted = |&id: &NodeId| self.votes.get(&(id.get().into(), term)) == Some(&node) || Some(id) == witness;
         let voters: NodeSet = members.electorate().iter().filter(has_voted).collect();
-        require!(
-            !self.elected.insert(term) || members.is_quorum(voters),
-            "became leader of term {term} with the votes of nodes {voters}; the members are: {members}"
-        );
-        Ok(())
-    }
-
-    /// The node has recovered from the others in this term.
-    pub(super) fn on_recovered(&mut self, node: usize, term: u32) {
-        self.recovered_in.insert(node, term);
+        let what = format_args!("became leader of term {term} with the votes of nodes {voters}");
+        require!(members.is_quorum(voters), "{what}; the members are: {members}")
     }
 
     /// The node has another medium. It cannot win the elections that it has asked votes for, so
@@ -79,7 +71,7 @@ impl ElectionChecker {
         let vote = usize::from(flags & 31);
         if flags != 0 && (vote != node || self.recovered_in.get(&node) != Some(&term)) {
             let first = *self.votes.entry((node, term)).or_insert(vote);
-            require!(first == vote, "voted for node {vote} in term {term}, although it had voted for node {first}");
+            require!(first == vote, "voted for node {vote} in term {term}, although it had voted for node {first}")?;
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use crate::node::{Command, Effect, Op, Query, Reply, Route};
 pub(crate) struct LinearizabilityChecker {
     /// The model, which shares no code with the application on the nodes: the results of each
     /// query, by the index from which they hold.
-    values: BTreeMap<Query, BTreeMap<u64, u64>>,
+    values: HashMap<Query, BTreeMap<u64, u64>>,
     lines: u64,
     /// The number of commands that took effect.
     pub(crate) effects: u64,
@@ -57,12 +57,9 @@ impl LinearizabilityChecker {
             Some(Invocation { earliest, index: first, .. }) if matches!(effect, Effect::Applied(_)) => {
                 let what = format_args!("command {sequence} of client {client} took effect at index");
                 let first = first.replace(index).unwrap_or(index);
-                require!(first == index, "{what} {first} and again at index {index}");
-                require!(
-                    index > *earliest,
-                    "{what} {index}, although index {earliest} had returned before the command began"
-                );
-                Ok(())
+                require!(first == index, "{what} {first} and again at index {index}")?;
+                let is_later = index > *earliest;
+                require!(is_later, "{what} {index}, although index {earliest} had returned before the command began")
             }
             _ => Ok(()),
         }
@@ -73,15 +70,14 @@ impl LinearizabilityChecker {
         let (digest, right) =
             *self.entries.get(&index).ok_or_else(|| format!("answered entry {index}, which no node has applied"))?;
         let is_same = digest == Command::digest(command);
-        require!(is_same, "answered a command with the response to another one, entry {index}: {reply:?}");
-        require!(reply == right, "answered entry {index} with {reply:?}; expected {right:?}");
-        Ok(())
+        require!(is_same, "answered a command with the response to another one, entry {index}: {reply:?}")?;
+        require!(reply == right, "answered entry {index} with {reply:?}; expected {right:?}")
     }
 
     /// A client got the response to its command, which must have taken effect.
     pub(crate) fn check_returned(&mut self, client: u8, sequence: u32) -> CheckResult {
         let index = self.commands.get(&(client, sequence)).and_then(|invocation| invocation.index);
-        require!(index.is_some(), "command {sequence} of client {client} has returned, but never took effect");
+        require!(index.is_some(), "command {sequence} of client {client} has returned, but never took effect")?;
         self.returned = self.returned.max(index.unwrap_or(0));
         Ok(())
     }
@@ -93,17 +89,10 @@ impl LinearizabilityChecker {
     /// Checks the result of a client's read in the state after `index`.
     pub(crate) fn check_read(&self, read: (u8, u32), index: u64, query: Query, value: Option<u64>) -> CheckResult {
         let (client, earliest) = (read.0, *self.reads.get(&read).ok_or("answered a read that no client began")?);
-        require!(
-            index >= earliest,
-            "gave client {client} a stale read: the state after entry {index}, although entry {earliest} had returned \
-             before the read began"
-        );
-        let right = self.query(index, query);
-        require!(
-            value == Some(right),
-            "read {value:?} for {query:?} in the state after entry {index}; expected {right}"
-        );
-        Ok(())
+        let stale = format_args!("gave client {client} a stale read: the state after entry {index}");
+        require!(index >= earliest, "{stale}, although entry {earliest} had returned before the read began")?;
+        let (right, what) = (self.query(index, query), format_args!("read {value:?} for {query:?}"));
+        require!(value == Some(right), "{what} in the state after entry {index}; expected {right}")
     }
 
     /// A read ends, with the state after `index` or without a result.
@@ -145,7 +134,6 @@ impl LinearizabilityChecker {
 mod tests {
     use super::*;
 
-    /// Returns a command that writes to register 0.
     fn put(client: u8, sequence: u32, value: u64) -> Vec<u8> {
         Command::proposal(client, sequence, Op::Put { register: 0, value })
     }

@@ -2,7 +2,7 @@
 //! are equal up to that entry. This is checked for everything that was ever durable or sent.
 
 use std::collections::HashMap;
-use std::ops::{Index, IndexMut};
+use std::ops::Index;
 
 use quoring_core::{EntryId, LogIndex, Members, NodeId, NodeSet, RequestId, Snapshot, Term};
 use quoring_ring::{Kind, Record, Records, extend};
@@ -25,7 +25,6 @@ pub(crate) struct EntryDigest {
     pub(super) kind: Kind,
     /// The request id, if the entry is a command of a session.
     pub(super) request: Option<RequestId>,
-    /// The members, if the entry is a configuration.
     pub(super) members: Option<Members>,
     digest: u64,
 }
@@ -101,7 +100,6 @@ impl DurableLog {
         index <= self.covered() || self.get(index) == entry
     }
 
-    /// Whether this log contains all entries of the other one.
     fn contains(&self, other: &Self) -> bool {
         let (own, others) = (self.chained(other.last()), other.chained(other.last()));
         self.last() >= other.end() && own.is_some() && own == others
@@ -115,7 +113,6 @@ impl DurableLog {
         if covered == self.base || is_in_log { self.last() } else { covered.index.0 }
     }
 
-    /// Returns the members of a node that starts with this log.
     pub(crate) fn members_after_restart(&self) -> Option<Members> {
         match self.snapshot {
             Some(snapshot) if self.last_after_restart() != self.last() => Some(snapshot.members),
@@ -144,13 +141,13 @@ impl DurableLog {
                 }
             }
             DurableRecord::Entry { index, term, kind, payload } => {
-                self.append_entry(index, EntryDigest::new(term, kind, payload));
+                self.push(index, EntryDigest::new(term, kind, payload))
             }
             DurableRecord::Reset { index, term } => self.reset(index, term, 0),
         }
     }
 
-    fn append_entry(&mut self, index: u64, entry: EntryDigest) {
+    fn push(&mut self, index: u64, entry: EntryDigest) {
         self.see_term(entry.term);
         let Some(place) = index.checked_sub(self.base.index.0 + 1) else { return };
         self.entries.truncate(place as usize);
@@ -183,7 +180,7 @@ impl DurableLog {
 /// The durable logs of all nodes, and digests of all logs that were ever seen.
 #[derive(Default)]
 pub(crate) struct DurableLogs {
-    logs: Vec<DurableLog>,
+    pub(crate) each: Vec<DurableLog>,
     /// The number of nodes. There can be one more log, of a second board with the id of a node.
     nodes: usize,
     /// For each node whose medium was replaced: its log at that time, until it has recovered.
@@ -203,13 +200,7 @@ impl Index<usize> for DurableLogs {
     type Output = DurableLog;
 
     fn index(&self, node: usize) -> &DurableLog {
-        &self.logs[node]
-    }
-}
-
-impl IndexMut<usize> for DurableLogs {
-    fn index_mut(&mut self, node: usize) -> &mut DurableLog {
-        &mut self.logs[node]
+        &self.each[node]
     }
 }
 
@@ -217,7 +208,7 @@ impl DurableLogs {
     /// Returns `count` empty logs, of which the first `nodes` belong to nodes.
     pub(super) fn new(count: usize, nodes: usize) -> Self {
         let (lost_logs, lost_copies) = (vec![None; count], vec![None; count]);
-        Self { logs: vec![DurableLog::default(); count], nodes, lost_logs, lost_copies, ..Self::default() }
+        Self { each: vec![DurableLog::default(); count], nodes, lost_logs, lost_copies, ..Self::default() }
     }
 
     /// Returns the log that the node had when its medium was replaced, until it has recovered.
@@ -250,12 +241,12 @@ impl DurableLogs {
 
     /// Whether the newest members in one of the logs are at most two voters.
     pub(super) fn is_pair(&self) -> bool {
-        let mut newest = self.logs.iter().filter_map(|log| log.configuration_at(log.last()));
+        let mut newest = self.each.iter().filter_map(|log| log.configuration_at(log.last()));
         newest.any(|(_, members)| members.electorate().len() <= 2)
     }
 
     pub(super) fn on_medium_replaced(&mut self, node: usize, log: DurableLog) {
-        let before = std::mem::replace(&mut self[node], log);
+        let before = std::mem::replace(&mut self.each[node], log);
         // With two voters, a node acknowledges entries while it recovers.
         if (before.is_voter || self.is_pair()) && self.lost_log(node).is_none_or(|lost| lost.end() <= before.end()) {
             self.lost_logs[node] = Some(before);
@@ -273,27 +264,24 @@ impl DurableLogs {
         if self.ends_recovery(node, flags) {
             (self.lost_logs[node], self.lost_copies[node]) = (None, None);
         }
-        self[node].append(DurableRecord::Vote { term, flags, incarnation });
+        self.each[node].append(DurableRecord::Vote { term, flags, incarnation });
     }
 
     /// The node's log is empty and continues after this entry.
     pub(super) fn reset(&mut self, node: usize, index: u64, term: u32) -> CheckResult {
         let before = self.chains.get(&(index, term)).copied();
-        self[node].reset(index, term, before.unwrap_or(0));
-        require!(before.is_some(), "reset its log to entry {index} of term {term}, which never existed");
-        Ok(())
+        self.each[node].reset(index, term, before.unwrap_or(0));
+        require!(before.is_some(), "reset its log to entry {index} of term {term}, which never existed")
     }
 
     /// An entry is durable. It replaces everything from its index on.
     pub(super) fn append_entry(&mut self, node: usize, index: u64, entry: EntryDigest) -> CheckResult {
-        let log = &mut self.logs[node];
+        let log = &mut self.each[node];
         let (base, last) = (log.base.index.0, log.last());
-        require!(
-            base < index && index <= last + 1,
-            "wrote entry {index} to a log that begins after entry {base} and ends with entry {last}"
-        );
+        let fits = base < index && index <= last + 1;
+        require!(fits, "wrote entry {index} to a log that begins after entry {base} and ends with entry {last}")?;
         self.replaced += last + 1 - index;
-        log.append_entry(index, entry);
+        log.push(index, entry);
         // A medium that was rolled back may get all missing entries before its node notices.
         self.lost_logs[node].take_if(|lost| log.is_voter && log.contains(lost));
         self.check_chain(index, entry.term, self[node].chain())
@@ -306,7 +294,7 @@ impl DurableLogs {
         for (place, record) in (prev + 1..).zip(Records::new(records)) {
             let Record { header, payload, .. } = record.map_err(|error| format!("sent an invalid record: {error}"))?;
             let index = extend(place, header.index_low);
-            require!(index == place, "sent entry {index} in the place of entry {place}");
+            require!(index == place, "sent entry {index} in the place of entry {place}")?;
             chain = EntryDigest::new(header.term, header.kind, payload).chain(chain);
             self.check_chain(index, header.term, chain)?;
         }
@@ -314,11 +302,7 @@ impl DurableLogs {
     }
 
     fn check_chain(&mut self, index: u64, term: u32, chain: u64) -> CheckResult {
-        require!(
-            *self.chains.entry((index, term)).or_insert(chain) == chain,
-            "entry {index} of term {term} differs from another entry with this index and term, or follows a \
-             different log"
-        );
-        Ok(())
+        const WHAT: &str = "differs from another entry with this index and term, or follows a different log";
+        require!(*self.chains.entry((index, term)).or_insert(chain) == chain, "entry {index} of term {term} {WHAT}")
     }
 }

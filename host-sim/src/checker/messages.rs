@@ -4,16 +4,17 @@
 
 // E2, E3, L4
 
-use quoring_core::wire::{Append, AppendResponse, Frame, Message, VoteResponse};
+use quoring_core::wire::{Append, AppendResponse, Frame, Message};
 use quoring_core::{NodeId, Term};
 
 use super::{CheckResult, CommitChecker, DurableLogs, vote_for};
+use crate::SentFrame;
 use crate::world::{CLUSTER, decode_frame};
 
 /// Decodes a frame that the node with this id sends.
 pub(crate) fn check_sender(id: usize, bytes: &[u8]) -> Result<Frame<'_>, String> {
     let frame = decode_frame(CLUSTER, bytes).map_err(|_| "sent an invalid frame")?;
-    require!(usize::from(frame.from.get()) == id, "sent a frame in the name of node {}", frame.from);
+    require!(usize::from(frame.from.get()) == id, "sent a frame in the name of node {}", frame.from)?;
     Ok(frame)
 }
 
@@ -27,34 +28,21 @@ pub(super) fn check_claims(frame: &Frame<'_>, node: usize, logs: &DurableLogs, c
         Message::AppendResponse(response) => response.matched.0 > 0 && !logs.is_pair(),
         _ => false,
     };
-    require!(log.is_voter || !counts_in_quorum, "took part in a quorum before it had recovered its lost log");
+    require!(log.is_voter || !counts_in_quorum, "took part in a quorum before it had recovered its lost log")?;
     let voted = |Term(term), candidate: NodeId, what: &str| {
         // If a later term is durable already, the vote came before it. The election checker has
         // seen that vote.
         let is_durable = term < durable || (term, vote_for(candidate)) == (durable, log.vote());
-        require!(is_durable, "{what} for node {candidate} in term {term}, but this vote is not durable");
-        Ok(())
+        require!(is_durable, "{what} for node {candidate} in term {term}, but this vote is not durable")
     };
-    let what = match frame.message {
+    match frame.message {
         Message::PreVote(_) | Message::PreVoteResponse(_) => return Ok(()),
         Message::DuplicateId(_) | Message::WitnessRequest(_) | Message::WitnessResponse(_) => return Ok(()),
         Message::Vote(_) | Message::TransferVote(_) => return voted(frame.term, frame.from, "asked for votes"),
-        Message::VoteResponse(VoteResponse { term, granted: true }) => {
-            return voted(term, frame.to, "granted its vote");
-        }
-        Message::VoteResponse(_) => "answered",
-        Message::Append(_) => "sent entries",
-        Message::AppendResponse(_) => "acknowledged",
-        Message::AppendRefusal(_) => "refused",
-        Message::InstallSnapshot(_) => "sent a snapshot",
-        Message::SnapshotResponse(_) => "acknowledged a snapshot chunk",
-        Message::ConfirmLeadership(_) | Message::ConfirmLeadershipResponse(_) => "confirmed the leader",
-        Message::ReadIndex(_) | Message::ReadIndexResponse(_) => "exchanged a read index",
-        Message::TimeoutNow(_) => "started a leadership transfer",
-        Message::Forward(_) | Message::ForwardResponse(_) => "exchanged forwarded commands",
-        Message::Recover(_) | Message::RecoverResponse(_) => "sent its state",
-    };
-    require!(frame.term.0 <= durable, "{what} in term {}, but only term {durable} is durable", frame.term);
+        Message::VoteResponse(vote) if vote.granted => return voted(vote.term, frame.to, "granted its vote"),
+        _ => {}
+    }
+    require!(frame.term.0 <= durable, "sent a frame of {}; only term {durable} is durable", SentFrame::of(frame).text)?;
     let (last, end, covered) = (commit.last(), log.end(), log.covered());
     match frame.message {
         Message::Append(Append { commit, .. }) if commit.0 > last => {

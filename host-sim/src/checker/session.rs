@@ -4,10 +4,9 @@
 
 // C11
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
-use quoring::SessionId;
-use quoring_core::{ClientId, RequestId};
+use quoring::{ClientId, RequestId, SessionId};
 use quoring_ring::Kind;
 
 use super::{CheckResult, CommitChecker};
@@ -17,10 +16,9 @@ use super::{CheckResult, CommitChecker};
 pub(crate) struct SessionChecker {
     /// For each committed entry, whether the application gets it.
     for_application: Vec<bool>,
-    open: BTreeMap<ClientId, OpenSession>,
+    open: HashMap<ClientId, OpenSession>,
     /// The index at which each command took effect.
     effects: HashMap<(SessionId, u32), u64>,
-    /// The client ids that were assigned.
     ids: HashSet<ClientId>,
     /// For each node and incarnation in a client id, the start of the node.
     incarnations: HashMap<(usize, u32), u64>,
@@ -70,11 +68,8 @@ impl SessionChecker {
     pub(super) fn check_apply(&mut self, index: u64, request: &RequestId) -> CheckResult {
         let (session, number) = (SessionId { client: request.client, opened: request.session }, request.sequence);
         let first = self.effects.insert((session, number), index).unwrap_or(index);
-        require!(
-            first == index,
-            "command {number} of session {session} took effect at entry {first} and again at entry {index}"
-        );
-        Ok(())
+        let what = format_args!("command {number} of session {session}");
+        require!(first == index, "{what} took effect at entry {first} and again at entry {index}")
     }
 
     /// Checks a response to a command. `claimed` is the index in the response.
@@ -82,25 +77,20 @@ impl SessionChecker {
         let what = format_args!("answered command {number} of session {session}");
         let index = *self.effects.get(&(session, number)).ok_or_else(|| format!("{what}, which never took effect"))?;
         let claimed = claimed.unwrap_or(index);
-        require!(claimed == index, "{what} with the response to entry {claimed}; it took effect at entry {index}");
-        Ok(())
+        require!(claimed == index, "{what} with the response to entry {claimed}; it took effect at entry {index}")
     }
 
-    /// Checks that the session has expired, as a client was told.
     pub(crate) fn check_expired(&self, session: SessionId) -> CheckResult {
-        require!(self.get(session).is_none(), "told a client that session {session} has expired, but it is open");
-        Ok(())
+        require!(self.get(session).is_none(), "told a client that session {session} has expired, but it is open")
     }
 
     /// Checks that the session has a later command than this one, as a client was told. The session
     /// may have expired since.
     pub(crate) fn check_superseded(&self, session: SessionId, number: u32) -> CheckResult {
         let is_later = |&(other, later): &(SessionId, u32)| other == session && later > number;
-        require!(
-            self.get(session).is_some_and(|open| open.last > number) || self.effects.keys().any(is_later),
-            "told a client that command {number} of session {session} is superseded, but there is no later command"
-        );
-        Ok(())
+        let has_later = self.get(session).is_some_and(|open| open.last > number) || self.effects.keys().any(is_later);
+        let what = format_args!("command {number} of session {session}");
+        require!(has_later, "told a client that {what} is superseded, but there is no later command")
     }
 
     fn get(&self, session: SessionId) -> Option<&OpenSession> {
@@ -111,11 +101,10 @@ impl SessionChecker {
     /// of the node.
     pub(crate) fn check_new_id(&mut self, client: ClientId, node: usize, start: u64) -> CheckResult {
         let (owner, incarnation) = (client.node().map(|id| id.get().into()), client.incarnation());
-        require!(owner == Some(node), "opened session {client}, whose id belongs to another node");
-        require!(self.ids.insert(client), "used the id of session {client} a second time");
+        require!(owner == Some(node), "opened session {client}, whose id belongs to another node")?;
+        require!(self.ids.insert(client), "used the id of session {client} a second time")?;
         let first = *self.incarnations.entry((node, incarnation)).or_insert(start);
-        require!(first == start, "used incarnation {incarnation} in start {start}, and also in start {first}");
-        Ok(())
+        require!(first == start, "used incarnation {incarnation} in start {start}, and also in start {first}")
     }
 }
 

@@ -6,18 +6,15 @@
 
 // P4, P5
 
-use quoring_core::{Role, Status, Term};
-use quoring_ring::Position;
+use quoring::{Position, Role, Status, Term};
 
 use super::{CheckResult, CommitChecker, DurableLog};
 
 /// Checks the first status after a start against the durable log.
 pub(super) fn check_start(status: &Status, log: &DurableLog) -> CheckResult {
     let (last, term, durable, durable_term) = (status.last.0, status.term.0, log.last_after_restart(), log.term());
-    require!(
-        (last, term) == (durable, durable_term),
-        "started with {last} entries in term {term}; {durable} entries and term {durable_term} were durable"
-    );
+    let what = format_args!("{durable} entries and term {durable_term} were durable");
+    require!((last, term) == (durable, durable_term), "started with {last} entries in term {term}; {what}")?;
     check_watermarks(None, status, log)
 }
 
@@ -31,34 +28,29 @@ pub(super) fn check_watermarks(before: Option<Status>, status: &Status, log: &Du
             ("the snapshot index", before.snapshot.0, snapshot.0),
             ("the first index", before.start.0, start.0),
         ] {
-            require!(before <= after, "{name} went back from {before} to {after}");
+            require!(before <= after, "{name} went back from {before} to {after}")?;
         }
         check_order("the earlier flushed position", before.flushed, "the current one", flushed)?;
         check_order("the earlier accepted position", before.accepted, "the current one", accepted)?;
     }
     check_order("the flushed position", flushed, "the accepted position", accepted)?;
-    require!(
-        applied <= committed.min(durable) && committed.max(durable) <= last,
-        "the indices are out of order: applied {applied}, durable {durable}, committed {committed}, last {last}"
-    );
+    let is_ordered = applied <= committed.min(durable) && committed.max(durable) <= last;
+    let indices = format_args!("applied {applied}, durable {durable}, committed {committed}, last {last}");
+    require!(is_ordered, "the indices are out of order: {indices}")?;
     let end = log.end();
-    require!(durable.0 <= end, "considers entries up to {durable} durable; its medium holds entries up to {end}");
-    Ok(())
+    require!(durable.0 <= end, "considers entries up to {durable} durable; its medium holds entries up to {end}")
 }
 
 fn check_order(low_name: &str, low: Position, high_name: &str, high: Position) -> CheckResult {
-    require!(!high.precedes(low), "{low_name} {} is after {high_name} {}", low.get(), high.get());
-    Ok(())
+    require!(!high.precedes(low), "{low_name} {} is after {high_name} {}", low.get(), high.get())
 }
 
 /// Checks that a node uses the newest configuration in its log (Raft section 6), as soon as all of
 /// the log is durable.
 pub(super) fn check_members(status: &Status, log: &DurableLog) -> CheckResult {
     let (used, is_durable) = (status.members, status.flushed == status.accepted && status.last.0 == log.last());
-    if let Some((index, members)) = log.configuration_at(log.last()).filter(|_| is_durable) {
-        require!(members == used, "uses these members: {used}; entry {index} of its log names: {members}");
-    }
-    Ok(())
+    let Some((index, members)) = log.configuration_at(log.last()).filter(|_| is_durable) else { return Ok(()) };
+    require!(members == used, "uses these members: {used}; entry {index} of its log names: {members}")
 }
 
 /// Checks leader completeness (Raft section 5.4) for one node: a new leader has every entry that
@@ -69,15 +61,10 @@ pub(crate) struct CompletenessChecker {
     term: Term,
     /// The check of the log that it was elected with. The log must be durable up to this position
     /// of the ring first, and must hold the committed entries up to this index.
-    unchecked: Option<(Position, u64)>,
+    pub(super) unchecked: Option<(Position, u64)>,
 }
 
 impl CompletenessChecker {
-    /// The node has restarted, and lost entries that were not durable.
-    pub(super) fn restart(&mut self) {
-        self.unchecked = None;
-    }
-
     pub(super) fn check(&mut self, status: &Status, log: &DurableLog, commit: &CommitChecker) -> CheckResult {
         let Status { role, term, last, accepted, flushed, .. } = *status;
         if role != Role::Leader {
@@ -85,17 +72,14 @@ impl CompletenessChecker {
         } else if self.term != term {
             let needed = commit.last_before(term.0);
             *self = Self { term, unchecked: Some((accepted, needed)) };
-            require!(
-                last.0 >= needed,
-                "became leader of term {term} with {last} entries, but {needed} were committed before"
-            );
+            let what = format_args!("became leader of term {term} with {last} entries");
+            require!(last.0 >= needed, "{what}, but {needed} were committed before")?;
         }
         // Entries that are accepted and not flushed may still replace durable ones.
-        let needed =
-            self.unchecked.take_if(|(accepted, _)| !flushed.precedes(*accepted)).map_or(0, |(_, needed)| needed);
-        for index in 1..=needed {
+        let due = self.unchecked.take_if(|(accepted, _)| !flushed.precedes(*accepted));
+        for index in 1..=due.map_or(0, |(_, needed)| needed) {
             let has_entry = log.holds(index, commit.get(index));
-            require!(has_entry, "became leader of term {term} without the committed entry {index}");
+            require!(has_entry, "became leader of term {term} without the committed entry {index}")?;
         }
         Ok(())
     }

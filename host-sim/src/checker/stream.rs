@@ -19,28 +19,22 @@ impl StreamChecker {
 
     /// An application is the first to get this item.
     pub(super) fn check_apply(&mut self, stream: u32, item: u32) -> CheckResult {
-        let (next, end) = self.progress(stream);
-        require!(item == *next, "item {item} of stream {stream} took effect where item {next} was expected");
+        let ((next, end), what) = (self.progress(stream), format_args!("item {item} of stream {stream} took effect"));
+        require!(item == *next, "{what} where item {next} was expected")?;
         *next += 1;
-        require!(
-            item < *end,
-            "item {item} of stream {stream} took effect, although item {end} was reported as not stored"
-        );
-        Ok(())
+        require!(item < *end, "{what}, although item {end} was reported as not stored")
     }
 
     /// A client was told that this item is not stored. Then no later item may take effect, either.
     pub(crate) fn check_not_stored(&mut self, stream: u32, item: u32) -> CheckResult {
         let (next, end) = self.progress(stream);
         *end = item.min(*end);
-        require!(item >= *next, "told a client that item {item} of stream {stream} is not stored, but it took effect");
-        Ok(())
+        require!(item >= *next, "told a client that item {item} of stream {stream} is not stored, but it took effect")
     }
 
     /// A client was told that this item took effect.
     pub(super) fn check_response(&mut self, stream: u32, item: u32) -> CheckResult {
-        require!(item < self.progress(stream).0, "answered item {item} of stream {stream}, which never took effect");
-        Ok(())
+        require!(item < self.progress(stream).0, "answered item {item} of stream {stream}, which never took effect")
     }
 }
 

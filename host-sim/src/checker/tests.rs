@@ -100,7 +100,7 @@ fn a_node_votes_once_in_a_term_unless_the_candidate_has_lost_its_medium() {
     assert!(election.check_vote(1, 5, 0x80).is_err() && election.check_vote(1, 6, 0x80).is_ok());
     // A node that recovers gives its vote to itself. That does not count, and it has no other.
     election.check_vote(2, 7, 0x81).unwrap();
-    election.on_recovered(2, 7);
+    election.recovered_in.insert(2, 7);
     assert!(election.check_vote(2, 7, 0x82).is_ok() && election.check_vote(2, 7, 0x80).is_err());
 }
 
@@ -210,7 +210,7 @@ fn watermarks_advance_in_order_from_what_was_durable() {
     assert_eq!([(1, 3), (1, 2), (0, 3)].map(starts), [true, false, false]);
     // A log that does not match the snapshot continues after the snapshot.
     for (index, term, last) in [(2, 1, 3), (3, 1, 3), (5, 1, 5), (2, 3, 2)] {
-        logs[0].snapshot = Some(snapshot(index, term));
+        logs.each[0].snapshot = Some(snapshot(index, term));
         assert_eq!(logs[0].last_after_restart(), last);
     }
 }
@@ -273,7 +273,7 @@ fn the_vote_of_a_witness_is_durable_twice_and_counts_for_one_node_in_one_term() 
     assert_eq!(starts, [true, true, false, false, false]);
     assert!(!grants(witness, 0, [vote(5, 0); 2]), "a second vote");
     witness.on_medium_replaced(2);
-    assert!(witness.check_start(None).is_ok() && !witness.has_voted());
+    assert!(witness.check_start(None).is_ok() && witness.last.is_none());
     // A node that adopts the witness may get its vote.
     for (adopted, may_count) in [(0, false), (3, true)] {
         let request = Message::WitnessRequest(WitnessRequest { nonce: 1, bootstrap_id: 1, adopted });
@@ -324,18 +324,17 @@ fn an_application_gets_the_committed_and_durable_commands_in_order() {
 
 #[test]
 fn a_state_is_the_same_on_all_nodes_and_after_it_was_saved_and_restored() {
-    let (mut machine, mut log) = (StateMachineChecker::new(1, 7), DurableLog::default());
+    let mut machine = StateMachineChecker::new(1, 7);
     assert!(machine.check_state(1, 8).is_ok() && machine.check_state(1, 9).is_err());
     let mut saves = |index, state, text: &str| machine.check_save(index, state, text.as_bytes()).is_ok();
     assert!(saves(1, 8, "eight") && saves(2, 8, "eight"), "a no-op changes nothing");
     assert!(!saves(1, 7, "seven") && !saves(1, 8, "ate"));
     let right = (Some(8), &b"eight"[..]);
-    assert!(machine.clone().check_restore(0, 2, right, &log).is_err(), "there is no snapshot");
-    log.snapshot = Some(snapshot(2, 2));
+    assert!(machine.clone().check_restore(0, 2, right, 0).is_err(), "there is no snapshot");
     for wrong in [(Some(9), right.1), (Some(8), b"ate"), (None, right.1)] {
-        assert!(machine.clone().check_restore(0, 2, wrong, &log).is_err(), "{wrong:?}");
+        assert!(machine.clone().check_restore(0, 2, wrong, 2).is_err(), "{wrong:?}");
     }
-    assert_eq!([(); 2].map(|()| machine.check_restore(0, 2, right, &log).is_ok()), [true, false], "only once");
+    assert_eq!([(); 2].map(|()| machine.check_restore(0, 2, right, 2).is_ok()), [true, false], "only once");
 }
 
 /// Returns what recovery finds on the medium of a voter.
@@ -364,7 +363,7 @@ fn recovery_finds_what_was_durable_and_a_prefix_of_the_last_write() {
         (RecoveredState { incarnation: 4, ..voted() }, None),
         (RecoveredState { is_voter: false, ..voted() }, None),
     ] {
-        assert_eq!(recovery::match_outcome(&logs(&[&[1, 1]])[0], &found, &pending).ok(), outcome, "{found:?}");
+        assert_eq!(recovery::match_write(&logs(&[&[1, 1]])[0], &found, &pending).ok(), outcome, "{found:?}");
     }
     let mut checkers = Checkers::new(1, 0, 0, None);
     checkers.on_recovery(0, &Ok(RecoveredState::default()), true);
@@ -393,7 +392,7 @@ fn a_recovered_node_has_no_second_vote_and_the_committed_entries_that_need_it() 
         logs.append_entry(node, index, command(1, "x")).unwrap();
     }
     let commit = committed(&logs, 1, 2).unwrap();
-    let passes = |logs: &DurableLogs, vote| recovery::check_completed(logs, 0, vote, &commit).is_ok();
+    let passes = |logs: &DurableLogs, vote| recovery::check_rejoin(logs, 0, vote, &commit).is_ok();
     logs.append_vote(0, 3, 0xC1, 0);
     logs.on_medium_replaced(0, DurableLog::default());
     assert!(!passes(&logs, (4, 0)), "only node 1 has entry 2");

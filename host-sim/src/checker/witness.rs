@@ -1,7 +1,7 @@
 //! The witness, a voter without a log. Its vote acknowledges all entries of the node that it voted
 //! for, in that term. It must be durable before it is sent, and must not be forgotten.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 
 use quoring_core::wire::{Frame, Message, VoteResponse, WitnessResponse};
 use quoring_core::{NodeId, Term, WitnessVote};
@@ -11,14 +11,13 @@ use crate::node::id_of;
 
 #[derive(Default)]
 pub(crate) struct WitnessChecker {
-    /// The node that is a witness.
     node: Option<usize>,
     /// All votes that it has ever sent: the term, and the node that got the vote.
-    votes: BTreeSet<(Term, NodeId)>,
+    votes: HashSet<(Term, NodeId)>,
     /// The newest of them since it got its medium.
-    last: Option<(Term, NodeId)>,
+    pub(super) last: Option<(Term, NodeId)>,
     /// The newest term in which each node has asked for the vote.
-    asked: BTreeMap<usize, Term>,
+    asked: HashMap<usize, Term>,
 }
 
 impl WitnessChecker {
@@ -28,11 +27,6 @@ impl WitnessChecker {
 
     pub(super) fn is(&self, node: usize) -> bool {
         self.node == Some(node)
-    }
-
-    /// Whether the witness has voted since it got its medium.
-    pub(super) const fn has_voted(&self) -> bool {
-        self.last.is_some()
     }
 
     /// Returns the witness if it voted for this node in this term.
@@ -46,9 +40,7 @@ impl WitnessChecker {
     }
 
     pub(super) fn on_medium_replaced(&mut self, node: usize) {
-        if self.is(node) {
-            self.last = None;
-        }
+        self.last = self.last.filter(|_| !self.is(node));
     }
 
     /// Checks the vote that the witness starts with. It must be the last one that it has sent, or a
@@ -56,8 +48,7 @@ impl WitnessChecker {
     pub(crate) fn check_start(&self, found: Option<WitnessVote>) -> CheckResult {
         let Some((term, node)) = self.last else { return Ok(()) };
         let remembers = found.is_some_and(|found| found.term > term || (found.term, found.node) == (term, node));
-        require!(remembers, "had voted for node {node} in term {term}, and started with {found:?}");
-        Ok(())
+        require!(remembers, "had voted for node {node} in term {term}, and started with {found:?}")
     }
 
     /// Another node sends a frame. It may ask for the vote.
@@ -80,13 +71,10 @@ impl WitnessChecker {
             _ => return Ok(()),
         };
         let is_durable = stored.iter().all(|vote| vote.is_some_and(|vote| (vote.term, vote.node) == (term, node)));
-        require!(is_durable, "voted for node {node} in term {term}, but its medium holds {stored:?}");
+        require!(is_durable, "voted for node {node} in term {term}, but its medium holds {stored:?}")?;
         self.votes.insert((term, node));
         let (last, before) = self.last.replace((term, node)).unwrap_or((term, node));
-        require!(
-            last < term || (last, before) == (term, node),
-            "voted for node {node} in term {term}, after it had voted for node {before} in term {last}"
-        );
-        Ok(())
+        let is_newest = last < term || (last, before) == (term, node);
+        require!(is_newest, "voted for node {node} in term {term}, after it had voted for node {before} in term {last}")
     }
 }

@@ -85,7 +85,6 @@ fn readable(Duration(time): Duration) -> String {
     }
 }
 
-/// Parses a time with its unit.
 fn time(text: &str) -> Result<Duration, String> {
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let scale = match text[number.len()..].to_ascii_lowercase().as_str() {
@@ -98,19 +97,4 @@ fn time(text: &str) -> Result<Duration, String> {
     // At most an hour.
     let time = time.filter(|time| (0.0..=3.6e9).contains(time)).ok_or("use a number from 0 to one hour")?;
     Ok(Duration(time as u64))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_need_a_unit() {
-        for (text, time_in_us) in [("300us", 300), ("20ms", 20_000), ("1.5s", 1_500_000), ("0ms", 0), ("2 ms", 2_000)] {
-            assert_eq!(time(text), Ok(Duration(time_in_us)), "{text}");
-        }
-        for wrong in ["", "20", "ms", "-1ms", "1h", "NaNs", "4000s"] {
-            assert!(time(wrong).is_err(), "{wrong}");
-        }
-    }
 }

@@ -10,7 +10,6 @@ use super::{print, save};
 use crate::image::{LogImage, contents_json, contents_text};
 use crate::pictures::log_page;
 
-/// The arguments of `quoring inspect`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Inspect {
     #[command(flatten)]
@@ -29,12 +28,8 @@ pub(crate) struct Inspect {
 impl Inspect {
     /// Shows the image. Returns whether a node would start from it.
     pub(super) fn execute(self) -> Result<bool> {
-        let (contents, _) = self.image.read()?;
-        print(if self.json {
-            contents_json(&contents, self.entries).to_string()
-        } else {
-            contents_text(&contents, self.entries)
-        });
+        let (Self { entries, json, .. }, (contents, _)) = (&self, self.image.read()?);
+        print(if *json { contents_json(&contents, *entries).to_string() } else { contents_text(&contents, *entries) });
         save(self.html.as_deref(), || log_page(&contents_json(&contents, true)))?;
         Ok(contents.outcome.can_start())
     }

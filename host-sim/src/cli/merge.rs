@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use serde_json::{Deserializer, Value};
+use serde_json::{Deserializer, Value, json};
 
 use super::print;
 use super::serve::store::text::{MARK, TextLines};
@@ -15,7 +15,6 @@ use crate::dump::{read_all, read_file};
 /// Size in bytes of all files together. That is enough for some 30,000 failed runs.
 const INPUT_LIMIT: u64 = 64 << 20;
 
-/// The arguments of `quoring merge`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Merge {
     /// The JSON results, up to 64 MiB in all. A file can contain several, and other lines between
@@ -24,10 +23,9 @@ pub(crate) struct Merge {
     files: Vec<PathBuf>,
 }
 
-/// The sum of the results so far.
 #[derive(Default)]
 struct MergedSweeps<'f> {
-    total: Option<Value>,
+    total: Value,
     /// The file of each result with seeds, by the text of the result.
     files: HashMap<String, &'f Path>,
     /// The first seed, the last seed and the file of each of them.
@@ -38,7 +36,7 @@ impl Merge {
     /// Prints the sum. Returns whether no run failed.
     pub(super) fn execute(self) -> Result<bool> {
         const ADVICE: &str = "name only results of `quoring sweep --json`, or fewer of them";
-        let (mut merged, mut size) = (MergedSweeps::default(), 0);
+        let (mut merged, mut size) = (MergedSweeps { total: json!({}), ..MergedSweeps::default() }, 0);
         for file in &self.files {
             let content = if file.as_os_str() == "-" {
                 read_all(io::stdin(), None, INPUT_LIMIT, ADVICE).context("cannot read standard input")?
@@ -53,9 +51,8 @@ impl Merge {
             merged.add_file(file, &content).with_context(|| format!("cannot merge {}", file.display()))?;
         }
         merged.warn_of_gaps_and_overlaps();
-        let total = merged.total.context("the files contain no result")?;
-        print(format_args!("{total:#}"));
-        Ok(total["failed"].as_array().is_some_and(Vec::is_empty))
+        print(format_args!("{:#}", merged.total));
+        Ok(merged.total["failed"].as_array().is_some_and(Vec::is_empty))
     }
 }
 
@@ -64,18 +61,13 @@ impl<'f> MergedSweeps<'f> {
         for result in find_results(file, content)? {
             if let Some((first, last)) = result["first_seed"].as_u64().zip(result["last_seed"].as_u64()) {
                 if let Some(other) = self.files.insert(result.to_string(), file) {
-                    let (other, file) = (other.display(), file.display());
-                    eprintln!(
-                        "warning: {other} and {file} have the same result for seeds {first}..{last}; it counts once"
-                    );
+                    let both = format_args!("{} and {}", other.display(), file.display());
+                    eprintln!("warning: {both} have the same result for seeds {first}..{last}; it counts once");
                     continue;
                 }
                 self.ranges.push((first, last, file));
             }
-            match &mut self.total {
-                None => self.total = Some(result),
-                Some(total) => add("", total, result)?,
-            }
+            add("", &mut self.total, result)?;
         }
         Ok(())
     }
@@ -101,7 +93,7 @@ impl<'f> MergedSweeps<'f> {
 }
 
 /// Adds the field `name` of a result to the total: numbers are added, and lists joined.
-fn add(name: &str, total: &mut Value, result: Value) -> Result<()> {
+pub(super) fn add(name: &str, total: &mut Value, result: Value) -> Result<()> {
     match (total, result) {
         (Value::Object(total), Value::Object(result)) => {
             for (name, value) in result {
@@ -135,6 +127,7 @@ const COUNTS: &str =
 /// lack its seeds.
 fn find_results(file: &Path, content: &[u8]) -> Result<Vec<Value>> {
     let text = decode(content)?;
+    const INCOMPLETE: &str = "wait until its job has ended, copy the file again, or repeat the job";
     let (mut results, mut other_lines, mut rest) = (Vec::new(), 0, text.trim_start());
     let mut take = |value: Value| {
         // Schedulers write messages between the results, some of them in JSON.
@@ -151,31 +144,23 @@ fn find_results(file: &Path, content: &[u8]) -> Result<Vec<Value>> {
             match values.next().unwrap_or(Ok(Value::Null)) {
                 Ok(Value::Array(values)) => values.into_iter().try_for_each(&mut take)?,
                 Ok(value) => take(value)?,
-                Err(error) => bail!(
-                    "the result from line {} on is not complete JSON ({error} of it): wait until its job has \
-                         ended, copy the file again, or repeat the job",
-                    number()
-                ),
+                Err(error) => {
+                    bail!("the result from line {} on is not complete JSON ({error} of it): {INCOMPLETE}", number())
+                }
             }
             values.byte_offset()
         } else {
             let line = rest.split('\n').next().unwrap_or(rest);
-            ensure!(
-                !["\"runs\"", "\"witness_commits\""].iter().any(|key| line.contains(key)),
-                "line {} is a part of a result that has no beginning: copy the whole output, without a prefix \
-                     before its lines",
-                number()
-            );
+            let is_part = line.contains("\"runs\"") || line.contains("\"witness_commits\"");
+            let advice = "copy the whole output, without a prefix before its lines";
+            ensure!(!is_part, "line {} is a part of a result that has no beginning: {advice}", number());
             take(line.into())?;
             line.len()
         };
         rest = rest[length..].trim_start();
     }
-    ensure!(
-        !results.is_empty(),
-        "it contains no result of `quoring sweep --json`: wait until its job has ended, repeat the job, or leave \
-             the file out"
-    );
+    let advice = "wait until its job has ended, repeat the job, or leave the file out";
+    ensure!(!results.is_empty(), "it contains no result of `quoring sweep --json`: {advice}");
     if other_lines > 0 {
         eprintln!("note: skipped lines of {} that are no results: {other_lines}", file.display());
     }

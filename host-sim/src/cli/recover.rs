@@ -1,32 +1,29 @@
 //! `quoring recover`: lets the last node of a cluster go on after a majority was lost.
 
+use std::borrow::Cow;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use embassy_futures::block_on;
-use quoring::store::LogStore;
 use quoring::store::file::{self, FileLog, FileSize};
-use quoring::store::mock::MockFlash;
-use quoring::store::paged::{LayoutError, Owner};
+use quoring::store::medium::Geometry;
+use quoring::store::paged::Owner;
 use quoring_core::{Bootstrap, Config, NodeId, NodeSet, Recovered};
 
 use super::print;
 use crate::dump::{DumpFormat, UF2_PAYLOAD, write_intel_hex, write_srec, write_uf2};
-use crate::image::{
-    Certainty, Contents, LogImage, LogLocation, PlacedLog, RECORD_LIMITS, StartOutcome, describe_notes,
-    describe_outcome, describe_state,
-};
+use crate::image::{Certainty, Contents, FILE_HEADER, Image, LogImage, LogLocation, PlacedLog, StartOutcome};
+use crate::image::{describe_notes, describe_outcome, describe_state};
 use crate::log_memory::LogMemory;
 
 const NAME_FILE: &str = "name a new file for the changed image: --output FILE";
 /// How to add members to the cluster.
 const ADD: &str = "with `Node::set_members`, or with `quoring client members`";
 
-/// The arguments of `quoring recover`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Recover {
     #[command(flatten)]
@@ -62,32 +59,30 @@ impl Recover {
         if let Some(gaps) = placed.gaps.as_ref().filter(|_| !self.image.gaps_erased) {
             bail!("a part of the log may be missing: {}", gaps.explain(&placed.dump));
         }
-        let node = location.owner.node;
-        ensure!(
-            !log.members().voters.is_empty(),
-            "there is no log to continue: that of node {node} is empty; choose a node that still has its log"
-        );
+        let (node, advice) = (location.owner.node, "choose a node that still has its log");
+        let has_voters = !log.members().voters.is_empty();
+        ensure!(has_voters, "there is no log to continue: that of node {node} is empty; {advice}");
         ensure!(!log.needs_reset, "the log must be reset first: start node {node} once, and stop it");
         let bootstrap = Bootstrap { id: random(), voters: self.voters(node, log)? };
 
         // A log that cannot be continued, for instance because it is full, must stay as it is.
         let pages = placed.bytes(location.geometry.erased);
-        let mut flash = MockFlash::from_image(location.geometry, &pages);
+        let mut changed = Image { bytes: Cow::Owned(pages.clone()), geometry: location.geometry, file: None };
         // On flash, a node takes any other salt for the number of another board.
         let salt = if placed.placement.is_file { random() } else { before.newest_salt() };
-        append(&mut location.open(&mut flash, &LogMemory::default())?.with_salt(salt), location.owner, &bootstrap)?;
-        let after = Contents::read(flash.image(), *location)?;
+        append(&mut changed, location, salt, &bootstrap)?;
+        let after = Contents::read(&changed.bytes, *location)?;
         let StartOutcome::Continues(continued) = &after.outcome else {
             bail!("the changed log would be invalid, so nothing was written: {}", describe_outcome(&after.outcome))
         };
         print(describe_notes(&before) + &plan(location.owner, log, continued));
-        check_change(placed, &before, &pages, flash.image())?;
+        check_change(placed, &before, &pages, &changed.bytes)?;
 
         let others = format!("Start the others without their old logs, and add them {ADD}.");
         match &self.output {
             _ if !self.force => print("\nNothing was written. Add --force to write."),
             Some(output) => {
-                let (bytes, advice) = changed_file(placed, flash.image(), output)?;
+                let (bytes, advice) = changed_file(placed, &changed.bytes, output)?;
                 write_new(output, &bytes).with_context(|| format!("cannot write {}", output.display()))?;
                 print(format_args!("\nWritten to {}. {advice} Then start node {node}. {others}", output.display()));
             }
@@ -102,25 +97,18 @@ impl Recover {
     }
 
     fn voters(&self, node: NodeId, log: &Recovered) -> Result<NodeSet> {
-        let mut voters = NodeSet::EMPTY;
+        let (mut voters, members) = (NodeSet::EMPTY, log.members().all());
         for &id in &self.voters {
-            let members = log.members().all();
-            let voter = NodeId::new(id).filter(|&voter| members.contains(voter));
-            voters.insert(voter.with_context(|| {
-                format!("node {id} is not a member; the members are {members}. Add new ones later {ADD}")
-            })?);
+            let unknown = || format!("node {id} is not a member; the members are {members}. Add new ones later {ADD}");
+            voters.insert(NodeId::new(id).filter(|&voter| members.contains(voter)).with_context(unknown)?);
         }
         ensure!(voters.contains(node), "this is the log of node {node}, which must be one of the new voters");
-        ensure!(
-            voters.len() <= 2,
-            "name node {node} and at most one other voter: a blank majority cannot recover. \
-             Add the others later {ADD}"
-        );
+        let reason = "a blank majority cannot recover. Add the others later";
+        ensure!(voters.len() <= 2, "name node {node} and at most one other voter: {reason} {ADD}");
         Ok(voters)
     }
 }
 
-/// Describes the change and its consequences.
 fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
     let (node, old, new) = (owner.node, before.members().all(), after.members().voters);
     let (lost, blank) = (old.without(node), new.without(node));
@@ -141,43 +129,26 @@ fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
     lines.join("\n")
 }
 
-/// Continues the log in a folder, with the largest record limit that fits its pages.
 fn append_in_folder(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap) -> Result<()> {
-    fn with<const RECORD: usize>(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap) -> Option<Result<()>> {
-        let LogLocation { owner, layout, geometry, .. } = *location;
-        let size = FileSize::new(geometry.page, layout.log_pages, layout.snapshot_pages);
-        Some(match FileLog::<RECORD>::open_existing(folder, owner.cluster, owner.node, size) {
-            Ok(mut log) => append(&mut log, owner, bootstrap),
-            Err(file::Error::Layout(LayoutError::PageTooSmall(_))) => return None,
-            Err(error @ file::Error::Locked(_)) => {
-                Err(anyhow!("{error}: stop node {} first; nothing was written", owner.node))
-            }
-            Err(error) => Err(error.into()),
-        })
-    }
-    type Attempt = fn(&Path, &LogLocation, &Bootstrap) -> Option<Result<()>>;
-    let attempts: [Attempt; RECORD_LIMITS.len()] = [
-        with::<{ RECORD_LIMITS[0] }>,
-        with::<{ RECORD_LIMITS[1] }>,
-        with::<{ RECORD_LIMITS[2] }>,
-        with::<{ RECORD_LIMITS[3] }>,
-        with::<{ RECORD_LIMITS[4] }>,
-        with::<{ RECORD_LIMITS[5] }>,
-        with::<{ RECORD_LIMITS[6] }>,
-        with::<{ RECORD_LIMITS[7] }>,
-        with::<{ RECORD_LIMITS[8] }>,
-    ];
-    let result = attempts.iter().find_map(|attempt| attempt(folder, location, bootstrap));
-    result.with_context(|| format!("a log cannot have pages of {} bytes", location.geometry.page))?
+    let LogLocation { owner, layout, geometry, .. } = *location;
+    let size = FileSize::new(geometry.page, layout.log_pages, layout.snapshot_pages);
+    // This log only checks and locks the folder: its type would have to name the largest record.
+    let _lock = match FileLog::<64>::open_existing(folder, owner.cluster, owner.node, size) {
+        Err(error @ file::Error::Locked(_)) => bail!("{error}: stop node {} first; nothing was written", owner.node),
+        opened => opened?,
+    };
+    let path = folder.join("log");
+    let bytes = fs::read(&path)?.split_off(FILE_HEADER as usize).into();
+    let (geometry, file) = (Geometry { erased: None, ..geometry }, Some(File::options().write(true).open(&path)?));
+    append(&mut Image { bytes, geometry, file }, location, random(), bootstrap)
 }
 
-/// Appends the records that continue the log of `owner`.
-fn append<S>(store: &mut S, owner: Owner, bootstrap: &Bootstrap) -> Result<()>
-where
-    S: LogStore<Error: std::error::Error + Send + Sync + 'static>,
-{
-    let config = Config::new(owner.node, owner.cluster, bootstrap.voters);
-    let is_written = block_on(quoring::continue_after_loss(store, &config, bootstrap))?;
+/// Appends the records that continue the log in an image.
+fn append(image: &mut Image<'_>, location: &LogLocation, salt: u32, bootstrap: &Bootstrap) -> Result<()> {
+    let (Owner { cluster, node }, memory) = (location.owner, LogMemory::default());
+    let mut log = location.open(image, &memory)?.with_salt(salt);
+    let config = Config::new(node, cluster, bootstrap.voters);
+    let is_written = block_on(quoring::continue_after_loss(&mut log, &config, bootstrap))?;
     ensure!(is_written, "the log has changed meanwhile: run this command again");
     Ok(())
 }
@@ -197,10 +168,8 @@ fn random() -> u32 {
 /// pages that are known to belong to the log.
 fn check_change(log: &PlacedLog, contents: &Contents, before: &[u8], after: &[u8]) -> Result<()> {
     let (placement, format) = (&log.placement, log.dump.format);
-    let (Some(location), false) = (contents.location, placement.certainty == Certainty::AllPages) else {
-        return Ok(());
-    };
-    let (start, geometry) = (location.start, location.geometry);
+    let uncertain = contents.location.filter(|_| placement.certainty != Certainty::AllPages);
+    let Some(LogLocation { start, geometry, .. }) = uncertain else { return Ok(()) };
     if let Some(copy) = placement.copies.first() {
         bail!(
             "the file holds this log more than once: choose the one that the node uses, with --offset {start:#x} or \
@@ -209,14 +178,15 @@ fn check_change(log: &PlacedLog, contents: &Contents, before: &[u8], after: &[u8
     }
     let page = geometry.page as usize;
     let mut pages = (0..).zip(before.chunks(page).zip(after.chunks(page)));
-    let free = pages.find(|(number, (before, after))| before != after && !contents.has_header(*number));
+    let is_free = |number: usize| contents.pages.get(number).is_none_or(|page| page.header.is_none());
+    let free = pages.find(|(number, (before, after))| before != after && is_free(*number));
     // Such flash has batches at multiples of 256 bytes from the beginning of the log.
     let is_aligned_to_start = !geometry.ordered && !page.is_multiple_of(256);
     let cause = match free {
-        Some((number, _)) => format!(
-            "the change needs the free page at {}, and the dump does not prove that it belongs to the log",
-            format.place(placement.pages[number])
-        ),
+        Some((number, _)) => {
+            let place = format.place(placement.pages[number]);
+            format!("the change needs the free page at {place}, and the dump does not prove that it belongs to the log")
+        }
         None if placement.certainty == Certainty::UsedPages && (format != DumpFormat::Raw || is_aligned_to_start) => {
             "the dump does not prove where the log begins".into()
         }
@@ -249,20 +219,15 @@ fn changed_file(log: &PlacedLog, changed: &[u8], path: &Path) -> Result<(Vec<u8>
         ("hex" | "ihex" | "ihx", _) => (DumpFormat::IntelHex, write_intel_hex(&parts()?).into()),
         ("srec" | "s19" | "s28" | "s37" | "mot", _) => (DumpFormat::Srec, write_srec(&parts()?).into()),
         ("uf2", format @ DumpFormat::Uf2(family)) => {
-            let is_aligned = |number: i64| number % UF2_PAYLOAD as i64 == 0;
-            ensure!(
-                is_aligned(page as i64) && pages.iter().all(|(address, _)| is_aligned(*address)),
-                "the pages do not consist of whole UF2 blocks: name a .bin or .hex file"
-            );
+            let is_aligned = pages.iter().all(|(address, _)| (address | page as i64) % UF2_PAYLOAD as i64 == 0);
+            ensure!(is_aligned, "the pages do not consist of whole UF2 blocks: name a .bin or .hex file");
             (format, write_uf2(&parts()?, family))
         }
         ("uf2", _) => bail!("only a dump in UF2 tells the family of the chip: name a .bin, .hex or .srec file"),
         ("elf", _) => bail!("the changed log cannot be written as ELF: name a .bin, .hex or .srec file"),
         _ => {
-            ensure!(
-                pages.windows(2).all(|pair| pair[0].0 + page as i64 == pair[1].0),
-                "raw bytes cannot leave out what lies between the sectors: name a .hex or .srec file"
-            );
+            let is_whole = pages.windows(2).all(|pair| pair[0].0 + page as i64 == pair[1].0);
+            ensure!(is_whole, "raw bytes cannot leave out what lies between the sectors: name a .hex or .srec file");
             let advice = format!("It holds only the log, as raw bytes: write it to the flash at address {start:#x}");
             return Ok((changed.into(), format!("{advice}, {KEEP}")));
         }

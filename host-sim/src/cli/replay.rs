@@ -1,28 +1,25 @@
 //! `quoring replay`: repeats a run, and shows it as a text or as a picture.
 
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter};
 use std::path::PathBuf;
 use std::sync::mpsc;
 
 use anyhow::Result;
 use clap::Args;
 
-use super::{HistoryFile, RunOptions, print, run_text, save};
+use super::{RunOptions, print, run_text, save};
 use crate::pictures::RunPicture;
 use crate::{Outputs, Repetition, repeat, run};
 
-/// The arguments of `quoring replay`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Replay {
     /// Repeat what boards have recorded instead of a simulation. Each file is from one board: a
     /// dump of its RAM with a `RamRecorder`, or the output of a `DefmtRecorder`. A dump can be
     /// raw, Intel HEX, S-records, UF2 or ELF. A file has at most 256 MiB.
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["trace", "images", "file"])]
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["trace", "images", "history"])]
     recording: Vec<PathBuf>,
     #[command(flatten)]
     options: RunOptions,
-    #[command(flatten)]
-    history: HistoryFile,
     /// Print one line for each event.
     #[arg(long)]
     trace: bool,
@@ -43,24 +40,15 @@ impl Replay {
         if !self.recording.is_empty() {
             return self.repeat_boards();
         }
-        let (options, history) = (&self.options.clone().read()?, self.history.open()?);
+        let (options, history) = (&self.options.read()?, self.options.open_history()?);
         let command = format!("quoring replay {options}");
-        let trace: Option<Box<dyn Write + Send>> = if self.trace {
-            print(format_args!("# {command} --trace"));
-            Some(Box::new(BufWriter::with_capacity(1 << 16, io::stdout())))
-        } else {
-            print(&command);
-            None
-        };
-        let (sender, events) = mpsc::channel();
-        let has_picture = self.timeline.is_some() || self.perfetto.is_some();
-        let events_to = has_picture.then_some(sender);
-        let outcome =
-            run(options, Outputs { trace, history, events: events_to, images: self.images.clone(), progress: None })?;
+        print(if self.trace { format!("# {command} --trace") } else { command });
+        let trace = self.trace.then(|| Box::new(BufWriter::with_capacity(1 << 16, io::stdout())) as _);
+        let (sender, receiver) = mpsc::channel();
+        let events = (self.timeline.is_some() || self.perfetto.is_some()).then_some(sender);
+        let outcome = run(options, Outputs { trace, history, events, images: self.images.clone(), progress: None })?;
         print(run_text(&outcome));
-        if has_picture {
-            self.draw(&RunPicture::of(&outcome, events.try_iter().collect()))?;
-        }
+        self.draw(&RunPicture::of(&outcome, receiver.try_iter().collect()))?;
         Ok(outcome.is_clean())
     }
 

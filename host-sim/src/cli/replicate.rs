@@ -37,8 +37,7 @@ impl Replicate {
     /// Returns whether every node received exactly the file.
     pub(super) fn execute(self) -> Result<bool> {
         let options = Options::new(self.seed, self.nodes.into(), Workload::Registers(0));
-        let options = Options { faults: self.faults, ring: RingSize::Wide, ..options };
-        let options = with_lines(options, self.file.clone())?;
+        let options = with_lines(Options { faults: self.faults, ring: RingSize::Wide, ..options }, self.file.clone())?;
         let text = if let Workload::Lines(lines) = &options.workload { lines.concat() } else { Vec::new() };
         fs::create_dir_all(&self.out).with_context(|| format!("cannot create {}", self.out.display()))?;
 
@@ -67,13 +66,10 @@ pub(crate) fn with_lines(options: Options, file: PathBuf) -> Result<Options> {
     const ADVICE: &str = "each simulated node holds it in memory, so use a part of it";
     let text = read_file(&file, TEXT_LIMIT, ADVICE)?;
     let lines = || text.split_inclusive(|&byte| byte == b'\n');
-    ensure!(
-        lines().nth(LINE_COUNT_LIMIT).is_none(),
-        "cannot read {}: it has more than {LINE_COUNT_LIMIT} lines: {ADVICE}",
-        file.display()
-    );
-    // The nodes must accept every line, before anything is sent.
     let (limit, ring, name) = (line_limit(options.node_size().command), options.ring.name(), file.display());
+    let is_short = lines().nth(LINE_COUNT_LIMIT).is_none();
+    ensure!(is_short, "cannot read {name}: it has more than {LINE_COUNT_LIMIT} lines: {ADVICE}");
+    // The nodes must accept every line, before anything is sent.
     if let Some((number, size)) = (1..).zip(lines().map(<[u8]>::len)).find(|(_, size)| *size > limit) {
         let limit = format!("nodes with a {ring} ring accept lines of up to {limit} bytes");
         bail!("cannot replicate {name}: line {number} has {size} bytes; {limit}");

@@ -2,21 +2,19 @@
 
 use serde_json::{Value, json};
 
-use super::SweepSum;
-use crate::{Action, Counts, Fault, FaultSet, NodeRole, NodeState, Options, Outcome, Violation};
+use crate::{Action, Fault, FaultSet, NodeRole, NodeState, Options, Outcome, Violation};
 
-/// Returns the command that repeats a run with all its events.
 fn replay_command(options: &Options) -> String {
     format!("quoring replay {options} --trace")
 }
 
 pub(crate) fn run_text(outcome: &Outcome) -> String {
-    let Outcome { options, committed, last_index, elections, witness_commits, counts, .. } = outcome;
+    let Outcome { options, committed, last_index, elections, counts, .. } = outcome;
     let Outcome { ram_bytes_per_node: ram, allocations, allocated_bytes: bytes, .. } = outcome;
     let Outcome { snapshots_saved, purged_pages, erases, most_erases, .. } = outcome;
-    let (entries, seconds) = (options.workload.entries(), outcome.virtual_micros as f64 / 1e6);
+    let (json, entries, seconds) = (run_json(outcome), options.workload.entries(), outcome.virtual_micros as f64 / 1e6);
     let nodes: String = (0..options.nodes).map(|id| format!("{id:>4}  {}\n", node_text(outcome, id))).collect();
-    let witness = outcome.witness.map_or(String::new(), |_| witness_text(*witness_commits));
+    let witness = outcome.witness.map_or(String::new(), |_| witness_text(&json));
     let violations: String = outcome.violations.iter().map(|violation| format!("violation {violation}\n")).collect();
     let result = if !outcome.is_clean() {
         &format!("FAILED; to see all events: {}", replay_command(options))
@@ -33,7 +31,7 @@ pub(crate) fn run_text(outcome: &Outcome) -> String {
          flash     {snapshots_saved} snapshots saved; {purged_pages} log pages purged; \
          {erases} erases, at most {most_erases} of one page\n{}{violations}\
          result    {result}",
-        counts_text(counts)
+        counts_text(&json)
     )
 }
 
@@ -47,54 +45,38 @@ fn node_text(outcome: &Outcome, id: usize) -> String {
     format!("{role:<13} {term:>5} {accepted:>9} {flushed:>8} {committed:>10} {applied:>8}")
 }
 
-fn witness_text(commits: u64) -> String {
-    format!("witness   {commits} entries committed with its vote\n")
+fn witness_text(result: &Value) -> String {
+    format!("witness   {} entries committed with its vote\n", result["witness_commits"])
 }
 
 /// Says how often clients did something, and how often each fault took effect.
-fn counts_text(counts: &Counts) -> String {
-    let list = |items: &[String]| items.chunks(6).map(|line| line.join(", ")).collect::<Vec<_>>().join("\n          ");
-    let actions = list(&Action::ALL.map(|action| format!("{} {}", action.name(), counts.action(action))));
-    let faults = list(&Fault::ALL.map(|fault| format!("{} {}", fault.name(), counts.fault(fault))));
-    format!("clients   {actions}\nfaults    {faults}\n")
+fn counts_text(result: &Value) -> String {
+    let list = |group: &str, names: &[&str]| {
+        let items: Vec<_> = names.iter().map(|name| format!("{name} {}", result[group][name])).collect();
+        format!("{group:<10}{}\n", items.chunks(6).map(|line| line.join(", ")).collect::<Vec<_>>().join("\n          "))
+    };
+    list("clients", &Action::ALL.map(Action::name)) + &list("faults", &Fault::ALL.map(Fault::name))
 }
 
 pub(crate) fn run_json(outcome: &Outcome) -> Value {
-    let options = &outcome.options;
+    let Outcome { options, counts, .. } = outcome;
+    let (mut clients, mut faults) = (json!({}), json!({}));
+    Action::ALL.iter().for_each(|&action| clients[action.name()] = counts.action(action).into());
+    Fault::ALL.iter().for_each(|&fault| faults[fault.name()] = counts.fault(fault).into());
     json!({
-        "seed": options.seed,
-        "nodes": options.nodes,
-        "entries": options.workload.entries(),
-        "fault_set": options.faults.name(),
-        "ring": options.ring.name(),
-        "committed": outcome.committed,
-        "applied_min": outcome.applied_min,
-        "last_index": outcome.last_index,
-        "elections": outcome.elections,
-        "replaced_entries": outcome.replaced_entries,
+        "seed": options.seed, "nodes": options.nodes, "entries": options.workload.entries(),
+        "fault_set": options.faults.name(), "ring": options.ring.name(), "replay_command": replay_command(options),
+        "committed": outcome.committed, "applied_min": outcome.applied_min, "last_index": outcome.last_index,
+        "elections": outcome.elections, "replaced_entries": outcome.replaced_entries,
         "witness_commits": outcome.witness_commits,
-        "snapshots_saved": outcome.snapshots_saved,
-        "purged_pages": outcome.purged_pages,
-        "erases": outcome.erases,
-        "most_erases_of_a_page": outcome.most_erases,
-        "virtual_ms": outcome.virtual_micros / 1000,
-        "steps": outcome.steps,
+        "snapshots_saved": outcome.snapshots_saved, "purged_pages": outcome.purged_pages,
+        "erases": outcome.erases, "most_erases_of_a_page": outcome.most_erases,
+        "virtual_ms": outcome.virtual_micros / 1000, "steps": outcome.steps,
         "ram_bytes_per_node": outcome.ram_bytes_per_node,
-        "allocations": outcome.allocations,
-        "allocated_bytes": outcome.allocated_bytes,
-        "clients": actions(&outcome.counts),
-        "faults": faults(&outcome.counts),
+        "allocations": outcome.allocations, "allocated_bytes": outcome.allocated_bytes,
+        "clients": clients, "faults": faults,
         "violations": outcome.violations.iter().map(violation).collect::<Vec<_>>(),
-        "replay_command": replay_command(options),
     })
-}
-
-fn faults(counts: &Counts) -> Value {
-    Fault::ALL.iter().map(|&fault| (fault.name(), counts.fault(fault))).collect()
-}
-
-fn actions(counts: &Counts) -> Value {
-    Action::ALL.iter().map(|&action| (action.name(), counts.action(action))).collect()
 }
 
 fn violation(violation: &Violation) -> Value {
@@ -102,14 +84,12 @@ fn violation(violation: &Violation) -> Value {
     json!({ "checker": checker.name(), "virtual_us": micros, "node": node, "message": what })
 }
 
-pub(crate) fn sweep_text(summary: &SweepSum) -> String {
-    let SweepSum { runs, failed, entries, elections, allocations, .. } = summary;
-    let minutes = summary.virtual_millis as f64 / 60e3;
-    let mut text = format!(
-        "runs      {runs}: {entries} commands committed, {elections} elections in {minutes:.1} simulated minutes; \
-         {allocations} allocations after the start\n"
-    );
-    text += &(witness_text(summary.witness_commits) + &counts_text(&summary.counts));
+pub(crate) fn sweep_text(sum: &Value, failed: &[Outcome]) -> String {
+    let [runs, entries, elections, allocated] = ["runs", "committed", "elections", "allocations"].map(|key| &sum[key]);
+    let minutes = sum["virtual_ms"].as_f64().unwrap_or(0.0) / 60e3;
+    let mut text = format!("runs      {runs}: {entries} commands committed, {elections} elections in {minutes:.1} ");
+    text += &format!("simulated minutes; {allocated} allocations after the start\n");
+    text += &(witness_text(sum) + &counts_text(sum));
     for outcome in failed {
         text += &format!("failed    seed {}: {}\n", outcome.options.seed, outcome.first_violation());
         text += &format!("          to see all events: {}\n", replay_command(&outcome.options));
@@ -120,19 +100,13 @@ pub(crate) fn sweep_text(summary: &SweepSum) -> String {
     }
 }
 
-pub(crate) fn sweep_json(summary: &SweepSum, first: u64, last: u64) -> String {
-    let value = json!({
-        "first_seed": first,
-        "last_seed": last,
-        "runs": summary.runs,
-        "committed": summary.entries,
-        "elections": summary.elections,
-        "witness_commits": summary.witness_commits,
-        "virtual_ms": summary.virtual_millis,
-        "allocations": summary.allocations,
-        "clients": actions(&summary.counts),
-        "faults": faults(&summary.counts),
-        "failed": summary.failed.iter().map(run_json).collect::<Vec<_>>(),
-    });
-    format!("{value:#}")
+/// Returns the counts of a sweep with one seed. Each run counts whole milliseconds, so that the sum
+/// does not depend on how the seeds are divided.
+pub(crate) fn sweep_json(outcome: &Outcome) -> Value {
+    let (mut run, seed) = (run_json(outcome), outcome.options.seed);
+    let mut sweep = json!({ "first_seed": seed, "last_seed": seed, "runs": 1 });
+    for key in ["committed", "elections", "witness_commits", "virtual_ms", "allocations", "clients", "faults"] {
+        sweep[key] = run[key].take();
+    }
+    sweep
 }

@@ -20,7 +20,6 @@ use self::store::key::ClusterKey;
 use self::store::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
 use super::print;
 
-/// The addresses of the nodes.
 #[derive(Clone, Debug, Args)]
 struct Peers {
     /// The addresses of all nodes, separated by commas. Nodes use them with UDP, clients with TCP.
@@ -29,7 +28,6 @@ struct Peers {
     peers: String,
 }
 
-/// The arguments of `quoring serve`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct Serve {
     /// The id of this node: the position of its address in the list, from 0.
@@ -56,7 +54,6 @@ pub(super) struct Serve {
     timeout: Duration,
 }
 
-/// The arguments of `quoring client`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ClientCommand {
     #[command(flatten)]
@@ -77,14 +74,10 @@ impl Serve {
             print(ClusterKey::create_next(path).map_err(|reason| anyhow!(reason))?);
             return Ok(true);
         }
-        let addresses = self.peers.addresses()?;
+        let addresses = self.peers.addresses(self.id)?;
         store::start::check_size(&addresses).map_err(|reason| anyhow!(reason))?;
         fs::create_dir_all(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
-        let Some(id) = self.id else {
-            let Self { dir, existing, timeout, .. } = self;
-            return cluster::run(addresses, &dir, existing, timeout);
-        };
-        self.peers.check(id, &addresses)?;
+        let Some(id) = self.id else { return cluster::run(addresses, &self) };
         let folder = self.dir.join(format!("node-{id}"));
         let key = NodeOptions::usual_key(&folder);
         let options = NodeOptions { id, addresses, folder, key, existing: self.existing, timeout: self.timeout };
@@ -96,21 +89,18 @@ impl ClientCommand {
     /// Runs the commands. Fails if one was refused.
     pub(super) fn execute(self) -> Result<bool> {
         let command = parse_command(&self.command).map_err(|reason| anyhow!(reason))?;
-        let addresses = self.peers.addresses()?;
-        self.peers.check(self.at, &addresses)?;
+        let addresses = self.peers.addresses(Some(self.at))?;
         completed(store::client::run(ClientOptions { addresses, first: self.at.get().into(), session: None, command }))
     }
 }
 
 impl Peers {
-    fn addresses(&self) -> Result<Vec<SocketAddr>> {
-        parse_addresses(&self.peers).map_err(|reason| anyhow!(reason))
-    }
-
-    fn check(&self, id: NodeId, addresses: &[SocketAddr]) -> Result<()> {
-        let count = addresses.len();
-        ensure!(usize::from(id.get()) < count, "there is no node {id}: --peers has {count} addresses");
-        Ok(())
+    /// Returns the addresses. If there is an `id`, it must have one.
+    fn addresses(&self, id: Option<NodeId>) -> Result<Vec<SocketAddr>> {
+        let addresses = parse_addresses(&self.peers).map_err(|reason| anyhow!(reason))?;
+        let (id, count) = (id.map_or(0, NodeId::get), addresses.len());
+        ensure!(usize::from(id) < count, "there is no node {id}: --peers has {count} addresses");
+        Ok(addresses)
     }
 }
 

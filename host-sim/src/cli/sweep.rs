@@ -1,107 +1,114 @@
 //! `quoring sweep`: simulates many seeds on all cores. So does `quoring` without a command.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc;
-use std::{io, thread};
+use std::ops::RangeInclusive;
+use std::sync::{Mutex, mpsc};
+use std::{iter, thread};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use clap::Args;
+use serde_json::{Value, json};
 
-use super::{ClusterOptions, Seeds, Sweep, print, progress_bar, run_text, run_with_bar, sweep_json, sweep_text};
-use crate::{Counts, Options, Outcome, Outputs, Workload, run};
+use super::merge::add;
+use super::report::{run_json, run_text, sweep_json, sweep_text};
+use super::{ClusterOptions, print, progress_bar, run_with_bar};
+use crate::{Options, Outcome, Outputs, Workload, run};
 
-#[derive(Debug, Default)]
-pub(crate) struct SweepSum {
-    pub(crate) runs: u64,
-    /// The runs with violations, by seed.
-    pub(crate) failed: Vec<Outcome>,
-    pub(crate) counts: Counts,
-    pub(crate) entries: u64,
-    pub(crate) elections: u64,
-    pub(crate) witness_commits: u64,
-    /// Each run counts whole milliseconds, so that the sums of several sweeps can be added.
-    pub(crate) virtual_millis: u64,
-    pub(crate) allocations: u64,
+type Seeds = RangeInclusive<u64>;
+
+#[derive(Debug, Args)]
+pub(super) struct Sweep {
+    /// The first and the last seed, such as 1..1000.
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
+    seeds: Seeds,
+    /// Simulate only part K of N of the seeds; K counts from 0. For jobs on several machines, whose
+    /// JSON results `quoring merge` adds up.
+    #[arg(long, value_name = "K/N", value_parser = parse_shard)]
+    shard: Option<(u64, u64)>,
+    #[command(flatten)]
+    cluster: ClusterOptions,
+    /// The number of runs at a time. The default is the number of cores.
+    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    jobs: Option<u16>,
+    /// Print the result as a JSON object.
+    #[arg(long)]
+    json: bool,
 }
 
 impl Sweep {
     /// Returns whether there was no violation.
     pub(super) fn execute(self) -> Result<bool> {
         let Self { seeds, shard, cluster, jobs, json } = self;
-        let seeds = shard.map_or(Ok(seeds), |shard| seeds.shard(shard))?;
-        let jobs = jobs.map_or_else(cores, usize::from);
+        let (seeds, jobs) = (part_of(&seeds, shard.unwrap_or((0, 1)))?, jobs.map_or_else(cores, usize::from));
         if !json {
-            print(format_args!("{} --jobs {jobs}", command(seeds, cluster)));
+            print(format_args!("{} --jobs {jobs}", command(&seeds, cluster)));
         }
-        let summary = sweep(seeds, cluster, jobs)?;
-        print(if json { sweep_json(&summary, seeds.first, seeds.last) } else { sweep_text(&summary) });
-        Ok(summary.failed.is_empty())
+        let (sum, failed) = sweep(seeds, cluster, jobs)?;
+        print(if json { format!("{sum:#}") } else { sweep_text(&sum, &failed) });
+        Ok(failed.is_empty())
     }
 }
 
-/// Simulates all seeds. Prints each failure at once.
-fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> io::Result<SweepSum> {
-    let bar = progress_bar((seeds.last - seeds.first).saturating_add(1), "seeds");
-    let next = AtomicU64::new(0);
-    let (sender, results) = mpsc::channel();
-    let mut summary = SweepSum::default();
+/// Simulates all seeds, and prints each failure at once. Returns the sum and the failed runs.
+fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> Result<(Value, Vec<Outcome>)> {
+    let (bar, seeds) = (progress_bar((seeds.end() - seeds.start()).saturating_add(1), "seeds"), Mutex::new(seeds));
+    let next = || seeds.lock().ok()?.next();
+    let runs = || iter::from_fn(next).map(|seed| run(&cluster.with_seed(seed), Outputs::default()));
+    let ((sender, results), mut sum, mut failed) = (mpsc::channel(), json!({}), Vec::<Outcome>::new());
     thread::scope(|scope| {
-        for _ in 0..jobs {
-            let (sender, next) = (sender.clone(), &next);
-            scope.spawn(move || {
-                let offsets = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-                let mut offsets = offsets.take_while(|offset| *offset <= seeds.last - seeds.first);
-                offsets.try_for_each(|offset| {
-                    sender.send(run(&cluster.with_seed(seeds.first + offset), Outputs::default())).ok()
-                })
-            });
+        for sender in iter::repeat_n(sender, jobs) {
+            scope.spawn(move || runs().try_for_each(|outcome| sender.send(outcome).ok()));
         }
-        drop(sender);
         for outcome in results {
             let outcome = outcome?;
             bar.inc(1);
+            add("", &mut sum, sweep_json(&outcome))?;
             if !outcome.is_clean() {
-                bar.suspend(|| eprintln!("seed {} failed: {}", outcome.options.seed, outcome.first_violation()));
+                let seed = outcome.options.seed;
+                bar.suspend(|| eprintln!("seed {seed} failed: {}", outcome.first_violation()));
+                failed.insert(failed.partition_point(|other| other.options.seed < seed), outcome);
             }
-            summary.add(outcome);
         }
-        io::Result::Ok(())
-    })?;
-    bar.finish_and_clear();
-    summary.failed.sort_by_key(|outcome| outcome.options.seed);
-    Ok(summary)
+        sum["failed"] = failed.iter().map(run_json).collect();
+        Ok((sum, failed))
+    })
 }
 
-fn command(Seeds { first, last }: Seeds, cluster: ClusterOptions) -> String {
-    format!("quoring sweep --seeds {first}..{last} {}", cluster.with_seed(0).arguments())
+fn command(seeds: &Seeds, cluster: ClusterOptions) -> String {
+    format!("quoring sweep --seeds {}..{} {}", seeds.start(), seeds.end(), cluster.with_seed(0).arguments())
+}
+
+fn parse_seeds(text: &str) -> Result<Seeds, String> {
+    let (first, last) = text.split_once("..").ok_or("write the first and the last seed, such as 1..1000")?;
+    let number = |text: &str| text.parse().map_err(|_| format!("'{text}' is not a number"));
+    let (first, last) = (number(first)?, number(last.strip_prefix('=').unwrap_or(last))?);
+    require!(first <= last, "the first seed, {first}, is larger than the last, {last}").map(|()| first..=last)
+}
+
+fn parse_shard(text: &str) -> Result<(u64, u64), &'static str> {
+    let parts = text.split_once('/').and_then(|(number, count)| Some((number.parse().ok()?, count.parse().ok()?)));
+    let advice = "write the part, counted from 0, and the number of parts, such as 0/100";
+    parts.filter(|(number, count)| number < count).ok_or(advice)
+}
+
+/// Returns one of `count` parts of the seeds. The parts differ in length by at most one.
+fn part_of(seeds: &Seeds, (number, count): (u64, u64)) -> Result<Seeds> {
+    let length = u128::from(seeds.end() - seeds.start()) + 1;
+    ensure!(length >= count.into(), "--shard has more parts than there are seeds: use at most {length}");
+    let begin = |number: u64| u128::from(*seeds.start()) + length * u128::from(number) / u128::from(count);
+    Ok(begin(number) as u64..=(begin(number + 1) - 1) as u64)
 }
 
 fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }
 
-impl SweepSum {
-    fn add(&mut self, outcome: Outcome) {
-        self.runs += 1;
-        self.counts.add(&outcome.counts);
-        self.entries += outcome.committed;
-        self.elections += outcome.elections;
-        self.witness_commits += outcome.witness_commits;
-        self.virtual_millis += outcome.virtual_micros / 1000;
-        self.allocations += outcome.allocations;
-        if !outcome.is_clean() {
-            self.failed.push(outcome);
-        }
-    }
-}
-
-/// The text of the demonstration.
 const TEXT: &[u8] = include_bytes!("../../data/field-guide.txt");
 const FILE: &str = "host-sim/data/field-guide.txt";
 /// A seed that draws nearly every kind of fault.
 const SEED: u64 = 45;
 const NODES: u8 = 5;
 /// The seeds of the second part.
-const SEEDS: Seeds = Seeds { first: 1, last: 60 };
+const SEEDS: Seeds = 1..=60;
 
 /// Shows the demonstration: replicates a text through all faults, then runs many other seeds.
 /// Returns whether everything is right.
@@ -120,8 +127,25 @@ pub(crate) fn run_demo() -> Result<bool> {
 
     let Options { faults, ring, witness, .. } = options;
     let cluster = ClusterOptions { nodes: NODES, entries: 2000, faults, ring, witness };
-    print(format_args!("\nNow other seeds with random commands: {}", command(SEEDS, cluster)));
-    let summary = sweep(SEEDS, cluster, cores())?;
-    print(sweep_text(&summary));
-    Ok(identical && outcome.is_clean() && summary.failed.is_empty())
+    print(format_args!("\nNow other seeds with random commands: {}", command(&SEEDS, cluster)));
+    let (sum, failed) = sweep(SEEDS, cluster, cores())?;
+    print(sweep_text(&sum, &failed));
+    Ok(identical && outcome.is_clean() && failed.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_of_seeds_includes_both_ends_and_its_shards_contain_every_seed_once() {
+        assert_eq!(["1..1000", "7..=7"].map(parse_seeds), [Ok(1..=1000), Ok(7..=7)]);
+        assert!(["", "7", "9..8", "a..b", "1..", "..9", "-1..3"].iter().all(|text| parse_seeds(text).is_err()));
+        assert!(["", "1", "3/3", "1/0", "-1/2", "a/b"].iter().all(|text| parse_shard(text).is_err()));
+        for count in [1, 2, 7, 23] {
+            assert!((0..count).flat_map(|number| part_of(&(5..=27), (number, count)).unwrap()).eq(5..=27), "{count}");
+        }
+        assert!(part_of(&(5..=27), (0, 24)).is_err());
+        assert_eq!(part_of(&(0..=u64::MAX), (1, 2)).unwrap(), 1 << 63..=u64::MAX);
+    }
 }

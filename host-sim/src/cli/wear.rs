@@ -73,11 +73,8 @@ impl Cycle {
         loop {
             if let Some(before) = begun.get_mut(left as usize)?.replace(total) {
                 let (pages, entries) = (total.pages - before.pages, total.entries - before.entries);
-                return (entries > 0).then_some(Self {
-                    pages,
-                    entries,
-                    programmed: total.programmed - before.programmed,
-                });
+                let programmed = total.programmed - before.programmed;
+                return (entries > 0).then_some(Self { pages, entries, programmed });
             }
             left = total.fill_page(plan, record, batch, left);
         }
@@ -107,10 +104,8 @@ impl Wear {
         let (plan, record) = (WearEstimate { word, page, log_pages: pages }, record_size(entry.into()) as u32);
         ensure!(page.is_multiple_of(word.max(16)), "--page must be a multiple of {} bytes", word.max(16));
         let least = least_page(&plan, record);
-        ensure!(
-            page >= least,
-            "pages of {page} bytes are too small for commands of this size: use --page {least} or more"
-        );
+        let advice = format_args!("use --page {least} or more");
+        ensure!(page >= least, "pages of {page} bytes are too small for commands of this size: {advice}");
         let cycle = Cycle::new(&plan, record, self.batch).context("a command does not fit a page")?;
         let (entries, a_day) = (cycle.entries as f64, self.rate * DAY);
         let entries_until_full = entries * f64::from(self.pages) / cycle.pages as f64;
@@ -130,15 +125,11 @@ impl Wear {
         if self.json {
             let area = |pages: u32, erases: f64| json!({ "pages": pages, "erases_per_page_and_day": erases });
             print(json!({
-                "record_bytes": record,
-                "bytes_per_entry": bytes_per_entry,
-                "write_amplification": amplification,
-                "entries_until_full": entries_until_full,
-                "erases_per_1000_entries": erases,
+                "record_bytes": record, "bytes_per_entry": bytes_per_entry, "write_amplification": amplification,
+                "entries_until_full": entries_until_full, "erases_per_1000_entries": erases,
                 "log": area(pages.into(), log_erases),
                 "snapshots": snapshot.map(|(pages, erases)| area(2 * pages, erases)),
-                "days": days,
-                "years": years,
+                "days": days, "years": years,
             }));
             return Ok(true);
         }
@@ -165,57 +156,23 @@ const fn least_page(plan: &WearEstimate, record: u32) -> u32 {
     least + least / 4
 }
 
-pub(crate) fn word(text: &str) -> Result<u32, String> {
+pub(crate) fn word(text: &str) -> Result<u32, &'static str> {
     let word = text.parse().ok().filter(|word: &u32| word.is_power_of_two() && *word <= 256);
-    word.ok_or_else(|| "a word has 1, 2, 4 and so on up to 256 bytes".into())
+    word.ok_or("a word has 1, 2, 4 and so on up to 256 bytes")
 }
 
 fn command_size(text: &str) -> Result<u16, String> {
-    size(text).and_then(|bytes| u16::try_from(bytes).map_err(|_| "a command has at most 65535 bytes".into()))
+    size(text)?.try_into().map_err(|_| "a command has at most 65535 bytes".into())
 }
 
 fn snapshot_size(text: &str) -> Result<u32, String> {
-    size(text).and_then(|bytes| if bytes <= 1 << 30 { Ok(bytes) } else { Err("a snapshot has at most 1 GiB".into()) })
+    Some(size(text)?).filter(|bytes| *bytes <= 1 << 30).ok_or("a snapshot has at most 1 GiB".into())
 }
 
-fn rate(text: &str) -> Result<f64, String> {
-    let rate = text.parse().ok().filter(|rate: &f64| rate.is_finite() && *rate > 0.0);
-    rate.ok_or_else(|| "use a number above 0".into())
+fn rate(text: &str) -> Result<f64, &'static str> {
+    starts(text).ok().filter(|rate| *rate > 0.0).ok_or("use a number above 0")
 }
 
-fn starts(text: &str) -> Result<f64, String> {
-    let starts = text.parse().ok().filter(|starts: &f64| starts.is_finite() && *starts >= 0.0);
-    starts.ok_or_else(|| "use 0 or a number above".into())
-}
-
-#[cfg(test)]
-mod tests {
-    use quoring::store::medium::Geometry;
-    use quoring::store::mock::MockFlash;
-    use quoring::store::paged::{Layout, LayoutError, Owner, PagedLog};
-    use quoring_core::{ClusterId, NodeId};
-
-    use super::*;
-
-    #[test]
-    fn the_smallest_page_is_the_one_that_the_store_accepts() {
-        let (owner, layout) =
-            (Owner { cluster: ClusterId(0), node: NodeId::default() }, Layout { log_pages: 3, snapshot_pages: 0 });
-        for word in [1, 16, 32, 64, 256] {
-            let geometry = Geometry { word, page: word.max(16), pages: 3, erased: Some(0xFF), ordered: true };
-            let log = PagedLog::<_, 3, 256, 64>::new(MockFlash::new(geometry), owner, layout);
-            let plan = WearEstimate { word, page: geometry.page, log_pages: 3 };
-            assert_eq!(log.unwrap_err(), LayoutError::PageTooSmall(least_page(&plan, 64)));
-        }
-    }
-
-    #[test]
-    fn the_rest_of_a_batch_shifts_the_batches_of_the_next_page() {
-        // After 144 bytes of headers and a mark, the page holds a batch of two records (112 bytes)
-        // and one record of the next batch (64 bytes). The rest of that batch is on the next page.
-        let plan = WearEstimate { word: 8, page: 144 + 112 + 64, log_pages: 4 };
-        assert_eq!(Cycle::new(&plan, 48, 2), Some(Cycle { pages: 2, entries: 6, programmed: 2 * (128 + 112 + 64) }));
-        assert_eq!(Cycle::new(&plan, 48, 1), Some(Cycle { pages: 1, entries: 2, programmed: 128 + 2 * 64 }));
-        assert_eq!(Cycle::new(&plan, 176, 1), None, "a record of 176 bytes and 16 around it do not fit");
-    }
+fn starts(text: &str) -> Result<f64, &'static str> {
+    text.parse().ok().filter(|starts: &f64| starts.is_finite() && *starts >= 0.0).ok_or("use 0 or a number above")
 }

@@ -7,7 +7,6 @@
 //! ```
 //! `quoring run --help` describes the fields.
 
-use std::collections::BTreeMap;
 use std::io::Write;
 
 use serde_json::{Value, json};
@@ -15,28 +14,15 @@ use serde_json::{Value, json};
 use crate::node::Op;
 use crate::world::Micros;
 
-/// A sequence of operations that do not overlap. It is the `client` in the output.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Process(u64);
-
-/// The end of an operation.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Completion {
-    /// It took effect. The result is `None` if it is unknown.
-    Done(Option<u64>),
-    /// It had no effect.
-    Failed,
-}
-
+/// The number of a sequence of operations that do not overlap. It is the `client` in the output.
+pub(super) type Process = usize;
 /// Writes the history, if there is an output for it.
 #[derive(Default)]
 pub(crate) struct HistoryWriter {
     sink: Option<Box<dyn Write + Send>>,
-    /// The processes without an operation.
     idle: Vec<Process>,
-    processes: u64,
-    /// The open operations, as lines of the output.
-    open: BTreeMap<Process, Value>,
+    /// The open operation of each process, as a line of the output.
+    open: Vec<Option<Value>>,
 }
 
 impl HistoryWriter {
@@ -44,51 +30,49 @@ impl HistoryWriter {
         Self { sink, ..Self::default() }
     }
 
-    /// Records that a command begins.
     pub(crate) fn invoke(&mut self, now: Micros, op: Option<Op<'_>>) -> Process {
-        match op {
-            Some(Op::Put { register, value }) => self.begin(now, "put", Some(register), value.into()),
-            Some(Op::Get { register }) => self.begin(now, "get", Some(register), Value::Null),
-            Some(Op::CompareAndSet { register, expected, value }) => {
-                self.begin(now, "cas", Some(register), json!([expected, value]))
-            }
-            Some(Op::Line(_) | Op::Forbidden) | None => self.begin(now, "line", None, Value::Null),
-        }
+        let (op, key, value) = match op {
+            Some(Op::Put { register, value }) => ("put", Some(register), value.into()),
+            Some(Op::Get { register }) => ("get", Some(register), Value::Null),
+            Some(Op::CompareAndSet { register, expected, value }) => ("cas", Some(register), json!([expected, value])),
+            Some(Op::Line(_) | Op::Forbidden) | None => ("line", None, Value::Null),
+        };
+        self.begin(now, op, key, value)
     }
 
     pub(crate) fn invoke_read(&mut self, now: Micros, register: u8) -> Process {
         self.begin(now, "read", Some(register), Value::Null)
     }
 
-    /// Records that an operation ends. If a result is necessary and unknown, the outcome is `info`.
-    pub(crate) fn complete(&mut self, now: Micros, process: Process, end: Completion) {
-        let Some(mut line) = self.open.remove(&process) else { return };
-        let value = line["value"].take();
-        let kind;
-        (kind, line["value"]) = match (line["op"].as_str(), end) {
-            (_, Completion::Failed) => ("fail", value),
-            (Some("put"), Completion::Done(_)) => ("ok", value),
-            (_, Completion::Done(None)) => ("info", value),
-            (Some("cas"), Completion::Done(Some(after))) => ("ok", json!([value[0], value[1], after])),
-            (_, Completion::Done(Some(response))) => ("ok", response.into()),
+    /// Records that an operation ends. A read without a result has failed. If another operation
+    /// needs one and has none, its outcome is `info`.
+    pub(crate) fn complete(&mut self, now: Micros, process: Process, result: Option<u64>) {
+        let Some(mut line) = self.open.get_mut(process).and_then(Option::take) else { return };
+        let (kind, value) = match (line["op"].as_str(), &line["value"], result) {
+            (Some("read"), _, None) => ("fail", Value::Null),
+            (Some("put"), value, _) => ("ok", value.clone()),
+            (_, value, None) => ("info", value.clone()),
+            (Some("cas"), value, Some(after)) => ("ok", json!([value[0], value[1], after])),
+            (.., Some(result)) => ("ok", result.into()),
         };
+        line["value"] = value;
         self.write(now, kind, &mut line);
         self.idle.extend((kind != "info").then_some(process));
     }
 
     /// Records that the outcome of all open operations is unknown.
     pub(crate) fn finish(&mut self, now: Micros) {
-        std::mem::take(&mut self.open).values_mut().for_each(|line| self.write(now, "info", line));
+        std::mem::take(&mut self.open).iter_mut().flatten().for_each(|line| self.write(now, "info", line));
         self.sink.iter_mut().for_each(|sink| drop(sink.flush()));
     }
 
     fn begin(&mut self, now: Micros, op: &str, key: Option<u8>, value: Value) -> Process {
-        let process = self.idle.pop().unwrap_or(Process(self.processes));
-        self.processes = self.processes.max(process.0 + 1);
+        let process = self.idle.pop().unwrap_or(self.open.len());
         if self.sink.is_some() {
-            let mut line = json!({ "client": process.0, "op": op, "key": key, "value": value });
+            let mut line = json!({ "client": process, "op": op, "key": key, "value": value });
             self.write(now, "invoke", &mut line);
-            self.open.insert(process, line);
+            self.open.resize(self.open.len().max(process + 1), None);
+            self.open[process] = Some(line);
         }
         process
     }

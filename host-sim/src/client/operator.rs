@@ -20,8 +20,9 @@ pub(crate) struct Operator {
     change: Option<MembersRequest>,
     /// The node that is probably the leader.
     node: usize,
-    /// The number of requests so far.
+    /// The numbers of requests for members and for leadership transfers so far.
     requests: u32,
+    transfers: u32,
     /// The number of the newest timer event. Earlier ones have no effect.
     timer: u32,
     /// Whether the operator asks for nothing more, because the last members are in force.
@@ -29,7 +30,6 @@ pub(crate) struct Operator {
     prng: Prng,
 }
 
-/// The members that the operator wants.
 #[derive(Clone, Copy)]
 struct MembersRequest {
     target: Members,
@@ -41,16 +41,22 @@ struct MembersRequest {
 
 impl Operator {
     pub(crate) fn new(seed: u64, plan: MembershipPlan) -> Self {
-        let is_done = !plan.has_changes;
-        Self { plan, change: None, node: 0, requests: 0, timer: 0, is_done, prng: Prng::new(seed, "operator") }
+        let (is_done, prng) = (!plan.has_changes, Prng::new(seed, "operator"));
+        Self { plan, change: None, node: 0, requests: 0, transfers: 0, timer: 0, is_done, prng }
     }
 
-    /// Schedules the first request.
-    pub(crate) fn start(&mut self, world: &World) {
-        if !self.is_done {
-            let pause = self.plan.pause();
-            self.act_after(world, pause);
-        }
+    /// Schedules the next change.
+    pub(crate) fn pause(&mut self, world: &World) {
+        self.change = None;
+        let pause = self.plan.pause();
+        self.act_after(world, pause);
+    }
+
+    /// Tells a node to transfer leadership, and ignores its response.
+    pub(crate) fn transfer(&mut self, world: &World, node: usize, to: Option<usize>) {
+        self.transfers += 1;
+        let key = RequestKey { client: OPERATOR, kind: RequestKind::Unawaited, sequence: 0, attempt: self.transfers };
+        world.send_request(Request { key, node, body: RequestBody::Transfer(to), cancel_after: None });
     }
 
     /// The faults have ended: begins the last change. `all` says whether all nodes must vote after
@@ -63,7 +69,6 @@ impl Operator {
         }
     }
 
-    /// Returns the members that the operator wants at the moment.
     pub(crate) fn target(&self) -> Option<Members> {
         self.change.map(|change| change.target)
     }
@@ -77,9 +82,7 @@ impl Operator {
         if self.change.is_none_or(|change| change.until <= world.now()) {
             let target = self.plan.next_members(&world.checkers.borrow().commit.configuration().1, leader);
             if lost.is_quorum_of(target.voters) {
-                self.change = None;
-                let pause = self.plan.pause();
-                return self.act_after(world, pause);
+                return self.pause(world);
             }
             let timeout = self.plan.timeout();
             self.want(world, target, world.now() + timeout);
@@ -87,26 +90,28 @@ impl Operator {
         self.ask(world);
     }
 
-    /// Handles the response to a request.
-    pub(crate) fn receive(&mut self, world: &World, response: &Response) {
-        let Some(change) = self.change.filter(|_| response.key.attempt == self.requests) else { return };
+    /// Handles the response to the newest request for members, and ignores all others.
+    pub(crate) fn receive(&mut self, world: &World, &Response { key, node, outcome }: &Response) {
+        let is_awaited = key.kind == RequestKind::Command && key.attempt == self.requests;
+        let Some(change) = self.change.filter(|_| is_awaited) else { return };
         let prng = &mut self.prng;
-        let pause = match response.outcome {
+        let pause;
+        (self.node, pause) = match outcome {
             RequestOutcome::Done => {
-                self.change = None;
                 if change.is_change {
                     world.count_action(Action::MemberChanges);
                 }
-                if change.until == Micros::MAX {
-                    self.is_done = true;
-                    return;
+                if change.until < Micros::MAX {
+                    return self.pause(world);
                 }
-                self.plan.pause()
+                (self.change, self.is_done) = (None, true);
+                return;
             }
+            RequestOutcome::NotLeader(Some(leader)) if leader != node => (leader, prng.between(100, 1_000)),
             RequestOutcome::NotLeader(_) | RequestOutcome::Disconnected => {
-                response.redirect(&mut self.node, prng, |prng| prng.below(world.nodes() as u64) as usize)
+                (prng.below(world.nodes() as u64) as usize, prng.between(2_000, 40_000))
             }
-            _ => prng.octaves(1_000, 100_000),
+            _ => (self.node, prng.octaves(1_000, 100_000)),
         };
         self.act_after(world, pause);
     }

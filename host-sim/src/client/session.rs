@@ -54,9 +54,9 @@ impl Client {
 
     pub(super) fn receive_in_session(&mut self, position: usize, outcome: RequestOutcome) -> Verdict {
         let (sequence, elections) = (self.window[position].sequence, self.window[position].elections);
-        let reopens = self.prng.chance(self.shared.faults.reopen_rate);
+        let reopens = self.prng.chance(self.world.rates.reopen);
         let (other, pause) = (self.any_node(), self.prng.between(100, 20_000));
-        let repeats = self.prng.chance(self.shared.faults.reopen_rate);
+        let repeats = self.prng.chance(self.world.rates.reopen);
         if self.session.is_outcome_unknown {
             let effects = self.end_read(self.reads_begun, outcome);
             self.session.is_outcome_unknown = effects.is_none();
@@ -76,9 +76,8 @@ impl Client {
                 match session.first_response.take() {
                     Some(first) if first == reply => world.count_action(Action::SessionRepeats),
                     Some(first) => {
-                        let what =
-                            format!("command {sequence} of client {id} was answered with {first:?}, then {reply:?}");
-                        world.report(Checker::Sessions, None, what);
+                        let what = format_args!("of client {id} was answered with {first:?}, then {reply:?}");
+                        world.report(Checker::Sessions, None, format_args!("command {sequence} {what}"));
                     }
                     None if repeats => {
                         (session.first_response, self.node) = (Some(reply), other);

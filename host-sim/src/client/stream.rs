@@ -53,7 +53,7 @@ impl Client {
     }
 
     pub(super) fn receive_in_stream(&mut self, outcome: RequestOutcome) -> Verdict {
-        let (reopens, pause) = (self.prng.chance(self.shared.faults.reopen_rate), self.prng.between(100, 20_000));
+        let (reopens, pause) = (self.prng.chance(self.world.rates.reopen), self.prng.between(100, 20_000));
         let (verdict, closes) = match outcome {
             // A node serves one stream at a time. A client without further commands sometimes
             // closes its stream for the others.

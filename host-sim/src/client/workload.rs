@@ -1,4 +1,4 @@
-//! The commands that the clients submit, and the times at which they begin.
+//! The commands that the clients submit.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -40,37 +40,27 @@ impl Workload {
 
     /// Returns an encoded command of at most `limit` bytes. `seen` holds the register values that
     /// the client knows.
-    pub(crate) fn command(
-        &self,
-        (client, sequence): (usize, u32),
-        seen: &[u64; REGISTERS],
-        limit: usize,
-        prng: &mut Prng,
-    ) -> Rc<[u8]> {
-        let op = match self {
-            Self::Registers(_) => {
-                // All written values differ, so a read value identifies its write.
-                let value = u64::from(sequence) * MAX_CLIENTS as u64 + client as u64 + 1;
-                let register = prng.below(REGISTERS as u64) as u8;
-                match prng.below(4) {
-                    0 => Op::Get { register },
-                    1 => Op::CompareAndSet { register, expected: seen[usize::from(register)], value },
-                    _ => Op::Put { register, value },
-                }
-            }
-            Self::Lines(lines) => Op::Line(lines.get(sequence as usize).map_or(&[], Vec::as_slice)),
-        };
-        let mut bytes = Command::proposal(client as u8, sequence, op);
-        if let Self::Registers(_) = self {
-            let space = limit.saturating_sub(bytes.len()) as u64;
-            let filler = match prng.below(20) {
-                0 => space,
-                1 => prng.below(space + 1),
-                2..8 => prng.below(space.min(256) + 1),
-                _ => 0,
-            };
-            bytes.resize(bytes.len() + filler as usize, client as u8);
+    pub(crate) fn command(&self, client: u8, sequence: u32, seen: &[u64], limit: usize, prng: &mut Prng) -> Rc<[u8]> {
+        if let Self::Lines(lines) = self {
+            return Command::proposal(client, sequence, Op::Line(&lines[sequence as usize])).into();
         }
+        let register = prng.below(REGISTERS as u64) as u8;
+        // All written values differ, so a read value identifies its write.
+        let value = u64::from(sequence) * MAX_CLIENTS as u64 + u64::from(client) + 1;
+        let op = match prng.below(4) {
+            0 => Op::Get { register },
+            1 => Op::CompareAndSet { register, expected: seen[usize::from(register)], value },
+            _ => Op::Put { register, value },
+        };
+        let mut bytes = Command::proposal(client, sequence, op);
+        let space = limit.saturating_sub(bytes.len()) as u64;
+        let filler = match prng.below(20) {
+            0 => space,
+            1 => prng.below(space + 1),
+            2..8 => prng.below(space.min(256) + 1),
+            _ => 0,
+        };
+        bytes.resize(bytes.len() + filler as usize, client);
         bytes.into()
     }
 }
@@ -80,21 +70,10 @@ pub(crate) const fn line_limit(limit: usize) -> usize {
     limit.saturating_sub(COMMAND_HEADER)
 }
 
-/// The times at which commands begin. They are spread over the time in which faults happen.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct CommandSchedule {
-    /// The approximate start of the last command; 0 to begin all commands at once.
-    pub(crate) span: Micros,
-    /// The number of commands that begin together.
-    pub(crate) burst: u64,
-    pub(crate) entries: u64,
-}
-
-impl CommandSchedule {
-    /// Returns the time at which a command may begin. Commands are numbered over all clients.
-    pub(crate) const fn start_time(&self, number: u64) -> Micros {
-        number / self.burst * self.burst * self.span / self.entries
-    }
+/// Returns the time at which a command may begin, if `entries` of them are spread over `span` in
+/// bursts of this length. Commands are numbered over all clients.
+pub(super) const fn start_time(number: u64, entries: u64, (span, burst): (Micros, u64)) -> Micros {
+    number / burst * burst * span / entries
 }
 
 #[cfg(test)]
@@ -104,16 +83,14 @@ mod tests {
     #[test]
     fn random_commands_reach_the_size_limit_and_do_not_exceed_it() {
         let (workload, mut prng) = (Workload::Registers(10), Prng::new(1, "test"));
-        let sizes: Vec<usize> =
-            (0..500).map(|n| workload.command((3, n), &[0; REGISTERS], 300, &mut prng).len()).collect();
+        let sizes: Vec<_> = (0..500).map(|n| workload.command(3, n, &[0; REGISTERS], 300, &mut prng).len()).collect();
         assert_eq!(sizes.iter().max(), Some(&300));
         assert!(sizes.iter().filter(|&&size| size < 30).count() > 250);
     }
 
     #[test]
     fn commands_begin_in_bursts() {
-        let schedule = CommandSchedule { span: 1000, burst: 5, entries: 10 };
-        assert_eq!([0, 4, 5, 9].map(|number| schedule.start_time(number)), [0, 0, 500, 500]);
-        assert_eq!(CommandSchedule { span: 0, ..schedule }.start_time(9), 0);
+        assert_eq!([0, 4, 5, 9].map(|number| start_time(number, 10, (1000, 5))), [0, 0, 500, 500]);
+        assert_eq!(start_time(9, 10, (0, 5)), 0);
     }
 }

@@ -20,7 +20,6 @@ const PACKED: [(usize, &[u8], &str); 9] = [
 const OTHERS: [(&[u8], &str); 3] =
     [(b"\x89PNG", "a PNG picture"), (b"\xFF\xD8\xFF\xE0", "a JPEG picture"), (b"%PDF-", "a PDF document")];
 
-/// The advice for a file that is no dump.
 const FORMATS: &str = "save the memory as raw bytes, Intel HEX, S-records, UF2 or ELF";
 
 /// Says what a file is and what to do with it, if it is compressed or an archive.
@@ -35,14 +34,9 @@ pub(crate) fn describe_file(file: &[u8]) -> Option<String> {
     if let Some((_, name)) = OTHERS.iter().find(|(magic, _)| file.starts_with(magic)) {
         return Some(format!("the file is {name}; {FORMATS}"));
     }
-    describe_packed(file).or_else(|| {
-        let sample = sample(file)?;
-        Some(if is_hex_dump(&sample) {
-            format!("the file is a hex dump, a text that shows bytes; convert it back (xxd -r), or {FORMATS}")
-        } else {
-            format!("the file is a text; {FORMATS}")
-        })
-    })
+    const HEX_DUMP: &str = "a hex dump, a text that shows bytes; convert it back (xxd -r), or";
+    let kind = |text: String| if is_hex_dump(&text) { HEX_DUMP } else { "a text;" };
+    describe_packed(file).or_else(|| Some(format!("the file is {} {FORMATS}", kind(sample(file)?))))
 }
 
 /// The number of bytes at the beginning of a file that tell whether it is text.

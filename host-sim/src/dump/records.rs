@@ -34,8 +34,8 @@ fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
 /// Passes each line to `read`, which adds it to the dump and returns whether it can end a file. A
 /// bad last line is a defect of the dump, as the file was probably cut off there.
 fn read_records(text: &str, format: DumpFormat, mut read: impl FnMut(&str, &mut Dump) -> Result<bool>) -> Result<Dump> {
-    let (mut dump, mut lines, name, mut has_ended) =
-        (Dump::empty(format), lines(text).peekable(), format.name(), false);
+    let (mut dump, mut lines) = (Dump::empty(format), lines(text).peekable());
+    let (name, mut has_ended) = (format.name(), false);
     while let Some((number, line)) = lines.next() {
         match read(line, &mut dump) {
             Ok(is_end) => has_ended = is_end,
@@ -51,7 +51,6 @@ fn read_records(text: &str, format: DumpFormat, mut read: impl FnMut(&str, &mut 
     Ok(dump)
 }
 
-/// Decodes pairs of hexadecimal digits.
 fn from_hex(digits: &[u8]) -> Result<Vec<u8>> {
     let digit = |byte: u8| char::from(byte).to_digit(16).map(|digit| digit as u8);
     let (pairs, rest) = digits.as_chunks();

@@ -7,7 +7,7 @@
 //!  +-------+-------+---------+------+--------+-------+--------+-------------+-------+
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use anyhow::{Result, ensure};
 use memchr::memmem;
@@ -36,16 +36,14 @@ pub(crate) fn is_uf2(file: &[u8]) -> bool {
 pub(crate) fn read_uf2(file: &[u8]) -> Result<Dump> {
     let mut dump = Dump::empty(DumpFormat::Uf2(None));
     // For each family, the number of blocks that were found and that were announced.
-    let mut families: BTreeMap<Option<u32>, (u32, u32)> = BTreeMap::new();
+    let mut families: HashMap<Option<u32>, (u32, u32)> = HashMap::new();
     let (blocks, rest) = file.as_chunks::<BLOCK>();
     for (position, block) in blocks.iter().enumerate() {
         let (numbers, _) = block.as_chunks();
         let [flags, address, size, count, family] = [2, 3, 4, 6, 7].map(|field| u32::from_le_bytes(numbers[field]));
-        ensure!(
-            block.starts_with(START) && block.ends_with(END) && size as usize <= BLOCK - HEADER - END.len(),
-            "the block at byte {} of the UF2 file is damaged; copy the file or read the memory again",
-            position * BLOCK
-        );
+        let is_valid = block.starts_with(START) && block.ends_with(END) && size as usize <= BLOCK - HEADER - END.len();
+        let advice = "copy the file or read the memory again";
+        ensure!(is_valid, "the block at byte {} of the UF2 file is damaged; {advice}", position * BLOCK);
         let (found, announced) = families.entry((flags & HAS_FAMILY != 0).then_some(family)).or_default();
         (*found, *announced) = (*found + 1, count.max(*announced));
         if flags & NOT_FLASH == 0 {
@@ -53,7 +51,8 @@ pub(crate) fn read_uf2(file: &[u8]) -> Result<Dump> {
         }
     }
     // Files for the RP2350 have a single block of another family, which announces two.
-    let (family, (found, announced)) = families.into_iter().max_by_key(|(_, counts)| *counts).unwrap_or_default();
+    let families = families.into_iter().map(|(family, counts)| (counts, family));
+    let ((found, announced), family) = families.max().unwrap_or_default();
     dump.format = DumpFormat::Uf2(family);
     if found < announced {
         dump.defect = Some(format!("the UF2 file has only {found} of its {announced} blocks"));

@@ -6,15 +6,12 @@ use crate::FaultSet;
 use crate::prng::Prng;
 use crate::world::Micros;
 
-/// The faults of boards in one run. Rates are per million epochs.
+/// The faults of boards in one run.
 pub(crate) struct BoardFaults {
     nodes: usize,
-    /// Epochs in which a board is replaced by a blank one.
-    replace_rate: u32,
-    /// Epochs in which a medium is copied, to be rolled back later.
-    rollback_rate: u32,
-    /// Epochs in which a node restarts with wrong voters.
-    wrong_voters_rate: u32,
+    /// The epochs, per million, in which a board is replaced by a blank one; a medium is copied, to
+    /// be rolled back later; and a node restarts with wrong voters.
+    rates: [u32; 3],
     /// Whether all starts of a node look alike, as on a chip without random numbers: its clock
     /// begins at 0.
     pub(crate) start_alike: bool,
@@ -40,8 +37,7 @@ impl BoardFaults {
             1.. if all => prng.octaves(most / 16, most) as u32,
             _ => 0,
         };
-        let [replace_rate, rollback_rate, wrong_voters_rate, long_delay_rate] =
-            [600_000, 300_000, 100_000, 20_000].map(&mut share);
+        let (rates, long_delay_rate) = ([600_000, 300_000, 100_000].map(&mut share), share(20_000));
         let in_ram = all && nodes > 1 && prng.below(6) == 0;
         let is_provisioned = all && prng.below(4) == 0;
         let disturbs_bootstrap = all && nodes > 2 && prng.below(2) == 0;
@@ -49,12 +45,11 @@ impl BoardFaults {
         let long_delay_rate = if disturbs_bootstrap { 400_000 } else { long_delay_rate };
         let duplicate_id = (all && (2..32).contains(&nodes) && prng.below(2) == 0)
             .then(|| (prng.below(nodes as u64) as usize, prng.octaves(SECOND, 10 * SECOND)));
+        let start_alike = Prng::new(seed, "starts").below(2) == 0;
         Self {
             nodes,
-            start_alike: Prng::new(seed, "starts").below(2) == 0,
-            replace_rate,
-            rollback_rate,
-            wrong_voters_rate,
+            rates,
+            start_alike,
             in_ram,
             is_provisioned,
             disturbs_bootstrap,
@@ -66,7 +61,7 @@ impl BoardFaults {
 
     pub(super) fn add_injections(&mut self, length: Micros, injections: &mut Vec<(Micros, usize, Injection)>) {
         let prng = &mut self.prng;
-        for (kind, share) in [self.replace_rate, self.rollback_rate, self.wrong_voters_rate].into_iter().enumerate() {
+        for (kind, share) in self.rates.into_iter().enumerate() {
             if !prng.chance(share) {
                 continue;
             }
@@ -92,7 +87,7 @@ pub(crate) const NEW: u8 = 2;
 /// When each node gets new firmware: at its first start after this time. And whether the leader
 /// stamps entries with the time.
 pub(crate) struct FirmwarePlan {
-    updates: Vec<Option<Micros>>,
+    pub(crate) updates: Vec<Option<Micros>>,
     pub(crate) has_time_stamps: bool,
 }
 
@@ -100,21 +95,12 @@ impl FirmwarePlan {
     pub(crate) fn new(seed: u64, set: FaultSet, nodes: usize) -> Self {
         let mut prng = Prng::new(seed, "firmware");
         let is_updated = set != FaultSet::None && prng.below(2) == 0;
-        let mut update = || is_updated.then(|| prng.octaves(1_000, 8_000_000));
-        let updates = (0..nodes).map(|_| update()).collect();
+        let updates = (0..nodes).map(|_| is_updated.then(|| prng.octaves(1_000, 8_000_000))).collect();
         Self { updates, has_time_stamps: set != FaultSet::None && prng.below(3) == 0 }
-    }
-
-    pub(crate) fn update(&mut self, node: usize) {
-        self.updates[node] = Some(0);
     }
 
     /// Returns the command version of a node that starts now; 0 in runs without updates.
     pub(crate) fn command_version(&self, node: usize, now: Micros) -> u8 {
-        match self.updates[node] {
-            None => 0,
-            Some(update) if now < update => NEW - 1,
-            Some(_) => NEW,
-        }
+        self.updates[node].map_or(0, |update| if now < update { NEW - 1 } else { NEW })
     }
 }

@@ -167,9 +167,4 @@ impl Counts {
     pub fn total(&self) -> u64 {
         self.faults.iter().sum::<u64>() - self.fault(Fault::PartitionDrops)
     }
-
-    pub(crate) fn add(&mut self, other: &Self) {
-        self.faults.iter_mut().zip(other.faults).for_each(|(mine, theirs)| *mine += theirs);
-        self.actions.iter_mut().zip(other.actions).for_each(|(mine, theirs)| *mine += theirs);
-    }
 }

@@ -10,12 +10,10 @@ use crate::world::Micros;
 
 /// The first members of a run, and how they change. Rates are per million.
 pub(crate) struct MembershipPlan {
-    /// Whether the operator changes the members at all.
     pub(crate) has_changes: bool,
     /// The voters of the new cluster. All other nodes are spares.
     pub(crate) first_voters: NodeSet,
     nodes: NodeSet,
-    /// The node that is a witness.
     witness: NodeSet,
     /// The relative frequency of each kind of change.
     weights: [u32; 7],
@@ -48,18 +46,14 @@ impl MembershipPlan {
         plan
     }
 
-    /// Returns the time until the next change.
     pub(crate) const fn pause(&mut self) -> Micros {
         self.prng.octaves(MILLISECOND, self.longest_pause)
     }
 
     /// Returns the time after which the operator gives up, and asks for other members.
     pub(crate) const fn timeout(&mut self) -> Micros {
-        if self.prng.chance(self.give_up_rate) {
-            self.prng.octaves(MILLISECOND, SECOND)
-        } else {
-            self.prng.octaves(2 * SECOND, 10 * SECOND)
-        }
+        let gives_up = self.prng.chance(self.give_up_rate);
+        if gives_up { self.prng.octaves(MILLISECOND, SECOND) } else { self.prng.octaves(2 * SECOND, 10 * SECOND) }
     }
 
     pub(crate) fn next_members(&mut self, current: &Members, leader: Option<usize>) -> Members {

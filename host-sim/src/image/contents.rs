@@ -1,6 +1,8 @@
 //! The contents of a log image: pages, batches, records and snapshots.
 
-use std::io;
+use std::borrow::Cow;
+use std::fs::File;
+use std::io::{self, Read, Seek, Write};
 
 use anyhow::{Result, anyhow, bail};
 use embassy_futures::block_on;
@@ -11,7 +13,7 @@ use quoring::store::paged::{Error, Finding, Layout, LayoutError, Origin, Owner, 
 use quoring_core::{Recovered, Recovery, RequestId};
 use quoring_ring::{DEFAULT_CRC32C, HEADER, Header, Kind, extend};
 
-use super::other_version;
+use super::{FILE_HEADER, other_version};
 use crate::dump::DumpFormat;
 use crate::log_memory::{FlashLog, LogMemory};
 
@@ -20,11 +22,10 @@ const PREVIEW: usize = 24;
 
 pub(crate) struct Contents {
     pub(crate) location: Option<LogLocation>,
-    pub(super) pages: Vec<Page>,
+    pub(crate) pages: Vec<Page>,
     /// The finished snapshots, each with the number of its slot.
     pub(super) snapshots: Vec<(u8, SnapshotHeader)>,
     pub(crate) outcome: StartOutcome,
-    /// Remarks about the file.
     pub(crate) notes: Vec<String>,
 }
 
@@ -47,7 +48,7 @@ pub(crate) enum StartOutcome {
 pub(crate) struct Page {
     pub(super) number: u32,
     pub(super) state: PageState,
-    pub(super) header: Option<PageHeader>,
+    pub(crate) header: Option<PageHeader>,
     /// The batches, be they complete, torn or damaged.
     pub(super) items: Vec<Finding>,
     /// The records of all complete batches.
@@ -83,23 +84,12 @@ pub(crate) struct FoundRecord {
     pub(super) index: Option<u64>,
     /// The first bytes of the command, if the record contains one.
     pub(super) preview: Option<Vec<u8>>,
-    pub(super) usage: RecordUse,
-}
-
-named_enum! {
-    /// Whether a node still needs a record.
-    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-    pub(crate) enum RecordUse {
-        Live = "live",
-        /// The node has a snapshot that includes it.
-        Covered = "covered",
-        /// A later record has replaced it, or the page does not count.
-        Dead = "dead",
-    }
+    /// Whether a node still needs it: `live`; `covered` by a snapshot; or `dead`, because a later
+    /// record has replaced it or its page does not count.
+    pub(super) usage: &'static str,
 }
 
 impl Contents {
-    /// Returns the contents of an image in which no log was found.
     pub(super) const fn without_log(outcome: StartOutcome) -> Self {
         Self { location: None, pages: Vec::new(), snapshots: Vec::new(), outcome, notes: Vec::new() }
     }
@@ -107,15 +97,14 @@ impl Contents {
     /// Reads the log whose pages are these bytes.
     pub(crate) fn read(bytes: &[u8], location: LogLocation) -> Result<Self> {
         let (geometry, memory) = (location.geometry, LogMemory::default());
-        let mut log = location.open(Image { bytes, geometry }, &memory)?;
+        let mut image = Image { bytes: bytes.into(), geometry, file: None };
+        let mut log = location.open(&mut image, &memory)?;
         let mut contents = Self { location: Some(location), ..Self::without_log(StartOutcome::NoLog(String::new())) };
         log.inspect(|finding| contents.add(finding))?;
         let mut recovery = Recovery::new(location.owner.cluster, DEFAULT_CRC32C);
-        contents.outcome = match block_on(log.recover(&mut recovery)) {
-            Ok(()) => match recovery.finish() {
-                Ok(recovered) => StartOutcome::Continues(Box::new(recovered)),
-                Err(error) => StartOutcome::Refuses(error.to_string()),
-            },
+        contents.outcome = match block_on(log.recover(&mut recovery)).map(|()| recovery.finish()) {
+            Ok(Ok(recovered)) => StartOutcome::Continues(Box::new(recovered)),
+            Ok(Err(error)) => StartOutcome::Refuses(error.to_string()),
             Err(Error::TooLarge(size)) => bail!("a record of {size} bytes is too large for pages of this size"),
             Err(Error::Version(version)) => other_version("a page", version.into()),
             // The store would advise to begin anew, but only this copy of the log may be damaged.
@@ -145,11 +134,6 @@ impl Contents {
         Some(newest.div_ceil(location.layout.log_pages.into()))
     }
 
-    /// Whether the page with this number has a header of the log.
-    pub(crate) fn has_header(&self, number: usize) -> bool {
-        self.pages.get(number).and_then(|page| page.header).is_some()
-    }
-
     /// Returns the salt of the newest page. On flash, it names the board.
     pub(crate) fn newest_salt(&self) -> u32 {
         let headers = self.pages.iter().filter_map(|page| page.header);
@@ -168,7 +152,7 @@ impl Contents {
             (Finding::Snapshot { slot, header }, _) => self.snapshots.push((slot, header)),
             (Finding::Record { offset, header }, Some(page)) => {
                 let index = header.kind.is_entry().then(|| extend(page.last_index(), header.index_low));
-                page.records.push(FoundRecord { offset, header, index, preview: None, usage: RecordUse::Dead });
+                page.records.push(FoundRecord { offset, header, index, preview: None, usage: "dead" });
             }
             (_, page) => page.into_iter().for_each(|page| page.items.push(finding)),
         }
@@ -184,9 +168,8 @@ impl Contents {
             let (has_batches, is_damaged) = (page.batches() > 0, page.damages() > 0);
             let Some(header) = page.header else { continue };
             let replaces = |other: &PageHeader| {
-                other.sequence > header.sequence
-                    && other.first_rank <= header.first_rank
-                    && header.last_rank <= other.last_rank
+                let includes = other.first_rank <= header.first_rank && header.last_rank <= other.last_rank;
+                includes && other.sequence > header.sequence
             };
             if header.origin == Origin::Merged && !has_batches {
                 page.state = PageState::Unfinished;
@@ -200,29 +183,24 @@ impl Contents {
 
     /// Finds out which records a node still needs.
     fn find_uses(&mut self) {
-        let covered = match &self.outcome {
-            StartOutcome::Continues(recovered) => recovered.snapshot.map_or(0, |snapshot| snapshot.last.index.0),
-            _ => 0,
-        };
+        let covered = self.outcome.recovered().and_then(|log| log.snapshot).map_or(0, |snapshot| snapshot.last.index.0);
         let mut pages: Vec<&mut Page> = self.pages.iter_mut().filter(|page| page.state == PageState::Live).collect();
-        pages.sort_by_key(|page| page.header.map(|header| header.first_rank));
+        pages.sort_unstable_by_key(|page| (page.header.map(|header| header.first_rank), page.number));
         // From the last record to the first: an entry replaces those with the same or a higher
         // index before it.
         let (mut next, mut has_vote) = (u64::MAX, false);
         for record in pages.into_iter().flat_map(|page| &mut page.records).rev() {
             let is_needed = match (record.header.kind, record.index) {
-                (_, Some(index)) if index < next => {
-                    next = index;
-                    true
-                }
+                (_, Some(index)) => index < next,
                 (Kind::Vote, _) => !std::mem::replace(&mut has_vote, true),
                 (Kind::Reset, _) => std::mem::replace(&mut next, 0) > 0,
                 _ => false,
             };
+            next = record.index.map_or(next, |index| index.min(next));
             record.usage = match record.index {
-                _ if !is_needed => RecordUse::Dead,
-                Some(index) if index <= covered => RecordUse::Covered,
-                _ => RecordUse::Live,
+                _ if !is_needed => "dead",
+                Some(index) if index <= covered => "covered",
+                _ => "live",
             };
         }
     }
@@ -231,6 +209,10 @@ impl Contents {
 impl StartOutcome {
     pub(crate) const fn can_start(&self) -> bool {
         matches!(self, Self::Continues(_) | Self::BeginsEmpty(_))
+    }
+
+    pub(super) fn recovered(&self) -> Option<&Recovered> {
+        if let Self::Continues(recovered) = self { Some(recovered) } else { None }
     }
 }
 
@@ -242,8 +224,7 @@ impl Page {
     /// Returns the term and the first and the last index of each run of entries, in the order in
     /// which they were written.
     pub(super) fn entry_ranges(&self) -> Vec<(u32, u64, u64)> {
-        let entries: Vec<_> =
-            self.records.iter().filter_map(|record| Some((record.header.term, record.index?))).collect();
+        let entries = Vec::from_iter(self.records.iter().filter_map(|entry| Some((entry.header.term, entry.index?))));
         let runs = entries.chunk_by(|&(term, index), &next| next == (term, index + 1));
         runs.map(|run| (run[0].0, run[0].1, run[run.len() - 1].1)).collect()
     }
@@ -283,11 +264,13 @@ fn preview(page: &[u8], offset: u32, header: &Header) -> Option<Vec<u8>> {
     Some(command[..command.len().min(PREVIEW)].to_vec())
 }
 
-/// A read-only medium with the bytes of an image. Bytes after its end read as erased.
-#[derive(Clone, Copy, Debug)]
-struct Image<'b> {
-    bytes: &'b [u8],
-    geometry: Geometry,
+/// A medium with the bytes of an image. It is read-only unless it owns them. Bytes after its end
+/// read as erased.
+pub(crate) struct Image<'b> {
+    pub(crate) bytes: Cow<'b, [u8]>,
+    pub(crate) geometry: Geometry,
+    /// A log file to which each sync writes all pages.
+    pub(crate) file: Option<File>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -309,40 +292,38 @@ impl Medium for Image<'_> {
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> io::Result<()> {
         bytes.fill(self.geometry.erased.unwrap_or(0));
-        let available = self.bytes.get(offset as usize..).unwrap_or_default();
-        bytes.iter_mut().zip(available).for_each(|(to, &byte)| *to = byte);
-        Ok(())
+        self.bytes.get(offset as usize..).unwrap_or_default().read(bytes).map(drop)
     }
 
-    fn write(&mut self, _: u32, _: &[u8]) -> io::Result<()> {
-        Err(io::Error::other("an image cannot be written"))
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> io::Result<()> {
+        let Cow::Owned(all) = &mut self.bytes else { return Err(io::Error::other("an image cannot be written")) };
+        all.get_mut(offset as usize..).unwrap_or_default().write_all(bytes)
     }
 
-    async fn erase(&mut self, _: u32) -> io::Result<()> {
-        Err(io::Error::other("an image cannot be written"))
+    async fn erase(&mut self, offset: u32) -> io::Result<()> {
+        let Geometry { erased, page, .. } = self.geometry;
+        erased.map_or(Ok(()), |erased| self.write(offset, &vec![erased; page as usize]))
     }
 
     async fn sync(&mut self) -> io::Result<()> {
-        Ok(())
+        let Some(file) = &mut self.file else { return Ok(()) };
+        file.seek(io::SeekFrom::Start(FILE_HEADER as u64))?;
+        file.write_all(&self.bytes).and_then(|()| file.sync_data())
     }
 }
 
 /// The record limits to try, the largest one first. The real one is a constant of the node's
 /// program, and not stored with the log.
-pub(crate) const RECORD_LIMITS: [usize; 9] =
+const RECORD_LIMITS: [usize; 9] =
     [LARGEST, limit(64), limit(32), limit(16), limit(8), limit(4), limit(2), limit(1), 64];
 
 impl LogLocation {
-    /// Returns the log on a medium, with the largest record limit that fits its pages.
-    pub(crate) fn open<M: Medium>(self, medium: M, memory: &LogMemory) -> Result<FlashLog<'_, M>> {
-        let Self { geometry, owner, layout, .. } = self;
-        let empty = Image { bytes: &[], geometry };
-        let fits =
-            |&limit: &usize| !matches!(memory.open(empty, owner, layout, limit), Err(LayoutError::PageTooSmall(_)));
-        let Some(limit) = RECORD_LIMITS.into_iter().find(fits) else {
-            bail!("a log cannot have pages of {} bytes", geometry.page)
-        };
-        memory.open(medium, owner, layout, limit).map_err(|error| anyhow!("a log cannot have these sizes: {error}"))
+    /// Returns the log in an image, with the largest record limit that fits its pages.
+    pub(crate) fn open<'m, M: Medium>(self, image: &'m mut M, ram: &'m LogMemory) -> Result<FlashLog<'m, &'m mut M>> {
+        let Self { geometry: Geometry { page, .. }, owner, layout, .. } = self;
+        let fits = |&at: &usize| !matches!(ram.open(&mut *image, owner, layout, at), Err(LayoutError::PageTooSmall(_)));
+        let limit = RECORD_LIMITS.into_iter().find(fits).ok_or(anyhow!("a log cannot have pages of {page} bytes"))?;
+        ram.open(image, owner, layout, limit).map_err(|error| anyhow!("a log cannot have these sizes: {error}"))
     }
 }
 

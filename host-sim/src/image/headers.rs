@@ -12,7 +12,6 @@ use crate::dump::Dump;
 
 /// The oldest version of the format that is supported.
 pub(crate) const VERSION: u8 = 2;
-/// Size in bytes of a header.
 const HEADER: usize = 64;
 /// The number of headers of each kind after which the search ends: those of many large logs.
 const HEADER_LIMIT: usize = 1 << 16;
@@ -30,6 +29,11 @@ pub(crate) struct Headers {
 pub(crate) struct PageGroup {
     /// The addresses and the headers of the pages, in the order of the addresses.
     pub(super) pages: Vec<(i64, PageHeader)>,
+    /// The first header. The others have the same owner and the same sizes.
+    pub(super) header: PageHeader,
+    /// The addresses of the first and the last page in use.
+    pub(super) first: i64,
+    pub(super) last: i64,
     sequences: HashSet<u32>,
 }
 
@@ -97,71 +101,54 @@ fn groups(pages: Vec<(i64, PageHeader)>) -> Vec<PageGroup> {
         match groups.last_mut() {
             Some(group) if group.can_take(address, &header) => {
                 group.pages.push((address, header));
+                group.last = address;
                 group.sequences.insert(header.sequence);
             }
             // The command of an entry may contain the header of another log.
-            Some(group) if !group.is_of_kind(&header) && group.is_inside_last_page(address) => {}
-            _ => groups.push(PageGroup { pages: vec![(address, header)], sequences: [header.sequence].into() }),
+            Some(group) if !group.is_of_kind(&header) && address < group.last + group.page() => {}
+            _ => groups.push(PageGroup::new(address, header)),
         }
     }
     groups
 }
 
 impl PageGroup {
-    /// Returns the first header. The others have the same owner and the same sizes.
-    pub(super) fn header(&self) -> &PageHeader {
-        &self.pages[0].1
-    }
-
-    /// Returns the address of the first page in use.
-    pub(super) fn first(&self) -> i64 {
-        self.pages[0].0
-    }
-
-    /// Returns the address of the last page in use.
-    pub(super) fn last(&self) -> i64 {
-        self.pages[self.pages.len() - 1].0
+    fn new(first: i64, header: PageHeader) -> Self {
+        Self { pages: vec![(first, header)], header, first, last: first, sequences: [header.sequence].into() }
     }
 
     pub(super) fn page(&self) -> i64 {
-        self.header().page.into()
+        self.header.page.into()
     }
 
     /// Returns the size of the log and its snapshots in bytes.
     pub(super) fn size(&self) -> i64 {
-        i64::from(page_count(self.header().layout)) * self.page()
+        i64::from(page_count(self.header.layout)) * self.page()
     }
 
     /// Whether both groups are parts of one log: a page of one follows a page of the other.
     pub(super) fn is_linked_to(&self, other: &Self) -> bool {
         let follows =
             |next: &Self, before: &Self| next.pages.iter().any(|(_, page)| before.sequences.contains(&page.previous));
-        self.is_of_kind(other.header())
+        self.is_of_kind(&other.header)
             && self.sequences.is_disjoint(&other.sequences)
-            && self.pages.len() + other.pages.len() <= self.header().layout.log_pages.into()
+            && self.pages.len() + other.pages.len() <= self.header.layout.log_pages.into()
             && (follows(self, other) || follows(other, self))
     }
 
     /// Whether a header has the owner and the sizes of this group.
     pub(super) fn is_of_kind(&self, header: &PageHeader) -> bool {
         let kind = |header: &PageHeader| (header.owner, header.layout, header.page, header.word, header.ordered);
-        kind(self.header()) == kind(header)
+        kind(&self.header) == kind(header)
     }
 
     fn can_take(&self, address: i64, header: &PageHeader) -> bool {
-        let distance = address - self.first();
-        self.is_of_kind(header)
-            && distance % self.page() == 0
-            && distance / self.page() < header.layout.log_pages.into()
-            && !self.sequences.contains(&header.sequence)
-    }
-
-    fn is_inside_last_page(&self, address: i64) -> bool {
-        address < self.last() + self.page()
+        let distance = address - self.first;
+        let is_in_log = distance % self.page() == 0 && distance / self.page() < header.layout.log_pages.into();
+        self.is_of_kind(header) && is_in_log && !self.sequences.contains(&header.sequence)
     }
 }
 
-/// Returns the number of pages of a log and its two snapshots.
 pub(crate) fn page_count(layout: Layout) -> u32 {
     u32::from(layout.log_pages) + 2 * u32::from(layout.snapshot_pages)
 }
@@ -176,18 +163,17 @@ const WORN_BITS: u32 = 16;
 /// Returns the addresses at which a log can begin, the most probable one first. There is at least
 /// one.
 pub(crate) fn possible_starts(dump: &Dump, log: &PageGroup, snapshots: &[(i64, SnapshotHeader)]) -> Vec<i64> {
-    let (page, log_pages) = (log.page(), i64::from(log.header().layout.log_pages));
-    let lowest = log.last() - (log_pages - 1) * page;
-    let mut starts: Vec<i64> = (lowest..=log.first()).step_by(page as usize).collect();
-    let pages = (lowest..log.first() + log_pages * page).step_by(page as usize);
+    let (page, log_pages) = (log.page(), i64::from(log.header.layout.log_pages));
+    let lowest = log.last - (log_pages - 1) * page;
+    let mut starts: Vec<i64> = (lowest..=log.first).step_by(page as usize).collect();
+    let pages = (lowest..log.first + log_pages * page).step_by(page as usize);
     let free = pages.filter(|address| log.pages.binary_search_by_key(address, |(at, _)| *at).is_err());
     // The free pages that are not erased, and the number of their written bits.
     let written: Vec<(i64, u32)> =
         free.map(|address| (address, written_bits(dump, address, page))).filter(|(_, bits)| *bits > 0).collect();
 
     keep_best(&mut starts, |start| has_file_header(dump, start));
-    let near: Vec<_> =
-        snapshots.iter().filter(|(at, _)| (log.first()..log.first() + log.size()).contains(at)).collect();
+    let near: Vec<_> = snapshots.iter().filter(|(at, _)| (log.first..log.first + log.size()).contains(at)).collect();
     keep_best(&mut starts, |start| near.iter().filter(|snapshot| is_in_slot(log, start, snapshot)).count());
     // A new log uses its pages in their order, from the first one on. It skips those that are worn.
     let (address, oldest) = log.pages.iter().min_by_key(|(_, header)| header.sequence).unwrap_or(&log.pages[0]);
@@ -201,21 +187,24 @@ pub(crate) fn possible_starts(dump: &Dump, log: &PageGroup, snapshots: &[(i64, S
 
     // The rest are only hints: an interrupted erase leaves data, and merges change the turn.
     let span = dump.span();
-    starts.sort_by_cached_key(|&start| {
+    let doubt = |&place: &usize| {
+        let start = starts[place];
         let is_outside = start < span.start || start + log.size() > span.end;
         let foreign = written.iter().filter(|(at, _)| (start..start + log_pages * page).contains(at)).count();
         (span != (start..start + log.size()), foreign, is_outside, start != in_turn, start < span.start)
-    });
+    };
+    let best = (0..starts.len()).min_by_key(doubt).unwrap_or(0);
+    starts.swap(0, best);
     starts
 }
 
 /// Whether a snapshot lies in its slot of a log that begins at `start`. Snapshots use the two slots
 /// in turn, and the first one has the sequence number 1.
 pub(crate) fn is_in_slot(log: &PageGroup, start: i64, (address, snapshot): &(i64, SnapshotHeader)) -> bool {
-    let layout = log.header().layout;
+    let layout = log.header.layout;
     let before = if snapshot.sequence % 2 == 1 { 0 } else { layout.snapshot_pages };
     let slot = start + (i64::from(layout.log_pages) + i64::from(before)) * log.page();
-    layout.snapshot_pages > 0 && snapshot.owner == log.header().owner && *address == slot
+    layout.snapshot_pages > 0 && snapshot.owner == log.header.owner && *address == slot
 }
 
 /// Whether the header of a log file precedes this address.

@@ -1,5 +1,7 @@
 //! What a dump is, if it contains no page of a log.
 
+use std::ops::Range;
+
 use quoring::store::paged::Owner;
 use quoring_core::{NodeId, WitnessVote, recording};
 
@@ -13,20 +15,16 @@ pub(crate) fn outcome_without_pages(dump: &Dump, headers: &Headers, start: i64) 
     let first = bytes.first().copied().unwrap_or_default();
     if let Some((address, snapshot)) = headers.snapshots.first() {
         let Owner { cluster, node } = snapshot.owner;
-        StartOutcome::Incomplete(format!(
-            "there is a snapshot of node {node} of cluster {:#010x} at {}, but none of the pages before it; \
-             read the whole log",
-            cluster.0,
-            format.place(*address)
-        ))
+        let snapshot =
+            format!("a snapshot of node {node} of cluster {:#010x} at {}", cluster.0, format.place(*address));
+        StartOutcome::Incomplete(format!("there is {snapshot}, but none of the pages before it; read the whole log"))
     } else if let Some(defect) = &dump.defect {
         StartOutcome::Unreadable(format!("{defect}, and the rest holds no log; copy the file or read the flash again"))
     } else if bytes.is_empty() {
         StartOutcome::NoLog("the image is empty; read the flash again".into())
     } else if bytes.iter().all(|&byte| byte == first) && matches!(first, 0x00 | 0xFF) {
-        StartOutcome::BeginsEmpty(format!(
-            "all bytes are {first:#04x}; if the node has run, check the address of the dump"
-        ))
+        let advice = "if the node has run, check the address of the dump";
+        StartOutcome::BeginsEmpty(format!("all bytes are {first:#04x}; {advice}"))
     } else if has_only_a_mark(bytes, first) {
         StartOutcome::BeginsEmpty(format!("all bytes are {first:#04x}, except for the mark of a started node"))
     } else {
@@ -37,9 +35,8 @@ pub(crate) fn outcome_without_pages(dump: &Dump, headers: &Headers, start: i64) 
 /// Returns the outcome for a log with this version of the format.
 pub(crate) fn other_version(what: &str, version: u16) -> StartOutcome {
     let age = if version > VERSION.into() { "a newer" } else { "an older" };
-    StartOutcome::Unreadable(format!(
-        "{what} has format version {version}, which {age} release of Quoring writes; use the `quoring` of that release"
-    ))
+    let release = format!("{age} release of Quoring writes; use the `quoring` of that release");
+    StartOutcome::Unreadable(format!("{what} has format version {version}, which {release}"))
 }
 
 /// Says what bytes are that are neither a log nor erased.
@@ -53,15 +50,12 @@ fn describe_data(dump: &Dump, bytes: &[u8]) -> String {
     if dump.find(&recording::MAGIC).next().is_some() && dump.format != DumpFormat::Elf {
         return "it has the mark of a recording; a dump of the RAM is read by `quoring replay --recording`".into();
     }
-    let (span, name) = (dump.span(), dump.format.name());
-    let advice = "check that the dump includes the partition of the log";
-    match dump.format {
-        DumpFormat::Raw => format!("no page of a log was found, and the image is not erased; {advice}"),
-        _ => format!(
-            "no page of a log was found in this {name} file with data from address {:#x} to {:#x}; {advice}",
-            span.start, span.end
-        ),
-    }
+    let (Range { start, end }, name) = (dump.span(), dump.format.name());
+    let place = match dump.format {
+        DumpFormat::Raw => ", and the image is not erased".into(),
+        _ => format!(" in this {name} file with data from address {start:#x} to {end:#x}"),
+    };
+    format!("no page of a log was found{place}; check that the dump includes the partition of the log")
 }
 
 /// Describes the vote of a witness. Its checksum depends on the id of the cluster, which is not

@@ -15,10 +15,7 @@ pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
     let mut text = String::new();
     if let Some(location) = &contents.location {
         text += &heading(location);
-        if let StartOutcome::Continues(recovered) = &contents.outcome
-            && recovered.bootstrap_id > 0
-        {
-            let id = recovered.bootstrap_id;
+        if let Some(id) = contents.outcome.recovered().map(|log| log.bootstrap_id).filter(|&id| id > 0) {
             let _ = writeln!(text, "bootstrap id: {id:#010x}, drawn when the cluster began; equal in all its logs");
         }
         if let Some(erases) = contents.erases_per_page() {
@@ -56,22 +53,15 @@ pub(crate) fn contents_json(contents: &Contents, entries: bool) -> Value {
     });
     json!({
         "medium": contents.location.as_ref().map(|location| location_value(location, contents.erases_per_page())),
-        "pages": pages,
-        "snapshots": snapshots.collect::<Vec<Value>>(),
-        "can_start": contents.outcome.can_start(),
-        "result": describe_outcome(&contents.outcome),
-        "notes": contents.notes,
-        "state": match &contents.outcome {
-            StartOutcome::Continues(recovered) => state_value(recovered),
-            _ => Value::Null,
-        },
+        "pages": pages, "snapshots": snapshots.collect::<Vec<Value>>(), "notes": contents.notes,
+        "can_start": contents.outcome.can_start(), "result": describe_outcome(&contents.outcome),
+        "state": contents.outcome.recovered().map(state_value),
     })
 }
 
 fn heading(location: &LogLocation) -> String {
-    let LogLocation { format, start, geometry, owner, layout } = location;
+    let LogLocation { format, start, geometry: Geometry { word, page, erased, .. }, owner, layout } = location;
     let start = format.place(*start);
-    let Geometry { word, page, erased, .. } = geometry;
     let erased = erased.map_or_else(|| "no erasing".into(), |byte| format!("erased to {byte:#04x}"));
     let snapshots = match layout.snapshot_pages {
         0 => "no snapshots".into(),
@@ -150,10 +140,7 @@ fn describe_record(record: &FoundRecord) -> String {
     let Some(HardState { term, vote, is_voter, incarnation, .. }) = hard_state(record) else {
         return format!("  {name} of term {}", header.term);
     };
-    let candidate = match vote {
-        Some(candidate) => format!("in term {term} for node {candidate}"),
-        None => format!("of term {term}"),
-    };
+    let candidate = vote.map_or(format!("of term {term}"), |candidate| format!("in term {term} for node {candidate}"));
     let incarnation = if incarnation > 0 { format!(", incarnation {incarnation}") } else { String::new() };
     let recovering = if is_voter { "" } else { ", recovering" };
     format!("  {name} {candidate}{incarnation}{recovering}")
@@ -178,7 +165,6 @@ fn hex(bytes: &[u8], separator: &str) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(separator)
 }
 
-/// Returns the contents of a vote record.
 fn hard_state(FoundRecord { header, .. }: &FoundRecord) -> Option<HardState> {
     // Vote records hold the incarnation in place of an index.
     (header.kind == Kind::Vote).then(|| HardState::decode(Term(header.term), header.flags, header.index_low))
@@ -230,11 +216,8 @@ pub(crate) fn describe_state(recovered: &Recovered) -> String {
         if last == &start.index { "no entries".into() } else { format!("entries {} to {last}", start.index.next()) };
     let reset = if *needs_reset { "; the log does not match the snapshot and will be reset" } else { "" };
     let role = if *is_voter { "it may vote" } else { "it must recover from the other nodes before it votes" };
-    let cluster = match bootstrap_id {
-        0 => String::new(),
-        id => format!("; {}", describe_cluster(*id, recovered.members())),
-    };
-    format!("term {term}, {vote}, {incarnation}{snapshot}, {entries}{reset}; {role}{cluster}")
+    let cluster = (*bootstrap_id > 0).then(|| format!("; {}", describe_cluster(*bootstrap_id, recovered.members())));
+    format!("term {term}, {vote}, {incarnation}{snapshot}, {entries}{reset}; {role}{}", cluster.unwrap_or_default())
 }
 
 fn location_value(location: &LogLocation, erases_per_page: Option<u32>) -> Value {
@@ -252,13 +235,10 @@ fn page_value(page: &Page, entries: bool) -> Value {
     let ranges = page.entry_ranges();
     let ranges = ranges.iter().map(|(term, first, last)| json!({ "term": term, "first": first, "last": last }));
     let mut value = json!({
-        "page": page.number, "state": page.state.name(),
-        "sequence": header.map(|header| header.sequence),
+        "page": page.number, "state": page.state.name(), "sequence": header.map(|header| header.sequence),
         "incarnation": header.map(|header| header.incarnation),
         "merged": header.map(|header| header.origin == Origin::Merged),
-        "batches": page.batches(),
-        "torn": torn.count(),
-        "damaged": page.damages(),
+        "batches": page.batches(), "torn": torn.count(), "damaged": page.damages(),
         "entries": ranges.collect::<Vec<Value>>(), "votes": page.votes(),
     });
     if entries {
@@ -286,26 +266,23 @@ fn record_value(record: &FoundRecord) -> Value {
     let (header, hard) = (&record.header, hard_state(record));
     json!({
         "offset": record.offset, "kind": name(header.kind), "term": header.term, "index": record.index, "bytes": header.len,
-        "use": record.usage.name(),
+        "use": record.usage,
         "first_bytes": record.preview.as_ref().map(|bytes| hex(bytes, "")),
         "flags": header.flags, "incarnation": hard.map(|hard| hard.incarnation),
         "is_voter": hard.map(|hard| hard.is_voter),
     })
 }
 
-fn ids(nodes: NodeSet) -> Vec<u8> {
-    nodes.iter().map(NodeId::get).collect()
-}
-
 fn state_value(recovered: &Recovered) -> Value {
+    let Recovered { hard, bootstrap_id, start, last, snapshot, needs_reset, terms, .. } = recovered;
+    let (members, ids) = (recovered.members(), |nodes: NodeSet| Vec::from_iter(nodes.iter().map(NodeId::get)));
     json!({
-        "term": recovered.hard.term.0, "vote": recovered.hard.vote.map(NodeId::get), "incarnation": recovered.hard.incarnation,
-        "is_voter": recovered.hard.is_voter, "bootstrap_id": Some(recovered.bootstrap_id).filter(|&id| id > 0),
-        "voters": ids(recovered.members().voters), "outgoing": ids(recovered.members().outgoing),
-        "learners": ids(recovered.members().learners),
-        "start": recovered.start.index.0, "last": recovered.last.0,
-        "snapshot": recovered.snapshot.map(|snapshot| snapshot.last.index.0), "needs_reset": recovered.needs_reset,
-        "last_term": recovered.terms.last_term().0,
-        "continues_after_loss": continues_after_loss(recovered.bootstrap_id),
+        "term": hard.term.0, "vote": hard.vote.map(NodeId::get),
+        "incarnation": hard.incarnation, "is_voter": hard.is_voter,
+        "bootstrap_id": (*bootstrap_id > 0).then_some(bootstrap_id),
+        "continues_after_loss": continues_after_loss(*bootstrap_id),
+        "voters": ids(members.voters), "outgoing": ids(members.outgoing), "learners": ids(members.learners),
+        "start": start.index.0, "last": last.0, "last_term": terms.last_term().0,
+        "snapshot": snapshot.map(|snapshot| snapshot.last.index.0), "needs_reset": needs_reset,
     })
 }

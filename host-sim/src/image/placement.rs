@@ -21,7 +21,6 @@ pub(crate) struct Placement {
     pub(crate) certainty: Certainty,
     /// The addresses at which the same log begins again.
     pub(crate) copies: Vec<i64>,
-    /// Whether the pages are those of a log file.
     pub(crate) is_file: bool,
 }
 
@@ -53,7 +52,7 @@ impl LogSearch<'_> {
         }
         // With an offset, the first log with a page there or later is meant.
         let logs = &self.headers.logs;
-        let Some(log) = logs.iter().find(|log| Some(log.last()) >= offset) else {
+        let Some(log) = logs.iter().find(|log| Some(log.last) >= offset) else {
             return Err(self.not_at(offset.unwrap_or(0), self.starts(&logs[logs.len() - 1])?[0]));
         };
         let starts = self.starts(log)?;
@@ -66,7 +65,7 @@ impl LogSearch<'_> {
             None => (starts[0], self.copies(log, starts[0])?),
         };
         self.check_snapshots(log, start)?;
-        let (header, is_file) = (self.with_given_sizes(log.header())?, has_file_header(self.dump, start));
+        let (header, is_file) = (self.with_given_sizes(&log.header)?, has_file_header(self.dump, start));
         let certainty = if offset.is_some() || is_file || self.dump.span() == (start..start + log.size()) {
             Certainty::AllPages
         } else if starts.len() == 1 {
@@ -83,16 +82,14 @@ impl LogSearch<'_> {
         let is_named = |(address, _): &(i64, PageHeader)| sectors.contains(address);
         let all = || self.headers.logs.iter().flat_map(|log| &log.pages);
         let Some(log) = self.headers.logs.iter().find(|log| log.pages.iter().any(is_named)) else {
-            let first = self.dump.format.place(self.headers.logs[0].first());
+            let first = self.dump.format.place(self.headers.logs[0].first);
             return Err(Unreadable(format!("no page in use begins in these sectors; there is one at {first}")));
         };
-        let header = self.with_given_sizes(log.header())?;
+        let header = self.with_given_sizes(&log.header)?;
         let (log_pages, count) = (usize::from(header.layout.log_pages), page_count(header.layout) as usize);
         let Some(pages) = sectors.get(..count) else {
-            return Err(Unreadable(format!(
-                "the log and its snapshots have {count} pages, but --sectors names {}; name them all",
-                sectors.len()
-            )));
+            let named = format!("--sectors names {}; name them all", sectors.len());
+            return Err(Unreadable(format!("the log and its snapshots have {count} pages, but {named}")));
         };
         let mut sorted = pages.to_vec();
         sorted.sort_unstable();
@@ -110,7 +107,7 @@ impl LogSearch<'_> {
     }
 
     fn starts(&self, log: &PageGroup) -> Result<Vec<i64>, StartOutcome> {
-        self.check_size(log.header())?;
+        self.check_size(&log.header)?;
         Ok(possible_starts(self.dump, log, &self.headers.snapshots))
     }
 
@@ -127,7 +124,7 @@ impl LogSearch<'_> {
             return Ok(starts[1..].into());
         }
         let choices = logs.iter().zip(starts).map(|(log, start)| {
-            let Owner { cluster, node } = log.header().owner;
+            let Owner { cluster, node } = log.header.owner;
             let option =
                 if start < 0 { "no offset, as it is incomplete,".into() } else { format!("--offset {start:#x}") };
             format!("{option} for node {node} of cluster {:#010x}", cluster.0)
@@ -138,8 +135,8 @@ impl LogSearch<'_> {
 
     /// Checks that no snapshot of the log lies outside its slots.
     fn check_snapshots(&self, log: &PageGroup, start: i64) -> Result<(), StartOutcome> {
-        let owner = log.header().owner;
-        if self.headers.logs.iter().filter(|other| other.header().owner == owner).count() > 1 {
+        let owner = log.header.owner;
+        if self.headers.logs.iter().filter(|other| other.header.owner == owner).count() > 1 {
             return Ok(());
         }
         let own = self.headers.snapshots.iter().filter(|(_, snapshot)| snapshot.owner == owner);
@@ -165,16 +162,12 @@ impl LogSearch<'_> {
 
     /// Checks the sizes in a header before they decide about memory and time.
     fn check_size(&self, header: &PageHeader) -> Result<(), StartOutcome> {
-        let (log_pages, size) =
-            (header.layout.log_pages, u64::from(page_count(header.layout)) * u64::from(header.page));
-        if (3..=PAGES).contains(&log_pages.into()) && size <= FILE_LIMIT.max(self.dump.bytes().len() as u64) {
+        let (pages, size) = (header.layout.log_pages, u64::from(page_count(header.layout)) * u64::from(header.page));
+        if (3..=PAGES).contains(&pages.into()) && size <= FILE_LIMIT.max(self.dump.bytes().len() as u64) {
             return Ok(());
         }
-        Err(Unreadable(format!(
-            "it would have {log_pages} pages, and {size} bytes with its snapshots; \
-             the limits are 3 to {PAGES} pages and {} MiB",
-            FILE_LIMIT >> 20
-        )))
+        let limits = format!("the limits are 3 to {PAGES} pages and {} MiB", FILE_LIMIT >> 20);
+        Err(Unreadable(format!("it would have {pages} pages, and {size} bytes with its snapshots; {limits}")))
     }
 
     fn not_at(&self, offset: i64, start: i64) -> StartOutcome {
@@ -185,18 +178,15 @@ impl LogSearch<'_> {
 
     /// Returns the outcome for a log whose pages lie in sectors of different sizes.
     fn scattered(&self, log: &PageGroup, cause: &str) -> StartOutcome {
-        let PageHeader { owner, layout, page, .. } = *log.header();
-        let pages = self.headers.logs.iter().filter(|other| log.is_of_kind(other.header())).flat_map(|log| &log.pages);
+        let PageHeader { owner, layout, page, .. } = log.header;
+        let pages = self.headers.logs.iter().filter(|other| log.is_of_kind(&other.header)).flat_map(|log| &log.pages);
         let snapshots = self.headers.snapshots.iter().filter(|(_, snapshot)| snapshot.owner == owner);
         let mut addresses: Vec<i64> = pages.map(|(at, _)| *at).chain(snapshots.map(|(at, _)| *at)).collect();
         addresses.sort_unstable();
         let addresses: Vec<_> = addresses.iter().take(64).map(|address| format!("{address:#x}")).collect();
-        Unreadable(format!(
-            "{cause}; if sectors have different sizes, name all {} pages with --page {page} --sectors A,B,...; \
-             those in use begin at {}",
-            page_count(layout),
-            addresses.join(",")
-        ))
+        let advice = format!("name all {} pages with --page {page} --sectors A,B,...", page_count(layout));
+        let used = addresses.join(",");
+        Unreadable(format!("{cause}; if sectors have different sizes, {advice}; those in use begin at {used}"))
     }
 }
 
@@ -228,18 +218,12 @@ impl Gaps {
     /// Whether the file looks like that of a tool that leaves out erased bytes: it is complete, has
     /// several gaps in the log, and contains no erased page.
     pub(super) fn look_erased(&self, dump: &Dump, placement: &Placement) -> bool {
-        let is_erased = |address: &i64| {
-            [0xFF, 0x00].into_iter().any(|erased| {
-                dump.read(*address, placement.header.page as usize, !erased).iter().all(|byte| *byte == erased)
-            })
-        };
-        dump.format != DumpFormat::Raw
-            && dump.defect.is_none()
-            && self.ranges.len() > 1
-            && !placement.pages.iter().any(is_erased)
+        let page = placement.header.page as usize;
+        let is_erased = |&at: &i64| [0xFF, 0].iter().any(|&blank| dump.read(at, page, !blank) == vec![blank; page]);
+        let is_complete = dump.format != DumpFormat::Raw && dump.defect.is_none();
+        is_complete && self.ranges.len() > 1 && !placement.pages.iter().any(is_erased)
     }
 
-    /// Says which bytes the file lacks.
     pub(crate) fn describe(&self, dump: &Dump) -> String {
         let (Range { start, end }, count) = (&self.ranges[0], self.ranges.len());
         let bytes: i64 = self.ranges.iter().map(|range| range.end - range.start).sum();
@@ -256,12 +240,11 @@ impl Gaps {
     /// Says which bytes the file lacks, why, and what to do.
     pub(crate) fn explain(&self, dump: &Dump) -> String {
         let what = self.describe(dump);
-        match (&dump.defect, dump.format) {
-            (Some(defect), _) => format!("{defect}, and {what}; copy the file or read the flash again"),
-            (None, DumpFormat::Raw) => format!("{what}; read the whole log, with its snapshots"),
-            (None, _) => {
-                format!("{what}; read the whole log, or add --gaps-erased if the tool has left out only erased bytes")
-            }
-        }
+        let advice = match (&dump.defect, dump.format) {
+            (Some(defect), _) => return format!("{defect}, and {what}; copy the file or read the flash again"),
+            (None, DumpFormat::Raw) => "with its snapshots",
+            (None, _) => "or add --gaps-erased if the tool has left out only erased bytes",
+        };
+        format!("{what}; read the whole log, {advice}")
     }
 }

@@ -40,9 +40,7 @@ pub(crate) const ITEM_SIZE: usize = 8;
 /// Offset in a command of the byte with its route and operation.
 const OP_OFFSET: usize = COMMAND_HEADER - 1;
 const FORBIDDEN: u8 = 5;
-/// The bits of the operation.
 const OP: u8 = 0x07;
-/// Marks a command in the new form.
 const NEW_FORM: u8 = 0x08;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,7 +65,7 @@ pub(crate) enum Route {
 }
 
 /// A question about the application's state.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Query {
     Register(u8),
     /// The number of commands of this client that took effect.
@@ -122,7 +120,6 @@ pub(crate) struct StateMachine {
     journal: Vec<u64>,
 }
 
-/// The application on a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Application {
     pub(crate) machine: StateMachine,
@@ -130,7 +127,6 @@ pub(crate) struct Application {
     pub(crate) text: Vec<u8>,
     /// The index of the last applied entry. It is not saved.
     pub(crate) applied: u64,
-    /// Whether commands set alarms in this run.
     pub(crate) has_alarms: bool,
 }
 
@@ -148,8 +144,7 @@ impl Application {
     /// Applies the command of entry `index`. Returns `None` if it cannot be decoded.
     pub(crate) fn apply(&mut self, index: u64, command: &[u8]) -> Option<Reply> {
         self.applied = index;
-        let command = Command::decode(command)?;
-        let (Command { client, sequence, route, op }, machine) = (command, &mut self.machine);
+        let (Command { client, sequence, route, op }, machine) = (Command::decode(command)?, &mut self.machine);
         let next = machine.next.get_mut(usize::from(client))?;
         let effect = match sequence.cmp(next) {
             _ if op == Op::Forbidden => Effect::None,
@@ -184,9 +179,7 @@ impl Application {
     }
 
     pub(crate) const fn raise_alarm(&mut self, now: Timestamp) {
-        self.machine.digest = mix(self.machine.digest, now.0);
-        self.machine.alarm = 0;
-        self.has_alarms = true;
+        (self.machine.digest, self.machine.alarm, self.has_alarms) = (mix(self.machine.digest, now.0), 0, true);
     }
 
     pub(crate) fn save(&self) -> Vec<u8> {
@@ -227,7 +220,6 @@ impl StateMachine {
         }
     }
 
-    /// Returns the number of commands that took effect.
     pub(crate) fn command_count(&self) -> u64 {
         self.next.iter().map(|&next| u64::from(next)).sum()
     }
@@ -269,17 +261,14 @@ impl<'b> Command<'b> {
 
     pub(crate) fn decode(bytes: &'b [u8]) -> Option<Self> {
         let (&[client, s0, s1, s2, s3, op], rest) = bytes.split_first_chunk()?;
+        let number = |at: usize| Some(u32::from_le_bytes(*rest.get(at..)?.first_chunk()?));
         let (route, rest) = match op >> 4 {
             0 => (Route::Proposal, rest),
             1 => (Route::Session, rest),
-            2 => {
-                let (stream, rest) = rest.split_first_chunk()?;
-                let (item, rest) = rest.split_first_chunk()?;
-                (Route::Stream { stream: u32::from_le_bytes(*stream), item: u32::from_le_bytes(*item) }, rest)
-            }
+            2 => (Route::Stream { stream: number(0)?, item: number(4)? }, &rest[ITEM_SIZE..]),
             _ => return None,
         };
-        let word = |at: usize| rest.get(at..).and_then(<[u8]>::first_chunk).map(|word| u64::from_le_bytes(*word));
+        let word = |at: usize| Some(u64::from_le_bytes(*rest.get(at..)?.first_chunk()?));
         let register = || rest.first().copied();
         let op = match op & OP {
             1 => Op::Put { register: register()?, value: word(1)? },
@@ -299,14 +288,12 @@ impl<'b> Command<'b> {
             Route::Session => (1, &[]),
             Route::Stream { stream, item } => (2, &[stream.to_le_bytes(), item.to_le_bytes()]),
         };
-        [&bytes[..OP_OFFSET], &[code << 4 | bytes[OP_OFFSET]], numbers.as_flattened(), &bytes[COMMAND_HEADER..]]
-            .concat()
+        let (head, rest) = (&bytes[..OP_OFFSET], &bytes[COMMAND_HEADER..]);
+        [head, &[code << 4 | bytes[OP_OFFSET]], numbers.as_flattened(), rest].concat()
     }
 
     pub(crate) fn in_new_form(bytes: &[u8]) -> Vec<u8> {
-        let mut bytes = bytes.to_vec();
-        bytes.get_mut(OP_OFFSET).into_iter().for_each(|op| *op |= NEW_FORM);
-        bytes
+        [&bytes[..OP_OFFSET], &[bytes[OP_OFFSET] | NEW_FORM], &bytes[COMMAND_HEADER..]].concat()
     }
 
     /// Returns whether only new firmware knows the form of this command.
@@ -332,27 +319,26 @@ impl<'b> Command<'b> {
 }
 
 impl Reply {
-    pub(crate) fn encode(&self) -> [u8; REPLY_SIZE] {
+    /// Whether the command took effect now or earlier.
+    pub(crate) const fn took_effect(&self) -> bool {
+        matches!(self.effect, Effect::Applied(_) | Effect::Duplicate)
+    }
+
+    pub(crate) fn encode(self) -> [u8; REPLY_SIZE] {
         let (tag, value) = match self.effect {
             Effect::Applied(value) => (1, value),
             Effect::Duplicate => (2, 0),
             Effect::OutOfOrder(sequence) => (3, sequence.into()),
             Effect::None => (4, 0),
         };
-        let mut bytes = [0; REPLY_SIZE];
-        bytes[0] = tag;
-        bytes[1] = self.client;
-        bytes[2..6].copy_from_slice(&self.sequence.to_le_bytes());
-        bytes[6..14].copy_from_slice(&value.to_le_bytes());
-        bytes[14..].copy_from_slice(&self.index.to_le_bytes());
-        bytes
+        let (value, index) = (value.to_le_bytes(), self.index.to_le_bytes());
+        [&[tag, self.client][..], &self.sequence.to_le_bytes(), &value, &index].concat().try_into().expect("all fields")
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let (&[tag, client], rest) = bytes.split_first_chunk()?;
-        let (sequence, rest) = rest.split_first_chunk()?;
-        let (value, rest) = rest.split_first_chunk()?;
-        let value = u64::from_le_bytes(*value);
+        let (&[tag, client, s0, s1, s2, s3], rest) = bytes.split_first_chunk()?;
+        let (&[value, index], []) = rest.as_chunks() else { return None };
+        let [value, index] = [value, index].map(u64::from_le_bytes);
         let effect = match tag {
             1 => Effect::Applied(value),
             2 => Effect::Duplicate,
@@ -360,8 +346,7 @@ impl Reply {
             4 => Effect::None,
             _ => return None,
         };
-        let (sequence, index) = (u32::from_le_bytes(*sequence), u64::from_le_bytes(rest.try_into().ok()?));
-        Some(Self { client, sequence, index, effect })
+        Some(Self { client, sequence: u32::from_le_bytes([s0, s1, s2, s3]), index, effect })
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::rc::Rc;
 
-use allocation_counter::opt_out;
 use quoring::store::medium::{Geometry, Medium};
 use quoring::store::mock;
 use quoring::store::paged::Owner;
@@ -35,7 +34,7 @@ impl Bus {
 
     /// Queues an operation that changes the contents.
     fn queue(&self, operation: impl FnOnce() -> ChipOperation) {
-        opt_out(|| self.world.chips[self.node].borrow_mut().operations.push(operation()));
+        uncounted(|| self.world.chips[self.node].borrow_mut().operations.push(operation()));
     }
 
     /// Waits until all queued operations are done.
@@ -45,9 +44,8 @@ impl Bus {
             return Ok(());
         }
         if !self.is_instant {
-            self.begin();
             self.wait_until_done().await;
-            if chip.borrow().is_writing() {
+            if chip.borrow().is_writing {
                 self.fail_write_if_due()?;
             }
         }
@@ -57,6 +55,7 @@ impl Bus {
     /// Waits for the time that the chip needs, and while it hangs.
     async fn wait_until_done(&self) {
         let (world, chip) = (&self.world, &self.world.chips[self.node]);
+        self.begin();
         if chip.borrow().slowness >= 10 {
             world.count_fault(Fault::StoreSlowdowns);
         }
@@ -68,7 +67,7 @@ impl Bus {
         }
         // The simulator may extend the hang in the meantime.
         while chip.borrow().stalled_until > world.now() {
-            if world.has_planted(PlantedFault::RepeatedWrite) && chip.borrow().is_writing() {
+            if world.has_planted(PlantedFault::RepeatedWrite) && chip.borrow().is_writing {
                 self.begin();
             }
             let until = chip.borrow().stalled_until;
@@ -81,7 +80,6 @@ impl Bus {
         self.fail_if_due().inspect_err(|_| _ = uncounted(|| self.world.chips[self.node].borrow_mut().lose_power()))
     }
 
-    /// Fails once if the simulator says so.
     fn fail_if_due(&self) -> Result<(), ChipError> {
         let chip = &mut *self.world.chips[self.node].borrow_mut();
         if self.is_instant || !std::mem::take(&mut chip.fails_next) {

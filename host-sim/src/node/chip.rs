@@ -35,11 +35,9 @@ pub(crate) struct Chip {
     pub(crate) slowness: u64,
     /// The chip does not finish any operation before this time.
     pub(crate) stalled_until: Micros,
-    /// Whether the next operation fails.
     pub(crate) fails_next: bool,
     /// Whether an operation has failed and the node was told.
     pub(crate) has_failed: bool,
-    /// Whether bits have flipped while the node was down.
     pub(crate) has_bit_rot: bool,
     /// The number of changes that the node did not make: losses of power and bit flips.
     outside_changes: u64,
@@ -47,10 +45,9 @@ pub(crate) struct Chip {
     /// The number of reads that have not taken time yet.
     reads: u64,
     /// Whether a task waits for writes or erases.
-    is_busy: bool,
+    pub(crate) is_writing: bool,
     /// Whether the chip hangs until its power is cut.
     is_stuck: bool,
-    /// Whether the log is appending a batch.
     pub(crate) is_appending: bool,
     /// The place of the newest durable batch of the log, and of those that were begun later.
     last_batches: Vec<Range<u32>>,
@@ -87,7 +84,7 @@ impl Chip {
             outside_changes: 0,
             operations: Vec::new(),
             reads: 0,
-            is_busy: false,
+            is_writing: false,
             is_stuck: false,
             is_appending: true,
             last_batches: Vec::new(),
@@ -101,12 +98,10 @@ impl Chip {
         let (version, seed) = (self.version(), self.prng.next());
         self.flash = flash.unwrap_or_else(|| MockFlash::new(self.flash.geometry()).with_seed(seed));
         self.outside_changes = version + 1 - self.changes();
-        (self.operations, self.last_batches) = (Vec::new(), Vec::new());
-        (self.reads, self.is_busy) = (0, false);
-        (self.has_failed, self.has_bit_rot) = (false, false);
+        (self.operations, self.last_batches, self.reads) = (Vec::new(), Vec::new(), 0);
+        (self.is_writing, self.has_failed, self.has_bit_rot) = (false, false, false);
     }
 
-    /// Whether the chip reads as if it had never been written.
     pub(crate) fn is_blank(&self) -> bool {
         let blank = self.flash.geometry().erased.unwrap_or(0);
         self.flash.image().iter().all(|&byte| byte == blank)
@@ -114,8 +109,7 @@ impl Chip {
 
     /// Returns how often the node has written or erased something.
     pub(crate) const fn changes(&self) -> u64 {
-        let counters = self.flash.counters();
-        counters.words + counters.erases
+        self.flash.counters().words + self.flash.counters().erases
     }
 
     /// Returns a number that changes with the contents of the chip.
@@ -125,11 +119,6 @@ impl Chip {
 
     pub(super) fn is_idle(&self) -> bool {
         self.operations.is_empty() && self.reads == 0
-    }
-
-    /// Whether a task waits for a write or an erase.
-    pub(crate) const fn is_writing(&self) -> bool {
-        self.is_busy
     }
 
     /// Lets the chip hang until its power is cut, which must happen soon after this time.
@@ -147,7 +136,7 @@ impl Chip {
             return false;
         }
         self.stalled_until = 0;
-        self.is_busy
+        self.is_writing
     }
 
     /// Cuts the power and restores it. The queued operations end at a random word. If they
@@ -155,7 +144,7 @@ impl Chip {
     /// at once, these are pages.
     pub(crate) fn lose_power(&mut self) -> Option<(u64, u64)> {
         let operations = std::mem::take(&mut self.operations);
-        (self.reads, self.is_busy) = (0, false);
+        (self.reads, self.is_writing) = (0, false);
         let torn = if operations.is_empty() { None } else { self.tear(&operations) };
         self.flash.cut_now();
         self.flash.restore_power();
@@ -186,12 +175,10 @@ impl Chip {
     pub(crate) fn looks_torn(&self, offset: u32) -> bool {
         let Geometry { word, ordered, erased, .. } = self.flash.geometry();
         let is_provable = ordered && erased.is_some();
-        let looks_torn =
-            |batch: &Range<u32>| batch.contains(&offset) && (!is_provable || batch.end - offset <= word.max(CHECKSUM));
-        self.last_batches.iter().any(looks_torn)
+        let is_in_tail = |batch: &Range<u32>| !is_provable || batch.end - offset <= word.max(CHECKSUM);
+        self.last_batches.iter().any(|batch| batch.contains(&offset) && is_in_tail(batch))
     }
 
-    /// Damages the last word that was written.
     pub(crate) fn spoil_last_word(&mut self) {
         if let Some(batch) = self.last_batches.last() {
             self.flash.make_unreadable(batch.end - 1);
@@ -216,11 +203,11 @@ impl Chip {
     /// Begins to wait for the queued operations. Returns false if an earlier wait was cancelled and
     /// the log was not recovered since.
     pub(super) fn begin(&mut self) -> bool {
-        !std::mem::replace(&mut self.is_busy, !self.operations.is_empty())
+        !std::mem::replace(&mut self.is_writing, !self.operations.is_empty())
     }
 
     pub(super) fn finish(&mut self) -> Result<(), mock::Error> {
-        (self.reads, self.is_busy) = (0, false);
+        (self.reads, self.is_writing) = (0, false);
         std::mem::take(&mut self.operations).iter().try_for_each(|operation| self.perform(operation))
     }
 
@@ -295,10 +282,6 @@ mod tests {
 
     const GEOMETRY: Geometry = Geometry { word: 8, page: 512, pages: 4, erased: Some(0xFF), ordered: true };
 
-    fn chip(seed: u64) -> Chip {
-        Chip::new(seed, 0, GEOMETRY, 100)
-    }
-
     /// Queues an operation and begins to wait for it.
     fn begin(chip: &mut Chip, operation: ChipOperation) -> bool {
         chip.operations.push(operation);
@@ -316,28 +299,26 @@ mod tests {
 
     #[test]
     fn a_power_loss_tears_only_the_current_write_at_any_word() {
-        let (mut cuts, mut torn_words) = (std::collections::BTreeSet::new(), 0);
+        let (mut cuts, mut torn_words) = ([0; 9], 0);
         for seed in 0..500 {
-            let mut chip = chip(seed);
+            let mut chip = Chip::new(seed, 0, GEOMETRY, 100);
             write(&mut chip, 0, &[1; 64]);
             begin_write(&mut chip, 64, &[2; 24]);
             begin_write(&mut chip, 88, &[2; 40]);
             begin(&mut chip, ChipOperation::Sync);
-            let (words, _) = chip.lose_power().unwrap();
-            let image = chip.flash.image();
-            let kept = words as usize * 8;
+            let (words, image) = (chip.lose_power().unwrap().0 as usize, chip.flash.image());
+            let kept = words * 8;
             assert_eq!((&image[..64], &image[64..64 + kept]), (&[1; 64][..], &[2; 64][..kept]));
             assert!(image[64 + kept..].chunks(8).skip(1).all(|word| word == [0xFF; 8]));
             torn_words += usize::from(kept < 64 && !matches!(image[64 + kept..][..8], [0xFF, ..] | [2, ..]));
-            cuts.insert(words);
+            cuts[words] += 1;
         }
-        assert_eq!(Vec::from_iter(cuts), Vec::from_iter(0..=8));
-        assert!(torn_words > 10);
+        assert!(!cuts.contains(&0) && torn_words > 10);
     }
 
     #[test]
     fn a_cancelled_write_and_a_hang_last_until_a_power_cycle() {
-        let mut chip = chip(1);
+        let mut chip = Chip::new(1, 0, GEOMETRY, 100);
         chip.read(0, &mut [0; 8]).unwrap();
         assert!(chip.begin() && begin(&mut chip, ChipOperation::Sync));
         assert!(!chip.begin() && !begin(&mut chip, ChipOperation::Sync));
@@ -378,14 +359,11 @@ mod tests {
 
     #[test]
     fn an_operation_takes_latency_times_slowness_and_reads_are_faster() {
-        let mut chip = chip(1);
-        chip.slowness = 20;
-        begin_write(&mut chip, 0, &[1; 64]);
-        assert!((0..100).map(|_| chip.completion_time(1_000)).all(|end| (3_000..=5_000).contains(&end)));
-        begin(&mut chip, ChipOperation::Sync);
-        assert!((0..100).map(|_| chip.completion_time(1_000)).all(|end| (5_000..=9_000).contains(&end)));
+        let mut chip = Chip { slowness: 20, ..Chip::new(1, 0, GEOMETRY, 100) };
+        let ends_in = |chip: &mut Chip, span: Range<u64>| (0..100).all(|_| span.contains(&chip.completion_time(1_000)));
+        assert!(begin_write(&mut chip, 0, &[1; 64]) && ends_in(&mut chip, 3_000..5_001));
+        assert!(!begin(&mut chip, ChipOperation::Sync) && ends_in(&mut chip, 5_000..9_001));
         chip.lose_power();
-        chip.read(0, &mut [0; 8]).unwrap();
-        assert!((0..100).map(|_| chip.completion_time(1_000)).all(|end| (1_120..=1_240).contains(&end)));
+        assert!(chip.read(0, &mut [0; 8]).is_ok() && ends_in(&mut chip, 1_120..1_241));
     }
 }

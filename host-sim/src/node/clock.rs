@@ -3,8 +3,7 @@
 
 use std::rc::Rc;
 
-use quoring::Clock;
-use quoring_core::Instant;
+use quoring::{Clock, Instant};
 
 use crate::Fault;
 use crate::world::{Micros, World};
@@ -33,8 +32,8 @@ pub(crate) struct LocalClock {
 }
 
 impl LocalClock {
-    pub(crate) const fn new(world: Micros, local: u64) -> Self {
-        Self { world, local, stopped_until: 0, ppm: 0, is_stop_noticed: true }
+    pub(crate) const fn new(world: Micros, local: u64, ppm: i32) -> Self {
+        Self { world, local, stopped_until: 0, ppm, is_stop_noticed: true }
     }
 
     /// Returns what the clock shows at `world`, which must not be before the last change.
@@ -55,14 +54,12 @@ impl LocalClock {
 
     /// Changes the rate: `ppm` is the deviation in parts per million.
     pub(crate) fn set_rate(&mut self, world: Micros, ppm: i32) {
-        self.rebase(world);
-        self.ppm = ppm;
+        (self.local, self.world, self.ppm) = (self.local_time(world), world, ppm);
     }
 
-    pub(crate) fn stop(&mut self, world: Micros, stopped_until: Micros) {
-        self.rebase(world);
-        self.stopped_until = self.stopped_until.max(stopped_until);
-        self.is_stop_noticed = false;
+    pub(crate) fn stop(&mut self, world: Micros, until: Micros) {
+        (self.local, self.world) = (self.local_time(world), world);
+        (self.stopped_until, self.is_stop_noticed) = (self.stopped_until.max(until), false);
     }
 
     pub(crate) const fn is_stopped(&self, world: Micros) -> bool {
@@ -72,11 +69,6 @@ impl LocalClock {
     /// Whether this is the first read of a stopped clock.
     fn notice_stop(&mut self, world: Micros) -> bool {
         world < self.stopped_until && !std::mem::replace(&mut self.is_stop_noticed, true)
-    }
-
-    fn rebase(&mut self, world: Micros) {
-        self.local = self.local_time(world);
-        self.world = world;
     }
 
     fn rate(&self) -> u128 {
@@ -122,7 +114,7 @@ mod tests {
 
     #[test]
     fn a_clock_continues_where_it_stopped_or_changed_its_rate() {
-        let mut clock = LocalClock::new(1000, 50);
+        let mut clock = LocalClock::new(1000, 50, 0);
         clock.stop(1100, 1500);
         assert_eq!([1100, 1499, 1600].map(|time| clock.local_time(time)), [150, 150, 250]);
         assert!(clock.notice_stop(1200) && !clock.notice_stop(1300) && !clock.notice_stop(1600));
@@ -135,18 +127,14 @@ mod tests {
     #[test]
     fn world_time_is_the_first_time_at_which_the_clock_shows_a_deadline() {
         for ppm in [-60_000, -1, 0, 1, 33_333, 60_000] {
-            let mut clock = LocalClock::new(10, 1_000);
+            let mut clock = LocalClock::new(10, 1_000, 0);
             clock.set_rate(20, ppm);
             clock.stop(30, 45);
             for deadline in [1_021, 1_022, 1_500, 77_777, 1_000_000_007] {
-                let moment = clock.world_time(deadline);
-                assert!(
-                    clock.local_time(moment) >= deadline && clock.local_time(moment - 1) < deadline,
-                    "{ppm} {deadline}"
-                );
+                let [before, then] = [1, 0].map(|earlier| clock.local_time(clock.world_time(deadline) - earlier));
+                assert!(before < deadline && deadline <= then, "{ppm} {deadline}");
             }
-            assert!(clock.world_time(5) <= 30);
-            assert!(clock.world_time(u64::MAX) > u64::MAX / 2);
+            assert!(clock.world_time(5) <= 30 && clock.world_time(u64::MAX) > u64::MAX / 2);
         }
     }
 }

@@ -3,8 +3,7 @@
 use std::pin::Pin;
 
 use quoring::store::paged::PagedLog;
-use quoring::{Config, Duration, NodeSet};
-use quoring_ring::Position;
+use quoring::{Config, Duration, NodeSet, Position};
 
 use super::{Bus, NodeMemory, NodeSpec, admit, id_of, run_node};
 use crate::faults::{FaultPlan, choose_witness};
@@ -62,7 +61,6 @@ impl Options {
     }
 
     pub(crate) fn config(&self, node: usize, hardware: &Hardware, plan: &FaultPlan, prng: &mut Prng) -> Config {
-        let config = Config::new(id_of(node), CLUSTER, NodeSet::first(self.nodes as u32));
         // Let most nodes start shortly before their ring positions wrap around. Records begin at
         // even positions.
         let before_wrap = prng.octaves(1, u64::from(u32::MAX)) as u32;
@@ -79,7 +77,7 @@ impl Options {
             planted: self.core_plant(),
             #[cfg(feature = "recording")]
             recorder: self.recorder.filter(|(recorded, _)| *recorded == node).map(|(_, recorder)| recorder),
-            ..config
+            ..Config::new(id_of(node), CLUSTER, NodeSet::first(self.nodes as u32))
         }
     }
 

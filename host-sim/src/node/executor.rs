@@ -72,29 +72,22 @@ impl WaitingTask {
     }
 }
 
-/// The tasks of a started node. A task can end with the reason why the node has stopped.
-pub(crate) struct Executor<'t> {
-    ready: ReadySet,
-    tasks: Vec<Task<'t>>,
+/// The tasks of a started node. A task ends only with the reason why the node has stopped.
+pub(super) struct Executor<'t> {
+    pub(super) ready: ReadySet,
+    pub(super) tasks: Vec<Task<'t>>,
 }
 
-struct Task<'t> {
+pub(super) struct Task<'t> {
     name: &'static str,
-    waker: Waker,
-    future: Option<Pin<Box<dyn Future<Output = Option<Halt>> + 't>>>,
+    pub(super) waker: Waker,
+    future: Option<Pin<Box<dyn Future<Output = Halt> + 't>>>,
 }
 
 impl<'t> Executor<'t> {
-    pub(crate) const fn new(ready: ReadySet) -> Self {
-        Self { ready, tasks: Vec::new() }
-    }
-
     /// Adds a task. It is ready at once.
-    ///
-    /// # Panics
-    /// There are 63 tasks already.
-    pub(crate) fn spawn(&mut self, name: &'static str, future: impl Future<Output = Option<Halt>> + 't) {
-        assert!(self.tasks.len() < ReadySet::START, "one bit a task");
+    pub(crate) fn spawn(&mut self, name: &'static str, future: impl Future<Output = Halt> + 't) {
+        assert!(self.tasks.len() < ReadySet::START, "there is one bit for each task");
         let waker = self.ready.waker(self.tasks.len());
         waker.wake_by_ref();
         self.tasks.push(Task { name, waker, future: Some(Box::pin(future)) });
@@ -107,18 +100,11 @@ impl<'t> Executor<'t> {
         Some(task)
     }
 
-    /// Returns a waker that makes `task` ready again.
-    pub(crate) fn waker(&self, task: usize) -> Waker {
-        self.tasks[task].waker.clone()
-    }
-
     /// Polls `task` once, unless it has ended. Returns its name, and what it ends with.
     pub(crate) fn poll(&mut self, task: usize) -> Option<(&'static str, Option<Halt>)> {
         let Task { name, waker, future } = &mut self.tasks[task];
-        let Poll::Ready(halt) = future.as_mut()?.as_mut().poll(&mut Context::from_waker(waker)) else {
-            return Some((name, None));
-        };
-        *future = None;
-        Some((name, halt))
+        let polled = future.as_mut()?.as_mut().poll(&mut Context::from_waker(waker));
+        future.take_if(|_| polled.is_ready());
+        Some((name, if let Poll::Ready(halt) = polled { Some(halt) } else { None }))
     }
 }

@@ -7,11 +7,10 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use allocation_counter::opt_out;
 use quoring::{Members, SessionId};
 
 use super::{Query, Reply};
-use crate::world::{Micros, SimEvent, World};
+use crate::world::{Micros, SimEvent, World, uncounted};
 
 /// The time that a request or a response takes between a client and a node.
 const CLIENT_LATENCY: Micros = 100;
@@ -64,9 +63,14 @@ pub(crate) enum SubmitMode {
     /// As a proposal, which only the leader accepts.
     Proposal,
     /// As the command with this number of a session.
-    Session { session: SessionId, number: u32 },
-    /// As an item of a stream.
-    StreamItem { stream: u32, item: u32 },
+    Session {
+        session: SessionId,
+        number: u32,
+    },
+    StreamItem {
+        stream: u32,
+        item: u32,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -80,14 +84,15 @@ pub(crate) struct Response {
 pub(crate) enum RequestOutcome {
     /// The command was applied. The application may have given no reply.
     Applied(Option<Reply>),
-    /// The session is open.
     SessionOpened(SessionId),
-    /// The stream is open.
     StreamOpened,
     /// The stream was closed, leadership was transferred, or the members were changed.
     Done,
     /// The result of the query in the state after entry `index`.
-    Read { value: Option<u64>, index: u64 },
+    Read {
+        value: Option<u64>,
+        index: u64,
+    },
     /// The node is not the leader. It names the leader if it knows one.
     NotLeader(Option<usize>),
     /// The node or the leader has no space for the request now.
@@ -96,7 +101,6 @@ pub(crate) enum RequestOutcome {
     Unknown,
     /// The command was not stored and will never be applied.
     NotStored,
-    /// The session has expired.
     SessionExpired,
     /// The node is down, or lost power before it responded.
     Disconnected,
@@ -106,8 +110,8 @@ pub(crate) enum RequestOutcome {
 
 #[derive(Default)]
 pub(crate) struct Inbox {
-    is_open: bool,
-    /// The requests of each [`QueueKind`].
+    /// Whether the node takes requests. Otherwise they get `Disconnected` at once.
+    pub(crate) is_open: bool,
     queues: [Queue; 2],
     /// Requests that the node has taken from a queue and not answered.
     in_progress: Vec<RequestKey>,
@@ -140,7 +144,6 @@ impl World {
         self.schedule(self.now().max(begins) + CLIENT_LATENCY, SimEvent::RequestArrival(request));
     }
 
-    /// Puts a request that has arrived into the inbox of its node.
     pub(crate) fn receive_request(&self, request: Request) {
         let inbox = &mut *self.slots[request.node].inbox.borrow_mut();
         if !inbox.is_open {
@@ -172,7 +175,7 @@ impl World {
     pub(crate) fn take_if(&self, node: usize, kind: QueueKind, fits: impl Fn(&Request) -> bool) -> Option<Request> {
         let Inbox { queues, in_progress, .. } = &mut *self.slots[node].inbox.borrow_mut();
         let key = queues[kind as usize].requests.front().filter(|request| fits(request))?.key;
-        opt_out(|| in_progress.push(key));
+        uncounted(|| in_progress.push(key));
         queues[kind as usize].requests.pop_front()
     }
 
@@ -182,13 +185,9 @@ impl World {
         self.send_response(node, key, outcome);
     }
 
-    pub(crate) fn open_inbox(&self, node: usize) {
-        self.slots[node].inbox.borrow_mut().is_open = true;
-    }
-
     /// Answers all open requests with `Disconnected`, and all later ones until the inbox is opened.
     pub(crate) fn close_inbox(&self, node: usize) {
-        let Inbox { queues, in_progress, .. } = std::mem::take(&mut *self.slots[node].inbox.borrow_mut());
+        let Inbox { queues, in_progress, .. } = self.slots[node].inbox.take();
         let queued = queues.into_iter().flat_map(|queue| queue.requests).map(|request| request.key);
         for key in in_progress.into_iter().chain(queued) {
             self.send_response(node, key, RequestOutcome::Disconnected);

@@ -5,18 +5,15 @@
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
-use quoring::{Halt, Lost, MembersError, NodeId, Platform, Proposal, ProposeError, Refused, Role, SessionId};
-use quoring_core::{EntryId, LogIndex};
+use quoring::{EntryId, Halt, Lost, NodeId, Proposal, ProposeError, Refused, Response, Role, SessionId};
 
-use super::{
-    Command, NodeSpec, Query, QueueKind, Reply, Request, RequestBody, RequestOutcome, SimNode, SimPlatform, SubmitMode,
-    WaitingTask,
-};
+use super::inbox::{QueueKind, Request, RequestBody, RequestOutcome, SubmitMode};
+use super::{Command, NodeSpec, Query, Reply, Sim, SimNode, WaitingTask};
 use crate::client::REQUEST_TIMEOUT;
 use crate::faults::NEW;
 use crate::world::{Micros, World, uncounted};
@@ -32,17 +29,16 @@ pub(crate) struct Workers<'a> {
     dispatcher: WaitingTask,
 }
 
-/// A worker and the request that it works on.
 #[derive(Default)]
 struct Worker<'a> {
-    job: RefCell<Option<(Request, Option<Proposal<'a, SimPlatform<'a>>>)>>,
+    job: RefCell<Option<(Request, Option<Proposal<'a, Sim<'a>>>)>>,
     /// Whether the worker has a job, finished or not yet begun.
     is_busy: Cell<bool>,
     waker: WaitingTask,
 }
 
 /// Takes requests from the inbox in order and assigns each to a free worker.
-pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, workers: &Workers<'a>) -> Option<Halt> {
+pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, workers: &Workers<'a>) -> Halt {
     let (world, id) = (&spec.world, spec.node);
     loop {
         let worker = workers.dispatcher.wait_for(|| workers.each.iter().find(|worker| !worker.is_busy.get())).await;
@@ -51,16 +47,12 @@ pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, wo
         // once.
         let pending = match &request.body {
             RequestBody::Apply(SubmitMode::Proposal, command) if request.cancel_after.is_none() => {
-                node.try_propose(&in_newest_form(node, command)).map(Some).inspect(|_| {
-                    if command.len() > world.size.command {
-                        let len = command.len();
-                        world.report(
-                            Checker::Contracts,
-                            id,
-                            format_args!("accepted a command of {len} bytes, above its limit"),
-                        );
-                    }
-                })
+                let (proposal, len) = (node.try_propose(&in_newest_form(node, command)), command.len());
+                if proposal.is_ok() && len > world.size.command {
+                    let what = format_args!("accepted a command of {len} bytes, above its limit");
+                    world.report(Checker::Contracts, id, what);
+                }
+                proposal.map(Some)
             }
             _ => Ok(None),
         };
@@ -75,44 +67,32 @@ pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, wo
     }
 }
 
-/// Returns the command in the newest form that all members know.
 fn in_newest_form<'c>(node: SimNode<'_>, command: &'c [u8]) -> Cow<'c, [u8]> {
     if node.command_version() >= NEW { uncounted(|| Command::in_new_form(command)).into() } else { command.into() }
 }
 
-/// Works on one request after the other.
-pub(crate) async fn run_worker<'a>(
-    spec: &NodeSpec,
-    node: SimNode<'a>,
-    workers: &Workers<'a>,
-    number: usize,
-) -> Option<Halt> {
+pub(crate) async fn run_worker<'a>(spec: &NodeSpec, node: SimNode<'a>, workers: &Workers<'a>, number: usize) -> Halt {
     let (world, id, worker) = (&spec.world, spec.node, &workers.each[number]);
     loop {
         let (request, pending) = worker.waker.wait_for(|| worker.job.take()).await;
         let outcome = match pending {
-            Some(pending) => await_response(spec, &request, pending).await,
-            None => {
-                world.unless_cancelled(&request, execute(spec, node, &request)).await.unwrap_or(RequestOutcome::Unknown)
-            }
+            Some(pending) => Some(await_response(spec, &request.body, pending).await),
+            None => world.unless_cancelled(&request, execute(spec, node, &request)).await,
         };
-        world.respond(id, request.key, outcome);
+        world.respond(id, request.key, outcome.unwrap_or(RequestOutcome::Unknown));
         worker.is_busy.set(false);
         workers.dispatcher.wake();
     }
 }
 
 /// Waits until an accepted proposal is applied or lost.
-async fn await_response(spec: &NodeSpec, request: &Request, pending: Proposal<'_, impl Platform>) -> RequestOutcome {
-    let (world, id) = (&spec.world, spec.node);
-    let place = EntryId { index: pending.index(), term: pending.term() };
-    if world.has_planted(PlantedFault::EarlyAcknowledgement) {
-        world.acknowledge(id, &request.body, Some(place), &quoring::Response::EMPTY);
+async fn await_response(spec: &NodeSpec, body: &RequestBody, pending: Proposal<'_, Sim<'_>>) -> RequestOutcome {
+    let place = Some(EntryId { index: pending.index(), term: pending.term() });
+    let acknowledge = |response| spec.world.confirm(spec.node, body, place, response);
+    if spec.world.has_planted(PlantedFault::EarlyAcknowledgement) {
+        acknowledge(Response::EMPTY);
     }
-    match pending.await {
-        Ok(response) => world.acknowledge(id, &request.body, Some(place), &response),
-        Err(_) => RequestOutcome::Unknown,
-    }
+    pending.await.map_or(RequestOutcome::Unknown, acknowledge)
 }
 
 /// Makes the call of the node's API that the request asks for.
@@ -121,17 +101,23 @@ async fn execute(spec: &NodeSpec, node: SimNode<'_>, request: &Request) -> Reque
     match body {
         RequestBody::Apply(SubmitMode::Session { session, number }, command) => {
             match node.resume_session(*session, *number).propose(&in_newest_form(node, command)).await {
-                Ok(response) => world.acknowledge(id, body, None, &response),
+                Ok(response) => world.confirm(id, body, None, response),
                 Err(error) => world.fail_command(id, Some((*session, *number)), error),
             }
         }
         RequestBody::Apply(_, command) => match node.propose(&in_newest_form(node, command)).await {
-            Ok(response) => world.acknowledge(id, body, None, &response),
+            Ok(response) => world.confirm(id, body, None, response),
             Err(ProposeError::Lost(_)) => RequestOutcome::Unknown,
             Err(ProposeError::Refused(error)) => world.refuse(id, error),
         },
         RequestBody::OpenSession => match node.session().await {
-            Ok(session) => world.open_session(spec, session.id()),
+            Ok(session) => {
+                let (session, start) = (session.id(), spec.start_count);
+                world.count_action(Action::SessionsOpened);
+                world.trace(id, "session", format_args!("{session} opened"));
+                world.check(Checker::Sessions, id, |all| all.sessions.check_new_id(session.client, id, start));
+                RequestOutcome::SessionOpened(session)
+            }
             Err(error) => world.fail_command(id, None, error),
         },
         RequestBody::Read(query, number) => read(spec, node, *query, (request.key.client as u8, *number)).await,
@@ -150,7 +136,7 @@ async fn execute(spec: &NodeSpec, node: SimNode<'_>, request: &Request) -> Reque
             world.trace(id, "set members", format_args!("to {members}: {result:?}"));
             match result {
                 Ok(()) => RequestOutcome::Done,
-                Err(MembersError::Refused(error)) => world.refuse(id, error),
+                Err(quoring::MembersError::Refused(error)) => world.refuse(id, error),
                 Err(_) => RequestOutcome::Busy,
             }
         }
@@ -168,19 +154,25 @@ async fn read(spec: &NodeSpec, node: SimNode<'_>, query: Query, read: (u8, u32))
     let result = if let Poll::Ready(result) = at_once { result } else { reading.await };
     // There must be no `await` from here on: the state must be the one that the node allowed to
     // read.
-    match result {
-        Ok(wanted) => {
-            let is_leader = node.status().role == Role::Leader;
-            world.count_action(if is_leader { Action::ReadsAtLeader } else { Action::ReadsAtFollower });
-            if by_lease && is_leader {
-                world.count_action(Action::LeaseReads);
-            }
-            world.serve_read(id, wanted, query, read)
-        }
-        Err(Refused::NoLeader) => RequestOutcome::NotLeader(None),
-        Err(Refused::NotMember) if !node.status().is_recovering => RequestOutcome::NotLeader(None),
-        Err(_) => RequestOutcome::Disconnected,
+    let wanted = match result {
+        Ok(wanted) => wanted.0,
+        Err(Refused::NoLeader) => return RequestOutcome::NotLeader(None),
+        Err(Refused::NotMember) if !node.status().is_recovering => return RequestOutcome::NotLeader(None),
+        Err(_) => return RequestOutcome::Disconnected,
+    };
+    let is_leader = node.status().role == Role::Leader;
+    world.count_action(if is_leader { Action::ReadsAtLeader } else { Action::ReadsAtFollower });
+    if by_lease && is_leader {
+        world.count_action(Action::LeaseReads);
     }
+    let application = world.slots[id].application.borrow();
+    let (value, applied) = (application.machine.query(query), application.applied);
+    world.trace(id, "read", format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required"));
+    world.check(Checker::Linearizability, id, |checkers| {
+        checkers.check_read_index(wanted, applied)?;
+        checkers.linearizability.check_read(read, applied.max(wanted), query, value)
+    });
+    RequestOutcome::Read { value, index: applied.max(wanted) }
 }
 
 impl World {
@@ -197,40 +189,14 @@ impl World {
         None
     }
 
-    fn serve_read(&self, id: usize, wanted: LogIndex, query: Query, read: (u8, u32)) -> RequestOutcome {
-        let application = self.slots[id].application.borrow();
-        let (value, applied) = (application.machine.query(query), application.applied);
-        let what = format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required");
-        self.trace(id, "read", what);
-        self.check(Checker::Linearizability, id, |checkers| {
-            checkers.check_read_index(wanted.0, applied)?;
-            checkers.linearizability.check_read(read, applied.max(wanted.0), query, value)
-        });
-        RequestOutcome::Read { value, index: applied.max(wanted.0) }
-    }
-
-    fn open_session(&self, spec: &NodeSpec, session: SessionId) -> RequestOutcome {
-        self.count_action(Action::SessionsOpened);
-        self.trace(spec.node, "session", format_args!("{session} opened"));
-        let NodeSpec { node, start_count, .. } = *spec;
-        self.check(Checker::Sessions, node, |all| all.sessions.check_new_id(session.client, node, start_count));
-        RequestOutcome::SessionOpened(session)
-    }
-
     /// Reports an applied command to the checkers, and returns the outcome for the client.
-    pub(crate) fn acknowledge(
-        &self,
-        id: usize,
-        body: &RequestBody,
-        place: Option<EntryId>,
-        response: &quoring::Response,
-    ) -> RequestOutcome {
+    pub(super) fn confirm(&self, id: usize, body: &RequestBody, at: Option<EntryId>, told: Response) -> RequestOutcome {
         let RequestBody::Apply(mode, command) = body else { return RequestOutcome::Unknown };
-        let reply = Reply::decode(response);
-        if reply.is_none() && !response.is_empty() {
-            self.report(Checker::Linearizability, id, format_args!("answered with {response:?}, which is no reply"));
+        let reply = Reply::decode(&told);
+        if reply.is_none() && !told.is_empty() {
+            self.report(Checker::Linearizability, id, format_args!("answered with {told:?}, which is no reply"));
         }
-        self.observe(id, |checkers| checkers.on_response(*mode, command, place, reply));
+        self.observe(id, |checkers| checkers.on_response(*mode, command, at, reply));
         RequestOutcome::Applied(reply)
     }
 
@@ -240,7 +206,11 @@ impl World {
             Refused::NotLeader { leader } => RequestOutcome::NotLeader(Some(leader.get().into())),
             Refused::NoLeader | Refused::NotMember => RequestOutcome::NotLeader(None),
             Refused::TooLarge { .. } => RequestOutcome::Refused,
-            Refused::Rejected(_) => self.reject(id),
+            Refused::Rejected(_) => {
+                self.count_action(Action::Rejected);
+                self.trace(id, "reject", "a forbidden command");
+                RequestOutcome::Refused
+            }
             Refused::Halted => RequestOutcome::Disconnected,
             _ => RequestOutcome::Busy,
         }
@@ -267,12 +237,6 @@ impl World {
             (ProposeError::Lost(Lost::Halted), _) => RequestOutcome::Disconnected,
             (ProposeError::Lost(_), _) => RequestOutcome::Unknown,
         }
-    }
-
-    pub(crate) fn reject(&self, id: usize) -> RequestOutcome {
-        self.count_action(Action::Rejected);
-        self.trace(id, "reject", "a forbidden command");
-        RequestOutcome::Refused
     }
 
     /// Reports a lost item of a stream to the checkers, and returns the outcome for the client.

@@ -1,13 +1,11 @@
 //! The application's part in snapshots. It writes and reads its state in pieces of random length,
 //! and sometimes gives up before the end. On some nodes it goes on applying commands meanwhile.
 
-use allocation_counter::opt_out;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::channel::Channel;
-use quoring::{Halt, Platform, Restore, RestoreError, Save, SaveError};
+use quoring::{Halt, Restore, RestoreError, Save, SaveError};
 
-use super::{Application, SimPlatform};
-use crate::checker::Checkers;
+use super::{Application, NodeSpec, Sim};
 use crate::prng::Prng;
 use crate::world::{World, uncounted};
 use crate::{Action, Checker, Fault, PlantedFault};
@@ -15,50 +13,39 @@ use crate::{Action, Checker, Fault, PlantedFault};
 /// Size in bytes of the largest piece.
 const PIECE: usize = 4096;
 
+type SimSave<'s, 'a> = Save<'s, 'a, Sim<'a>>;
 /// Passes detached snapshots, each with a copy of the state, to the future that writes them.
-pub(crate) type DetachedSnapshots<'a> = Channel<NoopRawMutex, (Save<'a, 'a, SimPlatform<'a>>, Vec<u8>, Prng), 1>;
+pub(super) type Detached<'a> = Channel<NoopRawMutex, (SimSave<'a, 'a>, Vec<u8>, Prng), 1>;
 
-/// Saves the application's state, or detaches the snapshot if `detached` is given.
-pub(crate) async fn save<'a>(
-    world: &World,
-    node: usize,
-    save: Save<'_, 'a, SimPlatform<'a>>,
-    detached: Option<&DetachedSnapshots<'a>>,
-    prng: &mut Prng,
-) {
-    let index = save.index().0;
-    let state = uncounted(|| world.encode_state(node, index));
-    let Some(detached) = detached else { return write(world, node, save, &state, prng).await };
+/// Saves the application's state. On half of the nodes, the application goes on meanwhile.
+pub(super) async fn save<'a>(spec: &NodeSpec, save: SimSave<'_, 'a>, detached: &Detached<'a>, prng: &mut Prng) {
+    const TWICE: &str = "requested a snapshot while another one was being saved";
+    let (world, node) = (&spec.world, spec.node);
+    let state = uncounted(|| world.encode_state(node, save.index().0));
+    if spec.choice & 1 == 0 {
+        return write(world, node, save, &state, prng).await;
+    }
     match save.detach().await {
-        Ok(save) => {
-            let next = (save, state, Prng::new(prng.next(), "save"));
-            if detached.try_send(next).is_err() {
-                world.report_failure(node, "requested a snapshot while another one was being saved");
-            }
-        }
+        Ok(_) if detached.is_full() => world.report_failure(node, TWICE),
+        Ok(save) => detached.send((save, state, Prng::new(prng.next(), "save"))).await,
         Err(error) => world.save_failed(node, &error),
     }
 }
 
-pub(crate) async fn write_detached(world: &World, node: usize, detached: &DetachedSnapshots<'_>) -> Option<Halt> {
+pub(super) async fn write_detached(world: &World, node: usize, detached: &Detached<'_>) -> Halt {
     loop {
         let (save, mut state, mut prng) = detached.receive().await;
         if world.has_planted(PlantedFault::LateSnapshot) {
-            opt_out(|| state = world.slots[node].application.borrow().save());
+            uncounted(|| state = world.slots[node].application.borrow().save());
         }
         write(world, node, save, &state, &mut prng).await;
     }
 }
 
-async fn write(world: &World, node: usize, mut save: Save<'_, '_, impl Platform>, state: &[u8], prng: &mut Prng) {
-    let index = save.index().0;
-    let end = if prng.chance(world.task_faults.snapshot_abort_rate) {
-        prng.below(state.len() as u64 + 1) as usize
-    } else {
-        usize::MAX
-    };
-    let mut written = 0;
-    while written < state.len().min(end) {
+async fn write(world: &World, node: usize, mut save: SimSave<'_, '_>, state: &[u8], prng: &mut Prng) {
+    let end = prng.chance(world.rates.abort).then(|| prng.below(state.len() as u64 + 1) as usize);
+    let (index, mut written) = (save.index().0, 0);
+    while written < end.unwrap_or(state.len()) {
         let piece = prng.octaves(1, PIECE as u64) as usize;
         let piece = &state[written..(written + piece).min(state.len())];
         if let Err(error) = save.write(piece).await {
@@ -66,7 +53,7 @@ async fn write(world: &World, node: usize, mut save: Save<'_, '_, impl Platform>
         }
         written += piece.len();
     }
-    if end < usize::MAX {
+    if end.is_some() {
         world.count_fault(Fault::SavesAborted);
         return world.trace(node, "save", format_args!("aborted after {written} bytes"));
     }
@@ -77,16 +64,16 @@ async fn write(world: &World, node: usize, mut save: Save<'_, '_, impl Platform>
     }
 }
 
-pub(crate) async fn restore(world: &World, node: usize, mut restore: Restore<'_, '_, impl Platform>, prng: &mut Prng) {
+pub(super) async fn restore(world: &World, node: usize, mut restore: Restore<'_, '_, Sim<'_>>, prng: &mut Prng) {
     let (index, length) = (restore.index().0, restore.length());
     let mut state = uncounted(|| Vec::with_capacity(length as usize));
-    let end = if prng.chance(world.task_faults.snapshot_abort_rate) { prng.below(length + 1) } else { u64::MAX };
+    let end = if prng.chance(world.rates.abort) { prng.below(length + 1) } else { u64::MAX };
     let mut buffer = [0; PIECE];
     while (state.len() as u64) < end {
         let piece = prng.octaves(1, PIECE as u64) as usize;
         match restore.read(&mut buffer[..piece]).await {
             Ok(0) => break,
-            Ok(len) => opt_out(|| state.extend_from_slice(&buffer[..len])),
+            Ok(len) => uncounted(|| state.extend_from_slice(&buffer[..len])),
             // The next step brings a newer snapshot, or the error of a node that has stopped.
             Err(RestoreError::Superseded | RestoreError::Halted(_)) => return,
             Err(error) => return world.report_failure(node, error),
@@ -94,11 +81,10 @@ pub(crate) async fn restore(world: &World, node: usize, mut restore: Restore<'_,
     }
     if end < u64::MAX {
         world.count_fault(Fault::RestoresAborted);
-        let read = state.len();
-        return world.trace(node, "restore", format_args!("aborted after {read} of {length} bytes"));
+        return world.trace(node, "restore", format_args!("aborted after {} of {length} bytes", state.len()));
     }
     match restore.finish() {
-        Ok(()) => opt_out(|| world.restore_state(node, index, &state)),
+        Ok(()) => uncounted(|| world.restore_state(node, index, &state)),
         Err(error) => world.report_failure(node, error),
     }
 }
@@ -121,9 +107,10 @@ impl World {
     fn restore_state(&self, node: usize, index: u64, state: &[u8]) {
         self.trace(node, "restore", format_args!("the state after entry {index}"));
         let application = Application::restore(self.hardware.journal, state);
-        let digest = application.as_ref().map(Application::digest);
-        self.check(Checker::StateMachineSafety, node, |Checkers { state_machine, logs, .. }| {
-            state_machine.check_restore(node, index, (digest, state), &logs[node])
+        let restored = (application.as_ref().map(Application::digest), state);
+        let end = self.checkers.borrow().logs[node].covered();
+        self.check(Checker::StateMachineSafety, node, |all| {
+            all.state_machine.check_restore(node, index, restored, end)
         });
         let application = Application { applied: index, ..application.unwrap_or_default() };
         self.check(Checker::StateMachineSafety, node, |_| self.restore_subject(node, &application));

@@ -4,14 +4,13 @@
 use std::fmt;
 use std::rc::Rc;
 
-use allocation_counter::opt_out;
 use embassy_futures::block_on;
 use quoring::store::{ReadError, paged};
 use quoring::{Capacity, LogStore, SnapshotError};
 use quoring_core::{Bootstrap, EntryId, HardState, LogIndex, Recovered, Recovery, Snapshot, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record, Records, extend};
 
-use super::{Bus, ChipError, id_of};
+use super::{Bus, ChipError, NodeSpec, id_of};
 use crate::checker::{EntryDigest, vote_for};
 use crate::log_memory::{FlashLog, LogMemory};
 use crate::world::{CLUSTER, World, uncounted};
@@ -25,9 +24,7 @@ type Error = paged::Error<ChipError>;
 /// What a node is writing. After a loss of power, any part of it may be durable.
 #[derive(Debug, Default)]
 pub(crate) struct PendingWrite {
-    /// The batch that is being appended.
     pub(crate) batch: Vec<u8>,
-    /// The snapshot that is being finished.
     pub(crate) snapshot: Option<Snapshot>,
 }
 
@@ -44,16 +41,11 @@ pub(crate) enum DurableRecord<'b> {
 impl<'b> DurableRecord<'b> {
     /// Interprets a record that follows a log whose last entry is `last`.
     pub(crate) fn of(record: &Record<'b>, last: u64) -> Self {
-        let header = record.header;
-        match (header.kind, record.reset_index()) {
-            (Kind::Reset, Some(index)) => Self::Reset { index, term: header.term },
-            (Kind::Vote, _) => {
-                Self::Vote { term: header.term, flags: header.flags & !GRANTS_LEASES, incarnation: header.index_low }
-            }
-            (kind, _) => {
-                let index = extend(last, header.index_low);
-                Self::Entry { index, term: header.term, kind, payload: record.payload }
-            }
+        let Header { kind, term, flags, index_low, .. } = record.header;
+        match (kind, record.reset_index()) {
+            (Kind::Reset, Some(index)) => Self::Reset { index, term },
+            (Kind::Vote, _) => Self::Vote { term, flags: flags & !GRANTS_LEASES, incarnation: index_low },
+            _ => Self::Entry { index: extend(last, index_low), term, kind, payload: record.payload },
         }
     }
 }
@@ -67,9 +59,9 @@ pub(crate) struct SimStore<'a> {
 }
 
 impl<'a> SimStore<'a> {
-    pub(crate) fn new(world: Rc<World>, node: usize, salt: u32, memory: &'a LogMemory) -> Self {
-        let log = Bus { world: Rc::clone(&world), node, is_instant: false }.open(memory).with_salt(salt);
-        Self { world, node, log, delayed_batch: Vec::new() }
+    pub(super) fn new(&NodeSpec { ref world, node, choice, .. }: &NodeSpec, memory: &'a LogMemory) -> Self {
+        let log = Bus { world: Rc::clone(world), node, is_instant: false }.open(memory).with_salt(choice as u32);
+        Self { world: Rc::clone(world), node, log, delayed_batch: Vec::new() }
     }
 
     async fn write(&mut self, batch: &[u8]) -> Result<(), Error> {
@@ -97,15 +89,11 @@ impl<'a> SimStore<'a> {
         done.and_then(|done| finished.map(|()| done).map_err(|error| Error::Medium(error).into()))
     }
 
-    fn report(&self, error: &Error) {
+    /// Counts and traces an error, and returns it.
+    fn report(&self, error: Error) -> Error {
         self.world.count_fault(Fault::StoreFailures);
         self.world.trace(self.node, "store error", format_args!("{error:?}"));
-    }
-
-    fn report_snapshot_error(&self, error: &SnapshotError<Error>) {
-        if let SnapshotError::Store(error) = error {
-            self.report(error);
-        }
+        error
     }
 }
 
@@ -129,7 +117,7 @@ impl LogStore for SimStore<'_> {
             let found = world.recovered_state(node);
             world.observe(node, |checkers| checkers.on_recovery(node, &found, has_written));
         }
-        recovered.inspect_err(|error| self.report(error))
+        recovered.map_err(|error| self.report(error))
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {
@@ -138,20 +126,16 @@ impl LogStore for SimStore<'_> {
             if !delayed_batch.is_empty() {
                 self.write(&delayed_batch).await?;
             }
-            opt_out(|| self.delayed_batch = batch.to_vec());
+            uncounted(|| self.delayed_batch = batch.to_vec());
             return Ok(());
         }
         let written = self.write(batch).await;
-        self.settle(written).await.inspect_err(|error| self.report(error))
+        self.settle(written).await.map_err(|error| self.report(error))
     }
 
     async fn read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<Error>> {
         let read = self.log.read(index, buffer).await;
-        let read = self.settle(read).await;
-        if let Err(ReadError::Store(error)) = &read {
-            self.report(error);
-        }
-        read
+        self.settle(read).await.map_err(|error| error.map_store(|error| self.report(error)))
     }
 
     fn capacity(&self) -> Capacity {
@@ -168,11 +152,9 @@ impl LogStore for SimStore<'_> {
 
     async fn maintain(&mut self) -> Result<bool, Error> {
         let maintained = self.log.maintain().await;
-        let maintained = self.settle(maintained).await;
-        if maintained.is_ok() {
-            self.world.record_purge(self.node, &self.log.capacity());
-        }
-        maintained.inspect_err(|error| self.report(error))
+        let maintained = self.settle(maintained).await.map_err(|error| self.report(error))?;
+        self.world.record_purge(self.node, &self.log.capacity());
+        Ok(maintained)
     }
 
     fn snapshot_limit(&self) -> u64 {
@@ -180,12 +162,12 @@ impl LogStore for SimStore<'_> {
     }
 
     async fn begin_snapshot(&mut self, last: EntryId) -> Result<(), Error> {
-        self.log.begin_snapshot(last).await.inspect_err(|error| self.report(error))
+        self.log.begin_snapshot(last).await.map_err(|error| self.report(error))
     }
 
     async fn write_snapshot(&mut self, last: EntryId, offset: u64, bytes: &[u8]) -> Result<(), SnapshotError<Error>> {
         let written = self.log.write_snapshot(last, offset, bytes).await;
-        self.settle(written).await.inspect_err(|error| self.report_snapshot_error(error))
+        self.settle(written).await.map_err(|error| error.map_store(|error| self.report(error)))
     }
 
     async fn finish_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), SnapshotError<Error>> {
@@ -204,17 +186,12 @@ impl LogStore for SimStore<'_> {
             world.observe(node, |checkers| checkers.on_snapshot_durable(node, snapshot));
             world.trace(node, "durable", format_args!("snapshot up to entry {index} of term {term}, {length} bytes"));
         }
-        finished.inspect_err(|error| self.report_snapshot_error(error))
+        finished.map_err(|error| error.map_store(|error| self.report(error)))
     }
 
-    async fn read_snapshot(
-        &mut self,
-        snapshot: &Snapshot,
-        offset: u64,
-        buffer: &mut [u8],
-    ) -> Result<usize, SnapshotError<Error>> {
-        let read = self.log.read_snapshot(snapshot, offset, buffer).await;
-        self.settle(read).await.inspect_err(|error| self.report_snapshot_error(error))
+    async fn read_snapshot(&mut self, of: &Snapshot, at: u64, to: &mut [u8]) -> Result<usize, SnapshotError<Error>> {
+        let read = self.log.read_snapshot(of, at, to).await;
+        self.settle(read).await.map_err(|error| error.map_store(|error| self.report(error)))
     }
 }
 
@@ -272,8 +249,8 @@ impl World {
     fn record_durable(&self, node: usize, batch: &[u8]) {
         self.check(Checker::Contracts, node, |checkers| {
             for record in Records::new(batch) {
-                let record =
-                    record.map_err(|error| format!("wrote a batch that does not consist of whole records: {error}"))?;
+                let broken = |error| format!("wrote a batch that does not consist of whole records: {error}");
+                let record = record.map_err(broken)?;
                 let (log, record) = (&checkers.logs[node], DurableRecord::of(&record, checkers.logs[node].last()));
                 if matches!(record, DurableRecord::Vote { incarnation, .. } if incarnation > log.incarnation) {
                     self.count_action(Action::Incarnations);
@@ -315,7 +292,6 @@ impl fmt::Display for DurableRecord<'_> {
     }
 }
 
-/// Describes the vote in the flags of a vote record.
 pub(crate) fn describe_vote(flags: u8) -> String {
     HardState::decode(Term::ZERO, flags, 0).vote.map_or("no vote".into(), |node| format!("vote for node {node}"))
 }
@@ -359,27 +335,22 @@ impl RecoveredState {
         block_on(store.recover(&mut log)).map_err(|error| format!("the store cannot be recovered: {error:?}"))?;
         let (start, last) = (store.capacity().start.0, log.last().0);
         let recovered = log.finish().map_err(|error| error.to_string())?;
-        let told = recovered.start.index.0;
-        require!(
-            recovered.needs_reset || told == start,
-            "the store has purged entries up to {start}, but told recovery {told}"
-        );
-        let entries = (start + 1..=last).map(|index| read_entry(store, index)).collect::<Result<_, _>>()?;
+        let (told, mut buffer) = (recovered.start.index.0, vec![0; 1 << 14]);
+        let agrees = recovered.needs_reset || told == start;
+        require!(agrees, "the store has purged entries up to {start}, but told recovery {told}")?;
+        let entries =
+            (start + 1..=last).map(|index| read_entry(store, index, &mut buffer)).collect::<Result<_, _>>()?;
         let vote = recovered.hard.vote.map_or(0, vote_for);
         let Recovered { hard: HardState { term, is_voter, incarnation, .. }, snapshot, .. } = recovered;
         Ok(Self { term: term.0, vote, is_voter, incarnation, snapshot, start, entries })
     }
 }
 
-fn read_entry<S: LogStore>(store: &mut S, index: u64) -> Result<EntryDigest, String> {
-    let mut buffer = vec![0; 1 << 14];
-    let read = block_on(store.read(LogIndex(index), &mut buffer));
+fn read_entry(store: &mut impl LogStore, index: u64, buffer: &mut [u8]) -> Result<EntryDigest, String> {
+    let read = block_on(store.read(LogIndex(index), buffer));
     let length = read.map_err(|error| format!("entry {index} cannot be read: {error:?}"))?;
     let record = Record::parse(&buffer[..length]).map_err(|error| format!("entry {index} is invalid: {error}"))?;
-    require!(
-        record.header.is_entry_of(index),
-        "another record was found instead of entry {index}: {:?}",
-        record.header
-    );
-    Ok(EntryDigest::new(record.header.term, record.header.kind, record.payload))
+    let header = record.header;
+    require!(header.is_entry_of(index), "another record was found instead of entry {index}: {header:?}")?;
+    Ok(EntryDigest::new(header.term, header.kind, record.payload))
 }

@@ -2,14 +2,14 @@
 //! inbox, the other collects the responses.
 
 use std::cell::RefCell;
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
 use quoring::{CloseReason, Halt, Refused, Role, SendError, Sent, Stream};
 
-use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SimNode, SimPlatform, SubmitMode, WaitingTask};
+use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, Sim, SimNode, SubmitMode, WaitingTask};
 use crate::prng::Prng;
 use crate::world::World;
 use crate::{Action, PlantedFault};
@@ -27,16 +27,11 @@ pub(crate) struct SentItems<'a> {
     collector: WaitingTask,
 }
 
-type SentItem<'a> = (Request, Sent<'a, SimPlatform<'a>>);
+type SentItem<'a> = (Request, Sent<'a, Sim<'a>>);
 
 /// Opens a stream whenever a client asks for one, and serves it until it closes.
-pub(crate) async fn serve_streams<'a>(
-    spec: &NodeSpec,
-    node: SimNode<'a>,
-    items: &SentItems<'a>,
-    mut prng: Prng,
-) -> Option<Halt> {
-    let (world, id) = (&spec.world, spec.node);
+pub(super) async fn serve_streams<'a>(spec: &NodeSpec, node: SimNode<'a>, items: &SentItems<'a>, prng: Prng) -> Halt {
+    let (world, id, mut prng) = (&spec.world, spec.node, prng);
     loop {
         let request = world.next_request(id, QueueKind::Streams).await;
         let RequestBody::OpenStream(number) = request.body else {
@@ -50,7 +45,11 @@ pub(crate) async fn serve_streams<'a>(
                 world.count_action(if is_leader { Action::StreamsAtLeader } else { Action::StreamsAtFollower });
                 world.trace(id, "stream", format_args!("{number} opened"));
                 world.respond(id, request.key, RequestOutcome::StreamOpened);
-                ServedStream { spec, node, items, number, stream, is_leader }.run(&mut prng).await;
+                let mut served = ServedStream { spec, node, items, number, stream, is_leader };
+                if let Err(reason) = served.run(&mut prng).await {
+                    world.count_action(Action::StreamsClosed);
+                    world.trace(id, "stream", format_args!("{number} closed: {reason}"));
+                }
             }
             Some(Err(error)) => world.refuse_stream(id, &request, &error),
             None => world.respond(id, request.key, RequestOutcome::Busy),
@@ -69,34 +68,31 @@ impl World {
     }
 }
 
-/// An open stream of a client.
 struct ServedStream<'s, 'a> {
     spec: &'s NodeSpec,
     node: SimNode<'a>,
     items: &'s SentItems<'a>,
     number: u32,
-    stream: Stream<'a, SimPlatform<'a>>,
+    stream: Stream<'a, Sim<'a>>,
     is_leader: bool,
 }
 
 impl<'a> ServedStream<'_, 'a> {
-    async fn run(mut self, prng: &mut Prng) {
+    /// Serves the stream until its client closes it, or returns why the node has closed it.
+    async fn run(&mut self, prng: &mut Prng) -> Result<(), CloseReason> {
         let NodeSpec { world, node: id, .. } = self.spec;
         let watch = self.stream.watch();
         loop {
             let next = select(world.next_request(*id, QueueKind::Streams), watch.until_closed()).await;
-            let Either::First(request) = next else {
-                return self.on_closed(watch.closed().unwrap_or(CloseReason::ByClient));
-            };
+            let Either::First(request) = next else { return Err(watch.closed().unwrap_or(CloseReason::ByClient)) };
             match request.body {
                 RequestBody::CloseStream(number) if number == self.number => {
                     world.trace(*id, "stream", format_args!("{number} closed by its client"));
-                    return world.respond(*id, request.key, RequestOutcome::Done);
+                    world.respond(*id, request.key, RequestOutcome::Done);
+                    return Ok(());
                 }
                 RequestBody::Apply(SubmitMode::StreamItem { stream, .. }, _) if stream == self.number => {
-                    if let Err(reason) = self.send(request, prng).await {
-                        return self.on_closed(reason);
-                    }
+                    self.send(request, prng).await?;
                 }
                 RequestBody::OpenStream(_) => match self.node.stream().await {
                     Ok(_) => world.report_failure(*id, "opened a second stream"),
@@ -108,41 +104,29 @@ impl<'a> ServedStream<'_, 'a> {
         }
     }
 
-    fn on_closed(&self, reason: CloseReason) {
-        let NodeSpec { world, node, .. } = self.spec;
-        world.count_action(Action::StreamsClosed);
-        world.trace(*node, "stream", format_args!("{} closed: {reason}", self.number));
-    }
-
     /// Sends an item, sometimes with the next one or two items in one batch.
     async fn send(&mut self, request: Request, prng: &mut Prng) -> Result<(), CloseReason> {
         let batch = if prng.below(4) == 0 { prng.between(2, 3) as usize } else { 1 };
         self.items.sender.wait_for(|| self.items.free_places().nth(batch - 1)).await;
-        let mut requests = [Some(request), None, None];
-        for place in 1..batch {
-            requests[place] = self.next_of_batch(requests[place - 1].as_ref());
-        }
-        match requests {
-            [Some(one), None, _] => self.send_all([one], prng).await,
-            [Some(one), Some(two), None] => self.send_all([one, two], prng).await,
-            [Some(one), Some(two), Some(three)] => self.send_all([one, two, three], prng).await,
-            [None, ..] => Ok(()),
+        let second = Some(&request).filter(|_| batch > 1).and_then(|first| self.next_of_batch(first));
+        let third = second.as_ref().filter(|_| batch > 2).and_then(|second| self.next_of_batch(second));
+        match (second, third) {
+            (None, _) => self.send_all([request], prng).await,
+            (Some(second), None) => self.send_all([request, second], prng).await,
+            (Some(second), Some(third)) => self.send_all([request, second, third], prng).await,
         }
     }
 
     /// Takes the next item from the inbox if it and the one before are small enough for a batch.
-    fn next_of_batch(&self, before: Option<&Request>) -> Option<Request> {
+    fn next_of_batch(&self, before: &Request) -> Option<Request> {
         let NodeSpec { world, node, .. } = self.spec;
         // Three items of this size fit into the longest frame that the links carry.
         let longest = (world.size.command / 4).min((world.network.borrow().longest_frame / 3).saturating_sub(48));
-        let fits_batch = |request: &Request| match &request.body {
-            RequestBody::Apply(SubmitMode::StreamItem { stream, .. }, command) => {
-                *stream == self.number && command.len() < longest
-            }
-            _ => false,
+        let fits_batch = |request: &Request| {
+            matches!(&request.body, RequestBody::Apply(SubmitMode::StreamItem { stream, .. }, command)
+                if *stream == self.number && command.len() < longest)
         };
-        before.filter(|before| fits_batch(before))?;
-        world.take_if(*node, QueueKind::Streams, fits_batch)
+        world.take_if(*node, QueueKind::Streams, |next| fits_batch(before) && fits_batch(next))
     }
 
     async fn send_all<const N: usize>(&mut self, requests: [Request; N], prng: &mut Prng) -> Result<(), CloseReason> {
@@ -158,29 +142,25 @@ impl<'a> ServedStream<'_, 'a> {
             Err(SendError::NotReady) => self.stream.send_batch(commands).await,
             Err(SendError::Closed(reason)) => Err(reason),
         };
-        match sent {
-            Ok(sent) => {
-                for (request, sent) in requests.into_iter().zip(sent) {
-                    world.count_action(if self.is_leader { Action::ItemsAtLeader } else { Action::ItemsForwarded });
-                    self.items.free_places().next().and_then(|place| place.replace(Some((request, sent))));
-                    self.items.collector.wake();
-                }
-                Ok(())
-            }
-            Err(reason) => {
-                for request in &requests {
-                    world.lose_item(*node, &request.body, quoring::Lost::NotStored);
-                    let rejected = matches!(reason, CloseReason::Rejected(_));
-                    let outcome = if rejected { world.reject(*node) } else { RequestOutcome::NotStored };
-                    world.respond(*node, request.key, outcome);
-                }
-                Err(reason)
+        if let Err(reason) = sent {
+            for request in &requests {
+                world.lose_item(*node, &request.body, quoring::Lost::NotStored);
+                let rejected =
+                    if let CloseReason::Rejected(code) = reason { Some(Refused::Rejected(code)) } else { None };
+                let outcome = rejected.map_or(RequestOutcome::NotStored, |rejected| world.refuse(*node, rejected));
+                world.respond(*node, request.key, outcome);
             }
         }
+        for item in requests.into_iter().zip(sent?) {
+            world.count_action(if self.is_leader { Action::ItemsAtLeader } else { Action::ItemsForwarded });
+            self.items.free_places().next().and_then(|place| place.replace(Some(item)));
+            self.items.collector.wake();
+        }
+        Ok(())
     }
 }
 
-pub(crate) async fn collect(spec: &NodeSpec, items: &SentItems<'_>) -> Option<Halt> {
+pub(super) async fn collect(spec: &NodeSpec, items: &SentItems<'_>) -> Halt {
     let (world, id, mut previous) = (&spec.world, spec.node, quoring::Response::EMPTY);
     poll_fn(|cx| {
         items.collector.register(cx);
@@ -192,7 +172,7 @@ pub(crate) async fn collect(spec: &NodeSpec, items: &SentItems<'_>) -> Option<Ha
                 Poll::Ready(Ok(response)) => {
                     let before = std::mem::replace(&mut previous, response);
                     let told = if world.has_planted(PlantedFault::WrongItemResponse) { before } else { response };
-                    world.acknowledge(id, &request.body, None, &told)
+                    world.confirm(id, &request.body, None, told)
                 }
             };
             world.respond(id, request.key, outcome);

@@ -1,6 +1,6 @@
 //! A user's application, which a run tests. The nodes apply the lines of the workload to it.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -16,9 +16,7 @@ trait Replica {
     fn deadline(&self) -> Option<Timestamp>;
     /// Handles the deadlines up to `now`. Returns the reason if one of them stays.
     fn pass_time(&mut self, now: Timestamp) -> Result<(), String>;
-
     fn save(&self) -> Vec<u8>;
-
     /// Replaces the state by a saved one. Returns the reason if it cannot.
     fn restore(&mut self, state: &[u8]) -> Result<(), String>;
 }
@@ -79,11 +77,9 @@ impl Subject {
         version: u8,
     ) -> Self {
         // The state may be largest if no deadline comes, or if all do.
-        let sizes = [version.saturating_sub(1), version].map(|version| {
-            [Duration(1), Duration::from_millis(1000)]
-                .map(|pause| largest_state(&mut create(), commands, version, pause))
-        });
-        let largest = sizes.into_iter().flatten().max().unwrap_or(0);
+        let pauses = [Duration(1), Duration::from_millis(1000)];
+        let sizes = |version| pauses.map(|pause| largest_state(&mut create(), commands, version, pause));
+        let largest = [version.saturating_sub(1), version].into_iter().flat_map(sizes).max().unwrap_or(0);
         Self { create: Arc::new(move || Box::new(create())), largest, version }
     }
 }
@@ -111,17 +107,17 @@ pub(crate) struct Subjects {
     source: Subject,
     each: Vec<Box<dyn Replica>>,
     /// The response and the state after each entry, as the first node had them.
-    effects: BTreeMap<u64, (Response, Vec<u8>)>,
+    effects: HashMap<u64, (Response, Vec<u8>)>,
     /// The state after each timer, by the number of commands before it and its time.
-    timers: BTreeMap<(u64, Timestamp), Vec<u8>>,
+    timers: HashMap<(u64, u64), Vec<u8>>,
     /// The deadline that belongs to each saved state.
-    deadlines: BTreeMap<Vec<u8>, Option<Timestamp>>,
+    deadlines: HashMap<Vec<u8>, Option<Timestamp>>,
 }
 
 impl Subjects {
     pub(crate) fn new(source: Subject, nodes: usize) -> Self {
         let each = (0..nodes).map(|_| (source.create)()).collect();
-        Self { source, each, effects: BTreeMap::new(), timers: BTreeMap::new(), deadlines: BTreeMap::new() }
+        Self { source, each, effects: HashMap::new(), timers: HashMap::new(), deadlines: HashMap::new() }
     }
 
     /// Applies a command, and compares its effect with that on other nodes. Returns the new state.
@@ -130,12 +126,10 @@ impl Subjects {
         let subject = &mut self.each[node];
         let effect = (subject.apply(command, context.with_command_version(version)), subject.save());
         let (response, state) = &*self.effects.entry(context.index().0).or_insert_with(|| effect.clone());
-        let (first, own, own_state) = (&response[..], &effect.0[..], &effect.1);
-        require!(first == own, "responded to the command {command:?} with {own:?}, another time with {first:?}");
-        require!(
-            state == own_state,
-            "has the state {own_state:?} after the command {command:?}, another time {state:?}"
-        );
+        let (first, own) = (&response[..], &effect.0[..]);
+        require!(first == own, "responded to the command {command:?} with {own:?}, another time with {first:?}")?;
+        let own = &effect.1;
+        require!(state == own, "has the state {own:?} after the command {command:?}, another time {state:?}")?;
         self.check_deadline(node, effect.1)
     }
 
@@ -143,8 +137,8 @@ impl Subjects {
     fn pass_time(&mut self, node: usize, commands: u64, now: Timestamp) -> Result<Vec<u8>, String> {
         self.each[node].pass_time(now)?;
         let own = self.each[node].save();
-        let first = self.timers.entry((commands, now)).or_insert_with(|| own.clone());
-        require!(*first == own, "has the state {own:?} after its deadline at {} us, another time {first:?}", now.0);
+        let first = self.timers.entry((commands, now.0)).or_insert_with(|| own.clone());
+        require!(*first == own, "has the state {own:?} after its deadline at {} us, another time {first:?}", now.0)?;
         self.check_deadline(node, own)
     }
 
@@ -152,7 +146,7 @@ impl Subjects {
     fn check_deadline(&mut self, node: usize, state: Vec<u8>) -> Result<Vec<u8>, String> {
         let own = self.each[node].deadline();
         let first = *self.deadlines.entry(state.clone()).or_insert(own);
-        require!(first == own, "has the deadline {own:?} with the saved state {state:?}, another time {first:?}");
+        require!(first == own, "has the deadline {own:?} with the saved state {state:?}, another time {first:?}")?;
         Ok(state)
     }
 
@@ -160,7 +154,7 @@ impl Subjects {
         let subject = &mut self.each[node];
         subject.restore(state).map_err(|error| format!("did not restore the state {state:?}: {error}"))?;
         let restored = subject.save();
-        require!(restored == state, "restored the state {state:?} as {restored:?}");
+        require!(restored == state, "restored the state {state:?} as {restored:?}")?;
         self.check_deadline(node, restored).map(drop)
     }
 }
@@ -193,7 +187,6 @@ impl World {
         Ok(())
     }
 
-    /// Restores the application under test from a snapshot.
     pub(crate) fn restore_subject(&self, node: usize, restored: &super::Application) -> Result<(), String> {
         self.reset_subject(node);
         match &mut *self.subjects.borrow_mut() {

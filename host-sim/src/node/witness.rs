@@ -6,17 +6,14 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
 
-use allocation_counter::{measure, opt_out};
+use allocation_counter::measure;
 use quoring::store::medium::Medium;
-use quoring::{Halt, Witness, WitnessError, WitnessEvent};
-use quoring_core::WitnessVote;
-use quoring_ring::DEFAULT_CRC32C;
+use quoring::{DEFAULT_CRC32C, Halt, Witness, WitnessError, WitnessEvent, WitnessVote};
 
 use super::{Bus, NodeSpec};
-use crate::world::{CLUSTER, SimLink, World};
+use crate::world::{CLUSTER, SimLink, World, uncounted};
 use crate::{Checker, NodeRole};
 
-/// Runs a witness until it is dropped or fails to start.
 pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) {
     let [first, second] = world.stored_votes(node);
     world.chips[node].borrow_mut().is_appending = true;
@@ -38,7 +35,7 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
     let mut steps = pin!(async {
         loop {
             match witness.step().await {
-                Ok(WitnessEvent::Voted(vote)) => opt_out(|| world.trace_vote(node, "voted", Some(vote))),
+                Ok(WitnessEvent::Voted(vote)) => uncounted(|| world.trace_vote(node, "voted", Some(vote))),
                 Ok(_) => {}
                 Err(WitnessError::DuplicateId) => break Halt::DuplicateId,
                 Err(_) => break Halt::Append,
@@ -51,16 +48,14 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
         world.record_poll(node, "witness", allocated);
         polled
     });
-    let halt = halt.await;
-    world.slots[node].halt.set(Some(halt));
+    world.slots[node].halt.set(Some(halt.await));
     pending().await
 }
 
 impl World {
     /// Returns the votes on the medium of a witness. It keeps two copies.
     pub(crate) fn stored_votes(&self, node: usize) -> [Option<WitnessVote>; 2] {
-        let chip = self.chips[node].borrow();
-        let flash = &chip.flash;
+        let flash = &self.chips[node].borrow().flash;
         [0, flash.geometry().page].map(|offset| {
             // A torn word may still hold its old bytes.
             let stored = flash.image()[offset as usize..].first_chunk()?;

@@ -1,6 +1,5 @@
 //! The events of a run, from which its pictures are drawn.
 
-use quoring_core::wire::Message;
 use quoring_core::{Role, Status};
 
 /// An event of a run.
@@ -129,14 +128,9 @@ impl NodeState {
 
 impl From<&Status> for NodeState {
     fn from(status: &Status) -> Self {
-        Self {
-            role: NodeRole::new(status.role, status.is_recovering),
-            term: status.term.0,
-            accepted: status.last.0,
-            flushed: status.durable.0,
-            committed: status.committed.0,
-            applied: status.applied.0,
-        }
+        let Status { role, is_recovering, term, last, durable, committed, applied, .. } = *status;
+        let role = NodeRole::new(role, is_recovering);
+        Self { role, term: term.0, accepted: last.0, flushed: durable.0, committed: committed.0, applied: applied.0 }
     }
 }
 
@@ -153,32 +147,6 @@ impl NodeRole {
     }
 }
 
-impl From<&Message<'_>> for Purpose {
-    fn from(message: &Message<'_>) -> Self {
-        match message {
-            Message::PreVote(_)
-            | Message::Vote(_)
-            | Message::TransferVote(_)
-            | Message::PreVoteResponse(_)
-            | Message::VoteResponse(_)
-            | Message::TimeoutNow(_) => Self::Election,
-            Message::Append(_)
-            | Message::AppendResponse(_)
-            | Message::AppendRefusal(_)
-            | Message::WitnessRequest(_)
-            | Message::WitnessResponse(_) => Self::Replication,
-            Message::InstallSnapshot(_) | Message::SnapshotResponse(_) => Self::Snapshot,
-            Message::ConfirmLeadership(_)
-            | Message::ConfirmLeadershipResponse(_)
-            | Message::ReadIndex(_)
-            | Message::ReadIndexResponse(_)
-            | Message::Forward(_)
-            | Message::ForwardResponse(_) => Self::Clients,
-            Message::Recover(_) | Message::RecoverResponse(_) | Message::DuplicateId(_) => Self::Recovery,
-        }
-    }
-}
-
 /// Returns the sides of a partition, such as `0 1 | 2 3 4`: the nodes that reach each other, if
 /// necessary through others. `blocked` is that of [`Happening::Partition`].
 pub(crate) fn sides(blocked: &[u32]) -> String {
@@ -189,8 +157,8 @@ pub(crate) fn sides(blocked: &[u32]) -> String {
         while let Some(next) = left.iter().position(|&to| side.iter().any(|&from| is_linked(from, to))) {
             side.push(left.remove(next));
         }
-        side.sort_unstable();
-        sides.push(side.iter().map(usize::to_string).collect::<Vec<_>>().join(" "));
+        let in_order = (0..blocked.len()).filter(|node| side.contains(node));
+        sides.push(in_order.map(|node| node.to_string()).collect::<Vec<_>>().join(" "));
     }
     sides.join(" | ")
 }

@@ -5,9 +5,7 @@ use serde_json::{Value, json};
 
 use super::{Happening, NodeRole, NodeState, RunEvent, RunPicture, SentFrame, sides};
 
-/// The track of a node's role.
 const ROLE: usize = 1;
-/// The track of a node's events.
 const EVENTS: usize = 2;
 /// The tracks of frames to node 0 and from node 0. Those of the other nodes follow.
 const SENT: usize = 100;
@@ -29,8 +27,8 @@ impl RunPicture {
                     events.push(counters(*node, *micros, state));
                 }
                 Happening::Frame(frame) => events.extend(frame_slices(number, *micros, frame)),
-                Happening::Partition(blocked) => {
-                    events.push(instant(None, *micros, &format!("links: {}", sides(blocked)), ""))
+                Happening::Partition(links) => {
+                    events.push(instant(None, *micros, &format!("links: {}", sides(links)), ""))
                 }
                 Happening::Note { node, name, text } => events.push(instant(*node, *micros, name, text)),
                 Happening::NotReceived { .. } => {}
@@ -94,6 +92,5 @@ fn frame_slices(number: usize, micros: u64, frame: &SentFrame) -> Vec<Value> {
 
 fn instant(node: Option<usize>, micros: u64, name: &str, text: &str) -> Value {
     let (pid, scope) = node.map_or((0, "g"), |node| (node + 1, "t"));
-    let args = json!({ "text": text });
-    json!({ "ph": "i", "name": name, "ts": micros, "pid": pid, "tid": EVENTS, "s": scope, "args": args })
+    json!({ "ph": "i", "name": name, "ts": micros, "pid": pid, "tid": EVENTS, "s": scope, "args": { "text": text } })
 }

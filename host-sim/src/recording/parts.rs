@@ -83,11 +83,8 @@ fn recorder_memory(dump: &[u8]) -> Result<(Vec<u8>, usize, usize), String> {
         ));
     }
     let Some(memory) = memory.get(..size) else {
-        return Err(format!(
-            "the dump has only {} of the {size} bytes of the recorder; read more of the RAM, unless this size \
-                 is damaged",
-            memory.len()
-        ));
+        let advice = "read more of the RAM, unless this size is damaged";
+        return Err(format!("the dump has only {} of the {size} bytes of the recorder; {advice}", memory.len()));
     };
     let (start, ring) = memory.split_at(pinned);
     Ok((start.iter().chain(ring.iter().cycle().skip(oldest).take(used)).copied().collect(), pinned, lost))
@@ -178,9 +175,7 @@ mod tests {
         let log = "0.1 INFO hello\n0.2 quoring part 3\n0.2 quoring bytes [1, 2]\nother\n0.2 quoring bytes [255]\n\
                    quoring part 1\nquoring bytes [7] (main.rs:3)\n";
         assert_eq!(find_parts(log.into()).unwrap().parts, [vec![1, 2, 255], vec![7]]);
-        assert!(
-            find_parts("nothing".into()).is_err() && find_parts("quoring part 1\nquoring bytes [x]".into()).is_err()
-        );
+        assert!(["nothing", "quoring part 1\nquoring bytes [x]"].iter().all(|&text| find_parts(text.into()).is_err()));
         let utf16 = format!("\u{FEFF}{}", log.replace('\n', "\r\n"));
         let utf16 = utf16.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(find_parts(utf16).unwrap(), find_parts(log.into()).unwrap());

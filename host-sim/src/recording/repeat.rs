@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use quoring_core::recording::{DIGEST, INPUT, Input, START, Start, Summary, TimedInput};
 use quoring_core::wire::StateDigest;
-use quoring_core::{ClusterId, Instant, Late, NodeId, Progress, Raft, Rejection, RequestId, Transmit};
+use quoring_core::{Instant, Late, NodeId, Progress, Raft, Rejection, RequestId, Transmit};
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
 use super::Parts;
@@ -22,28 +22,25 @@ const FRAME_LIMIT: u32 = 1 << 20;
 /// The sum in bytes of the rings and frames of all starts, each of which must be cleared.
 const TOTAL_LIMIT: u64 = 4 << 30;
 
-/// The advice for a damaged recording.
 pub(crate) const READ_AGAIN: &str =
     "read the RAM again while the board is halted, or take the recording of another board";
 
+pub(super) type Frames = Vec<(u64, Vec<u8>)>;
+
 /// What happened on a board.
+#[derive(Default)]
 pub(crate) struct Board {
     pub(super) id: NodeId,
     /// The number of nodes that the board knows, from node 0 on.
     pub(super) nodes: usize,
-    pub(super) cluster: ClusterId,
-    /// The events, with their times on the clock of the board.
-    pub(super) events: Vec<(u64, BoardEvent)>,
-    /// The number of repeated inputs.
+    pub(super) cluster: u32,
+    /// The events and the frames, with their times on the clock of the board.
+    pub(super) events: Vec<(u64, Happening)>,
+    pub(super) sent: Frames,
+    pub(super) received: Frames,
     pub(super) inputs: u64,
     /// The first difference between the recording and its repetition.
     pub(super) difference: Option<String>,
-}
-
-pub(crate) enum BoardEvent {
-    Happening(Happening),
-    Sent(Vec<u8>),
-    Received(Vec<u8>),
 }
 
 thread_local! {
@@ -60,27 +57,22 @@ fn admit(command: &[u8]) -> Result<(), Rejection> {
 /// Repeats the recording of one board. It can contain several starts of the node.
 pub(crate) fn repeat_board(Parts { parts, lost }: &Parts) -> Result<Board> {
     let is_start = |part: &Vec<u8>| part.first() == Some(&START);
-    ensure!(
-        parts.first().is_some_and(is_start),
-        "it does not contain the start of the node: it is damaged, or its beginning was not saved"
-    );
+    let has_start = parts.first().is_some_and(is_start);
+    ensure!(has_start, "it does not contain the start of the node: it is damaged, or its beginning was not saved");
     let (mut board, mut number, mut total): (Option<Board>, _, _) = (None, 1, 0);
     for run in parts.chunk_by(|_, next| !is_start(next)) {
         let start: Start = postcard::from_bytes(run[0].get(1..).unwrap_or_default())
             .map_err(|_| anyhow!("the start of the node is damaged, or was recorded by another version of Quoring"))?;
         total += check_start(&start)?;
-        ensure!(
-            total <= TOTAL_LIMIT,
-            "the rings of all its starts exceed the limit of {} GiB; divide it at a start of the node",
-            TOTAL_LIMIT >> 30
-        );
+        let limit = format_args!("{} GiB; divide it at a start of the node", TOTAL_LIMIT >> 30);
+        ensure!(total <= TOTAL_LIMIT, "the rings of all its starts exceed the limit of {limit}");
         let config = start.config(admit);
-        let (id, cluster, nodes) = (config.id, config.cluster, config.nodes().with(config.id));
+        let (id, cluster, nodes) = (config.id, config.cluster.0, config.nodes().with(config.id));
         let nodes = nodes.iter().map(|node| usize::from(node.get()) + 1).max().unwrap_or(0);
         let difference = (*lost > 0).then(|| {
             format!("The recorder of node {id} has overwritten {lost} parts: its run cannot be repeated, only shown")
         });
-        let board = board.get_or_insert(Board { id, nodes, cluster, events: Vec::new(), inputs: 0, difference });
+        let board = board.get_or_insert(Board { id, nodes, cluster, difference, ..Board::default() });
         ensure!(board.id == id, "it contains two nodes, {} and {id}", board.id);
         // The core asserts what its tasks promise. A recording has no checksums, so a flipped bit
         // can turn an input into one that no task would give.
@@ -96,13 +88,10 @@ pub(crate) fn repeat_board(Parts { parts, lost }: &Parts) -> Result<Board> {
 /// Checks a start before its sizes decide about memory. Returns the bytes that it needs.
 fn check_start(start: &Start) -> Result<u64> {
     let ((ring, slots), frame, id) = (start.ring, start.frame_limit, start.config(admit).id.get());
-    ensure!(
-        ring <= RING_LIMIT && slots <= SLOT_LIMIT && frame <= FRAME_LIMIT,
-        "the start of the node is damaged, or too large: its ring has {ring} bytes and {slots} entries, and its \
-         frames {frame} bytes; the limits are {} MiB, {SLOT_LIMIT} entries and {} MiB",
-        RING_LIMIT >> 20,
-        FRAME_LIMIT >> 20
-    );
+    let sizes = format!("its ring has {ring} bytes and {slots} entries, and its frames {frame} bytes");
+    let limits = format!("{} MiB, {SLOT_LIMIT} entries and {} MiB", RING_LIMIT >> 20, FRAME_LIMIT >> 20);
+    let fits = ring <= RING_LIMIT && slots <= SLOT_LIMIT && frame <= FRAME_LIMIT;
+    ensure!(fits, "the start of the node is damaged, or too large: {sizes}; the limits are {limits}");
     ensure!(NodeId::new(id).is_some(), "the start of the node is damaged: there is no node {id}; {READ_AGAIN}");
     Ok(u64::from(ring) + u64::from(slots) * 4 + u64::from(frame))
 }
@@ -177,7 +166,8 @@ impl Board {
         let (forward_buffer, requests) = (Some(&mut forward_buffer[..]), Vec::new());
         let mut core = RepeatedCore { raft, flusher, applier, reader, forward_buffer, frame, requests };
         let (mut now, node) = (start.now, usize::from(self.id.get()));
-        self.add(now.0, Happening::State { node, state: NodeState::without_log(NodeRole::Starting, 0) });
+        self.events.push((now.0, Happening::State { node, state: NodeState::without_log(NodeRole::Starting, 0) }));
+        let note = |name: &str, text| Happening::Note { node: Some(node), name: name.into(), text };
         let (mut recorded, mut repeated) = (Summary::default(), Summary::default());
         for (elapsed, item, _) in items {
             *number += 1;
@@ -185,53 +175,37 @@ impl Board {
             match item {
                 RecordedItem::Input(Input::State(summary)) => {
                     recorded = summary;
-                    self.add(now.0, Happening::State { node, state: state(summary) });
+                    self.events.push((now.0, Happening::State { node, state: state(summary) }));
                 }
-                RecordedItem::Input(Input::Message(frame)) => {
-                    self.events.push((now.0, BoardEvent::Received(frame.to_vec())))
-                }
+                RecordedItem::Input(Input::Message(frame)) => self.received.push((now.0, frame.into())),
                 RecordedItem::Input(Input::Propose(command) | Input::Request { command, .. }) => {
-                    let text = format!("command of {} bytes", command.len());
-                    self.add(now.0, Happening::Note { node: Some(node), name: "propose".into(), text });
+                    self.events.push((now.0, note("propose", format!("command of {} bytes", command.len()))));
                 }
                 _ => {}
             }
             // A new state follows its input directly.
             if self.difference.is_none() && recorded != repeated {
-                self.difference = Some(format!(
-                    "Node {} differs from its repetition at {:.6} s: it was {recorded:?}, not {repeated:?}. \
-                     The recording may be damaged, or of another version of Quoring",
-                    self.id,
-                    now.0 as f64 / 1e6
-                ));
+                let place = format!("Node {node} differs from its repetition at {:.6} s", now.0 as f64 / 1e6);
+                let cause = "The recording may be damaged, or of another version of Quoring";
+                self.difference = Some(format!("{place}: it was {recorded:?}, not {repeated:?}. {cause}"));
             }
             if self.difference.is_some() || matches!(item, RecordedItem::Input(Input::State(_))) {
                 continue;
             }
             self.inputs += 1;
-            let sent = match item {
-                RecordedItem::Input(input) => core.take(now, &input),
-                RecordedItem::Digest(digest) => {
-                    core.raft.handle_digest(digest);
-                    None
-                }
-            };
-            self.events.extend(sent.map(|frame| (now.0, BoardEvent::Sent(frame))));
-            while let Some(event) = core.raft.poll_event() {
-                self.add(now.0, Happening::Note { node: Some(node), name: "event".into(), text: event.to_string() });
+            match item {
+                RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
+                RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
             }
-            if !matches!(
-                item,
-                RecordedItem::Input(Input::Progress { .. } | Input::Request { .. } | Input::Rejected(..))
-            ) {
+            let events = std::iter::from_fn(|| core.raft.poll_event());
+            self.events.extend(events.map(|event| (now.0, note("event", event.to_string()))));
+            // These inputs only prepare the next one.
+            use Input::{Progress, Rejected, Request};
+            if !matches!(item, RecordedItem::Input(Progress { .. } | Request { .. } | Rejected(..))) {
                 repeated = Summary::of(core.raft);
             }
         }
         Ok(())
-    }
-
-    fn add(&mut self, time: u64, happening: Happening) {
-        self.events.push((time, BoardEvent::Happening(happening)));
     }
 }
 
@@ -283,10 +257,7 @@ impl RepeatedCore<'_, '_> {
                 let length = raft.finish_append(now, &batch, prev_fingerprint, last, bytes as usize, frame)?;
                 return frame.get(..length).map(Into::into);
             }
-            Input::FinishChunk(batch) => {
-                let length = raft.finish_chunk(now, &batch, frame)?;
-                return frame.get(..length).map(Into::into);
-            }
+            Input::FinishChunk(batch) => return raft.finish_chunk(now, &batch, frame).map(|end| frame[..end].into()),
             Input::Chunk(chunk, stored) => raft.handle_chunk(now, &chunk, stored),
             Input::SnapshotDeclined(applied) => raft.handle_snapshot_declined(now, applied),
             Input::SnapshotSaved(snapshot) => raft.handle_snapshot_saved(&snapshot),

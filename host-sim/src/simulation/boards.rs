@@ -9,26 +9,22 @@
 
 use std::rc::Rc;
 
-use quoring::Role;
 use quoring::store::mock::MockFlash;
-use quoring_core::Status;
+use quoring::{NodeSet, Role, Status};
 
-use super::{Phase, Simulation};
+use super::{Phase, RETRY, Simulation};
 use crate::Fault;
 use crate::checker::DurableLog;
 use crate::faults::Injection;
 use crate::node::{ELECTION_TIMEOUT, id_of};
 use crate::world::{Micros, SimEvent, Source};
 
-pub(crate) struct Backup {
-    flash: MockFlash,
-    /// The log that was durable at the time of the copy.
-    log: DurableLog,
-}
+/// A copy of a medium, and the log that was durable on it.
+pub(super) type Backup = (MockFlash, DurableLog);
 
 /// A medium that was rolled back, and whose node has not noticed it yet.
 #[derive(Clone, Copy)]
-pub(crate) struct Rollback {
+pub(super) struct Rollback {
     pub(super) node: usize,
     /// The leader that knows of the missing entries, and its term.
     leader: (usize, u32),
@@ -41,10 +37,9 @@ impl Simulation {
     /// Replaces the board of `node`. If too many nodes would be without their logs, it replaces a
     /// board that is without its log already.
     pub(super) fn replace_board(&mut self, node: usize, outage: Micros, again: Option<Micros>, moves: bool) {
-        let replaceable =
-            (0..self.options.nodes).filter(|&node| self.may_lose_log(node)).fold(0, |set, node| set | 1 << node);
-        let any = self.prng.pick_bit(replaceable).map(|node| node as usize);
-        let Some(node) = Some(node).filter(|node| replaceable >> node & 1 != 0).or(any) else { return };
+        let replaceable: NodeSet = (0..self.options.nodes).filter(|&node| self.may_lose_log(node)).map(id_of).collect();
+        let any = self.prng.pick_bit(replaceable.bits().into()).map(|node| node as usize);
+        let Some(node) = Some(node).filter(|&node| replaceable.contains(id_of(node))).or(any) else { return };
         self.world.count_fault(Fault::ReplacedBoards);
         if self.world.checkers.borrow().logs.lost_log(node).is_some() {
             self.world.count_fault(Fault::ReplacedAgain);
@@ -74,15 +69,12 @@ impl Simulation {
         self.plan.boards.disturbs_bootstrap = false;
         let (world, now, nodes) = (&self.world, self.world.now(), self.options.nodes);
         let Some(leader) = self.first_leader() else { return };
-        let others = (1..=nodes / 2).map(|next| (leader + next) % nodes);
-        let side = others.clone().fold(1 << leader, |side, node| side | 1 << node);
+        let side = (0..=nodes / 2).fold(0, |side, next| side | 1 << ((leader + next) % nodes));
         world.trace(Source::Simulator, "partition", format_args!("the nodes {side:#b} against all others"));
         world.set_blocked(self.plan.split(side));
         self.next_epoch = now + SPLIT;
-        let node = (leader + 1) % nodes;
-        let outage = self.prng.octaves(100, 20_000);
-        let injection = Injection::ReplaceBoard { outage, again: None, moves: true };
-        world.schedule(now + self.prng.octaves(5_000, 200_000), SimEvent::Injection(node, injection));
+        let injection = Injection::ReplaceBoard { outage: self.prng.octaves(100, 20_000), again: None, moves: true };
+        world.schedule_after(self.prng.octaves(5_000, 200_000), SimEvent::Injection((leader + 1) % nodes, injection));
     }
 
     pub(super) fn restart_blank(&mut self, node: usize, outage: Micros) {
@@ -96,10 +88,10 @@ impl Simulation {
         let world = &self.world;
         let what = if backup.is_some() { "restored from a backup" } else { "replaced by a blank one" };
         world.trace(node, "medium", what);
-        let (flash, log) = backup.map(|backup| (Some(backup.flash), backup.log)).unwrap_or_default();
+        let (flash, log) = backup.unzip();
         world.chips[node].borrow_mut().replace(flash);
         world.slots[node].pending_write.take();
-        world.checkers.borrow_mut().on_medium_replaced(node, log);
+        world.checkers.borrow_mut().on_medium_replaced(node, log.unwrap_or_default());
         self.slots[node].backup = None;
     }
 
@@ -112,26 +104,23 @@ impl Simulation {
         let world = &self.world;
         if world.checkers.borrow().has_full_log(node) && !world.chips[node].borrow().has_bit_rot {
             let flash = world.chips[node].borrow().flash.clone();
-            self.slots[node].backup = Some(Backup { flash, log: world.checkers.borrow().logs[node].clone() });
-            let injection = Injection::RollBackMedium { tries: 40 };
-            world.schedule_after(outage + age, SimEvent::Injection(node, injection));
+            self.slots[node].backup = Some((flash, world.checkers.borrow().logs[node].clone()));
+            world.schedule_after(outage + age, SimEvent::Injection(node, Injection::RollBackMedium { tries: 40 }));
         }
     }
 
     /// Rolls the medium back, if there is a leader that will notice. Otherwise tries again later.
     pub(super) fn roll_back_medium(&mut self, node: usize, tries: u32) {
-        const PAUSE: Micros = 50_000;
         let (world, now) = (Rc::clone(&self.world), self.world.now());
-        let leader = self.leader_with_proof(node).filter(|_| self.may_lose_log(node));
-        let Some(leader) = leader else {
+        let Some(leader) = self.leader_with_proof(node).filter(|_| self.may_lose_log(node)) else {
             if tries > 0 && self.slots[node].backup.is_some() {
-                world.schedule(now + PAUSE, SimEvent::Injection(node, Injection::RollBackMedium { tries: tries - 1 }));
+                world.schedule_after(RETRY, SimEvent::Injection(node, Injection::RollBackMedium { tries: tries - 1 }));
             }
             return;
         };
         world.trace_fault(node, Injection::RollBackMedium { tries });
         let backup = self.slots[node].backup.take();
-        let end = backup.as_ref().map_or(0, |backup| backup.log.end());
+        let end = backup.as_ref().map_or(0, |(_, log)| log.end());
         let outage = self.prng.octaves(100, 20_000);
         self.clear_faults();
         self.cut_power(node);
@@ -143,31 +132,28 @@ impl Simulation {
     /// Returns the leader and its term if it has a quorum without this node, and knows that the
     /// node has acknowledged more than the backup holds.
     fn leader_with_proof(&self, node: usize) -> Option<(usize, u32)> {
-        let world = &self.world;
-        let backup = self.slots[node].backup.as_ref()?;
+        let (world, (_, log)) = (&self.world, self.slots[node].backup.as_ref()?);
         let (Status { id, term, members, .. }, followers) = self.leader_of(node)?;
         let leader = usize::from(id.get());
         let is_safe = leader != node && followers.contains(id) && members.is_quorum(followers.without(id_of(node)));
         // The leader sends nothing to others than members. And a node that was the only voter at
         // the time of the backup would not wait for a leader.
         let is_member = members.all().contains(id_of(node));
-        let was_alone =
-            backup.log.configuration_at(u64::MAX).is_some_and(|(_, members)| members.electorate().len() < 2);
-        let is_safe = is_safe && is_member && !was_alone;
-        let (checkers, newest) = (world.checkers.borrow(), (leader, term.0));
-        let has_missing_entries = checkers.logs[leader].start < backup.log.end();
+        let was_alone = log.configuration_at(u64::MAX).is_some_and(|(_, members)| members.electorate().len() < 2);
+        let (checkers, end) = (world.checkers.borrow(), log.end());
+        let (known_by, acknowledged) = checkers.nodes[node].acknowledged;
+        let has_proof = known_by == (leader, term.0) && acknowledged > end && checkers.logs[leader].start < end;
         // A leader whose store hangs may be unable to send what the other nodes need. One of them
         // could then be elected by the node that does not know what it has lost.
         let is_awake = !world.slots[leader].clock.borrow().is_stopped(world.now())
             && !world.chips[leader].borrow().is_hanging(world.now());
-        (is_safe && has_missing_entries && is_awake && checkers.leader_knows_more(node, newest, &backup.log))
-            .then_some(newest)
+        (is_safe && is_member && !was_alone && has_proof && is_awake).then_some(known_by)
     }
 
     /// Whether nothing must disturb the cluster now: a node is about to notice that its medium was
     /// rolled back, or that another board has its id or had it until now.
     pub(super) fn are_faults_paused(&self) -> bool {
-        self.rollback.is_some() || self.world.id_conflict.get().is_some() || self.world.now() < self.quiet_until
+        self.rollback.is_some() || self.world.conflict.get().is_some() || self.world.now() < self.quiet_until
     }
 
     /// Watches a node whose medium was rolled back. If the leader is gone, or sends a snapshot
@@ -180,7 +166,7 @@ impl Simulation {
         if !self.world.checkers.borrow().logs[node].is_voter {
             self.world.count_fault(Fault::MediaRolledBack);
             self.rollback = None;
-            self.world.open_inbox(node);
+            self.world.slots[node].inbox.borrow_mut().is_open = true;
         } else if !leads || has_snapshot || self.world.now() > until {
             self.rollback = None;
             self.restart_blank(node, 1_000);

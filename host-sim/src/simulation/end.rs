@@ -11,7 +11,7 @@ use crate::{Action, Checker, NodeOutcome, Options, Outcome, Workload};
 /// A leader has failed, and no other one has committed an entry yet. This is watched in runs in
 /// which nothing else fails.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Failover {
+pub(super) struct Failover {
     began: Micros,
     /// When another one must have committed an entry.
     deadline: Micros,
@@ -35,14 +35,13 @@ impl Simulation {
         let (node, links) = (usize::from(leader.id.get()), self.plan.fair_links());
         // A write takes several operations of the chip, each of up to twice its latency.
         let (round_trip, write) = (Duration(2 * (links.delay + links.jitter)), Duration(16 * self.plan.store_latency));
-        let bound =
-            self.options.config(node, &world.hardware, &self.plan, &mut self.prng).failover_bound(round_trip, write);
+        let config = self.options.config(node, &world.hardware, &self.plan, &mut self.prng);
         let (began, committed) = (world.now(), world.checkers.borrow().commit.last());
-        self.failover = Some(Failover { began, deadline: began + bound.0, committed });
+        let deadline = began + config.failover_bound(round_trip, write).0;
+        self.failover = Some(Failover { began, deadline, committed });
         self.crash(node, outage);
     }
 
-    /// Checks whether another leader has committed an entry in time.
     pub(super) fn watch_failover(&mut self) {
         let Some(Failover { began, deadline, committed }) = self.failover else { return };
         let (now, last) = (self.world.now(), self.world.checkers.borrow().commit.last());
@@ -104,14 +103,12 @@ impl Simulation {
 
     /// Completes the history and the trace, and returns the outcome.
     pub(crate) fn finish(&mut self) -> Outcome {
-        self.clients.finish();
-        self.world.trace.flush();
+        self.clients.finish(self.world.now());
+        self.world.trace.text.iter().for_each(|text| drop(text.borrow_mut().flush()));
         let (world, checkers) = (&self.world, self.world.checkers.borrow());
         let application = |node: usize| world.slots[node].application.borrow();
-        let node =
-            |node: usize| NodeOutcome { status: world.slots[node].status.get(), text: application(node).text.clone() };
-        let wear: Vec<_> =
-            world.chips[..world.nodes()].iter().map(|chip| chip.borrow().flash.wear().to_vec()).collect();
+        let node = |node| NodeOutcome { text: application(node).text.clone(), status: world.slots[node].status.get() };
+        let wear = Vec::from_iter(world.chips[..world.nodes()].iter().map(|chip| chip.borrow().flash.wear().to_vec()));
         let log_pages = usize::from(world.hardware.layout.log_pages);
         Outcome {
             options: self.options.clone(),

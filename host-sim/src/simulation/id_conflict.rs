@@ -8,10 +8,9 @@
 
 use std::rc::Rc;
 
-use quoring::{Halt, NodeId, NodeSet, Role};
-use quoring_core::Status;
+use quoring::{Halt, NodeId, NodeSet, Role, Status};
 
-use super::Simulation;
+use super::{RETRY, Simulation};
 use crate::faults::Injection;
 use crate::node::{HEARTBEAT, id_of};
 use crate::world::{Micros, SimEvent};
@@ -28,9 +27,7 @@ pub(crate) struct IdConflict {
     pub(crate) node: usize,
     /// The time at which the second board started, or at which the cluster last had no leader.
     since: Micros,
-    /// The time of the last frame from the first board.
     last_frame: Micros,
-    /// The longest time without a frame from the first board.
     longest_silence: Micros,
     /// The random instance numbers in the frames of the first and the second board.
     instances: [u8; 2],
@@ -52,21 +49,19 @@ impl IdConflict {
 impl Simulation {
     /// Starts a second board with the id of `node`, when that node follows a leader or is one.
     pub(super) fn add_second_board(&mut self, node: usize, tries: u32) {
-        const PAUSE: Micros = 50_000;
         if self.is_in_majority(node) && self.can_notice_second_board(node) {
             self.world.trace_fault(node, Injection::AddDuplicateId { tries });
             self.clear_faults();
             self.start_second_board(node);
         } else if tries > 0 {
-            let injection = Injection::AddDuplicateId { tries: tries - 1 };
-            self.world.schedule_after(PAUSE, SimEvent::Injection(node, injection));
+            self.world.schedule_after(RETRY, SimEvent::Injection(node, Injection::AddDuplicateId { tries: tries - 1 }));
         }
     }
 
     fn start_second_board(&mut self, node: usize) {
         let (slot, now) = (self.world.nodes(), self.world.now());
         let conflict = IdConflict { node, since: now, last_frame: now, longest_silence: 0, instances: [0; 2] };
-        self.world.id_conflict.set(Some(conflict));
+        self.world.conflict.set(Some(conflict));
         self.insert_medium(slot, None);
         self.start(slot);
     }
@@ -86,20 +81,17 @@ impl Simulation {
 
     /// Watches the second board: it must stop in time, and never vote.
     pub(super) fn watch_second_board(&mut self) {
-        let Some(conflict) = self.world.id_conflict.get() else { return };
+        let Some(conflict) = self.world.conflict.get() else { return };
         let IdConflict { node, since, last_frame, longest_silence, instances } = conflict;
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         // Without a leader, nodes send too few frames for a conflict to be noticed.
         let since = if self.is_in_majority(node) { since } else { now };
-        world.id_conflict.set(Some(IdConflict { since, ..conflict }));
+        world.conflict.set(Some(IdConflict { since, ..conflict }));
         // Other members notice the conflict, if any of them run and the node is one.
         let members = self.members().all();
-        let runs = |other: NodeId| {
-            let status = world.slots[usize::from(other.get())].status.get();
-            other != id_of(node) && status.is_some_and(|status| status.role != Role::Halted)
-        };
-        let is_noticeable =
-            members.contains(id_of(node)) && members.iter().any(runs) && self.can_notice_second_board(node);
+        let runs = |other: NodeId| self.status(other.get().into()).is_some_and(|status| status.role != Role::Halted);
+        let has_observer = members.contains(id_of(node)) && members.without(id_of(node)).iter().any(runs);
+        let is_noticeable = has_observer && self.can_notice_second_board(node);
         let (slot, may_be_gone) = (world.nodes(), longest_silence.max(now - last_frame) > MAX_SILENCE);
         let (is_voter, is_late) = (world.checkers.borrow().logs[slot].is_voter, now > since + STOP_TIMEOUT);
         // With all responses, a recovering node may already vote.
@@ -129,18 +121,11 @@ impl Simulation {
         self.remove_second_board();
     }
 
-    /// Whether the first board may be told to stop instead of the second one. A node that was
-    /// removed keeps asking both for votes. If it started after them, it does not know which was
-    /// first.
-    pub(super) fn may_stop_first_board(&self, node: usize) -> bool {
-        self.operator.plan.has_changes && self.world.id_conflict.get().is_some_and(|conflict| conflict.node == node)
-    }
-
     /// Removes the second board. If the first one started again at once, with the number of the
     /// second one, it would be taken for it: the others forget the conflict after 8 intervals.
     pub(super) fn remove_second_board(&mut self) {
         self.cut_power(self.world.nodes());
-        if self.world.id_conflict.take().is_some() {
+        if self.world.conflict.take().is_some() {
             self.quiet_until = self.world.now() + 10 * HEARTBEAT.0;
         }
     }

@@ -4,7 +4,7 @@
 //! have. Faults of clocks, logs and configurations make no sense for it. Its medium is never rolled
 //! back: it would vote again, and nobody could notice.
 
-use quoring::{Members, NodeSet};
+use quoring::{Config, Members, NodeSet, Status};
 
 use super::{Phase, Simulation};
 use crate::node::{Response, id_of};
@@ -20,48 +20,47 @@ impl Simulation {
     /// a minority of the voters in every configuration that may be in force.
     pub(super) fn may_lose_log(&self, node: usize) -> bool {
         let (checkers, nodes) = (self.world.checkers.borrow(), 0..self.options.nodes);
-        let lost = self.with_lost_witness(self.without_full_log().with(id_of(node)));
+        let lost = self.lost_logs(NodeSet::EMPTY.with(id_of(node)));
         // The newest configuration of the leader may not be durable anywhere yet.
         let newest = self.newest_leader().map(|leader| leader.members);
         let newer = nodes.filter_map(|node| checkers.newer_members(node)).chain(newest);
         // A blank witness can stop voters that lose another log just before they come into force.
         let wanted = self.operator.target().filter(|_| self.world.witness.is_some());
-        newer
-            .chain([self.members()])
-            .chain(wanted)
-            .all(|members| !lost.is_quorum_of(members.voters) && !lost.is_quorum_of(members.outgoing))
+        let is_minority = |members: Members| !lost.is_quorum_of(members.voters) && !lost.is_quorum_of(members.outgoing);
+        newer.chain([self.members()]).chain(wanted).all(is_minority)
     }
 
-    /// Returns the nodes without a full log, or with bit rot.
-    fn without_full_log(&self) -> NodeSet {
+    /// Returns the nodes without a full log or with bit rot, and these `others`. The witness is
+    /// among them if it may count for the log of one of them.
+    fn lost_logs(&self, others: NodeSet) -> NodeSet {
         let checkers = self.world.checkers.borrow();
-        let has_full_log = |node: usize| checkers.has_full_log(node) && !self.world.chips[node].borrow().has_bit_rot;
-        (0..self.options.nodes).filter(|&node| !has_full_log(node)).map(id_of).collect()
+        let is_lost = |&node: &usize| !checkers.has_full_log(node) || self.world.chips[node].borrow().has_bit_rot;
+        let lost = others.union((0..self.options.nodes).filter(is_lost).map(id_of).collect());
+        let has_only_log = lost.iter().any(|node| checkers.may_have_only_log(node.get().into()));
+        self.world.witness.filter(|_| has_only_log).map_or(lost, |witness| lost.with(id_of(witness)))
     }
 
-    /// Returns the voters and the spares in the configuration of a node that starts, and whether a
+    /// Sets the voters and the spares in the configuration of a node that starts. Returns whether a
     /// member is missing that its log names.
-    pub(super) fn configured_nodes(&mut self, node: usize) -> (NodeSet, NodeSet, bool) {
-        let voters = self.operator.plan.first_voters;
-        let spares = NodeSet::first(self.options.nodes as u32).difference(voters);
+    pub(super) fn configure_members(&mut self, node: usize, config: &mut Config) -> bool {
         let is_wrong = std::mem::take(&mut self.slots[node].is_misconfigured) && matches!(self.phase, Phase::Faults(_));
         let named = self.world.checkers.borrow().logs[node].members_after_restart().unwrap_or_default().all();
-        let mut others = (1..self.options.nodes).map(|next| id_of((node + next) % self.options.nodes));
-        match others.find(|&other| is_wrong && named.contains(other)) {
-            Some(missing) => (voters.without(missing), spares.without(missing), true),
-            None => (voters, spares, false),
-        }
+        let others = (1..self.options.nodes).map(|next| id_of((node + next) % self.options.nodes));
+        let missing: NodeSet = others.filter(|&other| is_wrong && named.contains(other)).take(1).collect();
+        config.voters = self.operator.plan.first_voters.difference(missing);
+        config.spares = NodeSet::first(self.options.nodes as u32).difference(config.voters.union(missing));
+        !missing.is_empty()
     }
 
     pub(super) fn on_operator_timer(&mut self, timer: u32) {
         let leader = self.newest_leader().map(|leader| leader.id.get().into());
-        let lost = self.world.witness.map_or(NodeSet::EMPTY, |_| self.with_lost_witness(self.without_full_log()));
+        let lost = self.world.witness.map_or(NodeSet::EMPTY, |_| self.lost_logs(NodeSet::EMPTY));
         self.operator.act(&self.world, timer, leader, lost);
     }
 
     /// Handles a response to the operator. After the last change, clients use the members only:
     /// other nodes let them wait for a leader.
-    pub(super) fn on_operator_response(&mut self, response: &Response) {
+    pub(super) fn inform_operator(&mut self, response: &Response) {
         self.operator.receive(&self.world, response);
         if self.operator.is_done {
             self.clients.use_nodes(self.with_log(self.members().all()));
@@ -71,14 +70,6 @@ impl Simulation {
     /// Returns these nodes without the witness.
     pub(crate) fn with_log(&self, nodes: NodeSet) -> NodeSet {
         self.world.witness.map_or(nodes, |witness| nodes.without(id_of(witness)))
-    }
-
-    /// Returns these nodes, which have lost their logs, with the witness if it may count for the
-    /// log of one of them.
-    pub(super) fn with_lost_witness(&self, lost: NodeSet) -> NodeSet {
-        let checkers = self.world.checkers.borrow();
-        let is_lost = lost.iter().any(|node| checkers.may_have_only_log(node.get().into()));
-        self.world.witness.filter(|_| is_lost).map_or(lost, |witness| lost.with(id_of(witness)))
     }
 
     /// Whether a second board with this id will be noticed, if there is a witness.
@@ -96,9 +87,8 @@ impl Simulation {
     pub(super) fn is_witness_ready(&self) -> bool {
         let Some(witness) = self.world.witness else { return true };
         let checkers = self.world.checkers.borrow();
-        let is_needed = self
-            .newest_leader()
-            .is_none_or(|leader| checkers.witness.voter_for(leader.id.get().into(), leader.term.0).is_some());
+        let needs_vote = |leader: Status| checkers.witness.voter_for(leader.id.get().into(), leader.term.0).is_some();
+        let is_needed = self.newest_leader().is_none_or(needs_vote);
         !self.members().electorate().contains(id_of(witness)) || checkers.has_full_log(witness) && !is_needed
     }
 }

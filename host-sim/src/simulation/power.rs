@@ -23,9 +23,8 @@ impl Simulation {
         world.trace(node, "start", format_args!("number {}", slot.starts));
         world.record_without_log(node, NodeRole::Starting, 0);
         let start_alike = self.plan.boards.start_alike;
-        let mut clock = LocalClock::new(now, self.prng.below(1 << 40) * u64::from(!start_alike));
-        clock.set_rate(now, slot.clock_ppm);
-        world.slots[node].clock.replace(clock);
+        let origin = self.prng.below(1 << 40) * u64::from(!start_alike);
+        world.slots[node].clock.replace(LocalClock::new(now, origin, slot.clock_ppm));
         if slot.starts == 1 && now > 0 && node < world.nodes() {
             world.count_fault(Fault::LateStarts);
         }
@@ -33,26 +32,23 @@ impl Simulation {
         world.reset_subject(node);
         world.slots[node].halt.set(None);
         let mut config = self.options.config(world.node_id(node), &world.hardware, &self.plan, &mut self.prng);
-        let choice = config.seed;
+        let (choice, is_witness) = (config.seed, config.witness == Some(config.id));
         // A witness does not start without a random number.
-        config.seed *= u64::from(!start_alike || config.witness == Some(config.id));
+        config.seed *= u64::from(!start_alike || is_witness);
         config.time_stamps = self.plan.firmware.has_time_stamps || self.options.subject.is_some();
         config.command_version = self.plan.firmware.command_version(world.node_id(node), now);
-        if config.command_version > std::mem::replace(&mut self.slots[node].command_version, config.command_version)
-            && self.slots[node].starts > 1
-        {
+        let before = std::mem::replace(&mut slot.command_version, config.command_version);
+        if config.command_version > before && slot.starts > 1 {
             world.count_fault(Fault::FirmwareUpdates);
         }
-        let is_misconfigured;
-        (config.voters, config.spares, is_misconfigured) = self.configured_nodes(node);
+        let (start_count, is_misconfigured) = (slot.starts, self.configure_members(node, &mut config));
         let is_quarantined = node == world.nodes() || self.rollback.is_some_and(|rollback| rollback.node == node);
-        let (slot, waker) = (&mut self.slots[node], ready.waker(ReadySet::START));
+        let (waker, prng) = (ready.waker(ReadySet::START), Prng::new(self.prng.next(), "schedule"));
         waker.wake_by_ref();
-        slot.ready = Some((ready.clone(), waker));
-        let (prng, start_count) = (Prng::new(self.prng.next(), "schedule"), slot.starts);
         let spec = NodeSpec { world, node, config, choice, is_misconfigured, is_quarantined, ready, prng, start_count };
-        let is_witness = config.witness == Some(config.id);
-        slot.running = Some(if is_witness { Box::pin(run_witness(spec)) } else { (self.world.size.run)(spec) });
+        let ready = spec.ready.clone();
+        let future = if is_witness { Box::pin(run_witness(spec)) } else { (self.world.size.run)(spec) };
+        self.slots[node].running = Some((future, ready, waker));
     }
 
     /// Cuts the power of a node. A log in RAM is lost.
@@ -63,7 +59,7 @@ impl Simulation {
         }
         if self.cut_power(node) {
             if self.world.witness != Some(node) && !self.world.settle_power_loss(node) {
-                self.world.checkers.borrow_mut().on_medium_damaged(node);
+                self.world.checkers.borrow_mut().nodes[node].is_damaged = true;
             }
             self.world.schedule_after(outage, SimEvent::NodeStart(node));
         }
@@ -71,8 +67,7 @@ impl Simulation {
 
     /// Stops the node at once. Returns whether it was running.
     pub(super) fn cut_power(&mut self, node: usize) -> bool {
-        let world = Rc::clone(&self.world);
-        let slot = &mut self.slots[node];
+        let (world, slot) = (&self.world, &mut self.slots[node]);
         (slot.crash, slot.crash_in_write) = (None, None);
         if slot.running.take().is_none() {
             return false;
@@ -101,7 +96,8 @@ impl Simulation {
     /// nothing. If it refuses, it gets a new board.
     pub(super) fn corrupt(&mut self, node: usize, tail: bool) {
         let world = Rc::clone(&self.world);
-        if world.checkers.borrow().is_damaged(node) || self.slots[node].running.is_some() || !self.may_lose_log(node) {
+        let is_damaged = world.checkers.borrow().nodes[node].is_damaged;
+        if is_damaged || self.slots[node].running.is_some() || !self.may_lose_log(node) {
             return;
         }
         let offset = world.chips[node].borrow_mut().flip_bits(tail);
@@ -116,12 +112,12 @@ impl Simulation {
             return world.count_fault(Fault::BitRot);
         }
         let recovered = world.recovered_state(node);
-        let corruption = world.checkers.borrow_mut().logs[node].on_bit_rot(&recovered);
+        let corruption = world.checkers.borrow_mut().logs.each[node].on_bit_rot(&recovered);
         world.trace(node, "bit rot", format_args!("at {offset:#x}: {corruption:?}, {}", describe_recovery(&recovered)));
         match corruption {
             Corruption::Harmless => return,
             Corruption::FellBack => {}
-            Corruption::Detected => self.world.checkers.borrow_mut().on_medium_damaged(node),
+            Corruption::Detected => world.checkers.borrow_mut().nodes[node].is_damaged = true,
             // The damage looks like a torn write, so no store can detect it. The node could vote a
             // second time: replace its board before it starts.
             Corruption::Undetected if world.chips[node].borrow().looks_torn(offset) => self.restart_blank(node, 1_000),
@@ -149,6 +145,7 @@ impl Simulation {
     /// starts again; any other reason is a violation.
     pub(super) fn on_halt(&mut self, node: usize, halt: &Halt) {
         self.world.trace(node, "halt", halt);
+        let has_twin = self.world.conflict.get().is_some_and(|conflict| conflict.node == node);
         let (mut at, mut outage) = (1_000, 1_000);
         if std::mem::take(&mut self.world.chips[node].borrow_mut().has_failed) {
             (at, outage) = (self.prng.octaves(1_000, 500_000), self.prng.octaves(1_000, 500_000));
@@ -157,12 +154,14 @@ impl Simulation {
             return;
         } else if self.world.chips[node].borrow().has_bit_rot {
             return self.restart_blank(node, outage);
-        } else if *halt == Halt::DuplicateId && self.may_stop_first_board(node) {
+        } else if *halt == Halt::DuplicateId && has_twin && self.operator.plan.has_changes {
+            // A node that was removed keeps asking both boards for votes. If it started after them,
+            // it does not know which was first.
             self.remove_second_board();
         } else if matches!(halt, Halt::Firmware { .. }) && self.operator.plan.has_changes {
             // The node was no member when the others got new firmware. Now it gets it too.
             self.world.count_fault(Fault::OldFirmware);
-            self.plan.firmware.update(node);
+            self.plan.firmware.updates[node] = Some(0);
         } else {
             return self.world.report_failure(node, halt);
         }

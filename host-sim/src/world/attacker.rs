@@ -4,13 +4,12 @@
 //! In these runs, each frame that a node receives must have been sent to this start of the node by
 //! another node, and must not have been received before.
 
-use std::cell::{Cell, RefCell, RefMut};
+use std::cell::{RefCell, RefMut};
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
 
-use allocation_counter::opt_out;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::transport::sealed::{Sealed, SipMac};
 use quoring::{Config, NodeId, Transport};
@@ -48,7 +47,7 @@ pub(crate) struct Attacker {
     hides_restarts: bool,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Endpoint {
     started_at: Micros,
     /// When its incarnation last became durable. It begins new sessions then, also long after its
@@ -58,7 +57,9 @@ struct Endpoint {
     last: (u64, usize),
     /// Whether that was a hello. The node then learns at most that another one has its id.
     is_hello: bool,
-    peers: Vec<Peer>,
+    /// The number of sessions that it has begun since its start.
+    sessions: u32,
+    peers: [Peer; NodeId::COUNT],
 }
 
 /// What a node knows about another one.
@@ -70,15 +71,7 @@ struct Peer {
     heard: Option<(Micros, Micros)>,
 }
 
-impl Endpoint {
-    fn new(started_at: Micros) -> Self {
-        let peers = vec![Peer::default(); NodeId::COUNT];
-        Self { started_at, renewed_at: started_at, last: (0, 0), is_hello: false, peers }
-    }
-}
-
 impl Attacker {
-    /// Returns the attacker of a run, if it has one.
     pub(crate) fn new(options: &Options) -> Option<Self> {
         let planted = options.core_plant();
         let is_planted = planted.is_some_and(|fault| Planted::OF_SEALS.contains(&fault));
@@ -88,7 +81,7 @@ impl Attacker {
         Some(Self {
             recorded: Vec::new(),
             sent: HashMap::new(),
-            nodes: vec![Endpoint::new(0); options.nodes + 1],
+            nodes: vec![Endpoint::default(); options.nodes + 1],
             prng: Prng::new(options.seed, "attacker"),
             hides_restarts: planted != Some(Planted::IncarnationNotDurable),
         })
@@ -135,12 +128,15 @@ impl Attacker {
             return Err(format!("received a frame from {from} that no node has sent"));
         };
         peers[*from].heard = Some((*sent, now));
-        require!(!std::mem::replace(is_received, true), "received a frame from {from} twice");
-        require!(sent >= started_at, "received a frame from {from} that was sent before it started");
-        Ok(())
+        require!(!std::mem::replace(is_received, true), "received a frame from {from} twice")?;
+        require!(sent >= started_at, "received a frame from {from} that was sent before it started")
     }
 
-    fn check_session(&mut self, now: Micros, node: usize) -> Result<(), String> {
+    /// Checks the newest session of a node, if the number of its `sessions` has changed.
+    fn check_session(&mut self, now: Micros, node: usize, sessions: u32) -> Result<(), String> {
+        if std::mem::replace(&mut self.nodes[node].sessions, sessions) == sessions {
+            return Ok(());
+        }
         let from = self.nodes[node].last.1;
         let Endpoint { renewed_at, peers, .. } = &self.nodes[from];
         let (renewed_at, begun_there) = ((*renewed_at).max(self.nodes[node].renewed_at), peers[node].begun);
@@ -152,8 +148,7 @@ impl Attacker {
             received + FRESH > now && Some(received) > *begun && Some(sent) >= begun_there
         });
         *begun = Some(now);
-        require!(!is_fresh || has_restarted, "began another session with {from} although the last one works");
-        Ok(())
+        require!(!is_fresh || has_restarted, "began another session with {from} although the last one works")
     }
 }
 
@@ -163,73 +158,26 @@ pub(crate) fn unsealed(frame: &[u8]) -> Option<&[u8]> {
 }
 
 /// The transport of a node: sealed if there is an attacker.
-pub(crate) enum SimLink {
-    Open(SimTransport),
-    Sealed(Box<SealedLink>),
-}
-
-pub(crate) struct SealedLink {
-    sealed: Sealed<NoopRawMutex, SimTransport, SimClock, { NodeId::COUNT - 1 }>,
-    world: Rc<World>,
-    node: usize,
-    sessions: Cell<u32>,
+pub(crate) struct SimLink {
+    open: SimTransport,
+    sealed: Option<Box<Sealed<NoopRawMutex, SimTransport, SimClock, { NodeId::COUNT - 1 }>>>,
 }
 
 impl SimLink {
     pub(crate) fn new(world: &Rc<World>, node: usize, config: &Config) -> Self {
-        let transport = SimTransport { world: Rc::clone(world), node };
-        let Some(attacker) = &world.attacker else { return Self::Open(transport) };
-        let seed = {
-            let attacker = &mut *attacker.borrow_mut();
-            attacker.nodes[node] = Endpoint::new(world.now());
-            if attacker.hides_restarts { attacker.prng.next() | 1 } else { 0 }
-        };
-        let clock = SimClock { world: Rc::clone(world), node, seed };
-        let sealed = Sealed::new(transport, clock, config, SipMac, *b"key of all nodes").expect("a valid key");
-        Self::Sealed(Box::new(SealedLink { sealed, world: Rc::clone(world), node, sessions: Cell::new(0) }))
+        let open = || SimTransport { world: Rc::clone(world), node };
+        let sealed = world.attacker.as_ref().map(|attacker| {
+            let Attacker { nodes, prng, hides_restarts, .. } = &mut *attacker.borrow_mut();
+            nodes[node] = Endpoint { started_at: world.now(), renewed_at: world.now(), ..Endpoint::default() };
+            let seed = if *hides_restarts { prng.next() | 1 } else { 0 };
+            let clock = SimClock { world: Rc::clone(world), node, seed };
+            Box::new(Sealed::new(open(), clock, config, SipMac, *b"key of all nodes").expect("a valid key"))
+        });
+        Self { open: open(), sealed }
     }
-}
 
-impl SealedLink {
     fn attacker(&self) -> RefMut<'_, Attacker> {
-        self.world.attacker.as_ref().expect("only runs with an attacker have sealed links").borrow_mut()
-    }
-
-    /// Checks the attacker's successes since the last call.
-    fn check_sessions(&self) {
-        let sessions = self.sealed.counts().sessions;
-        if self.sessions.replace(sessions) != sessions {
-            let result = self.attacker().check_session(self.world.now(), self.node);
-            // A second board with the id of an idle node may take its place for a while.
-            if self.world.id_conflict.get().is_none() {
-                self.world.check(Checker::Seals, self.node, |_| result);
-            }
-        }
-    }
-
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), LinkError> {
-        let mut buffer = uncounted(|| vec![0; (frame.len() + TRAILER).max(HELLO)]);
-        buffer[..frame.len()].copy_from_slice(frame);
-        match self.sealed.seal(peer, &mut buffer, frame.len()) {
-            Some(len) => self.sealed.send(peer, &buffer[..len]).await,
-            None => Ok(()),
-        }
-    }
-
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, LinkError> {
-        let mut frame = uncounted(|| vec![0; buffer.len() + TRAILER]);
-        let len = {
-            let mut receiving = pin!(self.sealed.receive(&mut frame));
-            let received = poll_fn(|cx| {
-                let polled = receiving.as_mut().poll(cx);
-                opt_out(|| self.check_sessions());
-                polled
-            });
-            received.await?
-        };
-        self.world.check(Checker::Seals, self.node, |_| self.attacker().check(self.world.now(), self.node));
-        buffer[..len].copy_from_slice(&frame[..len]);
-        Ok(len)
+        self.open.world.attacker.as_ref().expect("only runs with an attacker have sealed links").borrow_mut()
     }
 }
 
@@ -237,33 +185,47 @@ impl Transport for SimLink {
     type Error = LinkError;
 
     fn needs_incarnation(&self) -> bool {
-        matches!(self, Self::Sealed(link) if link.sealed.needs_incarnation())
+        self.sealed.as_ref().is_some_and(|sealed| sealed.needs_incarnation())
     }
 
     fn set_incarnation(&self, incarnation: u32) {
-        if let Self::Sealed(link) = self {
-            link.attacker().nodes[link.node].renewed_at = link.world.now();
-            link.sealed.set_incarnation(incarnation);
-        }
+        let Some(sealed) = &self.sealed else { return };
+        self.attacker().nodes[self.open.node].renewed_at = self.open.world.now();
+        sealed.set_incarnation(incarnation);
     }
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), LinkError> {
-        match self {
-            Self::Open(link) => link.send(peer, frame).await,
-            Self::Sealed(link) => link.send(peer, frame).await,
-        }
+        let Some(sealed) = &self.sealed else { return self.open.send(peer, frame).await };
+        let mut buffer = uncounted(|| vec![0; (frame.len() + TRAILER).max(HELLO)]);
+        buffer[..frame.len()].copy_from_slice(frame);
+        let Some(len) = sealed.seal(peer, &mut buffer, frame.len()) else { return Ok(()) };
+        sealed.send(peer, &buffer[..len]).await
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, LinkError> {
-        match self {
-            Self::Open(link) => link.receive(buffer).await,
-            Self::Sealed(link) => link.receive(buffer).await,
-        }
+        let Some(sealed) = &self.sealed else { return self.open.receive(buffer).await };
+        let SimTransport { ref world, node } = self.open;
+        let mut frame = uncounted(|| vec![0; buffer.len() + TRAILER]);
+        let len = {
+            let mut receiving = pin!(sealed.receive(&mut frame));
+            let received = poll_fn(|cx| {
+                let polled = receiving.as_mut().poll(cx);
+                let result = uncounted(|| self.attacker().check_session(world.now(), node, sealed.counts().sessions));
+                // A second board with the id of an idle node may take its place for a while.
+                if let (Err(what), None) = (result, world.conflict.get()) {
+                    world.report(Checker::Seals, node, what);
+                }
+                polled
+            });
+            received.await?
+        };
+        world.check(Checker::Seals, node, |_| self.attacker().check(world.now(), node));
+        buffer[..len].copy_from_slice(&frame[..len]);
+        Ok(len)
     }
 }
 
 impl World {
-    /// Notes which frame the link of a node delivers.
     pub(crate) fn note_delivery(&self, node: usize, frame: &[u8]) {
         let Some(mut attacker) = self.attacker.as_ref().map(RefCell::borrow_mut) else { return };
         let from = frame.get(6).map_or(0, |id| usize::from(*id) % NodeId::COUNT).min(self.nodes());

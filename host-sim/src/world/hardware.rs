@@ -15,7 +15,6 @@ use crate::{Options, Workload};
 pub(crate) struct Hardware {
     pub(crate) geometry: Geometry,
     pub(crate) layout: Layout,
-    /// The number of entries after which a node asks for a snapshot.
     pub(crate) snapshot_after: u32,
     /// The length of the application's journal. It determines the size of a snapshot.
     pub(crate) journal: usize,
@@ -104,7 +103,7 @@ mod tests {
     #[test]
     fn every_word_size_occurs_and_the_log_and_the_snapshots_grow_with_the_text() {
         let word = |seed| Hardware::new(&Options::new(seed, 3, Workload::Registers(500)), 256).geometry.word;
-        assert_eq!(std::collections::BTreeSet::from_iter((0..200).map(word)), [1, 4, 8, 16, 32, 256].into());
+        assert_eq!(std::collections::HashSet::from_iter((0..200).map(word)), [1, 4, 8, 16, 32, 256].into());
         let options = Options::new(1, 3, Workload::lines(&vec![b'x'; 3_000_000]));
         let Hardware { geometry, layout, .. } = Hardware::new(&options, 8256);
         assert!(u32::from(layout.log_pages) * geometry.page > 3_000_000 / 8);

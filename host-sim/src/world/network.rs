@@ -6,13 +6,10 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use allocation_counter::opt_out;
-use quoring::Transport;
+use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, NodeId, Term, Transport};
 use quoring_core::wire::{Envelope, InstallSnapshot, Message};
-use quoring_core::{ClusterId, LogIndex, NodeId, Term};
-use quoring_ring::DEFAULT_CRC32C;
 
-use super::{CLUSTER, Micros, SimEvent, Source, World, decode_frame, unsealed};
+use super::{CLUSTER, Micros, SimEvent, Source, World, decode_frame, uncounted, unsealed};
 use crate::checker::check_sender;
 use crate::prng::Prng;
 use crate::{Checker, Fault, Happening, SentFrame};
@@ -178,16 +175,10 @@ fn damage(frame: &mut Vec<u8>, prng: &mut Prng) -> Fault {
             let end = (start + prng.between(1, 32) as usize).min(frame.len());
             frame[start..end].iter_mut().for_each(|byte| *byte ^= prng.next() as u8 | 1);
         }
-        2 => {
-            *frame = (0..prng.between(1, len)).map(|_| prng.next() as u8).collect();
-            return Fault::Foreign;
-        }
-        3 => {
-            if let Some(foreign) = foreign_frame(frame, prng) {
-                *frame = foreign;
-                return Fault::Foreign;
-            }
-            frame.clear();
+        kind @ (2 | 3) => {
+            let noise = |prng: &mut Prng| (0..prng.between(1, len)).map(|_| prng.next() as u8).collect();
+            *frame = if kind == 2 { noise(prng) } else { foreign_frame(frame, prng).unwrap_or_default() };
+            return if frame.is_empty() { Fault::Corrupted } else { Fault::Foreign };
         }
         _ => {
             // An odd number of flips cannot cancel each other out.
@@ -203,8 +194,8 @@ fn damage(frame: &mut Vec<u8>, prng: &mut Prng) -> Fault {
 /// Returns a valid frame with the same message, but of another cluster and in a later term.
 fn foreign_frame(frame: &[u8], prng: &mut Prng) -> Option<Vec<u8>> {
     let original = decode_frame(CLUSTER, frame).ok()?;
-    let cluster = ClusterId(CLUSTER.0 ^ 1);
-    let envelope = Envelope { cluster, bootstrap_id: 0, node: original.from, instance: 0, crc: DEFAULT_CRC32C };
+    let (cluster, node) = (ClusterId(CLUSTER.0 ^ 1), original.from);
+    let envelope = Envelope { cluster, bootstrap_id: 0, node, instance: 0, crc: DEFAULT_CRC32C };
     let term = Term(original.term.0 + prng.below(3) as u32);
     let mut foreign = frame.to_vec();
     envelope.encode(original.to, term, &original.message, &mut foreign)?;
@@ -224,19 +215,18 @@ impl Transport for SimTransport {
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), LinkError> {
         let world = &self.world;
-        let (refused, wait) = {
-            let network = &mut *world.network.borrow_mut();
-            let (prng, profile) = (&mut network.prng, &network.profile);
-            (prng.chance(profile.io_errors), prng.chance(profile.congestion).then(|| prng.octaves(10, 5_000)))
-        };
-        if let Some(wait) = wait {
+        let LinkProfile { io_errors, congestion, .. } = world.network.borrow().profile;
+        let chance = |rate| world.network.borrow_mut().prng.chance(rate);
+        let refused = chance(io_errors);
+        if chance(congestion) {
+            let wait = world.network.borrow_mut().prng.octaves(10, 5_000);
             world.sleep_until(world.now() + wait).await;
         }
         if refused {
             world.count_fault(Fault::LinkErrors);
             return Err(LinkError);
         }
-        opt_out(|| world.transmit(self.node, usize::from(peer.get()), frame));
+        uncounted(|| world.transmit(self.node, usize::from(peer.get()), frame));
         Ok(())
     }
 
@@ -260,7 +250,7 @@ impl World {
         let traced = shown.and_then(|shown| self.show_frame(from, to, shown));
         self.attack(to, frame);
         // Two boards with one id receive the same frames, as on a bus.
-        let second = self.id_conflict.get().filter(|id_conflict| id_conflict.node == to).map(|_| self.nodes());
+        let second = self.conflict.get().filter(|conflict| conflict.node == to).map(|_| self.nodes());
         for to in [Some(to), second].into_iter().flatten() {
             let copies = self.network.borrow_mut().send(self.now(), (from, to), frame);
             let faults = std::mem::take(&mut self.network.borrow_mut().faults);
@@ -269,10 +259,9 @@ impl World {
                 self.trace_line(Source::Network, fault.name(), &format_args!("{from} -> {to}"));
             }
             let fault = faults.last().map(|fault| fault.name());
-            for arrival in copies.iter().map(|(at, _)| Some(*at)).chain(copies.is_empty().then_some(None)) {
-                if let Some(traced) = &traced {
-                    self.record(|| Happening::Frame(SentFrame { to, arrival, fault, ..traced.clone() }));
-                }
+            if let Some(frame) = traced.clone().map(|frame| SentFrame { to, fault, ..frame }) {
+                let arrivals = copies.iter().map(|(at, _)| Some(*at)).chain(copies.is_empty().then_some(None));
+                arrivals.for_each(|arrival| self.record(|| Happening::Frame(SentFrame { arrival, ..frame.clone() })));
             }
             copies.into_iter().for_each(|(at, delivery)| self.schedule(at, SimEvent::FrameArrival(delivery)));
         }
@@ -294,8 +283,8 @@ impl World {
                 self.count_fault(Fault::SnapshotsInterrupted);
             }
         }
-        if let Some(conflict) = self.id_conflict.get().filter(|conflict| conflict.node == id) {
-            self.id_conflict.set(Some(conflict.on_send(self.now(), from, bytes)));
+        if let Some(conflict) = self.conflict.get().filter(|conflict| conflict.node == id) {
+            self.conflict.set(Some(conflict.on_send(self.now(), from, bytes)));
         }
         self.trace_frame(from, &frame)
     }
@@ -307,7 +296,6 @@ impl World {
         (network.blocked, network.is_partition_counted) = (blocked, false);
     }
 
-    /// Delivers a frame that has reached the end of its link.
     pub(crate) fn arrive(&self, delivery: Delivery) {
         let (from, to) = (delivery.from, delivery.to);
         match self.network.borrow_mut().arrive(delivery) {
@@ -329,8 +317,8 @@ mod tests {
     /// Sends 100 frames from node 0 to node 1, one in each microsecond. Returns those that arrive,
     /// in their order, and all faults.
     fn carry(change: impl FnOnce(&mut Network)) -> (Vec<Vec<u8>>, Vec<Fault>) {
-        let mut network =
-            Network::new(2, 1, LinkProfile { delay: 100, jitter: 100, ..LinkProfile::default() }, usize::MAX);
+        let profile = LinkProfile { delay: 100, jitter: 100, ..LinkProfile::default() };
+        let mut network = Network::new(2, 1, profile, usize::MAX);
         network.set_open(1, true);
         change(&mut network);
         let mut copies: Vec<_> = (0..100).flat_map(|n| network.send(n, (0, 1), &[n as u8; 40])).collect();

@@ -33,28 +33,21 @@ pub(crate) enum SimEvent {
 pub(crate) struct Timeline {
     now: Micros,
     scheduled: u64,
-    /// The events by their time and number; `None` for one that was cancelled.
-    upcoming: BTreeMap<(Micros, u64), Option<SimEvent>>,
+    pub(crate) upcoming: BTreeMap<(Micros, u64), SimEvent>,
 }
 
 impl Timeline {
     fn schedule(&mut self, at: Micros, event: SimEvent) -> (Micros, u64) {
         self.scheduled += 1;
         let key = (at.max(self.now), self.scheduled);
-        uncounted(|| self.upcoming.insert(key, Some(event)));
+        uncounted(|| self.upcoming.insert(key, event));
         key
     }
 
-    /// Advances time to the next event.
     pub(crate) fn next_event(&mut self) -> Option<SimEvent> {
-        let (at, event) =
-            std::iter::from_fn(|| self.upcoming.pop_first()).find_map(|(key, event)| Some((key.0, event?)))?;
+        let ((at, _), event) = self.upcoming.pop_first()?;
         self.now = at;
         Some(event)
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.upcoming.is_empty()
     }
 }
 
@@ -95,6 +88,6 @@ struct Sleep<'w> {
 
 impl Drop for Sleep<'_> {
     fn drop(&mut self) {
-        self.world.timeline.borrow_mut().upcoming.entry(self.key).and_modify(|event| *event = None);
+        self.world.timeline.borrow_mut().upcoming.remove(&self.key);
     }
 }

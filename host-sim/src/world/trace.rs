@@ -1,18 +1,15 @@
 //! The trace: one line for each event. Runs with the same options have the same trace.
 
 use std::cell::RefCell;
-use std::fmt;
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::io::{self, Write};
 use std::sync::mpsc::Sender;
 
+use quoring::{ClusterId, DEFAULT_CRC32C, EntryId, Status};
 use quoring_core::wire::{
     Append, AppendRefusal, AppendResponse, Envelope, Forward, ForwardResponse, Frame, FrameError, InstallSnapshot,
-    Items, Message, ReadIndexRequest, ReadIndexResponse, Recover, SnapshotResponse, TimeoutNow, VoteRequest,
-    VoteResponse, WitnessRequest, WitnessResponse,
+    Items, Message, ReadIndexRequest, Recover, SnapshotResponse, VoteRequest, VoteResponse,
 };
-use quoring_core::{ClusterId, EntryId, Status};
-use quoring_ring::DEFAULT_CRC32C;
 
 use super::{World, uncounted};
 use crate::faults::Injection;
@@ -62,23 +59,19 @@ impl fmt::Display for Source {
 
 /// The outputs of a trace, if there are any: a text, and events for pictures.
 pub(crate) struct Trace {
-    sink: Option<RefCell<Box<dyn Write + Send>>>,
+    pub(crate) text: Option<RefCell<Box<dyn Write + Send>>>,
     events: Option<Sender<RunEvent>>,
 }
 
 impl Trace {
     /// Returns a trace with these outputs, and writes the explanation.
-    pub(crate) fn new(mut sink: Option<Box<dyn Write + Send>>, events: Option<Sender<RunEvent>>) -> io::Result<Self> {
-        sink.iter_mut().try_for_each(|sink| sink.write_all(LEGEND.as_bytes()))?;
-        Ok(Self { sink: sink.map(RefCell::new), events })
-    }
-
-    pub(crate) fn flush(&self) {
-        self.sink.iter().for_each(|sink| drop(sink.borrow_mut().flush()));
+    pub(crate) fn new(mut text: Option<Box<dyn Write + Send>>, events: Option<Sender<RunEvent>>) -> io::Result<Self> {
+        text.iter_mut().try_for_each(|text| text.write_all(LEGEND.as_bytes()))?;
+        Ok(Self { text: text.map(RefCell::new), events })
     }
 
     const fn is_on(&self) -> bool {
-        self.sink.is_some() || self.events.is_some()
+        self.text.is_some() || self.events.is_some()
     }
 }
 
@@ -100,7 +93,7 @@ impl World {
 
     /// Adds an event to the text. The simulation goes on if the reader has closed its end.
     pub(crate) fn trace_line(&self, source: Source, name: &str, detail: &dyn Display) {
-        let Some(sink) = &self.trace.sink else { return };
+        let Some(sink) = &self.trace.text else { return };
         let (seconds, micros) = (self.now() / 1_000_000, self.now() % 1_000_000);
         let line = uncounted(|| format!("{seconds:>5}.{micros:06}  {source:<4} {name:<12} {detail}"));
         let _ = uncounted(|| writeln!(sink.borrow_mut(), "{}", line.trim_end()));
@@ -141,20 +134,19 @@ impl World {
     }
 }
 
-/// Decodes a frame as its receiver does.
 pub(crate) fn decode_frame(cluster: ClusterId, bytes: &[u8]) -> Result<Frame<'_>, FrameError> {
     Envelope::for_receiver(cluster, DEFAULT_CRC32C, bytes).ok_or(FrameError::Length)?.decode(bytes)
 }
 
 impl SentFrame {
     pub(crate) fn of(frame: &Frame<'_>) -> Self {
-        let (from, to, purpose) = (frame.from.get().into(), frame.to.get().into(), Purpose::from(&frame.message));
-        let text = format!("term {}: {}", frame.term, describe_message(&frame.message));
-        Self { from, to, purpose, text, arrival: None, fault: None }
+        let (from, to, (purpose, text)) = (frame.from.get().into(), frame.to.get().into(), describe(&frame.message));
+        Self { from, to, purpose, text: format!("term {}: {text}", frame.term), arrival: None, fault: None }
     }
 }
 
-fn describe_message(message: &Message<'_>) -> String {
+fn describe(message: &Message<'_>) -> (Purpose, String) {
+    use Purpose::{Clients, Election, Recovery, Replication, Snapshot};
     let request = |VoteRequest { term, last, last_term }, occasion| {
         format!("vote request for term {term}{occasion}; last entry {last} of term {last_term}")
     };
@@ -166,49 +158,50 @@ fn describe_message(message: &Message<'_>) -> String {
     };
     let round = |ReadIndexRequest { incarnation, round }| format!("round {round} of incarnation {incarnation}");
     match *message {
-        Message::PreVote(vote) => format!("pre-{}", request(vote, "")),
-        Message::TransferVote(vote) => request(vote, " after a leadership transfer"),
-        Message::Vote(vote) => request(vote, ""),
-        Message::PreVoteResponse(vote) => format!("pre-{}", response(vote)),
-        Message::VoteResponse(vote) => response(vote),
+        Message::PreVote(vote) => (Election, format!("pre-{}", request(vote, ""))),
+        Message::TransferVote(vote) => (Election, request(vote, " after a leadership transfer")),
+        Message::Vote(vote) => (Election, request(vote, "")),
+        Message::PreVoteResponse(vote) => (Election, format!("pre-{}", response(vote))),
+        Message::VoteResponse(vote) => (Election, response(vote)),
+        Message::TimeoutNow(now) => (Election, format!("timeout now: start an election; last entry {}", now.last)),
         Message::Append(Append { prev, prev_fingerprint, commit, pipeline, records, .. }) => {
-            let (bytes, term) = (records.len(), prev_fingerprint.term);
-            format!(
-                "append {bytes} bytes after entry {prev} of term {term}; commit index {commit}, pipeline {pipeline}"
-            )
+            let entries = format!("{} bytes after entry {prev} of term {}", records.len(), prev_fingerprint.term);
+            (Replication, format!("append {entries}; commit index {commit}, pipeline {pipeline}"))
         }
         Message::AppendResponse(AppendResponse { pipeline, credit, matched, received }) => {
-            format!("append response: matched {matched}, received {received}, credit {credit}, pipeline {pipeline}")
+            let indices = format!("matched {matched}, received {received}");
+            (Replication, format!("append response: {indices}, credit {credit}, pipeline {pipeline}"))
         }
         Message::AppendRefusal(AppendRefusal { pipeline, refused, hint, hint_term, .. }) => {
-            format!("append refused after entry {refused}; try entry {hint} of term {hint_term}, pipeline {pipeline}")
+            let hint = format!("try entry {hint} of term {hint_term}");
+            (Replication, format!("append refused after entry {refused}; {hint}, pipeline {pipeline}"))
         }
+        Message::WitnessRequest(ask) if ask.adopted == 0 => (Replication, "asks the witness for its last vote".into()),
+        Message::WitnessRequest(_) => (Replication, "adopts the blank witness".into()),
+        Message::WitnessResponse(last) => match last.vote {
+            Some(node) => (Replication, format!("last voted for node {node} in term {}", last.term)),
+            None => (Replication, "the witness is blank".into()),
+        },
         Message::InstallSnapshot(InstallSnapshot { snapshot, offset, pipeline, data }) => {
             let chunk = format!("{} bytes at offset {offset} of {}, pipeline {pipeline}", data.len(), snapshot.length);
-            format!("snapshot up to entry {} of term {}: {chunk}", snapshot.last.index, snapshot.last.term)
+            (Snapshot, format!("snapshot up to entry {} of term {}: {chunk}", snapshot.last.index, snapshot.last.term))
         }
-        Message::SnapshotResponse(SnapshotResponse { pipeline, last, received }) => {
-            format!("snapshot response: {received} bytes of the one up to entry {last}, pipeline {pipeline}")
+        Message::SnapshotResponse(SnapshotResponse { pipeline, last, received: bytes }) => {
+            (Snapshot, format!("snapshot response: {bytes} bytes of the one up to entry {last}, pipeline {pipeline}"))
         }
-        Message::ConfirmLeadership(check) => format!("leadership check, round {}", check.round),
-        Message::ConfirmLeadershipResponse(check) => format!("leadership confirmed, round {}", check.round),
-        Message::ReadIndex(read) => format!("read index request, {}", round(read)),
-        Message::ReadIndexResponse(ReadIndexResponse { read, index }) => format!("read index {index}, {}", round(read)),
-        Message::TimeoutNow(TimeoutNow { last }) => format!("timeout now: start an election; last entry {last}"),
+        Message::ConfirmLeadership(check) => (Clients, format!("leadership check, round {}", check.round)),
+        Message::ConfirmLeadershipResponse(check) => (Clients, format!("leadership confirmed, round {}", check.round)),
+        Message::ReadIndex(read) => (Clients, format!("read index request, {}", round(read))),
+        Message::ReadIndexResponse(told) => (Clients, format!("read index {}, {}", told.index, round(told.read))),
         Message::Forward(Forward { client, first, items, .. }) => {
-            format!("forwarded commands from number {first} on: {}, client {client}", Items::new(items).count())
+            let count = Items::new(items).count();
+            (Clients, format!("forwarded commands from number {first} on: {count}, client {client}"))
         }
         Message::ForwardResponse(ForwardResponse { client, next, state }) => {
-            format!("accepted forwarded commands below number {next}, client {client}: {state:?}")
+            (Clients, format!("accepted forwarded commands below number {next}, client {client}: {state:?}"))
         }
-        Message::Recover(recover) => format!("recovery request: {}", state(recover)),
-        Message::RecoverResponse(recover) => format!("recovery response: {}", state(recover)),
-        Message::DuplicateId(start) => format!("another node has the same id; instance {start} must stop"),
-        Message::WitnessRequest(WitnessRequest { adopted: 0, .. }) => "asks the witness for its last vote".into(),
-        Message::WitnessRequest(_) => "adopts the blank witness".into(),
-        Message::WitnessResponse(WitnessResponse { vote: Some(node), term, .. }) => {
-            format!("last voted for node {node} in term {term}")
-        }
-        Message::WitnessResponse(_) => "the witness is blank".into(),
+        Message::Recover(recover) => (Recovery, format!("recovery request: {}", state(recover))),
+        Message::RecoverResponse(recover) => (Recovery, format!("recovery response: {}", state(recover))),
+        Message::DuplicateId(start) => (Recovery, format!("another node has the same id; instance {start} must stop")),
     }
 }

@@ -9,10 +9,10 @@ use embassy_futures::block_on;
 use quoring::store::LogStore;
 use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
-use quoring::store::paged::{Layout, Owner, PagedLog};
+use quoring::store::paged::{Layout, Owner, PagedLog, Slices};
 use quoring_core::{Bootstrap, ClusterId, EntryId, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot, Term};
 use quoring_kit::node_id;
-use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
+use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Memory};
 use serde_json::Value;
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(0xF1A5);
@@ -42,7 +42,7 @@ pub(crate) fn read(name: &str) -> Vec<u8> {
 /// Returns `quoring` with these arguments, to be run in the folder of this test.
 pub(crate) fn command(arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quoring"));
-    command.args(arguments.split_whitespace()).current_dir(path(""));
+    command.args(arguments.split_ascii_whitespace()).current_dir(path(""));
     command
 }
 
@@ -90,13 +90,9 @@ pub(crate) fn contains(text: &str, words: &str) {
 /// Checks that a value has the fields of `expected`. It may have others, too.
 #[track_caller]
 pub(crate) fn has(value: &Value, expected: Value) {
-    match expected {
-        Value::Object(fields) => {
-            for (key, field) in fields {
-                has(value.get(&key).expect(&key), field);
-            }
-        }
-        expected => assert_eq!(*value, expected),
+    let Value::Object(fields) = expected else { return assert_eq!(*value, expected) };
+    for (key, field) in fields {
+        has(value.get(&key).expect(&key), field);
     }
 }
 
@@ -134,17 +130,27 @@ pub(crate) fn addresses() -> Vec<String> {
     sockets.iter().map(|(tcp, _)| tcp.local_addr().unwrap().to_string()).collect()
 }
 
-pub(crate) type Log<const RECORD: usize = 128> = PagedLog<MockFlash, 16, 256, RECORD>;
+/// A log whose record limit is not in its type, so that it is compiled once.
+pub(crate) type Log = PagedLog<MockFlash, 0, 256, 0, Slices<'static>>;
+
+struct Heap;
+
+impl Memory<'static> for Heap {
+    fn take<T: 'static>(&mut self, count: usize, new: impl FnMut() -> T) -> Option<&'static mut [T]> {
+        Some(Vec::from_iter(std::iter::repeat_with(new).take(count)).leak())
+    }
+}
 
 /// Returns flash with words and pages of these sizes, for a log and two snapshots of one page.
 pub(crate) const fn geometry(word: u32, page: u32, log_pages: u32) -> Geometry {
     Geometry { word, page, pages: log_pages + 2, erased: Some(0xFF), ordered: true }
 }
 
-/// Returns the log of a node on this flash, before its start.
-pub(crate) fn log_of<const RECORD: usize>(node: usize, flash: MockFlash) -> Log<RECORD> {
-    let log_pages = (quoring::store::medium::Medium::geometry(&flash).pages - 2) as u16;
-    Log::new(flash, Owner { cluster: CLUSTER, node: node_id(node) }, Layout { log_pages, snapshot_pages: 1 }).unwrap()
+/// Returns the log of a node on this flash, for records of up to this size, before its start.
+pub(crate) fn log_of(node: usize, flash: MockFlash, record: usize) -> Log {
+    let layout = Layout { log_pages: flash.wear().len() as u16 - 2, snapshot_pages: 1 };
+    let owner = Owner { cluster: CLUSTER, node: node_id(node) };
+    Slices::take(16, record, &mut Heap).unwrap().into_log(flash, owner, layout).unwrap()
 }
 
 /// Reads the log in a store, as a node does at its start.

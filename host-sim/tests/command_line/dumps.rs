@@ -51,7 +51,7 @@ fn fill<S: LogStore>(mut store: S, last: u64) -> S {
 
 /// Returns the log of a node with the entries up to `last`.
 fn filled(node: usize, geometry: Geometry, last: u64) -> Log {
-    fill(log_of(node, MockFlash::new(geometry)), last)
+    fill(log_of(node, MockFlash::new(geometry), 128), last)
 }
 
 /// Returns the flash of node 2.
@@ -61,12 +61,12 @@ fn flash(last: u64) -> Vec<u8> {
 
 /// Checks that node 2 starts from this flash as the only voter, with one more entry after `last`.
 fn check_continues(image: &[u8], last: u64) {
-    let recovered = start(&mut log_of::<128>(2, MockFlash::from_image(FLASH, image)));
+    let recovered = start(&mut log_of(2, MockFlash::from_image(FLASH, image), 128));
     assert_eq!((recovered.last, recovered.members().voters), (LogIndex(last + 1), NodeSet::from_bits(0b100)));
 }
 
 fn firmware(length: usize) -> Vec<u8> {
-    (0..length as u32).map(|at| (at.wrapping_mul(0x9E37_79B1) >> 24) as u8).collect()
+    quoring_kit::Random::new(1).bytes(length)
 }
 
 /// Returns one short setting, followed by erased bytes.
@@ -251,8 +251,8 @@ fn a_dump_that_begins_within_the_log_says_so() {
 #[test]
 fn one_of_several_logs_is_chosen_with_its_offset() {
     let log = flash(WRAPPED);
-    for (node, other) in [(1, filled(1, FLASH, 30).medium().image().to_vec()), (2, flash(30)), (2, flash(WRAPPED - 1))]
-    {
+    let of_another_node = filled(1, FLASH, 30).medium().image().to_vec();
+    for (node, other) in [(1, of_another_node), (2, flash(30)), (2, flash(WRAPPED - 1))] {
         let chip = [other.clone(), log.clone()].concat();
         let choices = format!("--offset 0x0 for node {node} of cluster 0x0000f1a5, --offset 0x2000 for node 2");
         check_refused(&chip, "", &choices);
@@ -374,9 +374,8 @@ fn erased_bytes_that_a_tool_has_left_out_are_noted_and_must_be_confirmed_for_a_c
     let log = flash(WRAPPED);
     let mut records = pieces(&log, 16);
     records.retain(|(_, bytes)| *bytes != [0xFF; 16]);
-    let report = check_same(&log, intel_hex(&records), "");
-    contains(report["notes"][0].as_str().unwrap(), "these bytes are taken to be erased");
     let chip = intel_hex(&records);
+    contains(check_same(&log, &chip, "")["notes"][0].as_str().unwrap(), "these bytes are taken to be erased");
     assert!(recover(&chip, "new.bin", "").unwrap_err().contains("add --gaps-erased"));
     check_continues(&recover(&chip, "new.bin", "--gaps-erased").unwrap().0, WRAPPED);
 }
@@ -389,9 +388,8 @@ fn the_changed_log_of_a_file_with_addresses_is_written_alone_and_with_its_addres
     assert!(text.contains("as raw bytes: write it to the flash at address 0x9000f800"), "{text}");
     check_continues(&raw, WRAPPED);
     assert!(recover(&dump, "new.elf", "").unwrap_err().contains("name a .bin, .hex or .srec file"));
-    let files = [("new.HEX", "Intel HEX"), ("new.s37", "S-record"), ("new.uf2", "UF2")];
-    let files = files.map(|(name, format)| (recover(&dump, name, "").unwrap(), format));
-    for ((bytes, text), format) in files {
+    for (name, format) in [("new.HEX", "Intel HEX"), ("new.s37", "S-record"), ("new.uf2", "UF2")] {
+        let (bytes, text) = recover(&dump, name, "").unwrap();
         assert!(text.contains(&format!("in the {format} format, from address 0x9000f800 on")), "{text}");
         let report = inspect(&bytes, "");
         has(&report["medium"], json!({ "format": format, "offset": 0x9000_F800_u32 }));

@@ -43,8 +43,7 @@ fn history(seed: u64) -> BTreeMap<u64, Vec<Operation>> {
         }
         let first = begun.remove(client).unwrap();
         assert_eq!((&first["op"], &first["key"]), (&line["op"], &line["key"]));
-        let begin = first["time"].as_u64().unwrap();
-        let value = &line["value"];
+        let (begin, value) = (first["time"].as_u64().unwrap(), &line["value"]);
         let (read, written) = match (line["op"].as_str().unwrap(), line["type"].as_str().unwrap()) {
             (_, "fail") | ("get" | "read", "info") => continue,
             ("put", _) => (None, value.as_u64()),

@@ -7,8 +7,9 @@ use quoring::store::LogStore;
 use quoring::store::file::{FileLog, FileSize};
 use quoring::store::medium::Geometry;
 use quoring::store::mock::{MockFlash, Tear};
+use quoring::store::paged::{Layout, LayoutError, Owner, PagedLog, WearEstimate};
 use quoring_core::{Bootstrap, Event, LogIndex, Members, NodeSet, Term};
-use quoring_kit::{Cluster, node_id, numbers};
+use quoring_kit::{Setup, node_id, numbers};
 use quoring_ring::{DEFAULT_CRC32C, Kind, record_size};
 use quoring_sim::cli::wear::Cycle;
 use serde_json::{Value, json};
@@ -19,7 +20,7 @@ const FLASH: Geometry = geometry(8, 1040, 4);
 
 /// Returns a new log of node 2 with these batches.
 fn log_with(geometry: Geometry, batches: impl IntoIterator<Item = Vec<u8>>) -> Log {
-    let mut log = log_of(2, MockFlash::new(geometry));
+    let mut log = log_of(2, MockFlash::new(geometry), 128);
     start(&mut log);
     append(&mut log, batches);
     log
@@ -143,16 +144,12 @@ fn the_incarnations_of_votes_and_pages_are_shown() {
 
 #[test]
 fn the_largest_possible_record_is_read() {
-    fn check<const RECORD: usize>(page: u32) {
-        let mut log = log_of::<RECORD>(2, MockFlash::new(Geometry { page, ..FLASH }));
+    for (limit, page) in [(448, 1024), (1264, 2048), (2896, 4096), (52048, 65536)] {
+        let mut log = log_of(2, MockFlash::new(Geometry { page, ..FLASH }), limit);
         start(&mut log);
-        append(&mut log, [record(Kind::Command, 1, 1, 0, &vec![0xA5; RECORD - 16])]);
+        append(&mut log, [record(Kind::Command, 1, 1, 0, &vec![0xA5; limit - 16])]);
         has(&inspect(log.medium().image(), ""), json!({ "can_start": true, "state": { "last": 1 } }));
     }
-    check::<448>(1024);
-    check::<1264>(2048);
-    check::<2896>(4096);
-    check::<52048>(65536);
 }
 
 /// covers: D2
@@ -274,7 +271,7 @@ fn a_changed_image_is_a_valid_log_for_every_word_size_and_erased_value() {
                 assert!(read("dump") == before.medium().image(), "the input has changed");
                 let shown = quoring(format!("inspect new {option}")).text(0);
                 assert!(shown.ends_with("with voters 2, which continues after the loss of a majority\n"), "{shown}");
-                check_continues(&mut log_of::<128>(2, MockFlash::from_image(geometry, &read("new"))), last);
+                check_continues(&mut log_of(2, MockFlash::from_image(geometry, &read("new")), 128), last);
                 std::fs::remove_file(path("new")).unwrap();
             }
         }
@@ -329,20 +326,18 @@ fn an_impossible_request_says_why_and_writes_nothing() {
 /// covers: M1, N2
 #[test]
 fn a_node_goes_on_alone_with_a_changed_image_of_its_flash() {
-    let cluster = Cluster::new();
-    cluster.run(async {
-        cluster.propose(cluster.leader().await, 0..20).await;
-        cluster.agree(20).await;
-        (0..3).for_each(|node| cluster.kill(node));
-        write("dump", cluster.store(0).image());
-        quoring("recover dump --voters 0 --erased none --force --output new").text(0);
-        cluster.store(0).set_image(&read("new"));
-        cluster.reboot(0);
-        assert_eq!(cluster.leader().await, 0);
-        assert_eq!(cluster.node(0).poll_event(), Some(Event::ContinuesAfterLoss));
-        cluster.propose(0, 20..30).await;
-        assert_eq!(cluster.applied(0), numbers(0..30));
-    });
+    let cluster = Setup::new().start();
+    let [survivor, ..] = cluster.led_by_first();
+    survivor.commit_numbers(0..20);
+    cluster.agree(20);
+    cluster.kill();
+    write("dump", survivor.store.image());
+    quoring("recover dump --voters 0 --erased none --force --output new").text(0);
+    survivor.store.set_image(&read("new"));
+    survivor.reboot();
+    assert_eq!((cluster.leader().id, survivor.poll_event()), (survivor.id, Some(Event::ContinuesAfterLoss)));
+    survivor.commit_numbers(20..30);
+    assert_eq!(survivor.applied(), numbers(0..30));
 }
 
 // `quoring wear`
@@ -356,6 +351,19 @@ fn fill(log: &mut Log, entries: RangeInclusive<u64>, batch: u64) {
     }
 }
 
+#[test]
+fn the_smallest_page_is_the_one_that_the_store_accepts() {
+    let (owner, layout) = (Owner { cluster: CLUSTER, node: node_id(0) }, Layout { log_pages: 3, snapshot_pages: 1 });
+    for word in [1, 16, 32, 64, 256] {
+        let log = PagedLog::<_, 3, 256, 64>::new(MockFlash::new(geometry(word, 256, 3)), owner, layout);
+        let Err(LayoutError::PageTooSmall(least)) = log else { panic!("{word}") };
+        let wear = format!("wear --page 256 --word {word} --entry 48 --pages 3 --endurance 1 --rate 1");
+        quoring(wear).refused(&format!("use --page {least} or more"));
+    }
+    assert_eq!(Cycle::new(&WearEstimate { word: 8, page: 320, log_pages: 4 }, 176, 1), None, "it does not fit");
+}
+
+/// With some of these sizes, the rest of a batch shifts the batches of the next page.
 /// covers: D8
 #[test]
 fn the_calculated_wear_equals_the_counted_wear() {

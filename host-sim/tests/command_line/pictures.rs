@@ -22,7 +22,7 @@ fn page(command: &str) -> (String, Value) {
 
 /// Returns the events of this kind in the data of a timeline, without their kind.
 fn events<'d>(data: &'d Value, kind: &str) -> Vec<&'d [Value]> {
-    let events = data["events"].as_array().unwrap().iter().map(|event| event.as_array().unwrap().as_slice());
+    let events = items(&data["events"]).map(|event| event.as_array().unwrap().as_slice());
     events.filter(|event| event[0] == kind).map(|event| &event[1..]).collect()
 }
 
@@ -60,11 +60,9 @@ fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
     let (page, data) = page("replay --seed 4 --nodes 3 --entries 200 --faults leader --witness none --timeline");
     let (_, script) = page.rsplit_once("<script>").unwrap();
     let (model, drawing) = script.rsplit_once("</script>").unwrap().0.split_once("// Draws the run").unwrap();
-    let browser =
-        "const document = { getElementById: () => ({ textContent: require('fs').readFileSync('run.json') }) };
-        const matchMedia = () => ({ matches: false });";
-    let result =
-        "console.log(JSON.stringify([reigns.map(({ node, term }) => [node, term]), story.map(({ text }) => text)]));";
+    let browser = "const matchMedia = () => ({ matches: false });
+        const document = { getElementById: () => ({ textContent: require('fs').readFileSync('run.json') }) };";
+    let result = "console.log(JSON.stringify([reigns.map(it => [it.node, it.term]), story.map(it => it.text)]));";
     write("run.json", data.to_string());
     write("model.js", [browser, model, result].concat());
     write("all.js", [browser, model, "//", drawing].concat());
@@ -72,10 +70,9 @@ fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
     let Ok(output) = node(&["model.js"]) else { return eprintln!("skipped: Node.js is not installed") };
     let found: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     let leads = events(&data, "state").into_iter().filter(|state| state[2] == "leader");
-    let mut leaders: Vec<Value> = leads.map(|state| Value::from(vec![state[1].clone(), state[3].clone()])).collect();
+    let mut leaders: Vec<Value> = leads.map(|state| json!([state[1], state[3]])).collect();
     leaders.dedup();
-    assert!(leaders.len() > 2);
-    assert_eq!(found[0], Value::from(leaders));
+    assert!(leaders.len() > 2 && found[0] == json!(leaders), "{found}");
     let story = found[1].as_array().unwrap();
     let count = |what: &str| story.iter().filter(|text| text.as_str().unwrap().contains(what)).count();
     assert!(count(" leads term ") > 2 && count(" is off for ") >= count(" leads term ") - 1, "{story:?}");
@@ -87,11 +84,8 @@ fn the_arrows_of_a_perfetto_trace_begin_and_end_and_the_roles_of_a_node_follow_e
     quoring("replay --seed 4 --nodes 3 --entries 100 --faults crash --perfetto run.json").text(0);
     let trace: Value = serde_json::from_slice(&read("run.json")).unwrap();
     let events = trace["traceEvents"].as_array().unwrap();
-    let ends = |direction: &str| -> HashSet<&str> {
-        let ends = events.iter().filter(|event| event[direction] == true);
-        ends.map(|event| event["bind_id"].as_str().unwrap()).collect()
-    };
-    let (sent, received) = (ends("flow_out"), ends("flow_in"));
+    let [sent, received]: [HashSet<&Value>; 2] = ["flow_out", "flow_in"]
+        .map(|end| events.iter().filter(|event| event[end] == true).map(|event| &event["bind_id"]).collect());
     assert!(received.len() > 100 && received.is_subset(&sent));
 
     let names = events.iter().filter(|event| event["ph"] == "M" && event["name"] == "thread_name");

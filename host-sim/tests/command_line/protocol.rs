@@ -45,24 +45,23 @@ impl Cluster {
             cluster.nodes.push(node.stdin(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
         }
         // A new node votes only after it has heard all others, so none may be killed before.
-        for id in 0..3 {
-            assert_eq!(cluster.ask(id, "get nothing"), "ok not found");
-        }
+        (0..3).for_each(|id| assert_eq!(cluster.ask(id, "get nothing"), "ok not found"));
         cluster
-    }
-
-    fn connect(&self, id: usize) -> TcpStream {
-        let link = await_some("a connection", || TcpStream::connect(&self.addresses[id]).ok());
-        link.set_read_timeout(Some(TIMEOUT)).unwrap();
-        link
     }
 
     /// Sends bytes on a new connection, and returns all that comes back.
     fn send(&self, id: usize, bytes: &[u8]) -> String {
-        let (mut link, mut replies) = (self.connect(id), String::new());
+        let mut link = await_some("a connection", || TcpStream::connect(&self.addresses[id]).ok());
+        let mut replies = String::new();
+        link.set_read_timeout(Some(TIMEOUT)).unwrap();
         link.write_all(bytes).and_then(|()| link.shutdown(Shutdown::Write)).unwrap();
         link.read_to_string(&mut replies).unwrap();
         replies
+    }
+
+    /// Sends bytes to node 0, and returns the first word of each reply.
+    fn first_words(&self, bytes: &[u8]) -> Vec<String> {
+        self.send(0, bytes).lines().map(|reply| reply.split(' ').next().unwrap().into()).collect()
     }
 
     /// Returns the reply to a request, without its line end.
@@ -81,8 +80,7 @@ impl Cluster {
 
     fn kill(&mut self, id: usize) {
         // Both fail only if the process has ended.
-        let _ = self.nodes[id].kill();
-        let _ = self.nodes[id].wait();
+        let _ = (self.nodes[id].kill(), self.nodes[id].wait());
     }
 }
 
@@ -101,8 +99,7 @@ fn each_example_is_what_a_node_replies() {
     for block in blocks("text") {
         let on_follower = block.strip_prefix("(on a follower)\n");
         for exchange in on_follower.unwrap_or(block).lines().collect::<Vec<_>>().chunks(2) {
-            let (request, expected) =
-                (exchange[0].strip_prefix("> ").unwrap(), exchange[1].strip_prefix("< ").unwrap());
+            let [request, expected] = [(0, "> "), (1, "< ")].map(|(at, mark)| exchange[at].strip_prefix(mark).unwrap());
             let request = session.as_ref().map_or_else(|| request.into(), |(shown, real)| request.replace(shown, real));
             // On a busy machine, the leader can change at any time.
             let reply = await_some(&request, || {
@@ -147,9 +144,8 @@ fn lines_and_limits_are_as_the_page_says() {
         (b"put a b\n", "refused"),
         (b"version", "refused"),
     ];
-    let replies = cluster.send(0, &lines.map(|(line, _)| line).concat());
-    let words: Vec<_> = replies.lines().map(|reply| reply.split(' ').next().unwrap()).collect();
-    assert_eq!(words, lines.map(|(_, word)| word), "{replies}");
+    let replies = cluster.first_words(&lines.map(|(line, _)| line).concat());
+    assert_eq!(replies, lines.map(|(_, word)| word));
 
     let session = cluster.ask(0, "open").replace("ok ", "");
     let (key, value) = ("k".repeat(limit("a key")), "v".repeat(limit("a value")));
@@ -172,9 +168,8 @@ fn lines_and_limits_are_as_the_page_says() {
 
     cluster.kill(1);
     cluster.kill(2);
-    let replies = cluster.send(0, format!("version\nclose {session}\nstatus\nget n\n").as_bytes());
-    let words: Vec<_> = replies.lines().map(|reply| reply.split(' ').next().unwrap()).collect();
-    assert_eq!(words, ["ok", "ok", "ok", "retry"], "without a majority: {replies}");
+    let replies = cluster.first_words(format!("version\nclose {session}\nstatus\nget n\n").as_bytes());
+    assert_eq!(replies, ["ok", "ok", "ok", "retry"], "without a majority");
 }
 
 /// The clients of the page. That for bash needs `timeout`, which other systems lack.

@@ -8,10 +8,7 @@ use quoring_core::recording::{RecordedRaft, START, Start};
 use quoring_core::wire::StateDigest;
 use quoring_core::{Config, Late, LogIndex, NodeId, Progress};
 use quoring_ring::{Checksum, HeapStorage};
-use quoring_sim::{
-    Fault, FaultSet, Happening, Options, Outcome, Outputs, Repetition, RunEvent, SentFrame, WitnessRuns, Workload,
-    repeat, run,
-};
+use quoring_sim::*;
 
 use super::common::{contains, path, quoring, write};
 use super::dumps::intel_hex;
@@ -32,12 +29,8 @@ impl Recorder for Unlimited {
 /// Simulates a cluster. Returns the recording of a node, the outcome, and what really happened.
 fn record(seed: u64, node: usize, faults: FaultSet) -> (Vec<Vec<u8>>, Outcome, Vec<RunEvent>) {
     let recorder: &Unlimited = Box::leak(Box::default());
-    let options = Options {
-        faults,
-        witness: WitnessRuns::None,
-        recorder: Some((node, recorder)),
-        ..Options::new(seed, 3, Workload::Registers(300))
-    };
+    let options = Options { faults, witness: WitnessRuns::None, ..Options::new(seed, 3, Workload::Registers(300)) };
+    let options = Options { recorder: Some((node, recorder)), ..options };
     let (sender, events) = mpsc::channel();
     let outcome = run(&options, Outputs { events: Some(sender), ..Outputs::default() }).unwrap();
     assert!(outcome.is_clean(), "{:?}", outcome.violations);
@@ -146,16 +139,14 @@ fn the_recordings_of_three_boards_get_one_time() {
     let Repetition { events: joined, differences, .. } = repeat(&["0", "1", "2"].map(path)).unwrap();
     assert!(differences.is_empty() && joined.is_sorted_by_key(|event| event.micros));
     // The clocks of the nodes began at random times.
-    let delays = [0, 1, 2].map(|node| {
-        let first = |events: &[RunEvent]| {
-            let leads = events.iter().find(|event| match &event.what {
-                Happening::Note { node: Some(of), text, .. } => *of == node && text.contains("term 1"),
-                _ => false,
-            });
-            leads.unwrap().micros as i64
+    let first = |events: &[RunEvent], node| {
+        let is_elected = |event: &&RunEvent| match &event.what {
+            Happening::Note { node: of, text, .. } => *of == Some(node) && text.contains("term 1"),
+            _ => false,
         };
-        first(&joined) - first(&runs[0].2)
-    });
+        events.iter().find(is_elected).unwrap().micros as i64
+    };
+    let delays = [0, 1, 2].map(|node| first(&joined, node) - first(&runs[0].2, node));
     let difference = delays.iter().max().unwrap() - delays.iter().min().unwrap();
     assert!(difference < 1_000, "the clocks differ by {difference} us");
     let (lost, arrived): (Vec<_>, Vec<_>) = frames(&joined).partition(|frame| frame.fault.is_some());
@@ -174,8 +165,8 @@ fn a_flipped_bit_costs_little_memory_and_is_named_if_it_stops_the_repetition() {
         flipped[bit / 8] ^= 1 << (bit % 8);
         let memory = allocation_counter::measure(|| match replay(flipped) {
             Ok(Repetition { differences, .. }) if bit % 16 == 0 => {
-                quoring("replay --recording board --timeline html --perfetto json")
-                    .text((!differences.is_empty()).into());
+                let ended = quoring("replay --recording board --timeline html --perfetto json");
+                ended.text((!differences.is_empty()).into());
             }
             Ok(repetition) => assert!(repetition.inputs < 400, "bit {bit}"),
             Err(message) => {

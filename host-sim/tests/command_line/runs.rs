@@ -157,16 +157,11 @@ fn folders_huge_files_and_endless_devices_are_refused_with_the_limit() {
     let commands = [("merge", 64), ("replicate --out out", 64), ("inspect", 256), ("replay --recording", 256)];
     for (command, limit) in commands {
         File::create(path("huge")).unwrap().set_len((limit << 20) + 1).unwrap();
-        quoring(format!("{command} huge"))
-            .refused(&format!("read huge: it has more than {limit} MiB, the limit for a file"));
-        quoring(format!("{command} .")).refused(if command == "inspect" {
-            "no file 'log'"
-        } else {
-            "read .: it is a folder"
-        });
+        let refuses = |file: &str, words: &str| quoring(format!("{command} {file}")).refused(words);
+        refuses("huge", &format!("read huge: it has more than {limit} MiB, the limit for a file"));
+        refuses(".", if command == "inspect" { "no file 'log'" } else { "read .: it is a folder" });
         if cfg!(unix) {
-            quoring(format!("{command} /dev/zero"))
-                .refused("read /dev/zero: it has more than 64 MiB, the limit for a device");
+            refuses("/dev/zero", "read /dev/zero: it has more than 64 MiB, the limit for a device");
         }
     }
     write("huge", vec![b'\n'; 1_000_001]);
@@ -182,6 +177,7 @@ fn help_is_printed_on_request() {
     }
 }
 
+const BOUND: &str = "bound --json --round-trip 2ms";
 const WEAR: &str = "wear --pages 8 --endurance 10000 --entry 32 --rate 1 --page";
 
 #[test]
@@ -192,14 +188,13 @@ fn a_usage_error_says_what_is_wrong_and_shows_the_usage_of_the_command() {
          inspect dump --word 3; inspect dump --erased fff; wear --page 2048; {WEAR} 2x; {WEAR} 2048 --snapshot-bytes 9"
     );
     for arguments in wrong.split("; ") {
-        let ended =
-            quoring(arguments).refused(&format!("\n\nUsage: quoring {} ", arguments.split(' ').next().unwrap()));
+        let usage = format!("\n\nUsage: quoring {} ", arguments.split(' ').next().unwrap());
+        let ended = quoring(arguments).refused(&usage);
         assert_eq!((&*ended.output, ended.messages.matches("Usage:").count()), ("", 1), "{arguments}");
     }
     quoring("frobnicate").refused("\n\nUsage: quoring [COMMAND]");
     quoring("run --nodes 33").refused("error: invalid value '33' for '--nodes <N>'").refused("--help");
     quoring("replicate").refused("<FILE>");
-    assert_eq!(quoring(format!("{WEAR} 2k")).text(0), quoring(format!("{WEAR} 2048")).text(0));
 }
 
 #[test]
@@ -215,12 +210,29 @@ fn an_input_error_is_one_line() {
     }
 }
 
+#[test]
+fn sizes_can_have_units_and_times_need_one() {
+    write("dump", "x");
+    for (size, bytes) in [("2k", 2048), ("4KiB", 4096), ("4\u{a0}kB", 4096), ("1M", 1 << 20), ("0X8_C0fb", 0x8_C0FB)] {
+        quoring(format!("inspect dump --offset {size}")).refused(&format!("byte {bytes} is beyond"));
+    }
+    for size in ["", "k", "-1", "0x", "0x4k", "0x100000000", "2x", "1.5k", "5000M", "2k2", "32", "2M"] {
+        quoring(format!("{WEAR}={size}")).refused("invalid value");
+    }
+    quoring(format!("{WEAR} 1M")).text(0);
+    let within = |time: &str| quoring(format!("{BOUND} --write 0ms --timeout 1s --within={time}"));
+    for (time, micros) in [("300us", 300), ("20ms", 20_000), ("0.5s", 500_000), ("2\u{a0}ms", 2_000)] {
+        assert_eq!(within(time).json(1)["within"]["us"], micros);
+    }
+    for time in ["", "20", "ms", "-1ms", "1h", "NaNs", "4000s"] {
+        within(time).refused("invalid value");
+    }
+}
+
 /// covers: K2
 #[test]
 fn bound_calculates_the_time_without_a_leader_and_the_timeout_for_a_shorter_one() {
-    let bound = |timeout: &str| {
-        quoring(format!("bound --round-trip 2ms --write 5ms --within 300ms --json --timeout {timeout}"))
-    };
+    let bound = |timeout: &str| quoring(format!("{BOUND} --write 5ms --within 300ms --timeout {timeout}"));
     let result = bound("1s").json(1);
     assert_eq!(result["bound_us"], 1_478_000);
     let longest = result["within"]["longest_timeout_us"].as_u64().unwrap();

@@ -1,7 +1,7 @@
 //! Tests of users' applications with `quoring_sim::check`.
 
 use std::collections::HashMap;
-use std::panic::catch_unwind;
+use std::panic::{UnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -69,6 +69,14 @@ fn command(random: u64) -> Vec<u8> {
     vec![random as u8 % 50, (random >> 8) as u8]
 }
 
+/// Checks that a test fails with these words, and returns its message.
+#[track_caller]
+fn fails(words: &str, test: impl FnOnce() + UnwindSafe) -> String {
+    let message = *catch_unwind(test).expect_err("the fault is found").downcast::<String>().expect("a message");
+    assert!(message.contains(words), "{message}");
+    message
+}
+
 /// covers: X1
 #[test]
 fn a_deterministic_application_passes() {
@@ -78,20 +86,13 @@ fn a_deterministic_application_passes() {
 /// covers: X1
 #[test]
 fn an_application_with_a_mistake_is_found() {
-    let message = |fault, command: fn(u64) -> Vec<u8>| {
-        let panic =
-            catch_unwind(|| check_with(move || Values { fault: Some(fault), ..Values::default() }, 0, command, 1..=20));
-        let panic = panic.expect_err("the fault is found");
-        *panic.downcast::<String>().expect("a message")
-    };
-    let found = message(Fault::RespondWithAny, command);
-    assert!(found.contains("responded to the command"), "{found}");
-    let found = message(Fault::SaveInPart, command);
-    assert!(found.contains("responded to the command"), "{found}");
-    let page = found.split(' ').find(|word| word.ends_with(".html")).expect("a picture of the run");
+    let with = |fault| move || Values { fault: Some(fault), ..Values::default() };
+    fails("responded to the command", || check_with(with(Fault::RespondWithAny), 0, command, 1..=20));
+    let message = fails("responded to the command", || check_with(with(Fault::SaveInPart), 0, command, 1..=20));
+    let page = message.split(' ').find(|word| word.ends_with(".html")).expect("a picture of the run");
     assert!(std::fs::read_to_string(page).unwrap().contains("responded to the command"));
-    let found = message(Fault::Panic, |random| vec![1; 1 + random as usize % 2]);
-    assert!(found.contains("unknown command"), "{found}");
+    let short_or_long = |random| vec![1; 1 + random as usize % 2];
+    fails("unknown command", || check_with(with(Fault::Panic), 0, short_or_long, 1..=20));
 }
 
 fn open_or_close(random: u64) -> Vec<u8> {
@@ -120,12 +121,6 @@ impl ChangedValve {
         let (valve, calls) = Default::default();
         Self { valve, calls, before_command: |_| {}, at_deadline: |_, _| None, saves: true }
     }
-
-    /// Returns the message with which its test fails.
-    fn failure(self) -> String {
-        let panic = catch_unwind(|| check_update(self, 7, open_or_close, 1..=40)).expect_err("the fault is found");
-        *panic.downcast::<String>().expect("a message")
-    }
 }
 
 impl Application for ChangedValve {
@@ -143,8 +138,8 @@ impl Application for ChangedValve {
     }
 
     fn handle_deadline(&mut self, _: Timestamp) {
-        self.valve.open_until =
-            (self.at_deadline)(self.valve.open_until.expect("it is due"), self.calls.fetch_add(1, Relaxed));
+        let due = self.valve.open_until.expect("it is due");
+        self.valve.open_until = (self.at_deadline)(due, self.calls.fetch_add(1, Relaxed));
     }
 
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
@@ -158,13 +153,11 @@ impl Application for ChangedValve {
 
 #[test]
 fn mistakes_with_deadlines_are_found() {
-    let found = ChangedValve { saves: false, ..ChangedValve::new() }.failure();
-    assert!(found.contains("has the deadline"), "{found}");
-    let found = ChangedValve { at_deadline: |due, _| Some(due), ..ChangedValve::new() }.failure();
-    assert!(found.contains("must remove the deadline"), "{found}");
+    let is_found = |words, valve: ChangedValve| fails(words, || check_update(valve, 7, open_or_close, 1..=40));
+    is_found("has the deadline", ChangedValve { saves: false, ..ChangedValve::new() });
+    is_found("must remove the deadline", ChangedValve { at_deadline: |due, _| Some(due), ..ChangedValve::new() });
     let at_deadline = |due: Timestamp, calls| Some(Timestamp(due.0 + 1_000_000 + calls));
-    let found = ChangedValve { at_deadline, ..ChangedValve::new() }.failure();
-    assert!(found.contains("after its deadline"), "{found}");
+    is_found("after its deadline", ChangedValve { at_deadline, ..ChangedValve::new() });
 }
 
 #[test]

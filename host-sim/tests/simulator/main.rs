@@ -3,4 +3,5 @@
 mod check;
 mod planted;
 mod seeds;
+#[path = "../../../drivers/examples/valve/valve.rs"]
 mod valve;

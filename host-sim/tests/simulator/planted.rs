@@ -106,9 +106,8 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
         InCore(Core::AskOnce) => (2, WitnessRuns::None),
         _ => (5, WitnessRuns::None),
     };
-    let options =
-        Options { ring, witness, planted: Some(planted), ..Options::new(seed, nodes, Workload::Registers(600)) };
-    let outcome = run(&options, Outputs::default()).unwrap();
+    let options = Options { ring, witness, ..Options::new(seed, nodes, Workload::Registers(600)) };
+    let outcome = run(&Options { planted: Some(planted), ..options }, Outputs::default()).unwrap();
     outcome.violations.iter().any(|violation| checkers.contains(&violation.checker))
 }
 
@@ -127,14 +126,10 @@ fn every_planted_fault_is_found_by_its_checker() {
 }
 
 #[test]
-fn every_checker_has_a_planted_fault_to_find() {
+fn every_checker_has_a_planted_fault_and_every_fault_of_the_core_is_tested() {
     for checker in Checker::ALL {
         assert!(FAULTS.iter().any(|(_, finders, _)| finders.contains(&checker)), "{checker:?}");
     }
-}
-
-#[test]
-fn every_planted_fault_of_the_core_is_tested() {
     let all = [&Core::OF_REPLICATION[..], &Core::OF_RECOVERY, &Core::OF_MEMBERSHIP, &Core::OF_WITNESS, &Core::OF_SEALS];
     for core in all.concat() {
         let is_here = FAULTS.iter().any(|(planted, ..)| *planted == InCore(core));

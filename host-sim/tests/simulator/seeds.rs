@@ -1,22 +1,37 @@
 //! Tests with fixed seeds: no violations, all kinds of faults, constant memory.
 
-use quoring_sim::{Action, Counts, Fault, FaultSet, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run};
+use quoring_sim::{Action, Fault, FaultSet, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run};
 
-fn options(seed: u64, nodes: usize, entries: u32) -> Options {
-    Options::new(seed, nodes, Workload::Registers(entries))
+fn options(nodes: usize, entries: u32) -> Options {
+    Options::new(1, nodes, Workload::Registers(entries))
+}
+
+fn small_ring(nodes: usize, entries: u32) -> Options {
+    Options { ring: RingSize::Small, ..options(nodes, entries) }
+}
+
+fn failing_leaders(nodes: usize, entries: u32) -> Options {
+    Options { faults: FaultSet::Leader, ..options(nodes, entries) }
 }
 
 /// Returns the options of runs from before clusters had witnesses.
-fn without_witness(seed: u64, nodes: usize, entries: u32) -> Options {
-    Options { witness: WitnessRuns::None, ..options(seed, nodes, entries) }
+fn without_witness(options: Options) -> Options {
+    Options { witness: WitnessRuns::None, ..options }
 }
 
-/// Runs a simulation, which must have no violation.
-fn clean(options: &Options) -> Outcome {
-    let outcome = run(options, Outputs::default()).unwrap();
-    assert!(outcome.is_clean(), "{options}: {:#?}", outcome.violations);
-    assert_eq!((outcome.allocations, outcome.allocated_bytes), (0, 0));
-    outcome
+/// Simulates these seeds, which must have no violation.
+fn clean(seeds: impl IntoIterator<Item = u64>, options: Options) -> Vec<Outcome> {
+    let outcomes = seeds.into_iter().map(|seed| run(&Options { seed, ..options.clone() }, Outputs::default()).unwrap());
+    let check = |outcome: &Outcome| {
+        assert!(outcome.is_clean(), "{}: {:#?}", outcome.options, outcome.violations);
+        assert_eq!((outcome.allocations, outcome.allocated_bytes), (0, 0));
+    };
+    outcomes.inspect(check).collect()
+}
+
+/// Returns how often these faults took effect in all runs.
+fn count(runs: &[Outcome], faults: &[Fault]) -> u64 {
+    runs.iter().flat_map(|run| faults.iter().map(|&fault| run.counts.fault(fault))).sum()
 }
 
 /// Scenarios 34, 44, 45, 47, 48, 52.
@@ -25,13 +40,10 @@ fn clean(options: &Options) -> Outcome {
 /// covers: T2, T3, T5, T8
 #[test]
 fn twenty_seeds_pass_and_include_every_fault_and_action() {
-    let of_leaders = Options { faults: FaultSet::Leader, ..options(1, 5, 2000) };
-    let runs = (1..=20).map(|seed| options(seed, 5, 2000)).chain([of_leaders]);
-    let all_counts: Vec<Counts> = runs.map(|options| clean(&options).counts).collect();
-    let met = |count: &dyn Fn(&Counts) -> u64| all_counts.iter().map(count).sum::<u64>() > 0;
-    let faults = Fault::ALL.into_iter().filter(|&fault| !met(&|counts| counts.fault(fault))).map(Fault::name);
-    let actions = Action::ALL.into_iter().filter(|&action| !met(&|counts| counts.action(action))).map(Action::name);
-    let missed: Vec<&str> = faults.chain(actions).collect();
+    let runs = [clean(1..=20, options(5, 2000)), clean([1], failing_leaders(5, 2000))].concat();
+    let faults = Fault::ALL.into_iter().filter(|&fault| count(&runs, &[fault]) == 0);
+    let actions = Action::ALL.into_iter().filter(|&action| runs.iter().all(|run| run.counts.action(action) == 0));
+    let missed: Vec<&str> = faults.map(Fault::name).chain(actions.map(Action::name)).collect();
     assert!(missed.is_empty(), "{missed:?} did not occur");
 }
 
@@ -39,65 +51,62 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
 #[test]
 fn seeds_that_once_failed_in_the_service_for_clients_pass() {
     // A node reported a session as expired, because its snapshot was older than the session.
-    [17, 45, 78].into_iter().for_each(|seed| drop(clean(&without_witness(seed, 5, 2000))));
+    clean([17, 45, 78], without_witness(options(5, 2000)));
     // A command took effect after its client was told that the session had expired.
-    clean(&without_witness(87, 5, 2000));
+    clean([87], without_witness(options(5, 2000)));
     // A leader lost power before its incarnation was durable, but others had entries with it.
-    clean(&without_witness(1, 2, 200));
-    clean(&Options { ring: RingSize::Wide, ..without_witness(18, 7, 500) });
+    clean([1], options(2, 200));
+    clean([18], Options { ring: RingSize::Wide, ..options(7, 500) });
     // After a late request from a recovered node, its leader applied items of a stream twice.
-    [497, 626, 771].into_iter().for_each(|seed| drop(clean(&without_witness(seed, 5, 2000))));
+    clean([497, 626, 771], without_witness(options(5, 2000)));
     // A snapshot had no space for the session table.
-    [186, 373, 481].into_iter().for_each(|seed| drop(clean(&without_witness(seed, 5, 2000))));
+    clean([186, 373, 481], without_witness(options(5, 2000)));
 }
 
 /// covers: N2, N5
 #[test]
 fn seeds_that_once_failed_in_recovery_pass() {
     // A second board with the id of a voter said in its name that the cluster was new.
-    let small = |seed| drop(clean(&Options { ring: RingSize::Small, ..without_witness(seed, 3, 2000) }));
-    [597, 600].into_iter().for_each(small);
+    clean([597, 600], without_witness(small_ring(3, 2000)));
     // A replaced board could not forward the commands of its clients.
-    small(628);
+    clean([628], without_witness(small_ring(3, 2000)));
     // Only the leader had an entry. The others told a second board with its id that the cluster
     // was new.
-    small(47);
+    clean([47], without_witness(small_ring(3, 2000)));
     // A board that asked its leader for recovery was never told that another one has its id.
-    clean(&without_witness(745, 5, 2000));
+    clean([745], without_witness(options(5, 2000)));
     // A node followed an old configuration with two voters, and acknowledged entries too early.
-    clean(&without_witness(19, 3, 600));
+    clean([19], without_witness(options(3, 600)));
 }
 
 /// covers: N2, N3, N5
 #[test]
 fn seeds_that_once_failed_with_two_nodes_pass() {
     // Two blank boards began a new cluster beside the one with the data.
-    [1138, 1819, 1936, 40_200_238, 40_201_294].into_iter().for_each(|seed| drop(clean(&options(seed, 2, 300))));
+    clean([1138, 1819, 1936, 40_200_238, 40_201_294], options(2, 300));
     // Too many entries of earlier terms for the ring of a recovering node.
-    clean(&options(17_937, 2, 300));
+    clean([17_937], options(2, 300));
     // An idle node seemed to be gone, so a second board with its id was served.
-    clean(&options(501_243, 2, 300));
+    clean([501_243], options(2, 300));
     // A clock that stood still let a node believe that another one has its id.
-    clean(&options(502_480, 2, 300));
+    clean([502_480], options(2, 300));
     // A follower with a full log took no entry that showed where the logs match.
-    clean(&options(703_218, 2, 300));
+    clean([703_218], options(2, 300));
     // A node that had acknowledged entries as one of two voters became a learner while it
     // recovered, and was told of no more committed entries.
-    clean(&options(796_299, 2, 300));
+    clean([796_299], options(2, 300));
 }
 
 /// covers: P8, P10, P11, P12, R6
 #[test]
 fn a_ring_that_is_always_full_does_not_stop_the_cluster() {
-    for seed in 1..=20 {
-        clean(&Options { ring: RingSize::Small, ..options(seed, 3, 500) });
-    }
+    clean(1..=20, small_ring(3, 500));
 }
 
 #[test]
 fn clusters_of_any_size_complete_all_commands() {
     for nodes in [1, 2, 3, 4, 6, 7, 31, 32] {
-        clean(&options(1, nodes, 200));
+        clean([1], options(nodes, 200));
     }
 }
 
@@ -105,13 +114,10 @@ fn clusters_of_any_size_complete_all_commands() {
 fn each_fault_set_has_only_its_own_kinds() {
     let of_links = [Fault::Dropped, Fault::Duplicated, Fault::Reordered, Fault::Corrupted, Fault::PartitionDrops];
     let of_power = [Fault::Crashes, Fault::PowerLosses, Fault::TornWrites];
-    let sum = |faults, kinds: &[Fault]| -> u64 {
-        let all_counts = (1..=5).map(|seed| clean(&Options { faults, ..options(seed, 3, 300) }).counts);
-        all_counts.map(|counts| kinds.iter().map(|&kind| counts.fault(kind)).sum::<u64>()).sum()
-    };
-    assert_eq!(sum(FaultSet::None, &Fault::ALL), 0);
-    assert_eq!((sum(FaultSet::Net, &of_links) > 0, sum(FaultSet::Net, &of_power)), (true, 0));
-    assert_eq!((sum(FaultSet::Crash, &of_links), sum(FaultSet::Crash, &of_power) > 0), (0, true));
+    let sets = [FaultSet::None, FaultSet::Net, FaultSet::Crash];
+    let [none, net, crash] = sets.map(|faults| clean(1..=5, Options { faults, ..options(3, 300) }));
+    assert_eq!([count(&none, &Fault::ALL), count(&net, &of_power), count(&crash, &of_links)], [0; 3]);
+    assert!(count(&net, &of_links) > 0 && count(&crash, &of_power) > 0);
 }
 
 /// Catches: a node with a lease waited for two election timeouts before it asked for votes.
@@ -119,9 +125,8 @@ fn each_fault_set_has_only_its_own_kinds() {
 /// covers: K2
 #[test]
 fn another_leader_commits_in_the_promised_time() {
-    let runs =
-        (1..=10).map(|seed| Options { faults: FaultSet::Leader, ..options(seed, 3 + 2 * (seed as usize % 2), 500) });
-    let failovers: u64 = runs.map(|options| clean(&options).counts.action(Action::Failovers)).sum();
+    let runs = (1..=10).flat_map(|seed| clean([seed], failing_leaders(3 + 2 * (seed as usize % 2), 500)));
+    let failovers: u64 = runs.map(|run| run.counts.action(Action::Failovers)).sum();
     assert!(failovers > 10, "{failovers}");
 }
 
@@ -130,60 +135,48 @@ fn another_leader_commits_in_the_promised_time() {
 /// covers: K2, T4
 #[test]
 fn seeds_with_late_elections_pass() {
-    [(150, 3), (210, 5), (460, 7)]
-        .into_iter()
-        .for_each(|(seed, nodes)| drop(clean(&Options { faults: FaultSet::Leader, ..options(seed, nodes, 2000) })));
+    for (seed, nodes) in [(150, 3), (210, 5), (460, 7)] {
+        clean([seed], failing_leaders(nodes, 2000));
+    }
 }
 
 /// covers: P9, P13, S3, S7
 /// Scenario 46
 #[test]
 fn a_small_log_is_purged_and_late_nodes_get_snapshots() {
-    let (mut purged, mut late, mut sent) = (0, 0, 0);
-    for seed in 1..=20 {
-        let outcome = clean(&Options { ring: RingSize::Small, ..options(seed, 5, 1500) });
-        purged += outcome.purged_pages;
-        late += outcome.counts.fault(Fault::LateStarts);
-        sent += outcome.counts.fault(Fault::SnapshotsInstalled);
-    }
+    let runs = clean(1..=20, small_ring(5, 1500));
+    let purged: u64 = runs.iter().map(|run| run.purged_pages).sum();
+    let [late, sent] = [Fault::LateStarts, Fault::SnapshotsInstalled].map(|fault| count(&runs, &[fault]));
     assert!(purged > 1000 && late > 1 && sent > 20, "{purged} {late} {sent}");
 }
 
 /// covers: D5
 #[test]
 fn nodes_with_bit_rot_are_replaced() {
-    let (mut rotten, mut replaced) = (0, 0);
-    for seed in 1..=20 {
-        let outcome = clean(&options(seed, 5, 300));
-        rotten += outcome.counts.fault(Fault::BitRot);
-        replaced += outcome.counts.fault(Fault::ReplacedBoards);
-    }
-    assert!(rotten > 3 && replaced > 3, "{rotten} {replaced}");
+    let runs = clean(1..=20, options(5, 300));
+    assert!(count(&runs, &[Fault::BitRot]) > 3 && count(&runs, &[Fault::ReplacedBoards]) > 3);
 }
 
 /// covers: N2, N4
 #[test]
 fn replaced_boards_recover_in_clusters_of_any_size() {
     for nodes in 3..=7 {
-        let mut replaced = 0;
-        for seed in 1..=10 {
-            let outcome = clean(&Options { ring: RingSize::Small, ..options(seed, nodes, 300) });
-            replaced += outcome.counts.fault(Fault::ReplacedBoards) + outcome.counts.fault(Fault::RamLogsLost);
-            let statuses = outcome.nodes.iter().filter_map(|node| node.status);
-            let members = outcome.members.all();
-            assert!(statuses.filter(|status| members.contains(status.id)).all(|status| !status.is_recovering));
+        let runs = clean(1..=10, small_ring(nodes, 300));
+        assert!(count(&runs, &[Fault::ReplacedBoards, Fault::RamLogsLost]) > 3, "{nodes} nodes");
+        for Outcome { nodes, members, .. } in runs {
+            let mut statuses = nodes.iter().filter_map(|node| node.status);
+            assert!(!statuses.any(|status| members.all().contains(status.id) && status.is_recovering));
         }
-        assert!(replaced > 3, "{nodes} nodes: {replaced}");
     }
 }
 
 /// covers: P13
 #[test]
 fn the_memory_of_a_node_does_not_depend_on_the_number_of_commands() {
-    let ram = |entries| clean(&options(3, 5, entries)).ram_bytes_per_node;
-    assert_eq!(ram(10), ram(3000));
-    let sizes = [(3, RingSize::Small), (5, RingSize::Small), (5, RingSize::Medium), (5, RingSize::Wide)];
-    let rams = sizes.map(|(nodes, ring)| clean(&Options { ring, ..options(3, nodes, 1) }).ram_bytes_per_node);
+    let ram = |options| clean([3], options)[0].ram_bytes_per_node;
+    assert_eq!(ram(options(5, 10)), ram(options(5, 3000)));
+    let rams =
+        [small_ring(3, 1), small_ring(5, 1), options(5, 1), Options { ring: RingSize::Wide, ..options(5, 1) }].map(ram);
     assert!(rams.is_sorted_by(|smaller, larger| smaller < larger), "but on the ring and the peers: {rams:?}");
 }
 
@@ -191,10 +184,8 @@ fn the_memory_of_a_node_does_not_depend_on_the_number_of_commands() {
 #[test]
 fn every_node_receives_a_text_unchanged() {
     for text in [&b""[..], b"\n", b"one line", b"\n\n\xFF\xFEnot text\0\r\n\nno end"] {
-        for seed in 1..=5 {
-            let outcome = clean(&Options { ring: RingSize::Wide, ..Options::new(seed, 3, Workload::lines(text)) });
-            assert!(outcome.nodes.iter().all(|node| node.text == text));
-        }
+        let runs = clean(1..=5, Options { ring: RingSize::Wide, ..Options::new(1, 3, Workload::lines(text)) });
+        assert!(runs.iter().flat_map(|run| &run.nodes).all(|node| node.text == text));
     }
 }
 
@@ -202,19 +193,16 @@ fn every_node_receives_a_text_unchanged() {
 #[test]
 fn a_leader_commits_with_the_vote_of_a_witness() {
     for nodes in [3, 5] {
-        let run = |seed| clean(&Options { witness: WitnessRuns::All, ..options(seed, nodes, 500) });
-        let outcomes: Vec<Outcome> = (1..=20).map(run).collect();
-        assert!(outcomes.iter().all(|outcome| outcome.witness.is_some()));
-        let commits: u64 = outcomes.iter().map(|outcome| outcome.witness_commits).sum();
-        assert!(commits > 100, "{nodes} nodes: {commits}");
+        let runs = clean(1..=20, Options { witness: WitnessRuns::All, ..options(nodes, 500) });
+        let commits: u64 = runs.iter().map(|run| run.witness_commits).sum();
+        assert!(runs.iter().all(|run| run.witness.is_some()) && commits > 100, "{nodes} nodes: {commits}");
     }
 }
 
 #[test]
 fn a_quarter_of_the_seeds_have_a_witness() {
-    let has_witness = |seed| clean(&options(seed, 3, 10)).witness.is_some();
-    let count = (1..=100).filter(|&seed| has_witness(seed)).count();
+    let count = clean(1..=100, options(3, 10)).iter().filter(|run| run.witness.is_some()).count();
     assert!((15..35).contains(&count), "{count}");
-    assert_eq!(clean(&without_witness(1, 3, 10)).witness, None);
-    assert_eq!(clean(&Options { witness: WitnessRuns::All, ..options(1, 4, 10) }).witness, None, "four nodes");
+    assert_eq!(clean([1], without_witness(options(3, 10)))[0].witness, None);
+    assert_eq!(clean([1], Options { witness: WitnessRuns::All, ..options(4, 10) })[0].witness, None, "four nodes");
 }

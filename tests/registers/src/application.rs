@@ -25,7 +25,7 @@ pub enum StopReason {
 
 impl<M: RawMutex> Application<M> {
     /// Creates registers that are all 0.
-    #[must_use]
+    #[expect(clippy::new_without_default, reason = "firmware needs a constant")]
     pub const fn new() -> Self {
         Self { registers: Mutex::new(RefCell::new(Registers::new())) }
     }
@@ -51,10 +51,7 @@ impl<M: RawMutex> Application<M> {
                 }
                 // If saving fails, the node requests another snapshot, or `next` returns the reason
                 // why it halted.
-                Ok(Step::Save(save)) => {
-                    let _ = self.save(save).await;
-                    Ok(())
-                }
+                Ok(Step::Save(save)) => self.save(save).await.or(Ok(())),
                 Ok(Step::Restore(restore)) => self.restore(restore).await,
                 Ok(Step::Timer(_)) => Ok(()),
                 Err(halt) => Err(StopReason::Node(halt)),
@@ -96,23 +93,11 @@ impl<M: RawMutex> Application<M> {
             }
             self.with(|registers| registers.set_word(number, u32::from_le_bytes(word)));
         }
-        self.with(|registers| registers.set_applied(restore.index().0));
+        self.with(|registers| registers.applied = restore.index().0);
         match restore.finish() {
             Err(RestoreError::Halted(halt)) => Err(StopReason::Node(halt)),
             _ => Ok(()),
         }
-    }
-}
-
-impl<M: RawMutex> Default for Application<M> {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
-impl<M: RawMutex> fmt::Debug for Application<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Application")
     }
 }
 

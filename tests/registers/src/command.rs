@@ -15,21 +15,18 @@ impl Command {
     pub const SIZE: usize = 8;
 
     /// Encodes the register and the value, each in 4 bytes, little-endian.
-    #[must_use]
     pub const fn encode(self) -> [u8; Self::SIZE] {
         (self.key as u64 | (self.value as u64) << 32).to_le_bytes()
     }
 
     /// Encodes the command in the form of version 1: the register in one byte, and the value.
     #[cfg(feature = "versions")]
-    #[must_use]
     pub const fn encode_short(self) -> [u8; 5] {
         let [a, b, c, d] = self.value.to_le_bytes();
         [self.key, a, b, c, d]
     }
 
     /// Decodes a command; `None` if `payload` is not one.
-    #[must_use]
     pub fn decode(payload: &[u8]) -> Option<Self> {
         #[cfg(feature = "versions")]
         if let &[key, a, b, c, d] = payload {

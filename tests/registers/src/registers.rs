@@ -13,34 +13,29 @@ pub struct Registers {
     /// A checksum of all commands so far, in their order.
     digest: u32,
     /// The index of the last entry that was applied.
-    applied: u64,
+    pub(crate) applied: u64,
 }
 
 impl Registers {
     /// Words in a snapshot: the registers and the digest, each in 4 bytes, little-endian.
     pub(crate) const WORDS: usize = REGISTER_COUNT + 1;
 
-    /// Returns registers that are all 0.
-    #[must_use]
-    pub const fn new() -> Self {
+    pub(crate) const fn new() -> Self {
         Self { values: [0; REGISTER_COUNT], digest: 0, applied: 0 }
     }
 
     /// Returns the value of register `key`; 0 if there is no such register.
-    #[must_use]
     pub fn get(&self, key: u8) -> u32 {
         self.values.get(usize::from(key)).copied().unwrap_or_default()
     }
 
     /// Returns a checksum of all applied commands. If it is equal on two nodes, they have almost
     /// certainly applied the same ones.
-    #[must_use]
     pub const fn digest(&self) -> u32 {
         self.digest
     }
 
     /// Returns the index of the last entry that was applied.
-    #[must_use]
     pub const fn applied(&self) -> u64 {
         self.applied
     }
@@ -62,10 +57,6 @@ impl Registers {
         self.values.get(number).copied().unwrap_or(self.digest)
     }
 
-    pub(crate) const fn set_applied(&mut self, index: u64) {
-        self.applied = index;
-    }
-
     pub(crate) fn set_word(&mut self, number: usize, word: u32) {
         *self.values.get_mut(number).unwrap_or(&mut self.digest) = word;
     }
@@ -73,12 +64,6 @@ impl Registers {
     /// Adds a word to the digest, similar to FNV-1a.
     const fn mix(&mut self, word: u32) {
         self.digest = (self.digest ^ word).rotate_left(13).wrapping_mul(0x0100_0193).wrapping_add(1);
-    }
-}
-
-impl Default for Registers {
-    fn default() -> Self {
-        Self::new()
     }
 }
 
@@ -112,7 +97,7 @@ mod tests {
         let (mut registers, mut restored) = (Registers::new(), Registers::new());
         (0..100).for_each(|value| registers.apply(9, &Command { key: (value % 64) as u8, value }.encode()));
         (0..Registers::WORDS).for_each(|number| restored.set_word(number, registers.word(number)));
-        restored.set_applied(9);
+        restored.applied = 9;
         assert_eq!(registers, restored);
     }
 }

@@ -6,30 +6,20 @@ use crate::registers::REGISTER_COUNT;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Request {
     Status,
-    Put {
-        key: u32,
-        value: u32,
-    },
-    Get {
-        key: u32,
-    },
-    Load {
-        count: u32,
-        size: u32,
-    },
+    /// The key and the value.
+    Put(u32, u32),
+    Get(u32),
+    /// The number of commands and their size.
+    Load(u32, u32),
     Refusals,
     Peers,
     Halted,
     #[cfg(feature = "membership")]
-    Members {
-        voters: u32,
-    },
+    Members(u32),
     #[cfg(feature = "output")]
     Transfer,
     #[cfg(feature = "output")]
-    Hang {
-        millis: u32,
-    },
+    Hang(u32),
 }
 
 /// A function that creates a request from its numbers.
@@ -38,18 +28,18 @@ type Build = fn(u32, u32) -> Request;
 /// The names of the requests, and how many numbers each has.
 const FORMS: &[(&[u8], usize, Build)] = &[
     #[cfg(feature = "membership")]
-    (b"members", 1, |voters, _| Request::Members { voters }),
+    (b"members", 1, |voters, _| Request::Members(voters)),
     #[cfg(feature = "output")]
     (b"transfer", 0, |_, _| Request::Transfer),
     #[cfg(feature = "output")]
-    (b"hang", 1, |millis, _| Request::Hang { millis }),
+    (b"hang", 1, |millis, _| Request::Hang(millis)),
     (b"status", 0, |_, _| Request::Status),
     (b"refusals", 0, |_, _| Request::Refusals),
     (b"peers", 0, |_, _| Request::Peers),
     (b"halted", 0, |_, _| Request::Halted),
-    (b"get", 1, |key, _| Request::Get { key }),
-    (b"put", 2, |key, value| Request::Put { key, value }),
-    (b"load", 2, |count, size| Request::Load { count, size }),
+    (b"get", 1, |key, _| Request::Get(key)),
+    (b"put", 2, Request::Put),
+    (b"load", 2, Request::Load),
 ];
 
 impl Request {
@@ -71,13 +61,10 @@ impl Request {
         let Some((_, _, build)) = FORMS.iter().find(|(form, numbers, _)| (*form, *numbers) == (name, count)) else {
             return (id, Err("use: status | put KEY VALUE | get KEY | load COUNT SIZE | peers | refusals | halted"));
         };
-        let request = build(numbers[0], numbers[1]);
-        if let Self::Put { key, .. } | Self::Get { key } = request
-            && key as usize >= REGISTER_COUNT
-        {
-            return (id, Err("no such register"));
+        match build(numbers[0], numbers[1]) {
+            Self::Put(key, _) | Self::Get(key) if key as usize >= REGISTER_COUNT => (id, Err("no such register")),
+            request => (id, Ok(request)),
         }
-        (id, Ok(request))
     }
 }
 
@@ -96,30 +83,18 @@ mod tests {
 
     #[test]
     fn a_line_has_a_number_a_name_and_parameters() {
-        assert_eq!(Request::parse(b"7 put 63 4294967295\r"), (7, Ok(Request::Put { key: 63, value: u32::MAX })));
-        assert_eq!(Request::parse(b" 8  get 0 "), (8, Ok(Request::Get { key: 0 })));
-        assert_eq!(Request::parse(b"9 load 1000 64"), (9, Ok(Request::Load { count: 1000, size: 64 })));
+        assert_eq!(Request::parse(b"7 put 63 4294967295\r"), (7, Ok(Request::Put(63, u32::MAX))));
+        assert_eq!(Request::parse(b" 8  get 0 "), (8, Ok(Request::Get(0))));
+        assert_eq!(Request::parse(b"9 load 1000 64"), (9, Ok(Request::Load(1000, 64))));
     }
 
     #[test]
     fn an_invalid_line_is_an_error_with_its_number() {
-        for (line, id) in [
-            (&b""[..], 0),
-            (b"put 1 2", 0),
-            (b"\xff\xfe", 0),
-            (b"4294967296 status", 0),
-            (b"5", 5),
-            (b"5 put 64 1", 5),
-            (b"5 put 1 4294967296", 5),
-            (b"5 put 1", 5),
-            (b"5 get 1 2", 5),
-            (b"5 status 1", 5),
-            (b"5 load 1 2 3", 5),
-            (b"5 status 1 2 3", 5),
-        ] {
-            let (found, request) = Request::parse(line);
-            assert_eq!(found, id, "{line:?}");
-            assert!(request.is_err(), "{line:?}");
+        for line in [&b""[..], b"put 1 2", b"\xff\xfe", b"4294967296 status"] {
+            assert!(matches!(Request::parse(line), (0, Err(_))), "{line:?}");
+        }
+        for rest in ["", "put 64 1", "put 1 4294967296", "put 1", "get 1 2", "status 1", "load 1 2 3", "status 1 2 3"] {
+            assert!(matches!(Request::parse(std::format!("5 {rest}").as_bytes()), (5, Err(_))), "{rest}");
         }
     }
 }

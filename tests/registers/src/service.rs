@@ -25,8 +25,6 @@
 //! refused REASON` if nothing was stored, and `7 lost REASON` if it is unknown whether the command
 //! is committed. A reason is the name of an error and its number, such as `not-leader 2`.
 
-use core::fmt;
-
 use embassy_futures::select::{Either, select};
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use embedded_io_async::{Read, Write};
@@ -70,9 +68,6 @@ enum Failure {
 
 impl<P: Platform, M: RawMutex, C: Clock> Service<'_, P, M, C> {
     /// Answers requests until the line ends or fails.
-    ///
-    /// # Errors
-    /// The line reports an error.
     pub async fn serve<L: Read + Write>(&self, mut line: L) -> Result<(), L::Error> {
         let mut greeting = Text::answer_to(0);
         greeting.words(" ready ").number(self.node.status().id.get().into());
@@ -128,7 +123,7 @@ impl<P: Platform, M: RawMutex, C: Clock> Service<'_, P, M, C> {
                     None => text.words("no"),
                 };
             }
-            Request::Put { key, value } => {
+            Request::Put(key, value) => {
                 let command = Command { key: key as u8, value };
                 #[cfg(feature = "versions")]
                 if self.node.command_version() >= 1 {
@@ -139,27 +134,33 @@ impl<P: Platform, M: RawMutex, C: Clock> Service<'_, P, M, C> {
                 text.words(" ok ").number(index);
             }
             #[cfg(feature = "membership")]
-            Request::Members { voters } => {
+            Request::Members(voters) => {
                 let members = quoring::Members::voters(NodeSet::from_bits(voters));
-                self.in_time(self.node.set_members(members)).await??;
+                self.in_time(self.node.set_members(members)).await?.map_err(|error| match error {
+                    quoring::MembersError::Refused(refused) => Failure::Refused(refused),
+                    _ => Failure::Bad("these members are not possible now"),
+                })?;
                 text.words(" members ").number(voters.into());
             }
             #[cfg(feature = "output")]
             Request::Transfer => {
-                self.in_time(self.node.transfer(None)).await??;
+                self.in_time(self.node.transfer(None)).await?.map_err(|error| match error {
+                    quoring::TransferError::Refused(refused) => Failure::Refused(refused),
+                    _ => Failure::Bad("no node can take over now"),
+                })?;
                 text.words(" done");
             }
             #[cfg(feature = "output")]
-            Request::Hang { millis } => {
+            Request::Hang(millis) => {
                 let end = self.clock.now() + Duration::from_millis(millis.into());
                 critical_section::with(|_| while self.clock.now() < end {});
                 text.words(" done");
             }
-            Request::Get { key } => {
-                let value = self.get(key as u8).await?;
-                text.words(" value ").number(value.into());
+            Request::Get(key) => {
+                self.in_time(self.node.read()).await?.map_err(Failure::Refused)?;
+                text.words(" value ").number(self.application.with(|registers| registers.get(key as u8)).into());
             }
-            Request::Load { count, size } => {
+            Request::Load(count, size) => {
                 self.load(count, size).await?;
                 text.words(" loaded ").number(count.into());
             }
@@ -169,13 +170,11 @@ impl<P: Platform, M: RawMutex, C: Clock> Service<'_, P, M, C> {
 
     /// Proposes a command, and returns the index at which it was applied.
     async fn propose(&self, command: &[u8]) -> Result<u64, Failure> {
-        let answer = self.in_time(self.node.propose(command)).await??;
+        let answer = self.in_time(self.node.propose(command)).await?.map_err(|error| match error {
+            ProposeError::Refused(refused) => Failure::Refused(refused),
+            ProposeError::Lost(lost) => Failure::Lost(lost),
+        })?;
         Ok(answer.first_chunk().copied().map_or(0, u64::from_le_bytes))
-    }
-
-    async fn get(&self, key: u8) -> Result<u32, Failure> {
-        self.in_time(self.node.read()).await??;
-        Ok(self.application.with(|registers| registers.get(key)))
     }
 
     async fn load(&self, count: u32, size: u32) -> Result<(), Failure> {
@@ -239,47 +238,6 @@ impl<P: Platform, M: RawMutex, C: Clock> Service<'_, P, M, C> {
         match select(future, self.clock.sleep_until(deadline)).await {
             Either::First(outcome) => Ok(outcome),
             Either::Second(()) => Err(Failure::Timeout),
-        }
-    }
-}
-
-impl<P: Platform, M: RawMutex, C> fmt::Debug for Service<'_, P, M, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Service").field(&self.node).finish()
-    }
-}
-
-impl From<Refused> for Failure {
-    fn from(refused: Refused) -> Self {
-        Self::Refused(refused)
-    }
-}
-
-#[cfg(feature = "membership")]
-impl From<quoring::MembersError> for Failure {
-    fn from(error: quoring::MembersError) -> Self {
-        match error {
-            quoring::MembersError::Refused(refused) => refused.into(),
-            _ => Self::Bad("these members are not possible now"),
-        }
-    }
-}
-
-#[cfg(feature = "output")]
-impl From<quoring::TransferError> for Failure {
-    fn from(error: quoring::TransferError) -> Self {
-        match error {
-            quoring::TransferError::Refused(refused) => refused.into(),
-            _ => Self::Bad("no node can take over now"),
-        }
-    }
-}
-
-impl From<ProposeError> for Failure {
-    fn from(error: ProposeError) -> Self {
-        match error {
-            ProposeError::Refused(refused) => refused.into(),
-            ProposeError::Lost(lost) => Self::Lost(lost),
         }
     }
 }

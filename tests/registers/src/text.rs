@@ -14,7 +14,6 @@ pub struct Text(Vec<u8, MAX_LINE>);
 
 impl Text {
     /// Begins the answer to the request with this number.
-    #[must_use]
     pub fn answer_to(id: u32) -> Self {
         let mut text = Self::default();
         text.number(id.into());
@@ -22,7 +21,6 @@ impl Text {
     }
 
     /// Returns the message that the node could not start.
-    #[must_use]
     pub fn failed(reason: impl Into<Reason>) -> Self {
         let mut text = Self::answer_to(0);
         text.words(" failed ").reason(reason);
@@ -73,9 +71,6 @@ impl Text {
     }
 
     /// Sends the line and its end in one write.
-    ///
-    /// # Errors
-    /// The line reports an error.
     pub async fn write<L: Write>(mut self, line: &mut L) -> Result<(), L::Error> {
         let _ = self.0.push(b'\n');
         line.write_all(&self.0).await
@@ -105,10 +100,7 @@ mod tests {
     #[test]
     fn text_longer_than_a_line_is_truncated() {
         let mut text = Text::answer_to(7);
-        for _ in 0..MAX_LINE {
-            text.words(" and");
-        }
-        assert_eq!(text.0.len(), MAX_LINE - 1);
-        assert!(text.0.starts_with(b"7 and and"));
+        (0..MAX_LINE).for_each(|_| _ = text.words(" and"));
+        assert!(text.0.len() == MAX_LINE - 1 && text.0.starts_with(b"7 and and"));
     }
 }

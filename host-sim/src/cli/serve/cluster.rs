@@ -1,49 +1,40 @@
 //! A whole cluster in one terminal: each node is a process, so that it can be killed.
 
-use std::env;
 use std::io::{self, BufRead, BufReader, IsTerminal, Write};
 use std::net::SocketAddr;
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
-use std::thread;
-use std::time;
+use std::time::Duration;
+use std::{env, thread};
 
 use anyhow::{Context, Result, anyhow};
-use quoring::Duration;
 
+use super::Serve;
 use super::store::client::Client;
 use super::store::input;
 use super::store::text::TextLine;
+use crate::cli::print;
 
 /// The time between two updates of the table.
-const UPDATE: time::Duration = time::Duration::from_millis(250);
+const UPDATE: Duration = Duration::from_millis(250);
 
 const HELP: &str = "kill ID, start ID, quit; put KEY VALUE, get KEY, delete KEY, add KEY NUMBER, status";
 
-/// The processes of the nodes. They end with this value.
-struct Nodes<'a> {
-    addresses: &'a [SocketAddr],
-    folder: &'a Path,
-    existing: bool,
-    timeout: Duration,
-    running: Vec<Option<Child>>,
-}
+/// The process of a node. It ends with this value, at once, as after a loss of power.
+struct NodeProcess(Child);
 
 /// Runs all nodes until standard input ends or the user quits.
-pub(super) fn run(addresses: Vec<SocketAddr>, folder: &Path, existing: bool, timeout: Duration) -> Result<bool> {
-    let screen = Screen::new(addresses.len());
-    let running = addresses.iter().map(|_| None).collect();
-    let mut nodes = Nodes { addresses: &addresses, folder, existing, timeout, running };
-    for id in 0..addresses.len() {
-        nodes.start(id, screen)?;
-    }
-    if screen.is_terminal {
+pub(super) fn run(addresses: Vec<SocketAddr>, options: &Serve) -> Result<bool> {
+    // On a terminal, the first lines are a table. Clear the screen, and let only the others scroll.
+    control(&format!("\x1b[2J\x1b[{0}r\x1b[{0};1H", addresses.len() + 3));
+    let start = |id| NodeProcess::start(id, &addresses, options).map(Some);
+    let mut nodes = (0..addresses.len()).map(start).collect::<Result<Vec<_>>>()?;
+    if is_terminal() {
         let mut client = Client::new(addresses.clone(), 0, None);
         thread::spawn(move || {
             loop {
                 if let Ok(Ok(status)) = client.execute("status") {
-                    screen.show_table(&status);
+                    show_table(&status);
                 }
                 thread::sleep(UPDATE);
             }
@@ -54,7 +45,7 @@ pub(super) fn run(addresses: Vec<SocketAddr>, folder: &Path, existing: bool, tim
     let mut client = Client::new(addresses.clone(), 0, None);
     let worker = thread::spawn(move || {
         for (number, command) in queue {
-            screen.print(&match client.execute(&command) {
+            print(match client.execute(&command) {
                 Ok(Ok(response)) => response,
                 Ok(Err(reason)) => format!("refused: {reason} (line {number})"),
                 Err(error) => format!("error: {error}"),
@@ -62,111 +53,76 @@ pub(super) fn run(addresses: Vec<SocketAddr>, folder: &Path, existing: bool, tim
         }
         client.close();
     });
-    screen.print(HELP);
+    print(HELP);
     for line in input::commands() {
         let TextLine { number, text } = line.map_err(|error| anyhow!(error))?;
-        let Ok(line) = text.inspect_err(|reason| screen.print(&format!("refused: {reason} (line {number})"))) else {
-            continue;
-        };
+        let Ok(line) = text.inspect_err(|reason| print(format!("refused: {reason} (line {number})"))) else { continue };
         match line.split_whitespace().collect::<Vec<_>>()[..] {
             ["quit" | "exit"] => break,
-            ["help"] => screen.print(HELP),
-            [action @ ("kill" | "start"), id] => match id.parse() {
-                Ok(id) if id < addresses.len() && action == "kill" => nodes.kill(id),
-                Ok(id) if id < addresses.len() => nodes.start(id, screen)?,
-                _ => screen.print(&format!("there is no node {id}")),
+            ["help"] => print(HELP),
+            [action @ ("kill" | "start"), id] => match id.parse().ok().and_then(|id| Some((id, nodes.get_mut(id)?))) {
+                None => print(format!("there is no node {id}")),
+                Some((_, node)) if action == "kill" => *node = None,
+                Some((id, node)) => {
+                    if !node.as_mut().is_some_and(|node: &mut NodeProcess| matches!(node.0.try_wait(), Ok(None))) {
+                        *node = start(id)?;
+                    }
+                }
             },
             _ => drop(commands.send((number, line))),
         }
     }
     drop(commands);
     // Input from a file can end before its last command has a response.
-    if !screen.is_terminal {
+    if !is_terminal() {
         let _ = worker.join();
     }
-    screen.close();
+    // Let the whole screen scroll again.
+    control("\x1b7\x1b[r\x1b8\r\n");
     Ok(true)
 }
 
-impl Nodes<'_> {
-    /// Starts a node, unless it runs. Its messages are shown.
-    fn start(&mut self, id: usize, screen: Screen) -> Result<()> {
-        if let Some(node) = &mut self.running[id]
-            && node.try_wait()?.is_none()
-        {
-            return Ok(());
-        }
-        let peers = self.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+impl NodeProcess {
+    /// Starts a node. Its messages are shown.
+    fn start(id: usize, addresses: &[SocketAddr], options: &Serve) -> Result<Self> {
+        let peers = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         let mut command = Command::new(env::current_exe()?);
         command.args(["serve", &id.to_string(), "--peers", &peers]);
-        command.args(["--timeout", &(self.timeout.0 / 1000).to_string(), "--dir"]).arg(self.folder);
-        command.args(self.existing.then_some("--existing"));
+        command.args(["--timeout", &(options.timeout.0 / 1000).to_string(), "--dir"]).arg(&options.dir);
+        command.args(options.existing.then_some("--existing"));
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-        let mut node = command.spawn().with_context(|| format!("cannot start node {id}"))?;
-        let messages = node.stderr.take().context("the node has no output")?;
-        self.running[id] = Some(node);
-        thread::spawn(move || {
-            BufReader::new(messages).lines().map_while(Result::ok).for_each(|line| screen.print(&line));
-        });
-        Ok(())
-    }
-
-    /// Ends a node at once, as a loss of power does.
-    fn kill(&mut self, id: usize) {
-        if let Some(mut node) = self.running[id].take() {
-            // Both fail only if the process has ended.
-            let _ = node.kill();
-            let _ = node.wait();
-        }
+        let mut node = Self(command.spawn().with_context(|| format!("cannot start node {id}"))?);
+        let messages = node.0.stderr.take().context("the node has no output")?;
+        thread::spawn(move || BufReader::new(messages).lines().map_while(Result::ok).for_each(print));
+        Ok(node)
     }
 }
 
-impl Drop for Nodes<'_> {
+impl Drop for NodeProcess {
     fn drop(&mut self) {
-        (0..self.running.len()).for_each(|id| self.kill(id));
+        // Both fail only if the process has ended.
+        let _ = (self.0.kill(), self.0.wait());
     }
 }
 
-/// The output. On a terminal, the first lines are a table, and the others scroll.
-#[derive(Clone, Copy)]
-struct Screen {
-    is_terminal: bool,
+fn is_terminal() -> bool {
+    io::stdout().is_terminal() && io::stdin().is_terminal()
 }
 
-impl Screen {
-    fn new(nodes: usize) -> Self {
-        let screen = Self { is_terminal: io::stdout().is_terminal() && io::stdin().is_terminal() };
-        let first = nodes + 3;
-        // Clear the screen, and let only the lines below the table scroll.
-        screen.control(&format!("\x1b[2J\x1b[{first}r\x1b[{first};1H"));
-        screen
+/// Writes a control sequence, if the user has a terminal.
+fn control(sequence: &str) {
+    if is_terminal() {
+        let _ = io::stdout().write_all(sequence.as_bytes()).and_then(|()| io::stdout().flush());
     }
+}
 
-    fn control(self, sequence: &str) {
-        if self.is_terminal {
-            let mut out = io::stdout().lock();
-            let _ = out.write_all(sequence.as_bytes()).and_then(|()| out.flush());
-        }
-    }
-
-    fn print(self, line: &str) {
-        let _ = writeln!(io::stdout(), "{line}");
-    }
-
-    /// Shows the status of all nodes, one per line.
-    fn show_table(self, status: &str) {
-        let heading =
-            format!("\x1b[1m{:<8}{:<24}{:>8}{:>10}{:>10}\x1b[0m", "node", "role", "term", "applied", "snapshot");
-        let rows = status.lines().map(table_row);
-        let lines: String = [heading].into_iter().chain(rows).map(|line| format!("{line}\x1b[K\r\n")).collect();
-        // Save the position of the cursor, go to the first line, and come back.
-        self.control(&format!("\x1b7\x1b[1;1H{lines}\x1b8"));
-    }
-
-    /// Lets the whole screen scroll again.
-    fn close(self) {
-        self.control("\x1b7\x1b[r\x1b8\r\n");
-    }
+/// Shows the status of all nodes, one per line.
+fn show_table(status: &str) {
+    let heading = format!("\x1b[1m{:<8}{:<24}{:>8}{:>10}{:>10}\x1b[0m", "node", "role", "term", "applied", "snapshot");
+    let rows = status.lines().map(table_row);
+    let lines: String = [heading].into_iter().chain(rows).map(|line| format!("{line}\x1b[K\r\n")).collect();
+    // Save the position of the cursor, go to the first line, and come back.
+    control(&format!("\x1b7\x1b[1;1H{lines}\x1b8"));
 }
 
 /// Returns a row for a status such as `node 0: leader, term 3, applied 12, snapshot 0; voters ...`.
