@@ -71,8 +71,7 @@ fn main() {
 }
 
 fn run() -> Result<(), Box<dyn Error>> {
-    let id =
-        std::env::args().nth(1).and_then(|id| id.parse().ok()).and_then(NodeId::new).ok_or("which node: 0 to 2?")?;
+    let id = std::env::args().nth(1).and_then(|id| NodeId::new(id.parse().ok()?)).ok_or("which node: 0 to 2?")?;
     let nodes = NodeSet::first(NODES as u32);
     let address = |id: NodeId| SocketAddr::from(([127, 0, 0, 1], 7400 + u16::from(id.get())));
     let config = Config::new(id, ClusterId::derive(b"my house"), nodes);

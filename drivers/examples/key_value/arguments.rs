@@ -93,8 +93,7 @@ impl Arguments {
         if first.is_some() || session.is_some() || command.is_some() {
             return Err("--at, --session and commands need --client".into());
         }
-        let id = id.ok_or("--id is missing")?;
-        let folder = folder.ok_or("--dir is missing")?;
+        let (id, folder) = (id.ok_or("--id is missing")?, folder.ok_or("--dir is missing")?);
         let key = key.unwrap_or_else(|| NodeOptions::usual_key(&folder));
         let timeout = timeout.unwrap_or(Duration::from_millis(1000));
         Ok(Self::Node(NodeOptions { id, addresses, folder, key, existing, timeout }))

@@ -22,10 +22,8 @@ use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::store::ram::Ram;
-use quoring::{
-    ByteState, ClusterId, Config, Node, NodeId, NodeSet, Platform, Replicator, Resources, Response, Tasks, Transport,
-    resources,
-};
+use quoring::{ByteState, ClusterId, Config, Node, NodeId, NodeSet, Platform, Replicator, Resources, Response};
+use quoring::{Tasks, Transport, resources};
 use replicate::{Multicast, replicate};
 use socket2::{Domain, Protocol, Socket, Type};
 
@@ -84,16 +82,14 @@ fn main() {
 fn run() -> Result<(), Box<dyn Error>> {
     let is_separate = std::env::args().nth(1).is_some_and(|word| word == "separate");
     let nodes = NodeSet::first(NODES as u32).iter().map(|id| start(id, is_separate)).collect::<Result<Vec<_>, _>>()?;
-    block_on(async {
-        let mut session = nodes[0].session().await?;
-        let before = (DATAGRAMS.load(Relaxed), BYTES.load(Relaxed));
-        for _ in 0..COMMANDS {
-            session.propose(&[7; 100]).await?;
-        }
-        let (datagrams, bytes) = (DATAGRAMS.load(Relaxed) - before.0, BYTES.load(Relaxed) - before.1);
-        println!("{COMMANDS} commands of 100 bytes: {datagrams} datagrams with {bytes} bytes");
-        Ok(())
-    })
+    let mut session = block_on(nodes[0].session())?;
+    let before = (DATAGRAMS.load(Relaxed), BYTES.load(Relaxed));
+    for _ in 0..COMMANDS {
+        block_on(session.propose(&[7; 100]))?;
+    }
+    let (datagrams, bytes) = (DATAGRAMS.load(Relaxed) - before.0, BYTES.load(Relaxed) - before.1);
+    println!("{COMMANDS} commands of 100 bytes: {datagrams} datagrams with {bytes} bytes");
+    Ok(())
 }
 
 /// Starts a node on a thread of its own.
@@ -117,11 +113,8 @@ fn start(id: NodeId, is_separate: bool) -> Result<Node<'static, Host>, Box<dyn E
         block_on(select4(receiver.run(), replicators, ticker.run(), log_writer.run()))
     });
     thread::spawn(move || {
-        let mut count = ByteState::new([0], |count, _| {
-            count[0] = count[0].wrapping_add(1);
-            Response::EMPTY
-        });
-        while block_on(committed.update(&mut count)).is_ok() {}
+        let mut nothing = ByteState::new([0], |_, _| Response::EMPTY);
+        while block_on(committed.update(&mut nothing)).is_ok() {}
     });
     Ok(node)
 }

@@ -5,22 +5,21 @@
 //! ```
 //!
 //! When all three have started, type `open` or `close`. Kill two processes while the valve is open.
-//! A program of your own needs the features `std` and `time`.
+//! Three numbers after the id replace the ports 7410 to 7412. A program of your own needs the
+//! features `std` and `time`.
 
 mod node;
 mod valve;
 
 use std::process::ExitCode;
 
-use quoring::NodeId;
-
 fn main() -> ExitCode {
-    match std::env::args().nth(1).and_then(|id| id.parse().ok()).filter(|id| *id < 3).and_then(NodeId::new) {
-        Some(id) => {
-            let Err(error) = node::run(id, [7410, 7411, 7412]);
-            eprintln!("{error}");
-        }
-        None => eprintln!("which node: 0 to 2?"),
-    }
+    let arguments: Vec<_> = std::env::args().skip(1).map(|word| word.parse::<u16>().ok()).collect();
+    let Err(error) = match arguments[..] {
+        [Some(id @ 0..3)] => node::run(id as u8, [7410, 7411, 7412]),
+        [Some(id @ 0..3), Some(first), Some(second), Some(third)] => node::run(id as u8, [first, second, third]),
+        _ => Err("which node: 0 to 2?".into()),
+    };
+    eprintln!("{error}");
     ExitCode::FAILURE
 }

@@ -27,8 +27,8 @@ impl Platform for Host {
 }
 
 /// Runs a node, with its log in the current folder.
-pub(crate) fn run(id: NodeId, ports: [u16; 3]) -> Result<Infallible, Box<dyn Error>> {
-    let (nodes, clock) = (NodeSet::first(3), SystemClock::new());
+pub(crate) fn run(id: u8, ports: [u16; 3]) -> Result<Infallible, Box<dyn Error>> {
+    let (id, nodes, clock) = (NodeId::new(id).ok_or("no such node")?, NodeSet::first(3), SystemClock::new());
     let address = |id: NodeId| SocketAddr::from(([127, 0, 0, 1], ports[usize::from(id.get())]));
     let config = Config { time_stamps: true, ..Config::new(id, ClusterId::derive(b"my garden"), nodes) };
     let store = FileLog::open(format!("valve-{id}"), config.cluster, id, FileSize::default())?;

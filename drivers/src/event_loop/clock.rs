@@ -25,7 +25,7 @@ pub struct LoopClock {
     queue: Arc<RunQueue>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Sleeps {
     /// The wakers by deadline and number.
     wakers: BTreeMap<(Instant, u64), Waker>,
@@ -43,8 +43,7 @@ struct SleepEntry<'c> {
 
 impl LoopClock {
     pub(super) fn new(queue: Arc<RunQueue>) -> Self {
-        let sleeps = Sleeps { wakers: BTreeMap::new(), number: 0, reached: Instant(0) };
-        Self { time: SystemClock::new(), sleeps: Arc::new(Mutex::new(sleeps)), queue }
+        Self { time: SystemClock::new(), sleeps: Arc::default(), queue }
     }
 
     /// Returns the time until the next deadline; `None` if there is none.

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::num::NonZeroU32;
-use std::pin::pin;
+use std::ops::Range;
 use std::task::Poll;
 use std::vec;
 use std::vec::Vec;
 
+use embassy_futures::select::select;
 use quoring_core::{ClusterId, EntryId, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
 
@@ -62,16 +63,15 @@ pub async fn check_store<S: LogStore>(cluster: ClusterId, open: impl FnMut() -> 
     store = test.reopen_after(store).await;
 
     for polls in 0..4 {
-        store = test.cancel(store, polls).await;
+        store = test.cancel(store, 0..polls).await;
     }
     if store.snapshot_limit() > 0 {
         store = test.save_and_purge(store).await;
     }
     if store.capacity().free < u64::MAX {
         test.fill(&mut store).await;
-        store = test.reopen_after(store).await;
+        test.reopen_after(store).await;
     }
-    drop(store);
 }
 
 /// What the store must contain.
@@ -97,7 +97,7 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
     /// Opens the store and compares what it recovers.
     async fn reopen(&mut self) -> S {
         let mut store = (self.open)();
-        let found = self.recover(&mut store).await;
+        let found = Self::recover(self.cluster, &mut store).await;
         let expected = &self.expected;
         assert_eq!(found.last.0, expected.last, "rule 1: the last entry of an acknowledged batch");
         assert_eq!(found.hard.term.0, expected.term, "rule 7: the newest term");
@@ -113,8 +113,8 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         self.reopen().await
     }
 
-    async fn recover(&self, store: &mut S) -> Recovered {
-        let mut recovery = Recovery::new(self.cluster, DEFAULT_CRC32C);
+    async fn recover(cluster: ClusterId, store: &mut S) -> Recovered {
+        let mut recovery = Recovery::new(cluster, DEFAULT_CRC32C);
         store.recover(&mut recovery).await.expect("the store can be read");
         recovery.finish().expect("rule 3: the records are whole and in their order")
     }
@@ -128,10 +128,8 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
             let len = read.unwrap_or_else(|error| panic!("rule 6: entry {index} cannot be read: {error:?}"));
             assert!(buffer[..len] == record[..], "rule 6: entry {index} has other bytes than the newest ones");
             let small = store.read(LogIndex(index), &mut buffer[..8]).await;
-            assert!(
-                matches!(small, Err(ReadError::TooSmall(size)) if size == record.len()),
-                "entry {index} does not fit into 8 bytes, but `read` returns {small:?}"
-            );
+            let is_refused = matches!(small, Err(ReadError::TooSmall(size)) if size == record.len());
+            assert!(is_refused, "entry {index} does not fit into 8 bytes, but `read` returns {small:?}");
         }
         let beyond = store.read(LogIndex(self.expected.last + 1), &mut buffer).await;
         assert!(matches!(beyond, Err(ReadError::Missing)), "rule 6: an entry after the last one: {beyond:?}");
@@ -178,24 +176,14 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
     }
 
     /// Drops an append after some polls, and opens the store again.
-    async fn cancel(&mut self, mut store: S, polls: usize) -> S {
+    async fn cancel(&mut self, mut store: S, mut polls: Range<usize>) -> S {
         let before = self.expected.clone();
         let batch = self.batch(&[(Kind::Command, 40), (Kind::Command, 41)]);
-        {
-            let mut append = pin!(store.append(&batch));
-            let mut left = polls;
-            poll_fn(|cx| {
-                let is_ready = left == 0 || append.as_mut().poll(cx).is_ready();
-                left = left.saturating_sub(1);
-                if is_ready { Poll::Ready(()) } else { Poll::Pending }
-            })
-            .await;
-        }
+        let give_up = poll_fn(|_| polls.next().map_or(Poll::Ready(()), |_| Poll::Pending));
+        select(give_up, store.append(&batch)).await;
         drop(store);
         // The store is opened twice, because the expectation depends on what it has kept.
-        let mut store = (self.open)();
-        let found = self.recover(&mut store).await.last.0;
-        drop(store);
+        let found = Self::recover(self.cluster, &mut (self.open)()).await.last.0;
         assert!((before.last..=self.expected.last).contains(&found), "rule 5: a prefix of the write, not {found}");
         self.expected.entries.split_off(&(found + 1));
         self.expected.last = found;

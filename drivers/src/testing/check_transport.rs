@@ -92,8 +92,6 @@ async fn receive_all<T: Transport>(link: &T, sender: u8, limit: usize, clock: &i
 
 /// Waits for a future for a limited time.
 async fn within<F: Future>(future: F, span: Duration, clock: &impl Clock) -> Option<F::Output> {
-    match select(future, clock.sleep_until(clock.now() + span)).await {
-        Either::First(output) => Some(output),
-        Either::Second(()) => None,
-    }
+    let Either::First(output) = select(future, clock.sleep_until(clock.now() + span)).await else { return None };
+    Some(output)
 }

@@ -1,11 +1,10 @@
 //! A test cluster that runs your application.
 
-use std::array;
 use std::boxed::Box;
 use std::cell::{Cell, RefCell};
-use std::fmt;
 use std::rc::Rc;
 use std::vec::Vec;
+use std::{array, fmt};
 
 use embassy_futures::block_on;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
@@ -97,7 +96,7 @@ impl<const NODES: usize> Cluster<NODES> {
         let cluster = Cluster {
             executor: Executor::default(),
             network: Box::leak(Box::default()),
-            isolated: Rc::new(Cell::new(NodeSet::EMPTY)),
+            isolated: Rc::default(),
             members: array::from_fn(member),
             application,
             configure: Box::new(configure),
@@ -159,15 +158,14 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
 
     /// Waits until all nodes that run and are not isolated follow the same leader, and returns it.
     pub fn leader(&self) -> usize {
+        let leads = |node: &usize| self.node(*node).status().role == Role::Leader;
+        let follow = |leader| self.reachable().all(|node| self.node(node).status().leader == Some(id_of(leader)));
         self.run(async {
             loop {
-                let leads = |node: &usize| self.node(*node).status().role == Role::Leader;
-                let follow =
-                    |leader| self.reachable().all(|node| self.node(node).status().leader == Some(id_of(leader)));
-                if let Some(leader) = self.reachable().find(leads).filter(|leader| follow(*leader)) {
-                    return leader;
+                match self.reachable().find(leads).filter(|leader| follow(*leader)) {
+                    Some(leader) => return leader,
+                    None => self.executor.sleep(Duration::from_millis(10)).await,
                 }
-                self.executor.sleep(Duration::from_millis(10)).await;
             }
         })
     }

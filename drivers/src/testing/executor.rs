@@ -34,9 +34,10 @@ type BoxedFuture = Pin<Box<dyn Future<Output = ()>>>;
 ///
 /// Only woken tasks are polled, and time passes only when no task is ready. A lost wake-up
 /// therefore shows as passing time. After its tasks have started, the executor allocates no memory.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Executor(Rc<ExecutorState>);
 
+#[derive(Default)]
 struct ExecutorState {
     tasks: RefCell<Vec<Task>>,
     ready: Arc<Mutex<VecDeque<usize>>>,
@@ -58,17 +59,11 @@ struct Signal {
     ready: Arc<Mutex<VecDeque<usize>>>,
 }
 
-impl Default for ExecutorState {
+impl Default for Executor {
     fn default() -> Self {
-        let state = Self {
-            tasks: RefCell::default(),
-            ready: Arc::default(),
-            clock: VirtualClock::default(),
-            idle: RefCell::new(Vec::with_capacity(1)),
-            checks: RefCell::default(),
-        };
+        let state = ExecutorState { idle: Vec::with_capacity(1).into(), ..ExecutorState::default() };
         state.add(None);
-        state
+        Self(Rc::new(state))
     }
 }
 
@@ -188,14 +183,9 @@ impl Executor {
     /// Polls a task even if it was not woken.
     pub fn poll(&self, task: usize) {
         // Do not borrow the list meanwhile: the task may start and stop others.
-        let waker = self.0.waker(task);
-        let taken = {
-            let place = &mut self.0.tasks.borrow_mut()[task];
-            place.signal.is_ready.store(false, Relaxed);
-            place.future.take()
-        };
-        let Some(mut future) = taken else { return };
-        if future.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+        self.0.tasks.borrow()[task].signal.is_ready.store(false, Relaxed);
+        let Some(mut future) = self.0.tasks.borrow_mut()[task].future.take() else { return };
+        if future.as_mut().poll(&mut Context::from_waker(&self.0.waker(task))).is_pending() {
             self.0.tasks.borrow_mut()[task].future = Some(future);
         }
     }
@@ -295,10 +285,8 @@ impl VirtualClock {
 
     /// Advances the time to the next deadline and wakes its sleeper.
     fn advance(&self) {
-        let sleepers = self.0.sleepers.borrow();
-        let next = sleepers.iter().min_by_key(|(deadline, number, _)| (*deadline, *number));
-        let (deadline, number, _) = *next.expect("every task waits for another one");
-        drop(sleepers);
+        let next = self.0.sleepers.borrow().iter().map(|(deadline, number, _)| (*deadline, *number)).min();
+        let (deadline, number) = next.expect("every task waits for another one");
         self.0.now.set(deadline.max(self.now()));
         self.0.forget(number).expect("it sleeps").wake();
     }

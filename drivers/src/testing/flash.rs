@@ -19,11 +19,11 @@ impl TestFlash {
 }
 
 impl Medium for TestFlash {
+    type Error = mock::Error;
+
     fn wears_out(&self) -> bool {
         true
     }
-
-    type Error = mock::Error;
 
     fn geometry(&self) -> Geometry {
         self.0.borrow().geometry()

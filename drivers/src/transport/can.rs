@@ -188,7 +188,7 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
             }
             Ok((link.index(peer.get()).ok_or(CanError::NodeId(peer))?, now + link.election_timeout))
         })?;
-        let pushed = poll_fn(|cx| self.with(|pump, now| pump.poll_push(cx, now, index, payload, bytes)));
+        let pushed = poll_fn(|cx| self.with(|pump, now| pump.poll_push(cx.waker(), now, index, payload, bytes)));
         if let Either::Second(()) = select(pushed, self.clock.sleep_until(end)).await {
             self.with(|pump, _| count(&mut pump.link.status.unsent));
         }

@@ -1,11 +1,10 @@
 //! A transport over a packet radio, which sends or receives, but not both at a time.
 
-use core::cell::Cell;
 use core::fmt;
+use core::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use embassy_futures::select::{Either, select};
 use embassy_futures::yield_now;
-use embassy_sync::blocking_mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use embassy_sync::mutex::Mutex;
 use embassy_sync::semaphore::{FairSemaphore, Semaphore};
@@ -45,31 +44,24 @@ pub struct Radio<M: RawMutex, D, const PEERS: usize> {
     /// ones would wake each other again and again.
     turns: FairSemaphore<M, PEERS>,
     /// Whether a packet waits until the receiver releases the device.
-    is_claimed: blocking_mutex::Mutex<M, Cell<bool>>,
+    is_claimed: AtomicBool,
     interrupt: Signal<M, ()>,
 }
 
 /// The claim of a packet to the device. It ends also if its future is dropped.
-struct Claim<'a, M: RawMutex>(&'a blocking_mutex::Mutex<M, Cell<bool>>);
+struct Claim<'a>(&'a AtomicBool);
 
 impl<M: RawMutex, D: PacketRadio, const PEERS: usize> Radio<M, D, PEERS> {
     /// Creates the transport.
     pub const fn new(device: D) -> Self {
-        let is_claimed = blocking_mutex::Mutex::new(Cell::new(false));
+        let is_claimed = AtomicBool::new(false);
         Self { device: Mutex::new(device), turns: FairSemaphore::new(1), is_claimed, interrupt: Signal::new() }
     }
 }
 
-impl<'a, M: RawMutex> Claim<'a, M> {
-    fn new(is_claimed: &'a blocking_mutex::Mutex<M, Cell<bool>>) -> Self {
-        is_claimed.lock(|claimed| claimed.set(true));
-        Self(is_claimed)
-    }
-}
-
-impl<M: RawMutex> Drop for Claim<'_, M> {
+impl Drop for Claim<'_> {
     fn drop(&mut self) {
-        self.0.lock(|claimed| claimed.set(false));
+        self.0.store(false, SeqCst);
     }
 }
 
@@ -81,7 +73,8 @@ impl<M: RawMutex, D: PacketRadio, const PEERS: usize> Transport for Radio<M, D, 
     async fn send(&self, _: NodeId, frame: &[u8]) -> Result<(), D::Error> {
         // If more tasks send than there are peers, their packets are lost.
         let Ok(_turn) = self.turns.acquire(1).await else { return Ok(()) };
-        let claim = Claim::new(&self.is_claimed);
+        self.is_claimed.store(true, SeqCst);
+        let claim = Claim(&self.is_claimed);
         self.interrupt.signal(());
         let mut device = self.device.lock().await;
         drop(claim);
@@ -91,7 +84,7 @@ impl<M: RawMutex, D: PacketRadio, const PEERS: usize> Transport for Radio<M, D, 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, D::Error> {
         loop {
             let mut device = self.device.lock().await;
-            if !self.is_claimed.lock(Cell::get)
+            if !self.is_claimed.load(SeqCst)
                 && let Either::First(received) = select(device.receive(buffer), self.interrupt.wait()).await
             {
                 return received;

@@ -25,6 +25,8 @@ pub struct Setup {
     pub has_witness: bool,
     /// Whether each node is one future. Its tasks then take turns in another order.
     pub is_one_future: bool,
+    /// Whether messages are authenticated.
+    pub is_sealed: bool,
     /// A rule that the transports leave out.
     pub fault: Option<CanFault>,
     pub seed: u64,
@@ -41,6 +43,7 @@ pub const CLASSIC: Setup = Setup {
     snapshot_after: None,
     has_witness: false,
     is_one_future: false,
+    is_sealed: false,
     fault: None,
     seed: 1,
 };
@@ -50,6 +53,10 @@ pub const FD: Setup = Setup { format: Format::Fd(2_000_000), ..CLASSIC };
 impl Setup {
     pub const fn with_lease(self) -> Self {
         Self { lease: true, ..self }
+    }
+
+    pub const fn sealed(self) -> Self {
+        Self { is_sealed: true, ..self }
     }
 
     pub fn config(self, node: usize) -> Config {
@@ -75,39 +82,27 @@ impl Setup {
     }
 
     /// Powers on a controller that accepts the identifiers of the cluster.
-    pub fn port(self, place: usize, bus: &Bus) -> Port {
-        let ids =
-            if self.is_extended { [0x18FF_0000, 0x18FF_001F].map(extended) } else { [0x680, 0x69F].map(standard) };
-        bus.attach(place, Controller::new(move |id| (ids[0]..=ids[1]).contains(&id)), self.format)
+    pub fn port(self, place: usize, bus: &'static Bus) -> Port {
+        let (short, long) = (standard(0x680)..=standard(0x69F), extended(0x18FF_0000)..=extended(0x18FF_001F));
+        let ids = if self.is_extended { long } else { short };
+        bus.attach(place, Controller::new(move |id| ids.contains(&id)), self.format)
     }
 
-    pub fn plain(self) -> Bench {
-        self.start(Self::link)
-    }
-
-    pub fn sealed(self) -> Bench<SEAL> {
-        self.start(Self::link)
+    pub fn start(self) -> Bench {
+        self.start_with(Self::link)
     }
 
     /// Resets the time, and starts a cluster. `link` gets a controller that was just powered on.
-    pub fn start<const TRAILER: usize>(
-        self,
-        link: impl Fn(Self, usize, Port) -> Link<TRAILER> + 'static,
-    ) -> Bench<TRAILER> {
+    pub fn start_with(self, link: impl Fn(Self, usize, Port) -> Link + 'static) -> Bench {
         reset_time();
-        let bus = leak(Bus::start(self.bit_rate.into(), self.foreign, self.seed));
-        self.start_on(bus, shared(), move |node, bus| link(self, node, self.port(node, bus)))
+        let bus = Bus::start(self.bit_rate.into(), self.foreign, self.seed);
+        self.start_on(bus, shared(), Box::new(move |node| link(self, node, self.port(node, bus))))
     }
 
-    pub fn start_on<const TRAILER: usize>(
-        self,
-        bus: &'static Bus,
-        sent: Sent,
-        connect: impl Fn(usize, &Bus) -> Link<TRAILER> + 'static,
-    ) -> Bench<TRAILER> {
-        let links = shared::<[Cell<Option<Link<TRAILER>>>; 8]>();
+    pub fn start_on(self, bus: &'static Bus, sent: Sent, connect: Box<dyn Fn(usize) -> Link>) -> Bench {
+        let links = shared::<[Cell<Option<Link>>; 8]>();
         let nodes = quoring_kit::Setup::over(move |node| {
-            let link = connect(node, bus);
+            let link = connect(node);
             links[node].set(Some(link));
             link.checked(sent)
         });
@@ -118,29 +113,29 @@ impl Setup {
     }
 }
 
-/// A running cluster whose messages have a seal of `TRAILER` bytes.
-pub struct Bench<const TRAILER: usize = 0> {
+/// A running cluster.
+pub struct Bench {
     pub setup: Setup,
     pub bus: &'static Bus,
     pub sent: Sent,
-    links: &'static [Cell<Option<Link<TRAILER>>>; 8],
-    cluster: Nodes<Boxed<TRAILER>>,
+    links: &'static [Cell<Option<Link>>; 8],
+    cluster: Nodes<MIXED>,
 }
 
-impl<const TRAILER: usize> Deref for Bench<TRAILER> {
-    type Target = Nodes<Boxed<TRAILER>>;
+impl Deref for Bench {
+    type Target = Nodes<MIXED>;
 
     fn deref(&self) -> &Self::Target {
         &self.cluster
     }
 }
 
-impl<const TRAILER: usize> Bench<TRAILER> {
-    pub fn can_status(&self, node: Member<Boxed<TRAILER>>) -> CanStatus {
+impl Bench {
+    pub fn can_status(&self, node: Member<MIXED>) -> CanStatus {
         (self.links[node.number].get().expect("it was started").status)()
     }
 
-    pub fn power_off(&self, node: Member<Boxed<TRAILER>>) {
+    pub fn power_off(&self, node: Member<MIXED>) {
         node.kill();
         self.bus.wires().controllers[node.number] = None;
     }
@@ -163,8 +158,8 @@ impl<const TRAILER: usize> Bench<TRAILER> {
     /// Returns the median of the frames from a command to 40 ms after its response. A follower
     /// sends its commands in a session.
     pub fn frames_of_command(&self, size: usize, from: Role) -> f64 {
-        let leader = self.leader();
-        let node = if from == Role::Leader { leader } else { self[(leader.number + 1) % 3] };
+        let [leader, follower, _] = self.roles();
+        let node = if from == Role::Leader { leader } else { follower };
         let (mut session, mut random) = (node.open_session(), Random::new(5));
         let mut counts: [_; 21] = std::array::from_fn(|round| {
             sleep(ms(50 + 7 * round as u64 % 40));

@@ -4,6 +4,7 @@
 use std::cell::RefMut;
 
 use embassy_futures::select::select;
+use embassy_sync::signal::Signal;
 use quoring::transport::can::{ExtendedId, StandardId};
 
 use crate::timing::nanoseconds;
@@ -78,18 +79,14 @@ impl Controller {
         (0..self.waiting.len()).min_by_key(key).filter(|_| self.state() != BusState::Off)
     }
 
-    fn receive(&mut self, now: Instant, frame: Option<CanFrame>) {
-        let is_stalled = now < self.stalled_until;
+    fn receive(&mut self, frame: Option<CanFrame>) {
+        let is_stalled = now() < self.stalled_until;
         if self.received.len() < if is_stalled { 3 } else { self.depth } {
             self.received.push_back(frame);
         } else {
             self.overruns += 1;
         }
         self.receiver.take_if(|_| !is_stalled).into_iter().for_each(Waker::wake);
-    }
-
-    fn wake(&mut self) {
-        self.senders.drain(..).chain(self.receiver.take()).for_each(Waker::wake);
     }
 }
 
@@ -111,6 +108,7 @@ pub struct Traffic {
     pub busy: u64,
 }
 
+#[derive(Default)]
 pub struct Wires {
     pub controllers: [Option<Controller>; 9],
     pub noise: Noise,
@@ -118,15 +116,16 @@ pub struct Wires {
     /// How often two controllers sent different data with one identifier.
     pub collisions: u32,
     /// The frames of other devices that wait for the bus.
-    pub foreign: Vec<CanFrame>,
-    random: Random,
-    idle: Option<Waker>,
+    foreign: Vec<CanFrame>,
 }
 
-#[derive(Clone)]
 pub struct Bus {
     pub bit_rate: u64,
-    wires: Rc<RefCell<Wires>>,
+    /// The share of the bus that other devices use, in percent.
+    foreign: u64,
+    wires: RefCell<Wires>,
+    random: RefCell<Random>,
+    has_frame: Signal<NoopRawMutex, ()>,
 }
 
 /// A frame on its way, with each of its senders and its place there.
@@ -139,18 +138,10 @@ struct Transmission {
 impl Bus {
     /// Starts a bus of which other devices use `foreign` percent. Half of their frames have a
     /// higher priority than those of the cluster.
-    pub fn start(bit_rate: u64, foreign: u64, seed: u64) -> Self {
-        let wires = Wires {
-            controllers: Default::default(),
-            noise: Noise::default(),
-            traffic: Traffic::default(),
-            collisions: 0,
-            foreign: Vec::new(),
-            random: Random::new(seed + 4711),
-            idle: None,
-        };
-        let bus = Self { bit_rate, wires: Rc::new(RefCell::new(wires)) };
-        executor().spawn(bus.clone().run(foreign));
+    pub fn start(bit_rate: u64, foreign: u64, seed: u64) -> &'static Self {
+        let (wires, random) = (RefCell::default(), Random::new(seed + 4711).into());
+        let bus = &*leak(Self { bit_rate, foreign, wires, random, has_frame: Signal::new() });
+        executor().spawn(bus.run());
         bus
     }
 
@@ -168,63 +159,101 @@ impl Bus {
     }
 
     /// Powers a controller on, and returns its port.
-    pub fn attach(&self, place: usize, controller: Controller, format: Format) -> Port {
+    pub fn attach(&'static self, place: usize, controller: Controller, format: Format) -> Port {
         self.wires().controllers[place] = Some(controller);
-        Port { bus: self.clone(), place, format }
+        Port { bus: self, place, format }
     }
 
     /// Lets another device send a frame.
     pub fn inject(&self, frame: CanFrame) {
-        let mut wires = self.wires();
-        wires.foreign.push(frame);
-        wires.idle.take().into_iter().for_each(Waker::wake);
+        self.wires().foreign.push(frame);
+        self.has_frame.signal(());
     }
 
-    async fn run(self, foreign: u64) {
-        let (mut rest, mut foreign_at) = (0, if foreign > 0 { Instant(0) } else { Instant(u64::MAX) });
+    async fn run(&self) {
+        let (mut rest, mut foreign_at) = (0, if self.foreign > 0 { Instant(0) } else { Instant(u64::MAX) });
         loop {
             while foreign_at <= now() {
-                foreign_at = foreign_at + self.add_foreign_frame(foreign);
+                foreign_at = foreign_at + self.add_foreign_frame();
             }
-            let recovery = self.wires().recover(now());
+            let recovery = self.wires().recover();
             let Some(transmission) = self.wires().arbitrate() else {
-                let mut has_waited = false;
-                let woken = poll_fn(|cx| {
-                    self.wires().idle = Some(cx.waker().clone());
-                    if std::mem::replace(&mut has_waited, true) { Poll::Ready(()) } else { Poll::Pending }
-                });
-                select(woken, clock().sleep_until(foreign_at.min(recovery).min(now() + ms(1000)))).await;
+                self.has_frame.reset();
+                select(self.has_frame.wait(), clock().sleep_until(foreign_at.min(recovery).min(now() + ms(1000))))
+                    .await;
                 continue;
             };
             let time = nanoseconds(&transmission.frame, transmission.format, self.bit_rate);
             executor().sleep(Duration((rest + time) / 1000)).await;
             rest = (rest + time) % 1000;
-            // On a busy bus, the recovery takes as long as 128 frames.
-            let off_until = now() + Duration(128 * (11 + foreign) * 1_000_000 / self.bit_rate);
-            self.wires().finish(now(), transmission, time, foreign > 0, off_until);
+            self.finish(transmission, time);
         }
     }
 
     /// Adds a frame of 8 random bytes, and returns the time until the next one.
-    fn add_foreign_frame(&self, percent: u64) -> Duration {
-        let wires = &mut *self.wires();
-        let id = [0x100, 0x700][wires.random.below(2)] + wires.random.below(0xF0) as u16;
-        let frame = CanFrame::new(standard(id), &wires.random.bytes(8));
-        let mean = nanoseconds(&frame, Format::Classic, self.bit_rate) / 10 / percent;
-        wires.foreign.push(frame);
-        Duration(wires.random.below(2 * mean as usize + 1) as u64)
+    fn add_foreign_frame(&self) -> Duration {
+        let random = &mut *self.random.borrow_mut();
+        let id = [0x100, 0x700][random.below(2)] + random.below(0xF0) as u16;
+        let frame = CanFrame::new(standard(id), &random.bytes(8));
+        let mean = nanoseconds(&frame, Format::Classic, self.bit_rate) / 10 / self.foreign;
+        self.wires().foreign.push(frame);
+        Duration(random.below(2 * mean as usize + 1) as u64)
+    }
+
+    /// Ends a transmission, which has taken `time`, in all controllers.
+    fn finish(&self, Transmission { frame, senders, .. }: Transmission, time: u64) {
+        let Wires { controllers, noise, traffic, collisions, .. } = &mut *self.wires();
+        let one_in = |count| self.random.borrow_mut().one_in(count);
+        // Each controller that has power, and the place of its frame if it has sent one.
+        let parts = controllers.iter_mut().enumerate().filter_map(|(place, controller)| {
+            let (controller, sent) = (controller.as_mut()?, senders.iter().find(|(sender, _)| *sender == place));
+            Some((sent.map(|(_, at)| *at).filter(|at| *at < controller.waiting.len()), controller))
+        });
+        let parts: Vec<_> = parts.filter(|(at, it)| at.is_some() || it.state() != BusState::Off).collect();
+        let is_acknowledged = self.foreign > 0 || parts.iter().any(|(at, _)| at.is_none());
+        let is_own = !senders.is_empty();
+        let mut is_destroyed = is_own && (parts.iter().all(|(at, _)| at.is_none()) || one_in(noise.destroyed));
+        for (at, sender) in parts.iter().filter_map(|(at, sender)| Some(((*at)?, sender))) {
+            // The error flag of a passive controller does not disturb the other frame.
+            let differs = sender.waiting[at].1 != frame;
+            *collisions += u32::from(differs);
+            is_destroyed |= sender.is_broken || differs && sender.state() == BusState::Active;
+        }
+        for (at, controller) in parts {
+            match at {
+                Some(at) if is_destroyed || controller.waiting[at].1 != frame => controller.errors += 8,
+                Some(_) if !is_acknowledged => controller.errors += 8 * u32::from(controller.errors < 128),
+                Some(at) => {
+                    controller.errors = controller.errors.saturating_sub(1);
+                    controller.waiting.remove(at);
+                    controller.senders.drain(..).for_each(Waker::wake);
+                }
+                None if is_destroyed => controller.receive(None),
+                None if controller.filter.iter().all(|accepts| accepts(frame.id())) => {
+                    let (copies, is_lost) = (1 + usize::from(one_in(noise.doubled)), one_in(noise.lost));
+                    (0..copies).filter(|_| !is_lost).for_each(|_| controller.receive(Some(frame)));
+                }
+                None => {}
+            }
+            if controller.state() == BusState::Off {
+                // On a busy bus, the recovery takes as long as 128 frames.
+                controller.off_until = Some(now() + Duration(128 * (11 + self.foreign) * 1_000_000 / self.bit_rate));
+                controller.senders.drain(..).chain(controller.receiver.take()).for_each(Waker::wake);
+            }
+        }
+        if is_own && is_acknowledged && !is_destroyed {
+            *traffic = Traffic { frames: traffic.frames + 1, busy: traffic.busy + time };
+        }
     }
 }
 
 impl Wires {
     /// Ends bus-off where it is time, and returns when that is next.
-    fn recover(&mut self, now: Instant) -> Instant {
-        for controller in self.controllers.iter_mut().flatten() {
-            if controller.off_until.take_if(|end| *end <= now).is_some() {
-                controller.errors = 0;
-            }
-        }
-        let ends = self.controllers.iter().flatten().filter_map(|controller| controller.off_until);
+    fn recover(&mut self) -> Instant {
+        let ends = self.controllers.iter_mut().flatten().filter_map(|controller| {
+            controller.off_until.take_if(|end| *end <= now()).inspect(|_| controller.errors = 0);
+            controller.off_until
+        });
         ends.min().unwrap_or(Instant(u64::MAX))
     }
 
@@ -243,60 +272,12 @@ impl Wires {
         let senders = offered.iter().filter(|(other, ..)| other.id() == frame.id()).map(|(.., sender)| *sender);
         Some(Transmission { frame, format, senders: senders.collect() })
     }
-
-    fn finish(&mut self, now: Instant, sent: Transmission, time: u64, has_others: bool, off_until: Instant) {
-        let Transmission { frame, mut senders, .. } = sent;
-        let is_own = !senders.is_empty();
-        // A board may have lost power meanwhile.
-        senders
-            .retain(|(place, at)| self.controllers[*place].as_ref().is_some_and(|sender| *at < sender.waiting.len()));
-        let is_sender = |place: usize| senders.iter().any(|(sender, _)| *sender == place);
-        let listens = |place: usize, other: &Controller| !is_sender(place) && other.state() != BusState::Off;
-        let mut others = self.controllers.iter().enumerate();
-        let is_acknowledged =
-            has_others || others.any(|(place, other)| other.as_ref().is_some_and(|c| listens(place, c)));
-        let mut is_destroyed = is_own && (senders.is_empty() || self.random.one_in(self.noise.destroyed));
-        for (place, at) in &senders {
-            let sender = self.controllers[*place].as_ref().unwrap();
-            // The error flag of a passive controller does not disturb the other frame.
-            let differs = sender.waiting[*at].1 != frame;
-            self.collisions += u32::from(differs);
-            is_destroyed |= sender.is_broken || differs && sender.state() == BusState::Active;
-        }
-        for (place, controller) in self.controllers.iter_mut().enumerate() {
-            let Some(controller) = controller else { continue };
-            if let Some(&(_, at)) = senders.iter().find(|(sender, _)| *sender == place) {
-                if is_destroyed || controller.waiting[at].1 != frame {
-                    controller.errors += 8;
-                } else if !is_acknowledged {
-                    controller.errors += if controller.state() == BusState::Active { 8 } else { 0 };
-                } else {
-                    controller.errors = controller.errors.saturating_sub(1);
-                    controller.waiting.remove(at);
-                    controller.senders.drain(..).for_each(Waker::wake);
-                }
-                if controller.state() == BusState::Off {
-                    controller.off_until = Some(off_until);
-                    controller.wake();
-                }
-            } else if is_destroyed && listens(place, controller) {
-                controller.receive(now, None);
-            } else if listens(place, controller) && controller.filter.iter().all(|accepts| accepts(frame.id())) {
-                let copies = 1 + usize::from(self.random.one_in(self.noise.doubled));
-                let copies = if self.random.one_in(self.noise.lost) { 0 } else { copies };
-                (0..copies).for_each(|_| controller.receive(now, Some(frame)));
-            }
-        }
-        if is_own && is_acknowledged && !is_destroyed {
-            self.traffic = Traffic { frames: self.traffic.frames + 1, busy: self.traffic.busy + time };
-        }
-    }
 }
 
 /// The driver of a controller.
-#[derive(Clone)]
+#[derive(Clone, Copy)]
 pub struct Port {
-    pub bus: Bus,
+    pub bus: &'static Bus,
     pub place: usize,
     pub format: Format,
 }
@@ -316,11 +297,10 @@ impl Port {
 
     pub fn poll_write(&self, cx: &Context<'_>, frame: &CanFrame, format: Format) -> Poll<()> {
         std::task::ready!(self.poll_space(cx));
-        let mut wires = self.bus.wires();
-        let waiting = &mut wires.controllers[self.place].as_mut().unwrap().waiting;
+        let waiting = &mut self.bus.controller(self.place).waiting;
         let mailbox = (0..).find(|mailbox| waiting.iter().all(|(other, ..)| other != mailbox)).unwrap();
         waiting.push((mailbox, *frame, format));
-        wires.idle.take().into_iter().for_each(Waker::wake);
+        self.bus.has_frame.signal(());
         Poll::Ready(())
     }
 

@@ -4,8 +4,8 @@ use crate::*;
 
 /// Disturbs the bus and restarts nodes while clients send commands. Each link checks that it
 /// delivers only what was sent. Returns the commands, and the short messages that were not rebuilt.
-fn disturb<const TRAILER: usize>(bench: &Bench<TRAILER>) -> (usize, u32) {
-    let (mut random, mut not_rebuilt) = (Random::new(bench.setup.seed), 0);
+fn disturb(setup: Setup) -> (usize, u32) {
+    let (bench, mut random, mut not_rebuilt) = (setup.start(), Random::new(setup.seed), 0);
     let commands = bench.with_clients(|| {
         bench.leader();
         for _ in 0..6 {
@@ -33,8 +33,7 @@ fn a_node_receives_only_what_was_sent() {
     for seed in 1..=short_or_full(18, 1000) {
         let setup = if seed % 4 == 0 { FD } else { Setup { bit_rate: 250_000, ..CLASSIC } };
         let setup = Setup { seed, foreign: 10, lease: seed % 2 == 0, is_extended: seed % 5 == 0, ..setup };
-        let setup = Setup { snapshot_after: (seed % 7 < 2).then_some(60), ..setup };
-        let counts = if seed % 3 == 0 { disturb(&setup.sealed()) } else { disturb(&setup.plain()) };
+        let counts = disturb(Setup { snapshot_after: (seed % 7 < 2).then_some(60), is_sealed: seed % 3 == 0, ..setup });
         (commands, not_rebuilt) = (commands + counts.0, not_rebuilt + counts.1);
     }
     println!("faults: {commands} commands, {not_rebuilt} short messages were not rebuilt");
@@ -44,13 +43,13 @@ fn a_node_receives_only_what_was_sent() {
 #[test]
 #[should_panic = "never sent"]
 fn without_the_checksum_a_node_receives_what_was_never_sent() {
-    disturb(&Setup { fault: Some(CanFault::NoCheck), ..CLASSIC }.plain());
+    disturb(Setup { fault: Some(CanFault::NoCheck), ..CLASSIC });
 }
 
 /// Such a controller breaks the contract of a port. It must show in the status.
 #[test]
 fn a_controller_that_changes_the_order_causes_no_wrong_message() {
-    let bench = FD.plain();
+    let bench = FD.start();
     (0..3).for_each(|node| bench.bus.controller(node).order = Order::IdThenMailbox);
     let leader = bench.leader();
     for number in 0..20 {
@@ -63,18 +62,17 @@ fn a_controller_that_changes_the_order_causes_no_wrong_message() {
 
 #[test]
 fn bus_errors_cost_only_the_time_of_their_frames() {
-    let bench = CLASSIC.plain();
+    let bench = CLASSIC.start();
     bench.bus.wires().noise.destroyed = 100;
-    assert!(bench.speed::<1>() > 0.97 * CLASSIC.plain().speed::<1>());
+    assert!(bench.speed::<1>() > 0.97 * CLASSIC.start().speed::<1>());
 }
 
 #[test]
 fn a_node_goes_on_after_bus_off() {
-    let bench = Setup { foreign: 30, ..CLASSIC.with_lease() }.plain();
+    let bench = Setup { foreign: 30, ..CLASSIC.with_lease() }.start();
     let commands = bench.with_clients(|| {
         for role in [0, 1] {
-            let node = bench.roles()[role];
-            let others = [1, 2].map(|after| bench[(node.number + after) % 3]);
+            let [node, others @ ..] = bench.starting_at(bench.leader().number + role);
             bench.bus.controller(node.number).is_broken = true;
             until_every(ms(1), || bench.can_status(node).bus == BusState::Off);
             sleep(ms(3000));
@@ -92,7 +90,7 @@ fn a_node_goes_on_after_bus_off() {
 
 #[test]
 fn a_node_alone_on_the_bus_is_error_passive_until_another_one_starts() {
-    let bench = CLASSIC.plain();
+    let bench = CLASSIC.start();
     let [leader, followers @ ..] = bench.roles();
     followers.into_iter().for_each(|node| bench.power_off(node));
     sleep(ms(5000));
@@ -106,18 +104,17 @@ fn a_node_alone_on_the_bus_is_error_passive_until_another_one_starts() {
 /// A witness is silent until it is asked, and sends only between two calls of `receive`.
 #[test]
 fn a_witness_votes_for_the_second_node() {
-    fn check<const TRAILER: usize>(bench: &Bench<TRAILER>) {
+    for is_sealed in [false, true] {
+        let bench = Setup { has_witness: true, is_sealed, ..CLASSIC }.start();
         bench.leader().commit_numbers(0..5);
         sleep(ms(10_000));
         assert!(bench.failover() < 2000);
     }
-    check(&Setup { has_witness: true, ..CLASSIC }.plain());
-    check(&Setup { has_witness: true, ..CLASSIC }.sealed());
 }
 
 #[test]
 fn a_snapshot_does_not_end_the_lease() {
-    let bench = Setup { bit_rate: 125_000, foreign: 60, snapshot_after: Some(50), ..CLASSIC.with_lease() }.plain();
+    let bench = Setup { bit_rate: 125_000, foreign: 60, snapshot_after: Some(50), ..CLASSIC.with_lease() }.start();
     let [leader, away, _] = bench.roles();
     bench.power_off(away);
     leader.commit_numbers(0..300);

@@ -1,124 +1,110 @@
 //! A model of the FDCAN driver of `embassy-stm32` 0.6, as far as the port uses it. Its defaults
 //! and its behaviour are those in the driver's source.
 
-use self::config::{FdCanConfig, GlobalFilter, TxBufferMode};
-use self::enums::BusErrorMode;
-use self::filter::{ExtendedFilterSlot, Filter, FilterType, StandardFilterSlot};
-use self::frame::{FdEnvelope, FdFrame, Header};
+// The modules of the driver.
+pub use crate::can::{self as config, self as enums, self as filter, self as frame};
 use crate::*;
 
-pub mod config {
-    #[derive(Clone, Copy, PartialEq, Default)]
-    pub enum TxBufferMode {
-        #[default]
-        Priority,
-        Fifo,
-    }
+#[derive(Clone, Copy, PartialEq, Default)]
+pub enum TxBufferMode {
+    #[default]
+    Priority,
+    Fifo,
+}
 
-    /// By default, frames that match no filter are received.
-    #[derive(Clone, Copy, Default)]
-    pub struct GlobalFilter {
-        pub(super) rejects: bool,
-    }
+/// Whether frames that match no filter are rejected.
+#[derive(Clone, Copy, Default)]
+pub struct GlobalFilter(bool);
 
-    impl GlobalFilter {
-        pub const fn reject_all() -> Self {
-            Self { rejects: true }
-        }
-    }
-
-    #[derive(Clone, Copy, Default)]
-    pub struct FdCanConfig {
-        pub(super) mode: TxBufferMode,
-        pub(super) global: GlobalFilter,
-        /// `set_config` replaces these, too.
-        pub(super) bit_rate: u64,
-        pub(super) data_rate: Option<u64>,
-    }
-
-    impl FdCanConfig {
-        pub const fn set_tx_buffer_mode(self, mode: TxBufferMode) -> Self {
-            Self { mode, ..self }
-        }
-
-        pub const fn set_global_filter(self, global: GlobalFilter) -> Self {
-            Self { global, ..self }
-        }
+impl GlobalFilter {
+    pub const fn reject_all() -> Self {
+        Self(true)
     }
 }
 
-pub mod enums {
-    #[allow(clippy::enum_variant_names)]
-    pub enum BusErrorMode {
-        ErrorActive,
-        ErrorPassive,
-        BusOff,
+#[derive(Clone, Copy, Default)]
+pub struct FdCanConfig {
+    mode: TxBufferMode,
+    global: GlobalFilter,
+    /// `set_config` replaces these, too.
+    bit_rate: u64,
+    data_rate: Option<u64>,
+}
+
+impl FdCanConfig {
+    pub const fn set_tx_buffer_mode(self, mode: TxBufferMode) -> Self {
+        Self { mode, ..self }
+    }
+
+    pub const fn set_global_filter(self, global: GlobalFilter) -> Self {
+        Self { global, ..self }
     }
 }
 
-pub mod filter {
-    pub enum Action {
-        StoreInFifo0,
-    }
-
-    pub enum FilterType<T> {
-        BitMask { filter: T, mask: T },
-    }
-
-    pub struct Filter<T> {
-        pub filter: FilterType<T>,
-        pub action: Action,
-    }
-
-    pub enum StandardFilterSlot {
-        _0,
-    }
-
-    pub type ExtendedFilterSlot = StandardFilterSlot;
+#[allow(clippy::enum_variant_names)]
+pub enum BusErrorMode {
+    ErrorActive,
+    ErrorPassive,
+    BusOff,
 }
 
-pub mod frame {
-    use super::{CanFrame, Id};
+pub enum Action {
+    StoreInFifo0,
+}
 
-    #[derive(Clone, Copy)]
-    pub struct Header {
-        id: Id,
-        pub(super) is_fd: bool,
-        pub(super) switches_rate: bool,
+pub enum FilterType<T> {
+    BitMask { filter: T, mask: T },
+}
+
+pub struct Filter<T> {
+    pub filter: FilterType<T>,
+    pub action: Action,
+}
+
+pub enum StandardFilterSlot {
+    _0,
+}
+
+pub type ExtendedFilterSlot = StandardFilterSlot;
+
+#[derive(Clone, Copy)]
+pub struct Header {
+    id: Id,
+    is_fd: bool,
+    switches_rate: bool,
+}
+
+impl Header {
+    pub fn new_fd(id: Id, _len: u8, is_remote: bool, switches_rate: bool) -> Self {
+        assert!(!is_remote);
+        Self { id, is_fd: true, switches_rate }
     }
 
-    impl Header {
-        pub fn new_fd(id: Id, _len: u8, is_remote: bool, switches_rate: bool) -> Self {
-            assert!(!is_remote);
-            Self { id, is_fd: true, switches_rate }
-        }
+    pub fn new(id: Id, len: u8, is_remote: bool) -> Self {
+        Self { is_fd: len > 8, ..Self::new_fd(id, len, is_remote, false) }
+    }
+}
 
-        pub fn new(id: Id, len: u8, is_remote: bool) -> Self {
-            Self { is_fd: len > 8, ..Self::new_fd(id, len, is_remote, false) }
-        }
+#[derive(Clone, Copy)]
+pub struct FdFrame(Header, CanFrame);
+
+impl FdFrame {
+    pub fn new(header: Header, data: &[u8]) -> Result<Self, &'static str> {
+        let is_valid = matches!(data.len(), 0..=8 | 12 | 16 | 20 | 24 | 32 | 48 | 64);
+        is_valid.then(|| Self(header, CanFrame::new(header.id, data))).ok_or("invalid length")
     }
 
-    #[derive(Clone, Copy)]
-    pub struct FdFrame(pub(super) Header, pub(super) CanFrame);
-
-    impl FdFrame {
-        pub fn new(header: Header, data: &[u8]) -> Result<Self, &'static str> {
-            let is_valid = matches!(data.len(), 0..=8 | 12 | 16 | 20 | 24 | 32 | 48 | 64);
-            is_valid.then(|| Self(header, CanFrame::new(header.id, data))).ok_or("invalid length")
-        }
-
-        pub const fn id(&self) -> &Id {
-            &self.0.id
-        }
-
-        pub fn data(&self) -> &[u8] {
-            self.1.data()
-        }
+    pub const fn id(&self) -> &Id {
+        &self.0.id
     }
 
-    pub struct FdEnvelope {
-        pub frame: FdFrame,
+    pub fn data(&self) -> &[u8] {
+        self.1.data()
     }
+}
+
+pub struct FdEnvelope {
+    pub frame: FdFrame,
 }
 
 pub struct TxFdBuf<const SIZE: usize>;
@@ -131,17 +117,21 @@ impl<const SIZE: usize> TxFdBuf<SIZE> {
     }
 }
 
-pub struct CanConfigurator<'d> {
-    bus: &'d Bus,
-    place: usize,
+/// The driver in all its states, which are types of their own there.
+pub struct Driver {
+    port: Port,
     config: FdCanConfig,
     /// Whether it is for 29 bits, its identifier and its mask.
-    filter: RefCell<Option<(bool, u32, u32)>>,
+    filter: Cell<Option<(bool, u32, u32)>>,
 }
 
-impl<'d> CanConfigurator<'d> {
-    pub fn new(bus: &'d Bus, place: usize) -> Self {
-        Self { bus, place, config: FdCanConfig::default(), filter: RefCell::default() }
+pub type CanConfigurator<'d> = Driver;
+pub type BufferedCanFd<'d, const TX: usize, const RX: usize> = Driver;
+
+impl Driver {
+    /// Replaces the driver of the model.
+    pub fn new(port: Port) -> Self {
+        Self { port, config: FdCanConfig::default(), filter: Cell::default() }
     }
 
     pub const fn config(&self) -> FdCanConfig {
@@ -157,7 +147,7 @@ impl<'d> CanConfigurator<'d> {
     }
 
     pub fn set_standard_filter(&self, _: StandardFilterSlot, filter: Filter<u16>) {
-        let Filter { filter: FilterType::BitMask { filter, mask }, action: filter::Action::StoreInFifo0 } = filter;
+        let Filter { filter: FilterType::BitMask { filter, mask }, action: Action::StoreInFifo0 } = filter;
         self.filter.replace(Some((false, filter.into(), mask.into())));
     }
 
@@ -178,35 +168,22 @@ impl<'d> CanConfigurator<'d> {
         self
     }
 
-    pub fn buffered_fd<const TX: usize, const RX: usize>(
-        self,
-        _: &'static mut TxFdBuf<TX>,
-        _: &'static mut RxFdBuf<RX>,
-    ) -> BufferedCanFd<'d, TX, RX> {
-        let FdCanConfig { mode, global: GlobalFilter { rejects }, bit_rate, data_rate } = self.config;
-        assert_eq!(bit_rate, self.bus.bit_rate);
-        let filter = self.filter.take();
-        let matches = move |id| match (id, filter) {
+    pub fn buffered_fd<const TX: usize, const RX: usize>(self, _: &mut TxFdBuf<TX>, _: &mut RxFdBuf<RX>) -> Self {
+        let FdCanConfig { mode, global: GlobalFilter(rejects), bit_rate, data_rate } = self.config;
+        let (Port { bus, place, .. }, filter) = (self.port, self.filter.get());
+        assert_eq!(bit_rate, bus.bit_rate);
+        let mut controller = Controller::new(move |id| match (id, filter) {
+            _ if !rejects => true,
             (Id::Standard(id), Some((false, first, mask))) => u32::from(id.as_raw()) & mask == first & mask,
             (Id::Extended(id), Some((true, first, mask))) => id.as_raw() & mask == first & mask,
             _ => false,
-        };
-        let mut controller = Controller::new(move |id| matches(id) || !rejects);
+        });
         // The chip has three mailboxes. Frames in the driver's queue follow them in order.
-        (controller.order, controller.mailboxes) =
-            if mode == TxBufferMode::Fifo { (Order::Fifo, 3 + TX) } else { (Order::IdThenMailbox, 3) };
-        controller.depth = RX;
-        let format = data_rate.map_or(Format::Classic, Format::Fd);
-        BufferedCanFd { bus: self.bus, port: self.bus.attach(self.place, controller, format) }
+        let (order, queued) = if mode == TxBufferMode::Fifo { (Order::Fifo, TX) } else { (Order::IdThenMailbox, 0) };
+        (controller.order, controller.mailboxes, controller.depth) = (order, 3 + queued, RX);
+        Self { port: bus.attach(place, controller, data_rate.map_or(Format::Classic, Format::Fd)), ..self }
     }
-}
 
-pub struct BufferedCanFd<'d, const TX: usize, const RX: usize> {
-    bus: &'d Bus,
-    port: Port,
-}
-
-impl<const TX: usize, const RX: usize> BufferedCanFd<'_, TX, RX> {
     pub const fn writer(&self) -> &Self {
         self
     }
@@ -215,13 +192,9 @@ impl<const TX: usize, const RX: usize> BufferedCanFd<'_, TX, RX> {
         self
     }
 
-    pub const fn properties(&self) -> &Self {
-        self
-    }
-
     pub fn try_write(&self, FdFrame(header, frame): FdFrame) -> Result<(), &'static str> {
         let format = match self.port.format {
-            Format::Fd(_) if header.is_fd && !header.switches_rate => Format::Fd(self.bus.bit_rate),
+            Format::Fd(_) if header.is_fd && !header.switches_rate => Format::Fd(self.port.bus.bit_rate),
             format if header.is_fd => format,
             _ => Format::Classic,
         };
@@ -239,7 +212,7 @@ impl<const TX: usize, const RX: usize> BufferedCanFd<'_, TX, RX> {
     }
 
     pub fn bus_error_mode(&self) -> BusErrorMode {
-        match self.bus.controller(self.port.place).state() {
+        match self.port.bus.controller(self.port.place).state() {
             BusState::Active => BusErrorMode::ErrorActive,
             BusState::Passive => BusErrorMode::ErrorPassive,
             _ => BusErrorMode::BusOff,

@@ -14,7 +14,7 @@ fn documented(title: &str, frames: Vec<CanFrame>) {
 
 #[test]
 fn frames_have_the_documented_bytes() {
-    let ends = Ends::<0>::running(3, None);
+    let ends = Ends::running(CLASSIC);
     documented("CAN: the first hello of node 0", vec![ends.carried.borrow()[0].1]);
     let heartbeats = [1, 2].map(|to| [confirm(to, 5), append(to, 1, 9, 9, &[])]).concat();
     documented("CAN: round 5 and a heartbeat with commit index 9, for nodes 1 and 2", ends.check(0, &heartbeats));
@@ -26,7 +26,7 @@ fn frames_have_the_documented_bytes() {
     documented("CAN: in full, node 1 grants node 2 a pre-vote for term 8", pre_vote(8));
     documented("CAN: as changes, the same for term 9", pre_vote(9));
 
-    let (ends, heartbeat) = (Ends::<12>::running(3, None), &heartbeats[..2]);
+    let (ends, heartbeat) = (Ends::running(CLASSIC.sealed()), &heartbeats[..2]);
     documented("CAN with tags: round 5 and the heartbeat, numbers 3 and 4, for node 1", ends.check(0, heartbeat));
     documented("CAN with tags: entry 10, number 5 for node 1 and number 3 for node 2", ends.check(0, &entries));
 }

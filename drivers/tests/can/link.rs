@@ -11,23 +11,23 @@ const KEY: [u8; 16] = *b"a key for tests!";
 /// All messages that nodes have sent, without their seals.
 pub type Sent = &'static RefCell<HashSet<Vec<u8>>>;
 
-/// A transport whose messages have a seal of `TRAILER` bytes.
+/// The transport of a node, and a function that returns its status.
 #[derive(Clone, Copy)]
-pub struct Link<const TRAILER: usize = 0> {
-    pub transport: Boxed<TRAILER>,
+pub struct Link {
+    pub transport: Boxed,
     pub status: &'static dyn Fn() -> CanStatus,
 }
 
-impl<const TRAILER: usize> Link<TRAILER> {
+impl Link {
     pub fn new<T: Transport + 'static>(transport: T, status: fn(&T) -> CanStatus) -> Self {
         let transport = &*leak(transport);
         Self { transport: Boxed::new(transport), status: leak(move || status(transport)) }
     }
 
     /// Returns the transport with a check that it never fails, and delivers only what was sent.
-    pub fn checked(self, sent: Sent) -> Boxed<TRAILER> {
+    pub fn checked(self, sent: Sent) -> Boxed {
         let noting = self.transport.sending(async move |link, peer, frame| {
-            sent.borrow_mut().insert(frame[..frame.len() - TRAILER].to_vec());
+            sent.borrow_mut().insert(frame[..frame.len() - link.trailer].to_vec());
             link.send(peer, frame).await.map_err(|error| panic!("the bus is no reason to fail: {error}"))
         });
         noting.receiving(async move |link, buffer| {
@@ -45,23 +45,23 @@ impl Setup {
         can.inspect(|can| self.fault.into_iter().for_each(|fault| can.plant(fault))).unwrap()
     }
 
-    /// Returns the transport for CAN, with short tags if it has a seal.
-    pub fn link<const TRAILER: usize>(self, node: usize, port: impl CanPort + 'static) -> Link<TRAILER> {
-        if const { TRAILER == 0 } {
+    /// Returns the transport for CAN, with short tags if the nodes are sealed.
+    pub fn link(self, node: usize, port: impl CanPort + 'static) -> Link {
+        if !self.is_sealed {
             return Link::new(self.can(node, port), Can::status);
         }
         let sealed = SealedCan::<_, _, _, 7>::new(self.can(node, port), clock(), &self.config(node), SipMac, KEY);
         Link::new(sealed.unwrap(), |sealed| sealed.can().status())
     }
 
-    /// Puts `Sealed` on top of a link.
-    pub fn seal(self, node: usize, link: Link) -> Link<SEAL> {
-        let sealed = Sealed::<NoopRawMutex, _, _, 6>::new(link.transport, clock(), &self.config(node), SipMac, KEY);
-        Link::new(sealed.unwrap(), |_| CanStatus::default())
+    /// Puts `Sealed` on top of a link, if the nodes are sealed.
+    pub fn seal(self, node: usize, link: Link) -> Link {
+        let sealed = || Sealed::<NoopRawMutex, _, _, 6>::new(link.transport, clock(), &self.config(node), SipMac, KEY);
+        if self.is_sealed { Link { transport: Boxed::new(sealed().unwrap()), ..link } } else { link }
     }
 
-    pub fn fragment_link(self, _: usize, port: Port) -> Link {
-        if self.format == Format::Classic { fragments::<8>(port) } else { fragments::<64>(port) }
+    pub fn fragment_link(self, node: usize, port: Port) -> Link {
+        self.seal(node, if self.format == Format::Classic { fragments::<8>(port) } else { fragments::<64>(port) })
     }
 }
 
@@ -91,7 +91,7 @@ impl Transport for Datagrams {
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, ()> {
-        let mut port = self.1.clone();
+        let mut port = self.1;
         let frame = poll_fn(|cx| port.poll_receive(cx)).await;
         buffer[..frame.data().len()].copy_from_slice(frame.data());
         Ok(frame.data().len())

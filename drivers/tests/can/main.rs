@@ -39,5 +39,5 @@ use quoring_kit::*;
 use crate::bench::{Bench, CLASSIC, FD, Setup};
 use crate::bus::{Bus, Controller, Noise, Order, Port, extended, standard};
 use crate::link::Link;
-use crate::pair::{End, Ends, append, confirm, confirm_response, flipped, message, response};
+use crate::pair::{End, Ends, PAIR, append, confirm, confirm_response, flipped, message, response};
 use crate::timing::Format;

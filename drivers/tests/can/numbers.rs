@@ -21,29 +21,25 @@ const RATES: [(&str, Setup); 4] = [
 
 #[test]
 fn three_nodes_need_few_frames() {
-    type Measure = fn(Setup, bool) -> f64;
-    fn plain(setup: Setup, is_new: bool) -> Bench {
-        if is_new { setup.plain() } else { setup.start(Setup::fragment_link) }
-    }
-    fn sealed(setup: Setup, is_new: bool) -> Bench<SEAL> {
-        let on_fragments = |setup: Setup, node, port| setup.seal(node, setup.fragment_link(node, port));
-        if is_new { setup.sealed() } else { setup.start(on_fragments) }
-    }
-    // The most frames on CAN and on CAN FD.
-    let rows: [(&str, Measure, [f64; 2]); 8] = [
-        ("idle, a second", |s, new| plain(s, new).idle().0, [15.0, 15.0]),
-        ("idle with output lease", |s, new| plain(s.with_lease(), new).idle().0, [30.0, 30.0]),
-        ("idle with authentication", |s, new| sealed(s, new).idle().0, [20.0, 20.0]),
-        ("idle with authentication and lease", |s, new| sealed(s.with_lease(), new).idle().0, [40.0, 40.0]),
-        ("16 bytes from the leader", |s, new| plain(s, new).frames_of_command(16, Leader), [7.0, 4.0]),
-        ("16 bytes from a follower", |s, new| plain(s, new).frames_of_command(16, Follower), [14.0, 6.0]),
-        ("64 bytes from the leader", |s, new| plain(s, new).frames_of_command(64, Leader), [14.0, 5.0]),
-        ("16 bytes from the leader, authenticated", |s, new| sealed(s, new).frames_of_command(16, Leader), [9.0, 5.0]),
+    // With a lease, with authentication, the command, and the most frames on CAN and CAN FD.
+    let rows = [
+        ("idle, a second", false, false, None, [15.0, 15.0]),
+        ("idle with output lease", true, false, None, [30.0, 30.0]),
+        ("idle with authentication", false, true, None, [20.0, 20.0]),
+        ("idle with authentication and lease", true, true, None, [40.0, 40.0]),
+        ("16 bytes from the leader", false, false, Some((16, Leader)), [7.0, 4.0]),
+        ("16 bytes from a follower", false, false, Some((16, Follower)), [14.0, 6.0]),
+        ("64 bytes from the leader", false, false, Some((64, Leader)), [14.0, 5.0]),
+        ("16 bytes from the leader, authenticated", false, true, Some((16, Leader)), [9.0, 5.0]),
     ];
-    let rows = rows.map(|(name, measure, most)| {
-        let frames = [(CLASSIC, false), (CLASSIC, true), (FD, false), (FD, true)].map(|(s, new)| measure(s, new));
-        assert!(frames[1] <= most[0] && frames[3] <= most[1], "{name}: {frames:?}");
-        (name, frames.map(|frames| format!("{frames:.0}")).into())
+    let rows = rows.map(|(name, lease, is_sealed, command, most)| {
+        let frames = [CLASSIC, FD].map(|setup| Setup { lease, is_sealed, ..setup }).map(|setup| {
+            let measure =
+                |on: Bench| command.map_or_else(|| on.idle().0, |(len, from)| on.frames_of_command(len, from));
+            [measure(setup.start_with(Setup::fragment_link)), measure(setup.start())]
+        });
+        assert!(frames[0][1] <= most[0] && frames[1][1] <= most[1], "{name}: {frames:?}");
+        (name, frames.as_flattened().iter().map(|frames| format!("{frames:.0}")).collect())
     });
     publish("| frames of three nodes | CAN, `fragment` | CAN, `can` | CAN FD, `fragment` | CAN FD, `can` |", rows);
 }
@@ -52,9 +48,8 @@ fn three_nodes_need_few_frames() {
 fn an_idle_cluster_takes_little_of_the_bus() {
     let rows = RATES.map(|(name, setup)| {
         let lease = setup.with_lease();
-        let benches = [setup, lease, Setup { is_extended: true, ..lease }, Setup { nodes: 5, ..lease }];
-        let shares = benches.map(|setup| setup.plain().idle().1).into_iter().chain([lease.sealed().idle().1]);
-        let shares: Vec<_> = shares.collect();
+        let setups = [setup, lease, Setup { is_extended: true, ..lease }, Setup { nodes: 5, ..lease }, lease.sealed()];
+        let shares = setups.map(|setup| setup.start().idle().1);
         assert!(shares.iter().all(|share| *share < 5.0), "{shares:?}");
         (name, shares.iter().map(|share| format!("{share:.1}")).collect())
     });
@@ -68,10 +63,10 @@ fn commands_are_fast_beside_other_traffic() {
     let least = [[175.0, 110.0], [355.0, 220.0], [710.0, 450.0], [2200.0, 1150.0]];
     let rows = RATES.into_iter().zip(least).map(|((name, quiet), least)| {
         let busy = Setup { foreign: 60, ..quiet };
-        let speeds = [quiet.plain().speed::<1>(), busy.plain().speed::<1>()];
+        let speeds = [quiet.start().speed::<1>(), busy.start().speed::<1>()];
         assert!(speeds[0] >= least[0] && speeds[1] >= least[1], "{name}: {speeds:?}");
-        let others =
-            [busy.plain().speed::<8>(), busy.sealed().speed::<1>(), busy.start(Setup::fragment_link).speed::<1>()];
+        let fragments = busy.start_with(Setup::fragment_link).speed::<1>();
+        let others = [busy.start().speed::<8>(), busy.sealed().start().speed::<1>(), fragments];
         (name, speeds.iter().chain(&others).map(|speed| format!("{speed:.0}")).collect())
     });
     let head =
@@ -83,7 +78,7 @@ fn commands_are_fast_beside_other_traffic() {
 fn worst_failover(setup: Setup) -> u64 {
     let timeout = setup.timeout.unwrap();
     let failover = |seed| {
-        let bench = Setup { seed, ..setup }.plain();
+        let bench = Setup { seed, ..setup }.start();
         let leader = bench.leader();
         let term = leader.status().term;
         for number in quoring_kit::numbers(0..50) {
@@ -102,7 +97,7 @@ fn short_timeouts_give_a_fast_failover() {
         let quiet = Setup { timeout: Some(timeout), ..setup.with_lease() };
         let times = [quiet, Setup { foreign: 60, ..quiet }].map(worst_failover);
         assert!(times.iter().all(|time| *time <= 2 * timeout), "{name}: {times:?}");
-        let share = format!("{:.0}", quiet.plain().idle().1);
+        let share = format!("{:.0}", quiet.start().idle().1);
         (name, vec![timeout.to_string(), share, times[0].to_string(), times[1].to_string()])
     });
     publish("| with lease | election timeout, ms | % of the bus, idle | failover, ms | with 60 % in use |", rows);
@@ -112,8 +107,8 @@ fn short_timeouts_give_a_fast_failover() {
 fn larger_clusters_need_one_heartbeat_and_a_response_of_each_follower() {
     for nodes in [5, 7] {
         let setup = Setup { nodes, ..CLASSIC };
-        assert_eq!(setup.with_lease().plain().idle().0, 10.0 * nodes as f64);
-        assert_eq!(setup.plain().frames_of_command(16, Leader), 4.0 + nodes as f64);
+        assert_eq!(setup.with_lease().start().idle().0, 10.0 * nodes as f64);
+        assert_eq!(setup.start().frames_of_command(16, Leader), 4.0 + nodes as f64);
     }
 }
 
@@ -121,8 +116,8 @@ fn larger_clusters_need_one_heartbeat_and_a_response_of_each_follower() {
 #[test]
 fn nodes_of_one_future_are_as_quiet() {
     let setup = Setup { is_one_future: true, ..CLASSIC };
-    assert_eq!((setup.with_lease().plain().idle().0, setup.with_lease().sealed().idle().0), (30.0, 40.0));
-    let bench = setup.plain();
+    assert_eq!([setup, setup.sealed()].map(|setup| setup.with_lease().start().idle().0), [30.0, 40.0]);
+    let bench = setup.start();
     assert_eq!([Leader, Follower].map(|from| bench.frames_of_command(16, from)), [7.0, 14.0]);
 }
 
@@ -130,7 +125,7 @@ fn nodes_of_one_future_are_as_quiet() {
 #[test]
 fn a_cluster_is_as_quiet_after_a_restart() {
     for (setup, frames) in [(CLASSIC, 15.0), (CLASSIC.with_lease(), 30.0)] {
-        let bench = setup.plain();
+        let bench = setup.start();
         let [_, follower, _] = bench.roles();
         for pause in [0, 100, 250, 350, 3000] {
             bench.power_off(follower);
@@ -143,7 +138,7 @@ fn a_cluster_is_as_quiet_after_a_restart() {
 
 #[test]
 fn nodes_that_are_off_cause_little_traffic() {
-    let bench = CLASSIC.plain();
+    let bench = CLASSIC.start();
     bench.power_off(bench[2]);
     assert!(bench.idle_traffic().0 <= 10.0, "a new cluster that waits for a node");
     bench[2].reboot();

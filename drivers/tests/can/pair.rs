@@ -2,9 +2,12 @@
 
 use embassy_futures::poll_once;
 use quoring::DEFAULT_CRC32C;
-use quoring_ring::{Checksum, Header, Kind};
+use quoring_ring::Kind;
 
 use crate::*;
+
+/// A leader and one follower.
+pub const PAIR: Setup = Setup { nodes: 2, ..CLASSIC };
 
 /// The frames that a transport has sent, and those that it will receive.
 #[derive(Clone, Default)]
@@ -26,13 +29,13 @@ impl CanPort for Queues {
 }
 
 /// The transport of one node.
-pub struct End<const TRAILER: usize> {
-    link: Link<TRAILER>,
+pub struct End {
+    link: Link,
     queues: Queues,
 }
 
-impl<const TRAILER: usize> End<TRAILER> {
-    /// Creates a transport, with short tags if it has a seal. It has finished listening.
+impl End {
+    /// Creates a transport that has finished listening.
     pub fn new(setup: Setup, node: usize, incarnation: u32) -> Self {
         let queues = Queues::default();
         let end = Self { link: setup.link(node, queues.clone()), queues };
@@ -71,21 +74,21 @@ impl<const TRAILER: usize> End<TRAILER> {
 }
 
 /// The transports of a leader, node 0, and its followers.
-pub struct Ends<const TRAILER: usize> {
-    pub ends: Vec<End<TRAILER>>,
+pub struct Ends {
+    pub ends: Vec<End>,
     /// All frames that were carried, each with its sender.
     pub carried: RefCell<Vec<(usize, CanFrame)>>,
 }
 
-impl<const TRAILER: usize> Ends<TRAILER> {
+impl Ends {
     /// Creates them, and carries the messages of a first heartbeat. The next ones can be short.
-    pub fn running(nodes: usize, fault: Option<CanFault>) -> Self {
+    pub fn running(setup @ Setup { nodes, is_sealed, .. }: Setup) -> Self {
         reset_time();
-        let ends = (0..nodes).map(|node| End::new(Setup { nodes, fault, ..CLASSIC }, node, 2)).collect();
+        let ends = (0..nodes).map(|node| End::new(setup, node, 2)).collect();
         let ends = Self { ends, carried: RefCell::default() };
         ends.settle();
         // A hello of the seal takes the place of this message.
-        assert!(TRAILER == 0 || (1..nodes as u8).all(|to| ends.carry(0, &[confirm(to, 0)]).concat().is_empty()));
+        assert!(!is_sealed || (1..nodes as u8).all(|to| ends.carry(0, &[confirm(to, 0)]).concat().is_empty()));
         for to in 1..nodes as u8 {
             ends.check(0, &[confirm(to, 4), append(to, 1, 9, 9, &[])]);
             ends.check(to.into(), &[confirm_response(to, 4), response(to, 1, 9, 4096)]);
@@ -120,7 +123,7 @@ impl<const TRAILER: usize> Ends<TRAILER> {
 
     fn broadcast(&self, from: usize, frames: &[CanFrame]) -> Vec<Vec<Vec<u8>>> {
         self.carried.borrow_mut().extend(frames.iter().map(|frame| (from, *frame)));
-        let receive = |(node, end): (usize, &End<TRAILER>)| if node == from { Vec::new() } else { end.receive(frames) };
+        let receive = |(node, end): (usize, &End)| if node == from { Vec::new() } else { end.receive(frames) };
         self.ends.iter().enumerate().map(receive).collect()
     }
 }
@@ -135,14 +138,8 @@ pub fn message(kind: u8, [from, to]: [u8; 2], words: &[u32]) -> Vec<u8> {
 /// Returns an append of node 0 after the acknowledged entry `prev`. Without commands it is a
 /// heartbeat.
 pub fn append(to: u8, pipeline: u32, prev: u32, commit: u32, commands: &[&[u8]]) -> Vec<u8> {
-    let mut records = Vec::new();
-    for (index_low, command) in (prev + 1..).zip(commands) {
-        let mut header =
-            Header { checksum: 0, term: 7, index_low, len: command.len() as u16, kind: Kind::Command, flags: 0 };
-        header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, command);
-        records.extend(header.encode().iter().chain(*command));
-        records.resize(records.len().next_multiple_of(16), 0);
-    }
+    let records = (prev + 1..).zip(commands).flat_map(|(index, command)| record(Kind::Command, 7, index, 0, command));
+    let records: Vec<_> = records.collect();
     let flags = if commands.is_empty() { 3 } else { 2 };
     [message(5, [0, to], &[prev, 0, commit, 0, 7, pipeline, records.len() as u32 | flags << 16, 0]), records].concat()
 }

@@ -1,30 +1,27 @@
 //! Clusters on the port for FDCAN of the STM32G474, and on one like that for `esp-hal`.
 
-use crate::can::CanConfigurator;
 use crate::*;
 
 quoring::transport::can::fdcan_port!(fdcan);
 
-/// Replaces the port of the model by that for FDCAN.
-fn fdcan_port(setup: Setup, port: Port) -> fdcan::Port {
-    let driver = CanConfigurator::new(leak(port.bus), port.place);
-    fdcan::Port::start(driver, leak(fdcan::queues()), setup.can_config(), 2_000_000)
+/// Returns the transport of a node on the port for FDCAN.
+fn on_fdcan(setup: Setup, node: usize, port: Port) -> Link {
+    setup.link(node, fdcan::Port::start(can::Driver::new(port), leak(fdcan::queues()), setup.can_config(), 2_000_000))
 }
 
 #[test]
 fn the_port_for_fdcan_works_on_classic_can_and_with_29_bits() {
-    let setup = Setup { is_extended: true, ..CLASSIC };
-    let bench = setup.start::<0>(|setup, node, port| setup.link(node, fdcan_port(setup, port)));
+    let bench = Setup { is_extended: true, ..CLASSIC }.start_with(on_fdcan);
     assert_eq!(bench.frames_of_command(16, Role::Leader), 7.0);
 }
 
 #[test]
 fn the_port_of_the_stm32g474_runs_on_a_model_of_its_driver() {
-    let (setup, usual) = (Setup { foreign: 30, is_one_future: true, ..FD }, FD.sealed().idle().1);
+    let (setup, usual) = (Setup { foreign: 30, is_one_future: true, ..FD }, FD.sealed().start().idle().1);
     let example = include_str!("../../examples/chips/stm32g474/src/main.rs");
     assert_eq!(setup.can_config(), CanConfig::standard(0x680, 500_000).with_fd());
     assert!(example.contains("CanConfig::standard(0x680, 500_000).with_fd()") && example.contains("BUS, 2_000_000)"));
-    let bench = setup.start::<SEAL>(|setup, node, port| setup.link(node, fdcan_port(setup, port)));
+    let bench = setup.sealed().start_with(on_fdcan);
     // As short as on the port of the model, so the frames switch to the faster bit rate.
     let (frames, share) = bench.idle();
     assert!(frames == 20.0 && share < 1.1 * usual, "{frames}, {share}");
@@ -52,10 +49,10 @@ fn the_port_of_the_stm32g474_runs_on_a_model_of_its_driver() {
 /// As the port for `esp-hal`: one mailbox, and the transport must use its clock to fill it.
 #[test]
 fn a_port_that_wakes_no_sender_is_almost_as_fast() {
-    let bench = Setup { bit_rate: 250_000, ..CLASSIC }.plain();
+    let bench = Setup { bit_rate: 250_000, ..CLASSIC }.start();
     for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
         (controller.mailboxes, controller.wakes_sender) = (1, false);
     }
     assert_eq!(bench.idle().0, 15.0);
-    assert!(bench.speed::<1>() > 0.7 * bench.setup.plain().speed::<1>());
+    assert!(bench.speed::<1>() > 0.7 * bench.setup.start().speed::<1>());
 }

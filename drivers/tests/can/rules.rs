@@ -11,14 +11,14 @@ fn an_entry_that_was_damaged_in_the_leader_arrives_damaged() {
     let mut damaged = append(1, 1, 9, 9, &[b"on"]);
     damaged[64] ^= 1;
     let messages = [damaged];
-    assert_eq!(Ends::<0>::running(2, None).carry(0, &messages)[1], messages);
-    assert_ne!(Ends::<0>::running(2, Some(CanFault::NoComparison)).carry(0, &messages)[1], messages);
+    assert_eq!(Ends::running(PAIR).carry(0, &messages)[1], messages);
+    assert_ne!(Ends::running(Setup { fault: Some(CanFault::NoComparison), ..PAIR }).carry(0, &messages)[1], messages);
 }
 
 #[test]
 fn the_first_append_that_arrives_of_a_pipeline_is_in_full() {
     for (fault, pipeline) in [(None, 2), (Some(CanFault::AnyPipeline), 1)] {
-        let ends = Ends::<0>::running(2, fault);
+        let ends = Ends::running(Setup { fault, ..PAIR });
         let _lost = ends.ends[0].send(&[append(1, 2, 9, 9, &[])]);
         assert_eq!(ends.carry(0, &[append(1, 2, 9, 9, &[])])[1], [append(1, pipeline, 9, 9, &[])]);
     }
@@ -26,7 +26,7 @@ fn the_first_append_that_arrives_of_a_pipeline_is_in_full() {
 
 #[test]
 fn the_response_to_a_snapshot_does_not_count_as_one_to_an_append() {
-    let ends = Ends::<0>::running(2, None);
+    let ends = Ends::running(PAIR);
     let _lost = ends.ends[0].send(&[append(1, 2, 9, 9, &[])]);
     ends.check(0, &[message(8, [0, 1], &[0; 16])]);
     ends.check(1, &[response(1, 2, 9, 4096)]);
@@ -35,7 +35,7 @@ fn the_response_to_a_snapshot_does_not_count_as_one_to_an_append() {
 
 #[test]
 fn an_overtaken_append_does_not_bring_its_pipeline_back() {
-    let ends = Ends::<0>::running(2, None);
+    let ends = Ends::running(PAIR);
     let late = ends.ends[0].send(&[append(1, 2, 9, 9, &[])]);
     ends.check(0, &[append(1, 3, 9, 9, &[])]);
     ends.check(1, &[response(1, 3, 9, 4096)]);
@@ -45,7 +45,7 @@ fn an_overtaken_append_does_not_bring_its_pipeline_back() {
 
 #[test]
 fn after_a_lost_message_the_next_but_one_is_in_full() {
-    let ends = Ends::<0>::running(2, None);
+    let ends = Ends::running(PAIR);
     let _lost = ends.ends[0].send(&[append(1, 1, 9, 9, &[b"on"])]);
     assert!(ends.carry(0, &[append(1, 1, 10, 9, &[])])[1].is_empty());
     assert_eq!(ends.check(0, &[append(1, 1, 10, 9, &[])]).len(), 8);
@@ -54,24 +54,22 @@ fn after_a_lost_message_the_next_but_one_is_in_full() {
 
 #[test]
 fn one_frame_is_for_seven_followers() {
-    let ends = Ends::<0>::running(8, None);
+    let ends = Ends::running(Setup { nodes: 8, ..PAIR });
     let heartbeats: Vec<_> = (1..8).flat_map(|to| [confirm(to, 5), append(to, 1, 9, 9, &[])]).collect();
     assert_eq!(ends.check(0, &heartbeats).len(), 1);
     let entries: Vec<_> = (1..8).map(|to| append(to, 1, 9, 9, &[&[7; 16]])).collect();
     assert_eq!(ends.check(0, &entries).len(), 4);
-    assert_eq!(Ends::<12>::running(8, None).check(0, &entries).len(), 9);
+    assert_eq!(Ends::running(Setup { nodes: 8, ..PAIR.sealed() }).check(0, &entries).len(), 9);
     assert_eq!(ends.check(7, &[confirm_response(7, 5), response(7, 1, 10, 4096)]).len(), 1);
 }
 
 #[test]
 fn any_bytes_arrive_unchanged() {
-    fn check<const TRAILER: usize>() {
-        let (ends, mut random) = (Ends::<TRAILER>::running(2, None), Random::new(3));
+    for setup in [PAIR, PAIR.sealed()] {
+        let (ends, mut random) = (Ends::running(setup), Random::new(3));
         for len in (24..=256).chain(24..=64) {
             // Of each kind, with a header that may be right.
-            let mut bytes = message(random.below(25) as u8, [0, 1], &[]);
-            bytes.extend(random.frame(len - 16));
-            ends.check(0, &[bytes]);
+            ends.check(0, &[[message(random.below(25) as u8, [0, 1], &[]), random.frame(len - 16)].concat()]);
         }
         // Numbers that jump, and that wrap in their low bits.
         let (mut matched, mut credit) = (9, 4096);
@@ -81,32 +79,27 @@ fn any_bytes_arrive_unchanged() {
             ends.check(1, &[response(1, 1, matched, credit)]);
         }
     }
-    check::<0>();
-    check::<12>();
 }
 
 #[test]
 fn no_flipped_bit_gives_another_message() {
-    fn check<const TRAILER: usize>(sent: &[Vec<u8>]) {
-        let frames = Ends::<TRAILER>::running(2, None).check(0, sent);
+    let all = [&[confirm(1, 5), append(1, 1, 9, 8, &[])][..], &[append(1, 1, 9, 9, &[b"on"])], &[confirm(1, 99)]];
+    for (setup, sent) in all.into_iter().flat_map(|sent| [(PAIR, sent), (PAIR.sealed(), sent)]) {
+        let frames = Ends::running(setup).check(0, sent);
         for (place, frame) in frames.iter().enumerate() {
             for bit in 0..8 * frame.data().len() {
-                let (ends, mut frames) = (Ends::<TRAILER>::running(2, None), frames.clone());
+                let (ends, mut frames) = (Ends::running(setup), frames.clone());
                 frames[place] = flipped(frame, bit / 8, 1 << (bit % 8));
                 assert!(ends.ends[1].receive(&frames).iter().all(|message| sent.contains(message)));
             }
         }
     }
-    for sent in [&[confirm(1, 5), append(1, 1, 9, 8, &[])][..], &[append(1, 1, 9, 9, &[b"on"])], &[confirm(1, 99)]] {
-        check::<0>(sent);
-        check::<12>(sent);
-    }
 }
 
 #[test]
 fn random_frames_give_no_message_and_the_link_recovers() {
-    fn check<const TRAILER: usize>() {
-        let (ends, mut random) = (Ends::<TRAILER>::running(2, None), Random::new(7));
+    for setup in [PAIR, PAIR.sealed()] {
+        let (ends, mut random) = (Ends::running(setup), Random::new(7));
         for _ in 0..100 {
             let frame = |_| {
                 let len = [8, 8, 4, random.below(65)][random.below(4)];
@@ -120,8 +113,6 @@ fn random_frames_give_no_message_and_the_link_recovers() {
             sleep(ms(100));
         }
     }
-    check::<0>();
-    check::<12>();
 }
 
 #[test]

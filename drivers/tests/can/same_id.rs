@@ -4,33 +4,26 @@ use quoring::Halt;
 
 use crate::*;
 
-/// The function for the link of a node on a controller.
-type Connect<const TRAILER: usize> = fn(Setup, usize, Port) -> Link<TRAILER>;
-
 /// Starts a blank board with the id of `node`, on the same bus. Returns its bench, too.
-fn spare<const TRAILER: usize>(
-    bench: &Bench<TRAILER>,
-    node: usize,
-    link: Connect<TRAILER>,
-) -> (Bench<TRAILER>, Member<Boxed<TRAILER>>) {
-    let (setup, own) = (bench.setup, Setup { seed: bench.setup.seed + 99, ..bench.setup });
-    let spares = own.start_on(bench.bus, bench.sent, move |_, bus| link(setup, node, setup.port(8, bus)));
+fn spare(bench: &Bench, node: usize, link: fn(Setup, usize, Port) -> Link) -> (Member<MIXED>, Bench) {
+    let Bench { setup, bus, sent, .. } = *bench;
+    let connect = Box::new(move |_| link(setup, node, setup.port(8, bus)));
+    let spares = Setup { seed: setup.seed + 99, ..setup }.start_on(bus, sent, connect);
     spares.iter().filter(|other| other.number != node).for_each(|other| other.kill());
-    let spare = spares[node];
-    (spares, spare)
+    (spares[node], spares)
 }
 
 /// Checks that a spare board halts because of its id, while the cluster serves clients.
-fn assert_gives_way<const TRAILER: usize>(bench: &Bench<TRAILER>, spare: Member<Boxed<TRAILER>>) {
+fn assert_gives_way(bench: &Bench, spare: Member<MIXED>) {
     assert!(bench.with_clients(|| assert!(until(|| !spare.runs()) <= ms(30_000))) > 0);
     assert_eq!((spare.halted(), bench[spare.number].halted()), (Some(Halt::DuplicateId), None));
 }
 
 #[test]
 fn a_second_node_with_an_id_stops_before_it_sends_a_frame() {
-    let bench = CLASSIC.plain();
+    let bench = CLASSIC.start();
     let [_, node, _] = bench.roles();
-    let (spares, spare) = spare(&bench, node.number, Setup::link);
+    let (spare, spares) = spare(&bench, node.number, Setup::link);
     sleep(ms(1000));
     let status = spares.can_status(spare);
     assert!(status.duplicate_id_frames > 0 && status.is_listening, "{status:?}");
@@ -42,31 +35,32 @@ fn a_second_node_with_an_id_stops_before_it_sends_a_frame() {
 #[test]
 fn a_second_node_that_has_not_listened_gives_way() {
     for seed in 1..=8 {
-        let (bench, node) = (Setup { seed, lease: seed % 2 == 0, ..CLASSIC }.plain(), seed as usize % 3);
+        let (bench, node) = (Setup { seed, lease: seed % 2 == 0, ..CLASSIC }.start(), seed as usize % 3);
         sleep(ms(4000));
         let deaf = |setup, node, port| Setup { fault: Some(CanFault::NoListening), ..setup }.link(node, port);
-        assert_gives_way(&bench, spare(&bench, node, deaf).1);
+        assert_gives_way(&bench, spare(&bench, node, deaf).0);
         assert!(bench.can_status(bench[node]).duplicate_id_frames > 0);
     }
 }
 
 #[test]
 fn a_second_sealed_node_with_an_id_is_stopped_by_its_peers() {
-    let links: [Connect<SEAL>; 2] = [Setup::link, |setup, node, port| setup.seal(node, setup.link(node, port))];
-    for (seed, link) in (1..=3).flat_map(|seed| links.map(|link| (seed, link))) {
-        let bench = Setup { seed, ..CLASSIC }.start(link);
+    let in_full = |setup: Setup, node, port| setup.seal(node, Setup { is_sealed: false, ..setup }.link(node, port));
+    for (seed, link) in (1..=3).flat_map(|seed| [Setup::link, in_full].map(|link| (seed, link))) {
+        let bench = Setup { seed, ..CLASSIC.sealed() }.start_with(link);
         bench.leader();
-        assert_gives_way(&bench, spare(&bench, seed as usize % 3, link).1);
+        assert_gives_way(&bench, spare(&bench, seed as usize % 3, link).0);
     }
 }
 
 #[test]
 fn of_two_nodes_with_an_id_that_start_together_one_stops() {
-    fn collisions<const TRAILER: usize>(setup: Setup) -> u32 {
-        let bench = setup.start::<TRAILER>(Setup::link);
+    let mut collisions = 0;
+    for (seed, is_sealed) in (1..=6).flat_map(|seed| [(seed, false), (seed, true)]) {
+        let bench = Setup { seed, is_sealed, lease: seed % 2 == 0, ..CLASSIC }.start();
         let [_, node, other] = bench.roles();
         node.reboot();
-        let mut twins = [node, spare(&bench, node.number, Setup::link).1];
+        let mut twins = [node, spare(&bench, node.number, Setup::link).0];
         assert!(until(|| twins.iter().any(|twin| !twin.runs())) <= ms(30_000));
         sleep(ms(5000));
         twins.sort_by_key(|twin| twin.runs());
@@ -74,17 +68,15 @@ fn of_two_nodes_with_an_id_that_start_together_one_stops() {
         other.open_session().propose(b"on").wait().unwrap();
         sleep(ms(500));
         assert_eq!(twins[1].history(), "on");
-        bench.bus.wires().collisions
+        collisions += bench.bus.wires().collisions;
     }
-    let setups = (1..=6).map(|seed| Setup { seed, lease: seed % 2 == 0, ..CLASSIC });
-    let all = setups.map(|setup| collisions::<0>(setup) + collisions::<SEAL>(setup));
-    assert!(all.sum::<u32>() > 0);
+    assert!(collisions > 0);
 }
 
 /// Nor do many in a short time.
 #[test]
 fn a_few_frames_with_its_identifier_do_not_stop_a_node() {
-    let bench = CLASSIC.plain();
+    let bench = CLASSIC.start();
     for (rounds, frames) in [(10, 1), (1, 100)] {
         for _ in 0..rounds {
             (0..frames).for_each(|_| bench.bus.inject(CanFrame::new(standard(0x688), &[0xFF; 8])));

@@ -103,7 +103,7 @@ impl embedded_can::nb::Can for Driver {
 fn a_driver_without_interrupts_loses_nothing() {
     let setup = Setup { bit_rate: 125_000, timeout: Some(250), ..CLASSIC };
     let polled = |port| PolledPort::new(Driver(port), |driver| driver.0.state());
-    let bench = setup.start::<0>(move |setup, node, port| setup.link(node, polled(port)));
+    let bench = setup.start_with(move |setup, node, port| setup.link(node, polled(port)));
     for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
         (controller.order, controller.depth) = (Order::IdThenAge, 3);
     }

@@ -2,32 +2,28 @@
 
 use crate::*;
 
-type Sealed = Ends<12>;
-
 /// The byte of a leader's single frame that has the commit index.
 const COMMIT: usize = 2;
 
-#[test]
-fn a_changed_short_message_is_refused() {
-    for (fault, accepted) in [(None, 0), (Some(CanFault::NoCheck), 1)] {
-        let ends = Sealed::running(2, fault);
-        let [frame] = ends.ends[0].send(&[append(1, 1, 9, 9, &[])])[..] else { panic!("one frame") };
-        assert_eq!(ends.ends[1].receive(&[flipped(&frame, COMMIT, 1)]).len(), accepted);
-    }
+fn sealed(fault: Option<CanFault>) -> Ends {
+    Ends::running(Setup { fault, ..PAIR.sealed() })
 }
 
 #[test]
-fn the_tag_of_a_frame_covers_both_of_its_messages() {
-    for (fault, accepted) in [(None, 0), (Some(CanFault::FirstTagOnly), 2)] {
-        let ends = Sealed::running(2, fault);
-        let [frame] = ends.ends[0].send(&[confirm(1, 5), append(1, 1, 9, 9, &[])])[..] else { panic!("one frame") };
-        assert_eq!(ends.ends[1].receive(&[flipped(&frame, COMMIT, 1)]).len(), accepted);
+fn a_changed_short_message_is_refused_also_if_it_is_the_second_one_in_its_frame() {
+    let both = [confirm(1, 5), append(1, 1, 9, 9, &[])];
+    for (sent, fault) in [(&both[1..], CanFault::NoCheck), (&both[..], CanFault::FirstTagOnly)] {
+        for (fault, accepted) in [(None, 0), (Some(fault), sent.len())] {
+            let ends = sealed(fault);
+            let [frame] = ends.ends[0].send(sent)[..] else { panic!("one frame") };
+            assert_eq!(ends.ends[1].receive(&[flipped(&frame, COMMIT, 1)]).len(), accepted);
+        }
     }
 }
 
 #[test]
 fn a_frame_for_one_follower_is_refused_by_another() {
-    let ends = Sealed::running(3, None);
+    let ends = Ends::running(CLASSIC.sealed());
     let [frame] = ends.ends[0].send(&[append(1, 1, 9, 9, &[])])[..] else { panic!("one frame") };
     assert!(ends.ends[2].receive(&[flipped(&frame, 1, 0b110)]).is_empty());
     assert_eq!(ends.ends[2].status().wrong_tags, 1);
@@ -38,7 +34,7 @@ fn a_frame_for_one_follower_is_refused_by_another() {
 fn a_short_message_is_accepted_once() {
     for fault in [None, Some(CanFault::OldNumbers)] {
         for later in 0..24 {
-            let (ends, heartbeat) = (Sealed::running(2, fault), [append(1, 1, 9, 9, &[])]);
+            let (ends, heartbeat) = (sealed(fault), [append(1, 1, 9, 9, &[])]);
             let frames = ends.check(0, &heartbeat);
             (0..later).for_each(|_| assert_eq!(ends.check(0, &heartbeat).len(), 1));
             // The window of `Sealed` refuses an old number, too. Only that feature can remove it.
@@ -54,9 +50,9 @@ fn a_short_message_is_accepted_once() {
 fn a_recording_is_refused_after_a_restart() {
     // A node takes a new incarnation at each start. With the old one, the recording works.
     for (incarnation, accepted) in [(3, 0), (2, 3)] {
-        let ends = Sealed::running(2, None);
+        let ends = sealed(None);
         assert_eq!(ends.check(0, &[append(1, 1, 9, 9, &[])]).len(), 1);
-        let restarted = End::<12>::new(Setup { nodes: 2, ..CLASSIC }, 1, incarnation);
+        let restarted = End::new(PAIR.sealed(), 1, incarnation);
         let recording = ends.carried.take().into_iter().filter(|(from, _)| *from == 0);
         assert_eq!(recording.flat_map(|(_, frame)| restarted.receive(&[frame])).count(), accepted);
     }
@@ -64,7 +60,7 @@ fn a_recording_is_refused_after_a_restart() {
 
 /// Sends a wrong tag every 100 ms for three minutes. Before each one, an earlier message in full
 /// restores the history. Returns how many tags were checked.
-fn wrong_tags(ends: &Sealed) -> u32 {
+fn wrong_tags(ends: Ends) -> u32 {
     let full: Vec<CanFrame> = ends.check(0, &[append(1, 2, 9, 9, &[])]);
     ends.check(1, &[response(1, 2, 9, 4096)]);
     let [short] = ends.check(0, &[append(1, 2, 9, 9, &[])])[..] else { panic!("one frame") };
@@ -77,13 +73,12 @@ fn wrong_tags(ends: &Sealed) -> u32 {
 
 #[test]
 fn a_node_checks_16_wrong_tags_a_minute() {
-    assert_eq!(wrong_tags(&Sealed::running(2, None)), 3 * 16);
-    assert_eq!(wrong_tags(&Sealed::running(2, Some(CanFault::NoTagLimit))), 1800);
+    assert_eq!([None, Some(CanFault::NoTagLimit)].map(|fault| wrong_tags(sealed(fault))), [3 * 16, 1800]);
 }
 
 #[test]
 fn a_cluster_goes_on_in_full_while_short_tags_are_refused() {
-    let bench = CLASSIC.with_lease().sealed();
+    let bench = CLASSIC.with_lease().sealed().start();
     let [leader, follower, _] = bench.roles();
     let (term, mut numbers) = (leader.status().term, (0..16).cycle());
     // Heartbeats with each number in turn, and a wrong tag.

@@ -17,23 +17,19 @@ fn both<const SIZE: usize>(setup: Setup, node: usize, port: Port) -> Link {
     port.bus.controller(node).filter = None;
     let can = leak(setup.can(node, port));
     let both = CanWithFragments::<_, _, _, SIZE, 272, 3>::new(can, fragment_id, Box::leak(Box::default()));
-    Link::new(both, |both| both.can().status())
-}
-
-fn link(firmware: Firmware, setup: Setup, node: usize, port: Port) -> Link {
-    match firmware {
-        Firmware::Fragments => setup.fragment_link(node, port),
-        Firmware::Both if setup.format == Format::Classic => both::<8>(setup, node, port),
-        Firmware::Both => both::<64>(setup, node, port),
-        Firmware::Can => setup.link(node, port),
-    }
+    setup.seal(node, Link::new(both, |both| both.can().status()))
 }
 
 /// Installs each firmware node by node while clients send commands. Returns the frames a second
 /// after each round.
-fn update<const TRAILER: usize>(setup: Setup, link: fn(Firmware, Setup, usize, Port) -> Link<TRAILER>) -> [f64; 4] {
+fn update(setup: Setup) -> [f64; 4] {
     let (installed, mut commands) = (shared::<[Cell<Firmware>; 3]>(), 0);
-    let bench = setup.with_lease().start(move |setup, node, port| link(installed[node].get(), setup, node, port));
+    let bench = setup.with_lease().start_with(move |setup, node, port| match installed[node].get() {
+        Firmware::Fragments => setup.fragment_link(node, port),
+        Firmware::Both if setup.format == Format::Classic => both::<8>(setup, node, port),
+        Firmware::Both => both::<64>(setup, node, port),
+        Firmware::Can => setup.link(node, port),
+    });
     bench.leader();
     let idle = [Firmware::Both, Firmware::Can, Firmware::Both, Firmware::Fragments].map(|firmware| {
         commands += bench.with_clients(|| {
@@ -56,15 +52,7 @@ fn update<const TRAILER: usize>(setup: Setup, link: fn(Firmware, Setup, usize, P
 
 #[test]
 fn no_command_is_lost_while_nodes_are_updated_and_taken_back() {
-    assert_eq!(update(Setup { bit_rate: 250_000, ..CLASSIC }, link), [30.0, 30.0, 30.0, 410.0]);
-    assert_eq!(update(FD, link), [30.0, 30.0, 30.0, 60.0]);
-}
-
-#[test]
-fn a_sealed_cluster_is_updated_in_the_same_steps() {
-    let idle = update(CLASSIC, |firmware, setup, node, port| match firmware {
-        Firmware::Can => setup.link(node, port),
-        _ => setup.seal(node, link(firmware, setup, node, port)),
-    });
-    assert_eq!(idle[1], 40.0);
+    assert_eq!(update(Setup { bit_rate: 250_000, ..CLASSIC }), [30.0, 30.0, 30.0, 410.0]);
+    assert_eq!(update(FD), [30.0, 30.0, 30.0, 60.0]);
+    assert_eq!(update(CLASSIC.sealed())[1], 40.0);
 }

@@ -113,7 +113,7 @@ impl Driver for &'static Chip {
 
 /// Lets three nodes agree over these transports, while packets are carried between their chips
 /// every 100 microseconds. Of `2 * one_of` packets, one is lost and one is damaged.
-pub(crate) fn agree_on_segment(chips: [&'static Chip; 3], transports: [impl Transport + 'static; 3], one_of: usize) {
+pub(crate) fn agree_on_segment(chips: [&'static Chip; 3], transports: [Boxed; 3], one_of: usize) {
     let (mut random, faults) = (Random::new(9), shared::<Cell<usize>>());
     executor().spawn(async move {
         loop {

@@ -4,10 +4,9 @@ use std::pin::Pin;
 use std::thread;
 
 use embassy_futures::select::{Either3, select, select_slice, select3};
-use embassy_net::udp::{PacketMetadata, UdpSocket};
 use embassy_net::{ConfigV6, IpEndpoint, Ipv4Address, Ipv4Cidr, Ipv6Address, Ipv6Cidr};
 use embassy_net::{Runner, Stack, StackResources, StaticConfigV4, StaticConfigV6};
-use embassy_time::{Timer, with_timeout};
+use embassy_time::{Instant, Timer, with_timeout};
 use futures_lite::future::block_on;
 use quoring::clock::embassy::EmbassyClock;
 use quoring::transport::embassy_udp::{Buffers, EmbassyUdp, Error};
@@ -47,10 +46,9 @@ fn ip(id: usize) -> Board {
 
 impl Board {
     fn new(id: usize, chip: &'static Chip) -> Self {
-        let config =
-            StaticConfigV4 { address: Ipv4Cidr::new(address(id), 24), gateway: None, dns_servers: Default::default() };
-        let (config, resources) = (embassy_net::Config::ipv4_static(config), leak(StackResources::<12>::new()));
-        let (stack, runner) = embassy_net::new(chip, config, resources, id as u64);
+        let (address, dns_servers) = (Ipv4Cidr::new(address(id), 24), Default::default());
+        let config = embassy_net::Config::ipv4_static(StaticConfigV4 { address, gateway: None, dns_servers });
+        let (stack, runner) = embassy_net::new(chip, config, leak(StackResources::<12>::new()), id as u64);
         Self { id, chip, stack, runner }
     }
 
@@ -120,13 +118,11 @@ fn frames_of_every_size_arrive() {
 /// The stack drops it without an error. The node must be able to count it as a failure.
 #[test]
 fn a_frame_that_is_too_long_for_ipv6_is_an_error() {
-    let (boards, address) =
-        ([0, 1].map(ethernet), |id: usize| Ipv6Address::new(0xFD00, 0, 0, 0, 0, 0, 0, 1 + id as u16));
+    let (boards, ips) = ([0, 1].map(ethernet), [1, 2].map(|host| Ipv6Address::new(0xFD00, 0, 0, 0, 0, 0, 0, host)));
     let [a, b] = [0, 1].map(|id| {
-        let config =
-            StaticConfigV6 { address: Ipv6Cidr::new(address(id), 64), gateway: None, dns_servers: Default::default() };
-        boards[id].stack.set_config_v6(ConfigV6::Static(config));
-        boards[id].to([(node_id(1 - id), (address(1 - id), PORT).into())])
+        let (address, dns_servers) = (Ipv6Cidr::new(ips[id], 64), Default::default());
+        boards[id].stack.set_config_v6(ConfigV6::Static(StaticConfigV6 { address, gateway: None, dns_servers }));
+        boards[id].to([(node_id(1 - id), (ips[1 - id], PORT).into())])
     });
     wired(boards, async {
         assert_eq!(a.send(node_id(1), &[7; 1453]).await, Err(Error::TooLarge(1453)));
@@ -193,11 +189,9 @@ fn sends_fail_without_an_address_or_a_running_stack() {
 /// covers: T1, T5
 #[test]
 fn a_frame_from_an_unknown_address_is_received() {
-    let boards = [0, 1].map(ip);
-    let (udp, packets) = (boards[0].udp::<2>(), leak([PacketMetadata::EMPTY]));
-    let mut sender = UdpSocket::new(boards[1].stack, &mut [], &mut [], packets, leak([0; 10]));
-    sender.bind(99).unwrap();
-    assert_eq!(wired(boards, join(sender.send_to(b"hello", endpoint(0)), next(&udp))), (Ok(()), b"hello".into()));
+    let boards = [0, 7].map(ip);
+    let [udp, stranger] = boards.each_ref().map(Board::udp::<2>);
+    assert_eq!(wired(boards, join(stranger.send(node_id(0), b"hello"), next(&udp))), (Ok(()), b"hello".into()));
 }
 
 /// covers: T1, T2, P1
@@ -210,7 +204,7 @@ fn three_nodes_agree_over_a_network_stack() {
         for mut board in boards {
             executor().spawn(async move { board.runner.run().await });
         }
-        agree_on_segment(chips, transports, one_of);
+        agree_on_segment(chips, transports.map(Boxed::new), one_of);
     }
 }
 
@@ -259,16 +253,14 @@ impl Platform for Firmware {
 fn election<const LIVE: usize, const PEERS: usize>(live: [usize; LIVE]) -> u64 {
     let (bootstrap, boards) = (Bootstrap { id: 1, voters: NodeSet::first(PEERS as u32 + 1) }, live.map(ethernet));
     let start = |board: &Board| {
-        let (config, store) =
-            (Config::new(node_id(board.id), CLUSTER, bootstrap.voters), Store::new(log(64 * 1024, 0), clock(), 1));
+        let config = Config::new(node_id(board.id), CLUSTER, bootstrap.voters);
+        let (store, link) = (Store::new(log(64 * 1024, 0), clock(), 1), Boxed::new(board.udp::<PEERS>()));
         store.write(&bootstrap.records(CLUSTER, DEFAULT_CRC32C));
-        let memory = leak(Resources::<Firmware, 256, 64, PEERS, 256, 16>::new());
-        let started = quoring::new(config, store, Boxed::new(board.udp::<PEERS>()), EmbassyClock, memory);
-        let (node, _, runner) = block_on(started).unwrap();
+        let memory = leak(Resources::<Firmware, 256, 64, 11, 256, 16>::new());
+        let (node, _, runner) = block_on(quoring::new(config, store, link, EmbassyClock, memory)).unwrap();
         (node, Box::pin(runner.run()))
     };
-    let ((nodes, mut runners), begin): ((Vec<_>, Vec<_>), _) =
-        (boards.iter().map(start).unzip(), std::time::Instant::now());
+    let ((nodes, mut runners), begin) = (boards.iter().map(start).unzip::<_, _, Vec<_>, Vec<_>>(), Instant::now());
     let elected = async {
         while !nodes.iter().any(|node| node.status().role == Role::Leader) {
             Timer::after_millis(10).await;
@@ -280,13 +272,9 @@ fn election<const LIVE: usize, const PEERS: usize>(live: [usize; LIVE]) -> u64 {
 
 /// covers: T6
 #[test]
-fn two_of_three_boards_elect_a_leader() {
-    let seconds = in_parallel([[1, 2], [0, 2], [0, 1]], election::<2, 2>);
-    assert!(seconds.iter().all(|seconds| *seconds < 10), "without 0, 1 and 2: {seconds:?}");
-}
-
-/// covers: T6
-#[test]
-fn seven_of_twelve_boards_elect_a_leader() {
+fn two_of_three_and_seven_of_twelve_boards_elect_a_leader() {
+    let of_three = thread::spawn(|| in_parallel([[1, 2], [0, 2], [0, 1]], election::<2, 2>));
     in_parallel([[5, 6, 7, 8, 9, 10, 11], [0, 1, 2, 3, 4, 5, 6], [2, 3, 4, 6, 7, 8, 9]], election::<7, 11>);
+    let seconds = of_three.join().unwrap();
+    assert!(seconds.iter().all(|seconds| *seconds < 10), "without 0, 1 and 2: {seconds:?}");
 }

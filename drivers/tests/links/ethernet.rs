@@ -302,6 +302,6 @@ fn three_nodes_agree_over_ethernet() {
     for (shares_waker, capacity, one_of) in [(true, 1, 20), (false, 1, 20), (true, 4, 1_000_000)] {
         reset_time();
         let boards = [0, 1, 2].map(|id| board(id, shares_waker, capacity));
-        agree_on_segment(boards.map(|board| board.chip), boards.map(|board| &board.transport), one_of);
+        agree_on_segment(boards.map(|board| board.chip), boards.map(|board| Boxed::new(&board.transport)), one_of);
     }
 }

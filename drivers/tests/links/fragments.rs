@@ -94,9 +94,8 @@ fn frames_of_every_size_arrive_in_small_and_large_fragments() {
         assert_eq!(receiver.dropped(), [0, 0]);
         assert_eq!(sender.transport.send(node_id(1), &[0; FRAME + 1]).wait(), Err(Error::TooLarge(FRAME + 1)));
     }
-    let sizes = [check::<8>, check::<9>, check::<10>, check::<11>, check::<12>, check::<20>, check::<33>, check::<64>];
-    sizes.iter().for_each(|check| check());
-    check::<70>();
+    [check::<8>, check::<9>, check::<10>, check::<11>, check::<12>].iter().for_each(|small| small());
+    [check::<20>, check::<33>, check::<64>, check::<70>].iter().for_each(|large| large());
 }
 
 /// covers: T1
@@ -255,8 +254,8 @@ fn lossy(link: impl Transport + 'static, seed: u64, one_of: usize, lost: &'stati
 fn a_lossy_link_loses_frames_but_never_invents_one() {
     for (seed, one_of) in [(1, 2), (2, 4), (3, 16), (4, 100), (5, 1000)] {
         let ([sender, receiver], mut random) = (pair::<8>(), Random::new(seed + 100));
-        let (link, mut sent, mut received) =
-            (lossy(receiver.link, seed, one_of, shared()), HashSet::new(), HashSet::new());
+        let link = lossy(receiver.link, seed, one_of, shared());
+        let (mut sent, mut received) = (HashSet::new(), HashSet::new());
         for number in 0..5000_u32 {
             let len = random.below(40);
             let frame = [&number.to_le_bytes(), &random.frame(len)[..]].concat();
@@ -269,12 +268,12 @@ fn a_lossy_link_loses_frames_but_never_invents_one() {
 }
 
 /// Returns the transports of three nodes over a lossy network for datagrams of 8 bytes.
-fn network(one_of: usize, lost: &'static Cell<usize>) -> [impl Transport + use<>; 3] {
+fn network(one_of: usize, lost: &'static Cell<usize>) -> [Boxed; 3] {
     reset_time();
     let connect = mailboxes::<8, 256>();
     [0, 1, 2].map(|id| {
         let link = lossy(connect(id), id as u64 + 1, one_of, lost);
-        Fragments::<NoopRawMutex, _, 8, 256, 3>::new(node_id(id), link, Box::leak(Box::default()))
+        Boxed::new(Fragments::<NoopRawMutex, _, 8, 256, 3>::new(node_id(id), link, Box::leak(Box::default())))
     })
 }
 
@@ -285,6 +284,6 @@ fn three_nodes_agree_over_datagrams_of_8_bytes() {
     elect_and_commit::<0>(network(40, lost));
     assert!(lost.get() > 10);
     elect_and_commit::<0>(network(1_000_000, lost));
-    let mut ids = 0..;
-    elect_and_commit::<SEAL>(network(40, lost).map(|link| seal(link, ids.next().unwrap(), SipMac, 0)));
+    let links = network(40, lost);
+    elect_and_commit::<SEAL>([0, 1, 2].map(|id| Boxed::new(seal(links[id], id, SipMac, 0))));
 }

@@ -121,8 +121,8 @@ impl Bus {
 
     /// Starts nodes. They have `time` to elect a leader, are idle as long, and have it again to
     /// commit 20 commands one after the other.
-    fn run<T: Transport + 'static>(&'static self, line: fn(&'static Self, usize) -> T, time: Duration) -> Report {
-        let setup = Setup::over(move |id| line(self, id)).nodes(self.transceivers.len());
+    fn run<const T: usize>(&'static self, line: fn(&'static Self, usize) -> Boxed, time: Duration) -> Report {
+        let setup = Setup::<T>::over(move |id| line(self, id)).nodes(self.transceivers.len());
         let cluster = setup.tune(move |config| *config = self.config(config.id.get().into())).start();
         cluster.each(|node| node.store.set_fault(Fault::Slow));
         let leader = || cluster.iter().find(|node| node.leads());
@@ -184,26 +184,23 @@ fn without_pin(bus: &'static Bus, id: usize) -> Boxed {
     Boxed::new(bus.line(id, HalfDuplex::<NoopRawMutex, _, _>::new(node_id(id), bus.baud, clock(), NoPin)))
 }
 
-/// covers: T7
-#[test]
-fn three_nodes_agree_on_one_pair_of_wires() {
-    let run = |echoes, is_automatic, line| Bus { echoes, is_automatic, ..bus(115_200) }.start(3).run(line, ms(20_000));
-    for echoes in [false, true] {
-        assert!(run(echoes, false, with_pin as fn(_, _) -> Boxed).works && run(echoes, true, without_pin).works);
-    }
-    let without_listening = run(false, true, |bus, id| Boxed::new(bus.line(id, FullDuplex)));
-    assert!(without_listening.commands <= 2, "{without_listening:?}");
+fn sealed(bus: &'static Bus, id: usize) -> Boxed {
+    let (link, config, key) = (with_pin(bus, id), bus.config(id), *b"a key for tests!");
+    Boxed::new(SealedLink::new(link, OnBoard::new(clock(), &[], 0), &config, SipMac, key).unwrap())
 }
 
 /// covers: T4, T7
 #[test]
-fn three_sealed_nodes_agree_on_one_pair_of_wires() {
-    let sealed = |bus: &'static Bus, id| {
-        let (clock, key) = (OnBoard::new(clock(), &[], 0), *b"a key for tests!");
-        let sealed = Sealed::<NoopRawMutex, _, _, 2>::new(with_pin(bus, id), clock, &bus.config(id), SipMac, key);
-        Boxed::<SEAL>::new(sealed.unwrap())
-    };
-    assert!(bus(115_200).start(3).run(sealed, ms(20_000)).works);
+fn three_nodes_agree_on_one_pair_of_wires() {
+    const TIME: Duration = ms(20_000);
+    let start = |echoes, is_automatic| Bus { echoes, is_automatic, ..bus(115_200) }.start(3);
+    for echoes in [false, true] {
+        assert!(start(echoes, false).run::<0>(with_pin, TIME).works);
+        assert!(start(echoes, true).run::<0>(without_pin, TIME).works);
+    }
+    let without_listening = start(false, true).run::<0>(|bus, id| Boxed::new(bus.line(id, FullDuplex)), TIME);
+    assert!(without_listening.commands <= 2, "{without_listening:?}");
+    assert!(start(false, false).run::<SEAL>(sealed, TIME).works);
 }
 
 /// Measures the table of `LINKS.md`.
@@ -215,7 +212,7 @@ fn clusters_on_slow_shared_lines_elect_and_commit() {
         let config = bus(baud).start(nodes).config(0);
         let [heartbeat, timeout] = [config.heartbeat_interval, config.election_timeout].map(|span| span.0 / 1000);
         let time = Duration(config.election_timeout.0 * 12);
-        let reports = [0, 1, 2, 3, 4].map(|seed| Bus { seed, ..bus(baud) }.start(nodes).run(with_pin, time));
+        let reports = [0, 1, 2, 3, 4].map(|seed| Bus { seed, ..bus(baud) }.start(nodes).run::<0>(with_pin, time));
         assert!(reports.iter().all(|report| report.works), "{baud} {nodes} {reports:?}");
         let mean = |column: usize| reports.iter().map(|report| report.row[column]).sum::<f64>() / 5.0;
         let [elected, speed, idle, busy, collided] = [0, 1, 2, 3, 4].map(mean);

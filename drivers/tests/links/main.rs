@@ -58,9 +58,8 @@ fn receive_all(transport: &impl Transport, size: usize) -> Vec<Vec<u8>> {
 }
 
 /// Lets three nodes elect a leader over these transports, and commit and apply 100 commands.
-fn elect_and_commit<const TRAILER: usize>(transports: [impl Transport + 'static; 3]) {
-    let transports = transports.map(Boxed::<TRAILER>::new);
-    let cluster = Setup::over(move |node| transports[node]).start();
+fn elect_and_commit<const TRAILER: usize>(transports: [Boxed; 3]) {
+    let cluster = Setup::<TRAILER>::over(move |node| transports[node]).start();
     for number in 0..100_u32 {
         while cluster.leader().propose(&[&number.to_le_bytes()[..], &[0; 60]].concat()).wait().is_err() {}
     }

@@ -56,10 +56,10 @@ impl PacketRadio for Device {
 fn three_radios_that_cannot_hear_while_they_send_are_a_cluster() {
     let air = || &*leak(Air { heard: [const { Channel::new() }; 3], listens: Default::default(), unheard: 0.into() });
     let (airs, radio) = ([air(), air()], |own, air| Radio::<NoopRawMutex, _, 2>::new(Device(own, air)));
-    elect_and_commit::<0>([0, 1, 2].map(|own| radio(own, airs[0])));
+    elect_and_commit::<0>([0, 1, 2].map(|own| Boxed::new(radio(own, airs[0]))));
     assert!(airs[0].unheard.get() > 0, "some packets come while the receiver is off");
     reset_time();
-    elect_and_commit::<0>([0, 1, 2].map(|own| {
-        Fragments::<NoopRawMutex, _, 125, 256, 3>::new(node_id(own), radio(own, airs[1]), Box::leak(Box::default()))
-    }));
+    let split =
+        |own, radio| Fragments::<NoopRawMutex, _, 125, 256, 3>::new(node_id(own), radio, Box::leak(Box::default()));
+    elect_and_commit::<0>([0, 1, 2].map(|own| Boxed::new(split(own, radio(own, airs[1])))));
 }

@@ -13,7 +13,8 @@ const KEY_STEPS: [([u8; 16], Option<[u8; 16]>); 3] = {
     [(old, Some(new)), (new, Some(old)), (new, None)]
 };
 
-type SealedLink<K> = Sealed<NoopRawMutex, Boxed, OnBoard<VirtualClock>, 2, K>;
+/// A function that returns the transport of a node.
+type LinkOf<K> = Box<dyn Fn(Member<SEAL>) -> &'static SealedLink<Boxed, K>>;
 
 /// A network that an attacker has access to.
 struct Network {
@@ -36,23 +37,20 @@ impl Network {
     }
 
     /// Starts three nodes with this cipher. Returns a function for the transport of each, too.
-    fn sealed<K: Cipher + Copy + 'static>(
-        &'static self,
-        cipher: K,
-    ) -> (Nodes<Boxed<SEAL>>, impl Fn(Member<Boxed<SEAL>>) -> &'static SealedLink<K>) {
-        let (links, starts) = (shared::<[Cell<Option<&SealedLink<K>>>; 3]>(), Cell::new(0));
+    fn sealed<K: Cipher + Copy + 'static>(&'static self, cipher: K) -> (Nodes<SEAL>, LinkOf<K>) {
+        let (links, starts) = (shared::<[Cell<Option<&SealedLink<_, K>>>; 3]>(), Cell::new(0));
         let setup = Setup::over(move |id| {
             starts.update(|starts| starts + 1);
             let link = &*leak(seal(self.link(id), id, cipher, starts.get()));
             links[id].set(Some(link));
             Boxed::new(link)
         });
-        (setup.start(), |node| links[node.number].get().unwrap())
+        (setup.start(), Box::new(|node| links[node.number].get().unwrap()))
     }
 
     /// Kills the leader, replays its last heartbeats, and returns after how many milliseconds the
     /// others elect another one; `None` after 20 seconds.
-    fn replay_dead_leader<T: Transport>(&self, cluster: Nodes<T>) -> Option<usize> {
+    fn replay_dead_leader<const T: usize>(&self, cluster: Nodes<T>) -> Option<usize> {
         let leader = cluster.leader();
         sleep(ms(2_000));
         leader.kill();
@@ -93,9 +91,8 @@ fn three_nodes_agree_with_each_cipher() {
 fn a_forged_vote_response_changes_no_sealed_node() {
     let network = Network::new();
     let (cluster, _) = network.sealed(SipMac);
-    let leader = cluster.leader();
-    let (term, message) =
-        (leader.status().term, Message::VoteResponse(VoteResponse { term: Term(u32::MAX), granted: false }));
+    let (leader, term) = (cluster.leader(), cluster.leader().status().term);
+    let message = Message::VoteResponse(VoteResponse { term: Term(u32::MAX), granted: false });
     for to in 0..3 {
         let (node, mut frame) = (node_id((to + 1) % 3), [0; 64]);
         let envelope = Envelope { cluster: CLUSTER, bootstrap_id: 0, node, instance: 1, crc: DEFAULT_CRC32C };
@@ -112,17 +109,20 @@ fn a_forged_vote_response_changes_no_sealed_node() {
 #[test]
 fn recorded_heartbeats_do_not_replace_a_dead_leader() {
     let network = Network::new();
-    let plain = Setup::over(|id| network.link(id)).start();
+    let plain = Setup::<0>::over(|id| network.link(id)).start();
     assert_eq!(network.replay_dead_leader(plain), None, "nodes without authentication follow the recording");
     let network = Network::new();
     assert!(network.replay_dead_leader(network.sealed(SipMac).0).expect("another leader") < 2_500);
 }
 
+/// At the end, a node restarts with the old key. The leader still has a session with it, and sends
+/// frames of that instead of hellos.
+///
 /// covers: T4
 #[test]
-fn keys_are_replaced_under_load() {
+fn keys_are_replaced_under_load_and_the_old_one_is_unknown_afterwards() {
     let (cluster, link) = Network::new().sealed(SipMac);
-    let leader = cluster.leader();
+    let [leader, follower, _] = cluster.roles();
     let term = leader.status().term;
     for ((key, other), node) in KEY_STEPS.into_iter().flat_map(|step| cluster.each(|node| (step, node))) {
         link(node).set_keys(key, other).unwrap();
@@ -133,17 +133,6 @@ fn keys_are_replaced_under_load() {
     }
     assert_eq!(leader.status().term, term);
     cluster.agree(900);
-}
-
-/// The leader still has a session with the node, and sends frames of it instead of hellos.
-#[test]
-fn a_node_that_restarts_with_the_old_key_counts_unknown_keys() {
-    let (cluster, link) = Network::new().sealed(SipMac);
-    let [_, follower, _] = cluster.roles();
-    for (key, other) in KEY_STEPS {
-        cluster.each(|node| link(node).set_keys(key, other).unwrap());
-        sleep(ms(1_000));
-    }
     follower.reboot();
     sleep(ms(3_000));
     assert!(link(follower).counts().unknown_key > 10, "{:?}", link(follower).counts());
@@ -219,19 +208,20 @@ fn sealed_frames_have_the_documented_bytes() {
 
 /// Starts plain nodes with small logs. Later a node starts with the transport of the step that is
 /// returned: 1 and 2 are mixed, and 3 is sealed.
-fn in_steps(cipher: impl Cipher + Copy + 'static) -> (Nodes<Boxed<16>>, &'static Cell<u8>) {
-    reset_time();
-    let (connect, step, starts) = (mailboxes::<256, 16>(), shared::<Cell<u8>>(), Cell::new(0));
-    let setup = Setup::over(move |id| {
+fn in_steps(cipher: impl Cipher + Copy + 'static) -> (Nodes<MIXED>, &'static Cell<u8>) {
+    let (step, starts) = (shared::<Cell<u8>>(), Cell::new(0));
+    let setup = Setup::wrapped::<256, 16>(move |plain, id| {
         starts.update(|starts| starts + 1);
-        let sealed = seal(connect(id), id, cipher, starts.get());
-        match step.get() {
+        let sealed = seal(plain, id, cipher, starts.get());
+        let link = match step.get() {
             // Firmware without seals has smaller buffers.
-            0 => Boxed::with_other_trailer(connect(id)).receiving(async |it, all| it.receive(&mut all[..240]).await),
+            0 => plain.receiving(async |plain, all| plain.receive(&mut all[..240]).await),
             1 => Boxed::new(Mixed::sending_plain(sealed)),
             2 => Boxed::new(Mixed::sending_sealed(sealed)),
-            _ => Boxed::with_other_trailer(sealed),
-        }
+            _ => Boxed::new(sealed),
+        };
+        assert_eq!(link.trailer, [0, MIXED, MIXED, SEAL][usize::from(step.get())]);
+        link
     });
     (setup.logs(8192, 131_072).start(), step)
 }

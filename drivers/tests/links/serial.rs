@@ -199,8 +199,8 @@ fn the_end_of_a_frame_is_not_received_as_a_frame() {
 #[test]
 fn one_failed_read_costs_a_frame_and_two_in_a_row_are_an_error() {
     let (bytes, failed) = (written(&[b"first"]), || Err(ErrorKind::Other));
-    let script =
-        Script::new([Ok(bytes[..4].into()), failed(), Ok(bytes[4..].into()), Ok(written(&[b"second"]))].into());
+    let (head, rest) = bytes.split_at(4);
+    let script = Script::new([Ok(head.into()), failed(), Ok(rest.into()), Ok(written(&[b"second"]))].into());
     let line = scripted(&script);
     assert_eq!(receive_all(&line, 10), [b"second"]);
     assert_eq!(line.dropped(), DroppedFrames { damaged: 1, too_long: 0 });
@@ -239,13 +239,13 @@ fn three_nodes_agree_over_noisy_lines_to_a_switch() {
                 }
             });
         }
-        elect_and_commit::<0>([0, 1, 2].map(|id| end(wires[id].1, wires[id].0, id + 1)));
+        elect_and_commit::<0>([0, 1, 2].map(|id| Boxed::new(end(wires[id].1, wires[id].0, id + 1))));
         assert!(one_of > 300 || ports.iter().map(|port| port.dropped().damaged).sum::<u32>() > 10);
     }
 }
 
-fn check_contract(ends: [impl Transport; 2]) {
-    let [first, second] = ends;
+fn check_contract(ends: [impl Transport + 'static; 2]) {
+    let [first, second] = ends.map(Boxed::new);
     check_transport([(node_id(0), first), (node_id(1), second)], 256, &clock()).wait();
 }
 
@@ -277,7 +277,7 @@ fn triangle() -> ([[Wire; 3]; 3], [TwoLines<Wire, impl Write>; 3]) {
 /// covers: T2
 #[test]
 fn three_boards_that_are_wired_to_each_other_are_a_cluster() {
-    elect_and_commit::<0>(triangle().1);
+    elect_and_commit::<0>(triangle().1.map(Boxed::new));
 }
 
 #[test]

@@ -276,7 +276,7 @@ fn clients_get_an_outcome_when_the_leader_cannot_hear_their_node() {
 fn clients_on_followers_are_not_starved_by_clients_on_the_leader() {
     const LIMIT: usize = 2000;
     let (_, [leader, first, second]) = Setup::new().memory::<128, 32, 256, 32, 8, 256, 256>().elect();
-    let (mut session, mut stream, local) = (first.open_session(), second.open_stream(), shared::<Cell<usize>>());
+    let (session, stream, local) = (first.open_session(), second.open_stream(), shared::<Cell<usize>>());
     for _ in 0..24 {
         leader.spawn(async move {
             while local.get() < LIMIT {
@@ -285,21 +285,9 @@ fn clients_on_followers_are_not_starved_by_clients_on_the_leader() {
             }
         });
     }
-    let in_session = executor().client(async move {
-        for _ in 0..20 {
-            session.propose(b"session").await.unwrap();
-        }
-        local.get()
-    });
-    let in_stream = executor().client(async move {
-        for _ in 0..10 {
-            for sent in stream.send_batch([b"stream"; 2]).await.unwrap() {
-                sent.await.unwrap();
-            }
-        }
-        local.get()
-    });
+    let in_session = async { (propose_often(session).await, local.get()) }.start();
+    let in_stream = async { (send_pairs(stream, 10).await, local.get()) }.start();
     idle();
-    let during = [in_session.outcome(), in_stream.outcome()];
+    let during = [in_session.outcome().1, in_stream.outcome().1];
     assert!(during.iter().all(|local| (20..LIMIT).contains(local)), "done after {during:?} commands on the leader");
 }

@@ -4,22 +4,6 @@ use allocation_counter::measure;
 
 use crate::*;
 
-async fn use_stream(node: Member) {
-    let mut stream = node.stream().await.expect("there is a leader");
-    for _ in 0..50 {
-        for sent in stream.send_batch([&b"stream"[..]; 2]).await.expect("the leader stays") {
-            sent.await.expect("the leader stays");
-        }
-    }
-}
-
-async fn use_session(node: Member) {
-    let mut session = node.session().await.expect("there is a leader");
-    for _ in 0..20 {
-        session.propose(b"session").await.expect("it does not expire");
-    }
-}
-
 async fn watch_twice(node: Member) {
     let mut watch = node.watch();
     watch.changed().await;
@@ -53,17 +37,12 @@ fn waiting_clients_make_no_node_allocate() {
         application.requests.borrow_mut().reserve(4096);
     }
     let readers = || start(&cluster, 1000, async |node| _ = node.read().await);
-    assert_eq!(allocations(&[readers(), start(&cluster, 1, use_stream), start(&cluster, 2, use_session)]), 0);
+    let streams = start(&cluster, 1, async |node| send_pairs(node.stream().await.unwrap(), 50).await);
+    let sessions = start(&cluster, 2, async |node| propose_often(node.session().await.unwrap()).await);
+    assert_eq!(allocations(&[readers(), streams, sessions]), 0);
     let transfer = async move { _ = leader.transfer(None).await };
     assert_eq!(allocations(&[readers(), start(&cluster, 1000, watch_twice), vec![transfer.start()]]), 0);
     assert_eq!(leader.status().role, Role::Follower);
     assert_eq!(measure(|| drop(std::hint::black_box(Box::new(leader)))).count_total, 1, "an allocation is counted");
-}
-
-/// A waiting read keeps its part of the list of waiters in its own future.
-///
-/// covers: P13, P15, C12
-#[test]
-fn the_future_of_a_read_is_small() {
-    assert!(size_of::<ReadBarrier<'static, TestPlatform>>() <= 10 * size_of::<usize>());
+    assert!(size_of_val(&leader.read()) <= 10 * size_of::<usize>(), "a read with its part of the list of waiters");
 }

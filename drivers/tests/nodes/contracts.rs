@@ -56,13 +56,14 @@ fn a_store_is_tested_against_its_contract() {
 #[test]
 fn a_transport_is_tested_against_its_contract() {
     let connect = mailboxes::<512, 8>();
-    check_transport([0, 1].map(|id| (node_id(id), connect(id))), 256, &clock()).wait();
+    let check = |ends: [Boxed; 2]| check_transport([0, 1].map(|id| (node_id(id), ends[id])), 256, &clock()).wait();
+    let ends = [0, 1].map(connect).map(Boxed::new);
+    check(ends);
     let two_as_one = async |link: Boxed, buffer: &mut [u8]| {
         let first = link.receive(buffer).await?;
         Ok(first + link.receive(&mut buffer[first..]).await?)
     };
-    let wrong = [0, 1].map(|id| (node_id(id), Boxed::new(connect(id)).receiving(two_as_one)));
-    assert_found(&["rule 1"], || check_transport(wrong, 256, &clock()).wait());
+    assert_found(&["rule 1"], || check(ends.map(|end| end.receiving(two_as_one))));
 }
 
 /// A clock that counts `.1` ticks in a microsecond, from `.2` on, and keeps the bits of mask `.3`.

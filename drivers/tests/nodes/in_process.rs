@@ -271,13 +271,11 @@ fn acknowledged_commands_survive_cancelled_appends_on_all_nodes() {
 }
 
 /// Describes nodes with one append in flight, and mailboxes for one frame of 128 bytes.
-fn tiny() -> Setup<Boxed> {
-    reset_time();
-    let connect = mailboxes::<128, 1>();
-    Setup::over(move |node| Boxed::new(connect(node))).tune(|config| config.max_in_flight = 1)
+fn tiny() -> Setup {
+    Setup::wrapped::<128, 1>(|link, _| link).tune(|config| config.max_in_flight = 1)
 }
 
-fn assert_replicates(cluster: Nodes<Boxed>, lengths: impl IntoIterator<Item = usize>) {
+fn assert_replicates(cluster: Nodes, lengths: impl IntoIterator<Item = usize>) {
     let (leader, proposed) = (cluster.leader(), Vec::from_iter(lengths.into_iter().map(|len| vec![0; len])));
     (1..).zip(&proposed).for_each(|(count, command)| assert_eq!(leader.commit(command), response(count)));
     sleep(ms(10_000));

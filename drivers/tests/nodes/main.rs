@@ -66,6 +66,22 @@ fn send(stream: &mut Stream<'static, TestPlatform>, command: &[u8]) -> Result<Re
     stream.send(command).wait().expect("the stream is open").wait()
 }
 
+/// Sends batches of two commands, each after the responses to the one before.
+async fn send_pairs(mut stream: Stream<'static, TestPlatform>, pairs: usize) {
+    for _ in 0..pairs {
+        for sent in stream.send_batch([&b"stream"[..]; 2]).await.expect("the leader stays") {
+            sent.await.expect("the leader stays");
+        }
+    }
+}
+
+/// Proposes 20 commands, one after the other.
+async fn propose_often(mut session: Session<'static, TestPlatform>) {
+    for _ in 0..20 {
+        session.propose(b"session").await.expect("it does not expire");
+    }
+}
+
 /// Halts a node: its store fails, and the leader appends an entry.
 fn halt(node: Member, leader: Member) {
     node.store.set_fault(Fault::Fails);

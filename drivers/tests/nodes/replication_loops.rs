@@ -38,12 +38,12 @@ impl Bus {
 
 /// Replicates 300 commands of 100 bytes, one after the other. Returns what the leader sends
 /// with the loop of the nodes, and with that of the example.
-fn compare<T: Transport + 'static>(link: fn(Multicast<Boxed>, usize) -> T, losses: Option<Random>) -> [Traffic; 2] {
+fn compare<const T: usize>(link: fn(Boxed, usize) -> Boxed, losses: Option<Random>) -> [Traffic; 2] {
     [false, true].map(|uses_example| {
         reset_time();
         let (bus, connect) = (shared::<Bus>(), mailboxes());
         let port = move |node| bus.port(node, connect(node));
-        let mut setup = Setup::over(move |node| link(port(node), node));
+        let mut setup = Setup::<T>::over(move |node| link(Boxed::new(port(node)), node));
         if uses_example {
             setup = setup.replicate(move |node, all| node.spawn(replicate(all, leak(port(node.number)))));
         }
@@ -63,8 +63,8 @@ fn compare<T: Transport + 'static>(link: fn(Multicast<Boxed>, usize) -> T, losse
 /// covers: X3
 #[test]
 fn entries_for_two_followers_are_sent_once() {
-    let [plain, lossy] = [None, Some(Random::new(7))].map(|losses| compare(|port, _| Boxed::<0>::new(port), losses));
-    for [usual, shared] in [plain, compare(|port, node| Boxed::<SEAL>::new(seal(port, node, SipMac, 0)), None)] {
+    let [plain, lossy] = [None, Some(Random::new(7))].map(|losses| compare::<0>(|port, _| port, losses));
+    for [usual, shared] in [plain, compare::<SEAL>(|port, node| Boxed::new(seal(port, node, SipMac, 0)), None)] {
         assert!(shared.0 * 100 <= usual.0 * 55 && shared.1 * 100 <= usual.1 * 70, "{shared:?}, {usual:?}");
     }
     assert!(lossy[1].1 < lossy[0].1, "{lossy:?}");

@@ -20,8 +20,8 @@ impl Bus {
         if board == SPARE { self.twin.get().unwrap_or(SPARE) } else { board }
     }
 
-    fn plug(&'static self, own: usize, mailboxes: Mailboxes<256, 64>) -> Boxed {
-        Boxed::new(mailboxes).sending(async move |mailboxes, peer, frame| {
+    fn plug(&'static self, own: usize, mailboxes: Boxed) -> Boxed {
+        mailboxes.sending(async move |mailboxes, peer, frame| {
             for board in (0..4).filter(|board| *board != own && self.other_side[*board] == self.other_side[own]) {
                 if node_id(self.id(board)) == peer {
                     mailboxes.send(node_id(board), frame).await?;
@@ -35,15 +35,14 @@ impl Bus {
 /// Starts a blank spare board with the id of a follower or the leader, with random numbers or
 /// without. It must stop. Then a cable breaks, with one board of each id on both sides, and only
 /// one side may go on.
-fn start_spare<T: Transport + 'static>(link: fn(Boxed, usize, u64) -> T) {
+fn start_spare<const T: usize>(link: fn(Boxed, usize, u64) -> Boxed) {
     for (role, has_random_numbers) in [(1, true), (1, false), (0, true), (0, false)] {
-        reset_time();
-        let (bus, connect) = (shared::<Bus>(), mailboxes());
+        let bus = shared::<Bus>();
         let random = move || {
             bus.starts.update(|starts| starts + u64::from(has_random_numbers));
             bus.starts.get().wrapping_mul(0x9E37_79B9_7F4A_7C15)
         };
-        let setup = Setup::over(move |board| link(bus.plug(board, connect(board)), bus.id(board) % 3, random()));
+        let setup = Setup::<T>::wrapped::<256, 64>(move |end, at| link(bus.plug(at, end), bus.id(at) % 3, random()));
         let setup = setup.nodes(4).tune(move |config| {
             (config.id, config.voters) = (node_id(bus.id(config.id.get().into()) % 3), NodeSet::first(3));
             config.seed = random();
@@ -60,7 +59,7 @@ fn start_spare<T: Transport + 'static>(link: fn(Boxed, usize, u64) -> T) {
         assert!(spare.halted() == Some(Halt::DuplicateId) && noticed <= ms(20_000), "{:?}", spare.status());
         assert_eq!(cluster.each(Slot::runs), [true, true, true, false]);
 
-        let [twin, beside_spare, beside_twin] = [0, 1, 2].map(|after| cluster[(twin + after) % 3]);
+        let [twin, beside_spare, beside_twin] = cluster.starting_at(twin);
         [spare, beside_spare].into_iter().for_each(|board| bus.other_side[board.number].set(true));
         sleep(ms(10_000));
         assert!(!beside_spare.leads() && (twin.leads() || beside_twin.leads()));
@@ -71,6 +70,6 @@ fn start_spare<T: Transport + 'static>(link: fn(Boxed, usize, u64) -> T) {
 /// covers: N5, T4
 #[test]
 fn a_second_board_with_one_id_stops_on_plain_and_sealed_links() {
-    start_spare(|plug, _, _| plug);
-    start_spare(|plug, id, random| Boxed::<SEAL>::new(seal(plug, id, SipMac, random)));
+    start_spare::<0>(|plug, _, _| plug);
+    start_spare::<SEAL>(|plug, id, random| Boxed::new(seal(plug, id, SipMac, random)));
 }

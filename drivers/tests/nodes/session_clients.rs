@@ -124,24 +124,28 @@ fn sessions_are_refused_if_there_is_no_space_for_any() {
     assert_eq!(leader.session().wait().err(), Some(Refused::Unsupported.into()));
 }
 
-/// The last step of a rolling upgrade.
+/// The last step of a rolling upgrade. The node without support is the leader, the node of the
+/// client, or the third one.
 ///
-/// covers: C11, C9, R7
+/// covers: C3, C9, C11, R7
 #[test]
-fn sessions_work_as_soon_as_the_last_node_supports_them() {
-    let (cluster, unsupported) = (Setup::new().start(), Some(Refused::Unsupported.into()));
-    cluster[1].install(without_clients);
-    let [leader, old, other] = cluster.led_by_first();
-    // The leader has not asked its peers for their capabilities yet.
-    assert_eq!(other.session().within(ms(300)).expect("an outcome").err(), unsupported);
-    leader.read().wait().unwrap();
-    sleep(ms(200));
-    assert_eq!(cluster.each(|node| node.session().wait().err()), [unsupported; 3]);
-    assert_eq!(leader.commit(b"plain"), response(1));
-    old.install(|_| {});
-    sleep(ms(2000));
-    assert_eq!(cluster.leader(), leader);
-    assert!(until_every(ms(1000), || leader.session().wait().is_ok()) < ms(5000), "the leader asks again");
+fn sessions_and_streams_are_refused_until_the_last_node_supports_them() {
+    for old in 0..3 {
+        let (cluster, unsupported) = (Setup::new().start(), Some(Refused::Unsupported.into()));
+        cluster[old].install(without_clients);
+        let [leader, followers @ ..] = cluster.led_by_first();
+        // The leader has not asked its peers for their capabilities yet. The read makes it do so.
+        assert_eq!(cluster[2].session().within(ms(300)).expect("an outcome").err(), unsupported);
+        leader.read().wait().unwrap();
+        sleep(ms(200));
+        assert_eq!(cluster.each(|node| node.session().wait().err()), [unsupported; 3]);
+        assert_eq!(followers.map(|node| node.stream().wait().unwrap_err()), [Refused::Unsupported; 2], "{old}");
+        assert_eq!(leader.commit(b"plain"), response(1));
+        cluster[old].install(|_| {});
+        sleep(ms(2000));
+        assert!(old == 0 || cluster.leader() == leader);
+        assert!(until_every(ms(1000), || leader.session().wait().is_ok()) < ms(5000), "the leader asks again");
+    }
 }
 
 /// The node with the largest limit opens the sessions.

@@ -7,20 +7,18 @@ const GRACE: Duration = ms(4000);
 /// The sessions of 16 that can be protected at a time: the last takes one of three reserved slots.
 const PROTECTED: usize = 14;
 
-fn start(grace: Duration) -> Nodes<Boxed> {
-    reset_time();
-    let connect = mailboxes::<256, 64>();
-    let setup = Setup::over(move |node| Boxed::new(connect(node))).logs(64 * 1024, 8192).sessions::<16>();
-    let setup = setup.tune(|config| config.snapshot_after = 50).program(async move |node, mut committed| {
+fn start(grace: Duration) -> Nodes {
+    let setup = Setup::wrapped::<256, 64>(|link, _| link).tune(|config| config.snapshot_after = 50);
+    let protect = async move |node: Member, mut committed: Committed<'static, _>| {
         committed.protect_sessions(grace);
-        node.application().run(**node, committed).await;
-    });
-    setup.start()
+        node.apply(committed).await;
+    };
+    setup.logs(64 * 1024, 8192).sessions::<16>().program(protect).start()
 }
 
 /// Opens a session, sends one command, and sends it again as if the response was lost. Returns
 /// whether the session has expired.
-async fn client(node: Member<Boxed>, mut random: Random) -> bool {
+async fn client(node: Member, mut random: Random) -> bool {
     let mut pause = || executor().sleep(ms(1 + random.below(1000) as u64));
     let id = loop {
         match node.session().await {

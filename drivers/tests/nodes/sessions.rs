@@ -1,7 +1,7 @@
 //! Sessions across repetitions, changes of leader, losses of power and snapshots: each command
 //! takes effect once and has one response. The nodes have space for 4 sessions.
 
-use quoring_ring::{Checksum, Header, Kind};
+use quoring_ring::Kind;
 
 use crate::*;
 
@@ -13,17 +13,9 @@ struct Script {
 }
 
 impl Script {
-    fn record(&mut self, kind: Kind, index_low: u32, flags: u8, payload: &[u8]) {
-        let mut header = Header { checksum: 0, term: 1, index_low, len: payload.len() as u16, kind, flags };
-        header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, payload);
-        let end = self.records.len() + header.size();
-        self.records.extend([&header.encode(), payload].concat());
-        self.records.resize(end, 0);
-    }
-
     fn entry(&mut self, kind: Kind, payload: &[u8]) {
         self.last += 1;
-        self.record(kind, self.last, 0, payload);
+        self.records.extend(record(kind, 1, self.last, 0, payload));
     }
 
     fn request(&mut self, kind: Kind, client: u64, sequence: u32, session: u32, value: u64) {
@@ -45,8 +37,7 @@ impl Script {
     fn start(mut self) -> Nodes {
         const VOTER: u8 = 0x40;
         self.entry(Kind::Configuration, &Bootstrap { id: 7, voters: NodeSet::first(3) }.encode());
-        self.record(Kind::Vote, 0, VOTER, &[]);
-        Setup::small().start().with_records(&self.records)
+        Setup::small().start().with_records(&[self.records, record(Kind::Vote, 1, 0, VOTER, &[])].concat())
     }
 }
 
@@ -189,7 +180,7 @@ fn a_cancelled_restore_begins_again() {
                 let step = (0..polls).map(|_| poll_once(next.as_mut())).find(Poll::is_ready);
                 assert!(matches!(step, None | Some(Poll::Ready(Ok(Step::Restore(_))))), "{step:?}");
             }
-            node.application().run(**node, committed).await;
+            node.apply(committed).await;
         });
     }
     commit_everywhere(&cluster, 300..400);

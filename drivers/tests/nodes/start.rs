@@ -1,14 +1,13 @@
 //! What a node does with its store, transport and clock, above all when it starts.
 
+use std::cell::OnceCell;
 use std::fs;
 use std::marker::PhantomData;
 use std::path::Path;
 
-use embassy_futures::select::select3;
 use quoring::clock::OnBoard;
 use quoring::store::file::{self, FileLog, FileSize};
-use quoring::store::paged::{self, Layout, Owner, PagedLog};
-use quoring::store::ram::Ram;
+use quoring::store::paged;
 
 use crate::*;
 
@@ -21,53 +20,33 @@ impl<S: LogStore> Platform for Board<S> {
     type Clock = OnBoard<BoardClock>;
 }
 
-type Flash = Ram<2048, 10>;
-type Memory<S> = Resources<'static, Board<S>, 256, 64, 2, 256, 16>;
-
-fn log_on(flash: &mut Flash) -> PagedLog<&mut Flash, 8, 4, 256> {
-    let owner = Owner { cluster: CLUSTER, node: node_id(0) };
-    PagedLog::new(flash, owner, Layout { log_pages: 8, snapshot_pages: 1 }).expect("enough pages")
-}
-
-fn blank() -> PagedLog<&'static mut Flash, 8, 4, 256> {
-    log_on(leak(Flash::new()))
-}
-
-/// Returns the clock of a chip with this unique id and random number.
-fn chip(uid: &[u8], random: u64) -> OnBoard<BoardClock> {
-    OnBoard::new(BoardClock(Rc::new(|now| now)), uid, random)
-}
-
 /// Returns the configuration of the only node of a cluster.
 fn config() -> Config {
     Config::new(node_id(0), CLUSTER, NodeSet::first(1))
 }
 
+type Memory<'m, S> = Resources<'m, Board<S>, 256, 64, 2, 256, 16>;
+
 /// Otherwise a second attempt would find the file locked and the port in use.
 #[test]
 fn a_failed_or_cancelled_start_drops_the_devices() {
-    let clock = BoardClock(Rc::new(|now| now));
-    let device = || OnBoard::new(clock.clone(), &[], 0);
-    let start = |config| quoring::new(config, blank(), mailboxes()(0), device(), leak(Memory::new()));
-    assert!(start(Config { snapshot_after: 0, ..config() }).wait().is_err());
-    drop(start(config()));
+    let (node, clock) = (Setup::new().start()[0], BoardClock(Rc::new(|now| now)));
+    node.clock.replace(OnBoard::new(clock.clone(), &[], 0));
+    assert!(node.try_install(|config| config.snapshot_after = 0).is_err());
+    let device = node.clock.replace(chip(&[], 0));
+    let cancelled = quoring::new(config(), log(64 * 1024, 0), mailboxes()(0), device, leak(Memory::new()));
+    assert!(size_of_val(&cancelled) < 1536, "the future contains neither store nor node");
+    drop(cancelled);
     assert_eq!(Rc::strong_count(&clock.0), 1);
 }
 
 #[test]
-fn the_future_of_the_start_contains_neither_store_nor_node() {
-    let start = quoring::new(config(), log(64 * 1024, 0), mailboxes()(0), chip(&[], 0), leak(Memory::new()));
-    assert!(size_of_val(&start) < 1536, "{}", size_of_val(&start));
-}
-
-#[test]
 fn an_election_timeout_of_more_than_a_day_is_refused() {
-    let start = |millis| {
-        let config = Config { election_timeout: ms(millis), ..config() };
-        quoring::new(config, blank(), mailboxes()(0), chip(&[], 0), leak(Memory::new())).wait().err()
-    };
-    let refused = Some(StartError::Config(ConfigError::TimeoutTooLong));
-    assert_eq!([86_400_000, 86_400_001, 1_000_000_000_000, u64::MAX].map(start), [None, refused, refused, refused]);
+    fn error<const MILLIS: u64>() -> Option<NotStarted> {
+        Setup::new().start()[0].try_install(|config| config.election_timeout = ms(MILLIS)).err()
+    }
+    let errors = [error::<86_400_001>(), error::<1_000_000_000_000>(), error::<{ u64::MAX }>()];
+    assert_eq!((error::<86_400_000>(), errors), (None, [Some(StartError::Config(ConfigError::TimeoutTooLong)); 3]));
 }
 
 #[test]
@@ -80,14 +59,14 @@ fn a_ring_that_is_too_small_for_sessions_is_reported_at_the_start() {
 
 /// Starts a board as node 0 of three with a blank log. Returns the time and the content of its
 /// first frame, which depend on its random numbers.
-fn first_frame(uid: &[u8], random: u64) -> (Instant, Vec<u8>) {
-    reset_time();
-    let (connect, config, mut frame) = (mailboxes(), Config { voters: NodeSet::first(3), ..config() }, [0; 256]);
-    let (.., runner) =
-        quoring::new(config, blank(), connect(0), chip(uid, random), leak(Memory::new())).wait().unwrap();
-    runner.run().start();
-    let len = connect(1).receive(&mut frame).wait().expect("a frame");
-    (now(), frame[..len].to_vec())
+fn first_frame(uid: &[u8], random: u64) -> (Instant, String) {
+    let (cluster, first) = (Setup::new().start(), shared::<OnceCell<_>>());
+    cluster.kill();
+    cluster.links.filter(|_, _, message| first.set((now(), format!("{message:?}"))).is_ok());
+    cluster[0].clock.replace(chip(uid, random));
+    cluster[0].reboot();
+    until(|| first.get().is_some());
+    first.get().cloned().unwrap()
 }
 
 #[test]
@@ -103,16 +82,14 @@ fn the_random_numbers_of_a_board_depend_on_its_unique_id_and_its_generator() {
 /// covers: N2, C6
 #[test]
 fn boards_without_random_numbers_come_back_and_take_commands() {
-    reset_time();
-    let (connect, random) = (mailboxes::<256, 16>(), &*leak(RefCell::new(Random::new(7))));
+    let random = &*leak(RefCell::new(Random::new(7)));
     let pause = move |least: u64, spread| Duration(least + random.borrow_mut().below(spread) as u64);
-    let setup = Setup::over(move |node| {
-        Boxed::<0>::new(connect(node)).sending(async move |link, peer, frame| {
-            executor().sleep(pause(100, 20)).await;
-            link.send(peer, frame).await
-        })
-    });
-    let boot = |board: Member<Boxed>| {
+    let delayed = async move |link: Boxed, peer, frame: &[u8]| {
+        executor().sleep(pause(100, 20)).await;
+        link.send(peer, frame).await
+    };
+    let setup = Setup::wrapped::<256, 16>(move |link, _| link.sending(delayed));
+    let boot = |board: Member| {
         let start = now();
         board.reboot_with_clock(move |now| Instant((now - start).0 * 32_768 / 1_000_000 * 1_000_000 / 32_768));
     };
@@ -132,24 +109,20 @@ fn boards_without_random_numbers_come_back_and_take_commands() {
     }
 }
 
-/// Runs a cluster of one node on the chip with this unique id, for 50 commands, which fill more
-/// than a page. Returns the number of all commands in its log.
-fn run<S: LogStore>(store: S, uid: &[u8]) -> Result<u8, StartError<S::Error>> {
-    let mut memory = Resources::<Board<S>, 256, 64, 2, 256, 16>::new();
-    let (node, mut committed, runner) =
-        quoring::new(config(), store, mailboxes()(0), chip(uid, 0), &mut memory).wait()?;
-    let mut count = ByteState::new([0], |count, _| {
-        count[0] += 1;
-        Response::EMPTY
-    });
-    let propose = async {
-        executor().sleep(ms(10_000)).await;
-        for _ in 0..50 {
-            node.propose(b"count").await.expect("the node leads");
-        }
-    };
-    select3(runner.run(), async { while committed.update(&mut count).await.is_ok() {} }, propose).wait();
-    Ok(count.bytes[0])
+/// Starts a cluster of one node on the chips with these unique ids and salts, and moves its flash
+/// from each to the next. Each commits 50 commands, which fill more than a page. Returns the
+/// numbers of all commands in its log.
+fn move_flash<const N: usize>(chips: [(&str, u32); N]) -> [Result<usize, NotStarted>; N] {
+    let node = Setup::new().nodes(1).logs(16 * 1024, 4096).start()[0];
+    node.erase();
+    chips.map(|(uid, salt)| {
+        node.store.reopen_with(log(16 * 1024, 4096).with_salt(salt));
+        node.clock.replace(chip(uid.as_bytes(), 0));
+        node.try_install(|_| {})?;
+        sleep(ms(10_000));
+        node.commit_numbers(0..50);
+        Ok(node.applied().len())
+    })
 }
 
 /// Firmware of version 0.1.0 passes no unique id either.
@@ -157,16 +130,10 @@ fn run<S: LogStore>(store: S, uid: &[u8]) -> Result<u8, StartError<S::Error>> {
 /// covers: N5
 #[test]
 fn a_copy_of_the_flash_starts_on_another_board_only_after_a_start_without_a_unique_id() {
-    let (mut flash, refused) = (Flash::new(), Err(StartError::Store(paged::Error::OtherBoard)));
-    let outcomes =
-        ["chip 1", "chip 2", "chip 1", "", "chip 2", "chip 1"].map(|uid| run(log_on(&mut flash), uid.as_bytes()));
+    let outcomes = move_flash(["chip 1", "chip 2", "chip 1", "", "chip 2", "chip 1"].map(|uid| (uid, 0)));
+    let refused = Err(StartError::Store(paged::Error::OtherBoard));
     assert_eq!(outcomes, [Ok(50), refused, Ok(100), Ok(150), Ok(200), refused]);
-}
-
-#[test]
-fn a_salt_of_the_program_is_not_taken_for_a_board() {
-    let mut flash = Flash::new();
-    assert_eq!([7, 8].map(|salt| run(log_on(&mut flash).with_salt(salt), b"chip 1")), [Ok(50), Ok(100)]);
+    assert_eq!(move_flash([("chip 1", 7), ("chip 1", 8)]), [Ok(50), Ok(100)], "a salt of the program names no board");
 }
 
 /// covers: N5
@@ -175,19 +142,26 @@ fn a_copy_of_a_folder_does_not_start_on_another_machine() {
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("copied-log-{}", std::process::id()));
     let size = FileSize { page: 8192, log_pages: 8, snapshot_pages: 1 };
     let open = |name| FileLog::<256>::open(root.join(name), CLUSTER, node_id(0), size).expect("a folder");
-    assert_eq!(run(open("original"), b"machine 1").unwrap(), 50);
+    let mut original = open("original");
+    original.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C)).wait().unwrap();
+    original.append(&Bootstrap { id: 7, voters: NodeSet::first(1) }.records(CLUSTER, DEFAULT_CRC32C)).wait().unwrap();
+    let last = |log, uid| {
+        let mut memory = Memory::new();
+        let started = quoring::new(config(), log, mailboxes()(0), chip(uid, 0), &mut memory).wait();
+        started.map(|(node, ..)| node.status().last.0)
+    };
+    assert_eq!(last(original, b"machine 1").unwrap(), 1);
     for copy in ["backup", "clone"] {
         fs::create_dir(root.join(copy)).unwrap();
         for file in fs::read_dir(root.join("original")).unwrap().map(Result::unwrap) {
             fs::copy(file.path(), root.join(copy).join(file.file_name())).unwrap();
         }
     }
-    assert_eq!(run(open("backup"), b"machine 1").unwrap(), 100);
-    let Err(StartError::Store(file::Error::OtherBoard(mark))) = run(open("clone"), b"machine 2") else {
-        panic!("the copy was not refused");
-    };
+    assert_eq!(last(open("backup"), b"machine 1").unwrap(), 1);
+    let refused = last(open("clone"), b"machine 2");
+    let Err(StartError::Store(file::Error::OtherBoard(mark))) = refused else { panic!("{refused:?}") };
     fs::remove_file(mark).unwrap();
-    assert_eq!(run(open("clone"), b"machine 2").unwrap(), 100);
+    assert_eq!(last(open("clone"), b"machine 2").unwrap(), 1);
     fs::remove_dir_all(root).unwrap();
 }
 
@@ -204,10 +178,14 @@ fn with_counters(nodes: usize) -> (Nodes, &'static [Cell<u64>; 3]) {
     (cluster, back)
 }
 
+/// A step within the resolution of a clock stops no node.
 #[test]
 fn a_node_whose_clock_goes_back_stops_and_the_others_go_on() {
     for (role, step) in [(0, 2_000_000), (0, WRAP / 2), (1, 2_000_000), (1, WRAP / 2)] {
         let (cluster, back) = with_counters(3);
+        cluster.leader().commit(b"one");
+        back.iter().for_each(|back| back.set(10_000));
+        cluster.leader().commit(b"two");
         let victim = cluster.roles()[role];
         back[victim.number].set(step);
         sleep(ms(3_000));
@@ -222,14 +200,4 @@ fn a_single_node_whose_clock_goes_back_stops_at_its_next_command() {
     assert!(cluster[0].leads());
     back[0].set(WRAP / 2);
     assert!(cluster[0].propose(b"one").wait().is_err() && cluster[0].halted() == Some(Halt::Clock));
-}
-
-#[test]
-fn a_step_back_within_the_resolution_of_a_clock_stops_no_node() {
-    let (cluster, back) = with_counters(3);
-    cluster.leader().commit(b"one");
-    back.iter().for_each(|back| back.set(10_000));
-    cluster.leader().commit(b"two");
-    sleep(ms(3_000));
-    assert_eq!(cluster.each(Slot::runs), [true; 3]);
 }

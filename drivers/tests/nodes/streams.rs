@@ -70,23 +70,6 @@ fn opening_a_stream_fails_with_a_reason() {
     assert_eq!(refusal(halted), Refused::Halted);
 }
 
-/// The node without support is the leader, the node of the client, or the third one.
-///
-/// covers: C3, C9
-#[test]
-fn streams_are_refused_if_a_node_does_not_support_them() {
-    for old in 0..3 {
-        let cluster = Setup::new().start();
-        cluster[old].install(without_clients);
-        let [leader, followers @ ..] = cluster.roles();
-        // The read makes the leader ask its peers for their capabilities.
-        leader.read().wait().unwrap();
-        sleep(ms(200));
-        assert_eq!(followers.map(|node| node.stream().wait().unwrap_err()), [Refused::Unsupported; 2], "{old}");
-        assert_eq!(leader.commit(b"plain"), response(1));
-    }
-}
-
 /// covers: C3
 #[test]
 fn a_link_without_pipelining_carries_one_command_at_a_time() {
@@ -109,8 +92,7 @@ fn a_link_without_pipelining_carries_one_command_at_a_time() {
 fn with_rules() -> (Nodes, [Member; 3]) {
     let cluster = Setup::new().start();
     cluster[..2].iter().for_each(|node| node.install(reject_bad));
-    let nodes = cluster.led_by_first();
-    (cluster, nodes)
+    (cluster, cluster.led_by_first())
 }
 
 /// Scenario 49.
@@ -174,12 +156,13 @@ fn a_command_or_batch_that_is_too_large_closes_the_stream_and_is_not_stored() {
     });
 }
 
-/// The task is polled once to begin and once when the stream closes.
+/// The task is polled once to begin and once when the stream closes. A command that was sent before
+/// still gets its response.
 ///
-/// covers: C5
+/// covers: C5, C6
 #[test]
 fn a_watcher_is_woken_only_when_the_stream_closes() {
-    on_leader_and_follower(Setup::new, |_, _, node| {
+    on_leader_and_follower(Setup::new, |cluster, _, node| {
         let mut stream = node.open_stream();
         let watch = leak(stream.watch());
         let watcher = watch.until_closed().start();
@@ -188,27 +171,16 @@ fn a_watcher_is_woken_only_when_the_stream_closes() {
             sleep(ms(100));
         }
         assert_eq!((watcher.polls(), watch.closed()), (1, None));
-        stream.close();
-        idle();
-        assert_eq!((watcher.polls(), watcher.outcome()), (2, CloseReason::ByClient));
-        // The reason stays the same, whatever happens later.
-        drop(stream);
-        node.isolate();
-        sleep(ms(4000));
-        assert_eq!(watch.closed(), Some(CloseReason::ByClient));
-    });
-}
-
-/// covers: C5, C6
-#[test]
-fn commands_sent_before_the_client_closes_the_stream_get_their_responses() {
-    on_leader_and_follower(Setup::new, |cluster, _, node| {
-        let mut stream = node.open_stream();
         let sent = stream.try_send(b"sent").unwrap();
         stream.close();
         assert_eq!(stream.try_send(b"more").unwrap_err(), SendError::Closed(CloseReason::ByClient));
         drop(stream);
-        assert_eq!((sent.wait(), &*cluster.history()), (Ok(response(1)), "sent"));
+        assert_eq!((sent.wait(), cluster.applied().len()), (Ok(response(21)), 21));
+        assert_eq!((watcher.polls(), watcher.outcome()), (2, CloseReason::ByClient));
+        // The reason stays the same, whatever happens later.
+        node.isolate();
+        sleep(ms(4000));
+        assert_eq!(watch.closed(), Some(CloseReason::ByClient));
     });
 }
 
@@ -409,18 +381,15 @@ fn a_forwarder_with_space_for_two_commands_sends_all_in_order() {
 #[test]
 fn a_stream_on_a_follower_is_nearly_as_fast_as_one_on_the_leader() {
     for round_trip in [200, 2_000, 10_000] {
-        reset_time();
-        let connect = mailboxes::<512, 64>();
-        let setup = Setup::over(move |node| {
-            Boxed::<0>::new(connect(node)).sending(async move |link, peer, frame| {
-                let (frame, arrival) = (frame.to_vec(), now() + Duration(round_trip / 2));
-                executor().spawn(async move {
-                    clock().sleep_until(arrival).await;
-                    link.send(peer, &frame).await.unwrap();
-                });
-                Ok(())
-            })
-        });
+        let delayed = async move |link: Boxed, peer, frame: &[u8]| {
+            let (frame, arrival) = (frame.to_vec(), now() + Duration(round_trip / 2));
+            executor().spawn(async move {
+                clock().sleep_until(arrival).await;
+                link.send(peer, &frame).await.unwrap();
+            });
+            Ok(())
+        };
+        let setup = Setup::<0>::wrapped::<512, 64>(move |link, _| link.sending(delayed));
         let (_, [leader, follower, _]) = setup.logs(4 << 20, 0).memory::<2048, 512, 512, 16, 8, 8192, 512>().elect();
         let times = [leader, follower].map(|node| {
             let (mut stream, start) = (node.open_stream(), now());

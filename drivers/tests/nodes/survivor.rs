@@ -4,7 +4,7 @@
 use crate::*;
 
 /// Lets a node that does not run continue the cluster with these voters.
-fn survive(node: Member, id: u32, voters: &[Member]) -> Result<bool, StartError<<Store as LogStore>::Error>> {
+fn survive(node: Member, id: u32, voters: &[Member]) -> Result<bool, NotStarted> {
     let config = Config::new(node.id, CLUSTER, NodeSet::first(3));
     continue_after_loss(&mut node.store.clone(), &config, &Bootstrap { id, voters: set(voters) }).wait()
 }
@@ -19,8 +19,7 @@ fn after_loss(commands: u64, first_voter: usize) -> (Nodes, [Member; 3]) {
     assert_eq!(survive(cluster[2], 9, &cluster[first_voter..]), Ok(true));
     cluster[2].reboot();
     sleep(ms(10_000));
-    let nodes = cluster[..].try_into().unwrap();
-    (cluster, nodes)
+    (cluster, cluster.starting_at(0))
 }
 
 fn reports_loss(node: Member) -> bool {

@@ -98,7 +98,7 @@ fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
 fn the_preferred_node_leads_whenever_it_can() {
     let setup = Setup::new().program(async |node, committed| {
         node.spawn(node.prefer_leader(node_id(2)));
-        node.application().run(**node, committed).await;
+        node.apply(committed).await;
     });
     let cluster = setup.start();
     for _ in 0..2 {

@@ -161,7 +161,7 @@ fn the_last_board_closes_its_valve_within_two_seconds_and_leaves_it_closed() {
         let (cluster, valves) = start(1000);
         sleep(ms(5050));
         assert_eq!(*cluster.leader().commit(b"open"), *b"open");
-        let (opened, others) = (now(), [1, 2].map(|after| cluster[(last + after) % 3]));
+        let (opened, [_, others @ ..]) = (now(), cluster.starting_at(last));
         sleep(ms(500));
         others.into_iter().for_each(Slot::kill);
         sleep(ms(10_000));

@@ -17,12 +17,11 @@ fn set_voters(leader: Member, voters: &[Member]) {
 
 /// Starts the voters 0, 1 and 2, and the spare 3. Returns the leader, its followers and the spare.
 fn with_spare() -> [Member; 4] {
-    let spares = NodeSet::EMPTY.with(node_id(3));
-    let cluster =
-        Setup::tuned(move |config| (config.voters, config.spares) = (NodeSet::first(3), spares)).nodes(4).start();
+    let (voters, spares) = (NodeSet::first(3), NodeSet::EMPTY.with(node_id(3)));
+    let cluster = Setup::tuned(move |config| (config.voters, config.spares) = (voters, spares)).nodes(4).start();
     sleep(LONG);
-    let leader = cluster.leader_among(&cluster[..3]).number;
-    [leader, (leader + 1) % 3, (leader + 2) % 3, 3].map(|number| cluster[number])
+    let [leader, first, second] = cluster.starting_at(cluster.leader_among(&cluster[..3]).number);
+    [leader, first, second, cluster[3]]
 }
 
 #[test]
@@ -115,8 +114,7 @@ fn a_node_that_was_removed_while_it_was_off_names_this_as_a_possible_cause() {
 fn a_new_pair_with_a_witness_tells_when_it_survives_a_failure() {
     for victim in 0..3 {
         let (witness, mut has_waited) = (node_id(2), false);
-        let setup = Setup::tuned(move |config| (config.witness, config.seed) = (Some(witness), 5));
-        let cluster = setup.start();
+        let cluster = Setup::tuned(move |config| (config.witness, config.seed) = (Some(witness), 5)).start();
         until_every(ms(1), || {
             has_waited |= cluster[..2].iter().any(|node| node.waits_for() == Some(Wait::Witness { witness }));
             cluster[..2].iter().any(|node| node.tolerates_failure())

@@ -1,4 +1,4 @@
-//! Address lists as people write them, errors at the start of a node, and the size of its frames.
+//! Arguments as people write them, errors at the start of a node, and the size of its frames.
 
 use crate::*;
 
@@ -12,35 +12,49 @@ fn a_list_has_the_same_nodes_however_it_is_written() {
     let nodes = ["ok first", "ok second"].map(|reply| MockNode::start(move |_| Some(reply.into())));
     let [a, b] = nodes.each_ref().map(|node| &node.address);
     let by_name = b.replace("127.0.0.1", "localhost");
-    for list in
-        [format!(" {a} , {b}, "), format!("{a};{b};"), format!("\u{feff}{a}\r\n{b}\r\n"), format!("{a} {by_name}")]
-    {
+    let lines = format!("\u{feff}{a}\r\n{b}\r\n");
+    for list in [format!(" {a} , {b}, "), format!("{a};{b};"), lines, format!("{a} {by_name}")] {
         assert_eq!(run(&["--client", "--peers", &list, "status"], b"").output, "first\nsecond\n", "{list:?}");
     }
 }
 
+/// covers: L10
 #[test]
-fn lists_and_timeouts_that_cannot_work_are_refused_with_the_way_out() {
-    for (arguments, reason) in [
-        (&["--peers", ""][..], "no address for node 0"),
-        (&["--peers", "127.0.0.1:7100,,127.0.0.1:7102"], "no address for node 1"),
-        (&["--peers", "127.0.0.1:7100,[::ffff:127.0.0.1]:7100"], "nodes 0 and 1 both have the address"),
-        (&["--peers", "127.0.0.1:0"], "with port 0"),
-        (&["--peers", "127.0.0.1:71000"], "from 1 to 65535"),
-        (&["--peers", "127.0.0.1"], "use HOST:PORT"),
-        (&["--peers", "[::1]"], "use HOST:PORT"),
-        (&["--peers", "::1:7100"], "use HOST:PORT"),
-        (&["--peers", "127.0.1:7100"], "use HOST:PORT"),
-        (&["--peers", "224.0.0.1:7100"], "many machines"),
-        (&["--peers", "[fe80::1%missing0]:7100"], "use the number of the interface"),
-        (&["--peers", "127.0.0.1:7100,", "127.0.0.1:7101"], "put the list in quotes"),
-        (&["--timeout", "9"], "from 10 to 86400000"),
-        (&["--timeout", "86400001"], "from 10 to 86400000"),
-        (&["--timeout", "1000000000000"], "from 10 to 86400000"),
+fn arguments_that_cannot_work_are_refused_with_the_way_out_and_the_usage() {
+    for (wrong, reason) in [
+        ("--peers ", "no address for node 0"),
+        ("--peers 127.0.0.1:7100,,127.0.0.1:7102", "no address for node 1"),
+        ("--peers 127.0.0.1:7100,[::ffff:127.0.0.1]:7100", "nodes 0 and 1 both have the address"),
+        ("--peers 127.0.0.1:0", "with port 0"),
+        ("--peers 127.0.0.1:71000", "from 1 to 65535"),
+        ("--peers 127.0.0.1", "use HOST:PORT"),
+        ("--peers [::1]", "use HOST:PORT"),
+        ("--peers ::1:7100", "use HOST:PORT"),
+        ("--peers 127.0.1:7100", "use HOST:PORT"),
+        ("--peers 7100 --client", "7100 is not an address"),
+        ("--peers 224.0.0.1:7100", "many machines"),
+        ("--peers [fe80::1%missing0]:7100", "use the number of the interface"),
+        ("--peers 127.0.0.1:7100, 127.0.0.1:7101", "put the list in quotes"),
+        ("--timeout 0", "0 is not a timeout"),
+        ("--timeout 9", "from 10 to 86400000"),
+        ("--timeout 86400001", "from 10 to 86400000"),
+        ("--timeout 1000000000000", "from 10 to 86400000"),
+        ("--id 3 --dir x", "there is no node 3"),
+        ("--id 32 --dir x", "32 is not a node id"),
+        ("--id", "--id needs a value"),
+        ("--dir x", "--id is missing"),
+        ("--id 0", "--dir is missing"),
+        ("--id 0 --dir x put", "--at, --session and commands need --client"),
+        ("--client --id 0", "--id, --dir, --key, --existing and --timeout are options of a node"),
+        ("--client --at 3", "there is no node 3"),
+        ("--client --session 3", "3 is not a session"),
+        ("--forever", "unknown option --forever"),
     ] {
-        let Ended { code, messages, .. } = run(arguments, b"");
-        assert!(code == 2 && messages.lines().next().unwrap().contains(reason), "{arguments:?}: {messages}");
+        let arguments = format!("--peers 127.0.0.1:7100,127.0.0.1:7101,127.0.0.1:7102 {wrong}");
+        let ended = run(&Vec::from_iter(arguments.split(' ')), b"").assert(2, &["usage: key_value"]);
+        assert_contains(ended.messages.lines().next().unwrap(), &[reason]);
     }
+    assert!(run(&["--help"], b"").assert(0, &[]).output.starts_with("usage: key_value"));
 }
 
 #[test]
@@ -82,7 +96,7 @@ fn an_unspecified_address_of_a_peer_gets_a_warning() {
 /// The parts of a snapshot fill their frames.
 #[test]
 fn frames_fit_into_an_ethernet_packet_with_ipv6() {
-    let mut cluster = Cluster::start_with_small_logs();
+    let mut cluster = Cluster::with_small_logs(QUICK);
     let client = cluster.client(0);
     assert_eq!(client.execute("put color green"), "created");
     cluster.expect("get color", "ok value green");

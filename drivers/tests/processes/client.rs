@@ -1,12 +1,12 @@
-//! Processes of the example, direct connections to the client port of a node, and a mock of it.
+//! Processes of the examples, direct connections to the client port of a node, and a mock of it.
 
 use crate::*;
 
-/// Returns the command for the example, which `cargo test` has built.
-pub(crate) fn command(arguments: &[&str]) -> Command {
-    let example = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join("key_value");
+/// Returns the command for an example, which `cargo test` has built.
+pub(crate) fn example(name: &str, arguments: &[&str]) -> Command {
+    let example = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name);
     let example = example.with_extension(std::env::consts::EXE_EXTENSION);
-    assert!(example.exists(), "run: cargo build -p quoring --example key_value");
+    assert!(example.exists(), "run: cargo build -p quoring --example {name}");
     let mut command = Command::new(example);
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
@@ -37,34 +37,9 @@ impl Drop for Process {
     }
 }
 
-/// What a process has left behind.
-#[derive(Debug)]
-pub(crate) struct Ended {
-    pub(crate) code: i32,
-    pub(crate) output: String,
-    pub(crate) messages: String,
-}
-
-impl Ended {
-    /// Checks the exit code, and that the messages have all these parts.
-    #[track_caller]
-    pub(crate) fn assert(&self, code: i32, parts: &[&str]) -> &Self {
-        assert_eq!(self.code, code, "{parts:?}: {self:?}");
-        assert_contains(&self.messages, parts);
-        self
-    }
-}
-
-/// Runs the example with this standard input until it ends.
+/// Runs `key_value` with this standard input until it ends.
 pub(crate) fn run(arguments: &[&str], input: &[u8]) -> Ended {
-    let mut process = command(arguments).spawn().unwrap();
-    let mut pipe = process.stdin.take().unwrap();
-    let ended = thread::scope(|scope| {
-        scope.spawn(move || pipe.write_all(input));
-        process.wait_with_output().unwrap()
-    });
-    let [output, messages] = [ended.stdout, ended.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    Ended { code: ended.status.code().expect("no signal"), output, messages }
+    Ended::run(&mut example("key_value", arguments), input)
 }
 
 /// A client process that reads commands.
@@ -77,7 +52,8 @@ pub(crate) struct Client {
 impl Client {
     /// Starts a client that connects to node `first` first.
     pub(crate) fn start(peers: &str, first: usize) -> Self {
-        let mut process = Process::start(&mut command(&["--client", "--peers", peers, "--at", &first.to_string()]));
+        let mut command = example("key_value", &["--client", "--peers", peers, "--at", &first.to_string()]);
+        let mut process = Process::start(&mut command);
         let (responses, messages) = (lines_of(process.0.stdout.take()), lines_of(process.0.stderr.take()));
         Self { process, responses, messages }
     }
@@ -102,7 +78,7 @@ impl Client {
     }
 }
 
-fn lines_of(output: Option<impl io::Read + Send + 'static>) -> Receiver<String> {
+pub(crate) fn lines_of(output: Option<impl io::Read + Send + 'static>) -> Receiver<String> {
     let ((sender, receiver), lines) = (channel(), BufReader::new(output.unwrap()).lines());
     thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| sender.send(line)));
     receiver

@@ -5,31 +5,36 @@ use quoring::store::file::{FileLog, FileSize};
 
 use crate::*;
 
+/// A short election timeout.
+pub(crate) const QUICK: Option<u32> = Some(250);
+
 /// Three node processes, and perhaps a fourth one. Dropping them kills them and removes their logs.
 pub(crate) struct Cluster {
     /// The folder with everything that the nodes write.
     pub(crate) folder: PathBuf,
     pub(crate) addresses: Vec<String>,
-    options: &'static [&'static str],
+    /// The election timeout in milliseconds, unless it is the default.
+    timeout: Option<u32>,
     nodes: [Option<Process>; 4],
 }
 
 impl Cluster {
+    /// Starts nodes that elect a leader quickly. On a busy machine, they may elect another one.
     pub(crate) fn start() -> Self {
-        Self::start_with(&[])
+        Self::with_timeout(QUICK)
     }
 
-    pub(crate) fn start_with(options: &'static [&'static str]) -> Self {
-        let mut cluster = Self::new(options);
+    pub(crate) fn with_timeout(timeout: Option<u32>) -> Self {
+        let mut cluster = Self::new(timeout);
         cluster.restart_all();
         cluster
     }
 
     /// Starts nodes on logs of 64 KiB, as version 0.1.0 created them. A node that is down for a
     /// moment then needs a snapshot.
-    pub(crate) fn start_with_small_logs() -> Self {
+    pub(crate) fn with_small_logs(timeout: Option<u32>) -> Self {
         const SIZE: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_pages: 130 };
-        let (mut cluster, name) = (Self::new(&[]), *b"a test's cluster");
+        let (mut cluster, name) = (Self::new(timeout), *b"a test's cluster");
         fs::write(cluster.folder.join("cluster.key"), [*b"and its secret!\x80", name].concat()).unwrap();
         for node in 0..3 {
             FileLog::<1472>::open(cluster.disk(node), ClusterId::derive(&name), node_id(node), SIZE).unwrap();
@@ -38,10 +43,10 @@ impl Cluster {
         cluster
     }
 
-    fn new(options: &'static [&'static str]) -> Self {
+    fn new(timeout: Option<u32>) -> Self {
         let [ports @ .., _] = free_ports();
         let (folder, addresses) = (folder(&ports[0].to_string()), ports.map(local).into());
-        Self { folder, addresses, options, nodes: Default::default() }
+        Self { folder, addresses, timeout, nodes: Default::default() }
     }
 
     pub(crate) fn disk(&self, node: usize) -> PathBuf {
@@ -70,10 +75,10 @@ impl Cluster {
     /// Kills a node if it runs, and starts it.
     pub(crate) fn restart(&mut self, node: usize) {
         self.kill(node);
-        let mut command = command(&["--id", &node.to_string(), "--peers", &self.addresses.join(",")]);
+        let mut command = example("key_value", &["--id", &node.to_string(), "--peers", &self.addresses.join(",")]);
+        command.args(self.timeout.iter().flat_map(|timeout| ["--timeout".into(), timeout.to_string()]));
         let messages = fs::File::create(self.disk(node).with_extension("txt")).unwrap();
-        command.arg("--dir").arg(self.disk(node)).args(self.options).stdout(Stdio::inherit()).stderr(messages);
-        self.nodes[node] = Some(Process::start(&mut command));
+        self.nodes[node] = Some(Process::start(command.arg("--dir").arg(self.disk(node)).stderr(messages)));
     }
 
     /// Kills all nodes, and then starts the first three.

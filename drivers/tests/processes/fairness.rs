@@ -7,17 +7,12 @@ use crate::*;
 /// The map is almost full, and a snapshot of it is saved meanwhile.
 #[test]
 fn rude_clients_stop_neither_the_heartbeats_nor_other_clients() {
-    let cluster = Cluster::start_with_small_logs();
+    let cluster = Cluster::with_small_logs(None);
     let leader = cluster.leader();
     let session = cluster.open(leader);
     let mut link = cluster.link(leader);
-    let mut put = |numbers: std::ops::RangeInclusive<u32>| {
-        for number in numbers {
-            let reply = link.ask(format!("in {session} {number} put {number} {}", "v".repeat(512)));
-            assert_eq!(reply.unwrap(), "ok created");
-        }
-    };
-    put(1..=1400);
+    let mut put = |number: u32| link.ask(format!("in {session} {number} put {number} {}", "v".repeat(512))).unwrap();
+    (1..=1400).for_each(|number| assert_eq!(put(number), "ok created"));
     let before = cluster.number(leader, "term").unwrap();
     let connect = || TcpStream::connect(&cluster.addresses[leader]).unwrap();
     let flood = |mut client: TcpStream, text: &'static str| {
@@ -32,7 +27,7 @@ fn rude_clients_stop_neither_the_heartbeats_nor_other_clients() {
     flood(never_ends.try_clone().unwrap(), "a line without an end ");
     stops.write_all(b"get col").unwrap();
 
-    put(1401..=1800);
+    (1401..=1800).for_each(|number| assert_eq!(put(number), "ok created"));
     assert_eq!([0, 1, 2].map(|node| cluster.number(node, "term")), [Some(before); 3]);
     [never_reads, never_waits, never_ends].iter().for_each(|client| client.shutdown(Shutdown::Both).unwrap());
 }
@@ -58,12 +53,12 @@ fn commands_beyond_the_limit_of_a_node_without_a_majority_are_told_to_retry() {
 /// the sums show that each command took effect once.
 #[test]
 fn each_of_400_clients_learns_the_outcome_of_its_command() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::with_timeout(None);
     cluster.open(0);
     cluster.kill_all();
+    let peers = cluster.addresses.join(",");
     let start = |client: u64| {
-        let mut command =
-            command(&["--client", "--peers", &cluster.addresses.join(","), "--at", &(client % 3).to_string()]);
+        let mut command = example("key_value", &["--client", "--peers", &peers, "--at", &(client % 3).to_string()]);
         // With more pipes for each client, the test could exceed the limit for open files.
         Process::start(command.args(["add", "count", "1"]).stdin(Stdio::null()).stderr(Stdio::null()))
     };

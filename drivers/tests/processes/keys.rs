@@ -85,7 +85,8 @@ fn a_log_with_data_is_kept_if_the_key_or_the_id_is_wrong() {
     assert_eq!(cluster.ask(node, "get color"), "ok value green");
 }
 
-/// In each step, two nodes get the command `keys`, and one restarts.
+/// In each step, two nodes get the command `keys`, and one restarts. At the end, one has the old
+/// key again, and gives advice until that is corrected.
 #[test]
 fn the_key_is_replaced_while_the_cluster_runs() {
     let mut cluster = Cluster::start();
@@ -101,8 +102,7 @@ fn the_key_is_replaced_while_the_cluster_runs() {
                 cluster.process(node).tell(b"keys\n");
                 cluster.await_message(node, message);
             }
-            let value = format!("ok value {}", client.execute("add steps 1"));
-            cluster.expect("get steps", &value);
+            cluster.expect("get steps", &format!("ok value {}", client.execute("add steps 1")));
         }
     };
     let begin = || run(&["--new-key", key.to_str().unwrap()], b"");
@@ -114,13 +114,17 @@ fn the_key_is_replaced_while_the_cluster_runs() {
     fs::remove_file(&old).unwrap();
     finish_step(&mut cluster, "accepts no other");
 
-    // The old key is of no use now, also with the nodes that have not restarted. Node 2 is not
-    // heard, and its hellos are counted.
-    cluster.kill(2);
+    // The old key is of no use now, also with the nodes that have not restarted.
+    let right = fs::read(&key).unwrap();
     fs::write(&key, first).unwrap();
     cluster.restart(2);
-    until("refused hellos", || (0..3).any(|node| cluster.status(node).contains("another key")));
+    cluster.await_message(2, "refuses messages with another key: copy the key file");
+    cluster.await_status(2, "copy the key file");
     assert!(cluster.link(2).ask("get steps").is_none_or(|reply| reply.starts_with("retry ")));
+    fs::write(&key, right).unwrap();
+    cluster.process(2).tell(b"keys\n");
+    let status = cluster.await_status(2, "with another key, none for");
+    assert!(!status.contains("copy"), "{status}");
 }
 
 /// covers: T4

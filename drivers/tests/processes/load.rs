@@ -18,12 +18,8 @@ struct Progress {
     stop: AtomicBool,
 }
 
-/// Everything that was acknowledged to one client.
-#[derive(Default)]
-struct Written {
-    counts: Vec<u64>,
-    values: Vec<(String, u64)>,
-}
+/// Everything that was acknowledged to one client: its counts, and its keys with their values.
+type Written = (Vec<u64>, Vec<(String, u64)>);
 
 impl Load {
     /// Commands in one round of a writer. One of them increments the counter.
@@ -46,13 +42,11 @@ impl Load {
     /// effect once. Returns the number of reads on the first three.
     pub(crate) fn stop(self, cluster: &Cluster) -> [usize; 3] {
         self.progress.stop.store(true, Relaxed);
-        let mut counts = Vec::new();
-        for written in self.writers.into_iter().map(|writer| writer.join().unwrap()) {
-            for (key, value) in written.values {
-                cluster.expect(&format!("get {key}"), &format!("ok value {value}"));
-            }
-            counts.extend(written.counts);
+        let (counts, values): (Vec<_>, Vec<_>) = self.writers.into_iter().map(|writer| writer.join().unwrap()).unzip();
+        for (key, value) in values.concat() {
+            cluster.expect(&format!("get {key}"), &format!("ok value {value}"));
         }
+        let mut counts = counts.concat();
         counts.sort_unstable();
         assert!(counts.iter().copied().eq(1..=counts.len() as u64), "each addition took effect once");
         cluster.expect("get count", &format!("ok value {}", counts.len()));
@@ -64,24 +58,20 @@ impl Load {
 /// response.
 fn write(client: Client, number: usize, progress: &Progress) -> Written {
     const KEYS: u64 = 20;
-    let mut written = Written::default();
-    let mut round = 0;
+    let (mut counts, mut round) = (Vec::new(), 0);
     while !progress.stop.load(Relaxed) {
         let count = client.execute("add count 1").parse().unwrap();
         progress.count.fetch_max(count, Relaxed);
-        written.counts.push(count);
+        counts.push(count);
         let response = client.execute(&format!("put {number}.{} {round}", round % KEYS));
         assert_eq!(response, if round < KEYS { "created" } else { "replaced" }, "client {number}, round {round}");
         let old = round.checked_sub(1).map_or("-".into(), |old| old.to_string());
         assert_eq!(client.execute(&format!("cas {number} {old} {round}")), "swapped", "client {number}, round {round}");
         round += 1;
     }
-    assert!(written.counts.is_sorted());
-    let last_rounds = round.saturating_sub(KEYS)..round;
-    written.values = last_rounds.map(|round| (format!("{number}.{}", round % KEYS), round)).collect();
-    written.values.push((number.to_string(), round - 1));
-    assert_eq!(client.process.end(), Some(0));
-    written
+    assert_eq!((counts.is_sorted(), client.process.end()), (true, Some(0)));
+    let values = (round.saturating_sub(KEYS)..round).map(|round| (format!("{number}.{}", round % KEYS), round));
+    (counts, values.chain([(number.to_string(), round - 1)]).collect())
 }
 
 /// Reads the counter on all nodes, and checks that no read is stale.

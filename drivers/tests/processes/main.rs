@@ -8,16 +8,11 @@ mod event_loop;
 mod fairness;
 mod keys;
 mod load;
-#[path = "../../examples/valve/node.rs"]
-mod node;
 mod outage;
 mod replacement;
 mod threads;
 mod three_nodes;
-#[path = "../../examples/valve/valve.rs"]
-mod valve;
 mod valve_timer;
-mod waits;
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream, UdpSocket};
@@ -30,10 +25,10 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use quoring_kit::{leak, node_id, shared, short_or_full};
+use quoring_kit::{Ended, assert_contains, leak, node_id, shared, short_or_full};
 
-use crate::client::{Client, Ended, Link, MockNode, Process, command, run};
-use crate::cluster::Cluster;
+use crate::client::{Client, Link, MockNode, Process, example, lines_of, run};
+use crate::cluster::{Cluster, QUICK};
 use crate::load::Load;
 
 /// The longest time that a test waits for anything.
@@ -62,12 +57,6 @@ fn until(what: &str, mut holds: impl FnMut() -> bool) {
     await_some(what, || holds().then_some(()));
 }
 
-/// Checks that a text has all these parts.
-#[track_caller]
-fn assert_contains(text: &str, parts: &[&str]) {
-    assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} are not all in: {text}");
-}
-
 /// Returns an empty folder for one test.
 fn folder(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("key-value-{name}"));
@@ -82,8 +71,7 @@ fn free_ports() -> [u16; 4] {
     static NEXT: Mutex<Option<u16>> = Mutex::new(None);
     let mut next = NEXT.lock().unwrap();
     let start = next.unwrap_or(10_000 + (std::process::id() % 20_000) as u16);
-    let mut free =
-        (start..).filter(|&port| TcpListener::bind(local(port)).is_ok() && UdpSocket::bind(local(port)).is_ok());
+    let mut free = (start..).filter(|&at| TcpListener::bind(local(at)).is_ok() && UdpSocket::bind(local(at)).is_ok());
     let ports = [0; 4].map(|_| free.next().unwrap());
     *next = Some(ports[3] + 1);
     ports

@@ -25,6 +25,29 @@ fn a_fourth_node_takes_the_place_of_another_one_under_load() {
     load.stop(&cluster);
 }
 
+/// An operator reads for what the cluster waits.
+#[test]
+fn a_missing_node_a_spare_and_a_removed_node_are_named() {
+    let mut cluster = Cluster::start();
+    cluster.open(0);
+    cluster.add_fourth();
+    let status = cluster.await_status(3, "is not a member");
+    assert!(!status.contains("recovering") && !status.contains("another cluster"), "{status}");
+
+    cluster.kill(3);
+    let operator = cluster.client(0);
+    operator.send("members 0,1,3");
+    while !operator.message().contains("cannot change the members without node 3") {}
+    cluster.await_status(cluster.leader(), "to cancel the change (for ");
+
+    cluster.restart(3);
+    assert_eq!(operator.response(), "0, 1, 3");
+    cluster.await_message(2, "node 2 is not a member");
+    cluster.await_status(cluster.leader(), "all is well");
+    let reply = cluster.link(2).ask("get color").unwrap();
+    assert!(reply.starts_with("retry this node is not a member"), "{reply}");
+}
+
 /// All disks were erased since then.
 ///
 /// covers: N2, N3
@@ -46,7 +69,7 @@ fn a_disk_of_an_earlier_cluster_cannot_join_a_new_one() {
     fs::rename(old, cluster.disk(2)).unwrap();
     cluster.restart(2);
     assert_eq!(client.execute("put shape round"), "created");
-    sleep(3000);
+    sleep(1000); // four election timeouts
     assert_eq!(client.execute("get color"), "value red");
     let status = cluster.await_status(2, "term");
     assert!(!status.contains("follower") && !status.contains(": leader,"), "{status}");

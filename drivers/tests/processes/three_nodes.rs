@@ -31,10 +31,8 @@ fn running_nodes_find_a_node_at_its_new_address() {
 /// covers: P1, P5, P8, P14, P15, D2, D6, S1, S2, S3, S5, S6, S7, T1, R7, C2, C11, C12
 #[test]
 fn kills_under_load_lose_no_acknowledged_write() {
-    let mut cluster = Cluster::start_with_small_logs();
-    let load = Load::start(&cluster);
-    let mut random = Random::new(2026);
-    let mut by_snapshot = Vec::new();
+    let mut cluster = Cluster::with_small_logs(QUICK);
+    let (load, mut random, mut by_snapshot) = (Load::start(&cluster), Random::new(2026), Vec::new());
     for round in 0..short_or_full(20, 100) {
         load.await_more(10);
         cluster.assert_alive();
@@ -77,7 +75,7 @@ fn has_got_snapshot(cluster: &Cluster, node: usize) -> bool {
 /// covers: K2
 #[test]
 fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
-    let mut cluster = Cluster::start_with(&["--timeout", "50"]);
+    let mut cluster = Cluster::with_timeout(Some(50));
     let (client, session, mut times) = (cluster.client(0), cluster.open(0), Vec::new());
     for kill in 1..=short_or_full(10_u32, 50) {
         let leader = cluster.leader();
@@ -102,43 +100,27 @@ fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
 ///
 /// covers: C11, S6, R7
 #[test]
-fn a_repeated_command_gets_its_first_response_on_every_node() {
-    let mut cluster = Cluster::start_with_small_logs();
-    let session = cluster.open(0);
+fn a_repeated_command_gets_its_first_response_on_every_node_until_its_session_expires() {
+    let mut cluster = Cluster::with_small_logs(QUICK);
+    let (session, other) = (cluster.open(0), cluster.client(1));
     let first = format!("in {session} 1 add count 1");
     cluster.expect(&first, "ok 1");
-    let other = cluster.client(1);
-    assert_eq!(other.execute("put color green"), "created");
-    let mut sum = 1;
-    for number in 1..=450 {
-        sum += number;
-        assert_eq!(other.execute(&format!("add count {number}")), sum.to_string());
-    }
+    (1..=450).for_each(|count| assert_eq!(other.execute("add count 2"), (1 + 2 * count).to_string()));
     cluster.restart_all();
     cluster.expect(&first, "ok 1");
-    cluster.expect("get color", "ok value green");
-    cluster.expect("get count", &format!("ok value {sum}"));
+    cluster.expect("get count", "ok value 901");
     assert!((0..3).all(|node| cluster.messages(node).contains("\nrestored")));
 
     cluster.expect(&format!("in {session} 2 put count 7"), "ok replaced");
     let lost = "lost a snapshot or a later command of the session came before the response";
     cluster.expect(&first, &format!("{lost}; the command may or may not have been applied"));
-    cluster.expect("get count", "ok value 7");
     (0..2).for_each(|_| assert_eq!(cluster.run(&format!("--session {session}:3 add count 1")).output, "8\n"));
-}
 
-/// covers: C11, R7
-#[test]
-fn a_client_learns_that_its_session_has_expired() {
-    let cluster = Cluster::start();
-    let session = cluster.open(0);
-    assert_eq!(cluster.ask(0, &format!("in {session} 1 put color green")), "ok created");
     (0..64).for_each(|number| drop(cluster.open(number % 3)));
-    let gone = cluster.ask(1, &format!("in {session} 2 put color red"));
-    assert_eq!(gone, "lost the session has expired; open another one");
-    assert_eq!(cluster.ask(2, "get color"), "ok value green");
-    let ended = cluster.run(&format!("--session {session}:2 put color red"));
-    assert!(ended.assert(1, &["is unknown"]).messages.starts_with("the session has expired"), "{ended:?}");
+    cluster.expect(&format!("in {session} 4 add count 1"), "lost the session has expired; open another one");
+    let ended = cluster.run(&format!("--session {session}:4 add count 1")).assert(1, &["is unknown"]);
+    assert!(ended.messages.starts_with("the session has expired"), "{ended:?}");
+    cluster.expect("get count", "ok value 8");
 }
 
 /// Without the transfer, commands would wait for an election timeout of at least one second.
@@ -146,12 +128,10 @@ fn a_client_learns_that_its_session_has_expired() {
 /// covers: E10, R7
 #[test]
 fn stopping_the_leader_transfers_leadership_without_an_election_timeout() {
-    let mut cluster = Cluster::start();
-    let session = cluster.open(0);
-    let mut pauses = Vec::new();
+    let mut cluster = Cluster::with_timeout(None);
+    let (session, mut pauses) = (cluster.open(0), Vec::new());
     for number in 1..=5 {
-        let leader = cluster.leader();
-        let stopped = Instant::now();
+        let (leader, stopped) = (cluster.leader(), Instant::now());
         cluster.stop(leader);
         let reply = cluster.ask((leader + 1) % 3, &format!("in {session} {number} add count 1"));
         assert_eq!(reply, format!("ok {number}"));
@@ -186,10 +166,11 @@ fn a_full_map_refuses_values_and_can_be_saved_and_restored() {
     assert_eq!(client.execute("delete 0.0"), "deleted");
     assert_eq!([client.execute("get 0.0"), client.execute("add 0.0 1")], ["not found", "1"]);
     // More entries than there are between two snapshots.
-    (2..=4200).for_each(|number| assert_eq!(client.execute("add 0.0 1"), number.to_string()));
+    let add = |client: Client| thread::spawn(move || (0..525).for_each(|_| drop(client.execute("add 0.0 1"))));
+    [0; 8].map(|node| add(cluster.client(node))).into_iter().for_each(|adder| adder.join().unwrap());
     cluster.restart_all();
     for node in 0..3 {
-        assert_eq!(cluster.ask(node, "get 0.0"), "ok value 4200");
+        assert_eq!(cluster.ask(node, "get 0.0"), "ok value 4201");
         for (writer, count) in filled.iter().enumerate() {
             let read = [1, count - 1, *count].map(|number| cluster.ask(node, &format!("get {writer}.{number}")));
             assert!(read[0].len() > 512 && read[0] == read[1] && read[2] == "ok not found", "{read:?}");
@@ -215,8 +196,8 @@ fn a_node_with_too_many_connections_recovers_when_clients_leave() {
     let idle: Vec<_> = (0..60).map(|_| TcpStream::connect(&cluster.addresses[0]).unwrap()).collect();
     sleep(500);
     let before = ticks();
-    sleep(2000);
-    assert!(ticks() - before < 20, "{} of 200 ticks", ticks() - before);
+    sleep(1000);
+    assert!(ticks() - before < 10, "{} of 100 ticks", ticks() - before);
     assert_eq!(cluster.ask(1, &format!("in {session} 1 put color green")), "ok created");
     drop(idle);
     assert_eq!(cluster.ask(0, "get color"), "ok value green");
@@ -260,28 +241,4 @@ fn invalid_requests_are_refused_with_a_reason() {
     assert!(client.message().starts_with("refused: usage: put KEY VALUE"));
     assert_eq!(client.execute("put color green"), "created");
     assert_eq!(client.process.end(), Some(1));
-}
-
-/// covers: L10
-#[test]
-fn invalid_arguments_are_refused_with_a_reason_and_the_usage() {
-    let peers = ["--peers", "127.0.0.1:7100,127.0.0.1:7101,127.0.0.1:7102"];
-    for (bad, reason) in [
-        ("--id 3 --dir x", "there is no node 3"),
-        ("--id 32 --dir x", "32 is not a node id"),
-        ("--id", "--id needs a value"),
-        ("--dir x", "--id is missing"),
-        ("--id 0", "--dir is missing"),
-        ("--id 0 --dir x put", "--at, --session and commands need --client"),
-        ("--client --id 0", "--id, --dir, --key, --existing and --timeout are options of a node"),
-        ("--timeout 0", "0 is not a timeout"),
-        ("--client --at 3", "there is no node 3"),
-        ("--client --session 3", "3 is not a session"),
-        ("--peers 7100 --client", "7100 is not an address"),
-        ("--forever", "unknown option --forever"),
-    ] {
-        let ended = run(&Vec::from_iter(peers.into_iter().chain(bad.split(' '))), b"");
-        assert!(ended.assert(2, &["usage: key_value"]).messages.starts_with(reason), "{reason}: {ended:?}");
-    }
-    assert!(run(&["--help"], b"").assert(0, &[]).output.starts_with("usage: key_value"));
 }

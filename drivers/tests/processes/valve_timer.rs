@@ -2,23 +2,14 @@
 
 use crate::*;
 
-/// The variable that makes a process a node: its id, and the three ports.
-const NODE: &str = "QUORING_TEST_NODE";
-const TEST: &str = "valve_timer::the_last_process_closes_its_valve_within_two_seconds";
-
 /// Opens the valve, kills two nodes, and returns for how long the valve of the third one was open.
 /// Returns `None` if the machine was too slow to kill them while it was open.
 fn open_and_kill(attempt: u64) -> Option<Duration> {
-    let (ports, folder) = (free_ports().map(|port| port.to_string())[..3].join(" "), folder("valve"));
-    let [mut last, others @ ..] = [0, 1, 2].map(|id| {
-        let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", TEST, "--nocapture", "--quiet"]).env(NODE, format!("{id} {ports}"));
-        Process::start(command.current_dir(&folder).stdin(Stdio::piped()).stdout(Stdio::piped()))
-    });
-    let (sender, lines) = channel();
-    let output = BufReader::new(last.0.stdout.take().unwrap()).lines().map_while(Result::ok);
-    let mut output = output.filter(|line| line.starts_with("the valve"));
-    thread::spawn(move || output.try_for_each(|line| sender.send((Instant::now(), line))));
+    let (ports, folder) = (free_ports().map(|port| port.to_string()), folder("valve"));
+    let start = |id| Process::start(example("valve", &[id, &ports[0], &ports[1], &ports[2]]).current_dir(&folder));
+    let [mut last, others @ ..] = ["0", "1", "2"].map(start);
+    let ((sender, lines), output) = (channel(), lines_of(last.0.stdout.take()));
+    thread::spawn(move || output.iter().try_for_each(|line| sender.send((Instant::now(), line))));
 
     // How early the timer ends depends on the moment within a heartbeat interval.
     sleep(2070 + 37 * attempt);
@@ -41,11 +32,6 @@ fn open_and_kill(attempt: u64) -> Option<Duration> {
 /// covers: K5
 #[test]
 fn the_last_process_closes_its_valve_within_two_seconds() {
-    if let Ok(arguments) = std::env::var(NODE) {
-        let numbers: Vec<u16> = arguments.split(' ').map(|number| number.parse().unwrap()).collect();
-        let Err(error) = node::run(node_id(numbers[0].into()), numbers[1..].try_into().unwrap());
-        panic!("{error}");
-    }
     let mut spans = (0..20).filter_map(open_and_kill).inspect(|span| println!("open for {span:?}"));
     assert!(spans.any(|span| span <= Duration::from_secs(2)));
 }

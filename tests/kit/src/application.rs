@@ -74,7 +74,7 @@ impl TestApplication {
     }
 
     /// Applies committed commands until the node halts. Panics if the node violates its contract.
-    pub async fn run<P: Platform>(&self, node: Node<'static, P>, committed: Committed<'static, P>) {
+    pub(crate) async fn run<P: Platform>(&self, node: Node<'static, P>, committed: Committed<'static, P>) {
         let detached = Detached::new();
         let write_detached = async {
             loop {
@@ -87,9 +87,9 @@ impl TestApplication {
 
     async fn apply<P: Platform>(
         &self,
-        node: Node<'static, P>,
+        node: Node<'_, P>,
         mut committed: Committed<'static, P>,
-        detached: &Detached<P>,
+        to: &Detached<P>,
     ) -> Halt {
         loop {
             self.pause_at(Stop::BeforeStep).await;
@@ -112,7 +112,7 @@ impl TestApplication {
                     self.limit.set(save.limit());
                     if self.detaches.get() {
                         match save.detach().await {
-                            Ok(save) => assert!(detached.try_send((save, state)).is_ok(), "one at a time"),
+                            Ok(save) => assert!(to.try_send((save, state)).is_ok(), "one at a time"),
                             Err(error) => assert_eq!(error, SaveError::Superseded),
                         }
                     } else {

@@ -3,34 +3,46 @@
 use std::ops::{Deref, Range};
 use std::pin::Pin;
 
-use quoring::{Committed, Config, Node, Replicator, Runner, Tasks, Transport};
+use quoring::{Committed, Config, Node, Replicator, Runner, Tasks};
 
 use crate::member::{Memory, PEERS, memory};
-use crate::{Drive, Links, Mailboxes, Member, Slot, Store, TestPlatform};
+use crate::{Boxed, Drive, Links, MIXED, Member, SEAL, Slot, Store, TestPlatform};
 use crate::{executor, idle, leak, mailboxes, ms, numbers, reset_time, sleep, until};
 
-/// A function that returns the task of a node's application.
-pub(crate) type Program<T> =
-    &'static dyn Fn(Member<T>, Committed<'static, TestPlatform<T>>) -> Pin<Box<dyn Future<Output = ()>>>;
+/// The task of a node's application.
+pub(crate) type Task = Pin<Box<dyn Future<Output = ()>>>;
+
+/// A function that returns it.
+pub(crate) type Program<const T: usize> = &'static dyn Fn(Member<T>, Committed<'static, TestPlatform<T>>) -> Task;
 
 /// A function that starts the tasks of a node.
-type Spawn<T> = Box<dyn Fn(Member<T>, Runner<'static, TestPlatform<T>, PEERS>)>;
+type Spawn<const T: usize> = Box<dyn Fn(Member<T>, Runner<'static, TestPlatform<T>, PEERS>)>;
 
-type Replicators<T> = [Replicator<'static, TestPlatform<T>>; PEERS];
+type Replicators<const T: usize> = [Replicator<'static, TestPlatform<T>>; PEERS];
+
+/// A function that creates the transport of a node at each start.
+type Connect = Box<dyn Fn(usize) -> Boxed>;
+
+/// Lets this crate compile the node for each trailer, so that the test programs need not.
+pub static COMPILED: fn(fn(usize) -> Boxed) = |connect| {
+    Setup::<0>::over(connect).in_one_future().start();
+    Setup::<SEAL>::over(connect).start();
+    Setup::<MIXED>::over(connect).in_one_future().start();
+};
 
 /// Starts the usual three nodes. Returns them, and also their leader and its followers.
 pub fn elect() -> (Nodes, [Member; 3]) {
     Setup::new().elect()
 }
 
-/// The description of a cluster whose nodes have the transport `T`.
+/// The description of a cluster whose transports have a trailer of `T` bytes.
 #[must_use]
-pub struct Setup<T: Transport + 'static = Mailboxes> {
+pub struct Setup<const T: usize = 0> {
     pub(crate) nodes: usize,
     pub(crate) log: usize,
     pub(crate) snapshot: usize,
     pub(crate) links: Links,
-    pub(crate) connect: Box<dyn Fn(usize) -> T>,
+    pub(crate) connect: Connect,
     pub(crate) tune: Box<dyn Fn(&mut Config)>,
     pub(crate) memory: Memory<T>,
     pub(crate) program: Program<T>,
@@ -42,7 +54,8 @@ impl Setup {
     #[allow(clippy::new_without_default)] // A default value would not reset the time.
     pub fn new() -> Self {
         reset_time();
-        Self::over(mailboxes())
+        let connect = mailboxes();
+        Self::over(move |node| Boxed::usual(connect(node)))
     }
 
     /// Describes the same with a configuration that `tune` changes.
@@ -57,21 +70,33 @@ impl Setup {
     }
 }
 
-impl<T: Transport> Setup<T> {
+impl<const T: usize> Setup<T> {
+    /// Resets the time, and describes three nodes on a memory network with mailboxes for `DEPTH`
+    /// frames of `FRAME` bytes. `wrap` makes the transport of a node from its end of the network.
+    pub fn wrapped<const FRAME: usize, const DEPTH: usize>(wrap: impl Fn(Boxed, usize) -> Boxed + 'static) -> Self {
+        reset_time();
+        let connect = mailboxes::<FRAME, DEPTH>();
+        Self::over(move |node| wrap(Boxed::new(connect(node)), node))
+    }
+
     /// Describes three nodes whose transports `connect` creates at each start.
     ///
     /// Each has a log that never needs a snapshot, 2 KiB of ring, 64 slots, frames of 256 bytes,
     /// and space for 16 waiting clients and 8 sessions. Each of its tasks is one of the executor.
-    pub fn over(connect: impl Fn(usize) -> T + 'static) -> Self {
+    pub fn over(connect: impl Fn(usize) -> Boxed + 'static) -> Self {
+        Self::with_defaults(Box::new(connect))
+    }
+
+    fn with_defaults(connect: Connect) -> Self {
         Self {
             nodes: 3,
             log: 256 * 1024,
             snapshot: 0,
             links: Links::default(),
-            connect: Box::new(connect),
+            connect,
             tune: Box::new(|_| {}),
             memory: memory::<T, 256, 64, 256, 16, 8, 256, 256>(),
-            program: Self::boxed(async |node, committed| node.application().run(**node, committed).await),
+            program: &Slot::apply,
             spawn: Self::split(|node, replicators| replicators.into_iter().for_each(|each| node.spawn(each.run()))),
         }
     }
@@ -120,7 +145,7 @@ impl<T: Transport> Setup<T> {
         Self { memory: memory::<T, RING, ENTRIES, FRAME, CLIENTS, SESSIONS, FORWARD, BATCH>(), ..self }
     }
 
-    /// Sets the application of all nodes. It may end with [`crate::TestApplication::run`].
+    /// Sets the application of all nodes. It may end with [`Slot::apply`].
     pub fn program(self, run: impl AsyncFn(Member<T>, Committed<'static, TestPlatform<T>>) + 'static) -> Self {
         Self { program: Self::boxed(run), ..self }
     }
@@ -147,13 +172,12 @@ impl<T: Transport> Setup<T> {
     /// Starts three nodes. Returns them, and also their leader and its followers.
     pub fn elect(self) -> (Nodes<T>, [Member<T>; 3]) {
         let cluster = self.start();
-        let roles = cluster.roles();
-        (cluster, roles)
+        (cluster, cluster.roles())
     }
 
     pub(crate) fn boxed(run: impl AsyncFn(Member<T>, Committed<'static, TestPlatform<T>>) + 'static) -> Program<T> {
         let run = &*leak(run);
-        leak(move |node, committed| -> Pin<Box<dyn Future<Output = ()>>> { Box::pin(run(node, committed)) })
+        leak(move |node, committed| -> Task { Box::pin(run(node, committed)) })
     }
 
     fn split(replicate: impl Fn(Member<T>, Replicators<T>) + 'static) -> Spawn<T> {
@@ -168,12 +192,13 @@ impl<T: Transport> Setup<T> {
 }
 
 /// The nodes of a running cluster, as a slice in the order of their ids.
-pub struct Nodes<T: Transport + 'static = Mailboxes> {
+#[derive(Clone, Copy)]
+pub struct Nodes<const T: usize = 0> {
     members: &'static [Member<T>],
     pub links: &'static Links,
 }
 
-impl<T: Transport> Nodes<T> {
+impl<const T: usize> Nodes<T> {
     /// Stops all nodes, as in a power cut.
     pub fn kill(&self) {
         self.iter().for_each(|node| node.kill());
@@ -204,8 +229,12 @@ impl<T: Transport> Nodes<T> {
 
     /// Waits for a leader in a cluster of three, and returns it and its followers.
     pub fn roles(&self) -> [Member<T>; 3] {
-        let leader = self.leader().number;
-        [0, 1, 2].map(|after| self[(leader + after) % 3])
+        self.starting_at(self.leader().number)
+    }
+
+    /// Returns a node of the first three, and the two after it.
+    pub fn starting_at(&self, node: usize) -> [Member<T>; 3] {
+        [0, 1, 2].map(|after| self[(node + after) % 3])
     }
 
     /// Makes node 0 the leader, and returns all three nodes.
@@ -267,7 +296,7 @@ impl<T: Transport> Nodes<T> {
     }
 }
 
-impl<T: Transport> Deref for Nodes<T> {
+impl<const T: usize> Deref for Nodes<T> {
     type Target = [Member<T>];
 
     fn deref(&self) -> &Self::Target {
@@ -275,7 +304,7 @@ impl<T: Transport> Deref for Nodes<T> {
     }
 }
 
-fn common_leader<T: Transport>(nodes: &[Member<T>]) -> Option<Member<T>> {
+fn common_leader<const T: usize>(nodes: &[Member<T>]) -> Option<Member<T>> {
     let leader = *nodes.iter().find(|node| node.leads())?;
     let view = |node: Member<T>| (node.status().term, node.status().leader);
     nodes.iter().all(|node| !node.runs() || view(node) == view(leader)).then_some(leader)

@@ -22,17 +22,19 @@ mod application;
 mod cluster;
 mod links;
 mod member;
+mod process;
 mod random;
 mod store;
 mod time;
 
 pub use application::{TestApplication, numbers, response};
-pub use cluster::{Cluster, Nodes, Setup, elect};
-pub use links::{Boxed, CLUSTER, Link, Links, Mailboxes, SEAL, mailboxes, seal};
-pub use member::{Member, Slot, TestPlatform, node_id};
+pub use cluster::{COMPILED, Cluster, Nodes, Setup, elect};
+pub use links::{Boxed, CLUSTER, Link, Links, MIXED, Mailboxes, SEAL, SealedLink, mailboxes, seal};
+pub use member::{Member, Slot, TestPlatform, chip, node_id};
+pub use process::{Ended, assert_contains};
 pub use quoring::testing::{Client, Executor, VirtualClock};
 pub use random::Random;
-pub use store::{Device, Fault, Log, Store, log};
+pub use store::{Device, Fault, Log, NotStarted, Store, log, record};
 pub use time::{BoardClock, Drive, clock, executor, idle, ms, now, reset_time, sleep, until, until_every};
 
 /// Returns the size of a long test: `full` if the variable `QUORING_LONG` is 1, otherwise `short`.

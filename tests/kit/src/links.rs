@@ -1,6 +1,7 @@
 //! Links between nodes that a test can cut, filter and observe, and the transports below them.
 
 use std::cell::{Cell, RefCell};
+use std::fmt::Debug;
 use std::pin::Pin;
 use std::rc::Rc;
 
@@ -19,6 +20,9 @@ pub const CLUSTER: ClusterId = ClusterId(7);
 /// The bytes that a sealed transport appends to a frame.
 pub const SEAL: usize = 12;
 
+/// The trailer of nodes that can have both plain and sealed transports.
+pub const MIXED: usize = 16;
+
 /// A memory network with mailboxes for `DEPTH` frames of `FRAME` bytes.
 pub type Mailboxes<const FRAME: usize = 256, const DEPTH: usize = 16> =
     MemoryTransport<'static, NoopRawMutex, FRAME, DEPTH>;
@@ -29,13 +33,10 @@ pub fn mailboxes<const FRAME: usize, const DEPTH: usize>() -> impl Fn(usize) -> 
     move |node| network.endpoint(node_id(node)).expect("one of four nodes")
 }
 
+pub type SealedLink<T, K> = Sealed<NoopRawMutex, T, OnBoard<VirtualClock>, 2, K>;
+
 /// Seals the link of one of three nodes. `random` is the random number of its board.
-pub fn seal<T: Transport, K: Cipher>(
-    link: T,
-    node: usize,
-    cipher: K,
-    random: u64,
-) -> Sealed<NoopRawMutex, T, OnBoard<VirtualClock>, 2, K> {
+pub fn seal<T: Transport, K: Cipher>(link: T, node: usize, cipher: K, random: u64) -> SealedLink<T, K> {
     let config = Config::new(node_id(node), CLUSTER, NodeSet::first(3));
     Sealed::new(link, OnBoard::new(clock(), &[], random), &config, cipher, *b"a key for tests!").expect("a key")
 }
@@ -110,7 +111,7 @@ impl Links {
         self.0.is_one_at_a_time.set(true);
     }
 
-    pub fn link<T: Transport>(&self, node: NodeId, transport: T) -> Link<T> {
+    pub fn link<T, const TRAILER: usize>(&self, node: NodeId, transport: T) -> Link<T, TRAILER> {
         Link { node, transport, links: self.clone() }
     }
 
@@ -123,19 +124,19 @@ impl Links {
     }
 }
 
-/// A transport whose frames a test can lose.
-pub struct Link<T> {
+/// A transport whose frames a test can lose. `TRAILER` is that of a [`Boxed`] transport.
+pub struct Link<T, const TRAILER: usize = 0> {
     node: NodeId,
     transport: T,
     links: Links,
 }
 
-impl<T: Transport> Transport for Link<T> {
+impl<T: Transport, const TRAILER: usize> Transport for Link<T, TRAILER> {
     type Error = T::Error;
 
-    const TRAILER: usize = T::TRAILER;
+    const TRAILER: usize = TRAILER;
 
-    const AUTHENTICATES: bool = T::AUTHENTICATES;
+    const AUTHENTICATES: bool = TRAILER == SEAL;
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
         self.transport.seal(peer, buffer, len)
@@ -150,7 +151,7 @@ impl<T: Transport> Transport for Link<T> {
     }
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), T::Error> {
-        let arrives = self.links.arrives(self.node, peer, &frame[..frame.len() - T::TRAILER]);
+        let arrives = self.links.arrives(self.node, peer, &frame[..frame.len() - TRAILER]);
         if arrives { self.transport.send(peer, frame).await } else { Ok(()) }
     }
 
@@ -168,36 +169,41 @@ type Sender = dyn Fn(NodeId, &[u8]) -> Outcome<'_, ()>;
 type Receiver = dyn Fn(&mut [u8]) -> Outcome<'_, usize>;
 type Seal = dyn Fn(NodeId, &mut [u8], usize) -> Option<usize>;
 
-/// Any transport with a trailer of this size, so that one compiled node serves all of them.
+/// Any transport, so that one compiled node serves all of them.
 #[derive(Clone, Copy)]
-pub struct Boxed<const TRAILER: usize = 0> {
+pub struct Boxed {
+    /// The bytes that its seal takes.
+    pub trailer: usize,
     seal: &'static Seal,
     needs_incarnation: &'static dyn Fn() -> bool,
     set_incarnation: &'static dyn Fn(u32),
     pipelines: &'static dyn Fn() -> bool,
     send: &'static Sender,
     receive: &'static Receiver,
+    /// The usual network. It is used without the functions above, which allocate.
+    usual: Option<Mailboxes>,
 }
 
-impl<const TRAILER: usize> Boxed<TRAILER> {
+impl Boxed {
     pub fn new<T: Transport + 'static>(link: T) -> Self {
-        assert_eq!((T::TRAILER, T::AUTHENTICATES), (TRAILER, <Self as Transport>::AUTHENTICATES));
-        Self::with_other_trailer(link)
-    }
-
-    /// Takes a transport for a cluster whose nodes have trailers of different sizes.
-    pub fn with_other_trailer(link: impl Transport + 'static) -> Self {
-        let (link, text) = (&*leak(link), |error| format!("{error:?}"));
+        assert_eq!(T::AUTHENTICATES, T::TRAILER == SEAL);
+        let link = &*leak(link);
         let send: Box<Sender> = Box::new(move |to, it| Box::pin(async move { link.send(to, it).await.map_err(text) }));
         let receive: Box<Receiver> = Box::new(move |it| Box::pin(async move { link.receive(it).await.map_err(text) }));
         Self {
+            trailer: T::TRAILER,
             seal: leak(move |peer, buffer: &mut [u8], len| link.seal(peer, buffer, len)),
             needs_incarnation: leak(move || link.needs_incarnation()),
             set_incarnation: leak(move |incarnation| link.set_incarnation(incarnation)),
             pipelines: leak(move || link.pipelines()),
             send: Box::leak(send),
             receive: Box::leak(receive),
+            usual: None,
         }
+    }
+
+    pub(crate) fn usual(link: Mailboxes) -> Self {
+        Self { usual: Some(link), ..Self::new(link) }
     }
 
     /// Returns a transport that sends with a function, which gets this one.
@@ -213,12 +219,12 @@ impl<const TRAILER: usize> Boxed<TRAILER> {
     }
 }
 
-impl<const TRAILER: usize> Transport for Boxed<TRAILER> {
+fn text(error: impl Debug) -> String {
+    format!("{error:?}")
+}
+
+impl Transport for Boxed {
     type Error = String;
-
-    const TRAILER: usize = TRAILER;
-
-    const AUTHENTICATES: bool = TRAILER == SEAL;
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
         (self.seal)(peer, buffer, len)
@@ -233,7 +239,8 @@ impl<const TRAILER: usize> Transport for Boxed<TRAILER> {
     }
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), String> {
-        (self.send)(peer, frame).await
+        let Some(usual) = self.usual else { return (self.send)(peer, frame).await };
+        usual.send(peer, frame).await.map_err(text)
     }
 
     fn pipelines(&self) -> bool {
@@ -241,6 +248,7 @@ impl<const TRAILER: usize> Transport for Boxed<TRAILER> {
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, String> {
-        (self.receive)(buffer).await
+        let Some(usual) = self.usual else { return (self.receive)(buffer).await };
+        usual.receive(buffer).await.map_err(text)
     }
 }

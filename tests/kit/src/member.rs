@@ -1,46 +1,45 @@
 //! One node of a test cluster.
 
 use std::cell::{Cell, RefCell};
-use std::marker::PhantomData;
 use std::ops::{Deref, Range};
 use std::rc::Rc;
 use std::{fmt, iter};
 
 use embassy_futures::block_on;
+use quoring::clock::OnBoard;
 use quoring::mutex::NoopRawMutex;
 use quoring::store::ram::Ram;
-use quoring::{
-    Committed, Config, Event, Node, NodeId, NodeSet, Platform, Resources, Response, Role, Runner, Session, Stream,
-    Transport, Witness,
-};
+use quoring::{Committed, Config, Event, Instant, Node, NodeId, NodeSet, Platform, Resources, Response, Role};
+use quoring::{Runner, Session, Stream, Witness};
 use quoring_core::wire::Message;
 
-use crate::cluster::{Program, Setup};
-use crate::{BoardClock, CLUSTER, Drive, Link, Mailboxes, Store, TestApplication};
+use crate::cluster::{Program, Setup, Task};
+use crate::{BoardClock, Boxed, CLUSTER, Drive, Link, MIXED, NotStarted, Store, TestApplication};
 use crate::{clock, executor, leak, log, numbers, shared};
 
 /// The largest number of peers of a node.
 pub(crate) const PEERS: usize = 6;
 
-/// The platform of a [`Member`]. Each transport `T` compiles the whole node again.
-pub struct TestPlatform<T = Mailboxes>(PhantomData<T>);
+/// The platform of a [`Member`] whose transport has a trailer of `T` bytes.
+pub struct TestPlatform<const T: usize = 0>;
 
-impl<T: Transport> Platform for TestPlatform<T> {
+impl<const T: usize> Platform for TestPlatform<T> {
     type Mutex = NoopRawMutex;
     type Store = Store;
-    type Transport = Link<T>;
-    type Clock = BoardClock;
+    type Transport = Link<Boxed, T>;
+    type Clock = OnBoard<BoardClock>;
 }
 
-/// The parts that `quoring::new` returns.
-type Started<P> = (Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>);
+/// The result of `quoring::new`.
+type Started<P> = Result<(Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>), NotStarted>;
 
 /// A function that starts a node in new memory of certain sizes.
-pub(crate) type Memory<T> = fn(Config, Store, Link<T>, BoardClock) -> Started<TestPlatform<T>>;
+pub(crate) type Memory<const T: usize> =
+    fn(Config, Store, Link<Boxed, T>, OnBoard<BoardClock>) -> Started<TestPlatform<T>>;
 
 /// Returns the [`Memory`] with these parameters of [`Resources`].
 pub(crate) fn memory<
-    T: Transport + 'static,
+    const T: usize,
     const RING: usize,
     const ENTRIES: usize,
     const FRAME: usize,
@@ -51,30 +50,31 @@ pub(crate) fn memory<
 >() -> Memory<T> {
     |config, store, link, clock| {
         let memory = leak(Resources::<_, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS, FORWARD, BATCH>::new());
-        block_on(quoring::new(config, store, link, clock, memory)).expect("the node starts")
+        block_on(quoring::new(config, store, link, clock, memory))
     }
 }
 
 /// A node of a test cluster. It has all methods of the [`Node`] since its last start.
-pub type Member<T = Mailboxes> = &'static Slot<T>;
+pub type Member<const T: usize = 0> = &'static Slot<T>;
 
 /// The place of a node in a cluster, with everything that survives a restart.
-pub struct Slot<T: Transport + 'static> {
+pub struct Slot<const T: usize> {
     /// Its place in the cluster.
     pub number: usize,
     pub id: NodeId,
     pub store: Store,
+    /// The clock for its next start.
+    pub clock: RefCell<OnBoard<BoardClock>>,
     setup: &'static Setup<T>,
     firmware: Cell<fn(&mut Config)>,
     memory: Cell<Memory<T>>,
     program: Cell<Program<T>>,
-    clock: RefCell<BoardClock>,
     node: Cell<Option<&'static Node<'static, TestPlatform<T>>>>,
     application: Cell<&'static TestApplication>,
     tasks: RefCell<Vec<usize>>,
 }
 
-impl<T: Transport> Slot<T> {
+impl<const T: usize> Slot<T> {
     pub(crate) fn new(setup: &'static Setup<T>, number: usize) -> Member<T> {
         leak(Self {
             number,
@@ -84,7 +84,7 @@ impl<T: Transport> Slot<T> {
             firmware: Cell::new(|_| {}),
             memory: Cell::new(setup.memory),
             program: Cell::new(setup.program),
-            clock: RefCell::new(BoardClock(Rc::new(|now| now))),
+            clock: RefCell::new(chip(&[], 0)),
             node: Cell::default(),
             application: Cell::new(shared()),
             tasks: RefCell::default(),
@@ -93,32 +93,40 @@ impl<T: Transport> Slot<T> {
 
     /// Stops the node if it runs, and starts it from its store. A witness starts blank.
     pub fn reboot(&'static self) {
+        self.install(self.firmware.get());
+    }
+
+    /// Restarts the node with firmware that changes the configuration of the [`Setup`].
+    pub fn install(&'static self, firmware: fn(&mut Config)) {
+        self.try_install(firmware).expect("the node starts");
+    }
+
+    pub fn try_install(&'static self, firmware: fn(&mut Config)) -> Result<(), NotStarted> {
         self.kill();
+        self.firmware.set(firmware);
         let mut config = Config::new(self.id, CLUSTER, NodeSet::first(self.setup.nodes as u32));
         (self.setup.tune)(&mut config);
-        self.firmware.get()(&mut config);
-        let link = self.setup.links.link(self.id, (self.setup.connect)(self.number));
+        firmware(&mut config);
+        let transport = (self.setup.connect)(self.number);
+        assert!(transport.trailer == T || T == MIXED, "a trailer of {} bytes", transport.trailer);
+        let link = self.setup.links.link(self.id, transport);
         if config.witness == Some(self.id) {
-            return self.spawn(async move {
-                let mut witness = Witness::new(&config, link, Ram::<64, 2>::new()).await.expect("it starts");
-                loop {
-                    witness.step().await.expect("its medium works");
-                }
-            });
+            self.spawn(witness(config, link));
+            return Ok(());
         }
-        let clock = self.clock.borrow().clone();
-        let (node, committed, runner) = self.memory.get()(config, self.store.clone(), link, clock);
+        let (node, committed, runner) =
+            self.memory.get()(config, self.store.clone(), link, self.clock.borrow().clone())?;
         self.node.set(Some(leak(node)));
         self.application.set(shared());
         (self.setup.spawn)(self, runner);
         self.spawn(self.program.get()(self, committed));
         executor().check(move || node.assert_invariants());
+        Ok(())
     }
 
-    /// Restarts the node with firmware that changes the configuration of the [`Setup`].
-    pub fn install(&'static self, firmware: fn(&mut Config)) {
-        self.firmware.set(firmware);
-        self.reboot();
+    /// Runs the [`TestApplication`] of the node.
+    pub fn apply(&'static self, committed: Committed<'static, TestPlatform<T>>) -> Task {
+        Box::pin(self.application().run(**self, committed))
     }
 
     /// Restarts the node with another application, as in [`Setup::program`].
@@ -128,8 +136,8 @@ impl<T: Transport> Slot<T> {
     }
 
     /// Restarts the node with a clock that shows a function of the virtual time.
-    pub fn reboot_with_clock(&'static self, shown: impl Fn(quoring::Instant) -> quoring::Instant + 'static) {
-        self.clock.replace(BoardClock(Rc::new(shown)));
+    pub fn reboot_with_clock(&'static self, shown: impl Fn(Instant) -> Instant + 'static) {
+        self.clock.replace(OnBoard::new(BoardClock(Rc::new(shown)), &[], 0));
         self.reboot();
     }
 
@@ -239,7 +247,7 @@ impl<T: Transport> Slot<T> {
     }
 }
 
-impl<T: Transport> Deref for Slot<T> {
+impl<const T: usize> Deref for Slot<T> {
     type Target = Node<'static, TestPlatform<T>>;
 
     fn deref(&self) -> &Self::Target {
@@ -247,16 +255,28 @@ impl<T: Transport> Deref for Slot<T> {
     }
 }
 
-impl<T: Transport> PartialEq for Slot<T> {
+impl<const T: usize> PartialEq for Slot<T> {
     fn eq(&self, other: &Self) -> bool {
         self.id == other.id
     }
 }
 
-impl<T: Transport> fmt::Debug for Slot<T> {
+impl<const T: usize> fmt::Debug for Slot<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {}", self.number)
     }
+}
+
+async fn witness<const T: usize>(config: Config, link: Link<Boxed, T>) {
+    let mut witness = Witness::new(&config, link, Ram::<64, 2>::new()).await.expect("it starts");
+    loop {
+        witness.step().await.expect("its medium works");
+    }
+}
+
+/// Returns the clock of a chip with this unique id and random number.
+pub fn chip(uid: &[u8], random: u64) -> OnBoard<BoardClock> {
+    OnBoard::new(BoardClock(Rc::new(|now| now)), uid, random)
 }
 
 pub fn node_id(node: usize) -> NodeId {

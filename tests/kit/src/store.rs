@@ -1,6 +1,7 @@
 //! A log store that survives its node and fails on demand.
 
 use std::cell::{Cell, RefCell};
+use std::num::NonZeroU32;
 use std::ops::Deref;
 use std::rc::Rc;
 
@@ -10,7 +11,7 @@ use embassy_sync::signal::Signal;
 use quoring::{Capacity, Duration, EntryId, LogIndex, LogStore, Recovery, Snapshot, SnapshotError};
 use quoring_flash_log::mock::{self, MockFlash};
 use quoring_flash_log::{Geometry, Layout, Medium, Owner, PagedLog, ReadError, paged};
-use quoring_ring::{DEFAULT_CRC32C, Records};
+use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Records};
 
 use crate::{CLUSTER, Random, VirtualClock, node_id};
 
@@ -19,6 +20,9 @@ const PAGES: u16 = 8;
 /// The log in the store of a test node.
 pub type Log = PagedLog<MockFlash, { PAGES as usize }, 4, 272>;
 type Error = paged::Error<mock::Error>;
+
+/// The reason why a node with a [`Store`] does not start.
+pub type NotStarted = quoring::StartError<Error>;
 
 /// The error of a store that fails on demand.
 const FAILURE: Error = Error::Full;
@@ -32,6 +36,13 @@ pub fn log(bytes: usize, snapshot: usize) -> Log {
     let owner = Owner { cluster: CLUSTER, node: node_id(0) };
     PagedLog::new(MockFlash::new(geometry), owner, Layout { log_pages: PAGES, snapshot_pages })
         .expect("pages for a record")
+}
+
+/// Returns the bytes of a record in a log of the test cluster.
+pub fn record(kind: Kind, term: u32, index_low: u32, flags: u8, payload: &[u8]) -> Vec<u8> {
+    let mut header = Header { checksum: 0, term, index_low, len: payload.len() as u16, kind, flags };
+    header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, payload);
+    [&header.encode(), payload, &[0; 16]].concat()[..header.size()].into()
 }
 
 /// The behaviour of a [`Store`] when the node appends a batch.
@@ -115,6 +126,12 @@ impl Store {
         *log.medium_mut() = MockFlash::from_image(log.medium().geometry(), image);
     }
 
+    /// Opens the medium with a new log, as the next program does. No node may use the store.
+    pub fn reopen_with(&self, log: Log) {
+        let old = self.log.replace(log);
+        *self.log.borrow_mut().medium_mut() = old.into_medium();
+    }
+
     pub fn snapshot(&self) -> Option<Snapshot> {
         self.read_all().finish().expect("a log that a node can start from").snapshot
     }
@@ -143,6 +160,10 @@ impl LogStore for Store {
 
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
         block_on(self.log.borrow_mut().recover(log))
+    }
+
+    fn claim(&mut self, board: NonZeroU32) -> Result<(), Error> {
+        self.log.borrow_mut().claim(board)
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {
@@ -202,12 +223,12 @@ impl LogStore for Store {
 
     async fn read_snapshot(
         &mut self,
-        snapshot: &Snapshot,
-        offset: u64,
+        of: &Snapshot,
+        at: u64,
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<Error>> {
-        let read = block_on(self.log.borrow_mut().read_snapshot(snapshot, offset, buffer));
-        if self.damaged.get() == Some(*snapshot) && offset == 0 {
+        let read = block_on(self.log.borrow_mut().read_snapshot(of, at, buffer));
+        if self.damaged.get() == Some(*of) && at == 0 {
             buffer[0] ^= 1;
         }
         read

@@ -32,10 +32,8 @@ pub(crate) fn parse_addresses(list: &str) -> Result<Vec<SocketAddr>, String> {
 /// or else one of IPv4.
 pub(crate) fn parse_address(word: &str, example: Option<SocketAddr>) -> Result<SocketAddr, String> {
     let wrong = |reason: &str| format!("{} is not an address: {reason}", word.escape_debug());
-    let mut address = match word.parse() {
-        Ok(address) => address,
-        Err(_) => resolve(word, example.is_some_and(|example| example.is_ipv6())).map_err(|reason| wrong(&reason))?,
-    };
+    let prefers_ipv6 = example.is_some_and(|example| example.is_ipv6());
+    let mut address = word.parse().or_else(|_| resolve(word, prefers_ipv6)).map_err(|reason| wrong(&reason))?;
     address.set_ip(address.ip().to_canonical());
     if address.port() == 0 {
         return Err(wrong("with port 0 the other nodes cannot find this one; use for instance port 7100"));
@@ -57,11 +55,9 @@ fn resolve(word: &str, prefers_ipv6: bool) -> Result<SocketAddr, String> {
     let port: u16 = port.parse().map_err(|_| "the port must be a number from 1 to 65535")?;
     let found = match bracketed.map(|host| host.split_once('%')) {
         Some(Some((ip, zone))) if ip.parse::<Ipv6Addr>().is_ok() => {
-            (format!("{ip}%{zone}"), port).to_socket_addrs().map_err(|_| {
-                format!(
-                    "the system knows no zone {zone} for it; use the number of the interface, as in [{ip}%2]:{port}"
-                )
-            })?
+            let way_out = format!("use the number of the interface, as in [{ip}%2]:{port}");
+            let found = (format!("{ip}%{zone}"), port).to_socket_addrs();
+            found.map_err(|_| format!("the system knows no zone {zone} for it; {way_out}"))?
         }
         None if is_host_name(host) => (host, port)
             .to_socket_addrs()
@@ -79,14 +75,11 @@ fn is_host_name(host: &str) -> bool {
 
 /// Checks that a link-local IPv6 address names its interface.
 pub(crate) fn check_zone(address: SocketAddr) -> Result<(), String> {
-    match address {
-        SocketAddr::V6(address) if address.ip().is_unicast_link_local() && address.scope_id() == 0 => Err(format!(
-            "{address} needs a zone: add the interface of this machine, as in [{}%eth0]:{}",
-            address.ip(),
-            address.port()
-        )),
-        _ => Ok(()),
+    let (ip, port) = (address.ip(), address.port());
+    if matches!(address, SocketAddr::V6(address) if address.ip().is_unicast_link_local() && address.scope_id() == 0) {
+        return Err(format!("{address} needs a zone: add the interface of this machine, as in [{ip}%eth0]:{port}"));
     }
+    Ok(())
 }
 
 /// Checks that a node at `own` can send to `peer`. Prints a warning if it can only when both run on

@@ -36,14 +36,13 @@ pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
         }
         Ok(())
     };
-    match command {
-        Some(command) => execute(Ok(command), "")?,
-        None => {
-            for line in input::commands() {
-                let TextLine { number, text } = line?;
-                execute(text, &format!(" (line {number})"))
-                    .map_err(|error| format!("{error}\nlater lines were not executed"))?;
-            }
+    if let Some(command) = command {
+        execute(Ok(command), "")?;
+    } else {
+        for line in input::commands() {
+            let TextLine { number, text } = line?;
+            execute(text, &format!(" (line {number})"))
+                .map_err(|why| format!("{why}\nlater lines were not executed"))?;
         }
     }
     client.close();
@@ -151,11 +150,8 @@ impl Cluster {
         let mut sent = 0_u64;
         loop {
             let (node, address) = (self.node, self.addresses[self.node]);
-            let reply = self.connect().and_then(|connection| {
-                sent += 1;
-                connection.send(line)?;
-                connection.receive(|| waiting.report(node))
-            });
+            let connection = self.connect().inspect(|_| sent += 1);
+            let reply = connection.and_then(|connection| connection.ask(line, || waiting.report(node)));
             match reply.as_ref().map(|reply| reply.split_once(' ')) {
                 Ok(Some(("ok", response))) => return Ok(Ok(response.into())),
                 Ok(Some(("refused", reason))) => return Ok(Err(reason.into())),
@@ -175,10 +171,7 @@ impl Cluster {
         let (nodes, current) = (0..self.addresses.len(), self.node);
         let lines = nodes.map(|node| {
             self.switch_to(node);
-            let reply = self.connect().and_then(|connection| {
-                connection.send("status")?;
-                connection.receive(|| ())
-            });
+            let reply = self.connect().and_then(|connection| connection.ask("status", || ()));
             reply.unwrap_or_default().strip_prefix("ok ").map_or(format!("node {node}: no reply"), String::from)
         });
         let status = lines.collect::<Vec<_>>().join("\n");
@@ -193,17 +186,13 @@ impl Cluster {
     }
 
     fn switch_to(&mut self, node: usize) {
-        self.node = node % self.addresses.len();
-        self.connection = None;
+        (self.node, self.connection) = (node % self.addresses.len(), None);
     }
 
     /// Returns the connection to the current node. One that has ended is replaced: a command that
     /// is sent into it would count as one that may have arrived.
     fn connect(&mut self) -> io::Result<&mut Connection> {
-        let connection = match self.connection.take().filter(Connection::is_open) {
-            Some(connection) => connection,
-            None => Connection::open(self.addresses[self.node])?,
-        };
-        Ok(self.connection.insert(connection))
+        let open = self.connection.take().filter(Connection::is_open);
+        Ok(self.connection.insert(open.map_or_else(|| Connection::open(self.addresses[self.node]), Ok)?))
     }
 }

@@ -22,18 +22,15 @@ pub(crate) const KEY_LIMIT: usize = 64;
 pub(crate) const VALUE_LIMIT: usize = 512;
 
 impl<'t> Command<'t> {
-    /// Parses a command.
-    ///
-    /// # Errors
-    /// A message for the user.
+    /// Parses a command. An error is a message for the user.
     pub(crate) fn parse(text: &'t str) -> Result<Self, String> {
         let words: Vec<_> = text.split_whitespace().collect();
         match words[..] {
             ["put", key, value] => Ok(Self::Put { key: check_key(key)?, value: check_value(value)? }),
             ["delete", key] => Ok(Self::Delete { key: check_key(key)? }),
-            ["cas", key, "-", new] => Ok(Self::Cas { key: check_key(key)?, old: None, new: check_value(new)? }),
             ["cas", key, old, new] => {
-                Ok(Self::Cas { key: check_key(key)?, old: Some(check_value(old)?), new: check_value(new)? })
+                let (key, old, new) = (check_key(key)?, check_value(old)?, check_value(new)?);
+                Ok(Self::Cas { key, old: (old != "-").then_some(old), new })
             }
             ["add", key, number] => {
                 let number = number.parse().map_err(|_| format!("{number} is not a whole number"))?;

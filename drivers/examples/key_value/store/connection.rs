@@ -36,8 +36,9 @@ impl Connection {
         self.0.get_mut().write_all(format!("{line}\n").as_bytes())
     }
 
-    /// Waits for a whole line, and calls `tick` now and then meanwhile.
-    pub(crate) fn receive(&mut self, mut tick: impl FnMut()) -> io::Result<String> {
+    /// Sends a line and waits for the reply. Calls `tick` now and then meanwhile.
+    pub(crate) fn ask(&mut self, line: &str, mut tick: impl FnMut()) -> io::Result<String> {
+        self.send(line)?;
         let (began, mut reply, mut input) = (Instant::now(), Vec::new(), self.0.by_ref().take(REPLY_LIMIT));
         while began.elapsed() < REPLY_TIMEOUT {
             match input.read_until(b'\n', &mut reply) {

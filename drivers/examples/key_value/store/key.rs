@@ -85,19 +85,15 @@ fn read_file(path: &Path) -> Result<KeyBytes, String> {
         return Err(format!("{name} is a folder, not a key: the key file itself must have this path"));
     }
     let read = File::open(path).and_then(|file| file.take(FILE_LIMIT as u64 + 1).read_to_end(&mut bytes));
-    read.map_err(|error| {
-        format!("cannot read the key {name}: {error}; check the path, its owner and its permissions")
-    })?;
-    let key = match (decode(&bytes), bytes.len()) {
-        (_, 0) => Err("it is empty".into()),
-        (_, size) if size > FILE_LIMIT => Err(format!("it has more than {FILE_LIMIT} bytes")),
-        (Some([secret, _]), _) if secret == [secret[0]; 16] => Err("its secret is blank".into()),
-        (Some(key), _) => Ok(key),
-        (None, size) => Err(format!("it has {size} bytes")),
+    read.map_err(|why| format!("cannot read the key {name}: {why}; check the path, its owner and its permissions"))?;
+    let reason = match (decode(&bytes), bytes.len()) {
+        (_, 0) => "it is empty".into(),
+        (_, size) if size > FILE_LIMIT => format!("it has more than {FILE_LIMIT} bytes"),
+        (Some([secret, _]), _) if secret == [secret[0]; 16] => "its secret is blank".into(),
+        (Some(key), _) => return Ok(key),
+        (None, size) => format!("it has {size} bytes"),
     };
-    key.map_err(|reason: String| {
-        format!("{name} is no key: {reason}; a key has 32 random bytes, as they are or as hex or base64: {WAY_OUT}")
-    })
+    Err(format!("{name} is no key: {reason}; a key has 32 random bytes, as they are or as hex or base64: {WAY_OUT}"))
 }
 
 /// Returns the key in the content of a file. An editor may have added a line break.
@@ -122,8 +118,7 @@ fn decode(content: &[u8]) -> Option<KeyBytes> {
 /// Returns the bytes that a text of these digits stands for; `None` if it has other characters, or
 /// a digit too many.
 fn join_digits(text: &str, digits: &str) -> Option<Vec<u8>> {
-    let (width, mut bytes) = (digits.len().ilog2(), Vec::new());
-    let (mut bits, mut count) = (0, 0);
+    let (width, mut bytes, mut bits, mut count) = (digits.len().ilog2(), Vec::new(), 0, 0);
     for digit in text.chars() {
         (bits, count) = (bits << width | digits.find(digit)?, count + width);
         if count >= 8 {

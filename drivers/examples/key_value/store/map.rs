@@ -59,44 +59,31 @@ impl Map {
     /// | `add` | the sum, `full`, or `not a number` (also if the sum is too large) |
     pub(crate) fn apply(&mut self, command: Command<'_>) -> String {
         match command {
-            Command::Put { key, value } => match self.put(key, value) {
-                Ok(None) => "created".into(),
-                Ok(Some(_)) => "replaced".into(),
-                Err(Full) => "full".into(),
-            },
-            Command::Delete { key } => self.delete(key).into(),
+            Command::Put { key, value } if self.get(key).is_some() => self.put(key, value, "replaced"),
+            Command::Put { key, value } => self.put(key, value, "created"),
+            Command::Delete { key } => {
+                let Some(value) = self.pairs.remove(key) else { return "not found".into() };
+                self.size -= size(key, &value);
+                "deleted".into()
+            }
             Command::Cas { key, old, .. } if self.get(key) != old => "differs".into(),
-            Command::Cas { key, new, .. } => self.put(key, new).map_or("full", |_| "swapped").into(),
-            Command::Add { key, number } => self.add(key, number),
+            Command::Cas { key, new, .. } => self.put(key, new, "swapped"),
+            Command::Add { key, number } => {
+                let sum = self.get(key).unwrap_or("0").parse().ok().and_then(|count| number.checked_add(count));
+                sum.map_or("not a number".into(), |sum| self.put(key, &sum.to_string(), &sum.to_string()))
+            }
         }
     }
 
-    fn put(&mut self, key: &str, value: &str) -> Result<Option<String>, Full> {
-        let present = self.get(key).map_or(0, |old| size(key, old));
-        let needed = self.size - present + size(key, value);
+    /// Sets a value and returns `response`, unless the map would become too large.
+    fn put(&mut self, key: &str, value: &str, response: &str) -> String {
+        let needed = self.size - self.get(key).map_or(0, |old| size(key, old)) + size(key, value);
         if needed > Self::LIMIT {
-            return Err(Full);
+            return "full".into();
         }
         self.size = needed;
-        Ok(self.pairs.insert(key.into(), value.into()))
-    }
-
-    fn delete(&mut self, key: &str) -> &'static str {
-        match self.pairs.remove(key) {
-            Some(value) => {
-                self.size -= size(key, &value);
-                "deleted"
-            }
-            None => "not found",
-        }
-    }
-
-    fn add(&mut self, key: &str, number: i64) -> String {
-        let count = self.get(key).map_or(Some(0), |value| value.parse::<i64>().ok());
-        match count.and_then(|count| count.checked_add(number)) {
-            Some(sum) => self.put(key, &sum.to_string()).map_or("full".into(), |_| sum.to_string()),
-            None => "not a number".into(),
-        }
+        self.pairs.insert(key.into(), value.into());
+        response.into()
     }
 
     /// Returns the snapshot of the map.
@@ -114,9 +101,6 @@ impl Map {
     /// Returns the map of a snapshot; `None` if the snapshot is invalid.
     pub(crate) fn restore(bytes: &[u8]) -> Option<Self> {
         let (&[version, ref count @ ..], mut rest): (&[u8; HEADER], _) = bytes.split_first_chunk()?;
-        if version != VERSION {
-            return None;
-        }
         let mut pairs = BTreeMap::new();
         for _ in 0..u32::from_le_bytes(*count) {
             let (&[key, low, high], texts): (&[u8; PAIR_HEADER], _) = rest.split_first_chunk()?;
@@ -125,12 +109,9 @@ impl Map {
             pairs.insert(str::from_utf8(key).ok()?.into(), str::from_utf8(value).ok()?.into());
             rest = next;
         }
-        rest.is_empty().then_some(Self { pairs, size: bytes.len() })
+        (version == VERSION && rest.is_empty()).then_some(Self { pairs, size: bytes.len() })
     }
 }
-
-/// The error for a command that would make the map too large.
-struct Full;
 
 /// Returns the size of a pair in a snapshot.
 fn size(key: &str, value: &str) -> usize {

@@ -10,7 +10,8 @@ use futures_lite::future::block_on;
 use quoring::event_loop::{EventLoop, LoopClock};
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{Committed, Config, NodeSet, Platform, Resources, Restore, RestoreError, Save, SaveError, Step};
+use quoring::{Committed, Config, NodeSet, Platform, Resources, Restore, RestoreError, Save, SaveError};
+use quoring::{StateReader, Step};
 
 use super::command::Command;
 use super::key::ClusterKey;
@@ -72,10 +73,9 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     let transport = Sealed::new(UdpLink(udp), event_loop.clock(), &config, SipMac, secret)?;
     transport.set_keys(secret, other.as_ref().map(|(_, secret)| *secret))?;
     let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static
-    let (node, mut committed, runner) = block_on(quoring::new(config, store, transport, event_loop.clock(), memory))
-        .map_err(|error| {
-            format!("node {id} cannot start with {} and these --peers: {error}", options.folder.display())
-        })?;
+    let started = block_on(quoring::new(config, store, transport, event_loop.clock(), memory));
+    let failed = |error| format!("node {id} cannot start with {} and these --peers: {error}", options.folder.display());
+    let (node, mut committed, runner) = started.map_err(failed)?;
     // Long enough for an election, and for a client to come back after its pause.
     committed.protect_sessions(quoring::Duration(2 * timeout.0 + 2_000_000));
     eprintln!("node {id} started at {}, last log entry: {}", options.address(), node.status().durable);
@@ -127,13 +127,9 @@ async fn save_map(mut save: Save<'_, 'static, Host>) -> Result<(), SaveError> {
 
 async fn restore_map(mut restore: Restore<'_, 'static, Host>) -> Result<(), Box<dyn Error>> {
     let mut bytes = vec![0; restore.length() as usize];
-    let mut rest = &mut bytes[..];
-    while !rest.is_empty() {
-        match restore.read(rest).await {
-            Ok(count) => rest = &mut rest[count..],
-            Err(RestoreError::Superseded) => return Ok(()), // the next step restores a newer one
-            Err(error) => return Err(error.into()),
-        }
+    match restore.fill(&mut bytes).await {
+        Err(RestoreError::Superseded) => return Ok(()), // the next step restores a newer one
+        filled => filled?,
     }
     let (restored, index) = (Map::restore(&bytes).ok_or("the snapshot is not a valid map")?, restore.index());
     let keys = restored.len();

@@ -13,12 +13,13 @@ use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_sync::semaphore::{FairSemaphore, Semaphore};
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use quoring::event_loop::{EventLoop, LoopClock, TcpListener, TcpStream};
-use quoring::{Clock, Duration, Lost, Members, MembersError, Node, NodeSet, ProposeError, Refused, SessionId};
+use quoring::{Clock, Duration, Lost, Members, MembersError, Node, ProposeError, Refused, Response, SessionId};
 
 use super::command::{Command, check_key};
 use super::node::{CLIENTS, Host, map};
 use super::options::parse_id;
 use super::status;
+use super::text::MARK;
 
 /// The version of the protocol.
 const VERSION: u32 = 2;
@@ -46,17 +47,6 @@ static COMMANDS: AtomicUsize = AtomicUsize::new(0);
 pub(crate) struct Service {
     node: Node<'static, Host>,
     clock: LoopClock,
-}
-
-/// A request of a client.
-enum Request<'l> {
-    Version,
-    Open,
-    Execute { session: SessionId, number: u32, command: &'l str },
-    Close { session: SessionId },
-    Get { key: &'l str },
-    Members { voters: NodeSet },
-    Status,
 }
 
 /// A reply other than `ok`.
@@ -97,7 +87,7 @@ impl Service {
                 self.reply(&line).await
             } else {
                 while read_line(&mut client, &mut line).await? && !line.ends_with(b"\n") {}
-                Err(Failure::Refused(format!("the line is longer than {LINE_LIMIT} bytes or has no end")))
+                Err(refuse(format!("the line is longer than {LINE_LIMIT} bytes or has no end")))
             };
             let reply = match reply {
                 Ok(response) => format!("ok {response}\n"),
@@ -111,82 +101,72 @@ impl Service {
     }
 
     async fn reply(&self, line: &[u8]) -> Result<String, Failure> {
-        let line = str::from_utf8(line).map_err(|_| Failure::Refused("the line is not valid UTF-8".into()))?;
+        let line = str::from_utf8(line).map_err(|_| refuse("the line is not valid UTF-8"))?;
         // Editors on Windows begin a file with a byte order mark.
-        match Request::parse(line.trim_start_matches('\u{FEFF}').trim()).map_err(Failure::Refused)? {
-            Request::Version => Ok(VERSION.to_string()),
-            Request::Open => self.open().await,
-            Request::Execute { session, number, command } => {
+        let line = line.trim_start_matches(MARK).trim();
+        let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
+        match (word, rest.trim()) {
+            ("version", "") => Ok(VERSION.to_string()),
+            ("open", "") => Ok(self.with_timeout(self.node.session()).await?.id().to_string()),
+            ("status", "") => Ok(status::line(self.node)),
+            ("version" | "open" | "status", _) => Err(refuse(format!("usage: {word}"))),
+            ("in", request) => {
+                let (session, number, command) = parse_write(request).map_err(refuse)?;
                 let _place = select(PLACES.acquire(1), self.sleep(QUEUE_TIME)).await;
                 COMMANDS.fetch_add(1, Ordering::Relaxed);
-                let reply = self.execute(session, number, command).await;
+                let response = self.with_timeout(self.execute(session, number, command)).await;
                 COMMANDS.fetch_sub(1, Ordering::Relaxed);
-                reply
+                Ok(String::from_utf8_lossy(&response?).into())
             }
-            Request::Close { session } => Ok(self.close(session)),
-            Request::Get { key } => self.get(key).await,
-            Request::Members { voters } => self.set_members(voters).await,
-            Request::Status => Ok(status::line(self.node)),
+            ("close", session) => {
+                self.node.resume_session(session.parse().map_err(|_| refuse("usage: close SESSION"))?, 1).release();
+                Ok("closed".into())
+            }
+            ("get", key) if key.is_empty() || key.contains(' ') => Err(refuse("usage: get KEY")),
+            ("get", key) => {
+                check_key(key).map_err(refuse)?;
+                self.with_timeout(self.node.read()).await?; // until the map of this node is up to date
+                Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
+            }
+            // Only the leader can change the voters. The client asks all nodes for it.
+            ("members", ids) => {
+                let voters = ids.split(',').map(str::trim).map(parse_id).collect::<Result<_, _>>().map_err(refuse)?;
+                self.with_timeout(self.node.set_members(Members::voters(voters))).await?;
+                Ok(voters.to_string())
+            }
+            _ => {
+                Command::parse(line).map_err(refuse)?;
+                Err(refuse(format!("{word} needs a session: use open, then in SESSION NUMBER {line}")))
+            }
         }
-    }
-
-    async fn open(&self) -> Result<String, Failure> {
-        let session = self.with_timeout(self.node.session()).await?;
-        Ok(session.id().to_string())
     }
 
     /// Executes a command in a session. After a timeout it may still take effect. The client can
     /// safely send it again, to any node.
-    async fn execute(&self, session: SessionId, number: u32, command: &str) -> Result<String, Failure> {
-        let outcome = async {
-            let snapshot = self.node.status().snapshot;
-            match self.node.resume_session(session, number).propose(command.as_bytes()).await {
-                // Clients rely on it that an attempt which finds its session expired had no effect.
-                // But a snapshot from the leader may cover both the command and the expiry.
-                Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
-                    Err(ProposeError::Lost(Lost::Superseded))
-                }
-                outcome => outcome,
+    async fn execute(&self, session: SessionId, number: u32, command: &str) -> Result<Response, ProposeError> {
+        let snapshot = self.node.status().snapshot;
+        match self.node.resume_session(session, number).propose(command.as_bytes()).await {
+            // Clients rely on it that an attempt which finds its session expired had no effect.
+            // But a snapshot from the leader may cover both the command and the expiry.
+            Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
+                Err(ProposeError::Lost(Lost::Superseded))
             }
-        };
-        let response = self.with_timeout(outcome).await?;
-        Ok(String::from_utf8_lossy(&response).into())
-    }
-
-    fn close(&self, session: SessionId) -> String {
-        self.node.resume_session(session, 1).release();
-        "closed".into()
-    }
-
-    /// Reads a value. Waits first until the map of this node is up to date.
-    async fn get(&self, key: &str) -> Result<String, Failure> {
-        self.with_timeout(self.node.read()).await?;
-        Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
-    }
-
-    /// Changes the voters. The leader of the cluster can do this; the client asks all nodes for it.
-    async fn set_members(&self, voters: NodeSet) -> Result<String, Failure> {
-        self.with_timeout(self.node.set_members(Members::voters(voters))).await?;
-        Ok(voters.to_string())
+            outcome => outcome,
+        }
     }
 
     /// Waits for an outcome for a limited time. If there is none, or the node cannot take the
     /// request now, the reason says what the node waits for.
-    async fn with_timeout<T, E: Into<Failure>>(
-        &self,
-        outcome: impl Future<Output = Result<T, E>>,
-    ) -> Result<T, Failure> {
-        let reason = match select(outcome, self.sleep(TIMEOUT)).await {
+    async fn with_timeout<T>(&self, call: impl Future<Output = Result<T, impl Into<Failure>>>) -> Result<T, Failure> {
+        let reason = match select(call, self.sleep(TIMEOUT)).await {
             Either::First(outcome) => match outcome.map_err(Into::into) {
                 Err(Failure::Retry(reason)) => reason,
                 outcome => return outcome,
             },
             Either::Second(()) => "the request is not complete yet".into(),
         };
-        Err(Failure::Retry(match status::wait(self.node) {
-            Some(wait) => format!("{reason}; node {} {wait}", self.node.status().id),
-            None => reason,
-        }))
+        let wait = status::wait(self.node).map(|wait| format!("; node {} {wait}", self.node.status().id));
+        Err(Failure::Retry(reason + &wait.unwrap_or_default()))
     }
 
     async fn sleep(&self, duration: Duration) {
@@ -200,38 +180,19 @@ async fn read_line(client: &mut BufReader<TcpStream>, line: &mut Vec<u8>) -> io:
     Ok(client.take(LINE_LIMIT).read_until(b'\n', line).await? > 0)
 }
 
-impl<'l> Request<'l> {
-    fn parse(line: &'l str) -> Result<Self, String> {
-        let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
-        let rest = rest.trim();
-        match word {
-            "version" if rest.is_empty() => Ok(Self::Version),
-            "open" if rest.is_empty() => Ok(Self::Open),
-            "status" if rest.is_empty() => Ok(Self::Status),
-            "version" | "open" | "status" => Err(format!("usage: {word}")),
-            "close" => Ok(Self::Close { session: rest.parse().map_err(|_| "usage: close SESSION")? }),
-            "get" if !rest.is_empty() && !rest.contains(' ') => Ok(Self::Get { key: check_key(rest)? }),
-            "get" => Err("usage: get KEY".into()),
-            "members" => {
-                let ids: Result<_, _> = rest.split(',').map(|id| parse_id(id.trim())).collect();
-                Ok(Self::Members { voters: ids? })
-            }
-            "in" => {
-                let mut words = rest.splitn(3, ' ');
-                let session = words.next().and_then(|word| word.parse().ok());
-                let number = words.next().and_then(|word| word.parse().ok()).filter(|&number| number > 0);
-                let session = session.ok_or("usage: in SESSION NUMBER COMMAND; use open to get a session")?;
-                let number = number.ok_or("NUMBER must be 1 for the first command of a session, then 2, 3, ...")?;
-                let command = words.next().unwrap_or_default();
-                Command::parse(command)?;
-                Ok(Self::Execute { session, number, command })
-            }
-            _ => match Command::parse(line) {
-                Ok(_) => Err(format!("{word} needs a session: use open, then in SESSION NUMBER {line}")),
-                Err(reason) => Err(reason),
-            },
-        }
-    }
+/// Parses `SESSION NUMBER COMMAND`.
+fn parse_write(request: &str) -> Result<(SessionId, u32, &str), String> {
+    let mut words = request.splitn(3, ' ');
+    let session = words.next().and_then(|word| word.parse().ok());
+    let number = words.next().and_then(|word| word.parse().ok()).filter(|&number| number > 0);
+    let session = session.ok_or("usage: in SESSION NUMBER COMMAND; use open to get a session")?;
+    let number = number.ok_or("NUMBER must be 1 for the first command of a session, then 2, 3, ...")?;
+    let command = words.next().unwrap_or_default();
+    Command::parse(command).map(|_| (session, number, command))
+}
+
+fn refuse(reason: impl ToString) -> Failure {
+    Failure::Refused(reason.to_string())
 }
 
 impl From<ProposeError> for Failure {
@@ -248,9 +209,7 @@ impl From<MembersError> for Failure {
     fn from(error: MembersError) -> Self {
         match error {
             MembersError::Refused(refused) => refused.into(),
-            MembersError::UnknownNodes(_) | MembersError::NoVoters | MembersError::NoQuorum => {
-                Self::Refused(error.to_string())
-            }
+            MembersError::UnknownNodes(_) | MembersError::NoVoters | MembersError::NoQuorum => refuse(error),
             _ => Self::Retry(error.to_string()),
         }
     }
@@ -259,7 +218,7 @@ impl From<MembersError> for Failure {
 impl From<Refused> for Failure {
     fn from(refused: Refused) -> Self {
         match refused {
-            Refused::TooLarge { .. } | Refused::Rejected(_) => Self::Refused(refused.to_string()),
+            Refused::TooLarge { .. } | Refused::Rejected(_) => refuse(refused),
             _ => Self::Retry(refused.to_string()),
         }
     }

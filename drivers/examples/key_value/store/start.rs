@@ -21,10 +21,8 @@ use super::options::NodeOptions;
 pub(crate) fn check_size(addresses: &[SocketAddr]) -> Result<(), String> {
     let (count, limit) = (addresses.len(), PEERS + 1);
     if count > limit {
-        return Err(format!(
-            "--peers has {count} addresses, but this program supports {limit} nodes: use fewer, or build it with a \
-             larger PEERS"
-        ));
+        let way_out = "use fewer, or build it with a larger PEERS";
+        return Err(format!("--peers has {count} addresses, but this program supports {limit} nodes: {way_out}"));
     }
     Ok(())
 }
@@ -53,10 +51,8 @@ pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, String> {
     let NodeOptions { key, folder, existing, .. } = options;
     if matches!(key.try_exists(), Ok(false)) {
         if *existing || folder.join("log").exists() {
-            return Err(format!(
-                "{} is missing: check the path and that its disk is mounted, or copy it from another node of the cluster",
-                key.display()
-            ));
+            let way_out = "check the path and that its disk is mounted, or copy it from another node of the cluster";
+            return Err(format!("{} is missing: {way_out}", key.display()));
         }
         ClusterKey::create(key)?;
     }
@@ -89,14 +85,13 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
     let (id, node, key) = (options.id, owner.node, options.key.display());
     let [log, lock] = ["log", "lock"].map(|name| options.folder.join(name));
     let (log, lock) = (log.display(), lock.display());
-    let cause = if owner.cluster == cluster {
-        format!("{log} belongs to node {node}, not to node {id}. Probably the id or --dir is wrong: check both")
+    let (other, suspect, hint) = if owner.cluster == cluster {
+        (format!(", not to node {id}"), "id", "")
     } else {
-        format!(
-            "{log} belongs to node {node} of a cluster with another key than {key}. Probably the key file or --dir is \
-             wrong: check both"
-        )
+        let hint = ", and bring back the key file that it was written with (only --new-key makes another that fits)";
+        (format!(" of a cluster with another key than {key}"), "key file", hint)
     };
+    let cause = format!("{log} belongs to node {node}{other}. Probably the {suspect} or --dir is wrong: check both");
     if is_unused(&options.folder, owner) {
         let start = if options.existing { "start the node once without --existing" } else { "start the node again" };
         return format!(
@@ -104,10 +99,6 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
              the key was copied after the first start, it is safe to delete {log} and {lock}, and to {start}"
         );
     }
-    let hint = match owner.cluster == cluster {
-        true => "",
-        false => ", and bring back the key file that it was written with (only --new-key makes another that fits)",
-    };
     format!(
         "{cause}. The log has been used in a cluster and may hold data, so keep it{hint}. Only if this node is to \
          begin anew without that data, use an empty folder as --dir: the node then recovers from the other nodes"
@@ -119,8 +110,6 @@ fn is_unused(folder: &Path, owner: Owner) -> bool {
     let log = with_any_size(|size| FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, size));
     let Ok((mut log, _)) = log else { return false };
     let mut recovery = Recovery::new(owner.cluster, DEFAULT_CRC32C);
-    block_on(log.recover(&mut recovery)).is_ok()
-        && recovery
-            .finish()
-            .is_ok_and(|log| log.last == LogIndex::ZERO && log.snapshot.is_none() && log.hard.term == Term::ZERO)
+    let found = block_on(log.recover(&mut recovery)).ok().and_then(|()| recovery.finish().ok());
+    found.is_some_and(|log| log.last == LogIndex::ZERO && log.snapshot.is_none() && log.hard.term == Term::ZERO)
 }

@@ -49,12 +49,8 @@ pub(crate) fn line(node: Node<'static, Host>) -> String {
 pub(crate) fn wait(node: Node<'static, Host>) -> Option<String> {
     let wait = node.waits_for()?;
     let last = *LAST_REPORT.lock().expect("no thread has panicked");
-    Some(match last.filter(|(report, _)| report.wait == Some(wait)) {
-        Some((report, at)) => {
-            format!("{wait} (for {} s)", (Duration::from_micros(report.duration.0) + at.elapsed()).as_secs())
-        }
-        None => wait.to_string(),
-    })
+    let Some((report, at)) = last.filter(|last| last.0.wait == Some(wait)) else { return Some(wait.to_string()) };
+    Some(format!("{wait} (for {} s)", (Duration::from_micros(report.duration.0) + at.elapsed()).as_secs()))
 }
 
 /// Returns when each peer was last heard. A leader adds how many entries are durable there.

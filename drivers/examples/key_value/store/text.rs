@@ -65,9 +65,8 @@ impl<R: BufRead> TextLines<R> {
             }
             size += if self.encoding == Encoding::Utf8 { 1 } else { 2 };
             if size > SKIP_LIMIT {
-                let endless =
-                    format!("line {} has no end after {} MiB: this is not text", self.number, SKIP_LIMIT >> 20);
-                return Err(io::Error::new(io::ErrorKind::InvalidData, endless));
+                let text = format!("line {} has no end after {} MiB: this is not text", self.number, SKIP_LIMIT >> 20);
+                return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             } else if size <= self.limit {
                 units.push(unit);
             }

@@ -34,6 +34,7 @@ const PROOF_FOR_NEWCOMER: u8 = 4;
 const NEWCOMER: u64 = 2;
 
 /// What a node knows about others with its id.
+#[derive(Default)]
 pub(super) struct IdWatch {
     phase: Phase,
     /// In how many more heartbeat intervals it must hear the other node.
@@ -47,24 +48,16 @@ pub(super) struct IdWatch {
     is_sealed: bool,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 enum Phase {
     /// It listens as soon as it can receive.
+    #[default]
     Deaf,
     ListeningUntil(Instant),
     Sending,
 }
 
 impl IdWatch {
-    pub(super) const NEW: Self = Self {
-        phase: Phase::Deaf,
-        missing: 0,
-        counted_at: None,
-        joined_at: Instant(0),
-        instance: None,
-        is_sealed: false,
-    };
-
     /// Learns from a message of the node. With sealed links, the first one is a hello.
     pub(super) fn observe(&mut self, frame: &[u8]) {
         self.instance = Some(layout::INSTANCE.get(frame) as u8);

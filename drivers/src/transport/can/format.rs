@@ -152,10 +152,9 @@ impl Single {
         let word = u32::from_le_bytes(bytes);
         let (round, number, is_response) = (Some(ROUND.get(word)), NUMBER.get(word), IS_RESPONSE.is_set(word));
         if !is_response {
-            let append =
-                ShortForm::Append { flags: APPEND_FLAGS.get(word) as u8, commit: COMMIT.get(word), records: &[] };
-            let (round, replication) =
-                (round.filter(|_| HAS_ROUND.is_set(word)), HAS_APPEND.is_set(word).then_some(append));
+            let (flags, commit) = (APPEND_FLAGS.get(word) as u8, COMMIT.get(word));
+            let replication = HAS_APPEND.is_set(word).then_some(ShortForm::Append { flags, commit, records: &[] });
+            let round = round.filter(|_| HAS_ROUND.is_set(word));
             return Self { receivers: RECEIVERS.get(word) as u8, is_response, round, replication, number };
         }
         let (matched, received) = (MATCHED.get(word), RECEIVED.get(word));

@@ -93,8 +93,8 @@ impl<'b> CanLink<'b> {
             peers,
             bytes,
             status: CanStatus::default(),
-            tag_limit: TagLimit::NONE,
-            id_watch: IdWatch::NEW,
+            tag_limit: TagLimit::default(),
+            id_watch: IdWatch::default(),
             ready: None,
             outgoing,
             segmenter: Segmenter::IDLE,
@@ -133,24 +133,24 @@ impl<'b> CanLink<'b> {
 
     /// Takes a message for a peer, or drops it. Returns `None` if its outbox is full.
     pub(super) fn push(&mut self, now: Instant, index: usize, payload: Payload, frame: &[u8]) -> Option<()> {
-        if payload == Payload::Message {
+        let is_message = payload == Payload::Message;
+        if is_message {
             self.id_watch.observe(frame);
         }
         if self.status.bus == BusState::Off {
             count(&mut self.status.unsent);
             return Some(());
         }
-        if self.id_watch.is_listening() || payload == Payload::Message && !self.reaches(now, index) {
+        let is_silent = self.id_watch.is_listening();
+        if is_silent || is_message && (!self.reaches(now, index) || self.is_redundant(index, frame)) {
             return Some(());
         }
-        if payload == Payload::Message && self.is_redundant(index, frame) {
-            return Some(());
-        }
-        let (is_first, silence) = (self.is_empty(), Duration(self.election_timeout.0.saturating_mul(SILENCE)));
+        let is_first = self.peers.iter().all(|peer| peer.outbox.len() == 0);
+        let silence = Duration(self.election_timeout.0.saturating_mul(SILENCE));
         let peer = self.peers.get_mut(index)?;
         peer.outbox.push(self.bytes.outbox_mut(index), payload, frame)?;
         peer.queued_at = now;
-        if payload == Payload::Message {
+        if is_message {
             peer.absent_at.get_or_insert(now + silence);
             self.gathering = if is_first { GATHERING_ROUNDS } else { self.gathering };
         }
@@ -239,10 +239,6 @@ impl<'b> CanLink<'b> {
 
     pub(super) fn has_peers(&self, now: Instant) -> bool {
         self.peers.iter().any(|peer| peer.is_present(now))
-    }
-
-    fn is_empty(&self) -> bool {
-        self.peers.iter().all(|peer| peer.outbox.len() == 0)
     }
 
     pub(super) const fn heartbeats(&self, intervals: u64) -> Duration {

@@ -1,6 +1,6 @@
 //! The exchange of frames between the link and the controller.
 
-use core::task::{Context, Poll};
+use core::task::{Context, Poll, Waker};
 
 use embassy_sync::waitqueue::WakerRegistration;
 use quoring_core::{Duration, Instant};
@@ -43,20 +43,13 @@ impl<'b, P: CanPort> Pump<'b, P> {
     }
 
     /// Puts bytes into the outbox of a peer as soon as there is space.
-    pub(super) fn poll_push(
-        &mut self,
-        cx: &Context<'_>,
-        now: Instant,
-        index: usize,
-        payload: Payload,
-        bytes: &[u8],
-    ) -> Poll<()> {
-        if self.link.push(now, index, payload, bytes).is_some() {
+    pub(super) fn poll_push(&mut self, task: &Waker, now: Instant, to: usize, kind: Payload, bytes: &[u8]) -> Poll<()> {
+        if self.link.push(now, to, kind, bytes).is_some() {
             self.receiver.wake();
             return Poll::Ready(());
         }
-        if let Some(peer) = self.link.peers.get_mut(index) {
-            peer.register_sender(cx.waker());
+        if let Some(peer) = self.link.peers.get_mut(to) {
+            peer.register_sender(task);
         }
         Poll::Pending
     }
@@ -106,9 +99,8 @@ impl<'b, P: CanPort> Pump<'b, P> {
             if self.port.poll_send(cx, frame).is_pending() {
                 // The port may wake nobody. On a bus that takes nothing, ask ever more rarely.
                 let waited = now - *self.full_since.get_or_insert(now);
-                return PumpResult::WaitUntil(
-                    now + Duration(waited.0 / 4).min(self.link.heartbeat).max(self.half_frame()),
-                );
+                let pause = Duration(waited.0 / 4).min(self.link.heartbeat).max(self.half_frame());
+                return PumpResult::WaitUntil(now + pause);
             }
             (self.link.ready, self.full_since) = (None, None);
         }

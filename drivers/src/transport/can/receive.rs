@@ -9,8 +9,9 @@ use super::cursor::Cursor;
 use super::fault::CanFault;
 use super::format::{Content, Greeting, MessageHead, Single};
 use super::history::{Excerpt, History, NUMBER_BITS, ShortForm, extend};
-use super::layout::{self, ACKNOWLEDGED, CommonPart, MessageKind};
+use super::layout::{ACKNOWLEDGED, CommonPart, MessageKind, RESPONSE_PIPELINE, TERM};
 use super::link::CanLink;
+use super::segments::Reassembly;
 use super::status::count;
 use super::tags::{self, PERIOD, TagOf, Unsealed};
 use crate::transport::fill;
@@ -70,9 +71,8 @@ impl CanLink<'_> {
                 let Single { receivers, round, replication, number, .. } = Single::decode(head);
                 let mut forms = [round.map(ShortForm::Round), replication].into_iter().flatten();
                 let first = forms.next().filter(|_| receivers & self.bit() != 0)?;
-                let rebuilt =
-                    self.rebuild(index, &Shortened { first, second: forms.next(), head: &head, number, check }, to);
-                self.deliver(index, rebuilt, to)
+                let short = Shortened { first, second: forms.next(), head: &head, number, check };
+                self.deliver(index, self.rebuild(index, &short, to), to)
             }
             Content::Segment(head, bytes) => {
                 let progress = self.peers.get_mut(index)?.reassembly.add(self.bytes.incoming_mut(index), head, bytes);
@@ -98,7 +98,8 @@ impl CanLink<'_> {
         }
         let peer = self.peers.get_mut(index)?;
         peer.is_present = true;
-        peer.reassembly.restart();
+        // The sender may count its segments from 0 again. It sends no hello within a message.
+        peer.reassembly = Reassembly::EMPTY;
         peer.short_from = match hello {
             Greeting { uses_tags, .. } if uses_tags != self.uses_tags => Instant(u64::MAX),
             Greeting { wants_full: true, .. } => now + PERIOD,
@@ -224,8 +225,7 @@ impl CanLink<'_> {
             let unsealed @ Unsealed { message, .. } = Unsealed::of(frame, self.uses_tags);
             peer.received.add(unsealed);
             if MessageKind::of(message) == MessageKind::AppendResponse {
-                peer.responded =
-                    Some((layout::TERM.get(message) as u32, layout::RESPONSE_PIPELINE.get(message) as u32));
+                peer.responded = Some((TERM.get(message) as u32, RESPONSE_PIPELINE.get(message) as u32));
             }
         }
         Some(len)

@@ -70,12 +70,6 @@ impl Segmenter {
 impl Reassembly {
     pub(super) const EMPTY: Self = Self { len: 0, last: 0 };
 
-    /// Handles a hello of the sender, which may count its segments from 0 again. It sends no hello
-    /// within a message.
-    pub(super) const fn restart(&mut self) {
-        *self = Self::EMPTY;
-    }
-
     /// Adds a segment that consists of `head` and `bytes`.
     pub(super) fn add(&mut self, buffer: &mut [u8], head: u8, bytes: &[u8]) -> SegmentOutcome {
         let last = core::mem::replace(&mut self.last, head | 1);

@@ -45,14 +45,13 @@ impl CanLink<'_> {
             MessageKind::EmptyAppend => return self.send_single(trial, index, None, Some(append_form(first)?)),
             MessageKind::Confirm => {
                 // The heartbeat may wait only for another follower.
-                let leads = |other: &usize| self.is_common(*other, 0, first) && self.second_form(*other).is_some();
+                let leads = |other: &usize| self.is_common(*other, first) && self.second_form(*other).is_some();
                 let index = [index].into_iter().chain(0..self.peers.len()).find(leads).unwrap_or(index);
                 self.send_round(trial, index, round)
             }
             MessageKind::ConfirmResponse => self.send_round(trial, index, round),
             MessageKind::AppendResponse => {
-                let forms = response_forms(first);
-                forms.into_iter().find_map(|form| self.send_single(trial, index, None, Some(form)))
+                response_forms(first).into_iter().find_map(|form| self.send_single(trial, index, None, Some(form)))
             }
             MessageKind::Election | MessageKind::Forward | MessageKind::Other => None,
         };
@@ -95,12 +94,11 @@ impl CanLink<'_> {
         let own @ Share::Waiting(messages) = self.share(trial, index, index, &single)? else { return None };
         let mut shares = [None; 7];
         for (other, (share, peer)) in shares.iter_mut().zip(&*self.peers).enumerate() {
-            let can_join = !is_response && !self.uses_tags;
-            *share = if other == index {
-                Some(own)
-            } else {
-                can_join.then(|| self.share(trial, other, index, &single)).flatten()
-            };
+            if other == index {
+                *share = Some(own);
+            } else if !is_response && !self.uses_tags {
+                *share = self.share(trial, other, index, &single);
+            }
             single.receivers |= if share.is_some() { peer.bit() } else { 0 };
         }
         let head = single.encode();
@@ -143,13 +141,13 @@ impl CanLink<'_> {
     fn send_entries(&mut self, trial: &mut Trial<'_>, index: usize) -> Option<()> {
         /// The head, the receivers, those that have acknowledged, and the commit index.
         const RECORDS: usize = 4;
-        self.write_outgoing(|link, out| {
+        self.send_written(|link, out| {
             let first = link.waiting(index, 0)?.message;
             out.push(&[0; RECORDS])?;
             link.peers.get(index)?.sent.end().shorten(first.get(APPEND_HEADER..)?, out)?;
             let (end, commit, respond) = (out.len(), COMMIT.get(first) as u8, FLAGS.get(first) as u8 & RESPOND);
             let (mut receivers, mut acknowledged) = (0, 0);
-            for (other, peer) in link.peers.iter().enumerate().filter(|(other, _)| link.is_common(*other, 0, first)) {
+            for (other, peer) in link.peers.iter().enumerate().filter(|(other, _)| link.is_common(*other, first)) {
                 let own = link.waiting(other, 0)?;
                 let flags = FLAGS.get(own.message) as u8 & ACKNOWLEDGED | respond;
                 let form =
@@ -171,7 +169,7 @@ impl CanLink<'_> {
 
     /// Sends the changes from the last message of the same group, if they are shorter.
     fn send_changes(&mut self, trial: &mut Trial<'_>, index: usize) -> Option<()> {
-        self.write_outgoing(|link, out| {
+        self.send_written(|link, out| {
             let (peer, own) = (link.peers.get(index)?, link.waiting(index, 0)?);
             let kind = MessageKind::of(own.message);
             let group = Group::of(kind)?;
@@ -189,10 +187,7 @@ impl CanLink<'_> {
     }
 
     /// Sends the message in segments that `write` writes. That returns its kind and its receivers.
-    fn write_outgoing(
-        &mut self,
-        write: impl FnOnce(&Self, &mut Cursor<'_>) -> Option<(MessageKind, u8)>,
-    ) -> Option<()> {
+    fn send_written(&mut self, write: impl FnOnce(&Self, &mut Cursor<'_>) -> Option<(MessageKind, u8)>) -> Option<()> {
         let outgoing = core::mem::take(&mut self.outgoing);
         // No more than the receivers have space for.
         let space = MESSAGE_OFFSET..MESSAGE_OFFSET + self.bytes.longest();
@@ -222,13 +217,9 @@ impl CanLink<'_> {
         let last = peer.sent.number;
         let knows_number =
             !self.uses_tags || number > last && extend(last.into(), number, NUMBER_BITS) == number.into();
-        trial.now >= peer.short_from
-            && knows_pipeline
-            && knows_number
-            && peer
-                .sent
-                .rebuild(form, &self.sums, trial.scratch)
-                .is_some_and(|len| trial.scratch.get(..len) == Some(message) || self.has_fault(CanFault::NoComparison))
+        let is_possible = trial.now >= peer.short_from && knows_pipeline && knows_number;
+        let rebuilt = if is_possible { peer.sent.rebuild(form, &self.sums, trial.scratch) } else { None };
+        rebuilt.is_some_and(|len| trial.scratch.get(..len) == Some(message) || self.has_fault(CanFault::NoComparison))
     }
 
     /// Returns the checksum or the tag of the first `messages` for a peer, which follow `head`.
@@ -251,10 +242,10 @@ impl CanLink<'_> {
         if self.uses_tags { Some(()) } else { out.push(&self.check(index, 1, head).to_le_bytes()) }
     }
 
-    /// Returns whether a message for a peer is the same as `message`, except for what differs
-    /// between followers.
-    fn is_common(&self, index: usize, position: usize, message: &[u8]) -> bool {
-        self.waiting(index, position).is_some_and(|own| CommonPart::of(own.message) == CommonPart::of(message))
+    /// Returns whether the first message for a peer is the same as `message`, except for what
+    /// differs between followers.
+    fn is_common(&self, index: usize, message: &[u8]) -> bool {
+        self.waiting(index, 0).is_some_and(|own| CommonPart::of(own.message) == CommonPart::of(message))
     }
 
     fn remove_shortened(&mut self, index: usize) {

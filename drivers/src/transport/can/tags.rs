@@ -29,6 +29,7 @@ pub(super) struct Unsealed<'m> {
 }
 
 /// The wrong tags of the current period.
+#[derive(Default)]
 pub(super) struct TagLimit {
     wrong: u8,
     end: Instant,
@@ -62,8 +63,6 @@ pub(super) fn seal(buffer: &mut [u8], len: usize, number: u32, tag_of: TagOf<'_>
 }
 
 impl TagLimit {
-    pub(super) const NONE: Self = Self { wrong: 0, end: Instant(0) };
-
     /// Counts a wrong tag. The first one begins a period, and so does the last one.
     pub(super) fn add(&mut self, now: Instant) {
         self.wrong = if now < self.end { self.wrong.saturating_add(1) } else { 1 };
