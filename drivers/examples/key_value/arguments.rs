@@ -83,9 +83,8 @@ impl Arguments {
         }
         if client {
             if id.is_some() || folder.is_some() || key.is_some() || existing || timeout.is_some() {
-                return Err(
-                    "--id, --dir, --key, --existing and --timeout are options of a node, not of a client".into()
-                );
+                let options = "--id, --dir, --key, --existing and --timeout";
+                return Err(format!("{options} are options of a node, not of a client"));
             }
             let first = first.map_or(0, |node| usize::from(node.get()));
             return Ok(Self::Client(ClientOptions { addresses, first, session, command }));

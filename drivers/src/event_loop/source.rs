@@ -18,6 +18,9 @@ use super::lock;
 /// Whether the system reports new data also if the last read did not fail with `WouldBlock`.
 const REPORTS_ALL_DATA: bool = cfg!(any(target_os = "linux", target_os = "android"));
 
+/// The number of bytes that a socket has taken.
+type Written = io::Result<usize>;
+
 /// The sockets of a loop, by token.
 #[derive(Debug)]
 pub(super) struct Sources {
@@ -104,11 +107,7 @@ impl<S: mio::event::Source> Source<S> {
     }
 
     /// Calls `write`, and waits for space if there is none.
-    pub(super) fn poll_write<T>(
-        &mut self,
-        cx: &Context<'_>,
-        write: impl FnOnce(&S) -> io::Result<T>,
-    ) -> Poll<io::Result<T>> {
+    pub(super) fn poll_write(&mut self, cx: &Context<'_>, write: impl FnOnce(&S) -> Written) -> Poll<Written> {
         let result = write(&self.socket);
         let is_full = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
         if is_full {

@@ -108,7 +108,7 @@ impl<M: RawMutex, D: Driver> Transport for Ethernet<M, D> {
     // Cancel-safe: the driver has the frame, or the frame is lost.
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
         let to = (self.address_of)(peer);
-        let mut guard = SenderGuard { ethernet: self, wait: SendWait::NONE };
+        let mut guard = SenderGuard { ethernet: self, wait: SendWait::default() };
         poll_fn(|cx| {
             let sent = self.with(|port, deferred| port.send(cx, to, frame, &mut guard.wait, deferred));
             sent.unwrap_or(Poll::Ready(Err(Error::Busy)))
@@ -139,7 +139,7 @@ impl<M: RawMutex, D> SenderGuard<'_, M, D> {
 
 impl<M: RawMutex, D> Drop for SenderGuard<'_, M, D> {
     fn drop(&mut self) {
-        if self.wait.has_begun() {
+        if self.wait.slot.is_some() {
             self.leave();
         }
     }

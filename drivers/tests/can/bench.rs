@@ -158,8 +158,8 @@ impl Bench {
     /// Returns the median of the frames from a command to 40 ms after its response. A follower
     /// sends its commands in a session.
     pub fn frames_of_command(&self, size: usize, from: Role) -> f64 {
-        let [leader, follower, _] = self.roles();
-        let node = if from == Role::Leader { leader } else { follower };
+        let leader = self.leader();
+        let node = if from == Role::Leader { leader } else { self[(leader.number + 1) % 3] };
         let (mut session, mut random) = (node.open_session(), Random::new(5));
         let mut counts: [_; 21] = std::array::from_fn(|round| {
             sleep(ms(50 + 7 * round as u64 % 40));

@@ -9,9 +9,8 @@ fn disturb(setup: Setup) -> (usize, u32) {
     let commands = bench.with_clients(|| {
         bench.leader();
         for _ in 0..6 {
-            let [lost, doubled, destroyed] =
-                [[0, 200, 50, 10], [0, 0, 20, 5], [0, 0, 100, 20]].map(|of| of[random.below(4)]);
-            bench.bus.wires().noise = Noise { lost, doubled, destroyed };
+            let noise = [[0, 200, 50, 10], [0, 0, 20, 5], [0, 0, 100, 20]].map(|one_in| one_in[random.below(4)]);
+            bench.bus.wires().noise = Noise { lost: noise[0], doubled: noise[1], destroyed: noise[2] };
             bench.bus.controller(random.below(3)).stalled_until = now() + ms(100);
             sleep(ms(1000 + random.below(1000) as u64));
             if random.one_in(2) {
@@ -36,8 +35,7 @@ fn a_node_receives_only_what_was_sent() {
         let counts = disturb(Setup { snapshot_after: (seed % 7 < 2).then_some(60), is_sealed: seed % 3 == 0, ..setup });
         (commands, not_rebuilt) = (commands + counts.0, not_rebuilt + counts.1);
     }
-    println!("faults: {commands} commands, {not_rebuilt} short messages were not rebuilt");
-    assert!(commands > 3000 && not_rebuilt > 300);
+    assert!(commands > 3000 && not_rebuilt > 300, "{commands} commands, {not_rebuilt} messages not rebuilt");
 }
 
 #[test]
@@ -96,8 +94,7 @@ fn a_node_alone_on_the_bus_is_error_passive_until_another_one_starts() {
     sleep(ms(5000));
     assert_eq!((bench.can_status(leader).bus, bench.can_status(leader).peers), (BusState::Passive, NodeSet::EMPTY));
     followers.into_iter().for_each(Slot::reboot);
-    bench.leader().commit_numbers(0..5);
-    bench.agree(5);
+    bench.commit(0..5);
     assert_eq!(bench.can_status(leader).bus, BusState::Active);
 }
 

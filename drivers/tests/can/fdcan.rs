@@ -118,17 +118,17 @@ impl<const SIZE: usize> TxFdBuf<SIZE> {
 }
 
 /// The driver in all its states, which are types of their own there.
-pub struct Driver {
+pub struct Fdcan {
     port: Port,
     config: FdCanConfig,
     /// Whether it is for 29 bits, its identifier and its mask.
     filter: Cell<Option<(bool, u32, u32)>>,
 }
 
-pub type CanConfigurator<'d> = Driver;
-pub type BufferedCanFd<'d, const TX: usize, const RX: usize> = Driver;
+pub type CanConfigurator<'d> = Fdcan;
+pub type BufferedCanFd<'d, const TX: usize, const RX: usize> = Fdcan;
 
-impl Driver {
+impl Fdcan {
     /// Replaces the driver of the model.
     pub fn new(port: Port) -> Self {
         Self { port, config: FdCanConfig::default(), filter: Cell::default() }

@@ -6,7 +6,7 @@ quoring::transport::can::fdcan_port!(fdcan);
 
 /// Returns the transport of a node on the port for FDCAN.
 fn on_fdcan(setup: Setup, node: usize, port: Port) -> Link {
-    setup.link(node, fdcan::Port::start(can::Driver::new(port), leak(fdcan::queues()), setup.can_config(), 2_000_000))
+    setup.link(node, fdcan::Port::start(can::Fdcan::new(port), leak(fdcan::queues()), setup.can_config(), 2_000_000))
 }
 
 #[test]

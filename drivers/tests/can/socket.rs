@@ -15,12 +15,10 @@ use crate::*;
 #[test]
 fn messages_cross_a_socket() {
     for setup in [CLASSIC, FD].map(|setup| Setup { nodes: 2, timeout: Some(5000), ..setup }) {
-        let (sockets, clock) = (<[_; 2]>::from(UnixDatagram::pair().unwrap()), SystemClock::new());
-        let mut nodes = 0..;
-        let [a, b] = sockets.map(|socket| {
+        let ((first, second), clock) = (UnixDatagram::pair().unwrap(), SystemClock::new());
+        let [a, b] = [(0, first), (1, second)].map(|(node, socket)| {
             let port = SocketCan::from_socket(socket.into(), setup.can_config()).unwrap();
-            let mut config = setup.config(nodes.next().unwrap());
-            config.heartbeat_interval = ms(10);
+            let config = Config { heartbeat_interval: ms(10), ..setup.config(node) };
             let buffers = leak(CanBuffers::<256, 1>::new());
             Can::<NoopRawMutex, _, _>::new(port, clock, &config, setup.can_config(), buffers).unwrap()
         });

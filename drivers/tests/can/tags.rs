@@ -88,8 +88,7 @@ fn a_cluster_goes_on_in_full_while_short_tags_are_refused() {
         sleep(ms(250));
     }
     assert!(bench.idle_traffic().0 > 100.0);
-    leader.commit_numbers(0..5);
-    bench.agree(5);
+    bench.commit(0..5);
     sleep(ms(53_000));
     assert_eq!((bench.idle_traffic().0, leader.status().term), (40.0, term));
 }

@@ -45,8 +45,7 @@ fn update(setup: Setup) -> [f64; 4] {
         });
         bench.idle_traffic().0
     });
-    println!("update, {:?}: {commands} commands; {idle:?} frames a second after each round", setup.format);
-    assert!(commands > 100);
+    assert!(commands > 100, "{commands} commands");
     idle
 }
 

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::thread;
 
-use embassy_futures::select::{Either3, select, select_slice, select3};
+use embassy_futures::select::{Either, select, select_slice};
 use embassy_net::{ConfigV6, IpEndpoint, Ipv4Address, Ipv4Cidr, Ipv6Address, Ipv6Cidr};
 use embassy_net::{Runner, Stack, StackResources, StaticConfigV4, StaticConfigV6};
 use embassy_time::{Instant, Timer, with_timeout};
@@ -63,23 +63,25 @@ impl Board {
     }
 }
 
-/// Connects boards to one segment, and runs a test on them. It must end within a minute.
-fn wired<T>(boards: impl IntoIterator<Item = Board>, test: impl Future<Output = T>) -> T {
+/// Runs the stacks of boards, and carries their packets on one segment.
+async fn segment(boards: Vec<Board>) {
     let run = |mut board: Board| (board.chip, Box::pin(async move { board.runner.run().await }));
     let (chips, mut stacks): (Vec<_>, Vec<_>) = boards.into_iter().map(run).unzip();
-    let wire = async {
-        loop {
-            for from in &chips {
-                while let Some(packet) = from.take_sent() {
-                    chips.iter().filter(|to| !std::ptr::eq(*to, from)).for_each(|to| to.deliver(&packet));
-                }
+    loop {
+        for from in &chips {
+            while let Some(packet) = from.take_sent() {
+                chips.iter().filter(|to| !std::ptr::eq(*to, from)).for_each(|to| to.deliver(&packet));
             }
-            Timer::after_millis(1).await;
         }
-    };
+        select(Timer::after_millis(1), select_slice(Pin::new(&mut stacks[..]))).await;
+    }
+}
+
+/// Connects boards, and runs a test on them. It must end within a minute.
+fn wired<T>(boards: impl Into<Vec<Board>>, test: impl Future<Output = T>) -> T {
     let test = with_timeout(embassy_time::Duration::from_secs(60), test);
-    let Either3::First(result) = block_on(select3(test, wire, select_slice(Pin::new(&mut stacks[..]))));
-    result.expect("the test hangs")
+    let Either::First(Ok(result)) = block_on(select(test, segment(boards.into()))) else { panic!("the test hangs") };
+    result
 }
 
 /// Runs a test on the transports of nodes 0 and 1. There is no host with the address of node 2.

@@ -84,11 +84,14 @@ fn packet(frame: &[u8]) -> Packet {
     board.chip.take_sent().unwrap()
 }
 
-/// Delivers a packet to node 1. Returns the frame and what was dropped.
-fn received(packet: &[u8], size: usize) -> (Option<Vec<u8>>, DroppedFrames) {
-    let board = board(1, true, 1);
-    board.chip.deliver(packet);
-    (receive(&board.transport, size), board.transport.dropped())
+/// Delivers packets to node 1. Returns the last frame and what was dropped.
+fn received(packets: impl IntoIterator<Item: AsRef<[u8]>>, size: usize) -> (Option<Vec<u8>>, DroppedFrames) {
+    let (Board { chip, transport, .. }, mut frame) = (board(1, true, 1), None);
+    packets.into_iter().for_each(|packet| chip.deliver(packet.as_ref()));
+    while !chip.incoming.borrow().is_empty() {
+        frame = receive(transport, size).or(frame);
+    }
+    (frame, transport.dropped())
 }
 
 /// covers: T1
@@ -97,7 +100,7 @@ fn a_packet_has_the_documented_bytes() {
     let page = vector("the packet for 11 22 00 33 from 02:00:00:00:07:00 to 02:00:00:00:07:01").concat();
     let packet = packet(&[0x11, 0x22, 0, 0x33]);
     assert_eq!((&packet[..page.len()], packet.len()), (&page[..], 60));
-    assert_eq!(received(&page, 4), (Some(vec![0x11, 0x22, 0, 0x33]), NONE));
+    assert_eq!(received([&page], 4), (Some(vec![0x11, 0x22, 0, 0x33]), NONE));
 }
 
 /// covers: T1
@@ -105,7 +108,7 @@ fn a_packet_has_the_documented_bytes() {
 fn frames_of_every_size_arrive() {
     let (mut random, size) = (Random::new(5), MTU - HEADER + 1);
     for frame in (0..size).map(|len| random.frame(len)) {
-        assert_eq!(received(&packet(&frame), frame.len()), (Some(frame), NONE));
+        assert_eq!(received([packet(&frame)], frame.len()), (Some(frame), NONE));
     }
     assert_eq!(board(0, true, 1).transport.send(node_id(1), &vec![0; size]).wait(), Err(Error::TooLarge(size)));
 }
@@ -115,12 +118,11 @@ fn frames_of_every_size_arrive() {
 fn truncated_packets_are_dropped_and_counted() {
     let whole = packet(&[7; 100]);
     for len in 0..whole.len() {
-        assert_eq!(received(&whole[..len], 100), (None, if len < 14 { NONE } else { DAMAGED }), "{len}");
+        assert_eq!(received([&whole[..len]], 100), (None, if len < 14 { NONE } else { DAMAGED }), "{len}");
     }
-    for length in 101..=u16::MAX {
-        assert_eq!(received(&[&whole[..14], &length.to_le_bytes(), &whole[16..]].concat(), 100), (None, DAMAGED));
-    }
-    assert_eq!(received(&whole, 99), (None, DroppedFrames { damaged: 0, too_long: 1 }));
+    let lengths = (101..=u16::MAX).map(|length| [&whole[..14], &length.to_le_bytes(), &whole[16..]].concat());
+    assert_eq!(received(lengths, 100), (None, DroppedFrames { damaged: 65_435, too_long: 0 }));
+    assert_eq!(received([whole], 99), (None, DroppedFrames { damaged: 0, too_long: 1 }));
 }
 
 /// covers: T1
@@ -130,9 +132,9 @@ fn packets_for_other_addresses_or_ethertypes_are_ignored() {
         let mut packet = packet(&[7; 100]);
         packet[bit / 8] ^= 1 << (bit % 8);
         let (is_sender, is_to_group) = ((6..12).contains(&(bit / 8)), bit == 0);
-        assert_eq!(received(&packet, 100), ((is_sender || is_to_group).then(|| vec![7; 100]), NONE), "bit {bit}");
+        assert_eq!(received([packet], 100), ((is_sender || is_to_group).then(|| vec![7; 100]), NONE), "bit {bit}");
     }
-    assert_eq!(received(&[&BROADCAST, &packet(&[7; 100])[6..]].concat(), 100).0, Some(vec![7; 100]));
+    assert_eq!(received([[&BROADCAST, &packet(&[7; 100])[6..]].concat()], 100).0, Some(vec![7; 100]));
 }
 
 /// covers: T1
@@ -151,14 +153,14 @@ fn nodes_receive_only_packets_of_their_own_ethertype() {
 /// covers: T5
 #[test]
 fn random_packets_do_no_harm() {
-    let (Board { chip, transport, .. }, head, mut random) = (board(1, true, 1), packet(&[0; 20]), Random::new(6));
-    for _ in 0..20_000 {
+    let (head, mut random) = (packet(&[0; 20]), Random::new(6));
+    let packets = (0..20_000).map(|_| {
         let len = random.below(40);
         let (garbage, kept) = (random.frame(len), (13 + random.below(4)).min(len));
-        chip.deliver(&[&head[..kept], &garbage[kept..]].concat());
-        receive(transport, 10);
-    }
-    assert!(transport.dropped().damaged > 100 && transport.dropped().too_long > 10, "{:?}", transport.dropped());
+        [&head[..kept], &garbage[kept..]].concat()
+    });
+    let (_, dropped) = received(packets, 10);
+    assert!(dropped.damaged > 100 && dropped.too_long > 10, "{dropped:?}");
 }
 
 /// covers: T1

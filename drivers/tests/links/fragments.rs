@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::future::poll_fn;
 
-use quoring::transport::fragment::{DropCounts, Error};
+use quoring::transport::fragment::{DropCounts, Error, Fragments};
 
 use crate::*;
 
@@ -159,24 +159,16 @@ fn every_flipped_bit_is_detected() {
     }
 }
 
+/// Each fragment is taken by a call of `receive` that is then dropped.
+///
 /// covers: T1
 #[test]
-fn a_link_may_pad_its_datagrams() {
+fn a_link_may_pad_its_datagrams_and_a_dropped_receive_keeps_them() {
     let [sender, receiver] = pair::<64>();
     for frame in (0..200).map(|len| vec![0xA5; len]) {
-        let mut fragments = sender.split(&frame);
-        fragments.iter_mut().for_each(|fragment| fragment.resize(70, 0xCC));
-        fragments.reverse();
-        assert_eq!(receiver.join(&fragments), Some(frame));
+        let padded = sender.split(&frame).into_iter().rev().map(|it| [it, vec![0xCC; 70]].concat()[..70].to_vec());
+        assert_eq!(Vec::from_iter(padded.filter_map(|fragment| receiver.join(&[fragment]))), [frame]);
     }
-}
-
-/// covers: T1
-#[test]
-fn a_dropped_receive_keeps_the_fragments() {
-    let [sender, receiver] = pair::<8>();
-    let frames: Vec<_> = sender.split(&[9; 50]).into_iter().filter_map(|fragment| receiver.join(&[fragment])).collect();
-    assert_eq!(frames, [[9; 50]]);
 }
 
 /// covers: T1
@@ -267,14 +259,16 @@ fn a_lossy_link_loses_frames_but_never_invents_one() {
     }
 }
 
+/// Returns the transport of one of three nodes over a link for datagrams of `SIZE` bytes.
+pub(crate) fn in_fragments<const SIZE: usize>(link: impl Transport + 'static, node: usize) -> Boxed {
+    Boxed::new(Fragments::<NoopRawMutex, _, SIZE, 256, 3>::new(node_id(node), link, Box::leak(Box::default())))
+}
+
 /// Returns the transports of three nodes over a lossy network for datagrams of 8 bytes.
 fn network(one_of: usize, lost: &'static Cell<usize>) -> [Boxed; 3] {
     reset_time();
     let connect = mailboxes::<8, 256>();
-    [0, 1, 2].map(|id| {
-        let link = lossy(connect(id), id as u64 + 1, one_of, lost);
-        Boxed::new(Fragments::<NoopRawMutex, _, 8, 256, 3>::new(node_id(id), link, Box::leak(Box::default())))
-    })
+    [0, 1, 2].map(|id| in_fragments::<8>(lossy(connect(id), id as u64 + 1, one_of, lost), id))
 }
 
 /// covers: T1, T2, T4, P1

@@ -21,7 +21,6 @@ use embassy_futures::poll_once;
 use quoring::clock::OnBoard;
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::DroppedFrames;
-use quoring::transport::fragment::Fragments;
 use quoring::transport::sealed::{Sealed, SipMac};
 use quoring::{Config, Duration, NodeId, NodeSet, Transport};
 use quoring_kit::*;

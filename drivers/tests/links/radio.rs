@@ -3,6 +3,7 @@
 use embassy_sync::channel::Channel;
 use quoring::transport::radio::{PacketRadio, Radio};
 
+use crate::fragments::in_fragments;
 use crate::*;
 
 /// The air between three radios.
@@ -59,7 +60,5 @@ fn three_radios_that_cannot_hear_while_they_send_are_a_cluster() {
     elect_and_commit::<0>([0, 1, 2].map(|own| Boxed::new(radio(own, airs[0]))));
     assert!(airs[0].unheard.get() > 0, "some packets come while the receiver is off");
     reset_time();
-    let split =
-        |own, radio| Fragments::<NoopRawMutex, _, 125, 256, 3>::new(node_id(own), radio, Box::leak(Box::default()));
-    elect_and_commit::<0>([0, 1, 2].map(|own| Boxed::new(split(own, radio(own, airs[1])))));
+    elect_and_commit::<0>([0, 1, 2].map(|own| in_fragments::<125>(radio(own, airs[1]), own)));
 }

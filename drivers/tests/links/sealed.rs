@@ -2,7 +2,7 @@
 //! cluster that changes from plain to sealed links and back.
 
 use quoring::transport::sealed::{Ascon, Cipher, Mixed};
-use quoring::{Clock, ClusterId, DEFAULT_CRC32C, Instant, Term};
+use quoring::{ClusterId, DEFAULT_CRC32C, Term};
 use quoring_core::wire::{Envelope, Message, VoteResponse};
 
 use crate::*;
@@ -69,8 +69,7 @@ fn three_nodes_agree_with_each_cipher() {
     for start in [|| Network::new().sealed(SipMac).0, || Network::new().sealed(Ascon).0] {
         let cluster = start();
         let [leader, restarted, _] = cluster.roles();
-        leader.commit_numbers(0..50);
-        cluster.agree(50);
+        cluster.commit(0..50);
         restarted.reboot();
         leader.commit_numbers(50..60);
         cluster.agree_with(leader);
@@ -157,31 +156,18 @@ fn frames_are_sealed_and_opened_without_a_heap() {
     assert!(received > 90 && info.count_total == 0, "{received}, {info:?}");
 }
 
-/// A stopped clock with a seed.
-struct SeededClock;
-
-impl Clock for SeededClock {
-    fn now(&self) -> Instant {
-        Instant(0)
-    }
-
-    fn seed(&self) -> u64 {
-        3 << 33
-    }
-
-    async fn sleep_until(&self, _: Instant) {
-        std::future::pending().await
-    }
-}
+/// The random number that gives a clock the seed of the vectors, `3 << 33`.
+const RANDOM: u64 = 0x974C_B36E_0000_0000;
 
 /// covers: T4
 #[test]
 fn sealed_frames_have_the_documented_bytes() {
     fn check(cipher: impl Cipher + Copy, name: &str) {
         let (connect, key) = (mailboxes::<64, 2>(), std::array::from_fn(|at| at as u8));
+        let clock = || OnBoard::new(clock(), &[], RANDOM);
         let ends = [1, 2].map(|id| {
             let config = Config::new(node_id(id), ClusterId(0xC0_FFEE), NodeSet::first(3).without(node_id(0)));
-            let end = Sealed::<NoopRawMutex, _, _, 1, _>::new(connect(id), SeededClock, &config, cipher, key).unwrap();
+            let end = Sealed::<NoopRawMutex, _, _, 1, _>::new(connect(id), clock(), &config, cipher, key).unwrap();
             end.set_incarnation(id as u32 + 4);
             end
         });

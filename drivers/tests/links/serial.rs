@@ -115,11 +115,13 @@ fn frames_arrive_however_the_stream_is_split() {
 
 /// covers: T1
 #[test]
-fn frames_of_every_size_arrive() {
+fn frames_of_every_size_arrive_unless_they_are_longer_than_the_buffer() {
     let mut random = Random::new(1);
     for frame in (0..1500).map(|len| random.frame(len)) {
         assert_eq!(read(&[&written(&[&frame])], frame.len()).0, [frame]);
     }
+    let received = read(&[&written(&[&[1; 20], &[2; 21], &[3; 500], &[4; 20]])], 20);
+    assert_eq!(received, (vec![vec![1; 20], vec![4; 20]], DroppedFrames { damaged: 0, too_long: 2 }));
 }
 
 /// covers: T1, T2
@@ -134,13 +136,6 @@ fn noise_between_frames_loses_none() {
         }
         assert_eq!(read(&[&line], 100).0, sent);
     }
-}
-
-/// covers: T1
-#[test]
-fn a_frame_longer_than_the_buffer_is_dropped_and_counted() {
-    let received = read(&[&written(&[&[1; 20], &[2; 21], &[3; 500], &[4; 20]])], 20);
-    assert_eq!(received, (vec![vec![1; 20], vec![4; 20]], DroppedFrames { damaged: 0, too_long: 2 }));
 }
 
 /// Every bit is flipped once, and every sequence of bytes is removed once.

@@ -18,12 +18,17 @@ fn valves() -> ByteState<16> {
 /// covers: X1
 #[test]
 fn a_valve_stays_open_when_the_leader_dies() {
-    let cluster = Cluster::<3>::new(valves());
-    assert_eq!(*cluster.propose(&[3, 1]), *b"done");
-    cluster.kill(cluster.leader());
-    assert_eq!(*cluster.propose(&[99, 1]), *b"no such valve");
-    assert_eq!(*cluster.propose(&[4, 1]), *b"done");
+    let cluster = Cluster::<5>::new(valves());
+    let first = cluster.leader();
+    let mut session = cluster.run(cluster.node((first + 1) % 5).session()).unwrap();
+    assert_eq!(cluster.run(session.propose(&[3, 1])), Ok(b"done".into()));
+    cluster.kill(first);
+    assert_eq!([&[99, 1], &[4, 1]].map(|command| cluster.propose(command)), [b"no such valve".into(), b"done".into()]);
     assert_eq!(cluster.state().bytes[3..5], [1, 1]);
+    let second = cluster.leader();
+    cluster.isolate(second);
+    cluster.sleep(ms(10_000));
+    assert_ne!(cluster.leader(), second);
 }
 
 #[test]
@@ -38,18 +43,6 @@ fn a_restarted_node_restores_a_snapshot_and_catches_up() {
     (0..3).for_each(|node| cluster.restart(node));
     assert_eq!(cluster.state().bytes[..2], [77, 33], "after all nodes lost power");
     assert!((0..3).all(|node| cluster.node(node).status().snapshot.0 > 8), "each node has saved a snapshot");
-}
-
-#[test]
-fn a_client_uses_the_handle_of_a_node() {
-    let cluster = Cluster::<5>::new(valves());
-    let before = cluster.leader();
-    let mut session = cluster.run(cluster.node((before + 1) % 5).session()).unwrap();
-    assert_eq!(cluster.run(session.propose(&[1, 1])), Ok(b"done".into()));
-    cluster.run(cluster.node((before + 2) % 5).read()).unwrap();
-    cluster.isolate(before);
-    cluster.sleep(ms(10_000));
-    assert_ne!(cluster.leader(), before);
 }
 
 #[test]

@@ -275,7 +275,7 @@ fn clients_get_an_outcome_when_the_leader_cannot_hear_their_node() {
 #[test]
 fn clients_on_followers_are_not_starved_by_clients_on_the_leader() {
     const LIMIT: usize = 2000;
-    let (_, [leader, first, second]) = Setup::new().memory::<128, 32, 256, 32, 8, 256, 256>().elect();
+    let (_, [leader, first, second]) = Setup::new().memory(sized::<_, 128, 32, 256, 32, 8, 256, 256>()).elect();
     let (session, stream, local) = (first.open_session(), second.open_stream(), shared::<Cell<usize>>());
     for _ in 0..24 {
         leader.spawn(async move {

@@ -92,14 +92,17 @@ fn start_holding() -> (Nodes, [Member; 2], Held) {
 }
 
 #[test]
-fn a_dropped_snapshot_lets_the_node_request_the_next_one() {
-    let (_, [_, follower], held) = start_holding();
+fn a_dropped_snapshot_lets_the_node_request_the_next_one_and_a_halt_ends_that() {
+    let (_, [leader, follower], held) = start_holding();
     drop(held.take());
     sleep(ms(10));
     let save = held.take().expect("the next snapshot");
     assert_eq!(save.index(), follower.status().applied);
     save.finish().wait().expect("the store works");
     assert!(follower.status().snapshot >= LogIndex(150));
+    leader.commit_numbers(150..210);
+    halt(follower, leader);
+    assert_eq!(held.take().unwrap().write(b"late").wait(), Err(SaveError::Halted(Halt::Append)));
 }
 
 /// covers: S2
@@ -113,11 +116,4 @@ fn a_snapshot_from_the_leader_replaces_a_detached_one() {
     let (installed, mut save) = (follower.status().snapshot, held.take().expect("the old snapshot"));
     assert_eq!([save.write(b"late").wait(), save.finish().wait()], [Err(SaveError::Superseded); 2]);
     assert!(installed > LogIndex(500) && follower.status().snapshot == installed, "{installed}");
-}
-
-#[test]
-fn a_detached_snapshot_of_a_halted_node_cannot_be_written() {
-    let (_, [leader, follower], held) = start_holding();
-    halt(follower, leader);
-    assert_eq!(held.take().unwrap().write(b"late").wait(), Err(SaveError::Halted(Halt::Append)));
 }

@@ -36,9 +36,7 @@ fn differences(cluster: &Nodes) -> Vec<(NodeId, NodeSet)> {
 
 /// Commits commands that add 1, whichever node leads meanwhile. Then waits for three seconds.
 fn commit(cluster: &Nodes, commands: usize) {
-    for _ in 0..commands {
-        while cluster.leader().propose(&[1]).wait().is_err() {}
-    }
+    (0..commands).for_each(|_| while cluster.leader().propose(&[1]).wait().is_err() {});
     sleep(ms(3000));
 }
 

@@ -8,15 +8,8 @@ type Proposals = Vec<Proposal<'static, TestPlatform>>;
 
 /// Proposes commands until the log is full.
 fn fill(leader: Member) -> Proposals {
-    let mut accepted = Vec::new();
-    loop {
-        match leader.try_propose(accepted.len().to_string().as_bytes()) {
-            Ok(proposal) => accepted.push(proposal),
-            Err(Refused::Busy) => return accepted,
-            Err(error) => panic!("{error}"),
-        }
-        idle();
-    }
+    let proposals = (0..).map(|number: u32| leader.try_propose(number.to_string().as_bytes()).inspect(|_| idle()));
+    proposals.map_while(|proposal| proposal.inspect_err(|error| assert_eq!(*error, Refused::Busy)).ok()).collect()
 }
 
 /// Checks the outcome of each proposal. `outcome` gets its number, from 1.
@@ -197,53 +190,26 @@ fn a_command_is_not_acknowledged_before_it_is_durable_on_a_quorum() {
     assert_eq!((leader.propose(b"alone").wait(), &*leader.history()), (Err(Lost::LeadershipLost.into()), "open"));
 }
 
-/// Scenario 38, the store hangs: on a follower. The committed entry is in its RAM, but its
-/// application must not see it yet.
+/// Scenario 38, the store hangs. The other nodes are a quorum. The committed entry is in the node's
+/// RAM, but its application must not see it yet. Scenario 39: a leader steps down meanwhile.
 ///
-/// covers: P2, P5, P6, R9
+/// covers: P2, P5, P6, P7, R7, R9
 #[test]
-fn a_follower_applies_an_entry_only_when_it_is_durable_there() {
-    let (cluster, [leader, follower, other]) = elect();
-    follower.store.set_fault(Fault::Hangs);
-    leader.commit(b"one");
-    sleep(ms(5_000));
-    assert_eq!(cluster.leader(), leader, "there was no election");
-    assert_eq!([other.history(), follower.history()], ["one", ""]);
-    follower.store.set_fault(Fault::None);
-    assert_eq!(cluster.history(), "one");
-}
-
-/// The followers are a quorum without the leader.
-///
-/// covers: P2, P5, P6, R9
-#[test]
-fn a_leader_commits_an_entry_before_it_is_durable_there_and_applies_it_afterwards() {
-    let (_, [leader, follower, _]) = elect();
-    leader.store.set_fault(Fault::Hangs);
-    let proposal = leader.propose(b"one").start_waiting();
-    assert_eq!(leader.status().committed, leader.status().last);
-    assert_eq!([leader.history(), follower.history()], ["", "one"]);
-    leader.store.set_fault(Fault::None);
-    idle();
-    assert_eq!(proposal.outcome(), Ok(response(1)));
-}
-
-/// Scenarios 38, the store hangs, and 39: on the leader. The followers commit an entry that is not
-/// durable on the leader.
-///
-/// covers: P5, P6, P7, R7
-#[test]
-fn a_leader_whose_store_hangs_steps_down() {
-    let (cluster, [leader, ..]) = elect();
-    leader.store.set_fault(Fault::Hangs);
-    assert_eq!(leader.propose(b"open").wait(), Err(Lost::LeadershipLost.into()));
-    let next = cluster.leader();
-    next.commit(b"others");
-    idle();
-    assert_eq!([next.history(), leader.history()], ["open, others", ""]);
-    leader.store.set_fault(Fault::None);
-    sleep(ms(5_000));
-    assert_eq!(cluster.history(), "open, others");
+fn a_node_applies_a_committed_entry_only_when_it_is_durable_there() {
+    for (role, hangs_for) in [(0, 0), (0, 10_000), (1, 5000)] {
+        let (cluster, nodes @ [leader, ..]) = elect();
+        let (node, steps_down) = (nodes[role], role == 0 && hangs_for > 0);
+        node.store.set_fault(Fault::Hangs);
+        let proposal = leader.propose(b"one").start();
+        idle();
+        assert_eq!((leader.status().committed, proposal.is_done()), (leader.status().last, node != leader));
+        sleep(ms(hangs_for));
+        assert_eq!(cluster.leader() != leader, steps_down);
+        assert_eq!(cluster.each(Slot::history), cluster.each(|other| if other == node { "" } else { "one" }));
+        node.store.set_fault(Fault::None);
+        let outcome = if steps_down { Err(Lost::LeadershipLost.into()) } else { Ok(response(1)) };
+        assert_eq!((&*cluster.history(), proposal.outcome()), ("one", outcome));
+    }
 }
 
 /// Scenarios 38, the append is cancelled, and 40: all nodes are dropped during an append, 20 times.
@@ -287,7 +253,7 @@ fn assert_replicates(cluster: Nodes, lengths: impl IntoIterator<Item = usize>) {
 /// covers: R6, R7, P10, P11, P12
 #[test]
 fn a_cluster_with_minimal_resources_replicates() {
-    let start = || tiny().memory::<16, 4, 128, 1, 8, 128, 128>().start();
+    let start = || tiny().memory(sized::<_, 16, 4, 128, 1, 8, 128, 128>()).start();
     assert_replicates(start(), [16; 100]);
     assert_replicates(start(), (1..=300).map(|count| count * 7 % 49));
 }
@@ -299,5 +265,5 @@ fn a_cluster_with_minimal_resources_replicates() {
 #[test]
 fn a_log_buffer_for_four_empty_records_replicates() {
     let first = Bootstrap { id: 7, voters: NodeSet::first(3) }.records(CLUSTER, DEFAULT_CRC32C);
-    assert_replicates(tiny().memory::<8, 4, 128, 1, 8, 128, 128>().start().with_records(&first), [0; 100]);
+    assert_replicates(tiny().memory(sized::<_, 8, 4, 128, 1, 8, 128, 128>()).start().with_records(&first), [0; 100]);
 }

@@ -44,7 +44,7 @@ fn one_write_takes_as_many_entries_as_the_batch_buffer() {
         done().1
     };
     assert_eq!(writes(Setup::new()), 4);
-    assert_eq!(writes(Setup::new().memory::<256, 64, 256, 16, 8, 256, 1024>()), 1);
+    assert_eq!(writes(Setup::new().memory(sized::<_, 256, 64, 256, 16, 8, 256, 1024>())), 1);
 }
 
 #[test]

@@ -2,7 +2,9 @@
 
 use crate::*;
 
-/// covers: C12
+/// At the end, a read round and an entry are pending for each peer. They need two frames.
+///
+/// covers: C12, P9, R9
 #[test]
 fn a_read_on_any_node_sees_everything_committed_before_it() {
     let cluster = Setup::new().start();
@@ -12,6 +14,10 @@ fn a_read_on_any_node_sees_everything_committed_before_it() {
     for node in nodes {
         assert_eq!((node.read().at_once(), &*node.history()), (Ok(leader.status().committed), "one"));
     }
+    idle();
+    let mut reading = leader.read();
+    assert!(poll_once(&mut reading).is_pending());
+    assert!(leader.try_propose(b"two").unwrap().at_once().is_ok() && reading.at_once().is_ok());
 }
 
 /// It is lost at different times before the next deadline of the ticker.
@@ -45,18 +51,6 @@ fn a_read_survives_the_loss_of_any_of_its_messages() {
         cluster.links.lose_next(2, is_lost);
         assert!(matches!(follower.read().within(ms(301)), Some(Ok(_))));
     }
-}
-
-/// A read round and an entry are pending for each peer. They need two frames.
-///
-/// covers: P9, C12, R9
-#[test]
-fn several_pending_frames_are_sent_without_delay() {
-    let (_, [leader, ..]) = elect();
-    idle();
-    let mut reading = leader.read();
-    assert!(poll_once(&mut reading).is_pending());
-    assert!(leader.try_propose(b"one").unwrap().at_once().is_ok() && reading.at_once().is_ok());
 }
 
 /// The first read starts a round. All others share the next one, and are woken only when they can

@@ -76,19 +76,27 @@ fn a_repeated_command_gets_its_first_response_on_every_node() {
     assert_eq!(cluster.history(), "one, else, two, three");
 }
 
-/// The order of the log decides, so all nodes agree.
+/// The order of the log decides, so all nodes agree. The smallest limit counts: that of the memory
+/// of all nodes, or that of the configuration of two.
 ///
-/// covers: C11
+/// covers: C11, C9, R7
 #[test]
 fn the_least_recently_used_session_expires_when_a_new_one_needs_space() {
-    let (cluster, [leader, follower, other]) = Setup::new().sessions::<2>().elect();
-    let [mut first, mut second] = [follower, leader].map(Slot::open_session);
-    first.propose(b"first").wait().unwrap();
-    let mut third = other.open_session();
-    assert_eq!(second.propose(b"second").wait(), EXPIRED);
-    assert_eq!([first.propose(b"first").wait(), third.propose(b"third").wait()], [Ok(response(2)), Ok(response(3))]);
-    assert_eq!(second.propose(b"second").wait(), EXPIRED, "for good");
-    assert_eq!(cluster.history(), "first, first, third");
+    for (setup, limited) in [(Setup::new().sessions::<2>(), 0), (Setup::new(), 2)] {
+        let cluster = setup.start();
+        (0..limited).for_each(|at| cluster[at].install(|it| it.capabilities = Capabilities::ALL.with_sessions(2)));
+        let [leader, follower, other] = cluster.led_by_first();
+        let (mut stream, [mut first, mut second]) = (other.open_stream(), [follower, leader].map(Slot::open_session));
+        first.propose(b"first").wait().unwrap();
+        let mut third = other.open_session();
+        assert_eq!(second.propose(b"second").wait(), EXPIRED);
+        assert_eq!([first.propose(b"first").wait(), third.propose(b"third").wait()], [2, 3].map(response).map(Ok));
+        assert_eq!((second.propose(b"second").wait(), send(&mut stream, b"item")), (EXPIRED, Ok(response(4))));
+        assert_eq!(cluster.history(), "first, first, third, item");
+        cluster.kill();
+    }
+    let (_, [leader, ..]) = Setup::new().sessions::<0>().elect();
+    assert_eq!(leader.session().wait().err(), Some(Refused::Unsupported.into()), "without space for any");
 }
 
 /// covers: C11, C4, L10, P15
@@ -117,13 +125,6 @@ fn a_session_reports_why_a_command_is_refused() {
     });
 }
 
-/// covers: C11, C9
-#[test]
-fn sessions_are_refused_if_there_is_no_space_for_any() {
-    let (_, [leader, ..]) = Setup::new().sessions::<0>().elect();
-    assert_eq!(leader.session().wait().err(), Some(Refused::Unsupported.into()));
-}
-
 /// The last step of a rolling upgrade. The node without support is the leader, the node of the
 /// client, or the third one.
 ///
@@ -146,19 +147,6 @@ fn sessions_and_streams_are_refused_until_the_last_node_supports_them() {
         assert!(old == 0 || cluster.leader() == leader);
         assert!(until_every(ms(1000), || leader.session().wait().is_ok()) < ms(5000), "the leader asks again");
     }
-}
-
-/// The node with the largest limit opens the sessions.
-///
-/// covers: C11, C9, R7
-#[test]
-fn the_smallest_session_limit_of_all_nodes_counts() {
-    let cluster = Setup::new().start();
-    (0..2).for_each(|node| cluster[node].install(|config| config.capabilities = Capabilities::ALL.with_sessions(4)));
-    let [.., node] = cluster.led_by_first();
-    let (mut stream, mut sessions) = (node.open_stream(), [node; 5].map(Slot::open_session));
-    assert_eq!(send(&mut stream, b"item"), Ok(response(1)));
-    assert_eq!([0, 1].map(|at| sessions[at].propose(b"command").wait()), [EXPIRED, Ok(response(2))]);
 }
 
 /// The future is dropped before the command is sent, on its way, and when the leader has it.

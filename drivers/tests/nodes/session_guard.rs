@@ -8,12 +8,11 @@ const GRACE: Duration = ms(4000);
 const PROTECTED: usize = 14;
 
 fn start(grace: Duration) -> Nodes {
-    let setup = Setup::wrapped::<256, 64>(|link, _| link).tune(|config| config.snapshot_after = 50);
-    let protect = async move |node: Member, mut committed: Committed<'static, _>| {
+    let setup = Setup::wrapped::<256, 64>(|link, _| link).program(async move |node, mut committed| {
         committed.protect_sessions(grace);
         node.apply(committed).await;
-    };
-    setup.logs(64 * 1024, 8192).sessions::<16>().program(protect).start()
+    });
+    setup.tune(|config| config.snapshot_after = 50).logs(64 * 1024, 8192).sessions::<16>().start()
 }
 
 /// Opens a session, sends one command, and sends it again as if the response was lost. Returns

@@ -41,13 +41,6 @@ impl Script {
     }
 }
 
-/// Commits numbers, and waits until all nodes have applied them.
-fn commit_everywhere(cluster: &Nodes, values: std::ops::Range<u64>) {
-    let leader = cluster.leader();
-    leader.commit_numbers(values);
-    cluster.agree_with(leader);
-}
-
 /// Starts a cluster with three sessions, and lets all nodes save a snapshot of them.
 fn with_three_sessions() -> Nodes {
     let mut script = Script::default();
@@ -56,7 +49,7 @@ fn with_three_sessions() -> Nodes {
         script.command(client, script.last, 1, client);
     }
     let cluster = script.start();
-    commit_everywhere(&cluster, 0..300);
+    cluster.commit(0..300);
     cluster
 }
 
@@ -90,7 +83,7 @@ fn each_command_of_a_session_is_applied_once_on_every_node() {
     script.command(7, 2, 4, 93); // Expired.
     script.command(101, 9, 1, 12);
     let cluster = script.start();
-    commit_everywhere(&cluster, 13..14);
+    cluster.commit(13..14);
     assert_eq!(cluster.applied(), numbers(10..14));
 }
 
@@ -109,7 +102,7 @@ fn a_repeated_open_request_does_not_revive_an_expired_session() {
     let (leader, [first, second]) = (cluster.leader(), [1, 11].map(|opened| SessionId { client: ClientId(7), opened }));
     assert_eq!(repeat(&cluster, first), [EXPIRED; 3], "from the log");
     assert_eq!(leader.resume_session(second, 1).propose(&11_u64.to_le_bytes()).wait(), Ok(response(2)));
-    commit_everywhere(&cluster, 12..300);
+    cluster.commit(12..300);
     cluster.reboot();
     cluster.leader();
     assert_eq!(repeat(&cluster, first), [EXPIRED; 3], "from the snapshot");
@@ -128,7 +121,7 @@ fn the_application_gets_the_request_id_and_no_entry_with_an_invalid_one() {
     script.request(Kind::Stream, 8, 5, 0, 10);
     script.request(Kind::Stream, 8, 5, 0, 11); // Only sessions filter repetitions, streams do not.
     let (cluster, request) = (script.start(), Some(RequestId { client: ClientId(8), sequence: 5, session: 0 }));
-    commit_everywhere(&cluster, 12..13);
+    cluster.commit(12..13);
     assert_eq!(cluster.applied(), numbers(10..13));
     assert_eq!(cluster.each(|node| node.application().requests.take()), [[request, request, None]; 3]);
 }
@@ -153,27 +146,16 @@ fn a_node_with_space_for_too_few_sessions_halts_and_says_how_many_it_needs() {
     assert_eq!(cluster.leader().applied(), numbers([10, 11]));
 }
 
-/// covers: S6
-#[test]
-fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state() {
-    let cluster = with_three_sessions();
-    for node in cluster.iter() {
-        assert_eq!(node.application().limit.get(), node.store.snapshot_limit() - table(node, 3).len() as u64);
-    }
-    cluster.reboot();
-    cluster.agree(303);
-    assert_eq!(cluster.applied(), numbers((1..=3).chain(0..300)));
-}
-
-/// Reading the sessions of a snapshot was cancelled. The entries before the snapshot must not be
-/// applied then.
+/// After the restart, reading the sessions is cancelled again and again. The entries before the
+/// snapshot must not be applied then.
 ///
 /// covers: S5, S6
 #[test]
-fn a_cancelled_restore_begins_again() {
+fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state() {
     let cluster = with_three_sessions();
     let sessions = table(cluster[0], 3);
     for node in cluster.iter() {
+        assert_eq!(node.application().limit.get(), node.store.snapshot_limit() - table(node, 3).len() as u64);
         node.reboot_with(async |node, mut committed| {
             for polls in 0..40 {
                 let mut next = pin!(committed.next());
@@ -183,7 +165,7 @@ fn a_cancelled_restore_begins_again() {
             node.apply(committed).await;
         });
     }
-    commit_everywhere(&cluster, 300..400);
+    cluster.commit(300..400);
     assert_eq!(cluster.applied(), numbers((1..=3).chain(0..400)));
     assert!(cluster.iter().all(|node| node.application().restored.get() == 1 && table(node, 3) == sessions));
 }
@@ -262,7 +244,7 @@ fn all_nodes_save_the_same_sessions_also_after_a_snapshot_from_the_leader() {
     cluster.agree_with(leader);
     assert!(away.application().restored.get() > 0);
     (1..).zip(&sessions).for_each(|(count, each)| assert_eq!(repeat(&cluster, each.id()), [Ok(response(count)); 3]));
-    commit_everywhere(&cluster, 1000..1200);
+    cluster.commit(1000..1200);
     assert!(away.application().saved.get() > 0);
     assert!(cluster.iter().all(|node| table(node, 4) == table(leader, 4)), "all nodes write the same bytes");
     away.open_session().propose(b"one more").wait().unwrap();

@@ -2,36 +2,19 @@
 
 use crate::*;
 
-/// Starts a cluster that commits `count` commands, all but 20 while one follower is off. Returns
-/// the leader and that follower, too.
-fn without_follower(count: u64) -> (Nodes, [Member; 2]) {
+/// The follower finds the damage when it has the whole snapshot. The leader only sees that it must
+/// send it again. It does so more and more rarely, until the next snapshot is saved. The follower
+/// then gets that one, and entries after it.
+///
+/// covers: S1, S3, S7, P8, P9, L14
+#[test]
+fn a_damaged_snapshot_is_sent_with_growing_pauses() {
     let (cluster, [leader, away, _]) = Setup::small().elect();
     leader.commit_numbers(0..20);
     away.kill();
-    leader.commit_numbers(20..count);
-    (cluster, [leader, away])
-}
-
-/// covers: S1, S3, S7, P8, P9
-#[test]
-fn a_node_that_is_far_behind_gets_a_snapshot_and_then_entries() {
-    let (cluster, [leader, away]) = without_follower(1000);
+    leader.commit_numbers(20..1000);
     let Status { start, snapshot, .. } = leader.status();
     assert!(start.0 > 500 && start <= snapshot && snapshot.0 > 700, "the log was purged: {start}, {snapshot}");
-    away.reboot();
-    cluster.agree_with(leader);
-    assert!(away.application().restored.get() > 0 && away.status().snapshot >= snapshot);
-    leader.commit_numbers(1000..1100);
-    cluster.agree_with(leader);
-}
-
-/// The follower finds the damage when it has the whole snapshot. The leader only sees that it must
-/// send it again. It does so more and more rarely, until the next snapshot is saved.
-///
-/// covers: S1, L14
-#[test]
-fn a_damaged_snapshot_is_sent_with_growing_pauses() {
-    let (cluster, [leader, away]) = without_follower(600);
     sleep(ms(5000));
     leader.store.damage_snapshot();
     away.reboot();
@@ -39,16 +22,16 @@ fn a_damaged_snapshot_is_sent_with_growing_pauses() {
     let begun = away.store.snapshots.get();
     assert!((2..10).contains(&begun), "begun {begun} times in ten seconds");
     assert_eq!(away.application().restored.get(), 0, "a damaged snapshot is not restored");
-    leader.commit_numbers(600..700);
-    cluster.agree_with(leader);
+    cluster.commit(1000..1100);
+    assert!(away.application().restored.get() > 0 && away.status().snapshot > snapshot);
+    cluster.commit(1100..1200);
 }
 
 /// covers: S5, R11
 #[test]
 fn applications_restore_their_snapshots_after_a_loss_of_power() {
-    let (cluster, [leader, ..]) = Setup::small().elect();
-    leader.commit_numbers(0..300);
-    cluster.agree(300);
+    let cluster = Setup::small().start();
+    cluster.commit(0..300);
     cluster.reboot();
     for status in cluster.each(|node| node.status()) {
         assert_eq!(status.committed, status.snapshot, "the entries that the snapshot covers are committed");
@@ -75,8 +58,7 @@ fn without_snapshots_the_log_fills_up_and_proposals_are_refused() {
     // An application that declined is asked again later.
     cluster.iter().for_each(|node| node.application().declines.set(false));
     sleep(ms(20_000));
-    next.commit_numbers(taken..taken + 50);
-    cluster.agree_with(next);
+    cluster.commit(taken..taken + 50);
     assert_eq!(next.applied(), numbers(0..taken + 50));
 }
 
@@ -84,8 +66,7 @@ fn without_snapshots_the_log_fills_up_and_proposals_are_refused() {
 #[test]
 fn reads_wait_while_the_application_restores_a_snapshot() {
     let (cluster, [leader, slow, _]) = Setup::small().elect();
-    leader.commit_numbers(0..20);
-    cluster.agree(20);
+    cluster.commit(0..20);
     slow.application().stop();
     leader.commit_numbers(20..21);
     sleep(ms(200));

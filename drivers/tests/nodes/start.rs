@@ -52,9 +52,9 @@ fn an_election_timeout_of_more_than_a_day_is_refused() {
 #[test]
 fn a_ring_that_is_too_small_for_sessions_is_reported_at_the_start() {
     let is_reported = |setup: Setup| setup.nodes(1).start()[0].poll_event() == Some(Event::NoSpaceForSessions);
-    assert!(is_reported(Setup::new().memory::<8, 4, 256, 1, 8, 256, 256>()));
-    assert!(!is_reported(Setup::new().memory::<8, 4, 256, 1, 0, 256, 256>()));
-    assert!(!is_reported(Setup::new().memory::<16, 4, 256, 1, 8, 256, 256>()));
+    assert!(is_reported(Setup::new().memory(sized::<_, 8, 4, 256, 1, 8, 256, 256>())));
+    assert!(!is_reported(Setup::new().memory(sized::<_, 8, 4, 256, 1, 0, 256, 256>())));
+    assert!(!is_reported(Setup::new().memory(sized::<_, 16, 4, 256, 1, 8, 256, 256>())));
 }
 
 /// Starts a board as node 0 of three with a blank log. Returns the time and the content of its

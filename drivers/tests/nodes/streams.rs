@@ -365,7 +365,7 @@ fn a_lost_command_is_sent_again_by_a_busy_node() {
 /// covers: C1, C6, R6
 #[test]
 fn a_forwarder_with_space_for_two_commands_sends_all_in_order() {
-    let (_, [_, follower, _]) = Setup::new().memory::<256, 64, 112, 16, 8, 112, 112>().elect();
+    let (_, [_, follower, _]) = Setup::new().memory(sized::<_, 256, 64, 112, 16, 8, 112, 112>()).elect();
     let mut stream = follower.open_stream();
     let long = vec![1; stream.command_limit()];
     let first = [(); 2].map(|()| stream.try_send(&long).unwrap());
@@ -390,7 +390,8 @@ fn a_stream_on_a_follower_is_nearly_as_fast_as_one_on_the_leader() {
             Ok(())
         };
         let setup = Setup::<0>::wrapped::<512, 64>(move |link, _| link.sending(delayed));
-        let (_, [leader, follower, _]) = setup.logs(4 << 20, 0).memory::<2048, 512, 512, 16, 8, 8192, 512>().elect();
+        let (_, [leader, follower, _]) =
+            setup.logs(4 << 20, 0).memory(sized::<_, 2048, 512, 512, 16, 8, 8192, 512>()).elect();
         let times = [leader, follower].map(|node| {
             let (mut stream, start) = (node.open_stream(), now());
             while stream.push(&[&[7; 32][..]; 4]).wait().expect("the leader stays") < 8000 {}

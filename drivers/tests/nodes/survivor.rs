@@ -12,9 +12,8 @@ fn survive(node: Member, id: u32, voters: &[Member]) -> Result<bool, NotStarted>
 /// Commits commands, and stops all nodes. Then the last one continues, with the voters from node
 /// `first_voter` on. Returns the nodes in the order of their ids, too.
 fn after_loss(commands: u64, first_voter: usize) -> (Nodes, [Member; 3]) {
-    let (cluster, [leader, ..]) = Setup::small().elect();
-    leader.commit_numbers(0..commands);
-    cluster.agree(commands as usize);
+    let cluster = Setup::small().start();
+    cluster.commit(0..commands);
     cluster.kill();
     assert_eq!(survive(cluster[2], 9, &cluster[first_voter..]), Ok(true));
     cluster[2].reboot();
@@ -37,8 +36,7 @@ fn the_last_node_goes_on_alone_and_blank_nodes_become_members_again() {
         survivor.commit_numbers(commands..commands + 10);
         lost.into_iter().for_each(Slot::replace);
         assert_eq!(survivor.set_members(Members::voters(set(&cluster))).wait(), Ok(()));
-        survivor.commit_numbers(commands + 10..commands + 100);
-        cluster.agree_with(survivor);
+        cluster.commit(commands + 10..commands + 100);
         assert_eq!(cluster.applied(), numbers(0..commands + 100));
         // The new members are a majority without the survivor, and they know about the loss.
         survivor.kill();
@@ -146,8 +144,7 @@ fn a_blank_node_between_two_clusters_does_not_change_for_ever() {
     let cluster = Setup::small().start();
     let [earlier, current] = [0..5, 5..15].map(|values| {
         cluster.each(Slot::replace);
-        cluster.leader().commit_numbers(values.clone());
-        cluster.agree(values.count());
+        cluster.commit(values);
         cluster[0].store.image()
     });
     let reboot_with_image = |image| {

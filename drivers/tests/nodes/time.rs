@@ -21,7 +21,7 @@ impl Alarms {
     }
 }
 
-async fn run(node: Member, shown: &RefCell<Alarms>, mut committed: Committed<'static, TestPlatform>) {
+async fn run(node: Member, shown: &RefCell<Alarms>, mut committed: Steps) {
     let mut own = Alarms::default();
     loop {
         match committed.next().await.expect("the node runs") {

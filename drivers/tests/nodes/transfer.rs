@@ -8,29 +8,21 @@ fn is_timeout_now(message: &Message<'_>) -> bool {
 
 /// covers: E10
 #[test]
-fn leadership_moves_to_the_chosen_node() {
-    let (cluster, [leader, _, chosen]) = elect();
-    leader.commit(b"one");
+fn leadership_moves_from_a_leader_to_the_chosen_node_if_that_is_alive() {
+    let (cluster, refused) = (Setup::new().start(), |reason| Err(TransferError::Refused(reason)));
+    assert_eq!(cluster[0].transfer(None).wait(), refused(Refused::NoLeader));
+    let [first, gone, chosen] = cluster.roles();
+    first.commit(b"one");
     let before = now();
-    leader.hand_over(chosen);
+    first.hand_over(chosen);
     assert!(cluster.leader() == chosen && now() - before < ms(100));
-    assert_eq!(leader.transfer(None).wait(), Err(TransferError::Refused(Refused::NotLeader { leader: chosen.id })));
-    chosen.commit(b"two");
-    assert_eq!(cluster.history(), "one, two");
-}
-
-/// covers: E10
-#[test]
-fn a_transfer_without_a_live_successor_is_refused() {
-    let cluster = Setup::new().start();
-    assert_eq!(cluster[0].transfer(None).wait(), Err(TransferError::Refused(Refused::NoLeader)));
-    let [leader, gone, _] = cluster.roles();
+    assert_eq!(first.transfer(None).wait(), refused(Refused::NotLeader { leader: chosen.id }));
     gone.kill();
     sleep(ms(1500));
-    assert_eq!([gone, leader].map(|to| leader.transfer(Some(to.id)).wait()), [Err(TransferError::NoSuccessor); 2]);
-    leader.commit(b"on");
-    halt(leader, leader);
-    assert_eq!(leader.transfer(None).wait(), Err(TransferError::Refused(Refused::Halted)));
+    assert_eq!([gone, chosen].map(|to| chosen.transfer(Some(to.id)).wait()), [Err(TransferError::NoSuccessor); 2]);
+    assert_eq!(chosen.commit(b"two"), response(2));
+    halt(chosen, chosen);
+    assert_eq!(chosen.transfer(None).wait(), refused(Refused::Halted));
 }
 
 /// covers: E10, R7
@@ -70,8 +62,8 @@ fn proposals_that_wait_during_a_transfer_are_refused_after_it() {
 fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
     for (kind, role) in [("none", 0), ("plain", 0), ("session", 0), ("session", 2), ("stream", 0), ("stream", 2)] {
         let (cluster, nodes @ [leader, target, _]) = elect();
-        let (mut session, mut stream, term) =
-            (nodes[role].open_session(), nodes[role].open_stream(), leader.status().term);
+        let (node, term) = (nodes[role], leader.status().term);
+        let (mut session, mut stream) = (node.open_session(), node.open_stream());
         idle();
         target.misses(is_timeout_now);
         let transfer = leader.transfer(Some(target.id)).start_waiting();
@@ -87,7 +79,7 @@ fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
         assert!(!transfer.is_done() && client.is_done() == (kind == "none"));
         assert!(until(|| transfer.is_done()) <= ms(210) && transfer.outcome() == Err(TransferError::TimedOut));
         sleep(ms(500));
-        assert!(client.is_done() && client.outcome(), "{kind} on {:?}", nodes[role]);
+        assert!(client.is_done() && client.outcome(), "{kind} on {node:?}");
         assert_eq!((cluster.leader(), leader.status().term), (leader, term));
         leader.commit(b"on");
     }

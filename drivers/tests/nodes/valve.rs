@@ -12,9 +12,10 @@ const REFUSED: &[u8] = b"refused: the time does not run";
 
 #[test]
 fn the_valve_opens_only_with_a_time_and_closes_at_its_deadline() {
+    let cluster = Cluster::<3>::new(Valve::default());
+    assert_eq!((&*cluster.propose(b"open"), cluster.node(0).check_time()), (REFUSED, Err(TimeError::SwitchedOff)));
     let (mut valve, context) = (Valve::default(), CommandContext::new(LogIndex(1)));
-    assert_eq!(*valve.apply_with_context(b"open", context), *REFUSED);
-    assert_eq!(valve.next_deadline(), None);
+    assert_eq!((&*valve.apply_with_context(b"open", context), valve.next_deadline()), (REFUSED, None));
     assert_eq!(*valve.apply_with_context(b"open", context.with_time(Timestamp(5))), *b"open");
     assert_eq!(valve.next_deadline(), Some(Timestamp(2_000_005)));
     valve.handle_deadline(Timestamp(2_000_005));
@@ -46,13 +47,6 @@ fn a_deadline_survives_snapshots_and_firmware_without_the_setting() {
     assert!(cluster.state().open_until.is_some());
     cluster.sleep(ms(2000));
     assert_eq!(cluster.state().open_until, None);
-}
-
-#[test]
-fn without_time_stamps_the_valve_refuses_to_open() {
-    let cluster = Cluster::<3>::new(Valve::default());
-    assert_eq!(*cluster.propose(b"open"), *REFUSED);
-    assert_eq!(cluster.node(0).check_time(), Err(TimeError::SwitchedOff));
 }
 
 #[test]

@@ -65,16 +65,6 @@ impl Boards {
         self.nodes.agree(self.commands.get());
     }
 
-    /// Checks that the version is the same under each node as the leader.
-    fn assert_version_stays(&self, version: u8) {
-        for _ in 0..3 {
-            let [leader, successor, _] = self.nodes.roles();
-            leader.hand_over(successor);
-            sleep(SOON);
-            assert_eq!(self.versions(), [version; 3]);
-        }
-    }
-
     fn check(&self, firmware: Capabilities) -> Result<(), FirmwareError> {
         self.nodes[0].check_firmware(firmware).wait()
     }
@@ -103,22 +93,24 @@ fn the_version_increases_after_the_last_member_was_updated() {
     assert_eq!(boards.versions(), [2; 3]);
 }
 
+/// The last node has old firmware, or holds the version.
+///
 /// covers: K6
 #[test]
 fn the_version_is_what_all_members_know_under_every_leader() {
-    let boards = Boards::new(OLD, 20);
-    boards.install(&[0], |config| config.command_version = 9);
-    boards.install(&[1], |config| config.command_version = 4);
-    boards.assert_version_stays(1);
-    boards.install(&[2], |config| config.command_version = 5);
-    assert_eq!(boards.versions(), [4; 3]);
-}
-
-#[test]
-fn one_member_holds_the_version_under_every_leader() {
-    let boards = Boards::new(ON_TRIAL, 1000);
-    boards.install(&[0, 1], NEW);
-    boards.assert_version_stays(1);
+    for last in [OLD, ON_TRIAL] {
+        let boards = Boards::new(last, 20);
+        boards.install(&[0], |config| config.command_version = 9);
+        boards.install(&[1], |config| config.command_version = 4);
+        for _ in 0..3 {
+            let [leader, successor, _] = boards.nodes.roles();
+            leader.hand_over(successor);
+            sleep(SOON);
+            assert_eq!(boards.versions(), [1; 3]);
+        }
+        boards.install(&[2], |config| config.command_version = 5);
+        assert_eq!(boards.versions(), [4; 3]);
+    }
 }
 
 /// covers: K6

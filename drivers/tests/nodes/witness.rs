@@ -1,8 +1,7 @@
 //! A witness and its medium: it must never forget a vote that it has sent.
 
-use quoring::store::medium::{Geometry, Medium};
-use quoring::store::mock::{MockFlash, Tear};
-use quoring::store::ram::Ram;
+use quoring::store::medium::Geometry;
+use quoring::store::mock::{self, MockFlash, Tear};
 use quoring_core::wire::{Envelope, VoteRequest, WitnessRequest, WitnessResponse};
 
 use crate::*;
@@ -16,10 +15,12 @@ const GEOMETRIES: [Geometry; 3] = [
     Geometry { word: 1, page: 64, pages: 2, erased: None, ordered: true },
 ];
 
-type Step<M> = Result<WitnessEvent, WitnessError<<M as Medium>::Error>>;
-
 fn config() -> Config {
     Config { witness: Some(node_id(2)), seed: 5, ..Config::new(node_id(2), CLUSTER, NodeSet::first(3)) }
+}
+
+fn eeprom(pages: u32) -> &'static mut MockFlash {
+    leak(MockFlash::new(Geometry { pages, ..GEOMETRIES[2] }))
 }
 
 fn vote(node: usize, term: u32) -> WitnessVote {
@@ -27,8 +28,8 @@ fn vote(node: usize, term: u32) -> WitnessVote {
 }
 
 /// The witness 2 on a network on which the test plays the nodes 0 and 1.
-struct Rig<M: Medium> {
-    witness: Witness<Mailboxes, M>,
+struct Rig<'f> {
+    witness: Witness<Mailboxes, &'f mut MockFlash>,
     ends: [Mailboxes; 3],
 }
 
@@ -36,26 +37,29 @@ fn network() -> [Mailboxes; 3] {
     [0, 1, 2].map(mailboxes())
 }
 
-impl<M: Medium> Rig<M> {
-    fn start(ends: [Mailboxes; 3], medium: M) -> Self {
+impl<'f> Rig<'f> {
+    fn start(ends: [Mailboxes; 3], medium: &'f mut MockFlash) -> Self {
         Self { witness: Witness::new(&config(), ends[2], medium).wait().expect("a readable medium"), ends }
     }
 
     /// Starts with a blank medium, and lets node 0 adopt the witness as the leader of term 1.
-    fn adopted(medium: M) -> Self {
+    fn adopted(medium: &'f mut MockFlash) -> Self {
         let mut rig = Self::start(network(), medium);
         let (_, response) = rig.ask(REQUEST);
-        let adopted =
-            rig.deliver(0, 1, Message::WitnessRequest(WitnessRequest { adopted: response.challenge, ..REQUEST }));
-        assert_eq!((response.vote, adopted.ok()), (None, Some(WitnessEvent::Voted(vote(0, 1)))));
+        let adopt = Message::WitnessRequest(WitnessRequest { adopted: response.challenge, ..REQUEST });
+        assert_eq!((response.vote, rig.deliver(0, 1, adopt).ok()), (None, Some(WitnessEvent::Voted(vote(0, 1)))));
         rig.sent_to(0);
         rig
     }
 
-    fn deliver(&mut self, from: usize, term: u32, message: Message<'_>) -> Step<M> {
-        let envelope =
-            Envelope { cluster: CLUSTER, bootstrap_id: 9, node: node_id(from), instance: 1, crc: DEFAULT_CRC32C };
-        let mut frame = [0; 64];
+    fn deliver(
+        &mut self,
+        from: usize,
+        term: u32,
+        message: Message<'_>,
+    ) -> Result<WitnessEvent, WitnessError<mock::Error>> {
+        let (node, mut frame) = (node_id(from), [0; 64]);
+        let envelope = Envelope { cluster: CLUSTER, bootstrap_id: 9, node, instance: 1, crc: DEFAULT_CRC32C };
         let len = envelope.encode(node_id(2), Term(term), &message, &mut frame).expect("it fits");
         self.ends[from].send(node_id(2), &frame[..len]).wait().unwrap();
         self.witness.step().wait()
@@ -88,7 +92,7 @@ impl<M: Medium> Rig<M> {
 /// covers: T4, E7
 #[test]
 fn one_forged_vote_request_cannot_use_up_all_terms_of_a_witness() {
-    let mut rig = Rig::adopted(Ram::<64, 2>::new());
+    let mut rig = Rig::adopted(eeprom(2));
     assert_eq!(rig.ask_for_vote(u32::MAX), Some(WitnessEvent::Ignored(None)));
     assert_eq!(rig.ask_for_vote(3), Some(WitnessEvent::Voted(vote(1, 3))));
 }
@@ -133,17 +137,16 @@ fn a_vote_that_was_sent_survives_a_power_cut_at_any_word() {
 /// covers: M5
 #[test]
 fn a_witness_with_a_wrong_configuration_or_medium_does_not_start() {
-    let error = |config| Witness::new(&config, network()[2], Ram::<64, 2>::new()).wait().err();
-    assert_eq!(error(Config { id: node_id(1), ..config() }), Some(WitnessError::Config(ConfigError::Witness)));
-    assert_eq!(error(Config { seed: 0, ..config() }), Some(WitnessError::NoRandomness));
-    let on_one_page = Witness::new(&config(), network()[2], Ram::<64, 1>::new()).wait();
-    assert_eq!(on_one_page.err(), Some(WitnessError::TooFewPages));
+    let error = |config, pages| Witness::new(&config, network()[2], eeprom(pages)).wait().err();
+    assert_eq!(error(Config { id: node_id(1), ..config() }, 2), Some(WitnessError::Config(ConfigError::Witness)));
+    assert_eq!(error(Config { seed: 0, ..config() }, 2), Some(WitnessError::NoRandomness));
+    assert_eq!(error(config(), 1), Some(WitnessError::TooFewPages));
 }
 
 /// covers: N5
 #[test]
 fn the_witness_that_started_later_stops() {
-    let mut rig = Rig::start(network(), Ram::<64, 2>::new());
+    let mut rig = Rig::start(network(), eeprom(2));
     assert_eq!(rig.deliver(0, 1, Message::DuplicateId(4)), Ok(WitnessEvent::Ignored(None)));
     assert_eq!(rig.deliver(0, 1, Message::DuplicateId(5)), Err(WitnessError::DuplicateId));
 }
@@ -153,7 +156,7 @@ fn the_witness_that_started_later_stops() {
 /// covers: N3
 #[test]
 fn a_witness_from_an_earlier_cluster_counts_as_blank() {
-    let mut rig = Rig::adopted(Ram::<64, 2>::new());
+    let mut rig = Rig::adopted(eeprom(2));
     assert_eq!(rig.ask_for_vote(50), Some(WitnessEvent::Voted(vote(1, 50))));
     let (term, response) = rig.ask(WitnessRequest { bootstrap_id: 4, ..REQUEST });
     assert_eq!((term, response.vote), (Term::ZERO, None), "the old term would disturb the new leader");

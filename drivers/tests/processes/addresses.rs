@@ -58,7 +58,7 @@ fn arguments_that_cannot_work_are_refused_with_the_way_out_and_the_usage() {
 }
 
 #[test]
-fn an_error_at_the_start_names_what_it_concerns() {
+fn an_error_or_a_warning_at_the_start_names_what_it_concerns() {
     let ports = free_ports();
     let [tcp, udp, free, _] = ports.map(local);
     let _taken = (TcpListener::bind(&tcp).unwrap(), UdpSocket::bind(&udp).unwrap());
@@ -78,19 +78,14 @@ fn an_error_at_the_start_names_what_it_concerns() {
     for (peers, reason) in cases {
         start_and_stop(&peers, "no-start").assert(1, &[&reason]);
     }
+    let peer = format!("0.0.0.0:{}", ports[3]);
+    start_and_stop(&format!("{free},{peer}"), "peer").assert(0, &[&format!("warning: {peer} stands for this machine")]);
 
     let file = folder("file").join("file");
     fs::write(&file, (0..32).collect::<Vec<u8>>()).unwrap();
     let file = file.to_str().unwrap();
     let ended = run(&["--peers", &free, "--id", "0", "--dir", file, "--key", file], b"stop\n");
     assert_contains(&ended.messages, &[file, "--dir must be a folder"]);
-}
-
-#[test]
-fn an_unspecified_address_of_a_peer_gets_a_warning() {
-    let [own, peer, ..] = free_ports();
-    let ended = start_and_stop(&format!("127.0.0.1:{own},0.0.0.0:{peer}"), "unspecified");
-    ended.assert(0, &[&format!("warning: 0.0.0.0:{peer} stands for this machine")]);
 }
 
 /// The parts of a snapshot fill their frames.

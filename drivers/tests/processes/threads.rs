@@ -29,21 +29,21 @@ async fn apply(mut committed: Committed<'static, Host>) {
 }
 
 /// Starts nodes, each with its application on its own thread, and waits for their leader.
-fn start<const NODES: usize>() -> [Node<'static, Host>; NODES] {
-    let network = shared::<MemoryNetwork<_, 3, 256, 16>>();
-    let nodes = std::array::from_fn(|id| {
-        let config = Config::new(node_id(id), CLUSTER, NodeSet::first(NODES as u32));
-        let config = Config { election_timeout: ms(200), heartbeat_interval: ms(20), ..config };
-        let (link, memory) = (network.endpoint(config.id).unwrap(), leak(Resources::<_, 256, 64, 2, 256, 32>::new()));
+fn start(count: u32) -> &'static [Node<'static, Host>] {
+    let (network, voters) = (shared::<MemoryNetwork<_, 3, 256, 16>>(), NodeSet::first(count));
+    let nodes = Vec::from_iter(voters.iter().map(|id| {
+        let mut config = Config::new(id, CLUSTER, voters);
+        (config.election_timeout, config.heartbeat_interval) = (ms(200), ms(20));
+        let (link, memory) = (network.endpoint(id).unwrap(), leak(Resources::<_, 256, 64, 2, 256, 32>::new()));
         let started = quoring::new(config, log(256 * 1024, 0), link, SystemClock::new(), memory);
         let (node, committed, runner) = block_on(started).unwrap();
         // Created on this thread and run on another one, as some executors do.
         let tasks = zip(runner.run(), apply(committed));
         thread::spawn(move || block_on(tasks));
         node
-    });
+    }));
     leader(&nodes);
-    nodes
+    nodes.leak()
 }
 
 fn leader(nodes: &[Node<'static, Host>]) -> Node<'static, Host> {
@@ -63,8 +63,7 @@ fn client<T: Send + 'static>(client: impl FnOnce() -> T + Send + 'static) -> imp
 /// covers: C5
 #[test]
 fn all_threads_see_that_a_stream_is_closed() {
-    let [node] = start();
-    let mut stream = block_on(node.stream()).unwrap();
+    let mut stream = block_on(start(1)[0].stream()).unwrap();
     let watch = stream.watch();
     let sleeper = client(move || block_on(watch.until_closed()));
     let looker = client(move || std::iter::repeat_with(thread::yield_now).find_map(|()| watch.closed()));
@@ -79,7 +78,7 @@ fn all_threads_see_that_a_stream_is_closed() {
 /// covers: C11, C12, P15, R7, R9
 #[test]
 fn no_client_on_any_thread_waits_forever() {
-    let nodes = start::<3>();
+    let nodes = start(3);
     let read = move |index: usize| {
         for round in index..index + 200 {
             if round % 5 == 0 {
@@ -145,11 +144,11 @@ impl Watched {
 /// covers: F2
 #[test]
 fn watermarks_are_monotonic_and_ordered_on_every_thread() {
-    let (nodes, watched, written) = (start::<3>(), shared::<Watched>(), shared::<AtomicBool>());
+    let (nodes, watched, written) = (start(3), shared::<Watched>(), shared::<AtomicBool>());
     let watchers = [0, 1, 2].map(|id| client(move || watched.watch(id, nodes[id].watermarks())));
-    let writers = nodes.map(|node| {
+    let writers = [0, 1, 2].map(|id| {
         client(move || {
-            let mut session = block_on(node.session()).unwrap();
+            let mut session = block_on(nodes[id].session()).unwrap();
             while !written.load(Relaxed) {
                 block_on(session.propose(b"more")).unwrap();
                 // Not faster, because there are no snapshots and the log would be full soon.
@@ -159,13 +158,13 @@ fn watermarks_are_monotonic_and_ordered_on_every_thread() {
     });
     until("changes of the watermarks", || {
         // An error is fine: the node may have lost leadership meanwhile.
-        _ = block_on(leader(&nodes).transfer(None));
+        _ = block_on(leader(nodes).transfer(None));
         sleep(15);
         watched.moves.iter().all(|moves| moves.load(Relaxed) > 100) && watched.leaders.lock().unwrap().len() > 3
     });
     written.store(true, Relaxed);
     writers.iter().for_each(|writer| writer());
-    let committed = leader(&nodes).status().committed;
+    let committed = leader(nodes).status().committed;
     nodes.iter().for_each(|node| until("a read", || block_on(node.read()).is_ok()));
     watched.is_over.store(true, Release);
     assert!(watchers.iter().all(|watcher| watcher() >= committed));

@@ -2,14 +2,11 @@
 
 use std::cell::{Cell, RefCell};
 
-use embassy_futures::select::select;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use embassy_sync::channel::Channel;
 use embassy_sync::signal::Signal;
-use quoring::{Committed, Halt, Node, Platform, RequestId, Response, Restore, RestoreError, Save, SaveError, Step};
+use quoring::{Halt, Platform, RequestId, Response, Restore, RestoreError, Save, SaveError, Step};
 
-/// A snapshot that is written while commands are applied, with a copy of the state.
-type Detached<P> = Channel<NoopRawMutex, (Save<'static, 'static, P>, Vec<u8>), 1>;
+use crate::{Member, Steps};
 
 /// An application that stores all commands and responds with their number.
 #[derive(Default)]
@@ -74,23 +71,7 @@ impl TestApplication {
     }
 
     /// Applies committed commands until the node halts. Panics if the node violates its contract.
-    pub(crate) async fn run<P: Platform>(&self, node: Node<'static, P>, committed: Committed<'static, P>) {
-        let detached = Detached::new();
-        let write_detached = async {
-            loop {
-                let (save, state) = detached.receive().await;
-                self.save(save, &state).await;
-            }
-        };
-        select(async { self.halt.set(Some(self.apply(node, committed, &detached).await)) }, write_detached).await;
-    }
-
-    async fn apply<P: Platform>(
-        &self,
-        node: Node<'_, P>,
-        mut committed: Committed<'static, P>,
-        to: &Detached<P>,
-    ) -> Halt {
+    pub(crate) async fn run<const T: usize>(&'static self, node: Member<T>, mut committed: Steps<T>) {
         loop {
             self.pause_at(Stop::BeforeStep).await;
             match committed.next().await {
@@ -110,13 +91,12 @@ impl TestApplication {
                 Ok(Step::Save(save)) if !self.declines.get() => {
                     let state = self.state.borrow().clone();
                     self.limit.set(save.limit());
-                    if self.detaches.get() {
-                        match save.detach().await {
-                            Ok(save) => assert!(to.try_send((save, state)).is_ok(), "one at a time"),
-                            Err(error) => assert_eq!(error, SaveError::Superseded),
-                        }
-                    } else {
-                        self.save(save, &state).await;
+                    if !self.detaches.get() {
+                        self.save(save, state).await;
+                    } else if let Ok(save) =
+                        save.detach().await.map_err(|error| assert_eq!(error, SaveError::Superseded))
+                    {
+                        node.spawn(self.save(save, state));
                     }
                 }
                 Ok(Step::Restore(restore)) => {
@@ -125,12 +105,12 @@ impl TestApplication {
                     assert!(matches!(restored, Ok(()) | Err(RestoreError::Superseded)), "{restored:?}");
                 }
                 Ok(Step::Save(_) | Step::Timer(_)) => {}
-                Err(halt) => return halt,
+                Err(halt) => return self.halt.set(Some(halt)),
             }
         }
     }
 
-    async fn save<P: Platform>(&self, mut save: Save<'_, 'static, P>, state: &[u8]) {
+    async fn save<P: Platform>(&self, mut save: Save<'_, 'static, P>, state: Vec<u8>) {
         let write = async {
             for piece in state.chunks(64) {
                 save.write(piece).await?;

@@ -3,17 +3,17 @@
 use std::ops::{Deref, Range};
 use std::pin::Pin;
 
-use quoring::{Committed, Config, Node, Replicator, Runner, Tasks};
+use quoring::{Config, Node, Replicator, Runner, Tasks};
 
-use crate::member::{Memory, PEERS, memory};
-use crate::{Boxed, Drive, Links, MIXED, Member, SEAL, Slot, Store, TestPlatform};
+use crate::member::{Memory, PEERS, sized};
+use crate::{Boxed, Drive, Links, MIXED, Member, SEAL, Slot, Steps, Store, TestPlatform};
 use crate::{executor, idle, leak, mailboxes, ms, numbers, reset_time, sleep, until};
 
 /// The task of a node's application.
 pub(crate) type Task = Pin<Box<dyn Future<Output = ()>>>;
 
 /// A function that returns it.
-pub(crate) type Program<const T: usize> = &'static dyn Fn(Member<T>, Committed<'static, TestPlatform<T>>) -> Task;
+pub(crate) type Program<const T: usize> = &'static dyn Fn(Member<T>, Steps<T>) -> Task;
 
 /// A function that starts the tasks of a node.
 type Spawn<const T: usize> = Box<dyn Fn(Member<T>, Runner<'static, TestPlatform<T>, PEERS>)>;
@@ -87,6 +87,7 @@ impl<const T: usize> Setup<T> {
         Self::with_defaults(Box::new(connect))
     }
 
+    // Not generic over the function, which would compile the node again for each one.
     fn with_defaults(connect: Connect) -> Self {
         Self {
             nodes: 3,
@@ -95,7 +96,7 @@ impl<const T: usize> Setup<T> {
             links: Links::default(),
             connect,
             tune: Box::new(|_| {}),
-            memory: memory::<T, 256, 64, 256, 16, 8, 256, 256>(),
+            memory: sized::<T, 256, 64, 256, 16, 8, 256, 256>(),
             program: &Slot::apply,
             spawn: Self::split(|node, replicators| replicators.into_iter().for_each(|each| node.spawn(each.run()))),
         }
@@ -122,31 +123,21 @@ impl<const T: usize> Setup<T> {
 
     /// Sets the usual memory, but with space for this number of waiting clients.
     pub fn clients<const CLIENTS: usize>(self) -> Self {
-        self.memory::<256, 64, 256, CLIENTS, 8, 256, 256>()
+        self.memory(sized::<T, 256, 64, 256, CLIENTS, 8, 256, 256>())
     }
 
     /// Sets the usual memory, but with space for this number of sessions.
     pub fn sessions<const SESSIONS: usize>(self) -> Self {
-        self.memory::<256, 64, 256, 16, SESSIONS, 256, 256>()
+        self.memory(sized::<T, 256, 64, 256, 16, SESSIONS, 256, 256>())
     }
 
-    /// Sets all parameters of [`quoring::Resources`] but the number of peers.
-    pub fn memory<
-        const RING: usize,
-        const ENTRIES: usize,
-        const FRAME: usize,
-        const CLIENTS: usize,
-        const SESSIONS: usize,
-        const FORWARD: usize,
-        const BATCH: usize,
-    >(
-        self,
-    ) -> Self {
-        Self { memory: memory::<T, RING, ENTRIES, FRAME, CLIENTS, SESSIONS, FORWARD, BATCH>(), ..self }
+    /// Sets the memory of all nodes: see [`sized`].
+    pub fn memory(self, memory: Memory<T>) -> Self {
+        Self { memory, ..self }
     }
 
     /// Sets the application of all nodes. It may end with [`Slot::apply`].
-    pub fn program(self, run: impl AsyncFn(Member<T>, Committed<'static, TestPlatform<T>>) + 'static) -> Self {
+    pub fn program(self, run: impl AsyncFn(Member<T>, Steps<T>) + 'static) -> Self {
         Self { program: Self::boxed(run), ..self }
     }
 
@@ -175,7 +166,7 @@ impl<const T: usize> Setup<T> {
         (cluster, cluster.roles())
     }
 
-    pub(crate) fn boxed(run: impl AsyncFn(Member<T>, Committed<'static, TestPlatform<T>>) + 'static) -> Program<T> {
+    pub(crate) fn boxed(run: impl AsyncFn(Member<T>, Steps<T>) + 'static) -> Program<T> {
         let run = &*leak(run);
         leak(move |node, committed| -> Task { Box::pin(run(node, committed)) })
     }
@@ -257,13 +248,19 @@ impl<const T: usize> Nodes<T> {
         until(|| self.iter().all(|other| other.application().state == node.application().state));
     }
 
+    /// Lets the leader commit [`numbers`], and waits until all nodes have applied them.
+    #[track_caller]
+    pub fn commit(&self, values: Range<u64>) {
+        let leader = self.leader();
+        leader.commit_numbers(values);
+        self.agree_with(leader);
+    }
+
     /// Returns the commands that were applied when no task is ready. All nodes must have the same.
     #[track_caller]
     pub fn applied(&self) -> Vec<Vec<u8>> {
         idle();
-        for node in self.iter() {
-            assert_eq!(node.applied(), self[0].applied(), "{node:?} and node 0");
-        }
+        self.iter().for_each(|node| assert_eq!(node.applied(), self[0].applied(), "{node:?} and node 0"));
         self[0].applied()
     }
 

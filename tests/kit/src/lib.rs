@@ -30,7 +30,7 @@ mod time;
 pub use application::{TestApplication, numbers, response};
 pub use cluster::{COMPILED, Cluster, Nodes, Setup, elect};
 pub use links::{Boxed, CLUSTER, Link, Links, MIXED, Mailboxes, SEAL, SealedLink, mailboxes, seal};
-pub use member::{Member, Slot, TestPlatform, chip, node_id};
+pub use member::{Member, Slot, Steps, TestPlatform, chip, node_id, sized};
 pub use process::{Ended, assert_contains};
 pub use quoring::testing::{Client, Executor, VirtualClock};
 pub use random::Random;

@@ -30,15 +30,18 @@ impl<const T: usize> Platform for TestPlatform<T> {
     type Clock = OnBoard<BoardClock>;
 }
 
-/// The result of `quoring::new`.
-type Started<P> = Result<(Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>), NotStarted>;
+/// The handle of its application.
+pub type Steps<const T: usize = 0> = Committed<'static, TestPlatform<T>>;
+
+/// The parts that `quoring::new` returns.
+type Started<P> = (Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>);
 
 /// A function that starts a node in new memory of certain sizes.
 pub(crate) type Memory<const T: usize> =
-    fn(Config, Store, Link<Boxed, T>, OnBoard<BoardClock>) -> Started<TestPlatform<T>>;
+    fn(Config, Store, Link<Boxed, T>, OnBoard<BoardClock>) -> Result<Started<TestPlatform<T>>, NotStarted>;
 
-/// Returns the [`Memory`] with these parameters of [`Resources`].
-pub(crate) fn memory<
+/// Returns the memory with all parameters of [`Resources`] but the number of peers.
+pub fn sized<
     const T: usize,
     const RING: usize,
     const ENTRIES: usize,
@@ -114,8 +117,8 @@ impl<const T: usize> Slot<T> {
             self.spawn(witness(config, link));
             return Ok(());
         }
-        let (node, committed, runner) =
-            self.memory.get()(config, self.store.clone(), link, self.clock.borrow().clone())?;
+        let clock = self.clock.borrow().clone();
+        let (node, committed, runner) = self.memory.get()(config, self.store.clone(), link, clock)?;
         self.node.set(Some(leak(node)));
         self.application.set(shared());
         (self.setup.spawn)(self, runner);
@@ -125,12 +128,12 @@ impl<const T: usize> Slot<T> {
     }
 
     /// Runs the [`TestApplication`] of the node.
-    pub fn apply(&'static self, committed: Committed<'static, TestPlatform<T>>) -> Task {
-        Box::pin(self.application().run(**self, committed))
+    pub fn apply(&'static self, committed: Steps<T>) -> Task {
+        Box::pin(self.application().run(self, committed))
     }
 
     /// Restarts the node with another application, as in [`Setup::program`].
-    pub fn reboot_with(&'static self, run: impl AsyncFn(Member<T>, Committed<'static, TestPlatform<T>>) + 'static) {
+    pub fn reboot_with(&'static self, run: impl AsyncFn(Member<T>, Steps<T>) + 'static) {
         self.program.set(Setup::boxed(run));
         self.reboot();
     }
@@ -143,7 +146,7 @@ impl<const T: usize> Slot<T> {
 
     /// Gives the node space for this number of sessions, from its next start on.
     pub fn set_sessions<const SESSIONS: usize>(&self) {
-        self.memory.set(memory::<T, 256, 64, 256, 16, SESSIONS, 256, 256>());
+        self.memory.set(sized::<T, 256, 64, 256, 16, SESSIONS, 256, 256>());
     }
 
     /// Starts a task that ends when the node is killed.

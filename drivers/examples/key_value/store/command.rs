@@ -24,8 +24,8 @@ pub(crate) const VALUE_LIMIT: usize = 512;
 impl<'t> Command<'t> {
     /// Parses a command. An error is a message for the user.
     pub(crate) fn parse(text: &'t str) -> Result<Self, String> {
-        let words: Vec<_> = text.split_whitespace().collect();
-        match words[..] {
+        const KNOWN: &str = "put, get, delete, cas, add, members or status";
+        match text.split_whitespace().collect::<Vec<_>>()[..] {
             ["put", key, value] => Ok(Self::Put { key: check_key(key)?, value: check_value(value)? }),
             ["delete", key] => Ok(Self::Delete { key: check_key(key)? }),
             ["cas", key, old, new] => {
@@ -40,10 +40,7 @@ impl<'t> Command<'t> {
             ["delete", ..] => Err("usage: delete KEY".into()),
             ["cas", ..] => Err("usage: cas KEY OLD NEW, with - as OLD if there is no such key".into()),
             ["add", ..] => Err("usage: add KEY NUMBER".into()),
-            [word, ..] => Err(format!(
-                "unknown command {}: use put, get, delete, cas, add, members or status",
-                word.escape_debug()
-            )),
+            [word, ..] => Err(format!("unknown command {}: use {KNOWN}", word.escape_debug())),
             [] => Err("the command is missing".into()),
         }
     }

@@ -17,7 +17,7 @@ use core::task::{Context, Poll, Waker};
 use embassy_net_driver::{Driver, LinkState, RxToken, TxToken};
 
 use super::copy::copy_frame;
-use super::senders::{SenderSlot, Senders};
+use super::senders::Senders;
 use super::{Address, DroppedFrames, ETHERTYPE, Error};
 
 /// Bytes before a frame: two addresses, ethertype and length.
@@ -51,8 +51,10 @@ enum Watcher {
 }
 
 /// The state of a waiting sender, kept in its future.
+#[derive(Default)]
 pub(super) struct SendWait {
-    slot: SenderSlot,
+    /// Its place among the senders, once it waits.
+    pub(super) slot: Option<usize>,
     /// How often the driver had no space for the packet.
     tries: u8,
 }
@@ -184,15 +186,6 @@ impl<D> Port<D> {
         if !self.waker.as_ref().is_some_and(|current| current.will_wake(waker)) {
             deferred.watcher = self.waker.replace(waker.clone());
         }
-    }
-}
-
-impl SendWait {
-    /// The state before the first poll.
-    pub(super) const NONE: Self = Self { slot: SenderSlot::NONE, tries: 0 };
-
-    pub(super) const fn has_begun(&self) -> bool {
-        self.slot.is_taken()
     }
 }
 

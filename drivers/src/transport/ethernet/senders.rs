@@ -22,11 +22,6 @@ enum Slot {
     Woken,
 }
 
-/// The slot of one task, kept in its future.
-pub(super) struct SenderSlot {
-    index: Option<usize>,
-}
-
 impl Senders {
     pub(super) const fn new() -> Self {
         Self { slots: [const { Slot::Free }; SLOTS], asleep: 0, next: 0 }
@@ -39,10 +34,9 @@ impl Senders {
 
     /// Adds a task, and returns the waker that it replaces, to drop it after the lock is released.
     /// Returns `None` if there is no free slot.
-    pub(super) fn join(&mut self, slot: &mut SenderSlot, waker: &Waker) -> Option<Option<Waker>> {
+    pub(super) fn join(&mut self, slot: &mut Option<usize>, waker: &Waker) -> Option<Option<Waker>> {
         let free = || self.slots.iter().position(|slot| matches!(slot, Slot::Free));
-        let at = slot.index.or_else(free)?;
-        slot.index = Some(at);
+        let at = *slot.insert(slot.or_else(free)?);
         if matches!(self.slots.get(at), Some(Slot::Asleep(asleep)) if asleep.will_wake(waker)) {
             return Some(None);
         }
@@ -50,9 +44,8 @@ impl Senders {
     }
 
     /// Removes a task, and returns its waker.
-    pub(super) fn leave(&mut self, slot: &mut SenderSlot) -> Option<Waker> {
-        let at = slot.index.take()?;
-        self.put(at, Slot::Free)
+    pub(super) fn leave(&mut self, slot: &mut Option<usize>) -> Option<Waker> {
+        self.put(slot.take()?, Slot::Free)
     }
 
     /// Returns the waker of the next task, in turn.
@@ -76,14 +69,5 @@ impl Senders {
             }
             Slot::Free | Slot::Woken => None,
         }
-    }
-}
-
-impl SenderSlot {
-    /// No slot.
-    pub(super) const NONE: Self = Self { index: None };
-
-    pub(super) const fn is_taken(&self) -> bool {
-        self.index.is_some()
     }
 }
