@@ -83,9 +83,8 @@ impl Arguments {
         }
         if client {
             if id.is_some() || folder.is_some() || key.is_some() || existing || timeout.is_some() {
-                return Err(
-                    "--id, --dir, --key, --existing and --timeout are options of a node, not of a client".into()
-                );
+                let options = "--id, --dir, --key, --existing and --timeout";
+                return Err(format!("{options} are options of a node, not of a client"));
             }
             let first = first.map_or(0, |node| usize::from(node.get()));
             return Ok(Self::Client(ClientOptions { addresses, first, session, command }));
@@ -93,8 +92,7 @@ impl Arguments {
         if first.is_some() || session.is_some() || command.is_some() {
             return Err("--at, --session and commands need --client".into());
         }
-        let id = id.ok_or("--id is missing")?;
-        let folder = folder.ok_or("--dir is missing")?;
+        let (id, folder) = (id.ok_or("--id is missing")?, folder.ok_or("--dir is missing")?);
         let key = key.unwrap_or_else(|| NodeOptions::usual_key(&folder));
         let timeout = timeout.unwrap_or(Duration::from_millis(1000));
         Ok(Self::Node(NodeOptions { id, addresses, folder, key, existing, timeout }))

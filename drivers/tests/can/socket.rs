@@ -15,12 +15,10 @@ use crate::*;
 #[test]
 fn messages_cross_a_socket() {
     for setup in [CLASSIC, FD].map(|setup| Setup { nodes: 2, timeout: Some(5000), ..setup }) {
-        let (sockets, clock) = (<[_; 2]>::from(UnixDatagram::pair().unwrap()), SystemClock::new());
-        let mut nodes = 0..;
-        let [a, b] = sockets.map(|socket| {
+        let ((first, second), clock) = (UnixDatagram::pair().unwrap(), SystemClock::new());
+        let [a, b] = [(0, first), (1, second)].map(|(node, socket)| {
             let port = SocketCan::from_socket(socket.into(), setup.can_config()).unwrap();
-            let mut config = setup.config(nodes.next().unwrap());
-            config.heartbeat_interval = ms(10);
+            let config = Config { heartbeat_interval: ms(10), ..setup.config(node) };
             let buffers = leak(CanBuffers::<256, 1>::new());
             Can::<NoopRawMutex, _, _>::new(port, clock, &config, setup.can_config(), buffers).unwrap()
         });
@@ -103,7 +101,7 @@ impl embedded_can::nb::Can for Driver {
 fn a_driver_without_interrupts_loses_nothing() {
     let setup = Setup { bit_rate: 125_000, timeout: Some(250), ..CLASSIC };
     let polled = |port| PolledPort::new(Driver(port), |driver| driver.0.state());
-    let bench = setup.start::<0>(move |setup, node, port| setup.link(node, polled(port)));
+    let bench = setup.start_with(move |setup, node, port| setup.link(node, polled(port)));
     for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
         (controller.order, controller.depth) = (Order::IdThenAge, 3);
     }

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::future::poll_fn;
 
-use quoring::transport::fragment::{DropCounts, Error};
+use quoring::transport::fragment::{DropCounts, Error, Fragments};
 
 use crate::*;
 
@@ -94,9 +94,8 @@ fn frames_of_every_size_arrive_in_small_and_large_fragments() {
         assert_eq!(receiver.dropped(), [0, 0]);
         assert_eq!(sender.transport.send(node_id(1), &[0; FRAME + 1]).wait(), Err(Error::TooLarge(FRAME + 1)));
     }
-    let sizes = [check::<8>, check::<9>, check::<10>, check::<11>, check::<12>, check::<20>, check::<33>, check::<64>];
-    sizes.iter().for_each(|check| check());
-    check::<70>();
+    [check::<8>, check::<9>, check::<10>, check::<11>, check::<12>].iter().for_each(|small| small());
+    [check::<20>, check::<33>, check::<64>, check::<70>].iter().for_each(|large| large());
 }
 
 /// covers: T1
@@ -160,24 +159,16 @@ fn every_flipped_bit_is_detected() {
     }
 }
 
+/// Each fragment is taken by a call of `receive` that is then dropped.
+///
 /// covers: T1
 #[test]
-fn a_link_may_pad_its_datagrams() {
+fn a_link_may_pad_its_datagrams_and_a_dropped_receive_keeps_them() {
     let [sender, receiver] = pair::<64>();
     for frame in (0..200).map(|len| vec![0xA5; len]) {
-        let mut fragments = sender.split(&frame);
-        fragments.iter_mut().for_each(|fragment| fragment.resize(70, 0xCC));
-        fragments.reverse();
-        assert_eq!(receiver.join(&fragments), Some(frame));
+        let padded = sender.split(&frame).into_iter().rev().map(|it| [it, vec![0xCC; 70]].concat()[..70].to_vec());
+        assert_eq!(Vec::from_iter(padded.filter_map(|fragment| receiver.join(&[fragment]))), [frame]);
     }
-}
-
-/// covers: T1
-#[test]
-fn a_dropped_receive_keeps_the_fragments() {
-    let [sender, receiver] = pair::<8>();
-    let frames: Vec<_> = sender.split(&[9; 50]).into_iter().filter_map(|fragment| receiver.join(&[fragment])).collect();
-    assert_eq!(frames, [[9; 50]]);
 }
 
 /// covers: T1
@@ -255,8 +246,8 @@ fn lossy(link: impl Transport + 'static, seed: u64, one_of: usize, lost: &'stati
 fn a_lossy_link_loses_frames_but_never_invents_one() {
     for (seed, one_of) in [(1, 2), (2, 4), (3, 16), (4, 100), (5, 1000)] {
         let ([sender, receiver], mut random) = (pair::<8>(), Random::new(seed + 100));
-        let (link, mut sent, mut received) =
-            (lossy(receiver.link, seed, one_of, shared()), HashSet::new(), HashSet::new());
+        let link = lossy(receiver.link, seed, one_of, shared());
+        let (mut sent, mut received) = (HashSet::new(), HashSet::new());
         for number in 0..5000_u32 {
             let len = random.below(40);
             let frame = [&number.to_le_bytes(), &random.frame(len)[..]].concat();
@@ -268,14 +259,16 @@ fn a_lossy_link_loses_frames_but_never_invents_one() {
     }
 }
 
+/// Returns the transport of one of three nodes over a link for datagrams of `SIZE` bytes.
+pub(crate) fn in_fragments<const SIZE: usize>(link: impl Transport + 'static, node: usize) -> Boxed {
+    Boxed::new(Fragments::<NoopRawMutex, _, SIZE, 256, 3>::new(node_id(node), link, Box::leak(Box::default())))
+}
+
 /// Returns the transports of three nodes over a lossy network for datagrams of 8 bytes.
-fn network(one_of: usize, lost: &'static Cell<usize>) -> [impl Transport + use<>; 3] {
+fn network(one_of: usize, lost: &'static Cell<usize>) -> [Boxed; 3] {
     reset_time();
     let connect = mailboxes::<8, 256>();
-    [0, 1, 2].map(|id| {
-        let link = lossy(connect(id), id as u64 + 1, one_of, lost);
-        Fragments::<NoopRawMutex, _, 8, 256, 3>::new(node_id(id), link, Box::leak(Box::default()))
-    })
+    [0, 1, 2].map(|id| in_fragments::<8>(lossy(connect(id), id as u64 + 1, one_of, lost), id))
 }
 
 /// covers: T1, T2, T4, P1
@@ -285,6 +278,6 @@ fn three_nodes_agree_over_datagrams_of_8_bytes() {
     elect_and_commit::<0>(network(40, lost));
     assert!(lost.get() > 10);
     elect_and_commit::<0>(network(1_000_000, lost));
-    let mut ids = 0..;
-    elect_and_commit::<SEAL>(network(40, lost).map(|link| seal(link, ids.next().unwrap(), SipMac, 0)));
+    let links = network(40, lost);
+    elect_and_commit::<SEAL>([0, 1, 2].map(|id| Boxed::new(seal(links[id], id, SipMac, 0))));
 }

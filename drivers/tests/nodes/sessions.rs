@@ -1,7 +1,7 @@
 //! Sessions across repetitions, changes of leader, losses of power and snapshots: each command
 //! takes effect once and has one response. The nodes have space for 4 sessions.
 
-use quoring_ring::{Checksum, Header, Kind};
+use quoring_ring::Kind;
 
 use crate::*;
 
@@ -13,17 +13,9 @@ struct Script {
 }
 
 impl Script {
-    fn record(&mut self, kind: Kind, index_low: u32, flags: u8, payload: &[u8]) {
-        let mut header = Header { checksum: 0, term: 1, index_low, len: payload.len() as u16, kind, flags };
-        header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, 0, payload);
-        let end = self.records.len() + header.size();
-        self.records.extend([&header.encode(), payload].concat());
-        self.records.resize(end, 0);
-    }
-
     fn entry(&mut self, kind: Kind, payload: &[u8]) {
         self.last += 1;
-        self.record(kind, self.last, 0, payload);
+        self.records.extend(record(kind, 1, self.last, 0, payload));
     }
 
     fn request(&mut self, kind: Kind, client: u64, sequence: u32, session: u32, value: u64) {
@@ -45,16 +37,8 @@ impl Script {
     fn start(mut self) -> Nodes {
         const VOTER: u8 = 0x40;
         self.entry(Kind::Configuration, &Bootstrap { id: 7, voters: NodeSet::first(3) }.encode());
-        self.record(Kind::Vote, 0, VOTER, &[]);
-        Setup::small().start().with_records(&self.records)
+        Setup::small().start().with_records(&[self.records, record(Kind::Vote, 1, 0, VOTER, &[])].concat())
     }
-}
-
-/// Commits numbers, and waits until all nodes have applied them.
-fn commit_everywhere(cluster: &Nodes, values: std::ops::Range<u64>) {
-    let leader = cluster.leader();
-    leader.commit_numbers(values);
-    cluster.agree_with(leader);
 }
 
 /// Starts a cluster with three sessions, and lets all nodes save a snapshot of them.
@@ -65,7 +49,7 @@ fn with_three_sessions() -> Nodes {
         script.command(client, script.last, 1, client);
     }
     let cluster = script.start();
-    commit_everywhere(&cluster, 0..300);
+    cluster.commit(0..300);
     cluster
 }
 
@@ -99,7 +83,7 @@ fn each_command_of_a_session_is_applied_once_on_every_node() {
     script.command(7, 2, 4, 93); // Expired.
     script.command(101, 9, 1, 12);
     let cluster = script.start();
-    commit_everywhere(&cluster, 13..14);
+    cluster.commit(13..14);
     assert_eq!(cluster.applied(), numbers(10..14));
 }
 
@@ -118,7 +102,7 @@ fn a_repeated_open_request_does_not_revive_an_expired_session() {
     let (leader, [first, second]) = (cluster.leader(), [1, 11].map(|opened| SessionId { client: ClientId(7), opened }));
     assert_eq!(repeat(&cluster, first), [EXPIRED; 3], "from the log");
     assert_eq!(leader.resume_session(second, 1).propose(&11_u64.to_le_bytes()).wait(), Ok(response(2)));
-    commit_everywhere(&cluster, 12..300);
+    cluster.commit(12..300);
     cluster.reboot();
     cluster.leader();
     assert_eq!(repeat(&cluster, first), [EXPIRED; 3], "from the snapshot");
@@ -137,7 +121,7 @@ fn the_application_gets_the_request_id_and_no_entry_with_an_invalid_one() {
     script.request(Kind::Stream, 8, 5, 0, 10);
     script.request(Kind::Stream, 8, 5, 0, 11); // Only sessions filter repetitions, streams do not.
     let (cluster, request) = (script.start(), Some(RequestId { client: ClientId(8), sequence: 5, session: 0 }));
-    commit_everywhere(&cluster, 12..13);
+    cluster.commit(12..13);
     assert_eq!(cluster.applied(), numbers(10..13));
     assert_eq!(cluster.each(|node| node.application().requests.take()), [[request, request, None]; 3]);
 }
@@ -162,37 +146,26 @@ fn a_node_with_space_for_too_few_sessions_halts_and_says_how_many_it_needs() {
     assert_eq!(cluster.leader().applied(), numbers([10, 11]));
 }
 
-/// covers: S6
-#[test]
-fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state() {
-    let cluster = with_three_sessions();
-    for node in cluster.iter() {
-        assert_eq!(node.application().limit.get(), node.store.snapshot_limit() - table(node, 3).len() as u64);
-    }
-    cluster.reboot();
-    cluster.agree(303);
-    assert_eq!(cluster.applied(), numbers((1..=3).chain(0..300)));
-}
-
-/// Reading the sessions of a snapshot was cancelled. The entries before the snapshot must not be
-/// applied then.
+/// After the restart, reading the sessions is cancelled again and again. The entries before the
+/// snapshot must not be applied then.
 ///
 /// covers: S5, S6
 #[test]
-fn a_cancelled_restore_begins_again() {
+fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state() {
     let cluster = with_three_sessions();
     let sessions = table(cluster[0], 3);
     for node in cluster.iter() {
+        assert_eq!(node.application().limit.get(), node.store.snapshot_limit() - table(node, 3).len() as u64);
         node.reboot_with(async |node, mut committed| {
             for polls in 0..40 {
                 let mut next = pin!(committed.next());
                 let step = (0..polls).map(|_| poll_once(next.as_mut())).find(Poll::is_ready);
                 assert!(matches!(step, None | Some(Poll::Ready(Ok(Step::Restore(_))))), "{step:?}");
             }
-            node.application().run(**node, committed).await;
+            node.apply(committed).await;
         });
     }
-    commit_everywhere(&cluster, 300..400);
+    cluster.commit(300..400);
     assert_eq!(cluster.applied(), numbers((1..=3).chain(0..400)));
     assert!(cluster.iter().all(|node| node.application().restored.get() == 1 && table(node, 3) == sessions));
 }
@@ -271,7 +244,7 @@ fn all_nodes_save_the_same_sessions_also_after_a_snapshot_from_the_leader() {
     cluster.agree_with(leader);
     assert!(away.application().restored.get() > 0);
     (1..).zip(&sessions).for_each(|(count, each)| assert_eq!(repeat(&cluster, each.id()), [Ok(response(count)); 3]));
-    commit_everywhere(&cluster, 1000..1200);
+    cluster.commit(1000..1200);
     assert!(away.application().saved.get() > 0);
     assert!(cluster.iter().all(|node| table(node, 4) == table(leader, 4)), "all nodes write the same bytes");
     away.open_session().propose(b"one more").wait().unwrap();
