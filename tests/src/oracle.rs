@@ -65,12 +65,15 @@ impl Oracle {
         let contradicts = disk.log.get(covered.index).is_some_and(|entry| entry.state.after != covered);
         let may_purge = running.raft.purgeable() >= covered.index;
         check(!contradicts || !may_purge, "the entry that contradicts the snapshot may be purged before the reset");
+        let is_reset = running.pending.is_empty() && disk.log.start() == covered.index && !node.has_chunk();
+        check(!is_reset || may_purge, "entries stay on the disk although the log was reset after them");
         let before = self.seen.insert(id, status);
         if before == Some(status) {
             return;
         }
         self.check_log_matching(log);
         before.inspect(|before| check_monotonic(before, &status));
+        check(log.members().is_none_or(|newest| newest == status.members), "the members are not those of the log");
         let Status { committed, durable, snapshot, .. } = status;
         let may_apply = committed.min(durable).max(snapshot);
         check(status.applied <= may_apply, "applied entries are not committed and durable (P5), nor restored (S4)");

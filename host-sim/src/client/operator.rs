@@ -76,7 +76,7 @@ impl Operator {
     /// Handles a timer event: asks again, or for other members, unless the nodes `lost` are
     /// a majority of them.
     pub(crate) fn act(&mut self, world: &World, timer: u32, leader: Option<usize>, lost: NodeSet) {
-        if timer != self.timer {
+        if timer != self.timer || self.is_done {
             return;
         }
         if self.change.is_none_or(|change| change.until <= world.now()) {

@@ -11,7 +11,7 @@ use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
 use quoring::store::paged::{Layout, Owner, PagedLog, Slices};
 use quoring_core::{Bootstrap, ClusterId, EntryId, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot, Term};
-use quoring_kit::node_id;
+use quoring_kit::{Ended, assert_contains, node_id};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Memory};
 use serde_json::Value;
 
@@ -48,43 +48,41 @@ pub(crate) fn command(arguments: &str) -> Command {
 
 /// Runs `quoring` to its end.
 pub(crate) fn quoring(arguments: impl AsRef<str>) -> Ended {
-    let ended = command(arguments.as_ref()).output().unwrap();
-    let [output, messages] = [ended.stdout, ended.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    Ended { code: ended.status.code().unwrap(), output, messages }
+    Ended::run(&mut command(arguments.as_ref()), b"")
 }
 
-#[derive(Debug)]
-pub(crate) struct Ended {
-    pub(crate) code: i32,
-    pub(crate) output: String,
-    pub(crate) messages: String,
-}
-
-impl Ended {
+/// What tests expect of `quoring`.
+pub(crate) trait Expected {
     /// Checks the exit code, and returns the output.
+    fn text(self, code: i32) -> String;
+
+    fn json(self, code: i32) -> Value;
+
+    /// Checks that the command was refused with these words.
+    fn refused(self, words: &str) -> Self;
+}
+
+impl Expected for Ended {
     #[track_caller]
-    pub(crate) fn text(self, code: i32) -> String {
-        assert_eq!(self.code, code, "{self:?}");
-        self.output
+    fn text(self, code: i32) -> String {
+        self.assert(code, &[]).output
     }
 
     #[track_caller]
-    pub(crate) fn json(self, code: i32) -> Value {
+    fn json(self, code: i32) -> Value {
         serde_json::from_str(&self.text(code)).unwrap()
     }
 
-    /// Checks that the command was refused with these words.
     #[track_caller]
-    pub(crate) fn refused(self, words: &str) -> Self {
-        assert!(self.code == 2 && self.messages.starts_with("error: "), "{self:?}");
-        contains(&self.messages, words);
-        self
+    fn refused(self, words: &str) -> Self {
+        assert!(self.messages.starts_with("error: "), "{self:?}");
+        self.assert(2, &[words])
     }
 }
 
 #[track_caller]
 pub(crate) fn contains(text: &str, words: &str) {
-    assert!(text.contains(words), "{words:?} is not in:\n{text}");
+    assert_contains(text, &[words]);
 }
 
 /// Checks that a value has the fields of `expected`. It may have others, too.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use serde_json::Value;
 
-use super::common::{quoring, read};
+use super::common::{Expected, quoring, read};
 
 /// An operation of a client on a register.
 #[derive(Clone, Copy, Debug)]

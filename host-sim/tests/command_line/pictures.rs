@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::common::{has, items, path, quoring, read, write};
+use super::common::{Expected, has, items, path, quoring, read, write};
 
 /// Runs a command that writes a page, which must not need anything else. Returns it and its data.
 fn page(command: &str) -> (String, Value) {

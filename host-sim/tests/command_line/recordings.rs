@@ -10,7 +10,7 @@ use quoring_core::{Config, Late, LogIndex, NodeId, Progress};
 use quoring_ring::{Checksum, HeapStorage};
 use quoring_sim::*;
 
-use super::common::{contains, path, quoring, write};
+use super::common::{Expected, contains, path, quoring, write};
 use super::dumps::intel_hex;
 
 #[derive(Default, Debug)]

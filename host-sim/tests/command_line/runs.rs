@@ -3,9 +3,10 @@
 use std::fs::File;
 use std::process::Command;
 
+use quoring_kit::Ended;
 use serde_json::{Value, json};
 
-use super::common::{Ended, contains, has, path, quoring, read, write};
+use super::common::{Expected, contains, has, path, quoring, read, write};
 
 const GUIDE: &[u8] = include_bytes!("../../data/field-guide.txt");
 

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::UdpSocket;
 use std::process::Stdio;
 
-use super::common::{addresses, command, path, quoring};
+use super::common::{Expected, addresses, command, path, quoring};
 
 #[test]
 fn a_cluster_in_one_terminal_survives_a_killed_node() {

@@ -47,6 +47,24 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
     assert!(missed.is_empty(), "{missed:?} did not occur");
 }
 
+/// A seed repeats a failure only while the nodes and the simulator behave as they did. If they
+/// change on purpose, `REWRITE=1` writes the file again.
+#[test]
+fn seeds_give_the_recorded_runs() {
+    let (path, mut lines) = ("tests/simulator/runs.txt", String::new());
+    let (recorded, rewrites) = (std::fs::read_to_string(path).unwrap(), std::env::var_os("REWRITE").is_some());
+    for seed in 1..=30 {
+        let sizes = [options, small_ring][seed % 2](2 + seed % 5, 500);
+        let Outcome { options, steps, virtual_micros, last_index, erases, .. } = &clean([seed as u64], sizes)[0];
+        let line = format!("{options}: {steps} steps, {virtual_micros} µs, {last_index} entries, {erases} erases\n");
+        assert!(rewrites || recorded.contains(line.trim_end()), "this run is not in {path}: {line}");
+        lines += &line;
+    }
+    if rewrites {
+        std::fs::write(path, lines).unwrap();
+    }
+}
+
 /// covers: C6, C11, R15, S6
 #[test]
 fn seeds_that_once_failed_in_the_service_for_clients_pass() {

@@ -6,8 +6,8 @@ use std::pin::Pin;
 use quoring::{Config, Node, Replicator, Runner, Tasks};
 
 use crate::member::{Memory, PEERS, sized};
-use crate::{Boxed, Drive, Links, MIXED, Member, SEAL, Slot, Steps, Store, TestPlatform};
-use crate::{executor, idle, leak, mailboxes, ms, numbers, reset_time, sleep, until};
+use crate::{Boxed, Links, MIXED, Member, SEAL, Slot, Steps, Store, TestPlatform};
+use crate::{idle, leak, mailboxes, ms, numbers, reset_time, sleep, until};
 
 /// The task of a node's application.
 pub(crate) type Task = Pin<Box<dyn Future<Output = ()>>>;
@@ -305,59 +305,4 @@ fn common_leader<const T: usize>(nodes: &[Member<T>]) -> Option<Member<T>> {
     let leader = *nodes.iter().find(|node| node.leads())?;
     let view = |node: Member<T>| (node.status().term, node.status().leader);
     nodes.iter().all(|node| !node.runs() || view(node) == view(leader)).then_some(leader)
-}
-
-/// The usual three nodes, for a test that is a future and names them by their numbers.
-pub struct Cluster(Nodes);
-
-#[allow(clippy::new_without_default)] // A default value would not reset the time.
-impl Cluster {
-    pub fn new() -> Self {
-        Self(Setup::new().start())
-    }
-
-    pub fn run<T>(&self, test: impl Future<Output = T>) -> T {
-        test.wait()
-    }
-
-    pub async fn leader(&self) -> usize {
-        Self::until(|| common_leader(&self.0).is_some()).await;
-        self.0.leader().number
-    }
-
-    pub async fn propose(&self, leader: usize, values: Range<u64>) {
-        for number in numbers(values) {
-            self.0[leader].propose(&number).await.expect("it leads on");
-        }
-    }
-
-    pub async fn agree(&self, count: usize) {
-        Self::until(|| self.0.iter().all(|node| node.applied().len() == count)).await;
-    }
-
-    pub fn kill(&self, node: usize) {
-        self.0[node].kill();
-    }
-
-    pub fn reboot(&self, node: usize) {
-        self.0[node].reboot();
-    }
-
-    pub fn node(&self, node: usize) -> Node<'static, TestPlatform> {
-        **self.0[node]
-    }
-
-    pub fn store(&self, node: usize) -> &Store {
-        &self.0[node].store
-    }
-
-    pub fn applied(&self, node: usize) -> Vec<Vec<u8>> {
-        self.0[node].applied()
-    }
-
-    async fn until(holds: impl Fn() -> bool) {
-        while !holds() {
-            executor().sleep(ms(10)).await;
-        }
-    }
 }

@@ -28,7 +28,7 @@ mod store;
 mod time;
 
 pub use application::{TestApplication, numbers, response};
-pub use cluster::{COMPILED, Cluster, Nodes, Setup, elect};
+pub use cluster::{COMPILED, Nodes, Setup, elect};
 pub use links::{Boxed, CLUSTER, Link, Links, MIXED, Mailboxes, SEAL, SealedLink, mailboxes, seal};
 pub use member::{Member, Slot, Steps, TestPlatform, chip, node_id, sized};
 pub use process::{Ended, assert_contains};

@@ -162,6 +162,9 @@ fn recovery_follows_log_resets_and_truncations() {
     // A later entry replaces the last one that the snapshot covers, so the log conflicts with it.
     assert_eq!(found((1, 5), &[&once, &entries(4, &[2])]), Ok((true, 5, 5)));
     assert_eq!(found((1, 5), &[&once, &entries(3, &[2])]), Ok((true, 5, 5)));
+    // The oldest page that is left begins with an entry that replaces one of an erased page.
+    let found = recover(Some(snapshot((3, 5))), Some((1, 4)), &entries(3, &[3, 3])).expect("a valid log");
+    assert_eq!((found.needs_reset, found.start), (false, entry_id((0, 3))));
 }
 
 /// covers: D4
