@@ -7,6 +7,7 @@
 #![cfg(not(loom))]
 
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::*};
 use std::task::Waker;
@@ -25,6 +26,7 @@ const DURATION: Duration = Duration::from_millis(700);
 /// chain.
 type Chained = (u32, u32);
 
+#[derive(Default)]
 struct Cluster {
     /// The durable log, by index.
     store: Mutex<BTreeMap<u64, Chained>>,
@@ -33,27 +35,6 @@ struct Cluster {
     accepted: Wake<Cell>,
     flushed: Wake<Cell>,
     done: AtomicBool,
-    failed: AtomicBool,
-}
-
-impl Cluster {
-    /// Panics if another thread has failed, instead of waiting for it forever.
-    fn alive(&self) {
-        assert!(!self.failed.load(Acquire), "another thread failed");
-    }
-}
-
-/// Every thread holds one. It tells the others if the thread panics.
-struct Alarm<'c>(&'c Cluster);
-
-impl Drop for Alarm<'_> {
-    fn drop(&mut self) {
-        if thread::panicking() {
-            self.0.failed.store(true, Release);
-            self.0.accepted.notify();
-            self.0.flushed.notify();
-        }
-    }
 }
 
 #[derive(Default)]
@@ -85,7 +66,6 @@ fn chained(bytes: &[u8], index: u64) -> Chained {
 /// Appends as a leader in every second term, and as a follower in the others. Returns the committed
 /// entries.
 fn core(mut writer: Writer<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
-    let _alarm = Alarm(cluster);
     let mut random = Rng::with_seed(3);
     let (mut log, mut committed) = (BTreeMap::from([(0, 0_u32)]), BTreeMap::new());
     let start = Instant::now();
@@ -114,9 +94,7 @@ fn core(mut writer: Writer<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
                     Ok(_) => break,
                     Err(error) => assert_eq!(error, AppendError::Full),
                 }
-                cluster.alive();
-                let moved = || (writer.flushed() != flushed || cluster.failed.load(Acquire)).then_some(());
-                block_on(cluster.flushed.until(moved));
+                block_on(cluster.flushed.until(|| (writer.flushed() != flushed).then_some(())));
             }
             cluster.accepted.notify();
             log.insert(last + 1, term);
@@ -134,13 +112,10 @@ fn core(mut writer: Writer<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
 
 /// Stores the records in order, in writes of random size.
 fn log_writer(mut flusher: Flusher<'_>, cluster: &Cluster) {
-    let _alarm = Alarm(cluster);
     let mut random = Rng::with_seed(4);
     let mut page = [0; 512];
     loop {
-        let over = || cluster.done.load(Acquire) || cluster.failed.load(Acquire);
-        block_on(cluster.accepted.until(|| (flusher.pending() || over()).then_some(())));
-        cluster.alive();
+        block_on(cluster.accepted.until(|| (flusher.pending() || cluster.done.load(Acquire)).then_some(())));
         let room = 64 + random.u64(..448) as usize;
         let batch = flusher.gather(&mut page[..room]);
         if batch.bytes == 0 && cluster.done.load(Acquire) && !flusher.pending() {
@@ -161,11 +136,9 @@ fn log_writer(mut flusher: Flusher<'_>, cluster: &Cluster) {
 
 /// Builds messages while this node leads. Returns how many it could send, and how many not.
 fn replicator(reader: Reader<'_>, cluster: &Cluster) -> (u32, u32) {
-    let _alarm = Alarm(cluster);
     let (mut sent, mut stale) = (0, 0);
     let mut buf = [0; 64];
     while !cluster.done.load(Acquire) {
-        cluster.alive();
         let term = reader.leading();
         let first = reader.last(0).saturating_sub(4);
         let entries = (first..first + 4).map_while(|index| {
@@ -189,12 +162,10 @@ fn replicator(reader: Reader<'_>, cluster: &Cluster) -> (u32, u32) {
 
 /// Applies entries that are committed and flushed. Returns them.
 fn applier(mut applier: Applier<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
-    let _alarm = Alarm(cluster);
     let reader = applier.reader();
     let mut applied = BTreeMap::new();
     let (mut buf, mut random) = ([0; 192], Rng::with_seed(7));
     loop {
-        cluster.alive();
         let done = cluster.done.load(Acquire);
         let committed = reader.committed(applier.applied());
         while applier.applied() < committed {
@@ -225,17 +196,15 @@ fn applier(mut applier: Applier<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
 
 #[test]
 fn leaders_come_and_go_while_others_read() {
+    // The other threads would wait for ever for one that has failed.
+    std::panic::set_hook(Box::new(|failure| {
+        let _ = writeln!(std::io::stderr(), "leaders_come_and_go_while_others_read: {failure}");
+        std::process::exit(101);
+    }));
     let mut storage = Storage::<128, 16>::new();
     let origin = Origin { position: Position::new(u32::MAX - 999), ..Origin::default() };
     let ends = storage.split(origin, checksum());
-    let cluster = Cluster {
-        store: Mutex::default(),
-        commits: (0..TERMS).map(|_| AtomicU64::new(0)).collect(),
-        accepted: Wake::default(),
-        flushed: Wake::default(),
-        done: AtomicBool::new(false),
-        failed: AtomicBool::new(false),
-    };
+    let cluster = Cluster { commits: (0..TERMS).map(|_| AtomicU64::new(0)).collect(), ..Cluster::default() };
     let (committed, applied, (sent, stale)) = thread::scope(|scope| {
         let log_writer = scope.spawn(|| log_writer(ends.flusher, &cluster));
         let replicator = scope.spawn(|| replicator(ends.reader, &cluster));

@@ -11,10 +11,9 @@ fn put(ring: &mut Handles<'_>, size: usize) -> Result<(), AppendError> {
 #[test]
 fn a_batch_fits_if_each_of_its_records_fits() {
     let mut outcomes = [0; 2];
-    for (filled, pending, count) in
-        (0..20).flat_map(|filled| (0..6).flat_map(move |pending| (1..=9).map(move |count| (filled, pending, count))))
-    {
-        for size in [16, 24, 48] {
+    let fillings = (0..20).flat_map(|filled| (0..6).map(move |pending| (filled, pending)));
+    for (filled, pending) in fillings {
+        for (count, size) in (1..=9).flat_map(|count| [16, 24, 48].map(|size| (count, size))) {
             let mut ring = empty::<32, 8>();
             for place in 0..filled + pending {
                 if put(&mut ring, 24).is_err() {
@@ -92,8 +91,7 @@ fn a_span_ends_before_an_entry_that_is_damaged_or_not_accepted() {
 /// Each size of a copy and of a checksum has code of its own on hosts.
 #[test]
 fn commands_of_every_size_arrive_unchanged() {
-    let mut leader = empty::<2048, 8>();
-    let mut follower = empty::<2048, 8>();
+    let (mut leader, mut follower) = (empty::<2048, 8>(), empty::<2048, 8>());
     for (index, len) in (1..).zip(0..=1700) {
         let (command, mut frame, mut copy) =
             (Vec::from_iter((0..len).map(|at| (at * 7 + len) as u8)), [0; 2048], [0; 2048]);

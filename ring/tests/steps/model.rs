@@ -1,7 +1,7 @@
 //! Tests of the ring against a simple, slow model with 64-bit positions, which never wraps and
 //! never forgets.
 //!
-//! covers: P2, P4, P8, L15, R2, R3
+//! covers: P2, P3, P4, P7, P8, L15, R2, R3
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +15,8 @@ const W: u64 = UNITS as u64 * 8;
 struct Model {
     /// All records that were ever appended, by position.
     records: BTreeMap<u64, Written>,
+    /// The bytes of the same records.
+    encoded: BTreeMap<u64, Vec<u8>>,
     /// The position of each entry in the log that was appended since the start.
     log: BTreeMap<u64, u64>,
     /// The latest index in each slot, if that entry is still in the log.
@@ -48,8 +50,8 @@ impl Written {
 impl Model {
     fn new(at: u64, origin: &Origin) -> Self {
         let Origin { last, committed, applied, .. } = *origin;
-        let (records, log, slots) = Default::default();
-        Self { records, log, slots, tail: at, accepted: at, flushed: at, last, committed, applied }
+        let (records, encoded, log, slots) = Default::default();
+        Self { records, encoded, log, slots, tail: at, accepted: at, flushed: at, last, committed, applied }
     }
 
     /// Returns the position at which a record of `size` bytes would start.
@@ -96,6 +98,7 @@ impl Model {
             self.slots.clear();
             (self.last, self.committed) = (record.index, record.index);
         }
+        self.encoded.insert(start, record.encoded());
         self.records.insert(start, record);
         start
     }
@@ -104,6 +107,19 @@ impl Model {
     fn find(&self, index: u64) -> Option<u64> {
         let owns_slot = self.slots.get(&(index % SLOTS as u64)) == Some(&index);
         self.log.get(&index).copied().filter(|&start| owns_slot && start >= self.tail)
+    }
+
+    /// Returns the encoded entries from `first` up to `last` that lie one after the other, and end
+    /// by `limit`. They never cross the end of the arena, where they could not be copied.
+    fn run(&self, first: u64, last: u64, limit: u64) -> Vec<&[u8]> {
+        let mut end = self.log[&first];
+        let limit = limit.min(end / W * W + W);
+        let next = |index| {
+            let bytes = &self.encoded[&self.find(index).filter(|&at| at == end)?];
+            end += bytes.len() as u64;
+            (end <= limit).then_some(&bytes[..])
+        };
+        (first..=last).map_while(next).collect()
     }
 
     /// Returns what `gather` must copy to a buffer of `room` bytes: the records and their end.
@@ -129,6 +145,8 @@ struct Pair<'r> {
     term: u32,
     /// The ends of the batches that are being written. They complete in any order, or twice.
     in_flight: Vec<(u64, Position)>,
+    /// A span that was found earlier, by its first byte, with its records.
+    span: Option<(u64, Vec<u8>)>,
     /// The events that have happened. A run without one of them proves nothing about it.
     seen: BTreeSet<&'static str>,
 }
@@ -140,14 +158,12 @@ fn position(at: u64) -> Position {
 
 impl Pair<'_> {
     fn step(&mut self) {
+        let behind = self.random.u64(..6);
         match self.random.u64(..12) {
-            5 if self.random.u8(..4) == 0 => self.start(),
+            5 if self.random.u8(..4) == 0 => self.reset(),
             0..=1 => self.append(self.model.last + 1),
             2..=3 => self.append_span(),
-            4 => {
-                let behind = self.random.u64(..6);
-                self.append((self.model.last + 2).saturating_sub(behind));
-            }
+            4 => self.append((self.model.last + 2).saturating_sub(behind)),
             5 => self.vote(),
             6 | 7 => self.gather(),
             8 | 9 => self.complete(),
@@ -170,16 +186,14 @@ impl Pair<'_> {
         self.term += u32::from(index <= self.model.last);
         let len = if self.random.u8(..3) == 0 { self.random.u64(..260) } else { self.random.u64(..24) };
         let payload: Vec<u8> = (0..len).map(|_| self.random.u8(..)).collect();
-        let kinds = [Kind::Command, Kind::NoOp, Kind::Configuration, Kind::Session];
-        let kind = kinds[self.random.u64(..4) as usize];
+        let kind = [Kind::Command, Kind::NoOp, Kind::Configuration, Kind::Session][self.random.usize(..4)];
         let record = Written { kind, term: self.term, index, payload };
 
         let room = self.ring.writer.room() as u64;
         let appended = if self.random.u8(..2) == 0 {
             self.ring.writer.append(kind, self.term, index, &record.payload)
         } else {
-            let bytes = record.encoded();
-            self.ring.writer.append_record(&Record::parse(&bytes).unwrap(), index)
+            self.ring.writer.append_record(&Record::parse(&record.encoded()).unwrap(), index)
         };
         let refusal = self.model.refusal(&record);
         if index == self.model.last + 1 {
@@ -201,12 +215,10 @@ impl Pair<'_> {
     /// for all of them in one piece, only the first one is appended.
     fn append_span(&mut self) {
         let first = self.model.last + 1;
-        let records: Vec<Written> = (first..first + 1 + self.random.u64(..6))
-            .map(|index| {
-                let payload = (0..self.random.u64(..60)).map(|_| self.random.u8(..)).collect();
-                Written { kind: Kind::Command, term: self.term, index, payload }
-            })
-            .collect();
+        let records = Vec::from_iter((first..=first + self.random.u64(..6)).map(|index| {
+            let payload = (0..self.random.u64(..60)).map(|_| self.random.u8(..)).collect();
+            Written { kind: Kind::Command, term: self.term, index, payload }
+        }));
         let bytes: Vec<u8> = records.iter().flat_map(Written::encoded).collect();
         let appended = self.ring.writer.append_span(&bytes, first, |_| true);
         let Ok(span) = appended else {
@@ -236,7 +248,7 @@ impl Pair<'_> {
     }
 
     /// Resets the log to start after an entry that a snapshot covers, in the log or after its end.
-    fn start(&mut self) {
+    fn reset(&mut self) {
         self.term += 1;
         let index = (self.model.last + self.random.u64(..20)).saturating_sub(self.random.u64(..8));
         let record = Written { kind: Kind::Reset, term: self.term, index, payload: index.to_le_bytes().to_vec() };
@@ -272,10 +284,7 @@ impl Pair<'_> {
     }
 
     fn complete(&mut self) {
-        if self.in_flight.is_empty() {
-            return;
-        }
-        let which = self.random.u64(..self.in_flight.len() as u64) as usize;
+        let Some(which) = self.random.choice(0..self.in_flight.len()) else { return };
         let (end, at) = self.in_flight[which];
         if self.random.u8(..4) > 0 {
             self.in_flight.swap_remove(which);
@@ -320,42 +329,31 @@ impl Pair<'_> {
         let mut buf = [0xA5; W as usize];
         let copied = self.ring.reader.copy(index, &mut buf);
         let Some(start) = found else {
-            assert_eq!(copied, Err(CopyError::Gone), "index {index}");
-            return;
+            return assert_eq!((copied, writer.header(index)), (Err(CopyError::Gone), None), "index {index}");
         };
-        let (copied, expected) = (copied.unwrap(), &model.records[&start]);
-        let record = verified(&buf[..copied.size], index);
+        let copied = copied.unwrap();
         assert_eq!((copied.position, Some(copied.header)), (position(start), writer.header(index)));
-        assert_eq!((record.header.kind, record.header.term), (expected.kind, expected.term));
-        assert_eq!(record.payload, expected.payload);
+        assert_eq!(buf[..copied.size], model.encoded[&start]);
     }
 
+    /// Compares a new span, and copies an earlier one, which may have been overwritten.
     fn compare_span(&mut self) {
-        let first = self.model.last.saturating_sub(self.random.u64(..SLOTS as u64));
-        let (last, limit) = (first + self.random.u64(..9), self.random.u64(..2 * W));
-        let Some(span) = self.ring.writer.span(first, last, limit as usize) else {
-            return assert_eq!(self.model.find(first), None);
-        };
-        let mut at = self.ring.writer.position(first).expect("a span has a start");
-        assert_eq!(span.start, at);
-        let mut bytes = 0;
-        for index in first..first + u64::from(span.count) {
-            let record = &self.model.records[&self.model.find(index).expect("a span holds what can be found")];
-            assert_eq!(self.ring.writer.position(index), Some(at), "end to end");
-            at = at.advanced((record.size() / 8) as u32);
-            bytes += record.size() as usize;
+        let first = (self.model.last + 1).saturating_sub(self.random.u64(..=SLOTS as u64));
+        let (last, limit) = ((first + self.random.u64(..10)).saturating_sub(1), self.random.u64(..2 * W));
+        let found = self.model.find(first).map(|start| (start, self.model.run(first, last, start + limit)));
+        let expected = found.as_ref().map(|(start, run)| (position(*start), run.len(), run.concat().len()));
+        let span = self.ring.writer.span(first, last, limit as usize);
+        assert_eq!(span.map(|span| (span.start, span.count as usize, span.bytes)), expected);
+        if let Some((start, run)) = found.filter(|(_, run)| !run.is_empty() && self.random.u8(..16) == 0) {
+            self.span = Some((start, run.concat()));
         }
-        assert_eq!(span.bytes, bytes);
-        assert!(bytes as u64 <= limit);
-        // A span ends for one of these reasons. It never crosses the end of the arena, where it
-        // could not be copied.
-        let begin = span.start.get() as u64 * 8 % W;
-        assert!(begin + bytes as u64 <= W, "a span lies in one piece");
-        let next = first + u64::from(span.count);
-        if next <= last && self.ring.writer.position(next) == Some(at) && begin + (bytes as u64) < W {
-            let record = &self.model.records[&self.model.find(next).expect("what lies there")];
-            assert!(bytes as u64 + record.size() > limit, "the next record would have fitted");
-        }
+        let Some((start, bytes)) = &self.span else { return };
+        let mut copy = vec![0xA5; bytes.len()];
+        let copied = self.ring.reader.copy_span(position(*start), &mut copy).map(|()| &copy);
+        // The writer may reclaim more than it needs, but not an entry that can still be found.
+        let must_be_there = self.model.slots.values().any(|index| self.model.find(*index) == Some(*start));
+        let is_there = *start >= self.model.tail && (must_be_there || copied.is_ok());
+        assert_eq!(copied, if is_there { Ok(bytes) } else { Err(CopyError::Gone) });
     }
 
     fn compare_durable(&mut self) {
@@ -364,27 +362,12 @@ impl Pair<'_> {
         let mut buf = vec![0xA5; self.random.u64(..2 * W) as usize];
         let (model, copied) = (&self.model, self.ring.reader.copy_durable(first, committed, &mut buf));
         let Some(start) = model.find(first) else { return assert_eq!(copied, Err(CopyError::Gone)) };
-        // The entries that follow each other in the same round of the arena.
-        let (mut end, mut expected) = (start, vec![]);
-        for index in first..=committed {
-            let Some(record) = model.find(index).filter(|&at| at == end).map(|at| &model.records[&at]) else { break };
-            end += record.size();
-            if end > model.flushed || end - start > buf.len() as u64 || end > start / W * W + W {
-                break;
-            }
-            expected.push(record);
+        let size = model.records[&start].size() as usize;
+        if start < model.flushed && size > buf.len() {
+            return assert_eq!(copied, Err(CopyError::TooSmall(size)));
         }
-        match copied {
-            Ok(span) if start >= model.flushed => assert_eq!((span.count, span.bytes), (0, 0)),
-            Ok(span) => {
-                let copied: Vec<_> = Records::new(&buf[..span.bytes]).map(Result::unwrap).collect();
-                assert_eq!((copied.len(), span.count as usize), (expected.len(), expected.len()));
-                for ((record, expected), index) in copied.into_iter().zip(expected).zip(first..) {
-                    assert_eq!(verified(record.bytes, index).payload, expected.payload);
-                }
-            }
-            Err(error) => assert_eq!(error, CopyError::TooSmall(model.records[&start].size() as usize)),
-        }
+        let run = model.run(first, committed, model.flushed.min(start + buf.len() as u64));
+        assert_eq!(copied.map(|span| (span.count as usize, &buf[..span.bytes])), Ok((run.len(), &run.concat()[..])));
     }
 }
 
@@ -395,11 +378,18 @@ fn the_ring_matches_its_model() {
     let indices: [u64; 4] = [0, 5, (1 << 32) - 100, (7 << 32) + (1 << 31) - 100];
     for (units, last) in positions.into_iter().flat_map(|units| indices.map(|last| (units, last))) {
         let committed = last.saturating_sub(3);
-        let origin = Origin { position: Position::new(units), last, committed, applied: committed };
+        // Records lie on even positions, so the ring rounds an odd one up.
+        let origin = Origin {
+            position: Position::new(units.wrapping_sub(last as u32 % 2)),
+            last,
+            committed,
+            applied: committed,
+        };
         let mut seen = BTreeSet::new();
         for seed in 0..30 {
             let (ring, model) = (starting_at::<UNITS, SLOTS>(origin), Model::new(u64::from(units) * 8, &origin));
-            let mut pair = Pair { ring, model, random: Rng::with_seed(seed + last), term: 1, in_flight: vec![], seen };
+            let random = Rng::with_seed(seed + last);
+            let mut pair = Pair { ring, model, random, term: 1, in_flight: vec![], span: None, seen };
             (0..2000).for_each(|_| pair.step());
             seen = pair.seen;
         }

@@ -51,7 +51,7 @@ fn a_record_is_padded_to_sixteen_bytes() {
 }
 
 #[test]
-fn a_record_of_any_length_is_in_the_ring_as_it_was_command() {
+fn a_record_of_any_length_is_in_the_ring_as_it_was_encoded() {
     let mut random = Rng::with_seed(2);
     let bytes: Vec<u8> = (0..300).map(|_| random.u8(..)).collect();
     let mut ring = empty::<128, 4>();
