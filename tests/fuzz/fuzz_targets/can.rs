@@ -20,7 +20,7 @@ enum Step<'i> {
     Frame { to: bool, id: u8, data: &'i [u8] },
     /// A node sends a message of this kind: zeros but for some bytes, with a right checksum.
     Send { from: bool, kind: u8, words: u8, bytes: Vec<(u8, u8)> },
-    /// This many milliseconds pass.
+    /// This many times 10 ms pass.
     Time(u8),
 }
 

@@ -13,8 +13,8 @@ use libfuzzer_sys::arbitrary::{self, Arbitrary};
 use libfuzzer_sys::fuzz_target;
 use quoring_core::wire::VERSION;
 use quoring_core::{
-    Capacity, ChunkResult, CloseReason, ClusterId, Config, EntryId, Fingerprint, Handled, HardState, Instant, Late,
-    LogIndex, NodeId, NodeSet, Progress, Raft, ReadRound, Recovered, RequestId, Status, Term, Transmit,
+    Capacity, ChunkResult, CloseReason, ClusterId, Config, Duration, EntryId, Fingerprint, Handled, HardState, Instant,
+    Late, LogIndex, NodeId, NodeSet, Progress, Raft, ReadRound, Recovered, RequestId, Status, Term, Transmit,
 };
 use quoring_ring::{Applier, Checksum, Flusher, Handles, Kind, Origin, Records, Storage, extend};
 
@@ -120,7 +120,7 @@ impl Node<'_> {
             }
             Step::Bytes(bytes) => self.receive(bytes),
             Step::Time(millis) => {
-                self.now = Instant(self.now.0 + u64::from(millis));
+                self.now = self.now + Duration::from_millis(millis.into());
                 self.raft.handle_timeout(self.now);
             }
             Step::Propose(len) => drop(self.raft.propose(self.now, &[0xA5; 255][..len.into()])),

@@ -8,11 +8,10 @@
 use embassy_futures::block_on;
 use libfuzzer_sys::arbitrary::{self, Arbitrary};
 use libfuzzer_sys::fuzz_target;
-use quoring::store::LogStore;
-use quoring::store::medium::{Geometry, Medium as _};
-use quoring::store::mock::{MockFlash, Tear};
-use quoring::store::paged::{Error, Layout, Owner, PagedLog};
 use quoring_core::{ClusterId, EntryId, LogIndex, Members, NodeId, NodeSet, Recovered, Recovery, Snapshot, Term};
+use quoring_flash_log::mock::{MockFlash, Tear};
+use quoring_flash_log::paged::Error;
+use quoring_flash_log::{Geometry, Layout, LogStore, Medium as _, Owner, PagedLog};
 use quoring_ring::{Checksum, Crc32c, DEFAULT_CRC32C, Header, Kind, record_size};
 
 const CLUSTER: ClusterId = ClusterId(0xF1A5);
@@ -129,7 +128,9 @@ fn check_recovery(flash: MockFlash, layout: Layout, crc: Crc32c, expected: Expec
     let (term, incarnation) = (recovered.hard.term.0.max(1), recovered.hard.incarnation);
     let mut writer = Writer { term, last: recovered.last.0, ..Writer::new(log) };
     let last = writer.last;
-    let records = [writer.reset_record(&recovered, crc), writer.entry(32, crc)].concat();
+    let EntryId { term, index } = recovered.start;
+    let reset = record(crc, Kind::Reset, term.0, u64::from(index.0 as u32), 0, &index.0.to_le_bytes());
+    let records = [if recovered.needs_reset { reset } else { Vec::new() }, writer.entry(32, crc)].concat();
     let appended = block_on(writer.log.append(&records));
     let mut log = writer.log;
     let recovered = recover(&mut log, crc);
@@ -203,36 +204,32 @@ impl Writer {
     }
 
     fn execute(&mut self, operation: Operation, crc: Crc32c) -> Option<()> {
-        match operation {
+        let records = match operation {
             Operation::Entries { count, bytes } => {
-                let records: Vec<u8> =
-                    (0..1 + count % 8).flat_map(|_| self.entry(usize::from(bytes) % (RECORD - 15), crc)).collect();
-                block_on(self.log.append(&records)).ok()
+                (0..1 + count % 8).flat_map(|_| self.entry(usize::from(bytes) % (RECORD - 15), crc)).collect()
             }
             Operation::Truncate(back) => {
                 let kept = self.covered.max(self.last.saturating_sub(back.into()));
                 (self.last, self.term) = (kept, self.term + 1);
-                let record = self.entry(8, crc);
-                block_on(self.log.append(&record)).ok()
+                self.entry(8, crc)
             }
             Operation::Vote(candidate) => {
                 self.term += 1;
                 // An incarnation counts even in a record of an older term.
                 let (older, newer) = (u32::from(candidate >> 5 & 1), u32::from(candidate >> 6));
                 self.incarnation += newer;
-                let record =
-                    record(crc, Kind::Vote, self.term - older, self.incarnation.into(), 0x80 | candidate % 32, &[]);
-                block_on(self.log.append(&record)).ok()
+                record(crc, Kind::Vote, self.term - older, self.incarnation.into(), 0x80 | candidate % 32, &[])
             }
             Operation::Purge => {
                 self.log.purge(LogIndex(self.covered));
-                Some(())
+                return Some(());
             }
-            Operation::Maintenance => block_on(self.log.maintain()).ok().map(|_| ()),
-            Operation::Snapshot(_) if self.last == self.covered => Some(()),
-            Operation::Snapshot(bytes) => self.snapshot(bytes, crc),
-            Operation::Restart => recover(&mut self.log, crc).map(|_| ()),
-        }
+            Operation::Maintenance => return block_on(self.log.maintain()).ok().map(drop),
+            Operation::Snapshot(_) if self.last == self.covered => return Some(()),
+            Operation::Snapshot(bytes) => return self.snapshot(bytes, crc),
+            Operation::Restart => return recover(&mut self.log, crc).map(drop),
+        };
+        block_on(self.log.append(&records)).ok()
     }
 
     fn snapshot(&mut self, bytes: u8, crc: Crc32c) -> Option<()> {
@@ -253,15 +250,6 @@ impl Writer {
     fn entry(&mut self, bytes: usize, crc: Crc32c) -> Vec<u8> {
         (self.last, self.last_term) = (self.last.wrapping_add(1), self.term);
         record(crc, Kind::Command, self.term, self.last, 0, &[0xC3; RECORD][..bytes.min(RECORD - 16)])
-    }
-
-    /// Returns the record that resets the log to start after its snapshot, if that is needed.
-    fn reset_record(&self, recovered: &Recovered, crc: Crc32c) -> Vec<u8> {
-        if !recovered.needs_reset {
-            return Vec::new();
-        }
-        let EntryId { term, index } = recovered.start;
-        record(crc, Kind::Reset, term.0, u64::from(index.0 as u32), 0, &index.0.to_le_bytes())
     }
 }
 
