@@ -85,6 +85,22 @@ impl Slot {
         }
     }
 
+    /// Passes the response to `read`, frees the slot, and returns the result; or returns `BUSY`.
+    pub fn take_result(&self, read: impl FnOnce(&[u8])) -> Code {
+        let Stage::Done(result) = self.stage.get() else { return Code::BUSY };
+        let buffer = self.buffer.take();
+        read(buffer.get(..self.len.get().into()).unwrap_or_default());
+        self.buffer.set(buffer);
+        self.stage.set(Stage::Free);
+        Code(result.into())
+    }
+
+    /// Frees the slot when the request has ended.
+    pub fn forget(&self) {
+        self.is_forgotten.set(true);
+        self.take_result(|_| {});
+    }
+
     /// Replaces the bytes in the buffer. They fit.
     fn set_bytes(&self, bytes: &[u8]) {
         let buffer = self.buffer.take();
@@ -168,23 +184,5 @@ impl Requests {
     pub fn find(&self, number: i32) -> Result<&'static Slot, Code> {
         let is_known = |slot: &Slot| slot.stage.get() != Stage::Free && !slot.is_forgotten.get();
         self.slots.iter().find(|slot| slot.number.get() == number && is_known(slot)).ok_or(Code::E_REQUEST)
-    }
-}
-
-impl Slot {
-    /// Passes the response to `read`, frees the slot, and returns the result; or returns `BUSY`.
-    pub fn take_result(&self, read: impl FnOnce(&[u8])) -> Code {
-        let Stage::Done(result) = self.stage.get() else { return Code::BUSY };
-        let buffer = self.buffer.take();
-        read(buffer.get(..self.len.get().into()).unwrap_or_default());
-        self.buffer.set(buffer);
-        self.stage.set(Stage::Free);
-        Code(result.into())
-    }
-
-    /// Frees the slot when the request has ended.
-    pub fn forget(&self) {
-        self.is_forgotten.set(true);
-        self.take_result(|_| {});
     }
 }

@@ -43,16 +43,8 @@ impl<'c> Settings<'c> {
         let unused_seal = if raw.key.is_null() { Link::TRAILER } else { 0 };
         // Four frames or more, in units of 8 bytes. Slow followers get older entries from flash.
         let ring = frame.next_power_of_two() / 2;
-        let sizes = Sizes {
-            ring,
-            entries: ring / 8,
-            peers,
-            frame: frame + unused_seal,
-            clients: parallel,
-            sessions,
-            forward: frame,
-            batch: frame,
-        };
+        let (entries, with_seal, clients) = (ring / 8, frame + unused_seal, parallel);
+        let sizes = Sizes { ring, entries, peers, frame: with_seal, clients, sessions, forward: frame, batch: frame };
         Ok(Self { raw, config, sizes, frame, requests })
     }
 

@@ -89,19 +89,12 @@ pub fn config(devices: &Devices) -> RawConfig {
     let mut config: RawConfig = unsafe { zeroed() };
     (config.size, config.nodes, config.frame, config.snapshot_after) = (size_of::<RawConfig>(), 1, 128, 2);
     config.clock = RawClock { now: ClockFunction(Some(now)), context };
-    let functions = FlashFunctions { read: Some(read), write: Some(write), erase: Some(erase), sync: None };
-    config.flash = RawFlash {
-        context,
-        page_size: PAGE as u32,
-        word_size: 8,
-        log_pages: 4,
-        snapshot_pages: 1,
-        functions,
-        ..config.flash
-    };
+    (config.flash.context, config.flash.page_size, config.flash.word_size) = (context, PAGE as u32, 8);
+    (config.flash.log_pages, config.flash.snapshot_pages) = (4, 1);
+    config.flash.functions = FlashFunctions { read: Some(read), write: Some(write), erase: Some(erase), sync: None };
     config.link = RawLink { context, functions: LinkFunctions { send: Some(send), receive: Some(receive) } };
     let (state, state_size) = (devices.count.as_ptr(), 1);
-    config.app =
-        RawApp { context, functions: AppFunctions { apply: Some(apply), state, state_size, ..config.app.functions } };
+    config.app.context = context;
+    config.app.functions = AppFunctions { apply: Some(apply), state, state_size, save: None, restore: None };
     config
 }

@@ -1,9 +1,8 @@
 //! Compares `quoring.h` with the library: constants, structures and functions.
 
 use std::collections::BTreeSet;
-use std::io::Write as _;
 use std::mem::offset_of;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use crate::code::Code;
 use crate::config::{RawApp, RawConfig, RawFlash, RawLink};
@@ -63,12 +62,12 @@ fn the_header_compiles_as_c_and_cpp_and_has_the_same_numbers() {
         source += &format!("typedef char holds_{number}[{condition} ? 1 : -1];\n");
     }
     let path = std::env::temp_dir().join(format!("quoring-header-{}.c", std::process::id()));
-    std::fs::File::create(&path).unwrap().write_all(source.as_bytes()).unwrap();
+    std::fs::write(&path, source).unwrap();
     for (compiler, language, standard) in [("cc", "c", "-std=c99"), ("c++", "c++", "-std=c++11")] {
         let mut command = Command::new(compiler);
         command.args(["-x", language, standard, "-fsyntax-only", "-Iinclude", "-Werror", "-pedantic"]);
         command.args(["-Wall", "-Wextra", "-Wshadow", "-Wconversion", "-Wcast-qual", "-Wcast-align", "-Wundef"]);
-        assert!(command.arg(&path).stdin(Stdio::null()).status().unwrap().success(), "{standard}");
+        assert!(command.arg(&path).status().unwrap().success(), "{standard}");
     }
     std::fs::remove_file(path).unwrap();
 }
