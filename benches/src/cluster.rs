@@ -5,7 +5,7 @@ use quoring_core::{
     ClusterId, Config, Handled, HardState, Instant, Late, LogIndex, NodeId, NodeSet, Progress, Raft, Recovered,
     Transmit,
 };
-use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, Kind, Origin, Reader, Record, Span, Storage};
+use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, Handles, Kind, Origin, Reader, Record, Span, Storage};
 
 /// The size of the largest frame.
 pub const FRAME: usize = 8192;
@@ -16,11 +16,11 @@ const SETTLE_ROUNDS: usize = 64;
 
 /// A node with a medium that is as fast as memory. One frame at a time is in flight to each peer.
 #[derive(Debug)]
-struct BenchNode<'a> {
-    raft: &'a mut Raft<'a>,
-    flusher: Flusher<'a>,
-    applier: Applier<'a>,
-    reader: Reader<'a>,
+struct BenchNode {
+    raft: &'static mut Raft<'static>,
+    flusher: Flusher<'static>,
+    applier: Applier<'static>,
+    reader: Reader<'static>,
     medium: Vec<u8>,
     records: Vec<u8>,
     /// The sum of the applied commands, see [`fold`].
@@ -30,8 +30,8 @@ struct BenchNode<'a> {
 
 /// A cluster whose nodes run one after the other.
 #[derive(Debug)]
-pub struct Cluster<'a> {
-    nodes: Vec<BenchNode<'a>>,
+pub struct Cluster {
+    nodes: Vec<BenchNode>,
     frame: Vec<u8>,
     now: Instant,
 }
@@ -78,27 +78,6 @@ impl Load {
     }
 }
 
-/// The memory of a cluster, with ring buffers of this size.
-#[derive(Debug)]
-pub struct ClusterMemoryOf<const UNITS: usize, const SLOTS: usize> {
-    rings: Vec<Storage<UNITS, SLOTS>>,
-    peers: Vec<Vec<Progress>>,
-}
-
-/// Clients may fill half of the ring, so it has space for twice 64 commands of 1024 bytes.
-pub type ClusterMemory = ClusterMemoryOf<32768, 1024>;
-
-impl<const UNITS: usize, const SLOTS: usize> ClusterMemoryOf<UNITS, SLOTS> {
-    /// Returns the memory for this number of nodes.
-    #[must_use]
-    pub fn new(nodes: usize) -> Self {
-        Self {
-            rings: (0..nodes).map(|_| Storage::new()).collect(),
-            peers: (0..nodes).map(|_| (1..nodes).map(|_| Progress::EMPTY).collect()).collect(),
-        }
-    }
-}
-
 /// Returns how many commands of this size a batch may have: as many as fit into a frame.
 #[must_use]
 pub const fn batch_size(bytes: usize) -> usize {
@@ -116,20 +95,16 @@ pub fn fold(sum: u64, command: &[u8]) -> u64 {
     rest.iter().fold(sum, |sum, byte| mix(sum, u64::from(*byte)))
 }
 
-impl<'a> Cluster<'a> {
-    /// Returns a cluster whose first node is the leader.
-    ///
-    /// # Panics
-    /// The node is not elected.
-    pub fn new<const UNITS: usize, const SLOTS: usize>(memory: &'a mut ClusterMemoryOf<UNITS, SLOTS>) -> Self {
-        let voters = NodeSet::first(memory.rings.len() as u32);
-        let nodes = voters.iter().zip(memory.rings.iter_mut().zip(&mut memory.peers));
-        let mut cluster = Self {
-            nodes: nodes.map(|(id, (ring, peers))| BenchNode::new(id, voters, ring, peers)).collect(),
-            frame: vec![0; FRAME],
-            now: Instant(0),
-        };
-        cluster.elect();
+impl Cluster {
+    /// Returns a cluster whose first node is the leader. Its memory is never freed.
+    pub fn new(nodes: u32) -> Self {
+        let voters = NodeSet::first(nodes);
+        let nodes = voters.iter().map(|id| BenchNode::new(id, voters)).collect();
+        // This is after the election timeout of the first node.
+        let mut cluster = Self { nodes, frame: vec![0; FRAME], now: Instant(10_000_000) };
+        cluster.nodes[0].raft.handle_timeout(cluster.now);
+        (0..SETTLE_ROUNDS).for_each(|_| cluster.round());
+        assert!(cluster.nodes[0].raft.status().committed > LogIndex(0), "the first node is not elected");
         cluster
     }
 
@@ -138,7 +113,7 @@ impl<'a> Cluster<'a> {
     ///
     /// # Panics
     /// The nodes have not applied the same commands.
-    pub fn replicate(&mut self, entries: u64, load: Load, command: &[u8]) {
+    pub fn replicate(mut self, entries: u64, load: Load, command: &[u8]) {
         let mut proposed = self.nodes[0].applier.applied();
         let last = proposed + entries;
         while let applied = self.nodes[0].applier.applied()
@@ -154,8 +129,8 @@ impl<'a> Cluster<'a> {
             }
             self.round();
         }
-        let expected = (last, self.nodes[0].sum);
-        let agree = |node: &BenchNode<'_>| (node.applier.applied(), node.sum) == expected;
+        let expected = (last, entries, self.nodes[0].sum);
+        let agree = |node: &BenchNode| (node.applier.applied(), node.commands, node.sum) == expected;
         for _ in 0..SETTLE_ROUNDS {
             if self.nodes.iter().all(agree) {
                 return;
@@ -165,50 +140,21 @@ impl<'a> Cluster<'a> {
         panic!("a node has not applied {expected:?}");
     }
 
-    /// Proposes a command at the leader.
-    ///
-    /// # Panics
-    /// The leader refuses it.
-    pub fn propose(&mut self, command: &[u8]) {
+    fn propose(&mut self, command: &[u8]) {
         self.nodes[0].raft.propose(self.now, command).expect("the log has space");
     }
 
     /// Proposes commands of the same size at the leader, in batches.
-    ///
-    /// # Panics
-    /// The leader refuses them.
-    pub fn propose_all(&mut self, commands: &[&[u8]]) {
+    fn propose_all(&mut self, commands: &[&[u8]]) {
         let size = commands.first().map_or(1, |command| batch_size(command.len()));
         for batch in commands.chunks(size) {
             self.nodes[0].raft.propose_all(self.now, batch).expect("the log has space");
         }
     }
 
-    /// Returns for each node how many commands it has applied, and their sum.
-    pub fn applied(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.nodes.iter().map(|node| (node.commands, node.sum))
-    }
-
-    /// Fires the election timeout of the first node.
-    fn elect(&mut self) {
-        self.now = Instant(10_000_000);
-        self.nodes[0].raft.handle_timeout(self.now);
-        self.settle();
-        assert!(self.nodes[0].raft.status().committed > LogIndex(0), "the first node is not elected");
-    }
-
-    fn settle(&mut self) {
-        for _ in 0..SETTLE_ROUNDS {
-            self.round();
-        }
-    }
-
     /// Runs the tasks of all nodes once: the leader's replicators, the log writers, the followers'
     /// replicators, the applications.
-    ///
-    /// # Panics
-    /// A node refuses a frame.
-    pub fn round(&mut self) {
+    fn round(&mut self) {
         let (leader, followers) = self.nodes.split_first_mut().expect("a leader");
         leader.replicate(self.now, &mut self.frame, followers);
         leader.write(self.now);
@@ -221,33 +167,20 @@ impl<'a> Cluster<'a> {
     }
 }
 
-impl<'a> BenchNode<'a> {
-    fn new<const UNITS: usize, const SLOTS: usize>(
-        id: NodeId,
-        voters: NodeSet,
-        ring: &'a mut Storage<UNITS, SLOTS>,
-        peers: &'a mut [Progress],
-    ) -> Self {
+impl BenchNode {
+    fn new(id: NodeId, voters: NodeSet) -> Self {
         let config = Config::new(id, CLUSTER, voters);
-        let ring = ring.split(Origin::default(), Checksum::new(CLUSTER.0, DEFAULT_CRC32C));
+        // Clients may fill half of the ring, so it has space for twice 64 commands of 1024 bytes.
+        let storage = Box::leak(Box::new(Storage::<32768, 1024>::new()));
+        let Handles { writer, flusher, applier, reader } =
+            storage.split(Origin::default(), Checksum::new(CLUSTER.0, DEFAULT_CRC32C));
         // The log is empty, and there is nothing to recover.
-        let recovered = Recovered {
-            hard: HardState { is_voter: true, ..HardState::default() },
-            bootstrap_id: 1,
-            ..Recovered::default()
-        };
-        let place = Box::leak(Box::new(Late::Empty));
-        let raft = Raft::new(place, config, FRAME, recovered, ring.writer, peers, Instant(0)).expect("configuration");
-        Self {
-            raft,
-            flusher: ring.flusher,
-            applier: ring.applier,
-            reader: ring.reader,
-            medium: vec![0; FRAME],
-            records: vec![0; FRAME],
-            sum: 0,
-            commands: 0,
-        }
+        let hard = HardState { is_voter: true, ..HardState::default() };
+        let recovered = Recovered { hard, bootstrap_id: 1, ..Recovered::default() };
+        let (place, peers) = (Box::leak(Box::new(Late::Empty)), (1..voters.len()).map(|_| Progress::EMPTY));
+        let raft = Raft::new(place, config, FRAME, recovered, writer, Vec::from_iter(peers).leak(), Instant(0));
+        let (medium, records) = (vec![0; FRAME], vec![0; FRAME]);
+        Self { raft: raft.expect("configuration"), flusher, applier, reader, medium, records, sum: 0, commands: 0 }
     }
 
     /// The work of the receiver task.

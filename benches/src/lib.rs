@@ -1,5 +1,4 @@
-//! What several benchmarks share: a cluster of cores, an executor, and the page of results.
+//! What several benchmarks share: a cluster of cores, and an executor.
 
 pub mod cluster;
 pub mod executor;
-pub mod results;

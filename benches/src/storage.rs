@@ -7,8 +7,8 @@ use quoring::store::LogStore;
 use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
 use quoring::store::paged::{Layout, Owner, PagedLog};
-use quoring_benches::results::{figure, publish, row};
 use quoring_core::{ClusterId, LogIndex, NodeId, Recovery};
+use quoring_results::{figure, publish, row};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
 
 const CLUSTER: ClusterId = ClusterId(7);

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quoring_benches::results::{figure, row};
+use quoring_results::{figure, row};
 
 use crate::callgrind::Counts;
 

@@ -33,10 +33,8 @@ impl Counts {
         let message = profile.split("# callgrind format").next().unwrap_or_default();
         ensure!(output.status.success(), "`{program} {arguments}` has failed: {message}");
         let counts = Self { printed: String::from_utf8(output.stdout)?, ..Self::parse(&profile) };
-        ensure!(
-            profile.contains(&format!("totals: {}\n", counts.total())),
-            "the profile of {program} is not understood"
-        );
+        let totals = format!("totals: {}\n", counts.total());
+        ensure!(profile.contains(&totals), "the profile of {program} is not understood");
         Ok(counts)
     }
 

@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use quoring_benches::cluster::{Load, fold};
-use quoring_benches::results::{self, figure, publish, row};
+use quoring_results::{figure, number, publish, row};
 
 use crate::callgrind::{Counts, LONG_RUN};
 
@@ -13,10 +13,8 @@ const HEAD: [&str; 10] =
 
 /// Each peer is `NAME=PROGRAM`. The program takes `LOAD COMMANDS BYTES`, and prints its [`sum`].
 pub(crate) fn run<'a>(counted: impl Iterator<Item = &'a str>) -> Result<()> {
-    let [_, table, _] = results::read("instructions")?;
-    let lines = table.lines().skip(2).filter(|line| !line.contains("Quoring") && !line.contains("hash"));
-    let mut peers: Vec<_> =
-        lines.map(|line| line.trim_matches(['|', ' ']).split(" | ").map(String::from).collect::<Vec<_>>()).collect();
+    let mut peers = quoring_results::read("instructions")?;
+    peers.retain(|row| !row[0].contains("Quoring") && !row[0].contains("hash"));
     for peer in counted {
         let (name, command) = peer.split_once('=').context("a peer is NAME=PROGRAM")?;
         let (program, options) = command.split_once(' ').unwrap_or((command, ""));
@@ -27,7 +25,6 @@ pub(crate) fn run<'a>(counted: impl Iterator<Item = &'a str>) -> Result<()> {
         peers.retain(|row| row[0].split(' ').next() != name.split(' ').next());
         peers.push(cells(name, &runs));
     }
-    let number = |cell: &String| cell.replace(',', "").parse().unwrap_or(f64::NAN);
     peers.sort_by_key(|row| number(&row[1]) as u64);
 
     let (core, whole, hash) =

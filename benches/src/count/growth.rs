@@ -4,7 +4,7 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Mutex;
 
 use anyhow::{Result, ensure};
-use quoring_benches::results::{figure, publish, row};
+use quoring_results::{figure, publish, row};
 
 use crate::callgrind::Counts;
 
@@ -16,12 +16,7 @@ const CHECKS: [Check; 7] = [
     ("sessions; per command", [8, 64, 640], |sessions| whole_nodes("sessions", sessions), 1.2),
     ("clients that read; per read", [1, 8, 64], |clients| whole_nodes("reads", clients), 1.2),
     ("nodes; per command and node", [3, 15, 31], |nodes| Ok(core(nodes)? / nodes as f64), 1.5),
-    (
-        "nodes; per command, for the last follower",
-        [5, 15, 31],
-        |nodes| Ok((core(nodes)? - core(nodes - 2)?) / 2.0),
-        1.2,
-    ),
+    ("nodes; per command, for the last follower", [5, 15, 31], |all| Ok((core(all)? - core(all - 2)?) / 2.0), 1.2),
     // Two nodes save it.
     ("KiB of a snapshot; per byte that is saved", [4, 64, 1024], |size| Ok(snapshot("saved", size)? / 2.0), 1.2),
     ("the same; sent to a follower", [4, 64, 1024], |size| Ok(snapshot("sent", size)? - snapshot("saved", size)?), 1.2),

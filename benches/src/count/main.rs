@@ -10,7 +10,7 @@ use std::hint::black_box;
 
 use anyhow::{Result, bail};
 use quoring_benches::cluster::{Load, fold};
-use quoring_benches::results::{figure, publish, row};
+use quoring_results::{figure, publish, row};
 
 use crate::callgrind::Counts;
 

@@ -48,12 +48,6 @@ impl Answer {
             _ => bail!("`{text}` is not an answer"),
         })
     }
-
-    /// Returns the status, or an error for any other answer.
-    pub fn status(self) -> Result<Status> {
-        let Self::Status(status) = self else { bail!("{self:?} as answer to `status`") };
-        Ok(status)
-    }
 }
 
 /// The status of a node. Most fields are those of `quoring::Status`.

@@ -24,14 +24,6 @@ impl Board {
         let mut qemu = Qemu::start(QEMU_ARM, image, &devices, &[&flash.machine(), options].concat())?;
         Ok(Self { line: Line::new(qemu.accept(&line)?)?, cable: qemu.accept(&cable)?, qemu })
     }
-
-    /// Waits until the node has started and answers requests.
-    pub fn ready(&mut self) -> Result<()> {
-        match self.line.wait()? {
-            Message::Ready(_) => Ok(()),
-            other => bail!("the node does not start: {other:?}"),
-        }
-    }
 }
 
 /// Bytes that are erased in new flash, more than a board uses.

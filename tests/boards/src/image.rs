@@ -9,6 +9,7 @@ use crate::*;
 
 /// An ELF file for a 32-bit core, with debug information in the DWARF format.
 pub struct Image {
+    pub(crate) path: PathBuf,
     pub(crate) file: object::File<'static>,
     debug: addr2line::Context<EndianSlice<'static, LittleEndian>>,
     /// The folder of the project, as paths in debug information begin.
@@ -64,7 +65,8 @@ impl Image {
         let bytes = std::fs::read(path).with_context(|| format!("the image {}", path.display()))?;
         let file = object::File::parse(&*bytes.leak())?;
         let dwarf = Dwarf::load(|id| anyhow::Ok(EndianSlice::new(section(&file, id.name()), LittleEndian)))?;
-        Ok(Self { file, debug: addr2line::Context::from_dwarf(dwarf)?, root: setup::source("").canonicalize()? })
+        let debug = addr2line::Context::from_dwarf(dwarf)?;
+        Ok(Self { path: path.into(), file, debug, root: setup::source("").canonicalize()? })
     }
 
     pub fn sizes(&self) -> Sizes {
@@ -87,11 +89,6 @@ impl Image {
         let named = self.file.symbols().filter(|symbol| name_of(symbol).rsplit("::").next() == Some(name));
         let symbol = named.max_by_key(ObjectSymbol::size).with_context(|| format!("no `{name}` in the image"))?;
         Ok((symbol.address(), symbol.size()))
-    }
-
-    /// Returns the bytes of flash at an address.
-    pub fn read<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
-        self.loaded().find_map(|section| section.data_range(address, N as u64).ok()??.try_into().ok())
     }
 
     /// Returns the addresses of all interrupt and exception handlers.
@@ -134,7 +131,7 @@ impl Image {
     }
 
     /// Returns the sections that occupy memory of the chip.
-    pub(crate) fn loaded(&self) -> impl Iterator<Item = Section<'static, '_>> {
+    fn loaded(&self) -> impl Iterator<Item = Section<'static, '_>> {
         let is_loaded =
             |flags| matches!(flags, SectionFlags::Elf { sh_flags, .. } if sh_flags.contains(elf::SHF_ALLOC));
         self.file.sections().filter(move |section| is_loaded(section.flags()))

@@ -17,6 +17,7 @@ mod answer;
 mod board;
 pub mod c;
 mod cluster;
+mod disassembly;
 mod firmware;
 mod history;
 mod image;
@@ -48,5 +49,5 @@ use tempfile::{NamedTempFile, TempDir};
 
 pub use self::switch::{Faults, Switch};
 use self::wait::TIMEOUT;
-pub use self::{answer::*, board::*, cluster::*, firmware::*, history::*, image::*, line::*, lockstep::*};
-pub use self::{microbit::*, output::*, panics::*, probe::*, qemu::*, serial::*};
+pub use self::{answer::*, board::*, cluster::*, disassembly::*, firmware::*, history::*, image::*, line::*};
+pub use self::{lockstep::*, microbit::*, output::*, panics::*, probe::*, qemu::*};

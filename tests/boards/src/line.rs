@@ -20,12 +20,14 @@ pub struct Line {
     received: Vec<u8>,
     /// The number of the last request.
     id: u32,
+    /// Whether the board has ended.
+    pub is_closed: bool,
 }
 
 impl Line {
     pub fn new(stream: UnixStream) -> Result<Self> {
         stream.set_nonblocking(true)?;
-        Ok(Self { stream: BufReader::new(stream), received: Vec::new(), id: 0 })
+        Ok(Self { stream: BufReader::new(stream), received: Vec::new(), id: 0, is_closed: false })
     }
 
     /// Sends a request without waiting for the answer.
@@ -33,25 +35,33 @@ impl Line {
         self.id += 1;
         let line = format!("{} {request}\n", self.id);
         // A socket buffers kilobytes, and it holds one line at a time, so this never blocks.
-        self.stream.get_mut().write_all(line.as_bytes()).with_context(|| format!("cannot send `{request}`"))
+        let sent = self.stream.get_mut().write_all(line.as_bytes()).inspect_err(|_| self.is_closed = true);
+        sent.with_context(|| format!("cannot send `{request}`"))
     }
 
     /// Returns the next message if there is one.
     pub fn receive(&mut self) -> Result<Option<Message>> {
-        match self.stream.read_until(b'\n', &mut self.received) {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(None),
-            read => read.context("the board has ended")?,
-        };
+        if self.stream.read_until(b'\n', &mut self.received).is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
+            return Ok(None);
+        }
         let line = String::from_utf8_lossy(&std::mem::take(&mut self.received)).into_owned();
-        ensure!(line.ends_with('\n'), "the board is gone; its last message is `{line}`");
+        self.is_closed = !line.ends_with('\n');
+        ensure!(!self.is_closed, "the board is gone; its last message is `{line}`");
         self.parse(line.trim_end()).map(Some).with_context(|| format!("the board sent `{}`", line.trim_end()))
     }
 
-    pub fn wait(&mut self) -> Result<Message> {
+    fn wait(&mut self) -> Result<Message> {
         wait::until("the board sends a message", || match self.receive()? {
             None => wait::readable([self.as_fd()], Duration::from_secs(1)).map(|()| None),
             message => Ok(message),
         })
+    }
+
+    /// Waits until this node has started and answers requests.
+    pub fn ready(&mut self, node: u8) -> Result<()> {
+        let message = self.wait()?;
+        ensure!(message == Message::Ready(node), "node {node} does not start: {message:?}");
+        Ok(())
     }
 
     /// Sends a request and waits for its answer.
@@ -61,6 +71,29 @@ impl Line {
             Message::Answer(answer) => Ok(answer),
             other => bail!("{other:?} as answer to `{request}`"),
         }
+    }
+
+    /// Writes a new value to a register. Returns whether it is acknowledged.
+    pub fn put(&mut self, key: u8, history: &mut History) -> Result<bool> {
+        let put = history.put(key);
+        history.written(put, &self.ask(&put.request())?)
+    }
+
+    /// Reads a register. Returns whether the answer is a value.
+    pub fn get(&mut self, key: u8, history: &mut History) -> Result<bool> {
+        let get = history.get(key);
+        history.read(get, &self.ask(&get.request())?)
+    }
+
+    /// Reads a register until the answer is a value.
+    pub fn read_back(&mut self, key: u8, history: &mut History) -> Result<()> {
+        wait::until("a register is read", || Ok(self.get(key, history)?.then_some(())))
+    }
+
+    pub fn status(&mut self, history: &mut History) -> Result<Status> {
+        let answer = self.ask("status")?;
+        let Answer::Status(status) = answer else { bail!("{answer:?} as answer to `status`") };
+        history.status(&status).map(|()| status)
     }
 
     fn parse(&self, line: &str) -> Result<Message> {

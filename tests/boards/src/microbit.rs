@@ -26,20 +26,21 @@ pub const SHARED: Firmware = Firmware::MICROBIT.with("paint-stack,witness").unme
 /// of all boards.
 #[derive(Debug)]
 pub struct MicrobitCluster {
-    pub switch: SerialSwitch,
+    pub switch: Switch,
     boards: Vec<Microbit>,
     /// The image of the witness, if there is one.
     witness: Option<PathBuf>,
     history: History,
-    id: u32,
 }
 
 #[derive(Debug)]
 struct Microbit {
     qemu: Qemu,
-    /// A witness has no client to tell that it has started, and counts as ready.
-    is_ready: bool,
+    /// A witness has no client, and leaves its line alone.
+    line: Line,
     is_witness: bool,
+    /// Whether its client has not heard yet that it has started.
+    is_starting: bool,
     /// Whether the client and the other boards cannot reach it.
     is_lost: bool,
     _identity: NamedTempFile,
@@ -73,10 +74,10 @@ impl MicrobitCluster {
         let firmware = if setup::is_long() { Firmware::MICROBIT.with(features) } else { SHARED };
         let Some(image) = firmware.for_test()? else { return Ok(None) };
         let image = |node| witness.as_ref().filter(|_| node == WITNESS).unwrap_or(&image);
-        let start = |node| Microbit::start(image(node), node, witness.as_ref().map(|_| WITNESS));
-        let (boards, lines) = (0..3).map(start).collect::<Result<_>>()?;
-        let mut cluster =
-            Self { switch: SerialSwitch::new(lines, seed)?, boards, witness, history: History::default(), id: 0 };
+        let switch = Switch::new(seed);
+        let start = |node| Microbit::start(image(node), node, witness.as_ref().map(|_| WITNESS), &switch);
+        let boards = (0..3).map(start).collect::<Result<_>>()?;
+        let mut cluster = Self { switch, boards, witness, history: History::default() };
         cluster.wait_for_boards()?;
         // A new voter must first hear all others.
         cluster.until("all may vote", |statuses| statuses.iter().all(|status| !status.is_recovering).then_some(()))?;
@@ -92,14 +93,13 @@ impl MicrobitCluster {
 
     fn restart(&mut self, node: usize) -> Result<()> {
         self.history.restart(node as u8);
-        self.boards[node].is_ready = self.boards[node].is_witness;
+        self.boards[node].is_starting = true;
         self.boards[node].qemu.order("system_reset")
     }
 
     /// Loses a board until it is [restored](Self::restore).
     pub fn lose(&mut self, node: usize, loss: Loss) -> Result<()> {
-        self.switch.connect(node, false);
-        self.boards[node].is_lost = true;
+        self.set_lost(node, true);
         match loss {
             Loss::Stopped => self.boards[node].qemu.order("stop"),
             Loss::Off => self.boards[node].qemu.order("stop").and_then(|()| self.restart(node)),
@@ -109,17 +109,21 @@ impl MicrobitCluster {
 
     /// Brings back a board, and waits until it has started if it was off.
     pub fn restore(&mut self, node: usize) -> Result<()> {
-        self.boards[node].is_lost = false;
         self.boards[node].qemu.order("cont")?;
-        self.switch.connect(node, true);
+        self.set_lost(node, false);
         self.wait_for_boards()
+    }
+
+    fn set_lost(&mut self, node: usize, is_lost: bool) {
+        self.boards[node].is_lost = is_lost;
+        self.switch.isolate(&Vec::from_iter((0..3).filter(|&node| self.boards[node].is_lost)));
     }
 
     /// Puts a new board with erased flash in the place of the witness.
     pub fn replace_witness(&mut self) -> Result<()> {
-        let (board, line) = Microbit::start(self.witness.as_ref().context("no witness")?, WITNESS, Some(WITNESS))?;
-        self.boards[WITNESS] = board;
-        self.switch.replace(WITNESS, line)
+        let image = self.witness.as_ref().context("no witness")?;
+        self.boards[WITNESS] = Microbit::start(image, WITNESS, Some(WITNESS), &self.switch)?;
+        Ok(())
     }
 
     /// Waits until the cluster survives the loss of any board: the witness is not blank, and both
@@ -153,9 +157,8 @@ impl MicrobitCluster {
     pub fn until<T>(&mut self, what: &str, find: impl Fn(&[Status]) -> Option<T>) -> Result<T> {
         let mut statuses = Vec::new();
         let found = wait::until(what, || {
-            statuses =
-                self.running().into_iter().map(|node| self.ask(node, "status")?.status()).collect::<Result<_>>()?;
-            statuses.iter().try_for_each(|status| self.history.status(status))?;
+            let running = self.boards.iter_mut().filter(|board| board.answers());
+            statuses = running.map(|board| board.line.status(&mut self.history)).collect::<Result<_>>()?;
             Ok(find(&statuses))
         });
         found.with_context(|| format!("{statuses:?}"))
@@ -178,37 +181,25 @@ impl MicrobitCluster {
 
     /// Writes a new value to a register through this board. Returns whether it was acknowledged.
     pub fn try_put(&mut self, node: usize, key: u8) -> Result<bool> {
-        let put = self.history.put(key);
-        let answer = self.ask(node, &put.request())?;
-        self.history.written(put, &answer)
+        self.boards[node].line.put(key, &mut self.history)
     }
 
     /// Reads each register from each running board, when they agree.
     pub fn read_back(&mut self) -> Result<()> {
         self.agree()?;
-        for (node, key) in self.running().into_iter().flat_map(|node| (0..REGISTERS).map(move |key| (node, key))) {
-            wait::until("a register is read", || Ok(self.try_get(node, key)?.then_some(())))?;
+        for Microbit { line, .. } in self.boards.iter_mut().filter(|board| board.answers()) {
+            (0..REGISTERS).try_for_each(|key| line.read_back(key, &mut self.history))?;
         }
         Ok(())
     }
 
     /// Reads a register from a board. Returns whether it answered with a value.
     pub fn try_get(&mut self, node: usize, key: u8) -> Result<bool> {
-        let get = self.history.get(key);
-        let answer = self.ask(node, &get.request())?;
-        self.history.read(get, &answer)
+        self.boards[node].line.get(key, &mut self.history)
     }
 
-    /// Sends a request to a board and returns the answer.
-    pub fn ask(&mut self, node: usize, request: &str) -> Result<Answer> {
-        self.id += 1;
-        let prefix = format!("{} ", self.id);
-        self.switch.send_text(node, &format!("{prefix}{request}\n"));
-        wait::until(&format!("board {node} answers {request}"), || {
-            // There may still be answers from before a reset.
-            let answer = self.pump()?.into_iter().find(|(from, text)| *from == node && text.starts_with(&prefix));
-            answer.map(|(_, text)| Answer::parse(text[prefix.len()..].trim_end())).transpose()
-        })
+    pub fn line(&mut self, node: usize) -> &mut Line {
+        &mut self.boards[node].line
     }
 
     /// Returns how many bytes of a board's RAM were never used. The stack was painted at the start,
@@ -218,47 +209,31 @@ impl MicrobitCluster {
         Ok(memory.as_chunks().0.split(|word| *word != [0xCC; 4]).map(<[_]>::len).max().unwrap_or_default() as u64 * 4)
     }
 
-    /// Returns the boards with a client that can be reached.
-    fn running(&self) -> Vec<usize> {
-        (0..self.boards.len()).filter(|&node| !self.boards[node].is_lost && !self.boards[node].is_witness).collect()
-    }
-
     fn wait_for_boards(&mut self) -> Result<()> {
-        wait::until("boards start", || {
-            let are_ready = self.boards.iter().all(|board| board.is_ready || board.is_lost);
-            if are_ready { Ok(Some(())) } else { self.pump().map(|_| None) }
-        })
-    }
-
-    /// Moves frames, and notes which boards have started.
-    fn pump(&mut self) -> Result<Vec<(usize, String)>> {
-        // If QEMU has ended, its own message explains more.
-        let explain = |error| self.boards.iter_mut().try_for_each(|board| board.qemu.alive()).and(Err(error));
-        let answers = self.switch.pump().or_else(explain)?;
-        for (node, text) in &answers {
-            match text.trim_end().strip_prefix("0 ").and_then(|text| text.split_once(' ')) {
-                Some(("ready", number)) => {
-                    ensure!(*number == node.to_string(), "board {node} says that it is node {number}");
-                    self.boards[*node].is_ready = true;
-                }
-                Some(_) => bail!("board {node} says: {text}"),
-                None => {}
-            }
+        for (board, node) in self.boards.iter_mut().zip(0..).filter(|(board, _)| board.answers() && board.is_starting) {
+            // If QEMU has ended, its own message explains more.
+            board.line.ready(node).or_else(|error| board.qemu.alive().and(Err(error)))?;
+            board.is_starting = false;
         }
-        Ok(answers)
+        Ok(())
     }
 }
 
 impl Microbit {
-    /// Starts a board on erased flash. Returns it with its serial line.
-    fn start(image: &Path, node: usize, witness: Option<usize>) -> Result<(Self, UnixStream)> {
+    /// Starts a board on erased flash.
+    fn start(image: &Path, node: usize, witness: Option<usize>, switch: &Switch) -> Result<Self> {
         let (identity, socket) = (NamedTempFile::new()?, Socket::new()?);
         let words = [node as u32, 0b111, witness.map_or(u32::MAX, |witness| witness as u32)];
         fs::write(&identity, words.map(u32::to_le_bytes).concat())?;
         let loader = format!("-device loader,addr={IDENTITY:#x},force-raw=on,file={}", identity.path().display());
-        let mut qemu =
-            Qemu::start(QEMU_ARM, image, &["-M microbit", "-serial chardev:line"], &[loader, socket.chardev("line")])?;
-        let (line, is_witness) = (qemu.accept(&socket)?, witness == Some(node));
-        Ok((Self { qemu, is_ready: is_witness, is_witness, is_lost: false, _identity: identity }, line))
+        let devices = ["-M microbit", "-serial chardev:line", &socket.chardev("line"), &loader];
+        let mut qemu = Qemu::start(QEMU_ARM, image, &devices, &[])?;
+        let (line, is_witness) = (serial::plug(switch, node as u8, qemu.accept(&socket)?)?, witness == Some(node));
+        Ok(Self { qemu, line, is_witness, is_starting: true, is_lost: false, _identity: identity })
+    }
+
+    /// Returns whether it has a client that can be reached.
+    const fn answers(&self) -> bool {
+        !self.is_lost && !self.is_witness
     }
 }

@@ -13,11 +13,8 @@
 //! that of a `dyn` trait, counts where it is defined. And of several functions with equal code, the
 //! linker keeps one, which counts for its own part only.
 
-mod thumb;
+use object::{Object, ObjectSymbol, SymbolKind};
 
-use object::{Object, ObjectSection, ObjectSymbol, SectionKind, SymbolKind};
-
-use self::thumb::Operand;
 use crate::image::name_of;
 use crate::*;
 
@@ -53,7 +50,7 @@ impl Image {
 
     /// Returns the calls that lead to the panic handler.
     pub fn panicking_calls(&self) -> Result<Vec<Call>> {
-        let (functions, references) = (self.functions(), self.references()?);
+        let (functions, references) = (self.functions(), Disassembly::of(self)?.references());
         let mut leading: Vec<_> = functions.iter().filter(|(_, it)| it.panics).map(|(start, _)| *start).collect();
         ensure!(!leading.is_empty(), "the image has no panic handler");
         let (mut seen, mut calls) = (BTreeSet::new(), Vec::new());
@@ -95,30 +92,5 @@ impl Image {
             functions.entry(start).or_insert(Function { end: start + symbol.size(), name, panics }).panics |= panics;
         }
         functions
-    }
-
-    /// Returns the address of each instruction that may refer to a function, with that address.
-    fn references(&self) -> Result<Vec<(u64, u64)>> {
-        // The lowest bit of a function pointer is 1 for Thumb code.
-        let pointer = |value: u32| (value & 1 == 1).then_some(value & !1);
-        let target = |operand| match operand {
-            Operand::Branch(target) => Some(target),
-            Operand::Value(value) => pointer(value),
-            Operand::Word(at) => pointer(u32::from_le_bytes(self.read(at.into())?)),
-        };
-        let mut references = Vec::new();
-        for section in self.loaded().filter(|section| section.kind() == SectionKind::Text) {
-            // The symbols `$t` and `$d` mark where code and data begin.
-            let symbols = self.file.symbols().filter(|symbol| symbol.section_index() == Some(section.index()));
-            let marks = symbols.filter_map(|symbol| Some((symbol.address(), symbol.name().ok()?.strip_prefix('$')?)));
-            let mut marks: Vec<_> = marks.chain([(section.address() + section.size(), "d")]).collect();
-            marks.sort_unstable();
-            for run in marks.windows(2).filter(|run| run[0].1.starts_with('t')) {
-                let code = section.data_range(run[0].0, run[1].0 - run[0].0)?.unwrap_or_default();
-                let operands = thumb::decode(run[0].0 as u32, code).into_iter();
-                references.extend(operands.filter_map(|(at, operand)| Some((at.into(), target(operand)?.into()))));
-            }
-        }
-        Ok(references)
     }
 }

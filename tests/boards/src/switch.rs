@@ -1,10 +1,11 @@
-//! An Ethernet switch between boards. It speaks the protocol of QEMU's option `-netdev stream`:
-//! each frame follows its length in 4 bytes, big-endian.
+//! A switch between boards, with faults. It never waits for a board: frames are queued, and lost
+//! if the queue is full.
 //!
-//! The last byte of an Ethernet address is the number of the port, and broadcasts go to all other
-//! ports. The switch never waits for a board: frames are queued, and lost if the queue is full.
+//! An Ethernet cable has the protocol of QEMU's option `-netdev stream`: each frame follows its
+//! length in 4 bytes, big-endian. The last byte of an address is the number of the port, and
+//! broadcasts go to all other ports.
 
-use std::io::{self};
+use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -22,6 +23,10 @@ pub struct Faults {
     pub corrupted: u32,
     /// Frames that the next one overtakes.
     pub reordered: u32,
+    /// Frames whose end is missing.
+    pub truncated: u32,
+    /// Frames with up to 20 random bytes before them.
+    pub noisy: u32,
     /// The largest delay. It does not change the order of frames.
     pub delay: Duration,
 }
@@ -39,8 +44,15 @@ struct State {
     /// The senders and receivers that are not connected.
     cut: BTreeSet<(usize, usize)>,
     faults: Faults,
-    counts: [u64; 4],
+    /// How often each fault has occurred, in the order of [`Faults::rates`].
+    counts: [u64; 6],
     rng: Rng,
+}
+
+impl Faults {
+    const fn rates(&self) -> [u32; 6] {
+        [self.lost, self.duplicated, self.corrupted, self.reordered, self.truncated, self.noisy]
+    }
 }
 
 impl Switch {
@@ -49,30 +61,37 @@ impl Switch {
         Self(Arc::new(Mutex::new(State { rng: Rng::with_seed(seed), ..State::default() })))
     }
 
-    /// Plugs the cable of a board into a port, in the place of any other one.
+    /// Plugs the Ethernet cable of a board into a port, in the place of any other one.
     pub fn plug(&self, port: usize, cable: &UnixStream) -> Result<()> {
-        let (queue, queued) = sync_channel(QUEUE);
-        self.state().ports.insert(port, queue);
-        let (switch, received, mut cable) = (self.clone(), frames(cable)?, cable.try_clone()?);
+        let (switch, received, cable) = (self.clone(), frames(cable)?, cable.try_clone()?);
+        self.attach(port, move |frame| write_frame(&cable, frame));
         std::thread::spawn(move || received.for_each(|frame| switch.send(port, &frame)));
-        std::thread::spawn(move || {
-            queued.iter().try_for_each(|(due, frame)| {
-                std::thread::sleep(due.saturating_duration_since(Instant::now()));
-                write_frame(&mut cable, &frame)
-            })
-        });
         Ok(())
     }
 
-    /// Forwards a frame that has arrived at a port.
+    /// Passes the frames for a port to `write` from now on, until that fails.
+    pub(crate) fn attach(&self, port: usize, mut write: impl FnMut(&[u8]) -> io::Result<()> + Send + 'static) {
+        let (queue, queued) = sync_channel(QUEUE);
+        self.state().ports.insert(port, queue);
+        std::thread::spawn(move || {
+            queued.iter().try_for_each(|(due, frame)| {
+                std::thread::sleep(due.saturating_duration_since(Instant::now()));
+                write(&frame)
+            })
+        });
+    }
+
+    /// Forwards an Ethernet frame that has arrived at a port.
     pub fn send(&self, from: usize, frame: &[u8]) {
         let &[first, _, _, _, _, last, ..] = frame else { return };
+        let ports = if first & 1 == 1 { self.state().ports.keys().copied().collect() } else { vec![last.into()] };
+        ports.into_iter().for_each(|to| self.forward(from, to, frame.to_vec()));
+    }
+
+    pub(crate) fn forward(&self, from: usize, to: usize, frame: Vec<u8>) {
         let mut state = self.state();
-        let goes_to = |to: &usize| *to != from && (first & 1 == 1 || *to == usize::from(last));
-        for to in Vec::from_iter(state.ports.keys().copied().filter(goes_to)) {
-            if !state.cut.contains(&(from, to)) {
-                state.deliver(to, frame.to_vec());
-            }
+        if to != from && state.ports.contains_key(&to) && !state.cut.contains(&(from, to)) {
+            state.deliver(to, frame);
         }
     }
 
@@ -98,9 +117,10 @@ impl Switch {
         self.set_faults(Faults::default());
     }
 
-    /// Returns how often the rarest of the four faults has occurred.
+    /// Returns how often the rarest of the current faults has occurred.
     pub fn rarest_fault(&self) -> u64 {
-        self.state().counts.into_iter().min().unwrap_or_default()
+        let State { counts, faults, .. } = *self.state();
+        counts.into_iter().zip(faults.rates()).filter(|(_, rate)| *rate > 0).min().unwrap_or_default().0
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -112,14 +132,19 @@ impl State {
     /// Applies random faults to a frame, and queues it.
     fn deliver(&mut self, to: usize, mut frame: Vec<u8>) {
         let Self { ports, held, faults, counts, rng, .. } = self;
-        let drawn =
-            [faults.lost, faults.duplicated, faults.corrupted, faults.reordered].map(|rate| rng.u32(..1000) < rate);
+        let drawn = faults.rates().map(|rate| rng.u32(..1000) < rate);
         counts.iter_mut().zip(drawn).for_each(|(count, occurs)| *count += u64::from(occurs));
-        let [false, is_duplicated, is_corrupted, is_reordered] = drawn else { return };
+        let [false, is_duplicated, is_corrupted, is_reordered, is_truncated, is_noisy] = drawn else { return };
         let copy = is_duplicated.then(|| frame.clone());
         for _ in 0..if is_corrupted { rng.usize(1..=3) } else { 0 } {
             let byte = rng.usize(..frame.len());
             frame[byte] ^= 1 << rng.u32(..8);
+        }
+        if is_truncated {
+            frame.truncate(rng.usize(..frame.len()));
+        }
+        if is_noisy {
+            frame.splice(0..0, (0..rng.usize(1..=20)).map(|_| rng.u8(..)));
         }
         let frames = if is_reordered { [held.insert(to, frame), None] } else { [Some(frame), held.remove(&to)] };
         for frame in frames.into_iter().chain([copy]).flatten() {

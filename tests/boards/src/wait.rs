@@ -23,11 +23,7 @@ pub fn until<T>(what: &str, mut attempt: impl FnMut() -> Result<Option<T>>) -> R
 
 /// Waits until a socket has data or the time is over. A signal ends the wait early.
 pub(crate) fn readable<'a>(sockets: impl IntoIterator<Item = BorrowedFd<'a>>, timeout: Duration) -> Result<()> {
-    any(sockets.into_iter().map(|socket| PollFd::from_borrowed_fd(socket, PollFlags::IN)).collect(), timeout)
-}
-
-/// Waits for one of the events or until the time is over. A signal ends the wait early.
-pub(crate) fn any(mut polled: Vec<PollFd<'_>>, timeout: Duration) -> Result<()> {
+    let mut polled = Vec::from_iter(sockets.into_iter().map(|socket| PollFd::from_borrowed_fd(socket, PollFlags::IN)));
     match poll(&mut polled, Some(&Timespec::try_from(timeout)?)) {
         Ok(_) | Err(Errno::INTR) => Ok(()),
         Err(error) => Err(error).context("cannot wait for sockets"),

@@ -31,13 +31,13 @@ fn three_boards_commit_and_read_all_registers() -> Result<()> {
 #[test]
 fn faulty_lines_lose_no_command() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(3)? else { return Ok(()) };
-    cluster.switch.faults = LineFaults { lost: 50, damaged: 40, cut: 30, noise_before: 40 };
+    cluster.switch.set_faults(Faults { lost: 50, corrupted: 40, truncated: 30, noisy: 40, ..Faults::default() });
     cluster.put(keys(60))?;
     let leader = cluster.leader()?;
     cluster.reset(&[(leader + 1) % 3])?;
     cluster.put(keys(20))?;
-    ensure!(cluster.switch.faulty > 20, "there were hardly any faults");
-    cluster.switch.faults = LineFaults::default();
+    ensure!(cluster.switch.rarest_fault() > 4, "there were hardly any faults");
+    cluster.switch.heal();
     cluster.read_back()
 }
 
@@ -48,13 +48,13 @@ fn a_disconnected_or_stopped_leader_is_replaced() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(4)? else { return Ok(()) };
     cluster.put(0..10)?;
     let first = cluster.leader()?;
-    cluster.switch.connect(first, false);
+    cluster.switch.isolate(&[first]);
     let second = wait::until("another node leads", || Ok(Some(cluster.leader()?).filter(|leader| *leader != first)))?;
     cluster.put(keys(10))?;
     let other = 3 - first - second;
     let silences = [silence(&mut cluster, second, first)?, silence(&mut cluster, second, other)?];
     ensure!(silences[0] > 4 * silences[1], "microseconds since the last frames of {first} and {other}: {silences:?}");
-    cluster.switch.connect(first, true);
+    cluster.switch.heal();
     cluster.agree()?;
     cluster.lose(second, Loss::Stopped)?;
     let third = cluster.leader()?;
@@ -70,7 +70,7 @@ fn keys(writes: usize) -> impl Iterator<Item = u8> {
 
 /// Returns how many microseconds ago `node` last received a frame from `peer`.
 fn silence(cluster: &mut MicrobitCluster, node: usize, peer: usize) -> Result<u64> {
-    let answer = cluster.ask(node, "peers")?;
+    let answer = cluster.line(node).ask("peers")?;
     let Answer::Peers(peers) = &answer else { bail!("{answer:?} as answer to peers") };
     let silence = peers.split(' ').find_map(|it| it.strip_prefix(&format!("{peer}:heard="))?.split(',').next());
     silence.and_then(|silence| silence.parse().ok()).with_context(|| format!("no frames from node {peer}: {peers}"))

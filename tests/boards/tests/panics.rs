@@ -5,8 +5,8 @@ use crate::*;
 /// Fails if code of `ring` or `core` can panic. Returns the image and the other calls that can,
 /// mostly futures that are polled after their end; or `None` if the test must be skipped.
 pub(crate) fn check(firmware: Firmware) -> Result<Option<(Image, Vec<Call>)>> {
-    let Some(image) = firmware.unmerged().for_test()? else { return Ok(None) };
-    let image = Image::open(&image)?;
+    let true = setup::has(&[OBJDUMP])? else { return Ok(None) };
+    let image = Image::open(&firmware.unmerged().build()?)?;
     ensure!(image.allocator().is_empty(), "an allocator: {:?}", image.allocator());
     let is_forbidden = |call: &Call| matches!(call.part, Part::Ring | Part::Core | Part::Wire);
     let (forbidden, others): (Vec<_>, _) = image.panicking_calls()?.into_iter().partition(is_forbidden);

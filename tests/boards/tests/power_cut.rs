@@ -28,8 +28,6 @@ struct Bench {
     history: History,
     /// The last entry that the board has applied.
     applied: u64,
-    /// The board did not answer.
-    no_answer: bool,
 }
 
 impl Bench {
@@ -37,22 +35,22 @@ impl Bench {
     fn new() -> Result<Option<Self>> {
         let Some(image) = Firmware::MPS2.for_test()? else { return Ok(None) };
         let (probe, flash) = (Probe::new()?, Flash::erased()?);
-        Ok(Some(Self { image, probe, flash, history: History::default(), applied: 0, no_answer: false }))
+        Ok(Some(Self { image, probe, flash, history: History::default(), applied: 0 }))
     }
 
     /// Starts the board, checks its registers, and writes until the power is cut after this store.
     fn run_until_cut(&mut self, store: u64) -> Result<()> {
         let mut board = self.start(store)?;
-        let error = self.work(&mut board, usize::MAX).expect_err("the work has no end");
+        let error = self.work(&mut board.line, usize::MAX).expect_err("the work has no end");
         // A wrong answer is an error even if the power is cut later.
-        let is_cut = self.no_answer && board.qemu.wait().is_ok_and(|status| status.signal() == Some(SIGKILL));
+        let is_cut = board.line.is_closed && board.qemu.wait().is_ok_and(|status| status.signal() == Some(SIGKILL));
         if is_cut { Ok(()) } else { Err(error.context(format!("before the cut after store {store}"))) }
     }
 
     /// Does the same for `puts` values without a power cut. Returns the last status of the node.
     fn run(&mut self, puts: usize) -> Result<Status> {
         let mut board = self.start(0)?;
-        let status = self.work(&mut board, puts)?;
+        let status = self.work(&mut board.line, puts)?;
         board.qemu.quit().map(|()| status)
     }
 
@@ -81,41 +79,22 @@ impl Bench {
 
     /// Starts the board, which loses power after store number `cut`; never if that is 0.
     fn start(&mut self, cut: u64) -> Result<Board> {
-        let probe = self.probe.option(&format!(",window={FLASH},size={},cut={cut}", FLASH_SIZE));
+        let probe = self.probe.option(&format!(",window={FLASH},size={FLASH_SIZE},cut={cut}"));
         self.history.restart(0);
         Board::start(&self.image, 0, 1, &self.flash, &["-icount shift=6,sleep=off".into(), probe])
     }
 
     /// Checks all registers and writes `puts` values. Returns the last status of the node.
-    fn work(&mut self, board: &mut Board, puts: usize) -> Result<Status> {
-        self.no_answer = true;
-        board.ready()?;
+    fn work(&mut self, line: &mut Line, puts: usize) -> Result<Status> {
+        line.ready(0)?;
         // Wait for the leader: a read is answered when all earlier writes are applied.
-        for get in Vec::from_iter((0..KEYS).map(|key| self.history.get(key))) {
-            wait::until("a register is read", || {
-                let answer = self.ask(board, &get.request())?;
-                Ok(self.history.read(get, &answer)?.then_some(()))
-            })?;
-        }
-        let status = self.status(board)?;
+        (0..KEYS).try_for_each(|key| line.read_back(key, &mut self.history))?;
+        let status = line.status(&mut self.history)?;
         ensure!(status.applied >= self.applied, "entries before {} are missing: {status:?}", self.applied);
         for key in (0..KEYS).cycle().take(puts) {
-            let put = self.history.put(key);
-            let answer = self.ask(board, &put.request())?;
-            ensure!(self.history.written(put, &answer)?, "{answer:?} as answer to a put");
+            ensure!(line.put(key, &mut self.history)?, "the only voter does not acknowledge a write");
         }
-        self.status(board)
-    }
-
-    fn ask(&mut self, board: &mut Board, request: &str) -> Result<Answer> {
-        let answer = board.line.ask(request);
-        self.no_answer = answer.is_err();
-        answer
-    }
-
-    fn status(&mut self, board: &mut Board) -> Result<Status> {
-        let status = self.ask(board, "status")?.status()?;
-        self.history.status(&status).map(|()| status)
+        line.status(&mut self.history)
     }
 }
 
@@ -131,11 +110,11 @@ fn a_power_cut_during_the_first_start_loses_no_acknowledged_write() -> Result<()
 fn a_power_cut_during_a_snapshot_loses_no_acknowledged_write() -> Result<()> {
     let Some(mut bench) = Bench::new()? else { return Ok(()) };
     let mut board = bench.start(0)?;
-    board.ready()?;
+    board.line.ready(0)?;
     // The node refuses until it is the leader. These commands write a register that the test
     // ignores.
     while !matches!(board.line.ask("load 100 64")?, Answer::Loaded(_)) {}
-    let status = bench.status(&mut board)?;
+    let status = board.line.status(&mut bench.history)?;
     drop(board);
     bench.applied = status.applied;
     let end = bench.sweep(120)?;

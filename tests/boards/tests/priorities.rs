@@ -16,10 +16,10 @@ impl Report {
         let Some(image) = Firmware::cortex_m3("quoring-priorities").for_test()? else { return Ok(None) };
         let options = ["-M mps2-an385", "-semihosting-config enable=on,target=native"];
         let mut numbers = HashMap::new();
-        for line in Qemu::printing(QEMU_ARM, &image, &options, timing)?.wait_for_output()?.lines() {
+        for line in Qemu::start(QEMU_ARM, &image, &options, timing)?.wait_for_output()?.lines() {
             let (line, words) = line.split_once(' ').context("a line without numbers")?;
-            for (name, number) in words.split(' ').filter_map(|word| word.split_once('=')) {
-                numbers.insert(format!("{line} {name}"), number.parse()?);
+            for (name, number) in words.split([',', '{', '}']).filter_map(|field| field.trim().split_once(": ")) {
+                numbers.extend(number.parse().map(|number| (format!("{line} {name}"), number)));
             }
         }
         Ok(Some(Self(numbers)))

@@ -10,7 +10,7 @@ const QEMU: &str = "qemu-system-riscv32";
 fn three_nodes_on_one_chip_agree_and_transfer_leadership() -> Result<()> {
     if setup::has(&[QEMU])? {
         let image = Firmware::new("quoring-riscv", "riscv32imac-unknown-none-elf").build()?;
-        let printed = Qemu::printing(QEMU, &image, &["-M virt", "-bios none"], &[])?.wait_for_output()?;
+        let printed = Qemu::start(QEMU, &image, &["-M virt", "-bios none", "-semihosting"], &[])?.wait_for_output()?;
         ensure!(printed.starts_with("3 nodes agree on 120 commands"), "{printed}");
     }
     Ok(())

@@ -1,8 +1,8 @@
-/* The beginning of the RAM of QEMU's `virt`, divided like the memory of a small chip: 512 KiB of flash, 64 KiB of RAM. */
+/* The beginning of the RAM of QEMU's `virt`, divided like the memory of a small chip: 512 KiB of flash, 128 KiB of RAM. */
 MEMORY
 {
   FLASH : ORIGIN = 0x80000000, LENGTH = 512K
-  RAM   : ORIGIN = 0x80080000, LENGTH = 64K
+  RAM   : ORIGIN = 0x80080000, LENGTH = 128K
 }
 REGION_ALIAS("REGION_TEXT", FLASH);
 REGION_ALIAS("REGION_RODATA", FLASH);

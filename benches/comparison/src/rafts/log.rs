@@ -14,24 +14,19 @@ const SURPLUS: usize = CAPACITY / 2;
 
 /// The newest entries in order. Each one is also written to the medium. Nothing is allocated after
 /// the start.
-#[derive(Debug)]
 pub(crate) struct Log<T> {
     /// The position of the first entry.
-    first: u64,
+    pub(crate) first: u64,
     entries: VecDeque<T>,
 }
 
+impl<T> Default for Log<T> {
+    fn default() -> Self {
+        Self { first: 0, entries: VecDeque::with_capacity(CAPACITY) }
+    }
+}
+
 impl<T: Serialize> Log<T> {
-    /// Returns an empty log that begins at this position.
-    pub(crate) fn new(first: u64) -> Self {
-        Self { first, entries: VecDeque::with_capacity(CAPACITY) }
-    }
-
-    /// Returns the position of the first entry.
-    pub(crate) fn first(&self) -> u64 {
-        self.first
-    }
-
     /// Returns the position of the next entry.
     pub(crate) fn end(&self) -> u64 {
         self.first + self.entries.len() as u64

@@ -42,6 +42,7 @@ impl<const BYTES: usize> Entry for PaxosEntry<BYTES> {
 }
 
 /// The log store.
+#[derive(Default)]
 struct PaxosStore<const BYTES: usize> {
     log: Log<PaxosEntry<BYTES>>,
     promise: Option<Ballot>,
@@ -69,7 +70,7 @@ impl<const BYTES: usize> PaxosNode<BYTES> {
     fn new(pid: u64, batch_size: usize) -> Self {
         let cluster = ClusterConfig { configuration_id: 1, nodes: vec![1, 2, 3], flexible_quorum: None };
         let server = ServerConfig { pid, batch_size, buffer_size: MESSAGES, ..ServerConfig::default() };
-        let paxos = cluster.build_for_server(server, PaxosStore::new()).expect("configuration");
+        let paxos = cluster.build_for_server(server, PaxosStore::default()).expect("configuration");
         Self { paxos, next: 0, applied: Applied::default() }
     }
 
@@ -88,13 +89,9 @@ impl<const BYTES: usize> PaxosNode<BYTES> {
     }
 }
 
-impl<const BYTES: usize> PaxosStore<BYTES> {
-    fn new() -> Self {
-        Self { log: Log::new(0), promise: None, accepted: None, decided: 0, compacted: 0, stop: None }
-    }
-
-    fn write(&mut self, operation: StorageOp<PaxosEntry<BYTES>>) -> StorageResult<()> {
-        match operation {
+impl<const BYTES: usize> Storage<PaxosEntry<BYTES>> for PaxosStore<BYTES> {
+    fn write_atomically(&mut self, operations: Vec<StorageOp<PaxosEntry<BYTES>>>) -> StorageResult<()> {
+        operations.into_iter().try_for_each(|operation| match operation {
             StorageOp::AppendEntry(entry) => self.append_entry(entry),
             StorageOp::AppendEntries(entries) => self.append_entries(entries),
             StorageOp::AppendOnPrefix(from, entries) => self.append_on_prefix(from, entries),
@@ -105,13 +102,7 @@ impl<const BYTES: usize> PaxosStore<BYTES> {
             StorageOp::Trim(index) => self.trim(index),
             StorageOp::SetStopsign(stop) => self.set_stopsign(stop),
             StorageOp::SetSnapshot(snapshot) => self.set_snapshot(snapshot),
-        }
-    }
-}
-
-impl<const BYTES: usize> Storage<PaxosEntry<BYTES>> for PaxosStore<BYTES> {
-    fn write_atomically(&mut self, operations: Vec<StorageOp<PaxosEntry<BYTES>>>) -> StorageResult<()> {
-        operations.into_iter().try_for_each(|operation| self.write(operation))
+        })
     }
 
     fn append_entry(&mut self, entry: PaxosEntry<BYTES>) -> StorageResult<()> {
@@ -157,7 +148,7 @@ impl<const BYTES: usize> Storage<PaxosEntry<BYTES>> for PaxosStore<BYTES> {
     }
 
     fn get_log_len(&self) -> StorageResult<usize> {
-        Ok((self.log.end() - self.log.first()) as usize)
+        Ok((self.log.end() - self.log.first) as usize)
     }
 
     fn get_suffix(&self, from: usize) -> StorageResult<Vec<PaxosEntry<BYTES>>> {

@@ -2,8 +2,8 @@
 //! network uses streams, which is the faster way.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::fmt::{self, Debug, Display};
-use std::future::Future;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -21,11 +21,11 @@ use openraft::raft::{
 };
 use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{
-    Config, EmptyNode, EntryPayload, LogState, OptionalSend, Raft, RaftLogReader, RaftNetworkFactory, RaftNetworkV2,
+    Config, EmptyNode, EntryPayload, LogState, Raft, RaftLogReader, RaftNetworkFactory, RaftNetworkV2,
     RaftSnapshotBuilder, RaftTypeConfig, SnapshotPolicy, Vote,
 };
 use quoring_benches::cluster::Load;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::runtime::Builder;
 use tokio::task::{JoinSet, yield_now};
 
@@ -61,19 +61,14 @@ impl<const BYTES: usize> RaftTypeConfig for Types<BYTES> {
     type Payload = EntryPayload<OpenraftCommand<BYTES>, u64, EmptyNode>;
     type Entry = openraft::Entry<CommittedLeaderIdOf<Self>, Self::Payload>;
     type AsyncRuntime = TokioRuntime;
-    type Responder<T>
-        = OneshotResponder<Self, T>
-    where
-        T: OptionalSend + 'static;
-    type Batch<T>
-        = InlineBatch<T>
-    where
-        T: OptionalSend + 'static;
+    type Responder<T: Send + 'static> = OneshotResponder<Self, T>;
+    type Batch<T: Send + 'static> = InlineBatch<T>;
     type ErrorSource = BoxedErrorSource;
 }
 
 type Entry<const BYTES: usize> = <Types<BYTES> as RaftTypeConfig>::Entry;
 type OpenraftNode<const BYTES: usize> = Raft<Types<BYTES>, StateMachine<BYTES>>;
+type Sent<T, const BYTES: usize> = Result<T, RPCError<Types<BYTES>>>;
 type Nodes<const BYTES: usize> = Arc<Mutex<BTreeMap<u64, OpenraftNode<BYTES>>>>;
 
 /// Replicates `entries` commands. Returns what every node has applied.
@@ -115,17 +110,12 @@ async fn start<const BYTES: usize>() -> (Nodes<BYTES>, [StateMachine<BYTES>; NOD
     let nodes = Nodes::default();
     let state_machines = [(); NODES].map(|()| StateMachine::default());
     for (id, state_machine) in (0..).zip(&state_machines) {
-        let network = Network(nodes.clone());
-        let node = Raft::new(id, config.clone(), network, OpenraftStore::default(), state_machine.clone())
-            .await
-            .expect("a node");
-        locked(&nodes).insert(id, node);
+        let (network, store) = (Network(nodes.clone()), OpenraftStore::default());
+        let node = Raft::new(id, config.clone(), network, store, state_machine.clone()).await;
+        locked(&nodes).insert(id, node.expect("a node"));
     }
     let leader = locked(&nodes)[&0].clone();
-    leader
-        .initialize((0..NODES as u64).map(|id| (id, EmptyNode {})).collect::<BTreeMap<_, _>>())
-        .await
-        .expect("members");
+    leader.initialize(BTreeMap::from([0, 1, 2].map(|id| (id, EmptyNode {})))).await.expect("members");
     while !leader.is_leader() {
         yield_now().await;
     }
@@ -134,11 +124,9 @@ async fn start<const BYTES: usize>() -> (Nodes<BYTES>, [StateMachine<BYTES>; NOD
 
 /// A client that proposes the next command when its last one is applied.
 async fn client<const BYTES: usize>(leader: OpenraftNode<BYTES>, next: Arc<AtomicU64>, entries: u64) {
-    loop {
-        let number = next.fetch_add(1, Relaxed);
-        if number >= entries {
-            return;
-        }
+    while let number = next.fetch_add(1, Relaxed)
+        && number < entries
+    {
         leader.client_write(OpenraftCommand(command(number))).await.expect("a leader");
     }
 }
@@ -167,31 +155,26 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// The log store. Its lock is always free.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct OpenraftStore<const BYTES: usize>(Arc<Mutex<StoredLog<BYTES>>>);
 
+#[derive(Default)]
 struct StoredLog<const BYTES: usize> {
     vote: Option<VoteOf<Types<BYTES>>>,
     log: Log<Entry<BYTES>>,
     purged: Option<LogIdOf<Types<BYTES>>>,
 }
 
-impl<const BYTES: usize> Default for OpenraftStore<BYTES> {
-    fn default() -> Self {
-        Self(Arc::new(Mutex::new(StoredLog { vote: None, log: Log::new(0), purged: None })))
-    }
-}
-
 impl<const BYTES: usize> RaftLogReader<Types<BYTES>> for OpenraftStore<BYTES> {
-    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + Send>(
         &mut self,
         range: R,
-    ) -> Result<Vec<Entry<BYTES>>, io::Error> {
+    ) -> io::Result<Vec<Entry<BYTES>>> {
         let stored = locked(&self.0);
         let from = match range.start_bound() {
             Bound::Included(from) => *from,
             Bound::Excluded(before) => before + 1,
-            Bound::Unbounded => stored.log.first(),
+            Bound::Unbounded => stored.log.first,
         };
         let to = match range.end_bound() {
             Bound::Included(last) => last + 1,
@@ -201,7 +184,7 @@ impl<const BYTES: usize> RaftLogReader<Types<BYTES>> for OpenraftStore<BYTES> {
         Ok(stored.log.range(from, to).cloned().collect())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<VoteOf<Types<BYTES>>>, io::Error> {
+    async fn read_vote(&mut self) -> io::Result<Option<VoteOf<Types<BYTES>>>> {
         Ok(locked(&self.0).vote)
     }
 }
@@ -209,7 +192,7 @@ impl<const BYTES: usize> RaftLogReader<Types<BYTES>> for OpenraftStore<BYTES> {
 impl<const BYTES: usize> RaftLogStorage<Types<BYTES>> for OpenraftStore<BYTES> {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<Types<BYTES>>, io::Error> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types<BYTES>>> {
         let stored = locked(&self.0);
         let last = stored.log.range(0, u64::MAX).last().map(|entry| entry.log_id);
         Ok(LogState { last_purged_log_id: stored.purged, last_log_id: last.or(stored.purged) })
@@ -219,15 +202,15 @@ impl<const BYTES: usize> RaftLogStorage<Types<BYTES>> for OpenraftStore<BYTES> {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &VoteOf<Types<BYTES>>) -> Result<(), io::Error> {
+    async fn save_vote(&mut self, vote: &VoteOf<Types<BYTES>>) -> io::Result<()> {
         locked(&self.0).vote = Some(*vote);
         Ok(())
     }
 
-    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types<BYTES>>) -> Result<(), io::Error>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types<BYTES>>) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry<BYTES>> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        I: IntoIterator<Item = Entry<BYTES>> + Send,
+        I::IntoIter: Send,
     {
         let mut stored = locked(&self.0);
         entries.into_iter().for_each(|entry| stored.log.push(entry));
@@ -236,12 +219,12 @@ impl<const BYTES: usize> RaftLogStorage<Types<BYTES>> for OpenraftStore<BYTES> {
         Ok(())
     }
 
-    async fn truncate_after(&mut self, last: Option<LogIdOf<Types<BYTES>>>) -> Result<(), io::Error> {
+    async fn truncate_after(&mut self, last: Option<LogIdOf<Types<BYTES>>>) -> io::Result<()> {
         locked(&self.0).log.truncate(last.map_or(0, |last| last.index + 1));
         Ok(())
     }
 
-    async fn purge(&mut self, last: LogIdOf<Types<BYTES>>) -> Result<(), io::Error> {
+    async fn purge(&mut self, last: LogIdOf<Types<BYTES>>) -> io::Result<()> {
         let mut stored = locked(&self.0);
         stored.purged = Some(last);
         stored.log.purge(last.index + 1);
@@ -260,19 +243,13 @@ struct State<const BYTES: usize> {
     members: StoredMembershipOf<Types<BYTES>>,
 }
 
-impl<const BYTES: usize> StateMachine<BYTES> {
-    fn snapshot(&self) -> SnapshotOf<Types<BYTES>, Applied> {
-        let state = locked(&self.0);
-        let meta = SnapshotMeta { last_log_id: state.last, last_membership: state.members.clone() };
-        Snapshot { meta, snapshot: state.applied }
-    }
-}
-
 impl<const BYTES: usize> RaftSnapshotBuilder<Types<BYTES>> for StateMachine<BYTES> {
     type SnapshotData = Applied;
 
-    async fn build_snapshot(&mut self) -> Result<SnapshotOf<Types<BYTES>, Applied>, io::Error> {
-        Ok(self.snapshot())
+    async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types<BYTES>, Applied>> {
+        let state = locked(&self.0);
+        let meta = SnapshotMeta { last_log_id: state.last, last_membership: state.members.clone() };
+        Ok(Snapshot { meta, snapshot: state.applied })
     }
 }
 
@@ -280,16 +257,14 @@ impl<const BYTES: usize> RaftStateMachine<Types<BYTES>> for StateMachine<BYTES> 
     type SnapshotData = Applied;
     type SnapshotBuilder = Self;
 
-    async fn applied_state(
-        &mut self,
-    ) -> Result<(Option<LogIdOf<Types<BYTES>>>, StoredMembershipOf<Types<BYTES>>), io::Error> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogIdOf<Types<BYTES>>>, StoredMembershipOf<Types<BYTES>>)> {
         let state = locked(&self.0);
         Ok((state.last, state.members.clone()))
     }
 
-    async fn apply<S>(&mut self, mut entries: S) -> Result<(), io::Error>
+    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
     where
-        S: Stream<Item = Result<EntryResponder<Types<BYTES>>, io::Error>> + Unpin + OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<Types<BYTES>>>> + Unpin + Send,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let mut state = locked(&self.0);
@@ -313,15 +288,11 @@ impl<const BYTES: usize> RaftStateMachine<Types<BYTES>> for StateMachine<BYTES> 
         self.clone()
     }
 
-    async fn install_snapshot(
-        &mut self,
-        _meta: &SnapshotMetaOf<Types<BYTES>>,
-        _snapshot: Applied,
-    ) -> Result<(), io::Error> {
+    async fn install_snapshot(&mut self, _: &SnapshotMetaOf<Types<BYTES>>, _: Applied) -> io::Result<()> {
         unreachable!("no node lags behind")
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types<BYTES>, Applied>>, io::Error> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types<BYTES>, Applied>>> {
         Ok(None)
     }
 }
@@ -348,44 +319,41 @@ impl<const BYTES: usize> RaftNetworkV2<Types<BYTES>> for Link<BYTES> {
         &mut self,
         request: AppendEntriesRequest<Types<BYTES>>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types<BYTES>>, RPCError<Types<BYTES>>> {
-        let response = self.0.append_entries(pass(&request)).await;
-        response.map(|response| pass(&response)).map_err(|error| Unreachable::new(&error).into())
+    ) -> Sent<AppendEntriesResponse<Types<BYTES>>, BYTES> {
+        received(self.0.append_entries(pass(&request)).await)
     }
 
-    fn stream_append<'s, S>(
+    fn stream_append<'s, S: Stream<Item = AppendEntriesRequest<Types<BYTES>>> + Send + Unpin + 'static>(
         &'s mut self,
         requests: S,
         _option: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<Types<BYTES>>, RPCError<Types<BYTES>>>>, RPCError<Types<BYTES>>>,
-    >
-    where
-        S: Stream<Item = AppendEntriesRequest<Types<BYTES>>> + OptionalSend + Unpin + 'static,
-    {
-        let responses = self
-            .0
-            .stream_append(requests.map(|request| pass(&request)))
-            .map(|response| response.map(|response| pass(&response)).map_err(|error| Unreachable::new(&error).into()));
+    ) -> BoxFuture<'s, Sent<BoxStream<'s, Sent<StreamAppendResult<Types<BYTES>>, BYTES>>, BYTES>> {
+        let responses = self.0.stream_append(requests.map(|request| pass(&request))).map(received);
         Box::pin(async move { Ok(Box::pin(responses) as BoxStream<'s, _>) })
     }
 
     async fn vote(
         &mut self,
         request: VoteRequest<Types<BYTES>>,
-        _option: RPCOption,
-    ) -> Result<VoteResponse<Types<BYTES>>, RPCError<Types<BYTES>>> {
-        self.0.vote(request).await.map_err(|error| Unreachable::new(&error).into())
+        _: RPCOption,
+    ) -> Sent<VoteResponse<Types<BYTES>>, BYTES> {
+        received(self.0.vote(request).await)
     }
 
     async fn full_snapshot(
         &mut self,
         _vote: VoteOf<Types<BYTES>>,
         _snapshot: SnapshotOf<Types<BYTES>, Applied>,
-        _cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        _cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Types<BYTES>>, StreamingError<Types<BYTES>>> {
         unreachable!("no node lags behind")
     }
+}
+
+/// Returns a response as the caller gets it.
+fn received<T: Serialize + DeserializeOwned, const BYTES: usize>(
+    response: Result<T, impl Error + 'static>,
+) -> Sent<T, BYTES> {
+    response.map(|response| pass(&response)).map_err(|error| Unreachable::new(&error).into())
 }

@@ -12,13 +12,11 @@ use crate::codec::pass;
 use crate::log::Log;
 
 /// Three nodes and the messages in flight between them.
-#[derive(Debug)]
 pub(crate) struct Raftbare<const BYTES: usize> {
     nodes: [RaftbareNode<BYTES>; NODES],
     link: Vec<Envelope<BYTES>>,
 }
 
-#[derive(Debug)]
 struct RaftbareNode<const BYTES: usize> {
     raft: Raft,
     peers: [NodeId; NODES - 1],
@@ -29,16 +27,12 @@ struct RaftbareNode<const BYTES: usize> {
     applied: Applied,
 }
 
-/// A message on its way to a node, with its entries.
-#[derive(Debug)]
-struct Envelope<const BYTES: usize> {
-    to: NodeId,
-    frame: RaftbareFrame<BYTES>,
-}
+/// A message with its entries, and the node that it goes to.
+type Envelope<const BYTES: usize> = (NodeId, Frame<BYTES>);
 
 /// A message as it is encoded.
 #[derive(Serialize, Deserialize, Debug)]
-struct RaftbareFrame<const BYTES: usize> {
+struct Frame<const BYTES: usize> {
     kind: FrameKind,
     from: u64,
     term: u64,
@@ -83,11 +77,13 @@ impl<const BYTES: usize> Raftbare<BYTES> {
 
 impl<const BYTES: usize> RaftbareNode<BYTES> {
     fn new(id: NodeId, peers: [NodeId; NODES - 1]) -> Self {
-        Self { raft: Raft::start(id), peers, log: Log::new(1), next: 1, applied: Applied::default() }
+        let mut log = Log::default();
+        log.first = 1;
+        Self { raft: Raft::start(id), peers, log, next: 1, applied: Applied::default() }
     }
 
     /// Handles a message. Its entries are stored before the response is sent.
-    fn take(&mut self, frame: RaftbareFrame<BYTES>) {
+    fn take(&mut self, frame: Frame<BYTES>) {
         let (message, commands) = frame.decode();
         let sent = match &message {
             Message::AppendEntriesCall { entries, .. } => Some(bounds(entries)),
@@ -110,22 +106,18 @@ impl<const BYTES: usize> RaftbareNode<BYTES> {
         }
         while let Some(action) = self.raft.actions_mut().next() {
             match action {
-                Action::BroadcastMessage(message) => {
-                    link.extend(self.peers.map(|to| Envelope { to, frame: self.frame(&message) }));
-                }
-                Action::SendMessage(to, message) => link.push(Envelope { to, frame: self.frame(&message) }),
+                Action::BroadcastMessage(message) => link.extend(self.peers.map(|to| (to, self.frame(&message)))),
+                Action::SendMessage(to, message) => link.push((to, self.frame(&message))),
                 Action::InstallSnapshot(_) => unreachable!("no node lags behind"),
-                Action::AppendLogEntries(_)
-                | Action::SetElectionTimeout
-                | Action::SaveCurrentTerm
-                | Action::SaveVotedFor => {}
+                // No timer runs, and no node restarts.
+                _ => {}
             }
         }
         self.apply();
     }
 
     /// Returns a message with its commands.
-    fn frame(&self, message: &Message) -> RaftbareFrame<BYTES> {
+    fn frame(&self, message: &Message) -> Frame<BYTES> {
         let (kind, position, value) = match message {
             Message::RequestVoteCall { last_position, .. } => (FrameKind::VoteCall, *last_position, 0),
             Message::RequestVoteReply { vote_granted, .. } => {
@@ -140,15 +132,8 @@ impl<const BYTES: usize> RaftbareNode<BYTES> {
             Message::AppendEntriesCall { entries, .. } => self.entries(entries),
             _ => Vec::new(),
         };
-        RaftbareFrame {
-            kind,
-            from: message.from().get(),
-            term: message.term().get(),
-            number: message.seqno().get(),
-            position: (position.term.get(), position.index.get()),
-            value,
-            entries,
-        }
+        let (from, term, number) = (message.from().get(), message.term().get(), message.seqno().get());
+        Frame { kind, from, term, number, position: (position.term.get(), position.index.get()), value, entries }
     }
 
     /// Returns entries with their commands.
@@ -174,14 +159,11 @@ impl<const BYTES: usize> RaftbareNode<BYTES> {
     }
 }
 
-impl<const BYTES: usize> RaftbareFrame<BYTES> {
+impl<const BYTES: usize> Frame<BYTES> {
     /// Returns the message of the crate, and the commands of its entries.
     fn decode(self) -> (Message, Vec<Option<Command<BYTES>>>) {
-        let header = MessageHeader {
-            from: NodeId::new(self.from),
-            term: Term::new(self.term),
-            seqno: MessageSeqNo::new(self.number),
-        };
+        let (from, term, seqno) = (NodeId::new(self.from), Term::new(self.term), MessageSeqNo::new(self.number));
+        let header = MessageHeader { from, term, seqno };
         let position = LogPosition { term: Term::new(self.position.0), index: LogIndex::new(self.position.1) };
         let message = match self.kind {
             FrameKind::VoteCall => Message::RequestVoteCall { header, last_position: position },
@@ -226,12 +208,12 @@ impl<const BYTES: usize> Cluster<BYTES> for Raftbare<BYTES> {
     fn round(&mut self) {
         let [leader, followers @ ..] = &mut self.nodes;
         leader.drive(&mut self.link);
-        for envelope in self.link.drain(..) {
-            followers[envelope.to.get() as usize - 1].take(pass(&envelope.frame));
+        for (to, frame) in self.link.drain(..) {
+            followers[to.get() as usize - 1].take(pass(&frame));
         }
         for follower in followers {
             follower.drive(&mut self.link);
-            self.link.drain(..).for_each(|envelope| leader.take(pass(&envelope.frame)));
+            self.link.drain(..).for_each(|(_, frame)| leader.take(pass(&frame)));
         }
         leader.apply();
     }

@@ -3,9 +3,6 @@
 
 mod client;
 mod grpc;
-#[allow(unreachable_pub)] // The file belongs to a library that would build all of Quoring.
-#[path = "../../../src/results.rs"]
-mod results;
 mod servers;
 
 use std::path::{Path, PathBuf};
@@ -13,10 +10,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use futures_util::future::try_join_all;
+use quoring_results::{figure, publish, row};
 use tokio::time::timeout;
 
 use crate::client::{Client, Connection};
-use crate::results::{figure, publish, row};
 use crate::servers::{Servers, Store};
 
 const USAGE: &str = "usage: stores --key-value PROGRAM [--etcd PROGRAM] [--openraft PROGRAM]

@@ -13,17 +13,9 @@ pub static qemu_plugin_version: c_int = 1;
 /// The counts of the board. A process emulates one board. They are set before any callback runs.
 static COUNTS: OnceLock<Counts> = OnceLock::new();
 
-/// A block of translated instructions, owned by QEMU.
-#[repr(C)]
-struct Block {
-    _opaque: [u8; 0],
-}
-
-/// An instruction of a block, owned by QEMU.
-#[repr(C)]
-struct Insn {
-    _opaque: [u8; 0],
-}
+/// A block of translated instructions, and one of them. QEMU owns both.
+type Block = c_void;
+type Insn = c_void;
 
 type Callback = extern "C" fn(c_uint, *mut c_void);
 
@@ -33,8 +25,10 @@ const NO_REGISTERS: c_int = 0;
 const ADD: c_int = 0;
 /// Calls only for stores.
 const STORES: c_int = 2;
+const SIGKILL: c_int = 9;
 
 unsafe extern "C" {
+    fn raise(signal: c_int) -> c_int;
     fn qemu_plugin_register_vcpu_tb_trans_cb(id: u64, callback: extern "C" fn(u64, *mut Block));
     fn qemu_plugin_register_atexit_cb(id: u64, callback: extern "C" fn(u64, *mut c_void), data: *mut c_void);
     fn qemu_plugin_tb_n_insns(block: *const Block) -> usize;
@@ -132,7 +126,7 @@ extern "C" fn stored(_core: c_uint, info: u32, address: u64, _data: *mut c_void)
     let is_store = unsafe { qemu_plugin_mem_is_store(info) };
     if is_store && COUNTS.wait().stored(address) {
         // SAFETY: this signal ends the process before the next instruction of the board.
-        unsafe { libc::raise(libc::SIGKILL) };
+        unsafe { raise(SIGKILL) };
     }
 }
 

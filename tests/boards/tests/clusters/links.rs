@@ -2,8 +2,10 @@
 
 use crate::*;
 
-const FAULTS: Faults =
-    Faults { lost: 50, duplicated: 50, corrupted: 30, reordered: 100, delay: Duration::from_millis(4) };
+fn faults() -> Faults {
+    let delay = Duration::from_millis(4);
+    Faults { lost: 50, duplicated: 50, corrupted: 30, reordered: 100, delay, ..Faults::default() }
+}
 
 /// Scenario 20.
 /// covers: E1, R7
@@ -44,7 +46,7 @@ fn a_leader_that_receives_nothing_steps_down() -> Result<()> {
 #[test]
 fn faulty_links_lose_no_command() -> Result<()> {
     let Some(mut cluster) = cluster(34)? else { return Ok(()) };
-    cluster.switch.set_faults(FAULTS);
+    cluster.switch.set_faults(faults());
     cluster.run_until_acknowledged(150 * rounds(1, 1) as u64)?;
     cluster.check_agreement()?;
     ensure!(cluster.switch.rarest_fault() > 10, "there were hardly any faults");
@@ -57,7 +59,7 @@ fn faulty_links_lose_no_command() -> Result<()> {
 #[test]
 fn boards_recover_from_power_cuts_over_lossy_udp() -> Result<()> {
     let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 72)? else { return Ok(()) };
-    cluster.switch.set_faults(FAULTS);
+    cluster.switch.set_faults(faults());
     cluster.run_until_acknowledged(20)?;
     let leader = cluster.leader()?;
     for node in [leader, (leader + 1) % 3] {

@@ -27,7 +27,7 @@ impl FaultyCluster {
             5 => {
                 let [lost, duplicated, corrupted, reordered] = [(); 4].map(|()| rng.u32(..80));
                 let delay = Duration::from_micros(rng.u64(..5000));
-                switch.set_faults(Faults { lost, duplicated, corrupted, reordered, delay });
+                switch.set_faults(Faults { lost, duplicated, corrupted, reordered, delay, ..Faults::default() });
             }
             _ => (0..voters).try_for_each(|node| self.set_condition(node, Condition::Off))?,
         }

@@ -6,9 +6,8 @@
 use core::hint::black_box;
 
 use cortex_m as _; // for its critical section
-use embassy_futures::block_on;
 use embassy_futures::select::select3;
-use embassy_futures::yield_now;
+use embassy_futures::{block_on, yield_now};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use panic_halt as _;
 use quoring::store::paged::{Layout, Owner, PagedLog};

@@ -2,17 +2,14 @@
 
 use cortex_m::peripheral::NVIC;
 
-#[cfg(feature = "node")]
-use crate::time;
-use crate::uart;
+use crate::{time, uart};
 
 /// An interrupt, with its position in the vector table.
 #[derive(Clone, Copy)]
 #[repr(u16)]
 pub(crate) enum Interrupt {
     Uart0 = 2,
-    #[cfg(feature = "node")]
-    Timer0 = 8,
+    Timer1 = 9,
 }
 
 // SAFETY: the numbers are those of the chip's peripherals, and below 32.
@@ -44,9 +41,6 @@ type Handler = unsafe extern "C" fn();
 static __INTERRUPTS: [Handler; 32] = {
     let mut handlers: [Handler; 32] = [DefaultHandler; 32];
     handlers[Interrupt::Uart0 as usize] = uart::on_byte;
-    #[cfg(feature = "node")]
-    {
-        handlers[Interrupt::Timer0 as usize] = time::on_alarm;
-    }
+    handlers[Interrupt::Timer1 as usize] = time::on_tick;
     handlers
 };

@@ -1,26 +1,20 @@
 //! Drivers for the BBC micro:bit, after the nRF51 Series Reference Manual, version 3.
 #![no_std]
 
-#[cfg(feature = "node")]
-mod executor;
 mod flash;
 mod interrupts;
-#[cfg(feature = "node")]
 mod line;
 mod random;
 mod sleep;
-#[cfg(feature = "node")]
 mod time;
 mod uart;
 
 use quoring::ClusterId;
 
-#[cfg(feature = "node")]
-pub use self::executor::{forever, run};
 pub use self::flash::{Flash, Identity};
-#[cfg(feature = "node")]
-pub use self::line::{Client, Line};
+pub use self::line::Line;
 pub use self::sleep::block_on;
+pub use self::time::Timer;
 pub use self::uart::{Receiver, Sender};
 
 /// The id of the cluster.
@@ -45,8 +39,6 @@ impl Board {
     /// Initializes the board. Call it once.
     #[must_use]
     pub fn take() -> Self {
-        #[cfg(feature = "node")]
-        time::start();
         let (receiver, sender) = uart::start();
         Self { identity: Identity::read(), seed: random::number(), flash: Flash::take(), receiver, sender }
     }

@@ -2,20 +2,20 @@
 //! contains the drivers of the board, and `quoring_registers` the replicated application.
 //!
 //! The start of a node needs more stack than anything later. To save RAM, the tasks are not in
-//! statics but on the stack of [`run`], which begins after the start and never returns.
+//! statics but on the stack of [`run`], which begins after the start.
 #![no_std]
 #![no_main]
 
-use embassy_executor::raw::{TaskPool, TaskStorage};
-use embassy_futures::block_on;
+use core::pin::pin;
+
+use embassy_futures::join::{join3, join5};
 use embassy_sync::blocking_mutex::raw::ThreadModeRawMutex;
 use panic_halt as _;
-use quoring::clock::embassy::EmbassyClock;
 use quoring::store::nor::Nor;
 use quoring::store::paged::{Layout, Owner, PagedLog};
-use quoring::{Committed, Config, Duration, Node, NodeId, Platform, Receiver, Resources, Runner, StartError, Tasks};
-use quoring_microbit::{Board, CLUSTER, Flash, Line, forever};
-use quoring_registers::{Application, Service};
+use quoring::{Committed, Config, Duration, Node, NodeId, Platform, Resources, Runner, Tasks};
+use quoring_microbit::{Board, CLUSTER, Flash, Line, Timer, block_on};
+use quoring_registers::{Application, Service, Text};
 use static_cell::ConstStaticCell;
 
 /// The parts that the node uses.
@@ -25,7 +25,7 @@ impl Platform for Microbit {
     type Mutex = ThreadModeRawMutex; // all tasks run in thread mode
     type Store = Log;
     type Transport = &'static Line;
-    type Clock = EmbassyClock;
+    type Clock = Timer;
 }
 
 type Log = PagedLog<Nor<Flash>, 6, 4, FRAME>;
@@ -48,7 +48,7 @@ static REGISTERS: Application<ThreadModeRawMutex> = Application::new();
 #[cortex_m_rt::entry]
 fn main() -> ! {
     let Board { identity, seed, flash, receiver, sender } = Board::take();
-    let line = Line::take(identity.node, receiver, sender);
+    let (line, clock) = (Line::take(identity.node, receiver, sender), Timer::start());
     let config = Config {
         #[cfg(feature = "witness")]
         witness: identity.witness,
@@ -60,15 +60,17 @@ fn main() -> ! {
         seed,
         ..Config::new(identity.node, CLUSTER, identity.voters)
     };
-    run(start(config, flash, line), line)
+    run(start(config, flash, line, clock), line, clock)
 }
 
-/// Recovers the node from flash. This future never waits, so it needs no executor.
+/// Recovers the node from flash. If that fails, it tells the client why, and stops.
 #[inline(never)]
-fn start(config: Config, flash: Flash, line: &'static Line) -> Parts {
+fn start(config: Config, flash: Flash, mut line: &'static Line, clock: Timer) -> Parts {
     let store = open(config.id, flash);
-    let started = block_on(quoring::new(config, store, line, EmbassyClock, MEMORY.take()));
-    started.unwrap_or_else(|error: StartError<_>| line.fail(error))
+    embassy_futures::block_on(quoring::new(config, store, line, clock, MEMORY.take())).unwrap_or_else(|error| {
+        let Ok(()) = block_on(Text::failed(error).write(&mut line));
+        block_on(core::future::pending())
+    })
 }
 
 #[inline(never)]
@@ -79,31 +81,19 @@ fn open(id: NodeId, flash: Flash) -> Log {
 
 /// Runs the tasks of the node.
 #[inline(never)]
-fn run((node, committed, runner): Parts, line: &'static Line) -> ! {
+fn run((node, committed, runner): Parts, line: &'static Line, clock: Timer) -> ! {
     let Tasks { log_writer, replicators, receiver, ticker } = runner.split();
-    let service = Service { node, application: &REGISTERS, clock: EmbassyClock };
-    let (write_log, replicate, receiving) = (TaskStorage::new(), TaskPool::<_, 2>::new(), TaskStorage::new());
-    let (tick, apply, serve) = (TaskStorage::new(), TaskStorage::new(), TaskStorage::new());
-    // SAFETY: this function never returns.
-    let (write_log, replicate, receiving) = unsafe { (forever(&write_log), forever(&replicate), forever(&receiving)) };
-    // SAFETY: as above.
-    let (tick, apply, serve) = unsafe { (forever(&tick), forever(&apply), forever(&serve)) };
-    const ONCE: &str = "each task is spawned once";
-    quoring_microbit::run(|spawner| {
-        spawner.spawn(write_log.spawn(|| log_writer.run()).expect(ONCE));
-        for replicator in replicators {
-            spawner.spawn(replicate.spawn(|| replicator.run()).expect(ONCE));
-        }
-        spawner.spawn(receiving.spawn(|| receive(receiver, line)).expect(ONCE));
-        spawner.spawn(tick.spawn(|| ticker.run()).expect(ONCE));
-        spawner.spawn(apply.spawn(|| REGISTERS.run(committed, || {})).expect(ONCE));
-        spawner.spawn(serve.spawn(|| async move { service.serve(line.client()).await }).expect(ONCE));
-    })
-}
-
-/// Receives frames. After the node has halted, it continues for the client, which shares the line
-/// and can ask for the reason.
-async fn receive(receiver: Receiver<'static, Microbit>, line: &'static Line) {
-    receiver.run().await;
-    line.serve_client().await;
+    let service = Service { node, application: &REGISTERS, clock };
+    // After the node has halted, the line still serves the client, which can ask for the reason.
+    let receive = pin!(async {
+        receiver.run().await;
+        line.serve_client().await
+    });
+    // Each is pinned by itself, because `join` would copy it to another place on the stack.
+    let (write_log, tick) = (pin!(log_writer.run()), pin!(ticker.run()));
+    let [one, other] = replicators;
+    let (one, other) = (pin!(one.run()), pin!(other.run()));
+    let (apply, serve) = (pin!(REGISTERS.run(committed, || {})), pin!(service.serve(line)));
+    block_on(join3(join5(receive, one, other, write_log, tick), apply, serve));
+    unreachable!("the line is served for ever")
 }

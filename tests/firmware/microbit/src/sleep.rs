@@ -7,41 +7,29 @@ use core::task::{Context, Poll, RawWaker, RawWakerVTable, Waker};
 
 use cortex_m::{asm, interrupt};
 
-/// Whether a future was woken.
-static PENDING: AtomicBool = AtomicBool::new(false);
+/// Whether the future was woken.
+static WOKEN: AtomicBool = AtomicBool::new(false);
 
-/// Runs a future to its end, and sleeps while it waits for an interrupt. A program with one task
-/// needs no executor.
+const WAKER: RawWaker = RawWaker::new(ptr::null(), &TABLE);
+static TABLE: RawWakerVTable = RawWakerVTable::new(|_| WAKER, |_| wake(), |_| wake(), |_| {});
+
+/// Runs a future to its end, and sleeps until it is woken. Such a program needs no executor.
 pub fn block_on<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     // SAFETY: the functions of the table use no data.
     let waker = unsafe { Waker::from_raw(WAKER) };
     loop {
+        WOKEN.store(false, Ordering::SeqCst);
         if let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
             return output;
         }
-        wait();
+        // No interrupt may occur between the check and WFI. A pending one still ends WFI. A real
+        // chip can use WFE instead, at which QEMU does not sleep.
+        while interrupt::free(|_| (!WOKEN.load(Ordering::SeqCst)).then(asm::wfi)).is_some() {}
     }
 }
 
-const WAKER: RawWaker = RawWaker::new(ptr::null(), &TABLE);
-static TABLE: RawWakerVTable = RawWakerVTable::new(|_| WAKER, wake, wake, |_| {});
-
-/// Notes that a future was woken, in any interrupt.
-pub(crate) fn wake(_: *const ()) {
-    PENDING.store(true, Ordering::Relaxed);
-}
-
-/// Sleeps until the next interrupt, unless a future was woken since the last call.
-///
-/// On a real chip, use WFE, which needs no flag. QEMU does not sleep at WFE.
-pub(crate) fn wait() {
-    // Disable interrupts, so that none occurs between the check and WFI. A pending interrupt still
-    // ends WFI.
-    interrupt::free(|_| {
-        if !PENDING.load(Ordering::Relaxed) {
-            asm::wfi();
-        }
-    });
-    PENDING.store(false, Ordering::Relaxed);
+/// Wakes the future. Any interrupt may call it.
+pub(crate) fn wake() {
+    WOKEN.store(true, Ordering::SeqCst);
 }

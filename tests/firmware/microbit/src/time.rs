@@ -1,107 +1,77 @@
-//! The time driver for `embassy-time`. It uses TIMER0, the chip's only 32-bit timer, in
-//! microseconds.
+//! The clock. TIMER0, the chip's only 32-bit timer, counts microseconds, and TIMER1 wakes the
+//! program at regular intervals.
 
-use core::cell::RefCell;
-use core::task::Waker;
+use core::cell::Cell;
+use core::future::poll_fn;
+use core::task::Poll;
 
-use critical_section::{CriticalSection, Mutex};
-use embassy_time_driver::Driver;
-use embassy_time_queue_utils::Queue;
+use critical_section::Mutex;
+use quoring::{Clock, Instant};
 
 use crate::interrupts::Interrupt;
+use crate::sleep;
 
 quoring_mmio::registers! {
     HFCLKSTART = 0x4000_0000,
     START = 0x4000_8000,
-    CAPTURE_1 = 0x4000_8044,
-    COMPARE_0 = 0x4000_8140,
-    INTENSET = 0x4000_8304,
+    CAPTURE = 0x4000_8040,
     BITMODE = 0x4000_8508,
     PRESCALER = 0x4000_8510,
-    CC_0 = 0x4000_8540,
-    CC_1 = 0x4000_8544,
+    CAPTURED = 0x4000_8540,
+    TICK_START = 0x4000_9000,
+    TICK_EVENT = 0x4000_9140,
+    TICK_SHORTS = 0x4000_9200,
+    TICK_INTENSET = 0x4000_9304,
+    TICK_PRESCALER = 0x4000_9510,
+    TICK_PERIOD = 0x4000_9540,
 }
 
 /// The value for 32 bits.
 const WIDE: u32 = 3;
 /// The value for 16 MHz / 2^4, which is 1 MHz.
 const MICROSECONDS: u32 = 4;
-/// The longest alarm in microseconds. The timer must be read before it wraps, and this is a quarter
-/// of its range.
-const LOOK: u64 = 1 << 30;
+/// Microseconds between two ticks.
+const PERIOD: u32 = 10_000;
 
-struct Timer {
-    state: Mutex<RefCell<State>>,
-}
-
-struct State {
-    queue: Queue,
-    /// The time when the timer was last read.
-    now: u64,
-}
-
-embassy_time_driver::time_driver_impl!(static TIMER: Timer = Timer {
-    state: Mutex::new(RefCell::new(State { queue: Queue::new(), now: 0 })),
-});
-
-/// Starts the timer at 0.
-pub(crate) fn start() {
-    // Use the crystal. The internal oscillator has an error of up to 1 %.
-    HFCLKSTART.write(1);
-    BITMODE.write(WIDE);
-    PRESCALER.write(MICROSECONDS);
-    START.write(1);
-    INTENSET.write(1 << 16);
-    Interrupt::Timer0.enable();
-    critical_section::with(|cs| TIMER.with(cs, State::expire));
-}
-
-impl Driver for Timer {
-    fn now(&self) -> u64 {
-        critical_section::with(|cs| self.with(cs, State::now))
-    }
-
-    fn schedule_wake(&self, at: u64, waker: &Waker) {
-        critical_section::with(|cs| {
-            self.with(cs, |state| {
-                if state.queue.schedule_wake(at, waker) {
-                    state.expire();
-                }
-            });
-        });
-    }
-}
+/// The clock of a program in [`block_on`](crate::block_on), which polls its future at each tick.
+#[derive(Clone, Copy, Debug)]
+pub struct Timer(());
 
 impl Timer {
-    fn with<R>(&self, cs: CriticalSection<'_>, act: impl FnOnce(&mut State) -> R) -> R {
-        act(&mut self.state.borrow(cs).borrow_mut())
+    /// Starts the clock at 0. Call it once.
+    pub fn start() -> Self {
+        // Use the crystal. The internal oscillator has an error of up to 1 %.
+        HFCLKSTART.write(1);
+        BITMODE.write(WIDE);
+        PRESCALER.write(MICROSECONDS);
+        START.write(1);
+        // At the end of each period, TIMER1 interrupts and begins again.
+        TICK_PRESCALER.write(MICROSECONDS);
+        TICK_PERIOD.write(PERIOD);
+        TICK_SHORTS.write(1);
+        TICK_INTENSET.write(1 << 16);
+        TICK_START.write(1);
+        Interrupt::Timer1.enable();
+        Self(())
     }
 }
 
-impl State {
-    fn now(&mut self) -> u64 {
-        CAPTURE_1.write(1);
-        let passed = CC_1.read().wrapping_sub(self.now as u32);
-        self.now += u64::from(passed);
-        self.now
+impl Clock for Timer {
+    fn now(&self) -> Instant {
+        static LAST: Mutex<Cell<u64>> = Mutex::new(Cell::new(0));
+        critical_section::with(|section| {
+            CAPTURE.write(1);
+            LAST.borrow(section).update(|last| last + u64::from(CAPTURED.read().wrapping_sub(last as u32)));
+            Instant(LAST.borrow(section).get())
+        })
     }
 
-    /// Wakes the tasks whose time has come, and sets the next alarm.
-    fn expire(&mut self) {
-        loop {
-            let now = self.now();
-            let next = self.queue.next_expiration(now).min(now + LOOK);
-            COMPARE_0.write(0);
-            CC_0.write(next as u32);
-            // If the alarm time has passed before it was set, the alarm would occur only after an
-            // hour. Repeat in that case.
-            if self.now() < next {
-                return;
-            }
-        }
+    async fn sleep_until(&self, deadline: Instant) {
+        poll_fn(|_| if self.now() < deadline { Poll::Pending } else { Poll::Ready(()) }).await;
     }
 }
 
-pub(crate) extern "C" fn on_alarm() {
-    critical_section::with(|cs| TIMER.with(cs, State::expire));
+pub(crate) extern "C" fn on_tick() {
+    TICK_EVENT.write(0);
+    sleep::wake();
 }

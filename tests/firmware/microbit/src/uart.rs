@@ -3,6 +3,7 @@
 use core::cell::RefCell;
 use core::convert::Infallible;
 use core::future::poll_fn;
+use core::iter::from_fn;
 use core::task::Poll;
 
 use critical_section::Mutex;
@@ -118,10 +119,9 @@ impl Buffers {
     }
 
     fn send(&mut self) {
-        if self.is_sending {
-            return;
-        }
-        if let Some(byte) = self.sending.pop_front() {
+        if !self.is_sending
+            && let Some(byte) = self.sending.pop_front()
+        {
             self.is_sending = true;
             TXD.write(byte.into());
         }
@@ -147,12 +147,8 @@ impl Read for Receiver {
         let read = poll_fn(|cx| {
             READER.register(cx.waker());
             let read = with(|buffers| {
-                let mut read = 0;
-                for place in buffer.iter_mut() {
-                    let Some(byte) = buffers.received.pop_front() else { break };
-                    *place = byte;
-                    read += 1;
-                }
+                let received = from_fn(|| buffers.received.pop_front());
+                let read = buffer.iter_mut().zip(received).map(|(place, byte)| *place = byte).count();
                 if read > 0 {
                     INTENSET.write(ON_RXDRDY);
                 }

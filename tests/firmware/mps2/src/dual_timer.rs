@@ -39,9 +39,8 @@ pub fn is_busy() -> bool {
     BUSY.load(Ordering::Acquire)
 }
 
-/// Starts this work at an interrupt priority, where 0 is the highest. It does nothing if other work
-/// is running. Call it in thread mode.
-pub fn start(priority: u8, work: &'static mut dyn Work) {
+/// Starts this work at the highest priority, unless other work is running. Call it in thread mode.
+pub fn start(work: &'static mut dyn Work) {
     if is_busy() {
         return;
     }
@@ -49,7 +48,7 @@ pub fn start(priority: u8, work: &'static mut dyn Work) {
     // interrupt itself.
     unsafe { *WORK.0.get() = Some(work) };
     BUSY.store(true, Ordering::Release);
-    Interrupt::DualTimer.prioritize(priority);
+    Interrupt::DualTimer.prioritize(0);
     Interrupt::DualTimer.enable();
     const MODE: u32 = ENABLE | PERIODIC | ONE_SHOT | WIDE | INTERRUPT;
     // After earlier work the timer is already enabled, and QEMU warns if it is enabled again at 0.

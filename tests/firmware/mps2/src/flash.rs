@@ -4,8 +4,9 @@
 //! A word of 4 bytes is programmed once between two erases, and a page of 4096 bytes is erased as a
 //! whole. One instruction writes one word, so power can fail between any two words.
 
-use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
+use core::sync::atomic::{AtomicU32, Ordering};
 
+use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
 use quoring_mmio::Register;
 
 const BASE: usize = 0x2100_0000;
@@ -19,6 +20,9 @@ const SIZE: usize = 10 * PAGE;
 const WORD: usize = 4;
 const PAGE: usize = 4096;
 const ERASED: u32 = u32::MAX;
+
+/// The [time](crate::ticks) at which the last write ended, with the feature `write-time`.
+pub static LAST_WRITE: AtomicU32 = AtomicU32::new(0);
 
 /// The flash memory.
 #[derive(Debug)]
@@ -108,6 +112,9 @@ impl NorFlash for Flash {
                 return Err(NorFlashErrorKind::Other);
             }
             word.write(u32::from_le_bytes(*bytes));
+        }
+        if cfg!(feature = "write-time") {
+            LAST_WRITE.store(crate::ticks(), Ordering::Relaxed);
         }
         Ok(())
     }

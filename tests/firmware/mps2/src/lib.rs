@@ -13,7 +13,7 @@ mod uart;
 
 pub use self::ethernet::{Lan9118, ReceivedFrame, TransmitSlot};
 pub use self::executor::run;
-pub use self::flash::{Flash, Identity};
+pub use self::flash::{Flash, Identity, LAST_WRITE};
 pub use self::time::ticks;
 pub use self::uart::Uart;
 

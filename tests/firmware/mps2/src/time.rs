@@ -11,7 +11,16 @@ use embassy_time_driver::Driver;
 use embassy_time_queue_utils::Queue;
 
 use crate::interrupts::Interrupt;
-use quoring_mmio::Register;
+
+quoring_mmio::registers! {
+    COUNTER_CONTROL = 0x4000_0000,
+    COUNTER_VALUE = 0x4000_0004,
+    COUNTER_RELOAD = 0x4000_0008,
+    ALARM_CONTROL = 0x4000_1000,
+    ALARM_VALUE = 0x4000_1004,
+    ALARM_RELOAD = 0x4000_1008,
+    ALARM_CLEAR = 0x4000_100C,
+}
 
 /// Ticks per microsecond.
 const TICKS: u32 = 25;
@@ -19,39 +28,9 @@ const TICKS: u32 = 25;
 /// The longest alarm in microseconds.
 const LONGEST: u64 = 100_000_000;
 
-/// A CMSDK timer.
-struct Timer {
-    control: Register,
-    value: Register,
-    reload: Register,
-    clear: Register,
-}
-
+/// Bits of the control registers.
 const ENABLE: u32 = 1;
 const INTERRUPT: u32 = 1 << 3;
-
-impl Timer {
-    /// Returns the timer at an address.
-    ///
-    /// # Safety
-    /// The same as for [`Register::at`].
-    const unsafe fn at(base: usize) -> Self {
-        // SAFETY: the caller guarantees it for the four registers of the timer.
-        unsafe {
-            Self {
-                control: Register::at(base),
-                value: Register::at(base + 4),
-                reload: Register::at(base + 8),
-                clear: Register::at(base + 12),
-            }
-        }
-    }
-}
-
-// SAFETY: the timer exists, and only this module uses it.
-const COUNTER: Timer = unsafe { Timer::at(0x4000_0000) };
-// SAFETY: as above.
-const ALARM: Timer = unsafe { Timer::at(0x4000_1000) };
 
 struct Time {
     now: Mutex<Cell<Now>>,
@@ -90,7 +69,7 @@ impl Time {
     /// Returns the microseconds since the start.
     fn look(&self, cs: CriticalSection<'_>) -> u64 {
         let cell = self.now.borrow(cs);
-        let (before, counter) = (cell.get(), COUNTER.value.read());
+        let (before, counter) = (cell.get(), COUNTER_VALUE.read());
         // The counter has wrapped at most once. Divide first, because the sum of the ticks may
         // overflow.
         let ticks = before.counter.wrapping_sub(counter);
@@ -107,10 +86,10 @@ impl Time {
         let next = self.queue.borrow(cs).borrow_mut().next_expiration(now);
         // A time that has passed meanwhile causes an alarm after one microsecond.
         let ticks = next.saturating_sub(now).clamp(1, LONGEST) as u32 * TICKS;
-        ALARM.control.write(0);
+        ALARM_CONTROL.write(0);
         // Write the value before the control register. Otherwise QEMU starts with the old value.
-        ALARM.value.write(ticks);
-        ALARM.control.write(ENABLE | INTERRUPT);
+        ALARM_VALUE.write(ticks);
+        ALARM_CONTROL.write(ENABLE | INTERRUPT);
     }
 }
 
@@ -118,21 +97,21 @@ impl Time {
 #[must_use]
 pub fn ticks() -> u32 {
     // The counter counts down.
-    !COUNTER.value.read()
+    !COUNTER_VALUE.read()
 }
 
 /// Starts both timers.
 pub(crate) fn start() {
-    COUNTER.reload.write(u32::MAX);
-    COUNTER.value.write(u32::MAX);
-    COUNTER.control.write(ENABLE);
+    COUNTER_RELOAD.write(u32::MAX);
+    COUNTER_VALUE.write(u32::MAX);
+    COUNTER_CONTROL.write(ENABLE);
     // The timer stops after one alarm.
-    ALARM.reload.write(0);
+    ALARM_RELOAD.write(0);
     Interrupt::Timer1.enable();
     critical_section::with(|cs| TIME.arm(cs));
 }
 
 pub(crate) extern "C" fn on_alarm() {
-    ALARM.clear.write(1);
+    ALARM_CLEAR.write(1);
     critical_section::with(|cs| TIME.arm(cs));
 }

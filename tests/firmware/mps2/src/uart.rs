@@ -1,7 +1,6 @@
 //! Driver for the first serial line.
 
 use core::convert::Infallible;
-use core::fmt::{self, Write as _};
 use core::future::poll_fn;
 use core::task::Poll;
 
@@ -54,15 +53,6 @@ impl Uart {
         Interrupt::Uart0Receive.enable();
         Interrupt::Uart0Transmit.enable();
         Self(())
-    }
-
-    /// Writes a line of text. It is cut after 160 bytes.
-    pub async fn print(&mut self, line: fmt::Arguments<'_>) {
-        let mut text = heapless::String::<160>::new();
-        // Ignore the error for a text that is too long.
-        let _ = text.write_fmt(line);
-        let Ok(()) = self.write_all(text.as_bytes()).await;
-        let Ok(()) = self.write_all(b"\n").await;
     }
 }
 

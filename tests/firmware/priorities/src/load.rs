@@ -1,31 +1,19 @@
 //! Clients in thread mode, each with one command in flight.
 
-use embassy_executor::Spawner;
-use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
-use embassy_sync::channel::Channel;
+use embassy_futures::join::join_array;
 use quoring_mps2::interrupt_executor;
 use quoring_registers::Command;
 
 use crate::node::{FRAME, OneNode, REGISTERS, take_longest_apply};
-use crate::{expect, sections};
-
-const CLIENTS: usize = 3;
+use crate::sections;
 
 /// The number of commands of each client.
 const COMMANDS: u32 = 500;
 
-/// Receives a message from each client that has finished.
-static FINISHED: Channel<CriticalSectionRawMutex, (), CLIENTS> = Channel::new();
-
-/// Runs all clients and waits for their last response. Returns the [longest times](take_longest).
-pub(crate) async fn run(node: OneNode, spawner: Spawner) -> [u32; 3] {
+/// Runs three clients and waits for their last response. Returns the [longest times](take_longest).
+pub(crate) async fn run(node: OneNode) -> [u32; 3] {
     take_longest();
-    for key in 0..CLIENTS as u8 {
-        spawner.spawn(expect(propose(node, key)));
-    }
-    for _ in 0..CLIENTS {
-        FINISHED.receive().await;
-    }
+    join_array([0, 1, 2].map(|key| propose(node, key))).await;
     take_longest()
 }
 
@@ -35,7 +23,6 @@ fn take_longest() -> [u32; 3] {
     [sections::take_longest(), interrupt_executor::take_longest_wait(), take_longest_apply()]
 }
 
-#[embassy_executor::task(pool_size = CLIENTS)]
 async fn propose(node: OneNode, key: u8) {
     // One client sends the largest possible commands, which keep the core busy for the longest
     // time.
@@ -47,5 +34,4 @@ async fn propose(node: OneNode, key: u8) {
         assert!(answer.is_ok(), "the only voter refused or lost a command");
         assert!(REGISTERS.with(|registers| registers.get(key)) == value, "a command with a response had no effect");
     }
-    FINISHED.send(()).await;
 }

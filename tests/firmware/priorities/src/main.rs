@@ -10,7 +10,8 @@
 //!        thread mode: log writer, ticker, receiver, clients
 //! ```
 //!
-//! The image prints these lines and ends, or panics at an error. Times are in ticks of 25 MHz.
+//! The image prints these lines by semihosting and ends, or panics at an error. Times are in ticks
+//! of 25 MHz.
 //!
 //! ```text
 //!  quiet ...            the node under load without the dual timer, with its longest times
@@ -28,80 +29,38 @@ mod ring;
 mod sections;
 mod watch;
 
-use core::fmt::{self, Write};
 use core::panic::PanicInfo;
 
 use cortex_m::peripheral::NVIC;
 use embassy_executor::{SpawnError, SpawnToken, Spawner};
 use quoring_mps2::{Board, interrupt_executor};
+use semihosting::{println, process::exit};
 
-/// The priority of the dual timer.
-const HIGHEST: u8 = 0x00;
 const DEVICES: u8 = 0x40;
 const EXECUTOR: u8 = 0x80;
 
 #[cortex_m_rt::entry]
 fn main() -> ! {
-    prioritize();
-    quoring_mps2::run(|spawner| spawner.spawn(expect(start(spawner))))
-}
-
-/// Sets the priorities. Initially all interrupts have the one of the dual timer.
-fn prioritize() {
     // SAFETY: these are the priorities of interrupts that are not enabled yet.
-    let registers = unsafe { &*NVIC::PTR };
-    // SAFETY: as above.
-    registers.ipr.iter().take(32).for_each(|priority| unsafe { priority.write(DEVICES) });
+    unsafe { (*NVIC::PTR).ipr.iter().take(32).for_each(|priority| priority.write(DEVICES)) };
+    quoring_mps2::run(|spawner| spawner.spawn(expect(start(spawner))))
 }
 
 #[embassy_executor::task]
 async fn start(spawner: Spawner) {
-    let Board { flash, mut line, .. } = Board::take();
-    let application = interrupt_executor::start(EXECUTOR);
-    let node = node::start(flash, spawner, application).await;
-
-    let [section, wait, apply] = load::run(node, spawner).await;
-    line.print(format_args!("quiet longest_section={section} longest_wait={wait} longest_apply={apply}")).await;
-    watch::start(node.watermarks(), HIGHEST);
-    load::run(node, spawner).await;
-    let watch = watch::stop().await;
-    line.print(format_args!("watermarks {watch}")).await;
-
-    line.print(format_args!("readers {}", ring::read_in_interrupts(HIGHEST))).await;
-    line.print(format_args!("writers {}", ring::write_in_interrupts(HIGHEST))).await;
-    ask_host(END, ENDED);
+    let node = node::start(Board::take().flash, spawner, interrupt_executor::start(EXECUTOR)).await;
+    let [section, wait, apply] = load::run(node).await;
+    println!("quiet longest_section: {section}, longest_wait: {wait}, longest_apply: {apply}");
+    println!("watermarks {:?}", watch::during(node.watermarks(), load::run(node)).await);
+    println!("readers {:?}", ring::read_in_interrupts());
+    println!("writers {:?}", ring::write_in_interrupts());
+    exit(0)
 }
 
-/// Prints the reason on the emulator's output, and ends it with an error.
 #[panic_handler]
 fn panic(info: &PanicInfo<'_>) -> ! {
-    let _ = writeln!(Host, "{info}");
-    loop {
-        ask_host(END, FAILED);
-    }
-}
-
-/// The standard output of the emulator.
-struct Host;
-
-impl Write for Host {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        text.bytes().for_each(|byte| ask_host(WRITE_BYTE, &raw const byte as usize));
-        Ok(())
-    }
-}
-
-/// Semihosting calls.
-const WRITE_BYTE: usize = 0x03;
-const END: usize = 0x18;
-/// Exit reasons.
-const ENDED: usize = 0x2_0026;
-const FAILED: usize = 0x2_0023;
-
-fn ask_host(call: usize, argument: usize) {
-    // SAFETY: the emulator handles this breakpoint as a call, which reads at most one byte of
-    // memory.
-    unsafe { core::arch::asm!("bkpt 0xAB", inout("r0") call => _, in("r1") argument) };
+    println!("{info}");
+    exit(1)
 }
 
 /// Unwraps the token of a task. Each task is spawned once, so there is always space for it.

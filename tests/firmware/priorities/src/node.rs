@@ -3,18 +3,16 @@
 use core::sync::atomic::{AtomicU32, Ordering};
 
 use embassy_executor::{SendSpawner, Spawner};
+use embassy_futures::join::join4;
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_time::Timer;
-use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
+use embedded_storage::nor_flash::{NorFlash, ReadNorFlash};
 use quoring::clock::embassy::EmbassyClock;
 use quoring::store::nor::Nor;
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{
-    ClusterId, Committed, Config, LogWriter, Node, NodeId, NodeSet, Platform, Position, Receiver, Replicator,
-    Resources, Role, Tasks, Ticker,
-};
-use quoring_mps2::{Flash, ticks};
+use quoring::{ClusterId, Committed, Config, Node, NodeId, NodeSet, Platform, Position, Resources, Role, Tasks};
+use quoring_mps2::{Flash, LAST_WRITE, ticks};
 use quoring_registers::Application;
 use static_cell::ConstStaticCell;
 
@@ -25,7 +23,7 @@ pub(crate) struct Priorities;
 
 impl Platform for Priorities {
     type Mutex = CriticalSectionRawMutex; // tasks of two priorities
-    type Store = PagedLog<Nor<TimedFlash>, 8, 4, FRAME>;
+    type Store = PagedLog<Nor<Flash>, 8, 4, FRAME>;
     type Transport = MemoryTransport<'static, CriticalSectionRawMutex, FRAME, 2>;
     type Clock = EmbassyClock;
 }
@@ -44,9 +42,6 @@ static NETWORK: MemoryNetwork<CriticalSectionRawMutex, 1, FRAME, 2> = MemoryNetw
 
 /// The replicated application.
 pub(crate) static REGISTERS: Application<CriticalSectionRawMutex> = Application::new();
-
-/// The time of the last flash write.
-static LAST_WRITE: AtomicU32 = AtomicU32::new(0);
 
 /// The longest time from a flash write until an entry was applied.
 static LONGEST: AtomicU32 = AtomicU32::new(0);
@@ -68,18 +63,12 @@ pub(crate) async fn start(mut flash: Flash, spawner: Spawner, application: SendS
         origin: Position::new(u32::MAX - 999),
         ..Config::new(ID, CLUSTER, NodeSet::first(1))
     };
-    let owner = Owner { cluster: CLUSTER, node: ID };
-    let store = PagedLog::new(Nor::new(TimedFlash(flash)).with_ordered_writes(), owner, LAYOUT)
-        .expect("the layout fits this flash");
+    let store = PagedLog::new(Nor::new(flash).with_ordered_writes(), Owner::new(CLUSTER, ID), LAYOUT);
+    let store = store.expect("the layout fits this flash");
     let transport = NETWORK.endpoint(ID).expect("it is the only one");
     let (node, committed, runner) =
         quoring::new(config, store, transport, EmbassyClock, MEMORY.take()).await.expect("the flash is erased");
-
-    let Tasks { log_writer, replicators, receiver, ticker } = runner.split();
-    spawner.spawn(expect(write_log(log_writer)));
-    replicators.into_iter().for_each(|replicator| spawner.spawn(expect(replicate(replicator))));
-    spawner.spawn(expect(receive(receiver)));
-    spawner.spawn(expect(tick(ticker)));
+    spawner.spawn(expect(run(runner.split())));
     application.spawn(expect(apply(committed)));
     application.spawn(expect(check_watermarks(node)));
     let mut watch = node.watch();
@@ -88,23 +77,9 @@ pub(crate) async fn start(mut flash: Flash, spawner: Spawner, application: SendS
 }
 
 #[embassy_executor::task]
-async fn write_log(task: LogWriter<'static, Priorities>) {
-    task.run().await;
-}
-
-#[embassy_executor::task]
-async fn replicate(task: Replicator<'static, Priorities>) {
-    task.run().await;
-}
-
-#[embassy_executor::task]
-async fn receive(task: Receiver<'static, Priorities>) {
-    task.run().await;
-}
-
-#[embassy_executor::task]
-async fn tick(task: Ticker<'static, Priorities>) {
-    task.run().await;
+async fn run(tasks: Tasks<'static, Priorities, 1>) {
+    let Tasks { log_writer, replicators: [replicator], receiver, ticker } = tasks;
+    join4(log_writer.run(), replicator.run(), receiver.run(), ticker.run()).await;
 }
 
 #[embassy_executor::task]
@@ -127,40 +102,5 @@ async fn check_watermarks(node: OneNode) {
             assert!(watermarks.applied() >= committed, "a watermark is behind an earlier status");
         }
         Timer::after_micros(700).await;
-    }
-}
-
-/// Flash that stores the time of its last write.
-#[derive(Debug)]
-pub(crate) struct TimedFlash(Flash);
-
-impl ErrorType for TimedFlash {
-    type Error = NorFlashErrorKind;
-}
-
-impl ReadNorFlash for TimedFlash {
-    const READ_SIZE: usize = Flash::READ_SIZE;
-
-    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), NorFlashErrorKind> {
-        self.0.read(offset, bytes)
-    }
-
-    fn capacity(&self) -> usize {
-        self.0.capacity()
-    }
-}
-
-impl NorFlash for TimedFlash {
-    const WRITE_SIZE: usize = Flash::WRITE_SIZE;
-    const ERASE_SIZE: usize = Flash::ERASE_SIZE;
-
-    fn erase(&mut self, from: u32, to: u32) -> Result<(), NorFlashErrorKind> {
-        self.0.erase(from, to)
-    }
-
-    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), NorFlashErrorKind> {
-        let written = self.0.write(offset, bytes);
-        LAST_WRITE.store(ticks(), Ordering::Relaxed);
-        written
     }
 }

@@ -3,28 +3,16 @@
 /// Bytes of the largest payload.
 pub(crate) const LARGEST: usize = 64;
 
-/// Returns the payload of an entry. Each word of it depends on `term` and `index`.
-pub(crate) fn payload(term: u32, index: u64) -> ([u8; LARGEST], usize) {
-    let mut bytes = [0; LARGEST];
-    let word = word(term, index).to_le_bytes();
-    bytes.as_chunks_mut().0.iter_mut().for_each(|place| *place = word);
-    (bytes, length(term, index))
+/// Returns the words of an entry, and how many of them it has. Both depend on `term` and `index`.
+pub(crate) fn payload(term: u32, index: u64) -> ([[u8; 4]; LARGEST / 4], usize) {
+    let word = mix(term.wrapping_mul(0x9E37_79B9) ^ mix(index as u32) ^ (index >> 32) as u32);
+    ([word.to_le_bytes(); LARGEST / 4], 1 + word as usize % (LARGEST / 4))
 }
 
 /// Returns whether `bytes` is exactly that payload.
 pub(crate) fn is_payload(bytes: &[u8], term: u32, index: u64) -> bool {
-    let word = word(term, index).to_le_bytes();
-    let (words, rest) = bytes.as_chunks();
-    bytes.len() == length(term, index) && words.iter().all(|found| *found == word) && rest.is_empty()
-}
-
-const fn word(term: u32, index: u64) -> u32 {
-    mix(term.wrapping_mul(0x9E37_79B9) ^ mix(index as u32) ^ (index >> 32) as u32)
-}
-
-/// Returns a length of at least one whole word.
-const fn length(term: u32, index: u64) -> usize {
-    4 + (word(term, index) as usize % (LARGEST / 4)) * 4
+    let (words, count) = payload(term, index);
+    bytes == words[..count].as_flattened()
 }
 
 /// Mixes the bits of a value (xorshift-multiply), so that a small change affects all of them.

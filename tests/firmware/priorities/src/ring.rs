@@ -1,16 +1,14 @@
 //! Tests a ring without a node: one side interrupts the other at any instruction.
 
-use core::fmt;
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use cortex_m::singleton;
 use quoring_mps2::dual_timer::{self, Work};
 use quoring_mps2::ticks;
 use quoring_ring::{
     AppendError, Applier, Checksum, CopyError, Flusher, HEADER, Handles, Kind, Origin, Position, Reader, Storage,
     Writer,
 };
-use static_cell::{ConstStaticCell, StaticCell};
+use static_cell::StaticCell;
 
 use crate::records::{LARGEST, Random, is_payload, payload};
 
@@ -24,7 +22,8 @@ const READ_INTERVAL: u32 = 2_048;
 const WRITE_INTERVAL: u32 = 16_384;
 
 const SLOTS: usize = 64;
-type Memory = Storage<256, SLOTS>;
+/// The memory of one test.
+type Memory = StaticCell<(Storage<256, SLOTS>, Counts)>;
 
 /// The first index. Positions and the low halves of indices wrap soon after the start.
 const BEGIN: u64 = u32::MAX as u64 - 2_000;
@@ -36,33 +35,31 @@ const ORIGIN: Origin =
 static COMMITTED: [AtomicU32; 1024] = [const { AtomicU32::new(0) }; 1024];
 
 /// Thread mode writes the ring, and interrupts read it.
-pub(crate) fn read_in_interrupts(priority: u8) -> &'static Counts {
-    static MEMORY: ConstStaticCell<Memory> = ConstStaticCell::new(Memory::new());
+pub(crate) fn read_in_interrupts() -> &'static Counts {
+    static MEMORY: Memory = Memory::new();
     static READER: StaticCell<RingReader> = StaticCell::new();
-    let counts = singleton!(: Counts = Counts::default()).expect("it runs once");
-    let (mut writing, reading) = split(MEMORY.take(), counts);
-    dual_timer::start(priority, READER.init(reading));
+    let (mut writing, reading) = split(&MEMORY);
+    dual_timer::start(READER.init(reading));
     while dual_timer::is_busy() {
         writing.step();
     }
-    counts
+    writing.counts
 }
 
 /// Interrupts write the ring, and thread mode reads it.
-pub(crate) fn write_in_interrupts(priority: u8) -> &'static Counts {
-    static MEMORY: ConstStaticCell<Memory> = ConstStaticCell::new(Memory::new());
+pub(crate) fn write_in_interrupts() -> &'static Counts {
+    static MEMORY: Memory = Memory::new();
     static WRITER: StaticCell<RingWriter> = StaticCell::new();
-    let counts = singleton!(: Counts = Counts::default()).expect("it runs once");
-    let (writing, mut reading) = split(MEMORY.take(), counts);
-    dual_timer::start(priority, WRITER.init(writing));
+    let (writing, mut reading) = split(&MEMORY);
+    dual_timer::start(WRITER.init(writing));
     while dual_timer::is_busy() {
         reading.read();
     }
-    counts
+    reading.counts
 }
 
 /// Counts of events in a test.
-#[derive(Default)]
+#[derive(Default, Debug)]
 pub(crate) struct Counts {
     interrupts: AtomicU32,
     /// Interrupts during an append or a copy.
@@ -78,11 +75,11 @@ pub(crate) struct Counts {
     /// Whether an append or a copy is in progress.
     in_progress: AtomicBool,
     /// The time of the start.
-    begun: AtomicU32,
+    begun: u32,
 }
 
-fn split(memory: &'static mut Memory, counts: &'static Counts) -> (RingWriter, RingReader) {
-    counts.begun.store(ticks(), Ordering::Relaxed);
+fn split(memory: &'static Memory) -> (RingWriter, RingReader) {
+    let (memory, counts) = memory.init((Storage::new(), Counts { begun: ticks(), ..Counts::default() }));
     // No one checks the checksums. Without them, an append consists mostly of the steps whose order
     // matters.
     let Handles { writer, flusher, applier, reader } = memory.split(ORIGIN, Checksum::new(0, |_, _| 0));
@@ -138,10 +135,9 @@ impl RingWriter {
         let index = if replaces { last - u64::from(self.random.below(uncommitted as u32)) } else { last + 1 };
         // An entry with the same index and term would have to be the same entry, so use a new term.
         self.term += 2 * u32::from(replaces);
-        let (bytes, len) = payload(self.term, index);
-        let bytes = bytes.get(..len).unwrap_or_default();
+        let (words, len) = payload(self.term, index);
         self.counts.in_progress.store(true, Ordering::Relaxed);
-        let appended = self.writer.append(Kind::Command, self.term, index, bytes);
+        let appended = self.writer.append(Kind::Command, self.term, index, words[..len].as_flattened());
         self.counts.in_progress.store(false, Ordering::Relaxed);
         match appended {
             Ok(_) => {
@@ -261,10 +257,8 @@ impl Watermarks {
         assert!(!self.accepted.precedes(self.flushed), "a record was flushed before it was accepted");
         assert!(self.applied <= self.committed, "an entry was applied before it was committed");
         let forward = !self.flushed.precedes(before.flushed) && !self.accepted.precedes(before.accepted);
-        assert!(
-            forward && self.applied >= before.applied && self.committed >= before.committed,
-            "a watermark moved backwards"
-        );
+        let forward = forward && self.applied >= before.applied && self.committed >= before.committed;
+        assert!(forward, "a watermark moved backwards");
     }
 }
 
@@ -276,20 +270,8 @@ impl Counts {
 
     /// Returns the time until the next interrupt; `None` at the end of the test.
     fn next(&self, random: &mut Random, most: u32) -> Option<u32> {
-        let is_over = ticks().wrapping_sub(self.begun.load(Ordering::Relaxed)) > TICKS
-            || self.interrupts.load(Ordering::Relaxed) >= INTERRUPTS;
+        let is_over = ticks().wrapping_sub(self.begun) > TICKS || self.interrupts.load(Ordering::Relaxed) >= INTERRUPTS;
         (!is_over).then(|| random.interval(most))
-    }
-}
-
-impl fmt::Display for Counts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { interrupts, nested, appended, replaced, copied, missing, interrupted, discarded, .. } = self;
-        let counts = [interrupts, nested, appended, replaced, copied, missing, interrupted, discarded];
-        let [interrupts, nested, appended, replaced, copied, missing, interrupted, discarded] =
-            counts.map(|counter| counter.load(Ordering::Relaxed));
-        write!(f, "interrupts={interrupts} nested={nested} appended={appended} replaced={replaced} ")?;
-        write!(f, "copied={copied} missing={missing} interrupted={interrupted} discarded={discarded}")
     }
 }
 

@@ -28,7 +28,7 @@ unsafe impl Impl for Sections {
         if before == 0 {
             BEGUN.store(ticks(), Ordering::Relaxed);
         }
-        before
+        before.into()
     }
 
     unsafe fn release(before: RawRestoreState) {
@@ -37,7 +37,7 @@ unsafe impl Impl for Sections {
             LONGEST.fetch_max(lasted, Ordering::Relaxed);
         }
         // SAFETY: this restores the previous value.
-        unsafe { basepri::write(before) };
+        unsafe { basepri::write(before as u8) };
     }
 }
 

@@ -1,6 +1,5 @@
 //! Observes the node's watermarks in an interrupt that can occur at any instruction.
 
-use core::fmt;
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use embassy_time::Timer;
@@ -16,34 +15,35 @@ use crate::sections;
 /// command.
 const INTERVAL: u32 = 16_384;
 
-static INTERRUPTS: AtomicU32 = AtomicU32::new(0);
-/// Interrupts during a critical section,
-static IN_SECTIONS: AtomicU32 = AtomicU32::new(0);
-/// between changes of `accepted` and `flushed`,
-static UNFLUSHED: AtomicU32 = AtomicU32::new(0);
-/// between changes of `committed` and `applied`,
-static UNAPPLIED: AtomicU32 = AtomicU32::new(0);
-/// and those after which a watermark had moved.
-static MOVED: AtomicU32 = AtomicU32::new(0);
 static OVER: AtomicBool = AtomicBool::new(false);
 
-/// Starts to observe at this priority. Call it once.
-pub(crate) fn start(mut watermarks: Watermarks<'static>, priority: u8) {
-    static PLACE: StaticCell<Watch> = StaticCell::new();
-    let (leading, last) = (watermarks.leading(), values(&mut watermarks));
-    dual_timer::start(priority, PLACE.init(Watch { watermarks, leading, last, random: Random(1) }));
+/// The moments at which interrupts have occurred.
+#[derive(Default, Debug)]
+pub(crate) struct Moments {
+    /// All of them,
+    interrupts: AtomicU32,
+    /// those during a critical section,
+    in_sections: AtomicU32,
+    /// between changes of `accepted` and `flushed`,
+    unflushed: AtomicU32,
+    /// between changes of `committed` and `applied`,
+    unapplied: AtomicU32,
+    /// and those after which a watermark had moved.
+    moved: AtomicU32,
 }
 
-/// Prints the counts of interrupts.
-pub(crate) struct Watched;
-
-/// Stops to observe.
-pub(crate) async fn stop() -> Watched {
+/// Observes the watermarks until `work` is done. Call it once.
+pub(crate) async fn during(mut watermarks: Watermarks<'static>, work: impl Future) -> &'static Moments {
+    static COUNTS: StaticCell<Moments> = StaticCell::new();
+    static WATCH: StaticCell<Watch> = StaticCell::new();
+    let (leading, last, moments) = (watermarks.leading(), values(&mut watermarks), &*COUNTS.init(Moments::default()));
+    dual_timer::start(WATCH.init(Watch { watermarks, leading, last, random: Random(1), moments }));
+    work.await;
     OVER.store(true, Ordering::Release);
     while dual_timer::is_busy() {
         Timer::after_micros(100).await;
     }
-    Watched
+    moments
 }
 
 struct Watch {
@@ -51,6 +51,7 @@ struct Watch {
     leading: Option<Term>,
     last: ring::Watermarks,
     random: Random,
+    moments: &'static Moments,
 }
 
 impl Work for Watch {
@@ -60,13 +61,13 @@ impl Work for Watch {
             assert!(self.leading.is_some() && self.leading >= before, "the only voter does not lead, or its term fell");
             let values = values(&mut self.watermarks);
             values.check(&self.last);
-            count(&MOVED, values != self.last);
+            count(&self.moments.moved, values != self.last);
             self.last = values;
         }
-        count(&INTERRUPTS, true);
-        count(&IN_SECTIONS, sections::is_open());
-        count(&UNFLUSHED, self.last.flushed != self.last.accepted);
-        count(&UNAPPLIED, self.last.applied != self.last.committed);
+        count(&self.moments.interrupts, true);
+        count(&self.moments.in_sections, sections::is_open());
+        count(&self.moments.unflushed, self.last.flushed != self.last.accepted);
+        count(&self.moments.unapplied, self.last.applied != self.last.committed);
         (!OVER.load(Ordering::Acquire)).then(|| self.random.interval(INTERVAL))
     }
 }
@@ -74,15 +75,4 @@ impl Work for Watch {
 fn values(watermarks: &mut Watermarks<'_>) -> ring::Watermarks {
     let (flushed, accepted) = (watermarks.flushed(), watermarks.accepted());
     ring::Watermarks { flushed, accepted, applied: watermarks.applied().0, committed: watermarks.committed().0 }
-}
-
-impl fmt::Display for Watched {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [interrupts, sections, unflushed, unapplied, moved] =
-            [&INTERRUPTS, &IN_SECTIONS, &UNFLUSHED, &UNAPPLIED, &MOVED].map(|counter| counter.load(Ordering::Relaxed));
-        write!(
-            f,
-            "interrupts={interrupts} in_sections={sections} unflushed={unflushed} unapplied={unapplied} moved={moved}"
-        )
-    }
 }

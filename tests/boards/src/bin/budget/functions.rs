@@ -8,8 +8,8 @@ use crate::*;
 const SECTIONS: usize = 15;
 
 /// Prints the costs of each part and function, and the longest sections.
-pub(crate) fn print(run: &Run) {
-    let (image, profiles) = (&run.image, run.profiles());
+pub(crate) fn print(run: &Run) -> Result<()> {
+    let (image, profiles) = (&run.image, run.profiles()?);
     let mut costs: BTreeMap<String, [u64; 3]> = BTreeMap::new();
     let mut add = |(part, function), column: usize, count| {
         for name in [format!("{part:?}"), format!("{part:?} {function}")] {
@@ -31,6 +31,7 @@ pub(crate) fn print(run: &Run) {
     print_sections(image, &profiles, |profile| &profile.steps);
     println!("\nThe longest sections with disabled interrupts: instructions, count");
     print_sections(image, &profiles, |profile| &profile.masked);
+    Ok(())
 }
 
 fn print_sections(image: &Image, profiles: &[Profile], of: fn(&Profile) -> &Sections) {

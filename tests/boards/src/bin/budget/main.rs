@@ -35,11 +35,10 @@ fn main() -> Result<()> {
     let arguments: Vec<_> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["--functions"] => functions::print(&rust::open_run()?),
-        ref flag @ ([] | ["--check" | "--write"]) => measure("budget", rust::rows, flag)?,
-        ["c", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => measure("budget c", c::rows, flag)?,
+        ref flag @ ([] | ["--check" | "--write"]) => measure("budget", rust::rows, flag),
+        ["c", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => measure("budget c", c::rows, flag),
         _ => bail!("usage: budget [--check | --write | --functions], or budget c [--check | --write]"),
     }
-    Ok(())
 }
 
 /// Which rows are measured. Each image takes many seconds to link.
@@ -53,13 +52,6 @@ enum Extent {
 fn measure(command: &str, rows: fn(Extent) -> Result<Vec<Row>>, flag: &[&str]) -> Result<()> {
     let extent = if flag == ["--check"] && !setup::is_long() { Extent::Shared } else { Extent::All };
     let rows = rows(extent)?;
-    println!("{}", table::format(&rows));
-    let path = setup::source("benches/RESULTS.md");
-    let page = fs::read_to_string(&path)?;
-    let [before, stated, after] = table::split(&page, command)?;
-    match flag {
-        ["--write"] => Ok(fs::write(path, [before, &table::format(&rows), after].concat())?),
-        ["--check"] => table::check(&rows, stated, extent),
-        _ => Ok(()),
-    }
+    quoring_results::publish(command, &table::cells(&rows))?;
+    if flag == ["--check"] { table::check(&rows, &quoring_results::read(command)?, extent) } else { Ok(()) }
 }

@@ -9,7 +9,7 @@ pub(crate) struct Profile {
     pub(crate) steps: Sections,
     /// Sections with disabled interrupts.
     pub(crate) masked: Sections,
-    blocks: Vec<Vec<Instruction>>,
+    blocks: Vec<Vec<Decoded>>,
     /// How often each block was executed.
     counts: BTreeMap<u32, u64>,
     stack: Vec<Unfinished>,
@@ -24,8 +24,9 @@ pub(crate) struct Sections {
     open: Option<(u64, u64)>,
 }
 
+/// What the profile needs to know about an instruction.
 #[derive(Clone, Copy)]
-struct Instruction {
+struct Decoded {
     address: u64,
     /// The address after it.
     end: u64,
@@ -44,7 +45,7 @@ struct Unfinished {
 }
 
 /// The effect of an instruction on the flow of control or on interrupts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Effect {
     Call,
     /// Return, or a jump to the address in a register.
@@ -60,10 +61,13 @@ enum Effect {
 
 impl Profile {
     /// Creates the profile of a board that executed this image.
-    pub(crate) fn new(image: &Image, report: &Report) -> Self {
+    pub(crate) fn new(image: &Image, code: &Disassembly, report: &Report) -> Self {
         let decode = |&(address, length): &(u64, u64)| {
-            let next = |last: &Instruction| Some(Instruction::at(image, last.end));
-            std::iter::successors(Some(Instruction::at(image, address)), next).take(length as usize).collect()
+            code.0
+                .range(address..)
+                .take(length as usize)
+                .map(|(address, _)| Decoded::at(image, code, *address))
+                .collect()
         };
         let blocks: Vec<Vec<_>> = report.blocks.iter().map(decode).collect();
         let (mut profile, vectors, mut last) = (Self::default(), image.vectors(), None);
@@ -85,7 +89,7 @@ impl Profile {
     }
 
     /// Processes the transition from an instruction to the next block, which begins at `to`.
-    fn transition(&mut self, from: &Instruction, to: u64, is_handler: bool) {
+    fn transition(&mut self, from: &Decoded, to: u64, is_handler: bool) {
         let above = self.stack.last().copied().unwrap_or_default();
         if from.effect == Effect::Return {
             let interrupt = self.stack.iter().rposition(|frame| frame.to.is_none());
@@ -107,7 +111,7 @@ impl Profile {
         }
     }
 
-    fn count(&mut self, number: u32, block: &[Instruction]) {
+    fn count(&mut self, number: u32, block: &[Decoded]) {
         let above = self.stack.last().copied().unwrap_or_default();
         *self.counts.entry(number).or_default() += 1;
         for instruction in block {
@@ -136,60 +140,26 @@ impl Sections {
     }
 }
 
-impl Instruction {
-    fn at(image: &Image, address: u64) -> Self {
-        let [first, second] = [address, address + 2].map(|half| image.read(half).map_or(0, u16::from_le_bytes));
-        let (size, effect) =
-            if first >> 11 >= 0b11101 { (4, Effect::of_long(first, second)) } else { (2, Effect::of_short(first)) };
+impl Decoded {
+    fn at(image: &Image, code: &Disassembly, address: u64) -> Self {
+        let end = code.0.range(address + 1..).next().map_or(address, |(next, _)| *next);
         let holds_lock = |name: &str| name.contains("shared::Shared") && name.contains("::with");
         let in_step = image.frames(address).iter().any(|frame| holds_lock(&frame.function));
-        Self { address, end: address + size, effect, in_step }
+        Self { address, end, effect: Effect::of(&code.0[&address]), in_step }
     }
 }
 
 impl Effect {
-    /// Decodes an instruction of one half word (ARMv7-M Architecture Reference Manual, A5.2).
-    const fn of_short(code: u16) -> Self {
-        match code {
-            0xB672 => Self::Mask,
-            0xB662 => Self::Unmask,
-            // BLX with a register.
-            _ if code & 0xFF87 == 0x4780 => Self::Call,
-            // BX with a register, or POP with the program counter.
-            _ if code & 0xFF87 == 0x4700 || code & 0xFF00 == 0xBD00 => Self::Return,
+    /// A mnemonic may end with a condition. That of a plain branch, such as `ble.n`, has a dot.
+    fn of(Instruction { mnemonic, operands }: &Instruction) -> Self {
+        match mnemonic.as_str() {
+            "cpsid" => Self::Mask,
+            "cpsie" => Self::Unmask,
+            "msr" if operands.starts_with("PRIMASK") => Self::Restore,
+            _ if mnemonic.starts_with("bl") && !mnemonic.contains('.') => Self::Call,
+            _ if mnemonic.starts_with("bx") || operands.ends_with("pc}") => Self::Return,
+            _ if mnemonic.starts_with("ldr") && operands.starts_with("pc,") => Self::Return,
             _ => Self::Other,
         }
-    }
-
-    /// Decodes an instruction of two half words (A5.3).
-    const fn of_long(first: u16, second: u16) -> Self {
-        if first & 0xFFF0 == 0xF380 && second == 0x8810 {
-            return Self::Restore;
-        }
-        // BL.
-        if first >> 11 == 0b11110 && second & 0xD000 == 0xD000 {
-            return Self::Call;
-        }
-        // LDM or LDMDB with the program counter, or LDR to the program counter.
-        let loads_many = first & 0xFFD0 == 0xE890 || first & 0xFFD0 == 0xE910;
-        let loads = first & 0xFF70 == 0xF850 && second >> 12 == 0xF;
-        if loads || loads_many && second & 0x8000 != 0 { Self::Return } else { Self::Other }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Effect::{self, *};
-
-    #[test]
-    fn the_effects_of_instructions_are_decoded() {
-        // push, blx, bx, pop, cpsid, cpsie, nop; then bl, b.w, ldmia.w with and without the program
-        // counter, ldr.w to the program counter, msr primask.
-        let short = [0xB5F0, 0x4798, 0x4770, 0xBDF0, 0xB672, 0xB662, 0xBF00].map(Effect::of_short);
-        assert_eq!(short, [Other, Call, Return, Return, Mask, Unmask, Other]);
-        let long = [(0xF000, 0xF801), (0xF000, 0xB801), (0xE8BD, 0x8FF0), (0xE8BD, 0x0FF0), (0xF85D, 0xFB04)];
-        let long = long.map(|(first, second)| Effect::of_long(first, second));
-        assert_eq!(long, [Call, Other, Return, Other, Return]);
-        assert_eq!(Effect::of_long(0xF380, 0x8810), Restore);
     }
 }

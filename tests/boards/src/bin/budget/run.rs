@@ -44,7 +44,7 @@ impl Run {
             files.push((probe, flash));
         }
         ethernet::connect(&boards)?;
-        boards.iter_mut().try_for_each(Board::ready)?;
+        boards.iter_mut().zip(0..).try_for_each(|(board, node)| board.line.ready(node))?;
         let Some(leader) = load(&mut boards)? else { return Ok(None) };
 
         let mut run = Self { image, stack: 0, boards: Vec::new() };
@@ -78,8 +78,9 @@ impl Run {
     }
 
     /// Returns the profile of each board, the leader first.
-    pub(crate) fn profiles(&self) -> Vec<Profile> {
-        self.boards.iter().map(|(report, _)| Profile::new(&self.image, report)).collect()
+    pub(crate) fn profiles(&self) -> Result<Vec<Profile>> {
+        let code = Disassembly::of(&self.image)?;
+        Ok(self.boards.iter().map(|(report, _)| Profile::new(&self.image, &code, report)).collect())
     }
 }
 
@@ -101,9 +102,10 @@ fn per_entry(report: &Report) -> Result<Vec<u64>> {
 
 /// Lets the leader propose the commands. Returns its number, or `None` if it lost the leadership.
 fn load(boards: &mut [Board]) -> Result<Option<usize>> {
-    let statuses = |boards: &mut [Board]| {
+    let mut history = History::default();
+    let mut statuses = |boards: &mut [Board]| {
         std::thread::sleep(Duration::from_millis(10));
-        boards.iter_mut().map(|board| board.line.ask("status")?.status()).collect::<Result<Vec<_>>>()
+        boards.iter_mut().map(|board| board.line.status(&mut history)).collect::<Result<Vec<_>>>()
     };
     let leader = wait::until("there is a leader", || Ok(statuses(boards)?.iter().position(|it| it.is_leader())))?;
     match boards[leader].line.ask(&format!("load {} {COMMAND}", WARM_UP + ENTRIES + WARM_UP))? {

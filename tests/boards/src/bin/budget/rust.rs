@@ -38,7 +38,7 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     let witness = Image::open(&Firmware::WITNESS.build()?)?.sizes();
     // When the cluster has started, the witness has stored a vote. This needs the most stack.
     let unused = MicrobitCluster::with_witness(1)?.context("QEMU is missing")?.unused_memory(WITNESS)?;
-    let profiles = open.profiles();
+    let profiles = open.profiles()?;
     rows.extend([
         Row::new("the witness itself, on a Cortex-M0: all flash", witness.flash()),
         Row::new("the witness itself: all RAM, the deepest stack included", RAM_SIZE - unused),
@@ -81,8 +81,7 @@ fn sizes(run: &Run) -> Result<Vec<Row>> {
 /// Returns the length of the longest section of all boards, without one in 100 entries. Such
 /// coincidences do not occur in every run.
 fn longest(profiles: &[Profile], of: fn(&Profile) -> &Sections) -> u64 {
-    let mut lengths: Vec<_> =
-        profiles.iter().flat_map(|profile| &of(profile).ended).map(|(_, length)| *length).collect();
+    let mut lengths = Vec::from_iter(profiles.iter().flat_map(|profile| &of(profile).ended).map(|ended| ended.1));
     lengths.sort_unstable();
     lengths.into_iter().nth_back(ENTRIES / 100).expect("each entry has sections")
 }

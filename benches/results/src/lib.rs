@@ -1,14 +1,21 @@
 //! The tables in `benches/RESULTS.md` that programs write. Each is between `<!-- name -->` and
-//! `<!-- /name -->`. Programs run in the root of the repository.
+//! `<!-- /name -->`.
 
 use std::fs;
 
 use anyhow::{Context, Result};
 
-const PAGE: &str = "benches/RESULTS.md";
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../RESULTS.md");
+
+/// Returns the rows of a table, without its head.
+pub fn read(name: &str) -> Result<Vec<Vec<String>>> {
+    let [_, table, _] = split(name)?;
+    let cells = |line: &str| line.trim_matches('|').split('|').map(|cell| cell.trim().into()).collect();
+    Ok(table.lines().skip(2).map(cells).collect())
+}
 
 /// Returns the text of the page before a table, the table, and the text after it.
-pub fn read(name: &str) -> Result<[String; 3]> {
+fn split(name: &str) -> Result<[String; 3]> {
     let page = fs::read_to_string(PAGE).context(PAGE)?;
     let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- /{name} -->"));
     let places = page.find(&begin).map(|at| at + begin.len()).zip(page.find(&end));
@@ -23,7 +30,7 @@ pub fn publish(name: &str, rows: &[Vec<String>]) -> Result<()> {
     lines.insert(1, format!("|---|{}\n", "--:|".repeat(rows[0].len() - 1)));
     print!("{}", lines.concat());
     if std::env::args().any(|argument| argument == "--write") {
-        let [before, _, after] = read(name)?;
+        let [before, _, after] = split(name)?;
         fs::write(PAGE, before + &lines.concat() + &after).context(PAGE)?;
     }
     Ok(())
@@ -43,4 +50,10 @@ pub fn figure(number: f64) -> String {
         whole @ ..1_000_000 => format!("{},{:03}", whole / 1000, whole % 1000),
         whole => format!("{},{:03}", figure((whole / 1000) as f64), whole % 1000),
     }
+}
+
+/// Returns the number in a cell, or NaN.
+#[must_use]
+pub fn number(cell: &str) -> f64 {
+    cell.replace(',', "").parse().unwrap_or(f64::NAN)
 }
