@@ -21,6 +21,23 @@ fn flushed_only_increases() {
     assert_eq!(ring.flusher.gather(&mut [0; 64]), Batch { bytes: 0, end: second.end });
 }
 
+/// covers: P2
+#[test]
+fn committed_and_applied_only_increase() {
+    let mut ring = empty::<64, 8>();
+    put(&mut ring, 1, 1, b"").unwrap();
+    put(&mut ring, 1, 2, b"").unwrap();
+    ring.writer.commit(1);
+    ring.writer.commit(0);
+    assert_eq!((ring.writer.committed(), ring.reader.committed(0)), (1, 1));
+    ring.writer.commit(9);
+    assert_eq!(ring.reader.committed(0), 2, "at most last");
+
+    ring.applier.publish(2);
+    ring.applier.publish(1);
+    assert_eq!((ring.applier.applied(), ring.reader.applied(0), ring.writer.applied()), (2, 2, 2));
+}
+
 /// Rule 5.
 /// covers: P7
 #[test]
