@@ -3,11 +3,11 @@
 use std::ops::{Deref, Range};
 use std::pin::Pin;
 
-use quoring::{Config, Node, Replicator, Runner, Tasks};
+use quoring::{Config, Replicator, Runner, Tasks};
 
 use crate::member::{Memory, PEERS, sized};
-use crate::{Boxed, Links, MIXED, Member, SEAL, Slot, Steps, Store, TestPlatform};
-use crate::{idle, leak, mailboxes, ms, numbers, reset_time, sleep, until};
+use crate::{Boxed, Drive, Links, MIXED, Member, SEAL, Slot, Steps, TestPlatform};
+use crate::{idle, leak, mailboxes, ms, reset_time, sleep, until};
 
 /// The task of a node's application.
 pub(crate) type Task = Pin<Box<dyn Future<Output = ()>>>;
@@ -248,7 +248,7 @@ impl<const T: usize> Nodes<T> {
         until(|| self.iter().all(|other| other.application().state == node.application().state));
     }
 
-    /// Lets the leader commit [`numbers`], and waits until all nodes have applied them.
+    /// Lets the leader commit `numbers`, and waits until all nodes have applied them.
     #[track_caller]
     pub fn commit(&self, values: Range<u64>) {
         let leader = self.leader();
@@ -275,7 +275,7 @@ impl<const T: usize> Nodes<T> {
         self.iter().map(|node| value(node)).collect()
     }
 
-    /// Lets no application save snapshots, and proposes [`numbers`] to the leader until its log is
+    /// Lets no application save snapshots, and proposes `numbers` to the leader until its log is
     /// full. Returns how many were accepted.
     pub fn fill_log(&self) -> u64 {
         let (leader, mut taken, mut refused) = (self.leader(), 0_u64, 0);
