@@ -157,17 +157,14 @@ impl<const MAX_RECORD: usize> FileLog<MAX_RECORD> {
     fn open_as(folder: &Path, header: FileHeader, existing: bool) -> Result<Self, Error> {
         let folder = Folder::open(folder, existing)?;
         let medium = folder.log::<MAX_RECORD>(header)?;
-        let path = medium.path();
+        let path = Arc::clone(&medium.file.path);
         let salt = RandomState::new().build_hasher().finish() as u32;
         Ok(Self { log: pages(medium, &header)?.with_salt(salt), path, folder })
     }
 }
 
 /// Creates the log on the pages of a medium.
-fn pages<M: Medium, const MAX_RECORD: usize>(
-    medium: M,
-    header: &FileHeader,
-) -> Result<Pages<M, MAX_RECORD>, LayoutError> {
+fn pages<M: Medium, const RECORD: usize>(medium: M, header: &FileHeader) -> Result<Pages<M, RECORD>, LayoutError> {
     let FileSize { log_pages, snapshot_pages, .. } = header.size;
     PagedLog::new(medium, header.owner, Layout { log_pages, snapshot_pages })
 }

@@ -100,11 +100,8 @@ enum Word {
 #[derive(Clone, Copy, Debug)]
 enum Power {
     On,
-    /// Power fails in the operation after the next `left` ones.
-    Cut {
-        left: u64,
-        tear: Tear,
-    },
+    /// Power fails in the operation after this many others.
+    Cut(u64, Tear),
     Off,
 }
 
@@ -168,13 +165,18 @@ impl MockFlash {
     /// Schedules a power cut in the operation after the next `operations` ones. `tear` says what
     /// that operation leaves.
     pub fn cut_after(&mut self, operations: u64, tear: Tear) {
-        self.power = Power::Cut { left: operations, tear };
+        self.power = Power::Cut(operations, tear);
     }
 
     /// Cuts the power between two operations.
     pub fn cut_now(&mut self) {
         self.power = Power::Off;
-        self.forget_unsynced();
+        // A random part of the words that were not synced gets its old content back.
+        for (index, before) in core::mem::take(&mut self.unsynced).into_iter().rev() {
+            if self.random.chance(2) {
+                self.put(index, &before, Word::Programmed);
+            }
+        }
     }
 
     /// Restores the power and removes a scheduled cut.
@@ -259,8 +261,8 @@ impl MockFlash {
         self.counters.erases += 1;
         self.wear[from / page] += 1;
         self.age(from / page);
+        let target = vec![erased; self.word()];
         for index in from / self.word()..(from + page) / self.word() {
-            let target = vec![erased; self.word()];
             match cut {
                 None => self.put(index, &target, Word::Erased),
                 // Leave some words of the page finished and others not.
@@ -337,13 +339,13 @@ impl MockFlash {
     fn tear(&mut self, index: usize, target: &[u8], tear: Tear) {
         let from = index * self.word();
         let old = self.bytes[from..from + target.len()].to_vec();
-        let mix = |old: u8, new: u8, mask: u8| old & mask | new & !mask;
+        let mix = |old: u8, new: u8, mask: u64| old & mask as u8 | new & !mask as u8;
         let content: Vec<u8> = match tear {
             Tear::Unchanged | Tear::Unreadable => old,
-            Tear::Partial => old.iter().zip(target).map(|(&old, &new)| mix(old, new, self.random.byte())).collect(),
+            Tear::Partial => old.iter().zip(target).map(|(&old, &new)| mix(old, new, self.random.next())).collect(),
             Tear::AllButOneBit => self.all_but_one_bit(&old, target),
             Tear::Whole => target.to_vec(),
-            Tear::Random => target.iter().map(|_| self.random.byte()).collect(),
+            Tear::Random => target.iter().map(|_| self.random.next() as u8).collect(),
         };
         let unreadable = tear == Tear::Unreadable && self.geometry.erased.is_some();
         self.put(index, &content, if unreadable { Word::Unreadable } else { Word::Programmed });
@@ -362,14 +364,9 @@ impl MockFlash {
     /// Counts an operation. Returns how it is torn if the power fails in it.
     const fn interrupts(&mut self) -> Option<Tear> {
         self.operations += 1;
-        match &mut self.power {
-            Power::Cut { left: 0, tear } => Some(*tear),
-            Power::Cut { left, .. } => {
-                *left -= 1;
-                None
-            }
-            Power::On | Power::Off => None,
-        }
+        let Power::Cut(left, tear) = self.power else { return None };
+        self.power = Power::Cut(left.saturating_sub(1), tear);
+        if left == 0 { Some(tear) } else { None }
     }
 
     fn end(&mut self, cut: Option<Tear>) -> Result<(), Error> {
@@ -378,15 +375,6 @@ impl MockFlash {
         }
         self.cut_now();
         Err(Error::PowerLoss)
-    }
-
-    /// Restores the old content of a random part of the words that were not synced.
-    fn forget_unsynced(&mut self) {
-        for (index, before) in core::mem::take(&mut self.unsynced).into_iter().rev() {
-            if self.random.chance(2) {
-                self.put(index, &before, Word::Programmed);
-            }
-        }
     }
 
     fn powered(&self) -> Result<(), Error> {
@@ -480,10 +468,6 @@ impl Random {
     /// Returns true with probability 1 / `n`.
     const fn chance(&mut self, n: usize) -> bool {
         self.below(n) == 0
-    }
-
-    const fn byte(&mut self) -> u8 {
-        self.next() as u8
     }
 
     const fn next(&mut self) -> u64 {

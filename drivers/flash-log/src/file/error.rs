@@ -101,29 +101,20 @@ impl fmt::Display for Error {
                 write!(f, "{} has format version {found}, which is not supported", path.display())
             }
             Self::WrongOwner { path, owner: Owner { cluster, node } } => {
-                write!(
-                    f,
-                    "{} belongs to node {node} of cluster {:#010x}: keep the log, and check the folder, the id of \
-                     this node and that of its cluster",
-                    path.display(),
-                    cluster.0
-                )
+                write!(f, "{} belongs to node {node} of cluster {:#010x}: ", path.display(), cluster.0)?;
+                f.write_str("keep the log, and check the folder, the id of this node and that of its cluster")
             }
             Self::WrongSize { path, found } => write!(f, "{} has another size: open it with {found}", path.display()),
             Self::Layout(error) => error.fmt(f),
-            Self::Header(path) => {
-                write!(f, "the header of {} is damaged: check its disk{OR_EMPTY}", path.display())
-            }
+            Self::Header(path) => write!(f, "the header of {} is damaged: check its disk{OR_EMPTY}", path.display()),
             Self::Zeros(path) => write!(f, "{} contains only zeros: check its disk{OR_EMPTY}", path.display()),
             Self::Length { path, found, expected } => {
                 write!(f, "{} has {found} bytes instead of {expected}: check its disk{OR_EMPTY}", path.display())
             }
-            Self::OtherBoard(path) => write!(
-                f,
-                "{} names another machine: if the folder is a copy, start the node with an empty one; \
-                 if it was moved here, delete this file",
-                path.display()
-            ),
+            Self::OtherBoard(path) => {
+                write!(f, "{} names another machine: if the folder is a copy, ", path.display())?;
+                f.write_str("start the node with an empty one; if it was moved here, delete this file")
+            }
             Self::Log { path, error } => write!(f, "{}: {error}", path.display()),
         }
     }

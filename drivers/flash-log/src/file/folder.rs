@@ -27,8 +27,7 @@ impl Folder {
             return Err(Error::Missing(path.join("log").into()));
         }
         make(path).map_err(|cause| IoError { action: "create", path: path.into(), cause })?;
-        let lock = NamedFile::open(path.join("lock"))?;
-        let folder = Self { path: path.into(), lock };
+        let folder = Self { path: path.into(), lock: NamedFile::open(path.join("lock"))? };
         folder.lock_file(&folder.lock)?;
         Ok(folder)
     }
@@ -56,13 +55,13 @@ impl Folder {
         }
         let found = FileHeader::read(&log)?;
         if found.owner != header.owner {
-            return Err(Error::WrongOwner { path: log.path(), owner: found.owner });
+            return Err(Error::WrongOwner { path: log.path, owner: found.owner });
         }
         if found.size != header.size {
-            return Err(Error::WrongSize { path: log.path(), found: found.size });
+            return Err(Error::WrongSize { path: log.path, found: found.size });
         }
         if log.is_zero_from(RESERVED.into())? {
-            return Err(Error::Zeros(log.path()));
+            return Err(Error::Zeros(log.path));
         }
         if !is_begun {
             self.lock.write_at(0, LOCK_TEXT)?;
@@ -86,12 +85,12 @@ impl Folder {
                 Ok(self.with_path("sync", sync(&self.path))?)
             }
             owner if owner == board => Ok(()),
-            _ => Err(Error::OtherBoard(file.path())),
+            _ => Err(Error::OtherBoard(file.path)),
         }
     }
 
     fn lock_file(&self, file: &NamedFile) -> Result<(), Error> {
-        match file.file().try_lock() {
+        match file.file.try_lock() {
             Ok(()) => Ok(()),
             Err(TryLockError::WouldBlock) => Err(Error::Locked(Arc::clone(&self.path))),
             Err(TryLockError::Error(cause)) => Ok(file.with_path("lock", Err(cause))?),
@@ -117,7 +116,7 @@ impl Folder {
         draft.write_at(u64::from(RESERVED + pages.mark()), &[0xFF; WORD as usize])?;
         draft.write_at(0, &header.encode())?;
         draft.sync_all()?;
-        Ok(self.with_path("create a log in", fs::rename(draft.path(), path))?)
+        Ok(self.with_path("create a log in", fs::rename(&draft.path, path))?)
     }
 
     fn with_path<T>(&self, action: &'static str, result: io::Result<T>) -> Result<T, IoError> {

@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 use std::vec::Vec;
 
 use super::error::Error;
@@ -24,7 +23,7 @@ const JOINED: usize = 16 * 1024;
 /// end of the process may discard any part of it.
 #[derive(Debug)]
 pub struct FileMedium {
-    file: NamedFile,
+    pub(super) file: NamedFile,
     geometry: Geometry,
     /// The last sync failed, or there was none. After a failed sync, even one of an earlier
     /// process, the cache may show data that never reached the disk, and no later sync writes it.
@@ -59,12 +58,8 @@ impl FileMedium {
     /// Starts a thread, which takes the syncs for which `is_wanted` returns `true`.
     pub(super) fn start_sync_thread(&mut self, is_wanted: fn() -> bool) -> Result<(), IoError> {
         let start = |file: File| SyncThread::start(move || file.sync_data(), is_wanted);
-        self.thread = Some(self.file.with_path("start a thread for", self.file.file().try_clone().and_then(start))?);
+        self.thread = Some(self.file.with_path("start a thread for", self.file.file.try_clone().and_then(start))?);
         Ok(())
-    }
-
-    pub(super) fn path(&self) -> Arc<Path> {
-        self.file.path()
     }
 
     /// Converts an offset in the pages into one in the file. The file never grows.

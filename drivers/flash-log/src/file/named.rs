@@ -21,8 +21,8 @@ pub struct IoError {
 
 #[derive(Debug)]
 pub(super) struct NamedFile {
-    file: File,
-    path: Arc<Path>,
+    pub(super) file: File,
+    pub(super) path: Arc<Path>,
 }
 
 impl NamedFile {
@@ -50,14 +50,6 @@ impl NamedFile {
             Ok(file) => Ok(Self { file, path }),
             Err(cause) => Err(IoError { action: "open", path, cause }),
         }
-    }
-
-    pub(super) const fn file(&self) -> &File {
-        &self.file
-    }
-
-    pub(super) fn path(&self) -> Arc<Path> {
-        Arc::clone(&self.path)
     }
 
     /// Returns the length of the file in bytes.
@@ -117,7 +109,7 @@ impl NamedFile {
     }
 
     pub(super) fn with_path<T>(&self, action: &'static str, result: io::Result<T>) -> Result<T, IoError> {
-        result.map_err(|cause| IoError { action, path: self.path(), cause })
+        result.map_err(|cause| IoError { action, path: self.path.clone(), cause })
     }
 }
 

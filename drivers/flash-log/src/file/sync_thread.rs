@@ -4,7 +4,7 @@ use std::future::poll_fn;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Poll, Waker};
-use std::{io, thread};
+use std::{io, mem, thread};
 
 /// A thread that runs syncs, one after the other. It ends when this is dropped.
 #[derive(Debug)]
@@ -48,12 +48,10 @@ impl SyncThread {
 
 fn serve(queue: &Receiver<Arc<Request>>, mut sync: impl FnMut() -> io::Result<()>) {
     for request in queue {
-        let result = sync();
-        let mut progress = request.lock().unwrap_or_else(PoisonError::into_inner);
-        progress.result = Some(result);
-        let waker = progress.waker.take();
-        drop(progress); // Some executors run the task at once.
-        waker.into_iter().for_each(Waker::wake);
+        let done = Progress { result: Some(sync()), waker: None };
+        // The lock is released first, because some executors run the task at once.
+        let waiting = mem::replace(&mut *request.lock().unwrap_or_else(PoisonError::into_inner), done);
+        waiting.waker.into_iter().for_each(Waker::wake);
     }
 }
 

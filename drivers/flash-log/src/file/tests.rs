@@ -6,7 +6,6 @@ mod cache;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::PathBuf;
 use std::string::ToString;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::vec::Vec;
 use std::{fs, vec};
 
@@ -26,13 +25,16 @@ const HEADER: FileHeader = FileHeader { owner: Owner { cluster: CLUSTER, node: N
 
 type Log = FileLog<RECORD>;
 
+fn open(folder: impl AsRef<Path>) -> Result<Log, Error> {
+    Log::open(folder, CLUSTER, NODE, SIZE)
+}
+
 /// A folder that is deleted after the test.
 struct Scratch(PathBuf);
 
 impl Scratch {
     fn new() -> Self {
-        static COUNT: AtomicU32 = AtomicU32::new(0);
-        let name = std::format!("quoring-file-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let name = std::format!("quoring-file-{:x}", RandomState::new().build_hasher().finish());
         let memory = PathBuf::from("/dev/shm"); // None of these tests cuts the power.
         let folder = if memory.is_dir() { memory } else { std::env::temp_dir() }.join(name);
         fs::create_dir_all(&folder).unwrap();
@@ -54,12 +56,8 @@ impl Scratch {
         fs::read(self.log()).unwrap()
     }
 
-    fn open(&self) -> Result<Log, Error> {
-        Log::open(&self.0, CLUSTER, NODE, SIZE)
-    }
-
     fn start(&self) -> Result<(Log, Recovered), Error> {
-        recover(self.open()?)
+        recover(open(&self.0)?)
     }
 
     /// Returns the error if the folder has nothing but this log file, which must stay unchanged.
@@ -92,9 +90,8 @@ struct Content {
 impl Content {
     /// Adds an entry, and returns its record.
     fn add(&mut self, payload: &[u8]) -> Vec<u8> {
-        let entry = record(Kind::Command, 1 + self.truncations, self.entries.len() as u32 + 1, 0, payload);
-        self.entries.push(entry.clone());
-        entry
+        self.entries.push(record(Kind::Command, 1 + self.truncations, self.entries.len() as u32 + 1, 0, payload));
+        self.entries.last().unwrap().clone()
     }
 
     /// Begins a term that keeps so many entries.
@@ -124,9 +121,8 @@ impl Content {
     /// Returns whether a log has recovered exactly this content.
     fn is_recovered(&self, (log, found): &mut (impl LogStore, Recovered)) -> bool {
         let saved = found.snapshot.map_or(0, |snapshot| snapshot.last.index.0);
-        (found.last.0, saved) == (self.entries.len() as u64, self.saved as u64)
-            && found.start.index.0 <= saved
-            && self.is_in(log)
+        let has_indices = (found.last.0, saved) == (self.entries.len() as u64, self.saved as u64);
+        has_indices && found.start.index.0 <= saved && self.is_in(log)
     }
 }
 
@@ -170,31 +166,24 @@ fn assert_says(error: &Error, text: &str) {
     assert!(error.to_string().contains(text), "{error}");
 }
 
-/// covers: D7
+/// covers: D7, P12, S3, S7
 #[test]
-fn appended_entries_are_read_before_and_after_reopening() {
-    let (scratch, mut content) = (Scratch::new(), Content::default());
-    for round in 0..5 {
-        let mut started = scratch.start().unwrap();
-        assert!(content.is_recovered(&mut started));
-        let mut log = if round % 2 == 1 { started.0.with_sync_thread(|| true).unwrap() } else { started.0 };
-        (0..3).for_each(|_| block_on(log.append(&[vote(), content.add(&[round; 20])].concat())).unwrap());
-        content.truncate(content.entries.len() - 1);
-        block_on(log.append(&content.add(b"replaced"))).unwrap();
-        assert!(content.is_in(&mut log));
-    }
-}
-
-/// covers: P12, S3, S7
-#[test]
-fn a_log_with_snapshots_never_outgrows_its_file() {
+fn a_log_keeps_its_content_when_it_is_reopened_and_never_outgrows_its_file() {
     let (scratch, mut content) = (Scratch::new(), Content::default());
     for round in 1..=100 {
-        let mut started = scratch.start().unwrap();
+        // The sync thread of the last round holds the lock until it has ended.
+        let start = std::iter::repeat_with(|| scratch.start()).find(|start| !matches!(start, Err(Error::Locked(_))));
+        let (mut started, mut back) = (start.unwrap().unwrap(), [0; 1500]);
         assert!(content.is_recovered(&mut started));
-        let (log, mut back) = (&mut started.0, [0; 1500]);
-        (0..20).for_each(|_| block_on(log.append(&[vote(), content.add(&[round; 8])].concat())).unwrap());
+        let log = &mut if round % 2 == 1 { started.0.with_sync_thread(|| true).unwrap() } else { started.0 };
+        (0..9).for_each(|_| block_on(log.append(&[vote(), content.add(&[round; 20])].concat())).unwrap());
+        content.truncate(content.entries.len() - 1);
+        block_on(log.append(&content.add(b"replaced"))).unwrap();
         assert!(content.is_in(log));
+        // In the next round, the entries must come from the log.
+        if round % 2 == 1 {
+            continue;
+        }
         let snapshot = content.save(&[round; 1500]);
         save(log, &snapshot, &[round; 1500]).unwrap();
         assert_eq!((block_on(log.read_snapshot(&snapshot, 0, &mut back)).unwrap(), back), (1500, [round; 1500]));
@@ -203,21 +192,13 @@ fn a_log_with_snapshots_never_outgrows_its_file() {
     }
 }
 
-/// covers: D4
-#[cfg(unix)]
-#[test]
-fn a_new_file_has_all_its_blocks() {
-    let metadata = fs::metadata(Scratch::with_log().log()).unwrap();
-    assert!(metadata.len() == SIZE.file() && metadata.blocks() * 512 >= metadata.len(), "{metadata:?}");
-}
-
 /// covers: D6
 #[cfg(target_os = "linux")]
 #[test]
 fn a_full_disk_prevents_the_creation_of_a_log() {
     let scratch = Scratch::new();
     symlink("/dev/full", scratch.0.join("log.new")).unwrap();
-    let error = scratch.open().unwrap_err();
+    let error = open(&scratch.0).unwrap_err();
     assert!(matches!(&error, Error::Io(IoError { action: "write", cause, .. })
         if cause.kind() == std::io::ErrorKind::StorageFull));
     assert_says(&error, "log.new");
@@ -312,7 +293,7 @@ fn files_with_a_wrong_length_or_content_are_refused_and_unchanged() {
 #[test]
 fn a_file_of_zeros_is_refused_and_unchanged() {
     let scratch = Scratch::new();
-    drop(scratch.open().unwrap());
+    drop(open(&scratch.0).unwrap());
     assert_eq!(scratch.start().unwrap().1.last, LogIndex::ZERO);
     let mut bytes = scratch.bytes();
     bytes[RESERVED as usize..].fill(0);
@@ -361,8 +342,8 @@ fn a_log_of_the_default_size_accepts_the_largest_record() {
 #[test]
 fn a_folder_cannot_be_opened_twice() {
     let scratch = Scratch::new();
-    let (first, link) = (scratch.open().unwrap(), scratch.0.join("link"));
-    let is_locked = |at: &Path| matches!(Log::open(at, CLUSTER, NODE, SIZE), Err(Error::Locked(path)) if *path == *at);
+    let (first, link) = (open(&scratch.0).unwrap(), scratch.0.join("link"));
+    let is_locked = |at: &Path| matches!(open(at), Err(Error::Locked(path)) if *path == *at);
     symlink(&scratch.0, &link).unwrap();
     assert!(is_locked(&scratch.0) && is_locked(&link));
     fs::remove_file(scratch.0.join("lock")).unwrap();
@@ -409,20 +390,21 @@ fn a_deleted_log_is_reported_and_not_replaced() {
 
 /// Before the log file gets its name, there is `lock` or a partial file.
 ///
-/// covers: D2
+/// covers: D2, D4
 #[test]
-fn a_log_can_be_created_after_a_crash_during_its_creation() {
-    for (name, len) in [("lock", 0), ("log.new", 100_000)] {
+fn a_log_is_created_with_all_its_blocks_even_after_a_crash_during_its_creation() {
+    for (name, len) in [("unrelated", 0), ("lock", 0), ("log.new", 100_000)] {
         let scratch = Scratch::new();
         fs::write(scratch.0.join(name), vec![7; len]).unwrap();
-        assert_eq!(scratch.start().unwrap().1.last, LogIndex::ZERO);
-        assert_eq!(scratch.bytes().len() as u64, SIZE.file());
+        assert_eq!((scratch.start().unwrap().1.last, scratch.bytes().len() as u64), (LogIndex::ZERO, SIZE.file()));
+        #[cfg(unix)]
+        assert!(fs::metadata(scratch.log()).unwrap().blocks() * 512 >= SIZE.file());
     }
 }
 
 #[test]
 fn parent_folders_are_created() {
     let scratch = Scratch::new();
-    drop(Log::open(scratch.0.join("a/b"), CLUSTER, NODE, SIZE).unwrap());
-    assert_says(&Log::open(scratch.0.join("a/b/log/c"), CLUSTER, NODE, SIZE).unwrap_err(), "a/b/log");
+    drop(open(scratch.0.join("a/b")).unwrap());
+    assert_says(&open(scratch.0.join("a/b/log/c")).unwrap_err(), "a/b/log");
 }

@@ -33,32 +33,23 @@ fn misaligned_and_outside_accesses_change_nothing() {
 /// covers: D2
 #[test]
 fn a_power_cut_tears_one_word() {
-    for tear in Tear::ALL {
-        for cut in 0..4 {
-            let mut flash = MockFlash::new(NOR).with_seed(cut);
-            flash.cut_after(cut, tear);
-            assert_eq!(flash.write(0, &[0x55; 16]), Err(Error::PowerLoss));
-            assert_eq!(flash.read(0, &mut [0; 4]), Err(Error::PowerLoss));
-            flash.restore_power();
-            let at = cut as usize * 4;
-            assert!(flash.image()[..at].iter().all(|&byte| byte == 0x55));
-            assert!(flash.image()[at + 4..].iter().all(|&byte| byte == 0xFF));
-            match tear {
-                Tear::Partial => assert!(flash.image()[at..at + 4].iter().all(|&byte| byte & 0x55 == 0x55)),
-                Tear::AllButOneBit => {
-                    let slow: u32 = flash.image()[at..at + 4].iter().map(|byte| (byte ^ 0x55).count_ones()).sum();
-                    assert_eq!(slow, 1);
-                }
-                Tear::Unreadable => {
-                    assert_eq!(flash.read(0, &mut [0; 32]), Err(Error::Unreadable(at as u32)));
-                }
-                _ => {}
-            }
-            let untouched = flash.image()[at..at + 4] == [0xFF; 4] && tear != Tear::Unreadable;
-            let expected = if untouched { Ok(()) } else { Err(Error::NotErased(at as u32)) };
-            assert_eq!(flash.write(at as u32, &[0; 4]), expected);
-            assert_eq!((flash.erase_now(0), flash.read(0, &mut [0; 32])), (Ok(()), Ok(())));
+    for (tear, cut) in Tear::ALL.into_iter().flat_map(|tear| (0..4).map(move |cut| (tear, cut))) {
+        let (mut flash, at) = (MockFlash::new(NOR).with_seed(cut), cut as u32 * 4);
+        flash.cut_after(cut, tear);
+        assert_eq!([flash.write(0, &[0x55; 16]), flash.read(0, &mut [0; 4])], [Err(Error::PowerLoss); 2]);
+        flash.restore_power();
+        let (before, rest) = flash.image().split_at(at as usize);
+        let torn = u32::from_le_bytes(*rest.first_chunk().unwrap());
+        assert!(before.iter().all(|&byte| byte == 0x55) && rest[4..].iter().all(|&byte| byte == 0xFF));
+        match tear {
+            Tear::Partial => assert_eq!(torn & 0x5555_5555, 0x5555_5555),
+            Tear::AllButOneBit => assert_eq!((torn ^ 0x5555_5555).count_ones(), 1),
+            Tear::Unreadable => assert_eq!(flash.read(0, &mut [0; 32]), Err(Error::Unreadable(at))),
+            _ => {}
         }
+        let is_untouched = torn == u32::MAX && tear != Tear::Unreadable;
+        assert_eq!(flash.write(at, &[0; 4]), if is_untouched { Ok(()) } else { Err(Error::NotErased(at)) });
+        assert_eq!((flash.erase_now(0), flash.read(0, &mut [0; 32])), (Ok(()), Ok(())));
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use quoring_ports::Geometry;
 
 use super::*;
+use crate::mock;
 
 const SECTOR: usize = 512;
 const BYTES: usize = (SIZE.pages() * SIZE.page) as usize;
@@ -20,10 +21,6 @@ struct Disk {
     /// Power fails after this many syncs.
     syncs: usize,
 }
-
-/// The error after the power was cut.
-#[derive(Debug)]
-struct Cut;
 
 impl Disk {
     fn new(durable: Vec<u8>) -> Self {
@@ -44,18 +41,18 @@ impl Disk {
 }
 
 impl Medium for Disk {
-    type Error = Cut;
+    type Error = mock::Error;
 
     fn geometry(&self) -> Geometry {
         Geometry { word: WORD, page: SIZE.page, pages: SIZE.pages(), erased: None, ordered: false }
     }
 
-    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), Cut> {
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), Self::Error> {
         bytes.copy_from_slice(&self.cache[offset as usize..][..bytes.len()]);
         Ok(())
     }
 
-    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), Cut> {
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), Self::Error> {
         let offset = offset as usize;
         self.cache[offset..][..bytes.len()].copy_from_slice(bytes);
         for sector in offset / SECTOR..(offset + bytes.len()).div_ceil(SECTOR) {
@@ -64,12 +61,12 @@ impl Medium for Disk {
         Ok(())
     }
 
-    async fn erase(&mut self, _: u32) -> Result<(), Cut> {
+    async fn erase(&mut self, _: u32) -> Result<(), Self::Error> {
         Ok(())
     }
 
-    async fn sync(&mut self) -> Result<(), Cut> {
-        self.syncs = self.syncs.checked_sub(1).ok_or(Cut)?;
+    async fn sync(&mut self) -> Result<(), Self::Error> {
+        self.syncs = self.syncs.checked_sub(1).ok_or(mock::Error::PowerLoss)?;
         self.durable.clone_from(&self.cache);
         self.unsynced.clear();
         Ok(())
