@@ -26,13 +26,16 @@ mod symmetry;
 mod table;
 mod walk;
 
+use std::hash::BuildHasher;
+
 use quoring_core::{NodeSet, Planted, Role};
+use rustc_hash::FxBuildHasher;
 
 use self::history::History;
 use self::proof::{Change, ProofState};
 use self::table::{Facts, FrameId, StateId, Table};
 use crate::search::{Coverage, Space, search};
-use crate::{Id, Settings, catch, hash, node};
+use crate::{Id, Settings, catch, node};
 
 /// The largest number of nodes.
 const IDS: usize = 5;
@@ -161,25 +164,19 @@ impl Space for Explorer {
             offer(facts.has_pending, Input::Flush);
             offer(state.crashes[usize::from(id)] > 0, Input::Crash);
             offer(state.replacements > 0, Input::Replace);
-            for voters in
-                (1..1 << self.ids().end).take_while(|_| is_leader && state.changes > 0).map(NodeSet::from_bits)
-            {
+            let sets = (1..1 << self.ids().end).map(NodeSet::from_bits);
+            for voters in sets.take_while(|_| is_leader && state.changes > 0) {
                 let has_witness = bounds.witness.is_some_and(|witness| voters.contains(node(witness)));
-                offer(
-                    voters.len() > 2 * u32::from(bounds.replacements.max(has_witness.into())),
-                    Input::ChangeVoters(voters),
-                );
+                let spared = u32::from(bounds.replacements.max(has_witness.into()));
+                offer(voters.len() > 2 * spared, Input::ChangeVoters(voters));
             }
             for to in self.ids().filter(|&to| has_log && to != id) {
                 let (delays, responds) = (state.delays > 0, bounds.witness == Some(to));
-                let fates = [
-                    (true, Fate::Arrives),
-                    (delays, Fate::Delayed),
-                    (responds, Fate::ResponseLost),
-                    (delays && responds, Fate::ResponseDelayed),
-                ];
+                let requests = [(true, Fate::Arrives), (delays, Fate::Delayed)];
+                let responses = [(responds, Fate::ResponseLost), (delays && responds, Fate::ResponseDelayed)];
                 for cause in possible(self.causes(facts, self.facts(state, to), responds)) {
-                    steps.extend(possible(fates).map(|fate| Transition::Send(id, to, cause, fate)));
+                    let fates = possible(requests).chain(possible(responses));
+                    steps.extend(fates.map(|fate| Transition::Send(id, to, cause, fate)));
                 }
             }
         }
@@ -192,7 +189,7 @@ impl Space for Explorer {
     }
 
     fn key(&mut self, state: &ClusterState) -> u64 {
-        hash(self.representative(state))
+        FxBuildHasher.hash_one(self.representative(state))
     }
 }
 

@@ -32,7 +32,6 @@ pub mod rules;
 pub mod script;
 pub mod search;
 mod short;
-pub mod sources;
 pub mod timed;
 pub mod trace;
 

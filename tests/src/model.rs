@@ -269,10 +269,8 @@ impl Model {
             return self.become_follower(now, None);
         }
         // Without a new term, this server would get no lease any more.
-        if self.successor.take_if(|(_, deadline)| now >= *deadline).is_some()
-            && self.has_leases
-            && self.vote_is_durable()
-        {
+        let has_failed = self.successor.take_if(|(_, deadline)| now >= *deadline).is_some();
+        if has_failed && self.has_leases && self.vote_is_durable() {
             self.become_follower(now, None);
             self.become_candidate(true);
         }
@@ -353,10 +351,8 @@ impl Model {
     fn durable(&self) -> u64 {
         // The snapshot to which the log was reset is durable itself.
         let newest = self.written.iter().rev().take_while(|written| !matches!(written, Written::Reset(_)));
-        newest.fold(
-            self.last(),
-            |last, written| if let Written::Entry(at, _) = written { last.min(at - 1) } else { last },
-        )
+        let pending = newest.filter_map(|written| if let Written::Entry(at, _) = written { Some(at) } else { None });
+        pending.fold(self.last(), |last, at| last.min(at - 1))
     }
 
     fn covered(&self) -> LogIndex {
@@ -377,11 +373,8 @@ impl Model {
 
     /// Returns the term of an entry, or 0 if the log does not have it.
     fn term_of(&self, index: u64) -> Term {
-        if index == self.base.index.0 {
-            self.base.term
-        } else {
-            self.entry(index).map_or(Term::ZERO, |entry| entry.term)
-        }
+        let without_entry = if index == self.base.index.0 { self.base.term } else { Term::ZERO };
+        self.entry(index).map_or(without_entry, |entry| entry.term)
     }
 
     fn has(&self, entry: EntryId) -> bool {

@@ -15,10 +15,6 @@ fn with_slots(count: usize) -> SessionTable<'static> {
     SessionTable::new(vec![Session::FREE; count].leak())
 }
 
-fn repeated(text: &str) -> RequestAction {
-    RequestAction::Respond(Ok(response(text)))
-}
-
 fn request(client: u64, sequence: u32, session: u32) -> RequestId {
     RequestId { client: ClientId(client), sequence, session }
 }
@@ -27,14 +23,21 @@ fn response(text: &str) -> Response {
     Response::new(text.as_bytes()).unwrap()
 }
 
-/// Returns the response to a request that opens a session.
-fn opened(index: u32) -> RequestAction {
-    RequestAction::Respond(Ok(Response::new(&index.to_le_bytes()).unwrap()))
+/// Returns the action for a request that is not applied, and gets this response.
+fn responds(bytes: &[u8]) -> RequestAction {
+    RequestAction::Respond(Ok(Response::new(bytes).unwrap()))
+}
+
+/// Returns a full table. Client `n` has opened its session with entry `n`.
+fn with_sessions(count: u32) -> SessionTable<'static> {
+    let mut table = with_slots(count as usize);
+    (1..=count.into()).for_each(|client| open(&mut table, client, client, count));
+    table
 }
 
 /// Opens a new session.
 fn open(table: &mut SessionTable<'_>, index: u64, client: u64, limit: u32) {
-    assert_eq!(table.process(LogIndex(index), &request(client, 0, limit)), opened(index as u32));
+    assert_eq!(table.process(LogIndex(index), &request(client, 0, limit)), responds(&index.to_le_bytes()[..4]));
 }
 
 /// Applies a new request in the client's current session.
@@ -43,10 +46,6 @@ fn apply(table: &mut SessionTable<'_>, index: u64, client: u64, sequence: u32, t
     let request = request(client, sequence, opened);
     assert_eq!(table.process(LogIndex(index), &request), RequestAction::Apply);
     table.record_response(LogIndex(index), &request, &response(text));
-}
-
-fn clients(table: &SessionTable<'_>) -> Vec<u64> {
-    table.sessions().iter().map(|session| session.client.0).collect()
 }
 
 fn image(table: &SessionTable<'_>) -> Vec<u8> {
@@ -68,15 +67,11 @@ fn image_with(table: &SessionTable<'_>, log: &LogState) -> Vec<u8> {
 fn read<'b>(table: &mut SessionTable<'_>, last: u64, bytes: &'b [u8]) -> Option<&'b [u8]> {
     let (head, mut rest) = bytes.split_first_chunk()?;
     let count = session_count(*head, bytes.len() as u64)?;
-    if !table.begin_restore(count) {
-        return None;
-    }
+    table.begin_restore(count).then_some(())?;
     for _ in 0..count {
         let (item, after) = rest.split_first_chunk()?;
         let (response, after) = after.split_at_checked(response_len(item))?;
-        if !table.restore_session(LogIndex(last), item, response) {
-            return None;
-        }
+        table.restore_session(LogIndex(last), item, response).then_some(())?;
         rest = after;
     }
     Some(rest)
@@ -85,20 +80,19 @@ fn read<'b>(table: &mut SessionTable<'_>, last: u64, bytes: &'b [u8]) -> Option<
 /// covers: C11
 #[test]
 fn a_repeated_request_gets_the_first_response() {
-    let mut table = with_slots(2);
-    open(&mut table, 1, 7, 2);
-    apply(&mut table, 2, 7, 1, "first");
-    for index in 3..5 {
-        assert_eq!(table.process(LogIndex(index), &request(7, 1, 1)), repeated("first"));
-    }
-    assert_eq!(table.process(LogIndex(5), &request(7, 0, 2)), opened(1), "opening it again keeps it");
-    assert_eq!(table.process(LogIndex(5), &request(7, 1, 1)), repeated("first"));
-    apply(&mut table, 6, 7, 2, "second");
-    assert_eq!(table.process(LogIndex(7), &request(7, 1, 1)), RequestAction::Respond(Err(Lost::Superseded)));
-    assert_eq!(table.process(LogIndex(8), &request(7, 2, 1)), repeated("second"));
+    let mut table = with_sessions(2);
+    apply(&mut table, 3, 1, 1, "first");
+    assert_eq!(table.process(LogIndex(4), &request(1, 0, 2)), responds(&[1, 0, 0, 0]), "opening it again keeps it");
+    (5..7).for_each(|index| assert_eq!(table.process(LogIndex(index), &request(1, 1, 1)), responds(b"first")));
     // The client may skip numbers.
-    apply(&mut table, 9, 7, u32::MAX, "last");
-    assert_eq!(table.process(LogIndex(10), &request(7, u32::MAX, 1)), repeated("last"));
+    apply(&mut table, 7, 1, u32::MAX, "last");
+    assert_eq!(table.process(LogIndex(8), &request(1, 1, 1)), RequestAction::Respond(Err(Lost::Superseded)));
+    assert_eq!(table.process(LogIndex(9), &request(1, u32::MAX, 1)), responds(b"last"));
+    // After 2^32 entries, the low half of the index identifies the session.
+    let far = 1 << 32 | 10;
+    open(&mut table, far, 6, 1);
+    apply(&mut table, far + 1, 6, 1, "far");
+    assert_eq!(table.process(LogIndex(far + 2), &request(6, 1, 10)), responds(b"far"));
 }
 
 /// Otherwise the requests of an expired session would be new ones, after a late copy of the request
@@ -107,96 +101,38 @@ fn a_repeated_request_gets_the_first_response() {
 /// covers: C11
 #[test]
 fn an_expired_session_stays_expired() {
-    let mut table = with_slots(2);
-    open(&mut table, 1, 7, 2);
-    apply(&mut table, 2, 7, 1, "on");
-    open(&mut table, 3, 8, 2);
-    open(&mut table, 4, 9, 2);
-    open(&mut table, 5, 7, 2);
+    let mut table = with_sessions(2);
+    open(&mut table, 3, 3, 2);
+    assert_eq!(table.outcome(LogIndex(3), &request(1, 2, 1)), Some(Err(Lost::SessionExpired)));
+    // A new session may still be opened, and this node may lag behind the entry that opened one.
+    assert_eq!([request(9, 0, 2), request(9, 2, 4)].map(|request| table.outcome(LogIndex(3), &request)), [None; 2]);
+    open(&mut table, 4, 1, 2);
     for sequence in [1, 2, u32::MAX] {
-        assert_eq!(table.process(LogIndex(6), &request(7, sequence, 1)), EXPIRED);
+        assert_eq!(table.process(LogIndex(5), &request(1, sequence, 1)), EXPIRED);
     }
-    apply(&mut table, 7, 7, 1, "new");
-    assert_eq!(table.process(LogIndex(8), &request(7, 1, 1)), EXPIRED);
-    assert_eq!(table.process(LogIndex(9), &request(7, 1, 5)), repeated("new"));
-    // After 2^32 entries, the low half of the index identifies the session.
-    let far = 1 << 32 | 10;
-    open(&mut table, far, 6, 1);
-    apply(&mut table, far + 1, 6, 1, "far");
-    assert_eq!(table.process(LogIndex(far + 2), &request(6, 1, 10)), repeated("far"));
-}
-
-/// covers: C11
-#[test]
-fn the_least_recently_used_session_expires() {
-    let mut table = with_slots(3);
-    (1..=3).for_each(|client| open(&mut table, client, client, 3));
-    apply(&mut table, 4, 1, 1, "used");
-    // A repeated request does not count as use, but opening the session again does.
-    assert_eq!(table.process(LogIndex(5), &request(1, 1, 1)), repeated("used"));
-    assert_eq!(table.process(LogIndex(6), &request(2, 0, 3)), opened(2));
-    open(&mut table, 7, 4, 3);
-    assert_eq!(clients(&table), [1, 2, 4]);
-    open(&mut table, 8, 5, 3);
-    assert_eq!(clients(&table), [2, 4, 5]);
-    assert_eq!(table.process(LogIndex(9), &request(1, 2, 1)), EXPIRED);
-    // This session never existed and may still be opened.
-    assert_eq!(table.outcome(LogIndex(9), &request(9, 0, 3)), None);
-    assert_eq!(table.outcome(LogIndex(9), &request(1, 2, 1)), Some(Err(Lost::SessionExpired)));
-    // This node may lag behind the entry that opened the session.
-    assert_eq!(table.outcome(LogIndex(9), &request(9, 2, 10)), None);
-    assert_eq!(table.process(LogIndex(12), &request(9, 2, 10)), EXPIRED);
-}
-
-/// All nodes must expire the same sessions, so the entry says how many are kept.
-///
-/// covers: C11
-#[test]
-fn each_opening_entry_limits_the_number_of_sessions() {
-    let mut table = with_slots(5);
-    (1..=5).for_each(|client| open(&mut table, client, client, 5));
-    apply(&mut table, 6, 1, 1, "used");
-    assert_eq!(table.process(LogIndex(7), &request(6, 0, 0)), EXPIRED);
-    assert_eq!(clients(&table), [1, 2, 3, 4, 5], "a limit of 0 opens and expires none");
-    assert_eq!(table.process(LogIndex(8), &request(2, 0, 3)), opened(2));
-    assert_eq!(clients(&table), [1, 2, 5], "an existing session enforces the limit too");
-    open(&mut table, 9, 6, 2);
-    assert_eq!(clients(&table), [2, 6]);
-    open(&mut table, 10, 7, 5);
-    assert_eq!(clients(&table), [2, 6, 7]);
-    open(&mut table, 11, 8, 1);
-    assert_eq!(clients(&table), [8]);
-    for limit in [6, u32::MAX] {
-        assert_eq!(table.process(LogIndex(12), &request(9, 0, limit)), RequestAction::TooManySessions(limit));
-    }
-    assert_eq!(clients(&table), [8]);
-    let mut none = SessionTable::new(&mut []);
-    assert_eq!(none.process(LogIndex(1), &request(9, 0, 1)), RequestAction::TooManySessions(1));
-    assert_eq!(none.process(LogIndex(1), &request(9, 0, 0)), EXPIRED);
-    assert_eq!(none.process(LogIndex(1), &request(9, 1, 0)), EXPIRED);
-    assert_eq!(image(&none), [1, 0, 0]);
+    assert_eq!(table.process(LogIndex(6), &request(9, 0, u32::MAX)), RequestAction::TooManySessions(u32::MAX));
 }
 
 /// The sessions according to the model, by client: the last request, the entry that used the
 /// session last, the response, and the entry that opened it.
 type Model = BTreeMap<u64, (u32, u64, Response, u32)>;
 
+/// Opening a session and applying a request count as use; a repeated request does not. All nodes
+/// must expire the same sessions, so the opening entry says how many are kept.
 fn model(model: &mut Model, slots: usize, index: u64, request: &RequestId, response_text: &Response) -> RequestAction {
     let (client, limit) = (request.client.0, request.session as usize);
     match (request.sequence, model.get_mut(&client)) {
         (0, _) if limit == 0 => EXPIRED,
         (0, _) if limit > slots => RequestAction::TooManySessions(request.session),
-        (0, session) => {
-            match session {
-                Some(session) => session.1 = index,
-                None => drop(model.insert(client, (0, index, Response::EMPTY, index as u32))),
-            }
-            let opened_at = model[&client].3;
+        (0, _) => {
+            let session = model.entry(client).or_insert((0, index, Response::EMPTY, index as u32));
+            session.1 = index;
+            let opened_at = session.3;
             while model.len() > limit {
                 let oldest = *model.iter().min_by_key(|(_, session)| session.1).unwrap().0;
                 model.remove(&oldest);
             }
-            opened(opened_at)
+            responds(&opened_at.to_le_bytes())
         }
         (_, Some((.., opened))) if *opened != request.session => EXPIRED,
         (_, None) => EXPIRED,
@@ -281,6 +217,10 @@ fn the_image_matches_the_documented_bytes() {
     assert_eq!(table.sessions(), sessions);
 }
 
+fn with_byte(bytes: &[u8], at: usize, byte: u8) -> Vec<u8> {
+    [&bytes[..at], &[byte], &bytes[at + 1..]].concat()
+}
+
 /// covers: S6, T5
 #[test]
 fn an_invalid_image_is_refused() {
@@ -289,15 +229,10 @@ fn an_invalid_image_is_refused() {
     open(&mut table, 4, 2, 2);
     apply(&mut table, 5, 2, 1, "on");
     let good = image(&table);
-    let mut table = with_slots(2);
     let mut refuses = |last: u64, bytes: &[u8], why: &str| assert_eq!(read(&mut table, last, bytes), None, "{why}");
     refuses(4, &good, "used after the end of the log");
     (0..good.len()).for_each(|len| refuses(5, &good[..len], "truncated"));
-    let damaged = |at: usize, byte: u8| {
-        let mut bytes = good.clone();
-        bytes[at] = byte;
-        bytes
-    };
+    let damaged = |at, byte| with_byte(&good, at, byte);
     let second = IMAGE_HEADER + SESSION_HEADER;
     refuses(5, &damaged(0, 3), "another version");
     refuses(5, &damaged(2, 1), "a count that is too large");
@@ -313,12 +248,10 @@ fn an_invalid_image_is_refused() {
 
 #[test]
 fn any_two_sessions_with_one_last_use_are_refused() {
-    let (mut table, mut other) = (with_slots(6), with_slots(6));
-    (1..=6).for_each(|client| open(&mut table, client, client, 6));
+    let good = image(&with_sessions(6));
     for (earlier, later) in (0..6).flat_map(|later| (0..later).map(move |earlier| (earlier, later))) {
-        let mut bytes = image(&table);
-        bytes[IMAGE_HEADER + earlier * SESSION_HEADER + 16] = later as u8 + 1;
-        assert_eq!(read(&mut other, 6, &bytes), None, "{earlier} and {later}");
+        let bytes = with_byte(&good, IMAGE_HEADER + earlier * SESSION_HEADER + 16, later as u8 + 1);
+        assert_eq!(read(&mut with_slots(6), 6, &bytes), None, "{earlier} and {later}");
     }
 }
 
@@ -327,16 +260,9 @@ fn any_two_sessions_with_one_last_use_are_refused() {
 /// covers: S6, T5
 #[test]
 fn no_image_causes_a_panic() {
-    let mut table = with_slots(3);
-    (1..=3).for_each(|client| open(&mut table, client, client, 3));
-    let good = image(&table);
-    let mut table = with_slots(3);
-    for at in 0..good.len() {
-        for byte in 0..=255 {
-            let mut bytes = good.clone();
-            bytes[at] = byte;
-            let _ = read(&mut table, 3, &bytes);
-            assert!(table.len <= 3);
-        }
+    let (good, mut table) = (image(&with_sessions(3)), with_slots(3));
+    for (at, byte) in (0..good.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
+        read(&mut table, 3, &with_byte(&good, at, byte));
+        assert!(table.len <= 3);
     }
 }

@@ -40,10 +40,8 @@ impl History {
             assert!(is_complete, "node {id} leads term {term} without all committed entries");
         }
         if after.committed != before.committed && !logs.has_prefix(self.committed, after.committed) {
-            assert!(
-                logs.has_prefix(after.committed, self.committed),
-                "node {id} commits another entry than an earlier node"
-            );
+            let is_longer = logs.has_prefix(after.committed, self.committed);
+            assert!(is_longer, "node {id} commits another entry than an earlier node");
             (self.committed, self.commit_term) = (after.committed, term);
             let is_later = |other: &&Facts| other.role == Role::Leader && other.term > after.term;
             let have_it =

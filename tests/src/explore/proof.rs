@@ -210,10 +210,8 @@ impl ProofState {
     fn vote(&mut self, change: &Change<'_>) {
         let Change { id, place, before, after, logs, .. } = *change;
         let (term, current_term) = (after.durable_term.0 as u8, self.current_term[place]);
-        let Some(who) = after.vote.filter(|_| (after.durable_term, after.vote) != (before.durable_term, before.vote))
-        else {
-            return;
-        };
+        let is_new = (after.durable_term, after.vote) != (before.durable_term, before.vote);
+        let Some(who) = after.vote.filter(|_| is_new) else { return };
         let is_candidate = matches!(after.role, Role::Candidate | Role::Leader) && after.term == after.durable_term;
         let has_voted = self.candidate[usize::from(who)].votes & bit(id) != 0;
         // A node that lost its log may have voted before in this term. It votes for itself so that
@@ -377,9 +375,8 @@ impl ProofState {
         }
         let known = std::mem::replace(&mut self.leader_log[usize::from(term)], node.log);
         change.check("append", "keepsLog", logs.has_prefix(node.log, known));
-        for (longer, shorter) in
-            logs.prefixes(node.log).take_while(|&log| log != known).zip(logs.prefixes(node.log).skip(1))
-        {
+        let appended = logs.prefixes(node.log).take_while(|&log| log != known);
+        for (longer, shorter) in appended.zip(logs.prefixes(node.log).skip(1)) {
             change.check("append", "ownTerm", logs[longer].last.0 == term);
             // `MayFollow`: old voters, joint configuration, new voters.
             let (old, new) = (logs[shorter].members, logs[longer].members);

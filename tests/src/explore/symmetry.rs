@@ -32,7 +32,8 @@ impl Renaming {
 }
 
 pub(super) struct Images {
-    /// All renamings after which the first voters, the spares and the witness are the same.
+    /// All renamings after which the first voters, the spares and the witness are the same. The
+    /// first one renames nothing.
     renamings: Vec<Renaming>,
     /// The images of each state and of each frame for each renaming, as far as they are known.
     states: Vec<Option<StateId>>,
@@ -46,7 +47,7 @@ impl Images {
         let digits =
             |number: usize| Renaming(std::array::from_fn(|place| (number / IDS.pow(place as u32) % IDS) as Id));
         let keeps_groups = |renaming: &Renaming| groups.iter().all(|&group| renaming.set(group) == group);
-        let renamings = (0..IDS.pow(IDS as u32)).map(digits).filter(keeps_groups).collect();
+        let renamings = (0..IDS.pow(IDS as u32)).rev().map(digits).filter(keeps_groups).collect();
         Self { renamings, states: Vec::new(), frames: Vec::new() }
     }
 }
@@ -94,7 +95,7 @@ impl Explorer {
     pub fn representative(&mut self, state: &ClusterState) -> ClusterState {
         // The nodes are compared first, so the rest is rarely renamed.
         let mut lowest = *state;
-        for number in 0..self.table.images.renamings.len() {
+        for number in 1..self.table.images.renamings.len() {
             if self.renamed_nodes(state, number) <= lowest.nodes {
                 lowest = lowest.min(self.image(state, number));
             }

@@ -13,9 +13,8 @@ impl Explorer {
         let (mut state, mut schedule, phase) = (first, Vec::new(), 5 + random.place(20));
         for step in 0..steps {
             let weigh = |transition| (transition, weight(seed << 8 | (step / phase) as u64, transition));
-            let Some(next) = random.weighted(&Vec::from_iter(self.steps(&state).into_iter().map(weigh))) else {
-                continue;
-            };
+            let choices = Vec::from_iter(self.steps(&state).into_iter().map(weigh));
+            let Some(next) = random.weighted(&choices) else { continue };
             schedule.push((state, next));
             state = catch(|| self.take(state, next)).unwrap_or_else(|_| {
                 let needed = shrink(schedule.clone(), |steps| self.violation(first, steps).is_some());

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use quoring_core::wire::{Append, AppendResponse, Forward, InstallSnapshot, Items, Message, VoteRequest};
+use quoring_core::wire::{Append, AppendResponse, Forward, InstallSnapshot, Items, Message, VoteRequest, VoteResponse};
 use quoring_core::{Instant, NodeId, Role, Term};
 use quoring_ring::Records;
 
@@ -25,20 +25,16 @@ impl Model {
                 self.become_follower(now, None);
             }
         }
+        let (role, next_term) = (self.role, self.term.next());
+        let grants = |vote: &VoteResponse, asker, term| role == asker && vote.granted && Some(vote.term) == term;
         match message {
             Message::PreVote(request) => {
                 let is_free = !hears_leader && now >= self.lockout_end && request.term > self.term;
                 let granted = is_free && self.compare_log(request).is_ge() && self.gives_way(now, from, request);
                 self.pre_votes.insert(from, (request.term, granted));
             }
-            Message::PreVoteResponse(vote)
-                if self.role == Role::PreCandidate && vote.granted && Some(vote.term) == self.term.next() =>
-            {
-                self.grant(now, from)
-            }
-            Message::VoteResponse(vote) if self.role == Role::Candidate && vote.granted && vote.term == self.term => {
-                self.grant(now, from)
-            }
+            Message::PreVoteResponse(vote) if grants(vote, Role::PreCandidate, next_term) => self.grant(now, from),
+            Message::VoteResponse(vote) if grants(vote, Role::Candidate, Some(self.term)) => self.grant(now, from),
             Message::Vote(request) if now >= self.lockout_end => self.vote_for(from, request),
             Message::TransferVote(request) => self.vote_for(from, request),
             Message::Append(append) if self.accept_pipeline(now, from, append.pipeline) => self.append_entries(append),
@@ -213,9 +209,8 @@ impl Model {
         let knows_commit = leads && self.term_of(self.committed) == self.term;
         let is_valid = match message {
             Message::PreVote(request) => {
-                self.role == Role::PreCandidate
-                    && self.compare_log(request).is_eq()
-                    && Some(request.term) == term.next()
+                let is_own = self.compare_log(request).is_eq() && Some(request.term) == term.next();
+                self.role == Role::PreCandidate && is_own
             }
             Message::Vote(request) | Message::TransferVote(request) => {
                 let is_own = self.compare_log(request).is_eq() && request.term == term;

@@ -52,19 +52,15 @@ impl Space for Targets<'_> {
                 let is_enough = |asks: Ids| system.is_quorum(node, asks.with([node]), Rule::ElectByBoth);
                 let is_smallest = |asks: &Ids| is_enough(*asks) && !asks.iter().any(|id| is_enough(asks.without(id)));
                 for term in replica.next_term().into_iter().chain((highest > replica.term).then_some(highest + 1)) {
-                    steps.extend(Ids::subsets(count).filter(is_smallest).map(|asks| Step::Campaign {
-                        node,
-                        term,
-                        asks,
-                    }));
+                    let quorums = Ids::subsets(count).filter(is_smallest);
+                    steps.extend(quorums.map(|asks| Step::Campaign { node, term, asks }));
                 }
             }
             if replica.is_leader() {
                 steps.extend([Step::Command { leader }, Step::Finish { leader }, Step::AskWitness { leader }]);
                 steps.extend(self.0.iter().map(|&voters| Step::Change { leader, voters }));
-                steps.extend(
-                    others.clone().flat_map(|to| [1, u8::MAX].map(|entries| Step::Replicate { leader, to, entries })),
-                );
+                let replicate = |to| [1, u8::MAX].map(|entries| Step::Replicate { leader, to, entries });
+                steps.extend(others.clone().flat_map(replicate));
             }
             steps.extend(others.filter(|_| replica.is_recovering).map(|asks| Step::Recover { node, asks }));
             let lengths = 0..replica.last().1.min(2) + u8::from(system.witness == Some(node));

@@ -62,6 +62,7 @@ impl System {
     /// Takes a step. Returns whether the rules allow it.
     pub(super) fn take(&mut self, step: Step) -> Result<bool, String> {
         let (mut frames, leads) = (Vec::new(), |id: usize| self.replicas[id].is_leader());
+        let recovers = |id: usize| self.replicas[id].is_recovering && self.witness != Some(id);
         match step {
             Step::Campaign { node, term, asks } if self.can_campaign(node) && term > self.replicas[node].term => {
                 frames = self.campaign(node, term)?;
@@ -69,12 +70,8 @@ impl System {
             }
             Step::Replicate { leader, to, entries } if leads(leader) && to != leader && self.witness != Some(to) => {
                 let logs = self.replicas[leader].log.iter().zip(&self.replicas[to].log);
-                frames.push(self.append_request(
-                    leader,
-                    to,
-                    logs.take_while(|(one, other)| one == other).count() as u8,
-                    entries,
-                ));
+                let matching = logs.take_while(|(one, other)| one == other).count() as u8;
+                frames.push(self.append_request(leader, to, matching, entries));
             }
             Step::Command { leader } if leads(leader) => self.propose(leader, None)?,
             Step::Change { leader, .. } | Step::Finish { leader } if leads(leader) => {
@@ -93,9 +90,7 @@ impl System {
             Step::Erase { node, kept } if self.can_erase(node) && kept <= self.replicas[node].last().1 => {
                 self.erase(node, kept)
             }
-            Step::Recover { node, asks }
-                if self.replicas[node].is_recovering && asks != node && self.witness != Some(node) =>
-            {
+            Step::Recover { node, asks } if recovers(node) && asks != node => {
                 self.finish_recovery(node);
                 frames.push((node, asks, Message::Recover { nonce: self.replicas[node].recovery.nonce }));
             }

@@ -84,11 +84,8 @@ impl System {
         match message {
             Message::Recover { nonce } => {
                 let Replica { term, vote, is_recovering, newest: (_, configuration), .. } = *replica;
-                let answer = if is_witness {
-                    Answer::Witness { vote }
-                } else {
-                    Answer::Log { last: replica.last(), configuration }
-                };
+                let last = replica.last();
+                let answer = if is_witness { Answer::Witness { vote } } else { Answer::Log { last, configuration } };
                 respond(Message::Response { nonce, term, is_recovering, answer });
                 self.confirm_not_voter(to, from, nonce).map(respond);
             }
@@ -205,12 +202,10 @@ impl System {
     fn commit(&mut self, id: usize, index: u8) -> Result<(), String> {
         let replica = &mut self.replicas[id];
         for (place, &item) in replica.log.iter().enumerate().take(index.into()).skip(replica.committed.into()) {
-            match self.committed.get(place) {
-                Some(&(other, _)) if other != item => {
-                    return Err(format!("node {id} commits another entry {}", place + 1));
-                }
-                Some(_) => {}
-                None => self.committed.push((item, replica.term)).expect("no log is longer"),
+            if place == self.committed.len() {
+                self.committed.push((item, replica.term)).expect("no log is longer");
+            } else if self.committed[place].0 != item {
+                return Err(format!("node {id} commits another entry {}", place + 1));
             }
         }
         replica.committed = replica.committed.max(index);

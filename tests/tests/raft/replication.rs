@@ -1,9 +1,13 @@
 //! Replication in situations that scenarios cannot express: many wraps, terms and orders, long
 //! times, and messages that no correct node sends.
 
+use std::collections::BTreeSet;
+
 use quoring_core::wire::{Append, Message};
 use quoring_core::{LogIndex, Role};
 use quoring_tests::{Cluster, Id, Random, Settings, THREE, append, append_ok, encode, envelope, node};
+
+use crate::members::played;
 
 /// Sends a heartbeat in the name of a node, after the entry `prev` of term 1. Returns what the
 /// receiver sends.
@@ -25,18 +29,16 @@ fn log(id: Id, terms: impl Iterator<Item = u32>) -> String {
 #[test]
 fn the_commit_index_is_what_a_quorum_holds() {
     for (seed, voters) in (0..300).zip((2..8).cycle()) {
-        let (mut cluster, mut random) = (Cluster::with_leader(Settings::of(voters, 0)), Random(seed));
-        cluster.play("hold disk 0; propose 0 x 12 times");
+        let (mut cluster, mut random) = (played(voters, 0, "hold disk 0; propose 0 x 12 times"), Random(seed));
         let (mut held, now) = (vec![1_u64; voters as usize], cluster.now);
         for step in 0..40 {
             let id = random.place(held.len());
             let more = (1 + random.below(14 - held[id])).min(13 - held[id]);
             held[id] += more;
             // This bypasses the oracle, because the peers do not really hold the entries.
-            match cluster.pipelines.get(&(0, id as Id)) {
-                Some(&(_, pipeline)) => {
-                    cluster[0].receive(now, &encode(envelope(id as Id), 0, 1, &append_ok(pipeline, held[id], held[id])))
-                }
+            let response = |&(_, pipeline)| encode(envelope(id as Id), 0, 1, &append_ok(pipeline, held[id], held[id]));
+            match cluster.pipelines.get(&(0, id as Id)).map(response) {
+                Some(response) => cluster[0].receive(now, &response),
                 None => assert_eq!(cluster[0].flush(now, more as usize) as u64, more),
             }
             cluster[0].raft().assert_invariants();
@@ -74,8 +76,7 @@ fn a_second_leader_of_a_term_is_ignored() {
 /// covers: L4
 #[test]
 fn a_follower_reports_its_committed_entries_after_a_break() {
-    let mut cluster = Cluster::with_leader(THREE);
-    cluster.play("propose 0 x; settle; timeout 1");
+    let mut cluster = played(3, 0, "propose 0 x; settle; timeout 1");
     assert_eq!(heartbeat(&mut cluster, (0, 1), 1, 2, 2), ["1>0 term 1: append-ok up to 2"]);
 }
 
@@ -104,16 +105,13 @@ fn the_backoff_for_a_silent_follower_grows_and_ends_with_its_response() {
 /// covers: L8, L15
 #[test]
 fn pipeline_numbers_are_compared_across_the_wrap() {
-    let mut cluster = Cluster::with_leader(THREE);
-    cluster.play("restart 1");
-    for (pipeline, is_newer) in
-        [(u32::MAX - 1, true), (u32::MAX, true), (0, true), (u32::MAX, false), (1, true), (0, false)]
-    {
+    let mut cluster = played(3, 0, "restart 1");
+    const LAST: u32 = u32::MAX;
+    for (pipeline, is_newer) in [(LAST - 1, true), (LAST, true), (0, true), (LAST, false), (1, true), (0, false)] {
         cluster.clear_history();
         cluster.forge((0, 1), 1, &Message::Append(Append { commit: LogIndex(1), ..append(1, pipeline, &[]) }));
-        let is_response =
-            |message: Message<'_>| matches!(message, Message::AppendResponse(ok) if ok.pipeline == pipeline);
-        let sent = Vec::from_iter(cluster.sent.iter().map(|frame| is_response(frame.decode().message)));
+        let responds = |message: Message<'_>| matches!(message, Message::AppendResponse(ok) if ok.pipeline == pipeline);
+        let sent = Vec::from_iter(cluster.sent.iter().map(|frame| responds(frame.decode().message)));
         assert_eq!(sent, vec![true; is_newer.into()], "pipeline {pipeline}");
     }
 }
@@ -167,10 +165,8 @@ fn small_limits_and_rings_are_served_from_the_store() {
 /// covers: P9
 #[test]
 fn an_abandoned_plan_loses_no_entry() {
-    let mut cluster = Cluster::with_leader(THREE);
-    cluster
-        .play(&format!("hold replicator 0>1; {} release replicator 0>1; run 2000", "propose 0 x; plan 0>1;".repeat(3)));
-    assert_eq!(cluster.applied().0, 4);
+    let plans = "propose 0 x; plan 0>1;".repeat(3);
+    assert_eq!(played(3, 0, &format!("hold replicator 0>1; {plans} release replicator 0>1; run 2000")).applied().0, 4);
 }
 
 /// If planned entries leave the ring buffer, the replicator reads them from the store at once,
@@ -228,15 +224,12 @@ fn orders_of_writes() -> Vec<Vec<String>> {
     // After which write each one completes, and whether the newer of several is first.
     for after in (0..4).flat_map(|a| (1..4).flat_map(move |b| [[a, b, 2, 3], [a, b, 3, 3]])) {
         for order in [[0, 1, 2, 3], [3, 2, 1, 0]] {
-            let due = |step| {
-                order
-                    .into_iter()
-                    .filter(move |&write| after[write] == step)
-                    .map(|write| format!("complete 1 w{}", write + 1))
-            };
-            orders.push(
-                writes.clone().enumerate().flat_map(|(step, write)| [write].into_iter().chain(due(step))).collect(),
-            );
+            let mut steps = Vec::new();
+            for (step, write) in writes.clone().enumerate() {
+                let due = order.into_iter().filter(|&write| after[write] == step);
+                steps.extend([write].into_iter().chain(due.map(|write| format!("complete 1 w{}", write + 1))));
+            }
+            orders.push(steps);
         }
     }
     orders
@@ -257,15 +250,18 @@ fn writes_may_complete_in_any_order() {
 /// covers: P4, E2
 #[test]
 fn a_power_cut_between_two_completions_leaves_a_valid_log_and_vote() {
-    for steps in orders_of_writes() {
-        for (taken, kept) in (1..=8).flat_map(|taken| (0..8).map(move |kept| (taken, kept))) {
-            let script = format!("{}; crash 1 keeping {kept} {}", steps[..taken].join(";"), ["", "torn"][kept % 2]);
+    let prefixes = |steps: Vec<String>| (1..=8).map(move |taken| steps[..taken].join(";"));
+    // Many orders begin alike.
+    for steps in BTreeSet::from_iter(orders_of_writes().into_iter().flat_map(prefixes)) {
+        let pending = Cluster::scripted(&steps)[1].running().pending.len();
+        for kept in 0..=pending {
+            let script = format!("{steps}; crash 1 keeping {kept} {}", ["", "torn"][kept % 2]);
             let mut cluster = Cluster::scripted(&script);
-            let (log, hard) =
-                (cluster[1].disk.log.show(LogIndex::ZERO, LogIndex::CEILING), cluster[1].disk.hard_state());
+            let disk = &cluster[1].disk;
+            let (log, hard) = (disk.log.show(LogIndex::ZERO, LogIndex::CEILING), disk.hard_state());
             assert!(["empty log", "1-1", "1-1..2", "3-1", "4-1"].contains(&&*log), "{script}: it never had {log}");
             assert_eq!(hard.vote, (hard.term.0 == 1).then_some(node(1)), "{script}: it has voted only in term 1");
-            if kept % 4 == 0 {
+            if kept == 0 || kept == pending.min(4) {
                 cluster.play("release disk 1; release replicator 1>3; start 1; run 8000");
                 assert!(cluster.applied().0 >= 2 && cluster.applied() == cluster.oracle.committed(), "{script}");
             }

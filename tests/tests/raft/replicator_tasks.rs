@@ -2,7 +2,6 @@
 //! work. Node 0 runs with all driver tasks. The test plays nodes 1 and 2.
 
 use std::cell::Cell;
-use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -11,10 +10,10 @@ use std::task::{Context, Poll, Wake, Waker};
 use embassy_futures::{block_on, poll_once};
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{Clock, Config, Halt, Instant, LogIndex, Node, Platform, Resources, Role, Tasks, Term, Transport};
+use quoring::{Config, Halt, LogIndex, Node, Platform, Resources, Role, Tasks, Term, Transport};
 use quoring_core::wire::{Append, AppendRefusal, Message, VoteResponse};
 use quoring_core::{Bootstrap, Fingerprint};
-use quoring_kit::{Fault, Store, VirtualClock, log};
+use quoring_kit::{Fault, Store, VirtualClock, clock, leak, log, ms, reset_time, sleep};
 use quoring_ring::{DEFAULT_CRC32C, Kind, Records};
 use quoring_tests::disk::fingerprint;
 use quoring_tests::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, THREE, append, append_ok, encode, envelope, node, record};
@@ -23,26 +22,13 @@ const FRAME: usize = 256;
 /// The number of entries in node 0's store at the start. They are of term 1.
 const STORED: u64 = 20;
 
-#[derive(Clone, Default)]
-struct ManualClock(Rc<Cell<u64>>);
-
-impl Clock for ManualClock {
-    fn now(&self) -> Instant {
-        Instant(self.0.get())
-    }
-
-    async fn sleep_until(&self, deadline: Instant) {
-        poll_fn(|_| if self.now() < deadline { Poll::Pending } else { Poll::Ready(()) }).await;
-    }
-}
-
 struct TestPlatform;
 
 impl Platform for TestPlatform {
     type Mutex = NoopRawMutex;
     type Store = Store;
     type Transport = MemoryTransport<'static, NoopRawMutex, FRAME, 64>;
-    type Clock = ManualClock;
+    type Clock = VirtualClock;
 }
 
 /// A task of node 0. It is `None` while it is polled and after it has ended.
@@ -74,7 +60,6 @@ struct TestNode {
     tasks: [Task; 6],
     halt: Rc<Cell<Option<Halt>>>,
     store: Store,
-    clock: ManualClock,
     network: &'static MemoryNetwork<NoopRawMutex, 3, FRAME, 64>,
 }
 
@@ -82,14 +67,15 @@ impl TestNode {
     /// Starts node 0, which gets these messages of node 2 and then becomes the leader of term 2 by
     /// the vote of node 1. From then on, its store has this fault.
     fn new(before: &[Message<'_>], fault: Fault) -> Self {
-        let network: &'static _ = Box::leak(Box::new(MemoryNetwork::new()));
-        let (store, clock) = (Store::new(log(16 * 1024, 0), VirtualClock::default(), 1), ManualClock::default());
+        reset_time();
+        let network = &*leak(MemoryNetwork::new());
+        let store = Store::new(log(16 * 1024, 0), VirtualClock::default(), 1);
         let bootstrap = Bootstrap { id: BOOTSTRAP_ID, voters: THREE.voters }.records(CLUSTER, DEFAULT_CRC32C);
         let entries = (2..=STORED).flat_map(|index| record(Kind::NoOp, 1, index, &[]));
         store.write(&Vec::from_iter(bootstrap.into_iter().chain(entries)));
-        let resources = Box::leak(Box::new(Resources::<TestPlatform, 128, 64, 2, FRAME>::new()));
+        let resources = leak(Resources::<TestPlatform, 128, 64, 2, FRAME>::new());
         let (config, transport) = (Config::new(node(0), CLUSTER, THREE.voters), network.endpoint(node(0)).unwrap());
-        let started = block_on(quoring::new(config, store.clone(), transport, clock.clone(), resources));
+        let started = block_on(quoring::new(config, store.clone(), transport, clock(), resources));
         let (node, mut committed, runner) = started.unwrap_or_else(|error| panic!("{error}"));
         let Tasks { log_writer, replicators: [first, second], receiver, ticker } = runner.split();
         let application = async move {
@@ -100,18 +86,12 @@ impl TestNode {
                 }
             }
         };
-        let tasks = [
-            task(receiver.run()),
-            task(first.run()),
-            task(second.run()),
-            task(ticker.run()),
-            task(log_writer.run()),
-            task(application),
-        ];
-        let test = Self { node, tasks, halt: Rc::default(), store, clock, network };
+        let (first, second, ticker) = (task(first.run()), task(second.run()), task(ticker.run()));
+        let tasks = [task(receiver.run()), first, second, ticker, task(log_writer.run()), task(application)];
+        let test = Self { node, tasks, halt: Rc::default(), store, network };
         test.run_tasks();
         before.iter().for_each(|message| test.receive(2, 1, message));
-        test.clock.0.set(2_000_000);
+        sleep(ms(2000));
         test.run_tasks();
         test.receive(1, 1, &Message::PreVoteResponse(VoteResponse { term: Term(2), granted: true }));
         test.store.set_fault(fault);
@@ -165,9 +145,8 @@ impl TestNode {
     fn assert_sent_commands(&self, count: u8) {
         let mut sent = Vec::new();
         for (_, prev, records) in self.appends_to(1) {
-            sent.extend(
-                (prev + 1..).zip(Records::new(&records).map(|record| record.expect("a whole record").bytes.to_vec())),
-            );
+            let records = Records::new(&records).map(|record| record.expect("a whole record").bytes.to_vec());
+            sent.extend((prev + 1..).zip(records));
         }
         let commands = (22..).zip(0..count).map(|(index, byte)| (index, record(Kind::Command, 2, index, &[byte; 80])));
         assert_eq!((sent, self.halt.get()), (commands.collect(), None));
@@ -235,30 +214,20 @@ fn a_node_that_cannot_read_its_store_halts_and_sends_nothing() {
     assert_eq!((test.appends_to(1), test.halt.get()), (vec![], Some(Halt::Read(LogIndex(1)))));
 }
 
-/// Catches: the node loses leadership while its replicator waits for the store, and the entries are
-/// truncated. The node takes the missing entries for a broken medium and halts.
-/// covers: P7, L12
-#[test]
-fn a_deposed_leader_does_not_halt_because_of_truncated_entries() {
-    // The log writer uses the store. Node 1 needs the entries from 16 on, which are in the store.
-    let test = TestNode::new(&[], Fault::Hangs);
-    test.refuse(15);
-    assert_eq!(test.appends_to(1), vec![], "the replicator waits for the store");
-    test.depose(5);
-    assert_eq!((test.halt.get(), test.appends_to(1)), (None, vec![]));
-    assert_eq!(test.node.status().durable, LogIndex(6));
-}
-
-/// Catches: the entries in the store are replaced by those of another leader while a replicator
-/// waits for the store, and the replicator sends them.
-/// covers: P7, R3
+/// The node loses leadership while its replicator waits for the store. Catches: the entries are
+/// truncated, and the node takes that for a broken medium and halts. Or they are replaced by those
+/// of another leader, and the replicator sends them.
+/// covers: P7, L12, R3
 #[test]
 fn a_deposed_leader_does_not_send_the_entries_of_its_successor() {
-    let test = TestNode::new(&[], Fault::Hangs);
-    test.refuse(15);
-    test.depose(15);
-    test.assert_sent_commands(0);
-    assert_eq!(test.node.status().durable, LogIndex(16));
+    for kept in [5, 15] {
+        // The log writer uses the store. Node 1 needs the entries from 16 on, which are there.
+        let test = TestNode::new(&[], Fault::Hangs);
+        test.refuse(15);
+        assert_eq!(test.appends_to(1), vec![], "the replicator waits for the store");
+        test.depose(kept);
+        assert_eq!((test.halt.get(), test.appends_to(1), test.node.status().durable.0), (None, vec![], kept + 1));
+    }
 }
 
 /// covers: P7, R3

@@ -59,12 +59,8 @@ fn exchange_node_0(leader: usize) -> Vec<Step> {
 
 #[test]
 fn each_recovery_rule_is_needed() {
-    assert_needed(
-        &[NoVote, NoAcknowledgement, AllResponses, CatchUp],
-        setup(3, 3),
-        Budget { commands: 1, ..REPLACED },
-        &[],
-    );
+    let rules = [NoVote, NoAcknowledgement, AllResponses, CatchUp];
+    assert_needed(&rules, setup(3, 3), Budget { commands: 1, ..REPLACED }, &[]);
     assert_needed(&[DurableMark], setup(3, 3), Budget { restarts: 1, ..REPLACED }, &[]);
     assert_needed(&[SpentVote], setup(2, 2), Budget { elections: 2, ..REPLACED }, &[]);
     // This rule matters only if a response is delayed.

@@ -20,30 +20,23 @@ const LAST_TERM: [u8; 24] =
 /// covers: T4
 #[test]
 fn a_forged_frame_with_the_last_term_does_not_arrive() {
-    let mut pair = Pair::new();
-    for has_session in [false, true] {
-        assert_eq!(pair.deliver((1, LAST_TERM.into())), None);
-        // With a number and a tag.
-        let bytes = LAST_TERM.into_iter().chain([9; TRAILER]).collect();
-        assert_eq!(pair.deliver((1, bytes)), None);
+    for (mut pair, expected) in [(Pair::new(), (1, 1, 0)), (Pair::connected(), (1, 0, 1))] {
+        // Plain, and with a number and a tag.
+        pair.refuses([(1, LAST_TERM.into()), (1, [&LAST_TERM[..], &[9; TRAILER]].concat())]);
         let SealCounts { unsealed, no_session, forged, .. } = pair.nodes[1].counts();
-        assert_eq!((unsealed, no_session, forged), if has_session { (2, 1, 1) } else { (1, 1, 0) });
-        if !has_session {
-            assert_eq!(pair.connect(), Some(0));
-        }
+        assert_eq!((unsealed, no_session, forged), expected);
+        assert_eq!(pair.connect(), Some(0));
     }
 }
 
 fn every_flipped_bit_is_detected_with<K: Cipher + Copy>(cipher: K) {
-    let mut pair = Pair::with(cipher, Wire::with_seed(5));
+    let mut pair = Pair::with(cipher, 5, None);
     assert_eq!(pair.connect(), Some(0));
     for _ in 0..5 {
         let (number, original) = pair.frame(0);
-        for bit in 0..original.1.len() * 8 {
-            assert_eq!(pair.receive(flipped(original.clone(), bit)), None, "bit {bit}");
-            assert_eq!(pair.receive((1, original.1[..bit / 8].to_vec())), None, "{} bytes", bit / 8);
-        }
-        assert_eq!(pair.deliver(original), Some(number));
+        pair.refuses((0..original.1.len() * 8).map(|bit| flipped(original.clone(), bit)));
+        pair.refuses((0..original.1.len()).map(|len| (1, original.1[..len].to_vec())));
+        pair.assert_arrives((number, original));
     }
 }
 
@@ -59,12 +52,8 @@ fn every_flipped_bit_and_every_truncated_frame_is_detected() {
 fn every_flipped_bit_of_a_hello_is_detected() {
     let mut pair = Pair::new();
     assert_eq!(pair.send(0), None);
-    let hello = pair.datagram(0);
-    for bit in 0..HELLO * 8 {
-        assert_eq!((pair.deliver(flipped(hello.clone(), bit)), pair.sent()), (None, 1), "bit {bit}");
-    }
-    pair.deliver(hello);
-    assert_eq!(pair.sent(), 2);
+    assert_eq!(pair.refuses((0..HELLO * 8).map(|bit| flipped(pair.datagram(0), bit))), 0);
+    assert_eq!(pair.refuses([pair.datagram(0)]), 1, "the intact hello gets a response");
 }
 
 /// Each frame is replayed after every later one, and after each kind of restart.
@@ -77,24 +66,22 @@ fn no_frame_arrives_twice_after_any_restart() {
         [&[], &[(0, 0)], &[(1, 0)], &[(0, 0), (1, 0)], &[(1, 0x1234_5678_9abc_def0)], &[(0, 7 << 40), (1, 8 << 40)]];
     for restart in restarts {
         let mut pair = Pair::connected();
-        let replay =
-            |pair: &Pair, all| (0..all).for_each(|at| assert_eq!(pair.deliver(pair.datagram(at)), None, "{restart:?}"));
-        for frame in 0..80 {
-            let (number, datagram) = pair.frame(frame % 2);
-            assert_eq!(pair.deliver(datagram), Some(number));
-            replay(&pair, pair.sent());
+        for from in [0, 1].repeat(40) {
+            let frame = pair.frame(from);
+            pair.assert_arrives(frame);
+            pair.refuses(pair.tape());
         }
         for &(id, seed) in restart {
             (pair.wire.seed, pair.incarnations[id]) = (seed, u32::from(seed == 0));
             pair.restart(id);
         }
-        let recorded = pair.sent();
+        let recorded = pair.tape();
         for _ in 0..2 {
-            replay(&pair, recorded);
+            pair.refuses(recorded.clone());
             pair.pass(HEARTBEAT);
         }
         assert!(pair.connect().is_some(), "{restart:?}");
-        replay(&pair, recorded);
+        pair.refuses(recorded);
         assert!(!pair.sessions().contains(&0));
     }
 }
@@ -117,9 +104,7 @@ fn a_frame_may_be_63_frames_late_but_not_64() {
         let mut pair = Pair::connected();
         let (number, datagram) = pair.frame(0);
         let newer: Vec<_> = (0..late).map(|_| pair.frame(0)).collect();
-        for (number, datagram) in newer.into_iter().rev() {
-            assert_eq!(pair.deliver(datagram), Some(number));
-        }
+        newer.into_iter().rev().for_each(|frame| pair.assert_arrives(frame));
         assert_eq!(pair.deliver(datagram), (late == 63).then_some(number));
         assert_eq!(pair.nodes[1].counts().replayed, u32::from(late == 64));
     }
@@ -129,8 +114,7 @@ fn a_frame_may_be_63_frames_late_but_not_64() {
 #[test]
 fn sessions_begin_although_any_hello_is_lost() {
     for lost in 0..6 {
-        let mut pair = Pair::new();
-        let mut at = 0;
+        let (mut pair, mut at) = (Pair::new(), 0);
         for node in [0, 1, 0, 1] {
             pair.send(node);
             while at < pair.sent() {
@@ -172,11 +156,10 @@ fn a_late_frame_of_the_earlier_session_does_not_prevent_the_next_one() {
         let mut pair = Pair::connected();
         let (number, frame) = pair.frame(0);
         let damaged = [0, 1].map(|id| flipped(pair.frame(id).1, 72));
-        damaged.iter().for_each(|datagram| assert_eq!(pair.deliver(datagram.clone()), None));
+        pair.refuses(damaged.clone());
         pair.pass(3 * HEARTBEAT);
         let first = pair.sent();
-        assert_eq!(pair.deliver(damaged[1].clone()), None);
-        assert_eq!(pair.sent(), first + 1, "a hello");
+        assert_eq!(pair.refuses([damaged[1].clone()]), 1, "a hello");
         for step in 0..3 {
             if step == late {
                 assert_eq!(pair.deliver(frame.clone()), Some(number), "before hello {step}");
@@ -211,18 +194,14 @@ fn a_storm_of_hellos_changes_nothing() {
     let mut pair = Pair::connected();
     pair.restart(0);
     assert!(pair.connect().is_some());
-    let hellos: Vec<_> = (0..pair.sent()).map(|at| pair.datagram(at)).filter(|sent| sent.1.len() == HELLO).collect();
+    let hellos = Vec::from_iter(pair.tape().into_iter().filter(|sent| sent.1.len() == HELLO));
     assert!(hellos.len() >= 6);
-    let sessions = pair.sessions();
+    let (sessions, storm) = (pair.sessions(), |count| hellos.iter().cloned().cycle().take(count));
     for round in 0..50 {
         for node in 0..2 {
-            let (number, datagram) = pair.frame(node);
-            let before = pair.sent();
-            for hello in hellos.iter().cycle().take(30) {
-                assert_eq!(pair.deliver(hello.clone()), None);
-            }
-            assert!(pair.sent() <= before + 2, "round {round}, one from each node");
-            assert_eq!(pair.deliver(datagram), Some(number), "round {round}");
+            let frame = pair.frame(node);
+            assert!(pair.refuses(storm(30)) <= 2, "round {round}, one from each node");
+            pair.assert_arrives(frame);
         }
         pair.pass(HEARTBEAT);
     }
@@ -230,25 +209,18 @@ fn a_storm_of_hellos_changes_nothing() {
     assert!(pair.nodes[0].counts().ignored_hellos > 0);
     // A node without a session answers once in an interval.
     pair.restart(0);
-    let before = pair.sent();
-    for hello in hellos.iter().cycle().take(30 * hellos.len()) {
-        pair.deliver(hello.clone());
-    }
-    assert_eq!(pair.sent(), before + 1);
+    assert_eq!(pair.refuses(storm(30 * hellos.len())), 1);
 }
 
 /// covers: T4, R15
 #[test]
 fn nothing_leaves_before_the_incarnation_is_durable() {
     let mut pair = Pair::connected();
-    let hellos: Vec<_> = (0..pair.sent()).map(|at| pair.datagram(at)).filter(|sent| sent.0 == 0).collect();
+    let (hellos, before) = (pair.tape().into_iter().filter(|sent| sent.0 == 0), pair.sent());
     // Power is cut twice before the record is durable.
     for _ in 0..2 {
         pair.nodes[0] = pair.wire.start(0, SipMac, KEY).unwrap();
-        let before = pair.sent();
-        assert_eq!(pair.send(0), None);
-        hellos.iter().for_each(|hello| assert_eq!(pair.deliver(hello.clone()), None));
-        assert_eq!(pair.sent(), before);
+        assert_eq!((pair.send(0), pair.refuses(hellos.clone()), pair.sent()), (None, 0, before));
     }
     pair.nodes[0].set_incarnation(2);
     assert_eq!(pair.connect(), Some(0));
@@ -258,8 +230,7 @@ fn nothing_leaves_before_the_incarnation_is_durable() {
 #[test]
 fn keys_are_replaced_without_a_lost_frame() {
     let mut pair = Pair::connected();
-    let steps = [(KEY, Some(OTHER_KEY)), (OTHER_KEY, Some(KEY)), (OTHER_KEY, None)];
-    for (key, other) in steps {
+    for (key, other) in [(KEY, Some(OTHER_KEY)), (OTHER_KEY, Some(KEY)), (OTHER_KEY, None)] {
         for node in 0..2 {
             pair.nodes[node].set_keys(key, other).unwrap();
             for round in 0..6 {
@@ -277,41 +248,30 @@ fn keys_are_replaced_without_a_lost_frame() {
 }
 
 #[test]
-fn keys_that_are_no_secret_are_refused() {
+fn keys_that_are_no_secret_and_encryption_without_random_numbers_are_refused() {
     let seal = |key| Wire::default().start(0, SipMac, key).err();
-    assert_eq!(seal(KEY), None);
+    assert_eq!(Wire::default().start(0, Ascon, KEY).err(), Some(SealError::NoRandomness));
     assert_eq!((seal([0; 16]), seal([0xff; 16])), (Some(SealError::BlankKey), Some(SealError::BlankKey)));
     let pair = Pair::new();
     assert_eq!(pair.nodes[0].set_keys(KEY, Some([0; 16])), Err(SealError::BlankKey));
     assert!(!format!("{:?}", pair.nodes[0]).contains("115"), "keys are not printed");
 }
 
-#[test]
-fn encryption_needs_a_source_of_random_numbers() {
-    assert_eq!(Wire::with_seed(0).start(0, Ascon, KEY).err(), Some(SealError::NoRandomness));
-    assert_eq!(Wire::with_seed(1).start(0, Ascon, KEY).err(), None);
-}
-
 /// covers: T4
 #[test]
 fn encrypted_frames_reveal_only_the_ids() {
-    let mut pair = Pair::with(Ascon, Wire::with_seed(9));
+    let mut pair = Pair::with(Ascon, 9, None);
     assert_eq!(pair.connect(), Some(0));
-    let frame = [7; 40];
-    let seal = |pair: &Pair<Ascon>| {
-        let mut buffer = [7; 64];
-        buffer[6..8].copy_from_slice(&[0, 1]);
-        let len = pair.nodes[0].seal(node(1), &mut buffer, frame.len()).unwrap();
+    let mut frame = [7; 64];
+    frame[6..8].copy_from_slice(&[0, 1]);
+    let sealed = [frame; 2].map(|mut buffer| {
+        let len = pair.nodes[0].seal(node(1), &mut buffer, 40).unwrap();
         buffer[..len].to_vec()
-    };
-    let sealed = [seal(&pair), seal(&pair)];
-    assert!(sealed.iter().all(|sealed| sealed.len() == frame.len() + TRAILER && sealed[6..8] == [0, 1]));
+    });
+    assert!(sealed.iter().all(|sealed| sealed.len() == 40 + TRAILER && sealed[6..8] == [0, 1]));
     let equal = sealed[0][..40].iter().zip(&sealed[1]).filter(|(a, b)| a == b).count();
     assert!(equal < 8, "{equal} bytes of two equal frames are equal");
-    let mut opened = pair.receive((1, sealed[1].clone())).unwrap();
-    assert_eq!(opened[6..8], [0, 1]);
-    opened[6..8].copy_from_slice(&[7; 2]);
-    assert_eq!(opened, frame);
+    assert_eq!(pair.receive((1, sealed[1].clone())).unwrap(), frame[..40]);
 }
 
 /// covers: T4, N8

@@ -75,10 +75,6 @@ impl Clock for Wire {
 type Node<K> = Sealed<NoopRawMutex, Wire, Wire, 1, K>;
 
 impl Wire {
-    pub(crate) fn with_seed(seed: u64) -> Self {
-        Self { seed, ..Self::default() }
-    }
-
     pub(crate) fn start<K: Cipher>(&self, id: usize, cipher: K, key: [u8; 16]) -> Result<Node<K>, SealError> {
         let config = Config { planted: self.planted, ..Settings::of(2, 0).config(id as Id) };
         Sealed::new(self.clone(), self.clone(), &config, cipher, key)
@@ -96,7 +92,7 @@ pub(crate) struct Pair<K: Cipher = SipMac> {
 
 impl Pair {
     pub(crate) fn new() -> Self {
-        Self::with(SipMac, Wire::default())
+        Self::with(SipMac, 0, None)
     }
 
     pub(crate) fn connected() -> Self {
@@ -107,7 +103,8 @@ impl Pair {
 }
 
 impl<K: Cipher + Copy> Pair<K> {
-    pub(crate) fn with(cipher: K, wire: Wire) -> Self {
+    pub(crate) fn with(cipher: K, seed: u64, planted: Option<Planted>) -> Self {
+        let wire = Wire { seed, planted, ..Wire::default() };
         let nodes = [0, 1].map(|id| wire.start(id, cipher, KEY).expect("a secret key"));
         nodes.iter().for_each(|node| node.set_incarnation(1));
         Self { wire, nodes, incarnations: [1; 2], cipher, next_frame: 0 }
@@ -144,11 +141,26 @@ impl<K: Cipher + Copy> Pair<K> {
         (self.send(from).expect("there is a session"), self.datagram(self.sent() - 1))
     }
 
+    #[track_caller]
+    pub(crate) fn assert_arrives(&self, (number, datagram): (u32, Datagram)) {
+        assert_eq!(self.deliver(datagram), Some(number));
+    }
+
     /// Checks that a frame of each node arrives.
     pub(crate) fn assert_connected(&mut self) {
-        for (number, datagram) in [self.frame(0), self.frame(1)] {
-            assert_eq!(self.deliver(datagram), Some(number), "the session has ended");
-        }
+        [self.frame(0), self.frame(1)].into_iter().for_each(|frame| self.assert_arrives(frame));
+    }
+
+    /// Delivers these datagrams, and checks that no frame arrives. Returns the number of responses.
+    #[track_caller]
+    pub(crate) fn refuses(&self, datagrams: impl IntoIterator<Item = Datagram>) -> usize {
+        let before = self.sent();
+        assert_eq!(datagrams.into_iter().find(|datagram| self.receive(datagram.clone()).is_some()), None);
+        self.sent() - before
+    }
+
+    pub(crate) fn tape(&self) -> Vec<Datagram> {
+        self.wire.tape.borrow().clone()
     }
 
     /// Returns how many datagrams were sent so far.
@@ -214,7 +226,7 @@ fn random(seed: u64) -> Random {
 
 /// Walks one random schedule. Returns how many frames were received.
 fn walk(seed: u64, planted: Option<Planted>) -> usize {
-    let (mut random, mut pair) = (random(seed), Pair::with(SipMac, Wire { planted, ..Wire::default() }));
+    let (mut random, mut pair) = (random(seed), Pair::with(SipMac, 0, planted));
     let (restarts, newest) = (random.below(4), random.below(4) + 1);
     // The receiver of each frame that may still arrive.
     let (mut expected, mut received) = (BTreeMap::new(), 0);

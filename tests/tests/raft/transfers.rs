@@ -50,11 +50,8 @@ fn a_successor_that_needs_a_snapshot_takes_over_after_it() {
     for _ in 0..100 {
         if cluster.leader() == Some(0) {
             assert_eq!(cluster.count("timeout-now"), 0);
-            cluster.play(if cluster[1].has_chunk() {
-                "store-chunk 1; report-chunk 1; settle"
-            } else {
-                "timeout 0; settle"
-            });
+            let script = if cluster[1].has_chunk() { "store-chunk 1; report-chunk 1" } else { "timeout 0" };
+            cluster.play(&format!("{script}; settle"));
         }
     }
     assert!(cluster.count("install-snapshot") > 3);
@@ -83,10 +80,8 @@ fn a_leader_continues_if_the_successor_does_not_take_over() {
     let changes = cluster[0].running().client_changes;
     cluster.run(210);
     assert!(cluster[0].running().client_changes > changes, "waiting clients are not notified");
-    assert_eq!(
-        (cluster.propose(0, b"x").map(|entry| entry.term), cluster[0].raft().transfer_target()),
-        (Ok(Term(1)), None)
-    );
+    assert_eq!(cluster.propose(0, b"x").map(|entry| entry.term), Ok(Term(1)));
+    assert_eq!(cluster[0].raft().transfer_target(), None);
 }
 
 /// covers: E10
@@ -115,9 +110,8 @@ fn a_transfer_ends_the_lease_of_the_leader() {
     assert_eq!(cluster[0].lease_end().0, 0);
     // Frames that would tell the leader of its successor are lost.
     cluster.play("cut *>0; settle; read 0");
-    assert!(
-        cluster[1].is_leader() && cluster[0].is_leader() && cluster.oracle.committed() > cluster[0].status().committed
-    );
+    assert!(cluster[1].is_leader() && cluster[0].is_leader());
+    assert!(cluster.oracle.committed() > cluster[0].status().committed);
     assert_eq!(cluster.clients.completed, 1, "the lease has ended");
     // A failed transfer ends the lease with its term. In the next term, the leader gets another
     // one, and a late `TimeoutNow` has no effect.

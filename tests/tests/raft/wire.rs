@@ -23,9 +23,8 @@ fn envelope(id: Id) -> Envelope {
 fn vectors() -> Vec<(&'static str, Vec<u8>)> {
     let blocks = PAGE.split("```vector ").skip(1).filter_map(|block| block.split_once("```")?.0.split_once('\n'));
     let digits = |text: &str| Vec::from_iter(text.chars().filter_map(|digit| digit.to_digit(16)));
-    blocks
-        .map(|(title, text)| (title, digits(text).chunks(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect()))
-        .collect()
+    let bytes = |text| Vec::from_iter(digits(text).chunks(2).map(|pair| (pair[0] * 16 + pair[1]) as u8));
+    blocks.map(|(title, text)| (title, bytes(text))).collect()
 }
 
 /// Decodes a frame at the receiver of a vector.
@@ -55,8 +54,8 @@ fn messages<'b>(records: [&'b [u8]; 2], items: &'b [u8]) -> Vec<Message<'b>> {
         let (commit, respond, plain) = (LogIndex(8), records.is_empty(), quoring_tests::append(9, pipeline, records));
         Message::Append(Append { prev_fingerprint, is_acknowledged: true, commit, respond, ..plain })
     };
-    let (entry, joint) =
-        (EntryId { term: Term(5), index: last }, Members { outgoing: set(&[0, 1]), ..members(&[1, 2], &[]) });
+    let entry = EntryId { term: Term(5), index: last };
+    let joint = Members { outgoing: set(&[0, 1]), ..members(&[1, 2], &[]) };
     let (checksum, members) = (0x98614D82, joint.with_learner(node(3)));
     let snapshot = Snapshot { last: entry, length: 24, checksum, bootstrap_id: 1.try_into().unwrap(), members };
     let confirm = ConfirmLeadership { round: number, capabilities: Capabilities::CLIENTS, promise: 1_000_000 };
@@ -113,6 +112,10 @@ pub(crate) fn with_byte(bytes: &[u8], at: usize, value: u8) -> Vec<u8> {
     [&DEFAULT_CRC32C(0, &changed[4..end]).to_le_bytes(), &changed[4..]].concat()
 }
 
+fn assert_refused(vector: &[u8], at: usize, value: u8, why: FrameError) {
+    assert_eq!(error(vector, &with_byte(vector, at, value)), Some(why), "{value} at {at} of {vector:02x?}");
+}
+
 /// Checks that `is_valid` refuses the bytes with any one or two of the first bits flipped.
 fn assert_flips_are_detected(title: &str, mut bytes: Vec<u8>, bits: usize, is_valid: impl Fn(&[u8]) -> bool) {
     for (first, second) in (0..bits).flat_map(|first| (first..bits).map(move |second| (first, second))) {
@@ -163,10 +166,8 @@ fn an_append_contains_the_records_of_the_log() {
     for (place, expected) in WITH_RECORDS.into_iter().zip(expected) {
         let (bytes, checksum) = (&vectors()[place].1[APPEND_HEADER..], Checksum::new(CLUSTER.0, DEFAULT_CRC32C));
         let records: Vec<_> = Records::new(bytes).map(|record| record.expect("whole records")).collect();
-        assert_eq!(
-            Vec::from_iter(records.iter().map(|it| (it.header.kind, it.header.index_low, it.payload))),
-            expected
-        );
+        let found = Vec::from_iter(records.iter().map(|it| (it.header.kind, it.header.index_low, it.payload)));
+        assert_eq!(found, expected);
         // The checksum includes the high half of the index.
         assert!(records.iter().all(|record| checksum.verify(record, 0).is_ok() && checksum.verify(record, 1).is_err()));
     }
@@ -201,11 +202,8 @@ fn a_forward_with_a_malformed_command_is_refused_as_a_whole() {
     // The second command is longer than the frame, or has another kind or unknown flags.
     let kinds = (0..=u8::MAX).filter(|&kind| kind != Kind::Session as u8 && kind != Kind::Stream as u8);
     for (at, value) in kinds.map(|kind| (24, kind)).chain((2..=u8::MAX).map(|flags| (25, flags))).chain([(23, 0xFF)]) {
-        assert_eq!(
-            error(&[&valid[..at], &[value], &valid[at + 1..]].concat()),
-            Some(FrameError::Malformed),
-            "{value} at {at}"
-        );
+        let items = [&valid[..at], &[value], &valid[at + 1..]].concat();
+        assert_eq!(error(&items), Some(FrameError::Malformed), "{value} at {at}");
     }
 }
 
@@ -224,9 +222,8 @@ fn frames_of_a_wrong_length_are_refused() {
 #[test]
 fn one_or_two_flipped_bits_in_a_frame_are_detected() {
     for (title, bytes) in vectors() {
-        assert_flips_are_detected(title, bytes.clone(), fixed_length(&bytes) * 8, |frame| {
-            error(&bytes, frame).is_none()
-        });
+        let is_valid = |frame: &[u8]| error(&bytes, frame).is_none();
+        assert_flips_are_detected(title, bytes.clone(), fixed_length(&bytes) * 8, is_valid);
     }
 }
 
@@ -252,10 +249,8 @@ fn a_flipped_bit_in_a_record_is_detected() {
 /// covers: T2, E2
 #[test]
 fn one_or_two_flipped_bits_in_a_stored_vote_are_detected() {
-    assert_flips_are_detected("a vote", term_record(5, true), 128, |bytes| {
-        Record::parse(bytes)
-            .is_ok_and(|record| Recovery::new(quoring_tests::CLUSTER, DEFAULT_CRC32C).record(&record).is_ok())
-    });
+    let is_taken = |record: Record<'_>| Recovery::new(quoring_tests::CLUSTER, DEFAULT_CRC32C).record(&record).is_ok();
+    assert_flips_are_detected("a vote", term_record(5, true), 128, |bytes| Record::parse(bytes).is_ok_and(is_taken));
 }
 
 /// covers: T3
@@ -266,13 +261,10 @@ fn frames_of_other_clusters_versions_kinds_and_nodes_are_refused() {
         assert_eq!(foreign.decode(&bytes), Err(FrameError::Cluster(CLUSTER)), "{title}");
         assert_eq!(envelope(3).decode(&bytes), Err(FrameError::Address), "{title}, for another node");
         assert_eq!(envelope(bytes[6]).decode(&bytes), Err(FrameError::Address), "{title}, from the receiver itself");
-        let refuses =
-            |at, value, why| assert_eq!(error(&bytes, &with_byte(&bytes, at, value)), Some(why), "{title}: {value}");
-        (0..8)
-            .filter(|&other| other != VERSION)
-            .for_each(|other| refuses(4, other << 5 | bytes[4] & 31, FrameError::Version(other)));
-        (24..32).chain([0]).for_each(|kind| refuses(4, VERSION << 5 | kind, FrameError::Malformed));
-        (32..=u8::MAX).for_each(|from| refuses(6, from, FrameError::Address));
+        let others = (0..8).filter(|&other| other != VERSION);
+        others.for_each(|other| assert_refused(&bytes, 4, other << 5 | bytes[4] & 31, FrameError::Version(other)));
+        (24..32).chain([0]).for_each(|kind| assert_refused(&bytes, 4, VERSION << 5 | kind, FrameError::Malformed));
+        (32..=u8::MAX).for_each(|from| assert_refused(&bytes, 6, from, FrameError::Address));
     }
 }
 
@@ -281,18 +273,11 @@ fn frames_of_other_clusters_versions_kinds_and_nodes_are_refused() {
 fn unknown_flags_and_outcomes_are_refused_and_reserved_fields_are_ignored() {
     let vectors = vectors();
     // The place of a vector and of a field, and its highest value. Flags have two bytes.
-    for (vector, at, highest) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (20, 40, 3), (21, 40, 3), (18, 28, 4)]
-    {
-        let (title, bytes) = &vectors[vector];
-        for (at, value) in (highest + 1..=u8::MAX).map(|value| (at, value)).chain((vector != 18).then_some((at + 1, 1)))
-        {
-            assert_eq!(
-                error(bytes, &with_byte(bytes, at, value)),
-                Some(FrameError::Malformed),
-                "{title}: {value} at {at}"
-            );
-        }
+    for (vector, at, highest) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (20, 40, 3), (21, 40, 3)] {
+        (highest + 1..=u8::MAX).for_each(|flags| assert_refused(&vectors[vector].1, at, flags, FrameError::Malformed));
+        assert_refused(&vectors[vector].1, at + 1, 1, FrameError::Malformed);
     }
+    (5..=u8::MAX).for_each(|outcome| assert_refused(&vectors[18].1, 28, outcome, FrameError::Malformed));
     for (vector, at) in [(7, 44), (9, 36), (8, 72), (18, 30), (18, 31), (18, 29)] {
         let (title, bytes) = &vectors[vector];
         assert_eq!(envelope(bytes[7]).decode(&with_byte(bytes, at, 0xFF)), envelope(bytes[7]).decode(bytes), "{title}");

@@ -47,11 +47,8 @@ fn a_request_is_completed_by_any_entry_that_contains_it() {
         (entry(1, 5), None, Ok(response("entry")), 0b0001),
     ];
     for (entry, request, outcome, woken) in completions {
-        assert_eq!(
-            table.complete_entry(entry, request, outcome.as_ref().map_err(|lost| *lost)).0,
-            woken,
-            "{outcome:?}"
-        );
+        let woke = table.complete_entry(entry, request, outcome.as_ref().map_err(|lost| *lost));
+        assert_eq!(woke.0, woken, "{outcome:?}");
     }
     let outcomes = [Ok(response("entry")), Ok(response("one")), Ok(response("item")), Err(Lost::SessionExpired)];
     (0..4).for_each(|slot| assert_eq!(table.outcome(slot), Some(outcomes[slot])));
