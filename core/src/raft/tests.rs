@@ -330,3 +330,13 @@ fn entries_from_the_store_are_sent_only_as_they_were_asked_for() {
         assert_eq!(poll(raft, 1).is_none(), is_sent, "{first} to {last}, {bytes} bytes");
     }
 }
+
+/// covers: C9
+#[test]
+fn a_session_opens_with_the_smallest_capacity_of_all_nodes() {
+    let raft = leader();
+    for (peer, sessions) in [(0, 3), (1, 5)] {
+        raft.peers[peer].capabilities = Some(crate::Capabilities::ALL.with_sessions(sessions));
+    }
+    assert_eq!(raft.session_capacity(), 3);
+}

@@ -167,6 +167,14 @@ fn a_node_has_recovered_when_the_record_of_it_is_durable() {
     assert!(has_recovered);
 }
 
+/// A node with a log would take such a jump of the term for a forgery.
+/// covers: N2, E7
+#[test]
+fn a_blank_node_enters_any_term() {
+    let logs = "log 1: 1, term 4000000000; log 2: 1, term 4000000000";
+    Cluster::scripted(&format!("cluster 1..3; {logs}; erase-disk 3; start; run 20000; work"));
+}
+
 /// Restarts a node with the other version.
 fn change_version(cluster: &mut Cluster, id: Id) {
     cluster.settings.released = NodeSet::from_bits(cluster.settings.released.bits() ^ 1 << id);

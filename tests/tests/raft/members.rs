@@ -197,7 +197,8 @@ fn a_voter_that_never_comes_does_not_stop_the_cluster() {
 /// covers: M5
 #[test]
 fn voters_are_not_exchanged_for_a_majority_that_is_silent() {
-    let cluster = played(3, 1, "change-to 0 1 2 learners 3; run 500; crash 2 3; run 3000; ask-for 0 2 3; work");
+    let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 500; ask-for 0 1 2 learners 3; settle");
+    cluster.play("crash 2 3; run 3000; ask-for 0 2 3; work");
     assert_eq!(members_of(&cluster, 0), members(&[0, 1, 2], &[3]));
 }
 

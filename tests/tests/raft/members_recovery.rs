@@ -103,6 +103,7 @@ fn a_learner_recovers_although_its_leader_knows_an_earlier_read() {
         cluster.receive(0, &request);
         cluster.run(20_000);
         assert!(!cluster[1].status().is_recovering, "seed {seed}");
+        assert!(cluster[1].disk.hard_state().vote.is_some(), "it may have voted in this term before the loss");
     }
 }
 

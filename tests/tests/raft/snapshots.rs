@@ -280,6 +280,8 @@ fn wants(cluster: &mut Cluster, id: Id, script: &str) -> [bool; 3] {
 fn a_snapshot_is_requested_after_enough_entries_or_when_the_log_fills_up() {
     let cluster = &mut Cluster::scripted("cluster 1..3 snapshot-after 8; start; elect 1");
     assert_eq!(wants(cluster, 1, "run 200"), [false, false, true], "one entry");
+    set_space(cluster, 1, 1000, 600);
+    assert!(cluster[1].raft().wants_snapshot(), "a small log is almost full when the largest command does not fit");
     assert_eq!(wants(cluster, 1, "propose 1 x; settle"), [false, true, true], "a quarter of the entries");
     assert_eq!(wants(cluster, 1, "propose 1 x 6 times; settle"), [true; 3], "all of them");
     // If the application declines, it is asked again after the same number of entries, or after a

@@ -125,7 +125,7 @@ impl Service {
             ("get", key) if key.is_empty() || key.contains(' ') => Err(refuse("usage: get KEY")),
             ("get", key) => {
                 check_key(key).map_err(refuse)?;
-                self.with_timeout(self.node.read()).await?; // until the map of this node is up to date
+                self.with_timeout(self.node.read()).await?; // until the map is up to date
                 Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
             }
             // Only the leader can change the voters. The client asks all nodes for it.

@@ -4,12 +4,14 @@ use std::future::poll_fn;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Poll, Waker};
-use std::{io, mem, thread};
+use std::thread::{self, JoinHandle};
+use std::{io, mem};
 
-/// A thread that runs syncs, one after the other. It ends when this is dropped.
+/// A thread that runs syncs, one after the other. Dropping this waits for its end.
 #[derive(Debug)]
 pub(super) struct SyncThread {
     requests: Sender<Arc<Request>>,
+    thread: Option<JoinHandle<()>>,
     /// Returns whether the next sync is one for this thread.
     pub(super) is_wanted: fn() -> bool,
 }
@@ -29,8 +31,8 @@ impl SyncThread {
         is_wanted: fn() -> bool,
     ) -> io::Result<Self> {
         let (requests, queue) = mpsc::channel();
-        thread::Builder::new().name("quoring-sync".into()).spawn(move || serve(&queue, sync))?;
-        Ok(Self { requests, is_wanted })
+        let thread = thread::Builder::new().name("quoring-sync".into()).spawn(move || serve(&queue, sync))?;
+        Ok(Self { requests, thread: Some(thread), is_wanted })
     }
 
     /// Begins a sync and waits for its end.
@@ -43,6 +45,18 @@ impl SyncThread {
             progress.result.take().map_or(Poll::Pending, Poll::Ready)
         })
         .await
+    }
+}
+
+impl Drop for SyncThread {
+    // The file of the thread shares the lock of the log, so the log could not be opened again yet.
+    fn drop(&mut self) {
+        // The thread ends when its queue has no sender.
+        self.requests = mpsc::channel().0;
+        // An executor that runs a task when it is woken may drop the log on that very thread.
+        if let Some(thread) = self.thread.take().filter(|thread| thread.thread().id() != thread::current().id()) {
+            let _ = thread.join();
+        }
     }
 }
 
@@ -83,6 +97,13 @@ mod tests {
         disk.send(Ok(())).unwrap();
         woken.recv().expect("the waker is called before it is dropped");
         assert!(matches!(poll_once(sync), Poll::Ready(Ok(()))));
+    }
+
+    #[test]
+    fn the_file_is_closed_when_the_thread_is_dropped() {
+        let (file, closed) = mpsc::channel();
+        drop(SyncThread::start(move || file.send(()).map_err(io::Error::other), || true).unwrap());
+        assert_eq!(closed.try_recv(), Err(mpsc::TryRecvError::Disconnected));
     }
 
     #[test]

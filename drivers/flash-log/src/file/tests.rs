@@ -171,9 +171,7 @@ fn assert_says(error: &Error, text: &str) {
 fn a_log_keeps_its_content_when_it_is_reopened_and_never_outgrows_its_file() {
     let (scratch, mut content) = (Scratch::new(), Content::default());
     for round in 1..=100 {
-        // The sync thread of the last round holds the lock until it has ended.
-        let start = std::iter::repeat_with(|| scratch.start()).find(|start| !matches!(start, Err(Error::Locked(_))));
-        let (mut started, mut back) = (start.unwrap().unwrap(), [0; 1500]);
+        let (mut started, mut back) = (scratch.start().unwrap(), [0; 1500]);
         assert!(content.is_recovered(&mut started));
         let log = &mut if round % 2 == 1 { started.0.with_sync_thread(|| true).unwrap() } else { started.0 };
         (0..9).for_each(|_| block_on(log.append(&[vote(), content.add(&[round; 20])].concat())).unwrap());
@@ -407,4 +405,12 @@ fn parent_folders_are_created() {
     let scratch = Scratch::new();
     drop(open(scratch.0.join("a/b")).unwrap());
     assert_says(&open(scratch.0.join("a/b/log/c")).unwrap_err(), "a/b/log");
+}
+
+#[test]
+#[should_panic(expected = "is the thread wanted?")]
+fn a_log_with_a_sync_thread_asks_before_a_sync() {
+    let scratch = Scratch::new();
+    let mut log = scratch.start().unwrap().0.with_sync_thread(|| panic!("is the thread wanted?")).unwrap();
+    block_on(log.append(&vote())).unwrap();
 }

@@ -137,7 +137,7 @@ every_cut! {
     words_erased_to_zeros: geometry(8, Some(0)), 18..20, 150;
     words_erased_to_another_value: geometry(4, Some(0xA5)), 21..22, 150;
     words_without_erase: geometry(8, None), 25..26, 250;
-    words_of_1_byte_without_erase: geometry(1, None), 26..27, 60;
+    words_of_1_byte_without_erase: geometry(1, None), 26..27, 100;
     bytes_programmed_together: unordered(1, Some(0xFF)), 30..33, 250;
     words_of_4_bytes_programmed_together: unordered(4, Some(0xFF)), 33..36, 250;
     words_of_32_bytes_programmed_together: unordered(32, Some(0)), 36..39, 250;
