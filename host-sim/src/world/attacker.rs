@@ -1,4 +1,4 @@
-//! An attacker on sealed links. He records everything, and sends any of it again, cut, joined or
+//! An attacker on sealed links. It records everything, and sends any of it again, cut, joined or
 //! with other addresses. A tenth of the runs have one.
 //!
 //! In these runs, each frame that a node receives must have been sent to this start of the node by
