@@ -8,7 +8,7 @@ use quoring_ring::{DEFAULT_CRC32C, Flusher, Kind, Origin, Storage};
 
 use super::*;
 use crate::state::WriteState;
-use crate::wire::{APPEND_HEADER, Append, AppendResponse, Message, Recover};
+use crate::wire::{APPEND_HEADER, Append, AppendRefusal, AppendResponse, Message, Recover, SnapshotResponse};
 use crate::{ClusterId, Duration, HardState, RingBatch, StoreBatch, Transmit};
 
 pub(super) const NOW: Instant = Instant(1_000_000_000);
@@ -339,4 +339,74 @@ fn a_session_opens_with_the_smallest_capacity_of_all_nodes() {
         raft.peers[peer].capabilities = Some(crate::Capabilities::ALL.with_sessions(sessions));
     }
     assert_eq!(raft.session_capacity(), 3);
+}
+
+#[test]
+fn a_peer_counts_for_one_election_timeout_after_its_response() {
+    for (late, counts) in [(0, true), (1, false)] {
+        let raft = leader();
+        let now = Instant(1 + raft.config.election_timeout.0 + late);
+        let is_silent = matches!(raft.waits_for(now), Some(crate::Wait::Members { .. }));
+        let signs = [raft.alive(now).len() == 3, !is_silent, raft.transfer(now, None).is_ok()];
+        raft.tick_leader(now);
+        assert_eq!((signs, raft.leads().is_some()), ([counts; 3], counts));
+    }
+}
+
+#[test]
+fn a_transfer_takes_one_election_timeout_at_most_and_the_next_one_waits_as_long() {
+    let raft = leader();
+    let timeout = raft.config.election_timeout.0;
+    raft.transfer(Instant(1), None).unwrap();
+    for (now, goes_on) in [(timeout, true), (timeout + 1, false)] {
+        raft.tick_transfer(Instant(now));
+        assert_eq!(raft.state.leading.successor().is_some(), goes_on);
+    }
+    assert_eq!([0, 1].map(|late| raft.state.leading.can_transfer(Instant(2 * timeout + late))), [false, true]);
+}
+
+#[test]
+fn the_pause_before_a_snapshot_is_sent_again_has_a_limit() {
+    let mut peer = Progress::EMPTY;
+    (0..40).for_each(|_| peer.restart_snapshot(Instant(0), Duration(1)));
+    assert_eq!((peer.retry_at, peer.has_probe_in_flight), (Instant(256), true));
+}
+
+#[test]
+fn the_oldest_event_is_lost_first() {
+    let (raft, event) = (start().0, |term| Event::BecameLeader { term: Term(term) });
+    (0..=EVENTS as u32).for_each(|term| raft.report(event(term)));
+    assert_eq!((raft.poll_event(), raft.refusals.lost_events), (Some(event(1)), 1));
+}
+
+/// covers: S2
+#[test]
+fn only_a_response_about_the_snapshot_that_is_sent_counts() {
+    let (last, members) = (EntryId { term: Term(2), index: LogIndex(1) }, Members::voters(NodeSet::first(3)));
+    let snapshot = crate::Snapshot { last, length: 64, checksum: 0, bootstrap_id: core::num::NonZeroU32::MIN, members };
+    for (is_sent, index, received, offset) in [(true, 1, 64, 64), (true, 1, 65, 0), (true, 2, 8, 0), (false, 1, 8, 0)] {
+        let raft = leader();
+        raft.handle_snapshot_saved(&snapshot);
+        if is_sent {
+            raft.peers[0].start_snapshot(last.index, NOW);
+        }
+        let response = SnapshotResponse { pipeline: raft.peers[0].pipeline, last: LogIndex(index), received };
+        raft.handle_snapshot_response(NOW, id(1), &response);
+        assert_eq!((raft.peers[0].snapshot_offset, raft.refusals.stale_response), (offset, u32::from(offset == 0)));
+    }
+}
+
+#[test]
+fn a_refusal_counts_only_for_the_probe_that_is_in_flight() {
+    for (refused, next) in [(2, 4), (3, 2)] {
+        let raft = leader();
+        raft.peers[0].start_probe(LogIndex(4), NOW);
+        let (pipeline, refused, hint) = (raft.peers[0].pipeline, LogIndex(refused), LogIndex::ZERO);
+        raft.handle_append_refusal(
+            NOW,
+            id(1),
+            &AppendRefusal { pipeline, credit: 9, refused, hint, hint_term: Term(0) },
+        );
+        assert_eq!(raft.peers[0].next, LogIndex(next), "entry 1 is known to match");
+    }
 }

@@ -115,7 +115,9 @@ mod tests {
     fn use_time(raft: &mut Raft<'_>) {
         let mut log = LogState::EMPTY;
         log.add_capabilities(&Capabilities::TIME.bits().to_le_bytes());
+        raft.take_changes();
         raft.handle_log_state(&log);
+        assert!(raft.take_changes().has(Changes::STATUS));
     }
 
     #[test]

@@ -1,5 +1,9 @@
 //! Tests with fixed seeds: no violations, all kinds of faults, constant memory.
 
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+use std::{env, fs};
+
 use quoring_sim::{Action, Fault, FaultSet, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run};
 
 fn options(nodes: usize, entries: u32) -> Options {
@@ -26,7 +30,21 @@ fn clean(seeds: impl IntoIterator<Item = u64>, options: Options) -> Vec<Outcome>
         assert!(outcome.is_clean(), "{}: {:#?}", outcome.options, outcome.violations);
         assert_eq!((outcome.allocations, outcome.allocated_bytes), (0, 0));
     };
-    outcomes.inspect(check).collect()
+    outcomes.inspect(check).inspect(assert_recorded).collect()
+}
+
+/// Checks that a run is the same as before: only then does its seed repeat a failure. If nodes or
+/// simulator change on purpose, run all these tests with `REWRITE=1`.
+fn assert_recorded(Outcome { options, steps, virtual_micros, last_index, erases, .. }: &Outcome) {
+    const FILE: &str = "tests/simulator/runs.txt";
+    static RUNS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let run = format!("{options}: {steps} steps, {virtual_micros} µs, {last_index} entries, {erases} erases");
+    if env::var_os("REWRITE").is_some() {
+        let mut runs = RUNS.lock().unwrap();
+        runs.insert(run + "\n");
+        return fs::write(FILE, String::from_iter(runs.iter().cloned())).unwrap();
+    }
+    assert!(fs::read_to_string(FILE).unwrap().contains(&run), "this run is not in {FILE}: {run}");
 }
 
 /// Returns how often these faults took effect in all runs.
@@ -45,24 +63,6 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
     let actions = Action::ALL.into_iter().filter(|&action| runs.iter().all(|run| run.counts.action(action) == 0));
     let missed: Vec<&str> = faults.map(Fault::name).chain(actions.map(Action::name)).collect();
     assert!(missed.is_empty(), "{missed:?} did not occur");
-}
-
-/// A seed repeats a failure only while the nodes and the simulator behave as they did. If they
-/// change on purpose, `REWRITE=1` writes the file again.
-#[test]
-fn seeds_give_the_recorded_runs() {
-    let (path, mut lines) = ("tests/simulator/runs.txt", String::new());
-    let (recorded, rewrites) = (std::fs::read_to_string(path).unwrap(), std::env::var_os("REWRITE").is_some());
-    for seed in 1..=30 {
-        let sizes = [options, small_ring][seed % 2](2 + seed % 5, 500);
-        let Outcome { options, steps, virtual_micros, last_index, erases, .. } = &clean([seed as u64], sizes)[0];
-        let line = format!("{options}: {steps} steps, {virtual_micros} µs, {last_index} entries, {erases} erases\n");
-        assert!(rewrites || recorded.contains(line.trim_end()), "this run is not in {path}: {line}");
-        lines += &line;
-    }
-    if rewrites {
-        std::fs::write(path, lines).unwrap();
-    }
 }
 
 /// covers: C6, C11, R15, S6

@@ -152,3 +152,8 @@ fn the_store_must_take_the_record_of_the_largest_command() {
     let check = |limit| alone((1024, 256))[0].raft().check_store(&Capacity::UNLIMITED, limit);
     assert_eq!([463, 464].map(check), [Err(ConfigError::RecordTooSmall), Ok(())]);
 }
+
+#[test]
+fn one_append_is_sent_however_few_bytes_may_be_in_flight() {
+    Cluster::with_leader(Settings { max_in_flight_bytes: 1, ..THREE }).assert_works();
+}

@@ -4,9 +4,11 @@
 use std::collections::BTreeSet;
 
 use quoring_core::ForwarderState::{Closed, Open, Opening};
-use quoring_core::wire::{Forward, ForwardOutcome, ForwardResponse, Message};
-use quoring_core::{Capabilities, ClientId, CloseReason, ForwarderStatus, Raft, Refused, Rejection, RequestId};
-use quoring_ring::Kind;
+use quoring_core::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Message};
+use quoring_core::{
+    Capabilities, ClientId, CloseReason, ForwarderStatus, LogIndex, Raft, Refused, Rejection, RequestId,
+};
+use quoring_ring::{Kind, Record};
 use quoring_tests::{Cluster, Id, Settings, THREE, hash, item, node, request, set};
 
 /// Three nodes that reject the command `!`, and the same with small rings.
@@ -311,6 +313,41 @@ fn a_batch_that_can_never_fit_is_refused_at_once() {
     cluster.settle();
     assert_eq!((forwarded(&cluster, 0), forwarder(&cluster).accepted), (1, 1));
     assert_eq!(propose_batch(&mut cluster, 0, &batch), Err(Refused::TooLarge { limit: 96 }));
+}
+
+/// covers: C4
+#[test]
+fn a_batch_may_fill_the_buffer_of_the_forwarder() {
+    let limit = 2 * Item::size(RequestId::SIZE, 8);
+    let mut cluster = forwarding(Settings { forward_buffer: limit, ..THREE });
+    let fits = |lengths: &[usize]| cluster[1].raft().fits_batch(lengths.iter().copied());
+    // A leader takes a single command of any valid size.
+    assert_eq!([&[8, 8][..], &[8, 24], &[200]].map(fits), [true, false, true]);
+    assert_eq!(cluster.forward(1, &[&[1; 200]]), Err(Refused::TooLarge { limit }));
+    assert_eq!(cluster.forward(1, &[&[1; 8], &[2; 8]]), Ok(0));
+}
+
+/// covers: C1
+#[test]
+fn commands_that_were_accepted_meanwhile_are_not_repeated() {
+    let mut cluster = forwarding(THREE);
+    cluster.play("forward 1 a; deliver forward; hold replicator 1>0; timeout 1; deliver forward-response");
+    cluster.play("release replicator 1>0; forward 1 b");
+    assert!(cluster.frames("forward last")[0].to_string().contains(" 1 commands from number 1"));
+}
+
+/// In the entry that opens a session, this field says how many sessions each node keeps.
+/// covers: C9
+#[test]
+fn only_the_request_that_opens_a_session_is_limited_to_the_capacity() {
+    let mut cluster = forwarding(THREE);
+    let requests = [0, 1].map(|sequence| (RequestId { client: ClientId(1), sequence, session: u32::MAX }, &b""[..]));
+    for (kind, first) in [(Kind::Session, Capabilities::ALL.sessions()), (Kind::Command, u32::MAX)] {
+        let last = cluster.call(0, |raft, now| raft.propose_batch(now, kind, requests.into_iter())).unwrap().index.0;
+        let payload = |index| Record::parse(cluster[0].disk.read(LogIndex(index)).unwrap()).unwrap().payload;
+        assert_eq!([last - 1, last].map(|at| RequestId::decode(payload(at)).unwrap().0.session), [first, u32::MAX]);
+        cluster.play("read 0; settle");
+    }
 }
 
 /// covers: C8

@@ -290,6 +290,8 @@ fn a_snapshot_is_requested_after_enough_entries_or_when_the_log_fills_up() {
     assert_eq!(wants(cluster, 1, ""), [false; 3]);
     assert_eq!(wants(cluster, 1, "propose 1 x 8 times; settle"), [true; 3]);
     assert_eq!(wants(cluster, 1, "save 1"), [false; 3], "there are no new entries");
+    let lag = "propose 1 x; settle; hold application 1; propose 1 x; settle";
+    assert_eq!(wants(cluster, 1, lag), [false; 3], "a snapshot would free little before more entries are applied");
 }
 
 /// A newer snapshot would restart the transfer, so the leader waits with it until its log is almost

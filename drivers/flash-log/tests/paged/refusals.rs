@@ -182,3 +182,25 @@ fn the_snapshot_of_another_node_does_not_count() {
         assert_eq!(recover(&mut open(MockFlash::from_image(NOR, &image))).unwrap().snapshot, expected);
     }
 }
+
+/// The header has a right checksum, but another version, or a length beyond the end of the medium.
+#[test]
+fn a_snapshot_with_an_impossible_header_does_not_count() {
+    let mut log = fresh(NOR);
+    append(&mut log, &vote(1, 0));
+    let saved = save(&mut log, (1, 3), b"state").unwrap();
+    for (place, change, expected) in [(3, 0, Some(saved)), (3, 1, None), (32, 1, None)] {
+        let mut image = log.medium().image().to_vec();
+        let (header, sum) = image[4 * NOR.page as usize..][..64].split_at_mut(60);
+        header[place] += change;
+        sum.copy_from_slice(&DEFAULT_CRC32C(0, header).to_le_bytes());
+        assert_eq!(recover(&mut open(MockFlash::from_image(NOR, &image))).unwrap().snapshot, expected);
+    }
+}
+
+#[test]
+fn a_log_without_pages_for_snapshots_erases_nothing_for_one() {
+    let mut log = Log::new(MockFlash::new(NOR), owner(), Layout { snapshot_pages: 0, ..LAYOUT }).unwrap();
+    recover(&mut log).unwrap();
+    assert!(save(&mut log, (1, 3), b"state").is_err() && log.medium().counters().erases == 0);
+}

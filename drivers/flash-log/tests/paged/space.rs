@@ -40,10 +40,10 @@ fn all_entries_that_must_be_kept_can_be_read() {
             costs += &format!("word {word}, erased {erased:?}: {counters:?}, {requests} requests, {sum:08x}\n");
         }
     }
-    assert!(
-        costs.lines().eq(include_str!("costs.txt").lines()),
-        "if this is intended, put it into costs.txt:\n{costs}"
-    );
+    if std::env::var_os("REWRITE").is_some() {
+        return std::fs::write("tests/paged/costs.txt", costs).unwrap();
+    }
+    assert!(costs.lines().eq(include_str!("costs.txt").lines()), "if this is intended, use REWRITE=1:\n{costs}");
 }
 
 /// covers: P12
