@@ -342,11 +342,10 @@ fn commands_that_were_accepted_meanwhile_are_not_repeated() {
 fn only_the_request_that_opens_a_session_is_limited_to_the_capacity() {
     let mut cluster = forwarding(THREE);
     let requests = [0, 1].map(|sequence| (RequestId { client: ClientId(1), sequence, session: u32::MAX }, &b""[..]));
-    for (kind, first) in [(Kind::Session, Capabilities::ALL.sessions()), (Kind::Command, u32::MAX)] {
+    for (kind, first) in [(Kind::Command, u32::MAX), (Kind::Session, Capabilities::ALL.sessions())] {
         let last = cluster.call(0, |raft, now| raft.propose_batch(now, kind, requests.into_iter())).unwrap().index.0;
         let payload = |index| Record::parse(cluster[0].disk.read(LogIndex(index)).unwrap()).unwrap().payload;
         assert_eq!([last - 1, last].map(|at| RequestId::decode(payload(at)).unwrap().0.session), [first, u32::MAX]);
-        cluster.play("read 0; settle");
     }
 }
 
