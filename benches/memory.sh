@@ -6,11 +6,11 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 target=thumbv7m-none-eabi
-build=(cargo build --quiet --release -p quoring-footprint --target $target)
+build=(cargo build --quiet -p quoring-footprint --target $target)
 # Without the standard library of the target, `core` is built from source.
 compgen -G "$(rustc --print target-libdir --target $target)/*" >/dev/null || build=(env RUSTC_BOOTSTRAP=1 "${build[@]}" -Zbuild-std=core)
 "${build[@]}"
-library=${CARGO_TARGET_DIR:-target}/$target/release/libquoring_footprint.rlib
+library=${CARGO_TARGET_DIR:-target}/$target/debug/libquoring_footprint.rlib
 page=drivers/guide/tuning.md
 for example in "SMALLEST smallest useful" "USUAL usual node" "OF_FIVE node of five"; do
     read -r static row <<<"$example"

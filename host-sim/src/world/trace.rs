@@ -145,6 +145,12 @@ impl SentFrame {
     }
 }
 
+impl From<&Message<'_>> for Purpose {
+    fn from(message: &Message<'_>) -> Self {
+        describe(message).0
+    }
+}
+
 fn describe(message: &Message<'_>) -> (Purpose, String) {
     use Purpose::{Clients, Election, Recovery, Replication, Snapshot};
     let request = |VoteRequest { term, last, last_term }, occasion| {

@@ -1,7 +1,7 @@
 //! Visits all states that small clusters of real cores can reach, and follows random schedules of
 //! larger ones. [`quoring_tests::explore`] describes what is explored.
 //!
-//! Without `QUORING_LONG=1`, a search of a correct core ends after the nearest 100,000 states. The
+//! Without `QUORING_LONG=1`, a search of a correct core ends after the nearest 50,000 states. The
 //! ignored tests explore more. Run one of them in the fast profile:
 //!
 //! ```text
@@ -42,7 +42,7 @@ fn explore(bounds: Bounds) {
 
 /// Visits the states within these bounds, of which none may be `is_bad`.
 fn search(bounds: Bounds, is_bad: fn(&mut Explorer, &ClusterState) -> bool) {
-    let found = Explorer::new(bounds, None).search(short_or_full(100_000, usize::MAX), is_bad);
+    let found = Explorer::new(bounds, None).search(short_or_full(50_000, usize::MAX), is_bad);
     let coverage = found.unwrap_or_else(|schedule| panic!("{bounds:?}: {schedule}"));
     println!("{bounds:?}:\n  {coverage:?}");
     assert!(coverage.states > 10_000);

@@ -1,6 +1,7 @@
 //! A thread that syncs a file, so that the caller can do other work meanwhile.
 
 use std::future::poll_fn;
+use std::panic::AssertUnwindSafe;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Poll, Waker};
@@ -11,7 +12,8 @@ use std::{io, mem};
 #[derive(Debug)]
 pub(super) struct SyncThread {
     requests: Sender<Arc<Request>>,
-    thread: Option<JoinHandle<()>>,
+    /// It is only joined, so the log stays `UnwindSafe`.
+    thread: AssertUnwindSafe<Option<JoinHandle<()>>>,
     /// Returns whether the next sync is one for this thread.
     pub(super) is_wanted: fn() -> bool,
 }
@@ -32,7 +34,7 @@ impl SyncThread {
     ) -> io::Result<Self> {
         let (requests, queue) = mpsc::channel();
         let thread = thread::Builder::new().name("quoring-sync".into()).spawn(move || serve(&queue, sync))?;
-        Ok(Self { requests, thread: Some(thread), is_wanted })
+        Ok(Self { requests, thread: AssertUnwindSafe(Some(thread)), is_wanted })
     }
 
     /// Begins a sync and waits for its end.

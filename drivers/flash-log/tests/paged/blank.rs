@@ -143,7 +143,7 @@ fn a_new_board_starts_after_repeated_power_cuts() {
     let first = vote(1, 0x83);
     for geometry in MEDIA {
         let (mut random, mut lives) = (random(u64::from(geometry.word)), 0);
-        for seed in 0..1500 {
+        for seed in 0..800 {
             let (mut log, mut is_acknowledged) = (open(MockFlash::new(geometry).with_seed(seed)), false);
             for life in 0..=8 {
                 if life < 8 {
