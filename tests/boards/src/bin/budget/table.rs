@@ -17,7 +17,7 @@ impl Row {
     }
 
     /// Sets the limit of the number. If the page is within the limit, later measurements must be
-    /// so too.
+    /// so too, apart from noise.
     pub(crate) fn limit(self, limit: u64) -> Self {
         Self { limit: Some(limit), ..self }
     }
@@ -31,13 +31,14 @@ pub(crate) fn cells(rows: &[Row]) -> Vec<Vec<String>> {
 }
 
 /// Compares a measurement with a table. It fails if a number is more than 2 % above that of the
-/// table, or newly above its limit, or if a row is missing.
+/// table, or newly more than 0.2 % above its limit, or if a row is missing.
 pub(crate) fn check(rows: &[Row], table: &[Vec<String>], extent: Extent) -> Result<()> {
     let mut stated = BTreeMap::from_iter(table.iter().map(|row| (&row[0], number(&row[1]) as u64)));
     let mut faults = Vec::new();
     for Row { name, value, limit } in rows {
         faults.push(match stated.remove(name) {
-            Some(old) if limit.is_some_and(|limit| old <= limit && limit < *value) => {
+            // With the timing of the boards, instructions vary by about 0.1 % between two runs.
+            Some(old) if limit.is_some_and(|limit| old <= limit && value * 1000 > limit * 1002) => {
                 format!("{name}: {value} is above the limit, and RESULTS.md has {old}")
             }
             Some(old) if value * 100 > old * 102 => format!("{name}: {value} is over 2 % above {old} in RESULTS.md"),
@@ -59,8 +60,8 @@ mod tests {
     fn growth_above_two_percent_or_across_a_limit_is_an_error() {
         let code = |value| [Row::new("code", value).limit(2000)];
         let passes = |(old, new)| check(&code(new), &cells(&code(old))[1..], Extent::All).is_ok();
-        assert_eq!([(1000, 1), (1000, 1020), (2000, 2000), (2002, 2001), (2002, 2000)].map(passes), [true; 5]);
-        assert_eq!([(1000, 1021), (2000, 2001)].map(passes), [false; 2]);
+        assert_eq!([(1000, 1), (1000, 1020), (2000, 2004), (2002, 2001), (2002, 2000)].map(passes), [true; 5]);
+        assert_eq!([(1000, 1021), (2000, 2005)].map(passes), [false; 2]);
     }
 
     #[test]
