@@ -7,7 +7,9 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::{env, fs, thread};
+use std::thread;
+
+use quoring_kit::{assert_recorded, short_or_full};
 
 thread_local! {
     /// The counts of the running test by group and name, if it has [`Counts`].
@@ -20,9 +22,8 @@ pub struct Counts(String);
 impl Counts {
     /// Starts to count for the file with this name. The long form of a test has no counts.
     pub fn of(name: &str) -> Option<Self> {
-        let is_long = env::var_os("QUORING_LONG").is_some_and(|value| value == "1");
-        COUNTS.set((!is_long).then(BTreeMap::new));
-        (!is_long).then(|| Self(format!("counts/{name}.txt")))
+        COUNTS.set(short_or_full(Some(BTreeMap::new()), None));
+        is_counting().then(|| Self(format!("counts/{name}.txt")))
     }
 }
 
@@ -30,16 +31,12 @@ impl Drop for Counts {
     fn drop(&mut self) {
         let Some(counts) = COUNTS.take().filter(|_| !thread::panicking()) else { return };
         let counted: String = counts.iter().map(|((group, name), sum)| format!("{group} {name}: {sum}\n")).collect();
-        if env::var_os("REWRITE").is_some() {
-            return fs::write(&self.0, counted).expect(&self.0);
-        }
-        let is_same = fs::read_to_string(&self.0).expect(&self.0).lines().eq(counted.lines());
-        assert!(
-            is_same,
-            "the cores behave differently; to see how, run with REWRITE=1 and read the diff of {}",
-            self.0
-        );
+        assert_recorded(&self.0, &counted);
     }
+}
+
+pub(crate) fn is_counting() -> bool {
+    COUNTS.with_borrow(Option::is_some)
 }
 
 /// Adds to a count. Its name is the first word of the debug form: of an enum, the variant.

@@ -330,13 +330,13 @@ impl Running<'_> {
             ("another status", Changes::STATUS, shown(old) != shown(new)),
             ("accepted records", Changes::ACCEPTED, old.accepted != new.accepted),
             ("committed entries", Changes::COMMITTED, old.committed != new.committed),
-            ("a change for clients", Changes::CLIENTS, false),
-            ("an event", Changes::EVENT, false),
-            ("that it wants a snapshot", Changes::SNAPSHOT, false),
         ] {
             assert!(!has_changed || changes.has(flag), "the core does not report {what}: {changes:?}");
             count("reports", what, changes.has(flag));
         }
+        count("reports", "a change for clients", changes.has(Changes::CLIENTS));
+        count("reports", "an event", changes.has(Changes::EVENT));
+        count("reports", "that it wants a snapshot", changes.has(Changes::SNAPSHOT));
         count("reports", "frames for a peer", changes.peers.len());
         self.pending_peers = self.pending_peers.union(changes.peers);
         self.client_changes += u32::from(changes.has(Changes::CLIENTS));

@@ -44,7 +44,7 @@ fn assert_recorded(Outcome { options, steps, virtual_micros, last_index, erases,
         runs.insert(run + "\n");
         return fs::write(FILE, String::from_iter(runs.iter().cloned())).unwrap();
     }
-    assert!(fs::read_to_string(FILE).unwrap().contains(&run), "this run is not in {FILE}: {run}");
+    assert!(include_str!("runs.txt").contains(&run), "this run is not in {FILE}: {run}");
 }
 
 /// Returns how often these faults took effect in all runs.

@@ -27,6 +27,8 @@ mod random;
 mod store;
 mod time;
 
+use std::{env, fs};
+
 pub use application::{TestApplication, numbers, response};
 pub use cluster::{COMPILED, Nodes, Setup, elect};
 pub use links::{Boxed, CLUSTER, Link, Links, MIXED, Mailboxes, SEAL, SealedLink, mailboxes, seal};
@@ -39,7 +41,7 @@ pub use time::{BoardClock, Drive, clock, executor, idle, ms, now, reset_time, sl
 
 /// Returns the size of a long test: `full` if the variable `QUORING_LONG` is 1, otherwise `short`.
 pub fn short_or_full<T>(short: T, full: T) -> T {
-    if std::env::var_os("QUORING_LONG").is_some_and(|value| value == "1") { full } else { short }
+    if env::var_os("QUORING_LONG").is_some_and(|value| value == "1") { full } else { short }
 }
 
 /// Lets a value live as long as the program, like a static of firmware.
@@ -50,6 +52,18 @@ pub fn leak<T>(value: T) -> &'static mut T {
 /// Returns a default value that a test shares with its tasks.
 pub fn shared<T: Default>() -> &'static T {
     leak(T::default())
+}
+
+/// Checks that a file has these lines. With the variable `REWRITE`, it writes them instead.
+#[track_caller]
+pub fn assert_recorded(file: &str, lines: &str) {
+    if env::var_os("REWRITE").is_some() {
+        return fs::write(file, lines).expect(file);
+    }
+    let recorded = fs::read_to_string(file).expect(file);
+    let line = 1 + recorded.lines().zip(lines.lines()).take_while(|(old, new)| old == new).count();
+    let advice = "If this is intended, run the test with REWRITE=1 and read the diff.";
+    assert!(recorded.lines().eq(lines.lines()), "{file}:{line} differs from this result:\n{lines}{advice}");
 }
 
 /// Prints measured rows of a table, and checks that a page has them. Commas do not count.

@@ -4,7 +4,7 @@
 use quoring_core::wire::{Envelope, Frame, Message, Recover};
 use quoring_core::{Event, RingBatch, Transmit};
 
-use crate::counts::count;
+use crate::counts::{count, is_counting};
 use crate::replicator::FrameBuilder;
 use crate::{Cluster, Id, InFlight, Settings, encode, envelope, ids, node};
 
@@ -25,7 +25,7 @@ impl Cluster {
         self.oracle.check_quorum_durability(&self.nodes);
         self.check_leases();
         self.notify_clients(id);
-        if let Some(running) = &self[id].running {
+        if let Some(running) = self[id].running.as_ref().filter(|_| is_counting()) {
             running.raft.waits_for(now).inspect(|wait| count("inputs with a wait for", wait, true));
             count("inputs with", "tolerance of a failure", running.raft.tolerates_failure(now));
             count("inputs with", "a lease", running.reader.lease() > now.0);

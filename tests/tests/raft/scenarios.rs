@@ -3,6 +3,7 @@
 
 use std::fs;
 
+use quoring_kit::assert_recorded;
 use quoring_tests::catch;
 use quoring_tests::script::play;
 
@@ -13,13 +14,8 @@ fn every_script_shows_what_it_contains() {
     let failures = paths.iter().filter_map(|path| {
         let error = catch(|| {
             let script = fs::read_to_string(path).expect("a script");
-            let played = play(&script);
-            if std::env::var_os("REWRITE").is_some() {
-                return fs::write(path, played).expect("a writable script");
-            }
             assert!(script.starts_with("# Scenario"), "the title names the number in REQUIREMENTS.md");
-            let line = 1 + script.lines().zip(played.lines()).take_while(|(expected, shown)| expected == shown).count();
-            assert!(script.lines().eq(played.lines()), "line {line} differs; the script shows:\n{played}");
+            assert_recorded(&path.to_string_lossy(), &play(&script));
         });
         Some(format!("{}: {}\n", path.display(), error.err()?))
     });

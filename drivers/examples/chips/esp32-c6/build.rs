@@ -8,8 +8,9 @@ fn main() {
     for name in ["cluster.key", "cluster.id"] {
         println!("cargo:rerun-if-changed={name}");
         if !std::path::Path::new(name).exists() {
-            let random = [0, 1].map(|half| RandomState::new().hash_one(half).to_ne_bytes());
-            std::fs::write(name, random.concat()).expect("this folder can be written");
+            let random = RandomState::new();
+            let halves = [0, 1].map(|half| random.hash_one(half).to_ne_bytes());
+            std::fs::write(name, halves.concat()).expect("this folder can be written");
         }
     }
 }

@@ -17,9 +17,15 @@ impl Row {
     }
 
     /// Sets the limit of the number. If the page is within the limit, later measurements must be
-    /// so too, apart from noise.
+    /// so too.
     pub(crate) fn limit(self, limit: u64) -> Self {
         Self { limit: Some(limit), ..self }
+    }
+
+    /// Returns whether the number is above its limit by more than noise. With the timing of the
+    /// boards, instructions vary by about 0.1 % between two runs.
+    fn exceeds(&self, limit: u64) -> bool {
+        self.value > limit + if self.name.starts_with("instructions") { limit / 500 } else { 0 }
     }
 }
 
@@ -31,14 +37,13 @@ pub(crate) fn cells(rows: &[Row]) -> Vec<Vec<String>> {
 }
 
 /// Compares a measurement with a table. It fails if a number is more than 2 % above that of the
-/// table, or newly more than 0.2 % above its limit, or if a row is missing.
+/// table, or newly above its limit, or if a row is missing.
 pub(crate) fn check(rows: &[Row], table: &[Vec<String>], extent: Extent) -> Result<()> {
     let mut stated = BTreeMap::from_iter(table.iter().map(|row| (&row[0], number(&row[1]) as u64)));
     let mut faults = Vec::new();
-    for Row { name, value, limit } in rows {
+    for row @ Row { name, value, limit } in rows {
         faults.push(match stated.remove(name) {
-            // With the timing of the boards, instructions vary by about 0.1 % between two runs.
-            Some(old) if limit.is_some_and(|limit| old <= limit && value * 1000 > limit * 1002) => {
+            Some(old) if limit.is_some_and(|limit| old <= limit && row.exceeds(limit)) => {
                 format!("{name}: {value} is above the limit, and RESULTS.md has {old}")
             }
             Some(old) if value * 100 > old * 102 => format!("{name}: {value} is over 2 % above {old} in RESULTS.md"),
@@ -58,10 +63,12 @@ mod tests {
 
     #[test]
     fn growth_above_two_percent_or_across_a_limit_is_an_error() {
-        let code = |value| [Row::new("code", value).limit(2000)];
-        let passes = |(old, new)| check(&code(new), &cells(&code(old))[1..], Extent::All).is_ok();
-        assert_eq!([(1000, 1), (1000, 1020), (2000, 2004), (2002, 2001), (2002, 2000)].map(passes), [true; 5]);
-        assert_eq!([(1000, 1021), (2000, 2005)].map(passes), [false; 2]);
+        for (name, most) in [("code", 2000), ("instructions", 2004)] {
+            let rows = |value| [Row::new(name, value).limit(2000)];
+            let passes = |(old, new)| check(&rows(new), &cells(&rows(old))[1..], Extent::All).is_ok();
+            assert_eq!([(1000, 1), (1000, 1020), (2000, most), (2002, 2010)].map(passes), [true; 4]);
+            assert_eq!([(1000, 1021), (2000, most + 1)].map(passes), [false; 2]);
+        }
     }
 
     #[test]
