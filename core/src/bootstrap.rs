@@ -114,7 +114,6 @@ mod tests {
         recovery.finish().unwrap()
     }
 
-    /// covers: N3
     #[test]
     fn the_first_entry_has_the_documented_bytes() {
         let bootstrap = Bootstrap { id: 0x0403_0201, voters: NodeSet::first(3) };
@@ -122,7 +121,6 @@ mod tests {
         assert_eq!(Members::decode(&bootstrap.encode()), Some((bootstrap.id, Members::voters(bootstrap.voters))));
     }
 
-    /// covers: N2, N4
     #[test]
     fn a_preconfigured_node_is_a_voter() {
         let recovered = recover(0, &OLD.records(CLUSTER, CRC));
@@ -131,7 +129,6 @@ mod tests {
         assert_eq!((recovered.last.0, recovered.hard.term.0, recovered.hard.vote), (1, 1, None));
     }
 
-    /// covers: M1
     #[test]
     fn a_survivor_continues_with_the_members_that_the_operator_names() {
         let (records, recover) = (OLD.records(CLUSTER, CRC), |records: &[u8]| recover(0, records));
@@ -148,8 +145,6 @@ mod tests {
 
     /// Bug: the vote record came first. A loss of power after it let a node that had lost its log
     /// vote among the old members.
-    ///
-    /// covers: N2
     #[test]
     fn a_recovering_survivor_votes_only_with_the_new_members() {
         let first_entry = &OLD.records(CLUSTER, CRC)[..record_size(Bootstrap::SIZE)];

@@ -81,7 +81,6 @@ impl HardState {
 mod tests {
     use super::*;
 
-    /// covers: E8
     #[test]
     fn hard_state_survives_encoding() {
         for vote in [None, NodeId::new(0), NodeId::new(31)] {
@@ -92,7 +91,6 @@ mod tests {
         }
     }
 
-    /// covers: N2, C12, R15
     #[test]
     fn later_records_keep_vote_lease_and_incarnation() {
         let mut state =

@@ -46,7 +46,6 @@ pub(crate) const fn understands_named_votes(number: u8) -> bool {
 mod tests {
     use super::*;
 
-    /// covers: N2
     #[test]
     fn a_node_that_lost_its_log_never_looks_like_one_that_has_it() {
         for random in (0..=u8::MAX).map(|high| u64::from(high) << 56 | 7) {

@@ -172,7 +172,6 @@ mod tests {
         learners: NodeSet::from_bits(0b10000),
     };
 
-    /// covers: M1
     #[test]
     fn a_joint_configuration_needs_both_majorities() {
         for (nodes, is_quorum) in [(0b0110, true), (0b1100, false), (0b0011, false), (0b1101, true), (0b1_0110, true)] {

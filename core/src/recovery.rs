@@ -301,8 +301,6 @@ mod tests {
 
     /// Otherwise the node would vote for any candidate with as many entries, whatever their terms
     /// (Raft paper, section 5.4.1).
-    ///
-    /// covers: S5
     #[test]
     fn an_empty_log_ends_with_the_term_of_the_snapshot() {
         let last = EntryId { term: Term(3), index: LogIndex(20) };
@@ -356,7 +354,6 @@ mod tests {
         recovery.record(&Record::parse(bytes).unwrap())
     }
 
-    /// covers: R15
     #[test]
     fn the_highest_incarnation_counts_whatever_the_term_of_its_record() {
         let mut recovery = empty();
@@ -376,7 +373,6 @@ mod tests {
         assert_eq!((term, vote, incarnation), (Term(6), NodeId::new(3), u32::MAX));
     }
 
-    /// covers: R15
     #[test]
     fn the_incarnation_survives_a_reset_of_the_log() {
         let last = EntryId { term: Term(3), index: LogIndex(20) };
@@ -390,7 +386,6 @@ mod tests {
         assert_eq!((recovered.needs_reset, recovered.start, recovered.hard.incarnation), (true, last, 7));
     }
 
-    /// covers: E2
     #[test]
     fn a_vote_of_an_earlier_term_is_ignored() {
         let mut recovery = empty();
@@ -400,8 +395,6 @@ mod tests {
     }
 
     /// Otherwise later additions would overflow.
-    ///
-    /// covers: L15
     #[test]
     fn an_index_above_the_maximum_is_refused() {
         for (index, is_believed) in [(LogIndex::CEILING, true), (LogIndex(LogIndex::CEILING.0 + 1), false)] {

@@ -90,7 +90,6 @@ impl RequestId {
 mod tests {
     use super::*;
 
-    /// covers: C10
     #[test]
     fn a_request_identifies_node_incarnation_and_client() {
         let client = ClientId::new(NodeId::new(31).unwrap(), 0xDEAD_BEEF, 7);

@@ -272,7 +272,6 @@ pub struct Rejection(pub u8);
 mod tests {
     use super::*;
 
-    /// covers: T3
     #[test]
     fn clusters_with_similar_serial_numbers_have_different_ids() {
         let ids = (0..50_000_u32).map(|serial| ClusterId::derive(&serial.to_be_bytes()).0);

@@ -27,7 +27,6 @@ mod tests {
     use super::{Clock, OnBoard, embassy::EmbassyClock, system::SystemClock};
     use crate::{Duration, Instant};
 
-    /// covers: F3
     #[test]
     fn a_sleep_ends_at_its_deadline_and_a_longer_one_does_not_delay_it() {
         fn check(clock: impl Clock) {

@@ -180,7 +180,6 @@ mod tests {
     use super::*;
     use crate::sync::Ordering::Relaxed;
 
-    // covers: F4
     #[test]
     fn new_storage_consists_of_zeros() {
         static STORAGE: Storage<64, 16> = Storage::new();

@@ -2,8 +2,6 @@
 //! an applier.
 //!
 //! Miri runs a shorter version, in which loads may see old values.
-//!
-//! covers: P3, P5, P7, P8, R9
 #![cfg(not(loom))]
 
 use std::collections::BTreeMap;

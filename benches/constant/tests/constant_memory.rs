@@ -8,8 +8,6 @@ const COMMANDS: u64 = 200_000;
 /// The run has elections, cut links, stalled flash, followers that catch up from the store and by a
 /// snapshot, full ring buffers and stalled applications. Clients propose, use sessions and streams,
 /// and read on all three nodes.
-///
-/// covers: P13
 #[test]
 fn nothing_is_allocated_after_the_start() {
     let samples = run(COMMANDS, false).unwrap();

@@ -150,7 +150,6 @@ mod tests {
         own.or(changes.peers.iter().find(|peer| raft.poll_digest(*peer, &mut [0; FRAME]).is_some())).map(NodeId::get)
     }
 
-    /// covers: X7
     #[test]
     fn a_leader_tells_a_node_that_differs_if_it_can_spare_it_and_three_times_at_most() {
         let raft = leader();
@@ -169,7 +168,6 @@ mod tests {
         }
     }
 
-    /// covers: X7
     #[test]
     fn a_follower_believes_only_its_leader_and_only_about_the_same_entry() {
         let raft = follower(2);

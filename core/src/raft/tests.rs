@@ -331,7 +331,6 @@ fn entries_from_the_store_are_sent_only_as_they_were_asked_for() {
     }
 }
 
-/// covers: C9
 #[test]
 fn a_session_opens_with_the_smallest_capacity_of_all_nodes() {
     let raft = leader();
@@ -379,7 +378,6 @@ fn the_oldest_event_is_lost_first() {
     assert_eq!((raft.poll_event(), raft.refusals.lost_events), (Some(event(1)), 1));
 }
 
-/// covers: S2
 #[test]
 fn only_a_response_about_the_snapshot_that_is_sent_counts() {
     let (last, members) = (EntryId { term: Term(2), index: LogIndex(1) }, Members::voters(NodeSet::first(3)));

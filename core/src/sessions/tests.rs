@@ -77,7 +77,6 @@ fn read<'b>(table: &mut SessionTable<'_>, last: u64, bytes: &'b [u8]) -> Option<
     Some(rest)
 }
 
-/// covers: C11
 #[test]
 fn a_repeated_request_gets_the_first_response() {
     let mut table = with_sessions(2);
@@ -97,8 +96,6 @@ fn a_repeated_request_gets_the_first_response() {
 
 /// Otherwise the requests of an expired session would be new ones, after a late copy of the request
 /// that opened it.
-///
-/// covers: C11
 #[test]
 fn an_expired_session_stays_expired() {
     let mut table = with_sessions(2);
@@ -145,7 +142,6 @@ fn model(model: &mut Model, slots: usize, index: u64, request: &RequestId, respo
     }
 }
 
-/// covers: C11, S6
 #[test]
 fn the_table_and_its_image_match_the_model() {
     for seed in 0..60_u64 {
@@ -185,7 +181,6 @@ fn the_table_and_its_image_match_the_model() {
     }
 }
 
-/// covers: S6
 #[test]
 fn the_image_matches_the_documented_bytes() {
     let bytes = |block: &str| {
@@ -221,7 +216,6 @@ fn with_byte(bytes: &[u8], at: usize, byte: u8) -> Vec<u8> {
     [&bytes[..at], &[byte], &bytes[at + 1..]].concat()
 }
 
-/// covers: S6, T5
 #[test]
 fn an_invalid_image_is_refused() {
     let mut table = with_slots(2);
@@ -256,8 +250,6 @@ fn any_two_sessions_with_one_last_use_are_refused() {
 }
 
 /// Snapshots from a damaged medium may contain any bytes.
-///
-/// covers: S6, T5
 #[test]
 fn no_image_causes_a_panic() {
     let (good, mut table) = (image(&with_sessions(3)), with_slots(3));

@@ -105,7 +105,6 @@ mod tests {
         digests.add(NodeId::new(node).unwrap(), StateDigest { index: LogIndex(index), value })
     }
 
-    /// covers: X7
     #[test]
     fn a_majority_with_the_same_digest_is_found_in_any_order() {
         let (mut digests, members) = (Digests::default(), NodeSet::first(3));

@@ -224,7 +224,6 @@ mod tests {
         [3, 4, 5, 6].map(|number| forwarder(state).command_status(CLIENT, number).expect("the same client"))
     }
 
-    /// covers: C4, C6
     #[test]
     fn a_command_is_pending_until_the_forwarder_closes() {
         use CommandStatus::{NotStored, Pending, Refused, Unknown};
@@ -241,13 +240,11 @@ mod tests {
         assert_eq!(statuses(ForwarderState::Closed(CloseReason::Halted)), [halted, halted, halted, NotStored]);
     }
 
-    /// covers: C4, C6
     #[test]
     fn a_reopened_forwarder_has_no_status_of_earlier_commands() {
         assert_eq!(forwarder(ForwarderState::Open).command_status(ClientId(8), 4), None);
     }
 
-    /// covers: C6
     #[test]
     fn command_numbers_wrap_around() {
         let closed = ForwarderState::Closed(CloseReason::TooLarge);

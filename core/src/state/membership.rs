@@ -78,7 +78,6 @@ mod tests {
         Members::voters(NodeSet::first(count))
     }
 
-    /// covers: M2
     #[test]
     fn truncation_brings_the_previous_configuration_back() {
         let mut membership = Membership::after(LogIndex::ZERO, members(3));

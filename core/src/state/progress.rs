@@ -352,8 +352,6 @@ mod tests {
 
     /// Bug: a node with a duplicate id asked to recover. Its leader started a new pipeline and
     /// forgot to tell the node to stop.
-    ///
-    /// covers: N5
     #[test]
     fn a_new_pipeline_keeps_the_pending_recovery_messages() {
         let mut peer = Progress::EMPTY;
@@ -362,7 +360,6 @@ mod tests {
         assert_eq!(peer.pending, Pending::DUPLICATE_ID);
     }
 
-    // covers: L15
     #[test]
     fn appends_in_flight_are_tracked_beyond_32_bits() {
         let wrap = 1 << 32;

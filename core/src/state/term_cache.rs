@@ -162,7 +162,6 @@ mod tests {
 
     #[test]
     fn a_conflict_hint_skips_whole_terms() {
-        // covers: L7
         let cache = log(&[1, 1, 1, 4, 4, 5, 5, 6, 6]);
         assert_eq!(cache.last_at_most(LogIndex(9), Term(4)), Some(LogIndex(5)));
         assert_eq!(cache.last_at_most(LogIndex(9), Term(3)), Some(LogIndex(3)));
@@ -172,7 +171,6 @@ mod tests {
 
     #[test]
     fn a_full_cache_forgets_the_oldest_terms() {
-        // covers: P12
         let terms: std::vec::Vec<u32> = (1..=1000).collect();
         let mut cache = log(&terms);
         assert_eq!(cache.last_term(), Term(1000));

@@ -290,7 +290,6 @@ mod tests {
 
     use super::*;
 
-    /// covers: C11
     #[test]
     fn a_session_id_survives_formatting_and_parsing_and_other_texts_are_errors() {
         let ids = [(0, 0), (0x0200_0000_0700_0001, 9), (u64::MAX, u32::MAX)];

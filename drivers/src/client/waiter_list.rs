@@ -189,7 +189,6 @@ mod tests {
         }
     }
 
-    /// covers: C12, P15
     #[test]
     fn each_woken_task_wakes_the_next_one() {
         let mut tasks = Tasks::new(1000);
@@ -198,7 +197,6 @@ mod tests {
         assert_eq!(tasks.run_woken(Tasks::leave).len(), 1000);
     }
 
-    /// covers: R7, R9
     #[test]
     fn a_task_that_leaves_early_does_not_cut_off_the_others() {
         let mut tasks = Tasks::new(10);

@@ -80,8 +80,6 @@ mod tests {
     use super::*;
 
     /// So a deadline becomes the first tick that is not before it.
-    ///
-    /// covers: F3
     #[test]
     fn conversions_are_exact_and_do_not_overflow() {
         let round_rates = [1, 100, 1000, 32_768, 1_000_000, 1_048_576, 1_000_000_000];

@@ -168,8 +168,6 @@ mod tests {
     }
 
     /// Each peer has its own socket: frames to a host that does not answer must fill only that.
-    ///
-    /// covers: N9, T6
     #[test]
     fn frames_follow_a_peer_to_its_new_address() {
         let transport = UdpTransport::bind(ANY, &[]).unwrap();

@@ -97,7 +97,6 @@ async fn next(transport: &impl Transport) -> Vec<u8> {
     buffer[..len].to_vec()
 }
 
-/// covers: T1
 #[test]
 fn frames_of_every_size_arrive() {
     for board in [ethernet, ip] {
@@ -134,8 +133,6 @@ fn a_frame_that_is_too_long_for_ipv6_is_an_error() {
 }
 
 /// At the end, node 2 moves to the board at the address of node 1.
-///
-/// covers: T1, N9
 #[test]
 fn a_dead_peer_does_not_block_frames_to_others_or_to_its_new_address() {
     on_pair(ethernet, async |a, b| {
@@ -151,7 +148,6 @@ fn a_dead_peer_does_not_block_frames_to_others_or_to_its_new_address() {
     });
 }
 
-/// covers: T1
 #[test]
 fn frames_wait_while_the_queue_is_full() {
     let boards = [0, 1].map(ip);
@@ -177,7 +173,6 @@ fn frames_wait_while_the_queue_is_full() {
     wired(boards, select(join(sends, receives), carry));
 }
 
-/// covers: T1
 #[test]
 fn sends_fail_without_an_address_or_a_running_stack() {
     let udp = ip(0).to([(node_id(1), (Ipv4Address::UNSPECIFIED, PORT).into()), (node_id(2), endpoint(2))]);
@@ -188,7 +183,6 @@ fn sends_fail_without_an_address_or_a_running_stack() {
     assert_eq!(receive(&udp, 10), None);
 }
 
-/// covers: T1, T5
 #[test]
 fn a_frame_from_an_unknown_address_is_received() {
     let boards = [0, 7].map(ip);
@@ -196,7 +190,6 @@ fn a_frame_from_an_unknown_address_is_received() {
     assert_eq!(wired(boards, join(stranger.send(node_id(0), b"hello"), next(&udp))), (Ok(()), b"hello".into()));
 }
 
-/// covers: T1, T2, P1
 #[test]
 fn three_nodes_agree_over_a_network_stack() {
     for one_of in [20, 1_000_000] {
@@ -216,8 +209,6 @@ fn in_parallel<const LIVE: usize, T: Send + 'static>(live: [[usize; LIVE]; 3], t
 }
 
 /// A stack asks for one hardware address per second. It must not ask only for the dead board.
-///
-/// covers: T6
 #[test]
 fn live_boards_find_each_other_if_one_is_dead() {
     let received = in_parallel([[1, 2], [0, 2], [0, 1]], |live| {
@@ -272,7 +263,6 @@ fn election<const LIVE: usize, const PEERS: usize>(live: [usize; LIVE]) -> u64 {
     begin.elapsed().as_secs()
 }
 
-/// covers: T6
 #[test]
 fn two_of_three_and_seven_of_twelve_boards_elect_a_leader() {
     let of_three = thread::spawn(|| in_parallel([[1, 2], [0, 2], [0, 1]], election::<2, 2>));

@@ -94,7 +94,6 @@ fn received(packets: impl IntoIterator<Item: AsRef<[u8]>>, size: usize) -> (Opti
     (frame, transport.dropped())
 }
 
-/// covers: T1
 #[test]
 fn a_packet_has_the_documented_bytes() {
     let page = vector("the packet for 11 22 00 33 from 02:00:00:00:07:00 to 02:00:00:00:07:01").concat();
@@ -103,7 +102,6 @@ fn a_packet_has_the_documented_bytes() {
     assert_eq!(received([&page], 4), (Some(vec![0x11, 0x22, 0, 0x33]), NONE));
 }
 
-/// covers: T1
 #[test]
 fn frames_of_every_size_arrive() {
     let (mut random, size) = (Random::new(5), MTU - HEADER + 1);
@@ -113,7 +111,6 @@ fn frames_of_every_size_arrive() {
     assert_eq!(board(0, true, 1).transport.send(node_id(1), &vec![0; size]).wait(), Err(Error::TooLarge(size)));
 }
 
-/// covers: T1, T5
 #[test]
 fn truncated_packets_are_dropped_and_counted() {
     let whole = packet(&[7; 100]);
@@ -125,7 +122,6 @@ fn truncated_packets_are_dropped_and_counted() {
     assert_eq!(received([whole], 99), (None, DroppedFrames { damaged: 0, too_long: 1 }));
 }
 
-/// covers: T1
 #[test]
 fn packets_for_other_addresses_or_ethertypes_are_ignored() {
     for bit in 0..14 * 8 {
@@ -137,7 +133,6 @@ fn packets_for_other_addresses_or_ethertypes_are_ignored() {
     assert_eq!(received([[&BROADCAST, &packet(&[7; 100])[6..]].concat()], 100).0, Some(vec![7; 100]));
 }
 
-/// covers: T1
 #[test]
 fn nodes_receive_only_packets_of_their_own_ethertype() {
     let chip = board(1, true, 1).chip;
@@ -150,7 +145,6 @@ fn nodes_receive_only_packets_of_their_own_ethertype() {
     assert_eq!(receive_all(&transport, 20), [b"to its like"]);
 }
 
-/// covers: T5
 #[test]
 fn random_packets_do_no_harm() {
     let (head, mut random) = (packet(&[0; 20]), Random::new(6));
@@ -163,7 +157,6 @@ fn random_packets_do_no_harm() {
     assert!(dropped.damaged > 100 && dropped.too_long > 10, "{dropped:?}");
 }
 
-/// covers: T1
 #[test]
 fn a_driver_for_another_medium_is_refused() {
     let refused = Ethernet::<NoopRawMutex, _>::new(Chip::new(None, true, 1), address_of);
@@ -178,7 +171,6 @@ fn with_each_driver(capacity: usize, test: impl Fn(&'static Board)) {
     }
 }
 
-/// covers: T1
 #[test]
 fn all_waiting_senders_can_send_while_the_receiver_receives() {
     for (receives, capacity) in [(false, 1), (true, 1), (false, 3), (true, 3)] {
@@ -194,8 +186,6 @@ fn all_waiting_senders_can_send_while_the_receiver_receives() {
 
 /// The driver wakes only the waiting receiver, which wakes the senders. If it is dropped, the
 /// driver must wake another task.
-///
-/// covers: T1
 #[test]
 fn a_dropped_task_does_not_block_the_others() {
     for gone in 0..4 {
@@ -217,8 +207,6 @@ fn a_dropped_task_does_not_block_the_others() {
 }
 
 /// The receiver gets one frame, and does not ask for the next one.
-///
-/// covers: T1
 #[test]
 fn a_busy_receiver_does_not_block_the_senders() {
     with_each_driver(1, |board| {
@@ -229,7 +217,6 @@ fn a_busy_receiver_does_not_block_the_senders() {
     });
 }
 
-/// covers: T1
 #[test]
 fn sends_fail_when_the_link_is_down() {
     for receives in [false, true] {
@@ -249,7 +236,6 @@ fn sends_fail_when_the_link_is_down() {
     }
 }
 
-/// covers: T1
 #[test]
 fn sends_fail_when_the_transmitter_is_stuck() {
     with_each_driver(0, |board| {
@@ -261,8 +247,6 @@ fn sends_fail_when_the_transmitter_is_stuck() {
 }
 
 /// All parts of one task are polled whenever one of them is woken.
-///
-/// covers: T1
 #[test]
 fn tasks_that_share_a_waker_do_not_keep_each_other_awake() {
     with_each_driver(1, |board| {
@@ -275,8 +259,6 @@ fn tasks_that_share_a_waker_do_not_keep_each_other_awake() {
 }
 
 /// The task that polled a future last must be woken.
-///
-/// covers: T1
 #[test]
 fn a_send_that_moved_to_another_task_is_woken_there() {
     with_each_driver(1, |board| {
@@ -287,7 +269,6 @@ fn a_send_that_moved_to_another_task_is_woken_there() {
     });
 }
 
-/// covers: T1
 #[test]
 fn ignored_packets_do_not_starve_the_other_tasks() {
     let Board { chip, transport, .. } = board(1, true, 1);
@@ -298,7 +279,6 @@ fn ignored_packets_do_not_starve_the_other_tasks() {
     }
 }
 
-/// covers: T1, T2, P1
 #[test]
 fn three_nodes_agree_over_ethernet() {
     for (shares_waker, capacity, one_of) in [(true, 1, 20), (false, 1, 20), (true, 4, 1_000_000)] {

@@ -70,7 +70,6 @@ fn pair<const SIZE: usize>() -> [End<SIZE>; 2] {
     [0, 1].map(End::new)
 }
 
-/// covers: T1
 #[test]
 fn fragments_have_the_documented_bytes() {
     let (small, frame) = (End::<8>::new(3), [0x11, 0x22, 0, 0x33, 0x44, 0x55, 0x66]);
@@ -80,7 +79,6 @@ fn fragments_have_the_documented_bytes() {
     assert_eq!(large, vector("a fragment of 64 bytes: message 0 of node 31, 11 22 00 33 44 55 66"));
 }
 
-/// covers: T1
 #[test]
 fn frames_of_every_size_arrive_in_small_and_large_fragments() {
     fn check<const SIZE: usize>() {
@@ -98,7 +96,6 @@ fn frames_of_every_size_arrive_in_small_and_large_fragments() {
     [check::<20>, check::<33>, check::<64>, check::<70>].iter().for_each(|large| large());
 }
 
-/// covers: T1
 #[test]
 fn fragments_arrive_in_any_order_and_more_than_once() {
     let ([sender, receiver], mut random) = (pair::<8>(), Random::new(5));
@@ -114,7 +111,6 @@ fn fragments_arrive_in_any_order_and_more_than_once() {
     }
 }
 
-/// covers: T1
 #[test]
 fn fragments_of_different_senders_are_not_mixed() {
     let (receiver, mut random) = (End::<8>::new(1), Random::new(9));
@@ -124,7 +120,6 @@ fn fragments_of_different_senders_are_not_mixed() {
     assert_eq!(receive_all(&receiver.transport, FRAME), frames);
 }
 
-/// covers: T1, T2
 #[test]
 fn a_lost_or_late_fragment_costs_only_its_own_frame() {
     let [sender, receiver] = pair::<8>();
@@ -137,8 +132,6 @@ fn a_lost_or_late_fragment_costs_only_its_own_frame() {
 }
 
 /// Message numbers repeat after eight messages. The checksum over the frame finds such a mix.
-///
-/// covers: T1, T2
 #[test]
 fn fragments_of_two_messages_with_the_same_number_give_no_frame() {
     let [sender, receiver] = pair::<8>();
@@ -148,7 +141,6 @@ fn fragments_of_two_messages_with_the_same_number_give_no_frame() {
     assert_eq!(receiver.dropped(), [first.len() as u32 - 1, 0]);
 }
 
-/// covers: T2
 #[test]
 fn every_flipped_bit_is_detected() {
     let (sender, frame) = (End::<8>::new(0), Random::new(3).frame(30));
@@ -160,8 +152,6 @@ fn every_flipped_bit_is_detected() {
 }
 
 /// Each fragment is taken by a call of `receive` that is then dropped.
-///
-/// covers: T1
 #[test]
 fn a_link_may_pad_its_datagrams_and_a_dropped_receive_keeps_them() {
     let [sender, receiver] = pair::<64>();
@@ -171,7 +161,6 @@ fn a_link_may_pad_its_datagrams_and_a_dropped_receive_keeps_them() {
     }
 }
 
-/// covers: T1
 #[test]
 fn a_restarted_sender_loses_three_frames_at_most() {
     for (sent, unfinished) in (0..8).flat_map(|sent| [(sent, 0), (sent, 2)]) {
@@ -183,7 +172,6 @@ fn a_restarted_sender_loses_three_frames_at_most() {
     }
 }
 
-/// covers: T5
 #[test]
 fn random_datagrams_do_no_harm() {
     let (receiver, mut random) = (End::<8, 100, 3>::new(1), Random::new(77));
@@ -195,7 +183,6 @@ fn random_datagrams_do_no_harm() {
     assert!(receiver.dropped()[1] > 100_000);
 }
 
-/// covers: T1, T5
 #[test]
 fn duplicate_fragments_and_frames_that_are_too_large_are_counted() {
     let [sender, receiver] = pair::<8>();
@@ -210,7 +197,6 @@ fn duplicate_fragments_and_frames_that_are_too_large_are_counted() {
     }
 }
 
-/// covers: T1
 #[test]
 fn on_a_radio_fragments_for_other_nodes_are_ignored() {
     let [sender, receivers @ ..] = [0, 1, 2].map(End::<16, 64, 3, true>::new);
@@ -241,7 +227,6 @@ fn lossy(link: impl Transport + 'static, seed: u64, one_of: usize, lost: &'stati
     })
 }
 
-/// covers: T1, T2
 #[test]
 fn a_lossy_link_loses_frames_but_never_invents_one() {
     for (seed, one_of) in [(1, 2), (2, 4), (3, 16), (4, 100), (5, 1000)] {
@@ -271,7 +256,6 @@ fn network(one_of: usize, lost: &'static Cell<usize>) -> [Boxed; 3] {
     [0, 1, 2].map(|id| in_fragments::<8>(lossy(connect(id), id as u64 + 1, one_of, lost), id))
 }
 
-/// covers: T1, T2, T4, P1
 #[test]
 fn three_nodes_agree_over_datagrams_of_8_bytes() {
     let lost = shared();

@@ -189,7 +189,6 @@ fn sealed(bus: &'static Bus, id: usize) -> Boxed {
     Boxed::new(SealedLink::new(link, OnBoard::new(clock(), &[], 0), &config, SipMac, key).unwrap())
 }
 
-/// covers: T4, T7
 #[test]
 fn three_nodes_agree_on_one_pair_of_wires() {
     const TIME: Duration = ms(20_000);
@@ -204,8 +203,6 @@ fn three_nodes_agree_on_one_pair_of_wires() {
 }
 
 /// Measures the table of `LINKS.md`.
-///
-/// covers: T7
 #[test]
 fn clusters_on_slow_shared_lines_elect_and_commit() {
     let rows = [(115_200, 3), (115_200, 5), (115_200, 7), (19_200, 3), (19_200, 5), (9600, 3)].map(|(baud, nodes)| {
@@ -222,7 +219,6 @@ fn clusters_on_slow_shared_lines_elect_and_commit() {
     assert_published(include_str!("../../LINKS.md"), &rows.concat());
 }
 
-/// covers: T7
 #[test]
 fn echoes_and_frames_for_other_nodes_are_ignored() {
     let bus = Bus { echoes: true, ..bus(115_200) }.start(3);
@@ -245,7 +241,6 @@ fn echoes_and_frames_for_other_nodes_are_ignored() {
     assert_eq!(lines.map(|line| line.dropped()), [10, 0, 10].map(|too_long| DroppedFrames { damaged: 0, too_long }));
 }
 
-/// covers: T7
 #[test]
 fn a_dropped_send_frees_the_line() {
     let bus = bus(115_200).start(2);

@@ -51,8 +51,6 @@ impl PacketRadio for Device {
 }
 
 /// First with whole frames, then with short packets.
-///
-/// covers: T1
 #[test]
 fn three_radios_that_cannot_hear_while_they_send_are_a_cluster() {
     let air = || &*leak(Air { heard: [const { Channel::new() }; 3], listens: Default::default(), unheard: 0.into() });

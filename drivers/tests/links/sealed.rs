@@ -63,7 +63,6 @@ impl Network {
     }
 }
 
-/// covers: T4
 #[test]
 fn three_nodes_agree_with_each_cipher() {
     for start in [|| Network::new().sealed(SipMac).0, || Network::new().sealed(Ascon).0] {
@@ -84,8 +83,6 @@ fn three_nodes_agree_with_each_cipher() {
 }
 
 /// The frame is of this cluster, and has the last term that one step can reach.
-///
-/// covers: T4, E7
 #[test]
 fn a_forged_vote_response_changes_no_sealed_node() {
     let network = Network::new();
@@ -104,7 +101,6 @@ fn a_forged_vote_response_changes_no_sealed_node() {
     leader.commit_numbers(0..10);
 }
 
-/// covers: T4
 #[test]
 fn recorded_heartbeats_do_not_replace_a_dead_leader() {
     let network = Network::new();
@@ -116,8 +112,6 @@ fn recorded_heartbeats_do_not_replace_a_dead_leader() {
 
 /// At the end, a node restarts with the old key. The leader still has a session with it, and sends
 /// frames of that instead of hellos.
-///
-/// covers: T4
 #[test]
 fn keys_are_replaced_under_load_and_the_old_one_is_unknown_afterwards() {
     let (cluster, link) = Network::new().sealed(SipMac);
@@ -137,7 +131,6 @@ fn keys_are_replaced_under_load_and_the_old_one_is_unknown_afterwards() {
     assert!(link(follower).counts().unknown_key > 10, "{:?}", link(follower).counts());
 }
 
-/// covers: T4, T5, P13
 #[test]
 fn frames_are_sealed_and_opened_without_a_heap() {
     let (connect, mut received) = (mailboxes::<256, 64>(), 0);
@@ -159,7 +152,6 @@ fn frames_are_sealed_and_opened_without_a_heap() {
 /// The random number that gives a clock the seed of the vectors, `3 << 33`.
 const RANDOM: u64 = 0x974C_B36E_0000_0000;
 
-/// covers: T4
 #[test]
 fn sealed_frames_have_the_documented_bytes() {
     fn check(cipher: impl Cipher + Copy, name: &str) {
@@ -213,8 +205,6 @@ fn in_steps(cipher: impl Cipher + Copy + 'static) -> (Nodes<MIXED>, &'static Cel
 }
 
 /// Each node misses so many entries that it needs a snapshot.
-///
-/// covers: T4, K6
 #[test]
 fn links_are_sealed_node_by_node_and_back() {
     for start in [|| in_steps(SipMac), || in_steps(Ascon)] {
@@ -239,7 +229,6 @@ fn links_are_sealed_node_by_node_and_back() {
     }
 }
 
-/// covers: T4
 #[test]
 fn a_node_that_skips_a_step_is_cut_off_until_it_is_taken_back() {
     let (cluster, step) = in_steps(SipMac);

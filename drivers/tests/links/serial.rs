@@ -96,13 +96,11 @@ fn read_with_pause(bytes: &[u8], cut: usize) -> (Vec<Vec<u8>>, DroppedFrames) {
     (frames.concat(), line.dropped())
 }
 
-/// covers: T1
 #[test]
 fn a_frame_has_the_documented_bytes() {
     assert_eq!(written(&[&[0x11, 0x22, 0, 0x33]]), vector("the line for 11 22 00 33").concat());
 }
 
-/// covers: T1
 #[test]
 fn frames_arrive_however_the_stream_is_split() {
     let sent: [&[u8]; 4] = [b"one", b"", &[0; 9], &[0, 7, 0, 0, 8]];
@@ -113,7 +111,6 @@ fn frames_arrive_however_the_stream_is_split() {
     }
 }
 
-/// covers: T1
 #[test]
 fn frames_of_every_size_arrive_unless_they_are_longer_than_the_buffer() {
     let mut random = Random::new(1);
@@ -124,7 +121,6 @@ fn frames_of_every_size_arrive_unless_they_are_longer_than_the_buffer() {
     assert_eq!(received, (vec![vec![1; 20], vec![4; 20]], DroppedFrames { damaged: 0, too_long: 2 }));
 }
 
-/// covers: T1, T2
 #[test]
 fn noise_between_frames_loses_none() {
     let mut random = Random::new(2);
@@ -139,8 +135,6 @@ fn noise_between_frames_loses_none() {
 }
 
 /// Every bit is flipped once, and every sequence of bytes is removed once.
-///
-/// covers: T1, T2
 #[test]
 fn damage_loses_frames_but_never_invents_one() {
     let sent: [&[u8]; 3] = [&[5, 0, 0, 5, 6], &[5, 0, 0, 5, 7], &[9, 9, 0, 1]];
@@ -155,7 +149,6 @@ fn damage_loses_frames_but_never_invents_one() {
     }
 }
 
-/// covers: T1
 #[test]
 fn a_dropped_send_costs_only_its_own_frame() {
     for space in 1..40 {
@@ -168,7 +161,6 @@ fn a_dropped_send_costs_only_its_own_frame() {
     }
 }
 
-/// covers: T1
 #[test]
 fn a_dropped_receive_loses_one_frame_at_most() {
     let bytes = written(&[b"first", b"second"]);
@@ -180,8 +172,6 @@ fn a_dropped_receive_loses_one_frame_at_most() {
 
 /// The checksum of these bytes is that of an empty frame. If a receiver begins after them, the rest
 /// looks like a valid frame.
-///
-/// covers: T1, T2
 #[test]
 fn the_end_of_a_frame_is_not_received_as_a_frame() {
     let head = [0x01, 0xF8, 0xB4, 0x43, 0x94, 0];
@@ -190,7 +180,6 @@ fn the_end_of_a_frame_is_not_received_as_a_frame() {
     (2..bytes.len() - 1).for_each(|cut| assert!(read_with_pause(&bytes, cut).0.is_empty(), "{cut}"));
 }
 
-/// covers: T1
 #[test]
 fn one_failed_read_costs_a_frame_and_two_in_a_row_are_an_error() {
     let (bytes, failed) = (written(&[b"first"]), || Err(ErrorKind::Other));
@@ -207,8 +196,6 @@ fn one_failed_read_costs_a_frame_and_two_in_a_row_are_an_error() {
 }
 
 /// Bytes are lost and changed. A switch reads the receiver of a frame from its byte 7.
-///
-/// covers: T1, T2, P1
 #[test]
 fn three_nodes_agree_over_noisy_lines_to_a_switch() {
     for one_of in [300, 1_000_000_000] {
@@ -244,7 +231,6 @@ fn check_contract(ends: [impl Transport + 'static; 2]) {
     check_transport([(node_id(0), first), (node_id(1), second)], 256, &clock()).wait();
 }
 
-/// covers: X1
 #[test]
 fn serial_lines_follow_the_contract_of_a_transport() {
     let (there, back, (_, [first, second, _])) = (wire(), wire(), triangle());
@@ -252,7 +238,6 @@ fn serial_lines_follow_the_contract_of_a_transport() {
     check_contract([first, second]);
 }
 
-/// covers: X1
 #[test]
 #[should_panic = "rule 4"]
 fn a_line_that_makes_its_writer_wait_violates_the_contract() {
@@ -269,7 +254,6 @@ fn triangle() -> ([[Wire; 3]; 3], [TwoLines<Wire, impl Write>; 3]) {
     (wires, [0, 1, 2].map(|own| Lines::new([line(own, (own + 1) % 3), line(own, (own + 2) % 3)])))
 }
 
-/// covers: T2
 #[test]
 fn three_boards_that_are_wired_to_each_other_are_a_cluster() {
     elect_and_commit::<0>(triangle().1.map(Boxed::new));

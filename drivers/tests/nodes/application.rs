@@ -15,7 +15,6 @@ fn valves() -> ByteState<16> {
     })
 }
 
-/// covers: X1
 #[test]
 fn a_valve_stays_open_when_the_leader_dies() {
     let cluster = Cluster::<5>::new(valves());
@@ -74,8 +73,6 @@ fn run_on_threads(mut committed: Committed<'static, Host>) -> impl Future<Output
 }
 
 /// A page survives 20 erases. Each board tells of its wear before it stops.
-///
-/// covers: D5, D8
 #[test]
 fn boards_with_worn_flash_are_replaced_in_time() {
     let cluster = Cluster::<3>::new(ByteState::new([0; 16], |total, _| {
@@ -100,7 +97,6 @@ fn boards_with_worn_flash_are_replaced_in_time() {
     assert_eq!(cluster.state().bytes, commands.to_le_bytes());
 }
 
-/// covers: X2
 #[test]
 fn entries_that_were_committed_together_fit_one_transaction() {
     let (_, [leader, follower, _]) = elect();

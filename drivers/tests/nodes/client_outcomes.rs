@@ -62,8 +62,6 @@ fn purge(leader: Member) {
 }
 
 /// The commands are only in the leader's log. The next leader truncates them.
-///
-/// covers: P15, R7, C6, C12, L2
 #[test]
 fn clients_get_an_outcome_when_their_entries_are_truncated() {
     on_leader_and_follower(small, |cluster, leader, node| {
@@ -88,8 +86,6 @@ fn clients_get_an_outcome_when_their_entries_are_truncated() {
 }
 
 /// The next leader has the commands, and applies each once.
-///
-/// covers: P15, R7, C6, C12
 #[test]
 fn clients_get_an_outcome_when_the_leader_dies() {
     let (cluster, [leader, follower, _]) = small().elect();
@@ -103,7 +99,6 @@ fn clients_get_an_outcome_when_the_leader_dies() {
     assert_eq!(follower.history(), "stream, session");
 }
 
-/// covers: P15, R7, C6, C12, D6
 #[test]
 fn clients_get_an_outcome_when_their_node_halts() {
     on_leader_and_follower(small, |cluster, leader, node| {
@@ -116,7 +111,6 @@ fn clients_get_an_outcome_when_their_node_halts() {
     });
 }
 
-/// covers: P14, P15, R7, C6
 #[test]
 fn clients_get_an_empty_response_when_the_application_gives_none() {
     on_leader_and_follower(small, |_, _, node| {
@@ -130,8 +124,6 @@ fn clients_get_an_empty_response_when_the_application_gives_none() {
 }
 
 /// The leader's store hangs, or it is cut off from its followers: scenario 20.
-///
-/// covers: P10, P15, E5, R7
 #[test]
 fn clients_that_wait_for_space_get_an_outcome_when_leadership_is_lost() {
     for hinder in [|leader: Member| leader.store.set_fault(Fault::Hangs), |leader: Member| leader.isolate()] {
@@ -158,8 +150,6 @@ fn clients_that_wait_for_space_get_an_outcome_when_leadership_is_lost() {
 
 /// Scenario 52: the leader has purged the entries, and the client's node gets a snapshot instead.
 /// Either its application did not apply them, or the node did not receive them.
-///
-/// covers: P15, R7, S4, C6, C11
 #[test]
 fn clients_get_an_outcome_when_a_snapshot_replaces_their_entries() {
     let hindrances: [fn(Member); 3] =
@@ -192,8 +182,6 @@ fn clients_get_an_outcome_when_a_snapshot_replaces_their_entries() {
 
 /// Scenario 52: the leader is deposed while its application stands still. When that goes on, a
 /// snapshot has replaced the entries.
-///
-/// covers: P15, R7, S4
 #[test]
 fn clients_of_a_deposed_leader_do_not_wait_for_a_snapshot() {
     let (cluster, [leader, follower, _]) = small().elect();
@@ -222,7 +210,6 @@ fn expire_unseen<F: Future + 'static>(cluster: &Nodes, client: F) -> Client<F::O
     client
 }
 
-/// covers: P15, R7, C11
 #[test]
 fn a_client_learns_from_a_snapshot_that_its_session_has_expired() {
     let (cluster, [_, follower, _]) = small().sessions::<1>().elect();
@@ -232,8 +219,6 @@ fn a_client_learns_from_a_snapshot_that_its_session_has_expired() {
 }
 
 /// In one run, the forwarder is full when the request must be submitted again.
-///
-/// covers: P15, R7, C11
 #[test]
 fn opening_a_session_ends_when_the_session_expired_in_a_snapshot() {
     for is_full in [false, true] {
@@ -256,8 +241,6 @@ fn opening_a_session_ends_when_the_session_expired_in_a_snapshot() {
 }
 
 /// The leader keeps its quorum with the other follower, so no election ends the wait.
-///
-/// covers: R7, C6, C12
 #[test]
 fn clients_get_an_outcome_when_the_leader_cannot_hear_their_node() {
     let (_, [leader, follower, _]) = small().elect();
@@ -270,8 +253,6 @@ fn clients_get_an_outcome_when_the_leader_cannot_hear_their_node() {
 }
 
 /// The leader has 24 clients, each with one command in flight: more than its log has space for.
-///
-/// covers: P10, C1, C11
 #[test]
 fn clients_on_followers_are_not_starved_by_clients_on_the_leader() {
     const LIMIT: usize = 2000;

@@ -27,8 +27,6 @@ fn allocations(clients: &[Vec<Client<()>>]) -> u64 {
 
 /// A thousand reads, a stream and sessions on each of three nodes; then the reads again and a
 /// thousand watches, during a transfer of leadership.
-///
-/// covers: P13, P15, C12, K3
 #[test]
 fn waiting_clients_make_no_node_allocate() {
     let (cluster, [leader, ..]) = elect();

@@ -42,7 +42,6 @@ impl LogStore for Wrong {
     }
 }
 
-/// covers: X1
 #[test]
 fn a_store_is_tested_against_its_contract() {
     let [good, first, second] = [(); 3].map(|()| Store::new(log(32 * 1024, 4096), clock(), 1));
@@ -52,7 +51,6 @@ fn a_store_is_tested_against_its_contract() {
     }
 }
 
-/// covers: X1
 #[test]
 fn a_transport_is_tested_against_its_contract() {
     let connect = mailboxes::<512, 8>();
@@ -80,7 +78,6 @@ impl Clock for Counter {
     }
 }
 
-/// covers: X1
 #[test]
 fn a_clock_is_tested_against_its_contract() {
     let check = |ticks, start: u64, mask| {

@@ -34,7 +34,6 @@ fn response_times(clients: usize, detaches: bool) -> Vec<[Duration; 2]> {
     clients.iter().map(Client::outcome).collect()
 }
 
-/// covers: K4
 #[test]
 fn response_times_at_most_double_while_a_detached_snapshot_is_saved() {
     assert_eq!(response_times(1, true), [[WRITE, ms(2)]]);
@@ -46,8 +45,6 @@ fn response_times_at_most_double_while_a_detached_snapshot_is_saved() {
 }
 
 /// The leader saves in the other way, so that its bytes can be compared.
-///
-/// covers: K4, S6
 #[test]
 fn a_detached_snapshot_has_the_state_and_the_sessions_after_its_entry() {
     let (cluster, [leader, followers @ ..]) = Setup::small().elect();
@@ -105,7 +102,6 @@ fn a_dropped_snapshot_lets_the_node_request_the_next_one_and_a_halt_ends_that() 
     assert_eq!(held.take().unwrap().write(b"late").wait(), Err(SaveError::Halted(Halt::Append)));
 }
 
-/// covers: S2
 #[test]
 fn a_snapshot_from_the_leader_replaces_a_detached_one() {
     let (cluster, [leader, follower], held) = start_holding();

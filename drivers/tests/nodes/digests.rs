@@ -41,8 +41,6 @@ fn commit(cluster: &Nodes, commands: usize) {
 }
 
 /// The odd node is a follower, or the leader itself. It heals by entries, or by a snapshot.
-///
-/// covers: X7
 #[test]
 fn a_node_with_another_state_is_named_and_gets_the_state_of_the_others() {
     let were_leaders = [0, 1, 2, 3, 4, 5].map(|run| {

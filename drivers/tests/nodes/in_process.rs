@@ -19,8 +19,6 @@ fn assert_outcomes(proposals: Proposals, outcome: fn(usize) -> Result<Response, 
 }
 
 /// Each value that changes wakes the task that watches it.
-///
-/// covers: P1, P2, P5, P14, P15, L13, R9
 #[test]
 fn a_command_is_applied_everywhere_without_waiting_for_a_timeout() {
     let (cluster, [leader, ..]) = elect();
@@ -31,7 +29,6 @@ fn a_command_is_applied_everywhere_without_waiting_for_a_timeout() {
     assert_eq!(cluster.history(), "one, two");
 }
 
-/// covers: P15, L10
 #[test]
 fn a_follower_refuses_a_proposal_and_names_the_leader() {
     let cluster = Setup::new().clients::<1>().start();
@@ -45,8 +42,6 @@ fn a_follower_refuses_a_proposal_and_names_the_leader() {
 }
 
 /// The table of waiters is full. More clients wait for space in the log than it can take at once.
-///
-/// covers: P10, P15, R7, R9
 #[test]
 fn clients_that_wait_for_space_get_their_responses() {
     let (_, [leader, ..]) = Setup::new().clients::<64>().elect();
@@ -63,7 +58,6 @@ fn clients_that_wait_for_space_get_their_responses() {
     assert_outcomes(accepted, |count| Ok(response(count)));
 }
 
-/// covers: P10, P15, R7
 #[test]
 fn dropping_a_proposal_frees_its_slot_but_does_not_withdraw_the_command() {
     let (_, [leader, ..]) = Setup::new().clients::<1>().elect();
@@ -79,8 +73,6 @@ fn dropping_a_proposal_frees_its_slot_but_does_not_withdraw_the_command() {
 }
 
 /// Scenario 33, on the leader.
-///
-/// covers: P10, R6, R7
 #[test]
 fn a_stalled_application_stops_new_proposals_and_loses_none() {
     let (cluster, [leader, ..]) = Setup::new().clients::<64>().elect();
@@ -97,8 +89,6 @@ fn a_stalled_application_stops_new_proposals_and_loses_none() {
 }
 
 /// Scenario 33, on a follower: the leader appends more than the log buffer in RAM holds.
-///
-/// covers: P1, P8, P10
 #[test]
 fn a_stalled_application_catches_up_from_the_store() {
     let (cluster, [leader, follower, _]) = elect();
@@ -114,8 +104,6 @@ fn a_stalled_application_catches_up_from_the_store() {
 /// The leader's clients send their next command as soon as they have a response. They begin when
 /// the peer gets its first entries. If the replicator took the lock of the store for each entry,
 /// the clients would be faster, and the peer would never catch up.
-///
-/// covers: P1, P7, P8, L12
 #[test]
 fn a_lagging_peer_catches_up_from_the_store_under_full_load() {
     let (cluster, [leader, away, _]) = elect();
@@ -139,8 +127,6 @@ fn a_lagging_peer_catches_up_from_the_store_under_full_load() {
 }
 
 /// Scenario 38, the store fails: on the leader.
-///
-/// covers: D6, P15, R7
 #[test]
 fn a_leader_whose_store_fails_halts_and_the_others_go_on() {
     let (cluster, [leader, first, second]) = Setup::new().clients::<64>().elect();
@@ -168,8 +154,6 @@ fn a_leader_whose_store_fails_halts_and_the_others_go_on() {
 
 /// Scenario 38: the store of one follower fails, and that of the other hangs. The second one still
 /// responds to heartbeats, so the leader stays for a while.
-///
-/// covers: D6, P6, L4, R7
 #[test]
 fn a_command_is_not_acknowledged_before_it_is_durable_on_a_quorum() {
     let (cluster, [leader, fails, hangs]) = elect();
@@ -192,8 +176,6 @@ fn a_command_is_not_acknowledged_before_it_is_durable_on_a_quorum() {
 
 /// Scenario 38, the store hangs. The other nodes are a quorum. The committed entry is in the node's
 /// RAM, but its application must not see it yet. Scenario 39: a leader steps down meanwhile.
-///
-/// covers: P2, P5, P6, P7, R7, R9
 #[test]
 fn a_node_applies_a_committed_entry_only_when_it_is_durable_there() {
     for (role, hangs_for) in [(0, 0), (0, 10_000), (1, 5000)] {
@@ -214,8 +196,6 @@ fn a_node_applies_a_committed_entry_only_when_it_is_durable_there() {
 
 /// Scenarios 38, the append is cancelled, and 40: all nodes are dropped during an append, 20 times.
 /// In every second round the batch is torn.
-///
-/// covers: P5, P15, L4, E2
 #[test]
 fn acknowledged_commands_survive_cancelled_appends_on_all_nodes() {
     let cluster = Setup::new().clients::<64>().start();
@@ -249,8 +229,6 @@ fn assert_replicates(cluster: Nodes, lengths: impl IntoIterator<Item = usize>) {
 }
 
 /// Scenario 32: one waiting client, and a log buffer of 128 bytes for 4 entries.
-///
-/// covers: R6, R7, P10, P11, P12
 #[test]
 fn a_cluster_with_minimal_resources_replicates() {
     let start = || tiny().memory(sized::<_, 16, 4, 128, 1, 8, 128, 128>()).start();
@@ -260,8 +238,6 @@ fn a_cluster_with_minimal_resources_replicates() {
 
 /// Scenario 32, with the smallest possible log buffer: four records without payload. The first
 /// entry of a cluster has a payload, so the nodes find it in their logs when they start.
-///
-/// covers: R6, R7, P12, R13
 #[test]
 fn a_log_buffer_for_four_empty_records_replicates() {
     let first = Bootstrap { id: 7, voters: NodeSet::first(3) }.records(CLUSTER, DEFAULT_CRC32C);

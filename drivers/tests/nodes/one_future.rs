@@ -22,8 +22,6 @@ fn watch(cluster: &Nodes, node: Member) -> impl Fn() -> (Vec<usize>, usize) {
 }
 
 /// The followers then write at the same time as the leader.
-///
-/// covers: P6
 #[test]
 fn entries_are_sent_before_they_are_written() {
     let (cluster, [leader, ..]) = start(Setup::new());

@@ -170,7 +170,6 @@ impl Run {
     }
 }
 
-/// covers: R7, C1, C6, C9, C11, C12, P15
 #[test]
 fn clients_get_correct_outcomes_under_random_faults() {
     for seed in 1..=short_or_full(200, 10_000) {
@@ -189,8 +188,6 @@ fn clients_get_correct_outcomes_under_random_faults() {
 
 /// Scenario 48: the leader is isolated, killed, or transfers leadership while each node has an
 /// active stream.
-///
-/// covers: C1, C5, C6, R7
 #[test]
 fn a_change_of_leader_commits_a_prefix_of_each_stream() {
     for seed in 0..30 {

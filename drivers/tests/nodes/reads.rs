@@ -3,8 +3,6 @@
 use crate::*;
 
 /// At the end, a read round and an entry are pending for each peer. They need two frames.
-///
-/// covers: C12, P9, R9
 #[test]
 fn a_read_on_any_node_sees_everything_committed_before_it() {
     let cluster = Setup::new().start();
@@ -21,8 +19,6 @@ fn a_read_on_any_node_sees_everything_committed_before_it() {
 }
 
 /// It is lost at different times before the next deadline of the ticker.
-///
-/// covers: C12, F3
 #[test]
 fn a_lost_read_request_is_repeated_after_a_heartbeat_interval() {
     let (cluster, [_, follower, _]) = elect();
@@ -36,8 +32,6 @@ fn a_lost_read_request_is_repeated_after_a_heartbeat_interval() {
 }
 
 /// Each kind of message that a read needs is lost twice.
-///
-/// covers: C12, R7
 #[test]
 fn a_read_survives_the_loss_of_any_of_its_messages() {
     let kinds: [fn(&Message<'_>) -> bool; 4] = [
@@ -55,8 +49,6 @@ fn a_read_survives_the_loss_of_any_of_its_messages() {
 
 /// The first read starts a round. All others share the next one, and are woken only when they can
 /// make progress.
-///
-/// covers: C12, R7
 #[test]
 fn a_thousand_reads_share_two_rounds() {
     let (cluster, [leader, follower, _]) = elect();
@@ -75,8 +67,6 @@ fn a_thousand_reads_share_two_rounds() {
 
 /// Scenario 50: the old leader does not know the new one yet, and lacks an entry that the new one
 /// has committed.
-///
-/// covers: C12, R7
 #[test]
 fn a_read_on_a_deposed_leader_fails() {
     // Node 0 stays leader for a long time without its followers, while these elect another one.
@@ -96,8 +86,6 @@ fn a_read_on_a_deposed_leader_fails() {
 
 /// A follower that gets no more entries, because it was removed or is cut off, does not let its
 /// clients wait forever.
-///
-/// covers: C12, M4
 #[test]
 fn a_read_that_waits_for_an_entry_ends_when_the_node_loses_its_leader() {
     let (_, [leader, behind, _]) = elect();
@@ -106,7 +94,6 @@ fn a_read_that_waits_for_an_entry_ends_when_the_node_loses_its_leader() {
     assert_eq!(behind.read().within(ms(5000)), Some(Err(Refused::NoLeader)));
 }
 
-/// covers: C12
 #[test]
 fn a_leader_with_a_lease_reads_without_sending_messages() {
     let (cluster, [leader, follower, _]) = Setup::tuned(|config| config.lease_drift = Some(1000)).elect();
@@ -118,7 +105,6 @@ fn a_leader_with_a_lease_reads_without_sending_messages() {
     assert!(follower.read().at_once().is_ok() && confirms.get() == 0);
 }
 
-/// covers: C12
 #[test]
 fn a_lease_ends_before_another_leader_can_be_elected() {
     for seed in 0..30 {
@@ -150,7 +136,6 @@ fn with_waiting_reads(test: impl Fn(&Nodes, Member, Member)) {
     });
 }
 
-/// covers: C12, R7, R9
 #[test]
 fn a_cancelled_read_does_not_block_other_reads() {
     with_waiting_reads(|cluster, _, node| {
@@ -168,7 +153,6 @@ fn a_cancelled_read_does_not_block_other_reads() {
     });
 }
 
-/// covers: C12, D6, R7
 #[test]
 fn a_read_fails_when_its_node_halts() {
     with_waiting_reads(|_, leader, node| {
@@ -179,8 +163,6 @@ fn a_read_fails_when_its_node_halts() {
 }
 
 /// All reads are polled with the same waker. The first two race, and the loser is dropped.
-///
-/// covers: C12
 #[test]
 fn one_task_can_wait_for_many_reads() {
     on_leader_and_follower(Setup::new, |_, _, node| {

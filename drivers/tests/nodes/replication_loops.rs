@@ -59,8 +59,6 @@ fn compare<const T: usize>(link: fn(Boxed, usize) -> Boxed, losses: Option<Rando
 
 /// On sealed links, each frame has a tag of its own after the entries. Followers that miss
 /// different datagrams need different entries.
-///
-/// covers: X3
 #[test]
 fn entries_for_two_followers_are_sent_once() {
     let [plain, lossy] = [None, Some(Random::new(7))].map(|losses| compare::<0>(|port, _| port, losses));
@@ -86,8 +84,6 @@ async fn hesitate(mut replicator: Replicator<'static, TestPlatform>, node: Membe
 }
 
 /// The node would repeat a lost message after a while. So no time may pass.
-///
-/// covers: X3
 #[test]
 fn dropping_a_call_loses_no_message() {
     let setup = Setup::new().replicate(|node, all| node.spawn(select_array(all.map(|each| hesitate(each, node)))));

@@ -67,7 +67,6 @@ fn start_spare<const T: usize>(link: fn(Boxed, usize, u64) -> Boxed) {
     }
 }
 
-/// covers: N5, T4
 #[test]
 fn a_second_board_with_one_id_stops_on_plain_and_sealed_links() {
     start_spare::<0>(|plug, _, _| plug);

@@ -2,7 +2,6 @@
 
 use crate::*;
 
-/// covers: C11, R7
 #[test]
 fn a_session_survives_changes_of_leader() {
     let (cluster, nodes @ [leader, successor, other]) = elect();
@@ -20,8 +19,6 @@ fn a_session_survives_changes_of_leader() {
 
 /// Scenario 47. In one run the entries of the isolated leader reach the followers, and the next
 /// leader commits them.
-///
-/// covers: C11, P15, R7
 #[test]
 fn a_command_on_an_isolated_leader_has_an_unknown_outcome_except_in_a_session() {
     for (are_replicated, count, history) in [(true, 3, "first, plain, session"), (false, 2, "first, session")] {
@@ -53,8 +50,6 @@ fn a_command_on_an_isolated_leader_has_an_unknown_outcome_except_in_a_session() 
 }
 
 /// On the same node, on another one, and after a restart of all nodes.
-///
-/// covers: C11, S5
 #[test]
 fn a_repeated_command_gets_its_first_response_on_every_node() {
     let (cluster, [leader, follower, other]) = elect();
@@ -78,8 +73,6 @@ fn a_repeated_command_gets_its_first_response_on_every_node() {
 
 /// The order of the log decides, so all nodes agree. The smallest limit counts: that of the memory
 /// of all nodes, or that of the configuration of two.
-///
-/// covers: C11, C9, R7
 #[test]
 fn the_least_recently_used_session_expires_when_a_new_one_needs_space() {
     for (setup, limited) in [(Setup::new().sessions::<2>(), 0), (Setup::new(), 2)] {
@@ -99,7 +92,6 @@ fn the_least_recently_used_session_expires_when_a_new_one_needs_space() {
     assert_eq!(leader.session().wait().err(), Some(Refused::Unsupported.into()), "without space for any");
 }
 
-/// covers: C11, C4, L10, P15
 #[test]
 fn a_session_reports_why_a_command_is_refused() {
     let setup = || Setup::tuned(reject_bad).clients::<2>();
@@ -127,8 +119,6 @@ fn a_session_reports_why_a_command_is_refused() {
 
 /// The last step of a rolling upgrade. The node without support is the leader, the node of the
 /// client, or the third one.
-///
-/// covers: C3, C9, C11, R7
 #[test]
 fn sessions_and_streams_are_refused_until_the_last_node_supports_them() {
     for old in 0..3 {
@@ -150,8 +140,6 @@ fn sessions_and_streams_are_refused_until_the_last_node_supports_them() {
 }
 
 /// The future is dropped before the command is sent, on its way, and when the leader has it.
-///
-/// covers: C11, R7
 #[test]
 fn a_dropped_command_can_be_repeated_and_takes_effect_once() {
     on_leader_and_follower(Setup::new, |cluster, leader, node| {
@@ -175,8 +163,6 @@ fn a_dropped_command_can_be_repeated_and_takes_effect_once() {
 }
 
 /// Before the first election, and later without a quorum.
-///
-/// covers: C11, R7
 #[test]
 fn a_session_waits_while_there_is_no_leader() {
     let cluster = Setup::new().start();
@@ -195,8 +181,6 @@ fn a_session_waits_while_there_is_no_leader() {
 
 /// All clients of a node share its forwarder. A refused command closes it, and the others are
 /// submitted again.
-///
-/// covers: C4, C11
 #[test]
 fn a_command_that_the_leader_refuses_does_not_affect_other_sessions() {
     let cluster = Setup::new().start();

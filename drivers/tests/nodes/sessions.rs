@@ -67,7 +67,6 @@ fn table(node: Member, sessions: usize) -> Vec<u8> {
     table
 }
 
-/// covers: C11
 #[test]
 fn each_command_of_a_session_is_applied_once_on_every_node() {
     let mut script = Script::default();
@@ -89,8 +88,6 @@ fn each_command_of_a_session_is_applied_once_on_every_node() {
 
 /// The request that opens the session is in the log twice, as after a change of leader. In between,
 /// the session had a command and expired.
-///
-/// covers: C11, S6
 #[test]
 fn a_repeated_open_request_does_not_revive_an_expired_session() {
     let mut script = Script::default();
@@ -111,7 +108,6 @@ fn a_repeated_open_request_does_not_revive_an_expired_session() {
     assert!(cluster.iter().all(|node| node.application().restored.get() > 0));
 }
 
-/// covers: C1, C11, T5
 #[test]
 fn the_application_gets_the_request_id_and_no_entry_with_an_invalid_one() {
     let mut script = Script::default();
@@ -127,8 +123,6 @@ fn the_application_gets_the_request_id_and_no_entry_with_an_invalid_one() {
 }
 
 /// Otherwise its table of sessions would differ from the others, and so would its state.
-///
-/// covers: C11
 #[test]
 fn a_node_with_space_for_too_few_sessions_halts_and_says_how_many_it_needs() {
     let mut script = Script::default();
@@ -148,8 +142,6 @@ fn a_node_with_space_for_too_few_sessions_halts_and_says_how_many_it_needs() {
 
 /// After the restart, reading the sessions is cancelled again and again. The entries before the
 /// snapshot must not be applied then.
-///
-/// covers: S5, S6
 #[test]
 fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state() {
     let cluster = with_three_sessions();
@@ -170,7 +162,6 @@ fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state(
     assert!(cluster.iter().all(|node| node.application().restored.get() == 1 && table(node, 3) == sessions));
 }
 
-/// covers: S6, D6, C11
 #[test]
 fn a_snapshot_with_damaged_or_too_many_sessions_halts_the_node() {
     let [_, damaged, small] = with_three_sessions().roles();
@@ -186,8 +177,6 @@ fn a_snapshot_with_damaged_or_too_many_sessions_halts_the_node() {
 }
 
 /// The session was opened by an entry after that snapshot.
-///
-/// covers: C11, R7, S5
 #[test]
 fn a_session_can_be_resumed_on_a_node_that_must_first_restore_an_older_snapshot() {
     let (cluster, [leader, node, _]) = Setup::small().elect();
@@ -210,8 +199,6 @@ fn a_session_can_be_resumed_on_a_node_that_must_first_restore_an_older_snapshot(
 }
 
 /// A snapshot replaces the entry that opened the session, and the entries that made it expire.
-///
-/// covers: C11, R7, S4
 #[test]
 fn opening_a_session_succeeds_although_the_first_one_expired_in_a_snapshot() {
     let (cluster, [leader, slow, _]) = Setup::small().elect();
@@ -232,7 +219,6 @@ fn opening_a_session_succeeds_although_the_first_one_expired_in_a_snapshot() {
     assert_eq!(leader.resume_session(id, 1).propose(b"first").wait(), Ok(response(1001)));
 }
 
-/// covers: C11, S6, S7
 #[test]
 fn all_nodes_save_the_same_sessions_also_after_a_snapshot_from_the_leader() {
     let (cluster, [leader, away, _]) = Setup::small().elect();

@@ -5,8 +5,6 @@ use crate::*;
 /// The follower finds the damage when it has the whole snapshot. The leader only sees that it must
 /// send it again. It does so more and more rarely, until the next snapshot is saved. The follower
 /// then gets that one, and entries after it.
-///
-/// covers: S1, S3, S7, P8, P9, L14
 #[test]
 fn a_damaged_snapshot_is_sent_with_growing_pauses() {
     let (cluster, [leader, away, _]) = Setup::small().elect();
@@ -27,7 +25,6 @@ fn a_damaged_snapshot_is_sent_with_growing_pauses() {
     cluster.commit(1100..1200);
 }
 
-/// covers: S5, R11
 #[test]
 fn applications_restore_their_snapshots_after_a_loss_of_power() {
     let cluster = Setup::small().start();
@@ -43,7 +40,6 @@ fn applications_restore_their_snapshots_after_a_loss_of_power() {
     assert_eq!(cluster.each(|node| node.application().restored.get()), [1; 3]);
 }
 
-/// covers: P10, P12
 #[test]
 fn without_snapshots_the_log_fills_up_and_proposals_are_refused() {
     let (cluster, [leader, ..]) = Setup::small().elect();
@@ -62,7 +58,6 @@ fn without_snapshots_the_log_fills_up_and_proposals_are_refused() {
     assert_eq!(next.applied(), numbers(0..taken + 50));
 }
 
-/// covers: C12, S4
 #[test]
 fn reads_wait_while_the_application_restores_a_snapshot() {
     let (cluster, [leader, slow, _]) = Setup::small().elect();
@@ -95,8 +90,6 @@ fn all_nodes_save_snapshots_after_the_same_entries() {
 }
 
 /// The application saves one snapshot, and drops the future as soon as the snapshot is durable.
-///
-/// covers: P9, S3
 #[test]
 fn a_snapshot_lets_the_log_be_purged_although_its_future_was_dropped() {
     let has_none = |node: Member| node.status().snapshot == LogIndex::ZERO;

@@ -78,8 +78,6 @@ fn the_random_numbers_of_a_board_depend_on_its_unique_id_and_its_generator() {
 
 /// The boards have their logs in RAM, so all their starts look alike. Their clocks begin at 0 and
 /// count 32,768 ticks a second, and a frame takes about 100 microseconds.
-///
-/// covers: N2, C6
 #[test]
 fn boards_without_random_numbers_come_back_and_take_commands() {
     let random = &*leak(RefCell::new(Random::new(7)));
@@ -126,8 +124,6 @@ fn move_flash<const N: usize>(chips: [(&str, u32); N]) -> [Result<usize, NotStar
 }
 
 /// Firmware of version 0.1.0 passes no unique id either.
-///
-/// covers: N5
 #[test]
 fn a_copy_of_the_flash_starts_on_another_board_only_after_a_start_without_a_unique_id() {
     let outcomes = move_flash(["chip 1", "chip 2", "chip 1", "", "chip 2", "chip 1"].map(|uid| (uid, 0)));
@@ -136,7 +132,6 @@ fn a_copy_of_the_flash_starts_on_another_board_only_after_a_start_without_a_uniq
     assert_eq!(move_flash([("chip 1", 7), ("chip 1", 8)]), [Ok(50), Ok(100)], "a salt of the program names no board");
 }
 
-/// covers: N5
 #[test]
 fn a_copy_of_a_folder_does_not_start_on_another_machine() {
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("copied-log-{}", std::process::id()));

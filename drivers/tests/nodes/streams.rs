@@ -10,7 +10,6 @@ fn is_forward(message: &Message<'_>) -> bool {
     matches!(message, Message::Forward(_))
 }
 
-/// covers: C1, C2, C6, C8
 #[test]
 fn commands_of_a_stream_are_applied_in_order_and_get_their_responses() {
     let ((cluster, nodes), all) = (elect(), numbers(1..=3 * 43));
@@ -31,8 +30,6 @@ fn commands_of_a_stream_are_applied_in_order_and_get_their_responses() {
 
 /// On the leader, a command is in the log when `try_send` returns, and no message is sent for it.
 /// Each command has the client id of its node.
-///
-/// covers: C2, C10
 #[test]
 fn a_stream_appends_on_the_leader_and_forwards_on_a_follower() {
     let (cluster, [leader, follower, _]) = elect();
@@ -51,7 +48,6 @@ fn a_stream_appends_on_the_leader_and_forwards_on_a_follower() {
     }
 }
 
-/// covers: C3, C5
 #[test]
 fn opening_a_stream_fails_with_a_reason() {
     let cluster = Setup::tuned(|config| config.seed = 5).start();
@@ -70,7 +66,6 @@ fn opening_a_stream_fails_with_a_reason() {
     assert_eq!(refusal(halted), Refused::Halted);
 }
 
-/// covers: C3
 #[test]
 fn a_link_without_pipelining_carries_one_command_at_a_time() {
     let cluster = Setup::new().start();
@@ -96,8 +91,6 @@ fn with_rules() -> (Nodes, [Member; 3]) {
 }
 
 /// Scenario 49.
-///
-/// covers: C4, C5, C6
 #[test]
 fn a_refused_command_closes_the_stream_and_no_later_command_is_stored() {
     let (cluster, nodes @ [.., old]) = with_rules();
@@ -120,7 +113,6 @@ fn a_refused_command_closes_the_stream_and_no_later_command_is_stored() {
     assert_eq!(cluster.history(), "good, good, good");
 }
 
-/// covers: C4, C8
 #[test]
 fn a_batch_is_stored_completely_or_not_at_all() {
     let (cluster, [leader, _, old]) = with_rules();
@@ -135,8 +127,6 @@ fn a_batch_is_stored_completely_or_not_at_all() {
 }
 
 /// The limits are the same on every node. A batch with more commands than slots would never fit.
-///
-/// covers: C2, C4, L10, R6
 #[test]
 fn a_command_or_batch_that_is_too_large_closes_the_stream_and_is_not_stored() {
     const TOO_LARGE: CloseReason = CloseReason::TooLarge;
@@ -158,8 +148,6 @@ fn a_command_or_batch_that_is_too_large_closes_the_stream_and_is_not_stored() {
 
 /// The task is polled once to begin and once when the stream closes. A command that was sent before
 /// still gets its response.
-///
-/// covers: C5, C6
 #[test]
 fn a_watcher_is_woken_only_when_the_stream_closes() {
     on_leader_and_follower(Setup::new, |cluster, _, node| {
@@ -184,7 +172,6 @@ fn a_watcher_is_woken_only_when_the_stream_closes() {
     });
 }
 
-/// covers: C5, C6, D6
 #[test]
 fn a_halt_closes_the_stream_and_ends_the_waits_for_its_commands() {
     on_leader_and_follower(Setup::new, |_, _, node| {
@@ -199,7 +186,6 @@ fn a_halt_closes_the_stream_and_ends_the_waits_for_its_commands() {
     });
 }
 
-/// covers: C7
 #[test]
 fn the_backoff_time_doubles_up_to_an_election_timeout_and_ends_with_a_response() {
     let (cluster, [leader, follower, other]) = elect();
@@ -217,8 +203,6 @@ fn the_backoff_time_doubles_up_to_an_election_timeout_and_ends_with_a_response()
 }
 
 /// The backoff time begins when the stream closes, and doubles until a command gets a response.
-///
-/// covers: C7
 #[test]
 fn opening_waits_after_a_lost_leader_but_not_after_a_client_closed_the_stream() {
     let ((cluster, _), mut closed_at) = (elect(), now());
@@ -238,7 +222,6 @@ fn opening_waits_after_a_lost_leader_but_not_after_a_client_closed_the_stream() 
     }
 }
 
-/// covers: C17
 #[test]
 fn a_stream_that_worked_opens_again_at_once_after_a_handover() {
     let (_, [leader, successor, other]) = elect();
@@ -254,7 +237,6 @@ fn a_stream_that_worked_opens_again_at_once_after_a_handover() {
     stream.until_applied(2).at_once().unwrap();
 }
 
-/// covers: C14, C15
 #[test]
 fn commands_without_handles_are_counted_and_need_no_slots() {
     on_leader_and_follower(Setup::new, |cluster, _, node| {
@@ -268,7 +250,6 @@ fn commands_without_handles_are_counted_and_need_no_slots() {
     });
 }
 
-/// covers: C15, C16
 #[test]
 fn a_batch_is_stored_whole_and_a_write_can_depend_on_the_term() {
     let (cluster, [leader, successor, _]) = elect();
@@ -289,7 +270,6 @@ fn with_slots<const SLOTS: usize>() -> Setup {
     Setup::new().clients::<SLOTS>()
 }
 
-/// covers: P15, C6, R9
 #[test]
 fn a_stream_waits_for_a_free_slot_in_the_table_of_waiters() {
     on_leader_and_follower(with_slots::<2>, |cluster, _, node| {
@@ -309,8 +289,6 @@ fn a_stream_waits_for_a_free_slot_in_the_table_of_waiters() {
 
 /// The log is full until the store works again. All commands keep their slots meanwhile, so no
 /// other event wakes the sender.
-///
-/// covers: P10, C6, R9
 #[test]
 fn a_stream_waits_for_space_in_the_log() {
     on_leader_and_follower(with_slots::<64>, |_, leader, node| {
@@ -326,8 +304,6 @@ fn a_stream_waits_for_space_in_the_log() {
 }
 
 /// One future is dropped while it opens a stream, and one while it waits for space.
-///
-/// covers: C1, C4, R7
 #[test]
 fn a_dropped_future_leaves_no_stream_and_no_command() {
     on_leader_and_follower(with_slots::<1>, |cluster, leader, node| {
@@ -348,8 +324,6 @@ fn a_dropped_future_leaves_no_stream_and_no_command() {
 }
 
 /// A forwarded command is lost while the node sends other requests to the leader all the time.
-///
-/// covers: C6, R7
 #[test]
 fn a_lost_command_is_sent_again_by_a_busy_node() {
     let (cluster, [_, follower, _]) = elect();
@@ -361,8 +335,6 @@ fn a_lost_command_is_sent_again_by_a_busy_node() {
 }
 
 /// Each command waits until the leader has an earlier one.
-///
-/// covers: C1, C6, R6
 #[test]
 fn a_forwarder_with_space_for_two_commands_sends_all_in_order() {
     let (_, [_, follower, _]) = Setup::new().memory(sized::<_, 256, 64, 112, 16, 8, 112, 112>()).elect();
@@ -376,8 +348,6 @@ fn a_forwarder_with_space_for_two_commands_sends_all_in_order() {
 }
 
 /// Each frame takes half a round trip.
-///
-/// covers: C13, C14, C15
 #[test]
 fn a_stream_on_a_follower_is_nearly_as_fast_as_one_on_the_leader() {
     for round_trip in [200, 2_000, 10_000] {

@@ -26,8 +26,6 @@ fn reports_loss(node: Member) -> bool {
 }
 
 /// With 500 commands, the log begins after a snapshot that names the old members.
-///
-/// covers: M1, N2
 #[test]
 fn the_last_node_goes_on_alone_and_blank_nodes_become_members_again() {
     for commands in [5, 500] {
@@ -51,8 +49,6 @@ fn the_last_node_goes_on_alone_and_blank_nodes_become_members_again() {
 
 /// Both lost nodes come back with their logs and go on as the old cluster. The two clusters ignore
 /// each other, and a blank node joins the one that adds it.
-///
-/// covers: N3
 #[test]
 fn lost_nodes_that_come_back_neither_disturb_the_cluster_nor_join_it() {
     let (cluster, [first, second, survivor]) = after_loss(5, 2);
@@ -86,8 +82,6 @@ fn lost_nodes_that_come_back_neither_disturb_the_cluster_nor_join_it() {
 
 /// Bug: the blank node first heard a lost one, whose log is newer than that of the survivor. It
 /// then waited for these entries, also after the lost node had stopped.
-///
-/// covers: M1, N3
 #[test]
 fn the_last_node_can_continue_with_a_blank_one_as_the_second_voter() {
     let (cluster, [lost, blank, survivor]) = after_loss(5, 1);
@@ -102,7 +96,6 @@ fn the_last_node_can_continue_with_a_blank_one_as_the_second_voter() {
     assert_eq!([blank.applied(), survivor.applied()], [numbers(0..10), numbers(0..10)]);
 }
 
-/// covers: M5
 #[test]
 fn a_repeated_or_impossible_request_writes_nothing() {
     let (cluster, [lost, _, survivor]) = after_loss(5, 2);
@@ -118,8 +111,6 @@ fn a_repeated_or_impossible_request_writes_nothing() {
 }
 
 /// After the restart, the application takes snapshots.
-///
-/// covers: M1, P4
 #[test]
 fn a_node_with_a_full_log_can_continue() {
     let cluster = Setup::small().start();
@@ -137,8 +128,6 @@ fn a_node_with_a_full_log_can_continue() {
 /// cluster. The blank node joins the cluster that stays.
 ///
 /// Bug: each response made it change to the other cluster, and ask again at once.
-///
-/// covers: N3
 #[test]
 fn a_blank_node_between_two_clusters_does_not_change_for_ever() {
     let cluster = Setup::small().start();

@@ -73,7 +73,6 @@ fn stamping_leader(cluster: &Nodes) -> Member {
     leader
 }
 
-/// covers: K5
 #[test]
 fn a_timer_fires_on_time_and_at_the_same_entry_on_all_nodes() {
     let (cluster, agreed) = start(1000);
@@ -90,7 +89,6 @@ fn a_timer_fires_on_time_and_at_the_same_entry_on_all_nodes() {
     assert_eq!(leader.status().last, last, "no entries without a timer");
 }
 
-/// covers: K5
 #[test]
 fn the_next_leader_continues_the_time_and_calls_the_timer() {
     let (cluster, agreed) = start(1000);
@@ -104,7 +102,6 @@ fn the_next_leader_continues_the_time_and_calls_the_timer() {
     assert!((ms(20_000)..ms(20_050)).contains(&(now() - before)), "{:?}", now() - before);
 }
 
-/// covers: K5
 #[test]
 fn time_and_timers_survive_snapshots_and_the_loss_of_power_on_all_nodes() {
     let (cluster, agreed) = start(10);

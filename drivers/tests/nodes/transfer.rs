@@ -6,7 +6,6 @@ fn is_timeout_now(message: &Message<'_>) -> bool {
     matches!(message, Message::TimeoutNow(_))
 }
 
-/// covers: E10
 #[test]
 fn leadership_moves_from_a_leader_to_the_chosen_node_if_that_is_alive() {
     let (cluster, refused) = (Setup::new().start(), |reason| Err(TransferError::Refused(reason)));
@@ -25,7 +24,6 @@ fn leadership_moves_from_a_leader_to_the_chosen_node_if_that_is_alive() {
     assert_eq!(chosen.transfer(None).wait(), refused(Refused::Halted));
 }
 
-/// covers: E10, R7
 #[test]
 fn a_second_transfer_replaces_the_first_one() {
     let (cluster, [leader, first, second]) = elect();
@@ -38,7 +36,6 @@ fn a_second_transfer_replaces_the_first_one() {
     assert!(to_first.is_done());
 }
 
-/// covers: E10, P10, R7
 #[test]
 fn proposals_that_wait_during_a_transfer_are_refused_after_it() {
     let (cluster, [leader, target, _]) = elect();
@@ -56,8 +53,6 @@ fn proposals_that_wait_during_a_transfer_are_refused_after_it() {
 
 /// One client at a time, because on an idle leader nothing else could wake it. The leader checks
 /// the election timeout within 200 ms.
-///
-/// covers: E10, P10, R7, R9
 #[test]
 fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
     for (kind, role) in [("none", 0), ("plain", 0), ("session", 0), ("session", 2), ("stream", 0), ("stream", 2)] {
@@ -85,7 +80,6 @@ fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
     }
 }
 
-/// covers: K2, E10
 #[test]
 fn the_preferred_node_leads_whenever_it_can() {
     let setup = Setup::new().program(async |node, committed| {

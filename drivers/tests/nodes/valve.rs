@@ -22,7 +22,6 @@ fn the_valve_opens_only_with_a_time_and_closes_at_its_deadline() {
     assert_eq!(valve.open_until, None);
 }
 
-/// covers: K5, X1
 #[test]
 fn the_valve_closes_in_a_test_cluster_whose_leader_dies() {
     let cluster = Cluster::<3>::with_config(Valve::default(), |config| config.time_stamps = true);
@@ -148,7 +147,6 @@ fn start(snapshot_after: u32) -> (Nodes, &'static Valves) {
     (setup.logs(16 * 1024, 4096).start(), valves)
 }
 
-/// covers: K5
 #[test]
 fn the_last_board_closes_its_valve_within_two_seconds_and_leaves_it_closed() {
     for last in 0..3 {

@@ -78,7 +78,6 @@ impl Boards {
     }
 }
 
-/// covers: K6
 #[test]
 fn the_version_increases_after_the_last_member_was_updated() {
     let boards = Boards::new(|_| {}, 20);
@@ -94,8 +93,6 @@ fn the_version_increases_after_the_last_member_was_updated() {
 }
 
 /// The last node has old firmware, or holds the version.
-///
-/// covers: K6
 #[test]
 fn the_version_is_what_all_members_know_under_every_leader() {
     for last in [OLD, ON_TRIAL] {
@@ -113,7 +110,6 @@ fn the_version_is_what_all_members_know_under_every_leader() {
     }
 }
 
-/// covers: K6
 #[test]
 fn each_of_the_two_steps_of_an_update_can_be_taken_back() {
     for snapshot_after in SNAPSHOTS {

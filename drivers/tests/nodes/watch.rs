@@ -17,7 +17,6 @@ fn watcher(node: Member) -> Client<Status> {
     watch(node).changed().start_waiting()
 }
 
-/// covers: K3
 #[test]
 fn each_change_of_the_leader_wakes_all_tasks_that_watch() {
     let (_, [leader, successor, other]) = elect();
@@ -32,7 +31,6 @@ fn each_change_of_the_leader_wakes_all_tasks_that_watch() {
     }
 }
 
-/// covers: K3
 #[test]
 fn a_change_between_two_calls_is_seen_by_the_next_one_even_if_it_was_undone() {
     let (cluster, [leader, follower, _]) = elect();
@@ -46,7 +44,6 @@ fn a_change_between_two_calls_is_seen_by_the_next_one_even_if_it_was_undone() {
     }
 }
 
-/// covers: K3
 #[test]
 fn a_dropped_future_loses_no_change_and_does_not_cut_off_other_tasks() {
     let (_, [leader, ..]) = elect();
@@ -60,7 +57,6 @@ fn a_dropped_future_loses_no_change_and_does_not_cut_off_other_tasks() {
     assert!(poll_once(dropped.changed()).is_ready());
 }
 
-/// covers: K3
 #[test]
 fn a_watch_shows_new_members_and_the_end_of_recovery() {
     let cluster = Setup::new().start();
@@ -74,8 +70,6 @@ fn a_watch_shows_new_members_and_the_end_of_recovery() {
 }
 
 /// Another thread can run a woken task at once, before the node has done anything else.
-///
-/// covers: K3
 #[test]
 fn a_node_that_halts_wakes_all_tasks_and_already_knows_the_reason() {
     thread_local! {
@@ -103,7 +97,6 @@ fn a_node_that_halts_wakes_all_tasks_and_already_knows_the_reason() {
     assert_eq!(REASON.get(), Some(Halt::Append));
 }
 
-/// covers: K3
 #[test]
 fn an_event_wakes_a_task_although_the_status_is_the_same() {
     let (_, [leader, ..]) = Setup::small().elect();
@@ -116,8 +109,6 @@ fn an_event_wakes_a_task_although_the_status_is_the_same() {
 }
 
 /// Two tasks share the events of each node.
-///
-/// covers: K3
 #[test]
 fn each_event_wakes_one_task_that_waits_for_it() {
     let (cluster, events) = (Setup::new().start(), shared::<RefCell<Vec<_>>>());

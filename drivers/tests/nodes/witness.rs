@@ -89,7 +89,6 @@ impl<'f> Rig<'f> {
     }
 }
 
-/// covers: T4, E7
 #[test]
 fn one_forged_vote_request_cannot_use_up_all_terms_of_a_witness() {
     let mut rig = Rig::adopted(eeprom(2));
@@ -99,8 +98,6 @@ fn one_forged_vote_request_cannot_use_up_all_terms_of_a_witness() {
 
 /// The power fails at each operation of the medium, in each way, while the witness stores a vote.
 /// Also the next start may be interrupted.
-///
-/// covers: M1, E2
 #[test]
 fn a_vote_that_was_sent_survives_a_power_cut_at_any_word() {
     for geometry in GEOMETRIES {
@@ -134,7 +131,6 @@ fn a_vote_that_was_sent_survives_a_power_cut_at_any_word() {
     }
 }
 
-/// covers: M5
 #[test]
 fn a_witness_with_a_wrong_configuration_or_medium_does_not_start() {
     let error = |config, pages| Witness::new(&config, network()[2], eeprom(pages)).wait().err();
@@ -143,7 +139,6 @@ fn a_witness_with_a_wrong_configuration_or_medium_does_not_start() {
     assert_eq!(error(config(), 1), Some(WitnessError::TooFewPages));
 }
 
-/// covers: N5
 #[test]
 fn the_witness_that_started_later_stops() {
     let mut rig = Rig::start(network(), eeprom(2));
@@ -152,8 +147,6 @@ fn the_witness_that_started_later_stops() {
 }
 
 /// The cluster was set up anew, but its witness still has the vote of the old one.
-///
-/// covers: N3
 #[test]
 fn a_witness_from_an_earlier_cluster_counts_as_blank() {
     let mut rig = Rig::adopted(eeprom(2));

@@ -18,7 +18,6 @@ fn a_list_has_the_same_nodes_however_it_is_written() {
     }
 }
 
-/// covers: L10
 #[test]
 fn arguments_that_cannot_work_are_refused_with_the_way_out_and_the_usage() {
     for (wrong, reason) in [

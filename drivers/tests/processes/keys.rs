@@ -127,7 +127,6 @@ fn the_key_is_replaced_while_the_cluster_runs() {
     assert!(!status.contains("copy"), "{status}");
 }
 
-/// covers: T4
 #[test]
 fn forged_and_repeated_frames_have_no_effect_and_show_in_the_status() {
     /// A vote response with the last possible term.

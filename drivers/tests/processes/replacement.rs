@@ -3,8 +3,6 @@
 use crate::*;
 
 /// Clients write all the time. The node that left comes back with its old log.
-///
-/// covers: M1, M4
 #[test]
 fn a_fourth_node_takes_the_place_of_another_one_under_load() {
     let mut cluster = Cluster::start();
@@ -49,8 +47,6 @@ fn a_missing_node_a_spare_and_a_removed_node_are_named() {
 }
 
 /// All disks were erased since then.
-///
-/// covers: N2, N3
 #[test]
 fn a_disk_of_an_earlier_cluster_cannot_join_a_new_one() {
     let mut cluster = Cluster::start();

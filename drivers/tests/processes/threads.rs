@@ -59,8 +59,6 @@ fn client<T: Send + 'static>(client: impl FnOnce() -> T + Send + 'static) -> imp
 }
 
 /// One thread polls the status, and the other one waits to be woken.
-///
-/// covers: C5
 #[test]
 fn all_threads_see_that_a_stream_is_closed() {
     let mut stream = block_on(start(1)[0].stream()).unwrap();
@@ -74,8 +72,6 @@ fn all_threads_see_that_a_stream_is_closed() {
 }
 
 /// Threads begin, cancel and repeat reads while sessions write on all nodes.
-///
-/// covers: C11, C12, P15, R7, R9
 #[test]
 fn no_client_on_any_thread_waits_forever() {
     let nodes = start(3);
@@ -140,8 +136,6 @@ impl Watched {
 }
 
 /// Threads read the watermarks without a lock, while sessions write and leadership moves.
-///
-/// covers: F2
 #[test]
 fn watermarks_are_monotonic_and_ordered_on_every_thread() {
     let (nodes, watched, written) = (start(3), shared::<Watched>(), shared::<AtomicBool>());

@@ -6,8 +6,6 @@ use quoring_kit::Random;
 use crate::*;
 
 /// First a follower moves, then the leader.
-///
-/// covers: N9
 #[test]
 fn running_nodes_find_a_node_at_its_new_address() {
     let mut cluster = Cluster::start();
@@ -27,8 +25,6 @@ fn running_nodes_find_a_node_at_its_new_address() {
 /// One, two or all of three nodes are killed again and again while clients write on all nodes.
 /// Acknowledged writes must persist and take effect once, reads must not be stale, and every node
 /// must come back: with entries or with a snapshot from the leader.
-///
-/// covers: P1, P5, P8, P14, P15, D2, D6, S1, S2, S3, S5, S6, S7, T1, R7, C2, C11, C12
 #[test]
 fn kills_under_load_lose_no_acknowledged_write() {
     let mut cluster = Cluster::with_small_logs(QUICK);
@@ -71,8 +67,6 @@ fn has_got_snapshot(cluster: &Cluster, node: usize) -> bool {
 }
 
 /// Kills the leader in the middle of a client's commands.
-///
-/// covers: K2
 #[test]
 fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
     let mut cluster = Cluster::with_timeout(Some(50));
@@ -97,8 +91,6 @@ fn another_node_acknowledges_a_write_soon_after_the_leader_was_killed() {
 }
 
 /// Also after all nodes were restarted, and after the entry was purged.
-///
-/// covers: C11, S6, R7
 #[test]
 fn a_repeated_command_gets_its_first_response_on_every_node_until_its_session_expires() {
     let mut cluster = Cluster::with_small_logs(QUICK);
@@ -124,8 +116,6 @@ fn a_repeated_command_gets_its_first_response_on_every_node_until_its_session_ex
 }
 
 /// Without the transfer, commands would wait for an election timeout of at least one second.
-///
-/// covers: E10, R7
 #[test]
 fn stopping_the_leader_transfers_leadership_without_an_election_timeout() {
     let mut cluster = Cluster::with_timeout(None);
@@ -151,8 +141,6 @@ fn stopping_the_leader_transfers_leadership_without_an_election_timeout() {
 
 /// The largest map and the largest number of sessions fit into a snapshot, so the log can still be
 /// purged.
-///
-/// covers: S1, S6
 #[test]
 fn a_full_map_refuses_values_and_can_be_saved_and_restored() {
     let mut cluster = Cluster::start();
@@ -203,7 +191,6 @@ fn a_node_with_too_many_connections_recovers_when_clients_leave() {
     assert_eq!(cluster.ask(0, "get color"), "ok value green");
 }
 
-/// covers: L10
 #[test]
 fn invalid_requests_are_refused_with_a_reason() {
     let cluster = Cluster::start();

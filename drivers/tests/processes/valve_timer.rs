@@ -28,8 +28,6 @@ fn open_and_kill(attempt: u64) -> Option<Duration> {
 
 /// In each attempt, the timer is set to at most two seconds, and the valve closes. A busy machine
 /// may wake a thread late, so only one attempt must be in time by the clock of the test, too.
-///
-/// covers: K5
 #[test]
 fn the_last_process_closes_its_valve_within_two_seconds() {
     let mut spans = (0..20).filter_map(open_and_kill).inspect(|span| println!("open for {span:?}"));

@@ -96,7 +96,6 @@ fn stale(operations: &[Operation], read: &Operation) -> Option<u64> {
     before.filter(|other| other.end < seen.begin).max_by_key(|other| other.end)?.written
 }
 
-/// covers: C12
 #[test]
 fn a_stale_read_anywhere_in_a_history_is_found_by_its_value() {
     let mut planted = 0;

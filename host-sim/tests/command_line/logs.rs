@@ -105,7 +105,6 @@ fn records_that_were_replaced_or_are_in_the_snapshot_are_marked() {
     assert_eq!(records.iter().map(|record| &record["use"]).collect::<Vec<_>>(), uses);
 }
 
-/// covers: N2, N3
 #[test]
 fn a_recovering_node_the_voters_of_its_cluster_and_the_first_bytes_of_commands_are_shown() {
     let batches = [
@@ -127,7 +126,6 @@ fn a_recovering_node_the_voters_of_its_cluster_and_the_first_bytes_of_commands_a
     }
 }
 
-/// covers: R15
 #[test]
 fn the_incarnations_of_votes_and_pages_are_shown() {
     // The second begins a page, and counts though it is of an older term.
@@ -152,7 +150,6 @@ fn the_largest_possible_record_is_read() {
     }
 }
 
-/// covers: D2
 #[test]
 fn a_node_can_start_from_a_log_with_a_torn_tail() {
     for (operations, tear) in [(0, Tear::Partial), (3, Tear::Partial), (5, Tear::Random), (7, Tear::AllButOneBit)] {
@@ -161,7 +158,6 @@ fn a_node_can_start_from_a_log_with_a_torn_tail() {
     }
 }
 
-/// covers: D5
 #[test]
 fn a_flipped_bit_is_reported_with_page_and_byte_unless_no_node_needs_its_page() {
     let flipped = |offset| {
@@ -253,8 +249,6 @@ fn check_continues(store: &mut impl LogStore, last: u64) {
 }
 
 /// The simulated flash refuses to write a word twice.
-///
-/// covers: M1, D7
 #[test]
 fn a_changed_image_is_a_valid_log_for_every_word_size_and_erased_value() {
     for word in [1, 4, 8, 16, 32, 256] {
@@ -278,7 +272,6 @@ fn a_changed_image_is_a_valid_log_for_every_word_size_and_erased_value() {
     }
 }
 
-/// covers: M1, D7, N1
 #[test]
 fn the_log_in_a_folder_is_shown_and_is_changed_there_unless_a_node_uses_it() {
     let size = FileSize { page: 1 << 17, log_pages: 3, snapshot_pages: 1 };
@@ -301,7 +294,6 @@ fn the_log_in_a_folder_is_shown_and_is_changed_there_unless_a_node_uses_it() {
     check_continues(&mut open(), 30);
 }
 
-/// covers: M5
 #[test]
 fn an_impossible_request_says_why_and_writes_nothing() {
     let mut log = log_with(geometry(8, 4096, 4), commands(20));
@@ -323,7 +315,6 @@ fn an_impossible_request_says_why_and_writes_nothing() {
     }
 }
 
-/// covers: M1, N2
 #[test]
 fn a_node_goes_on_alone_with_a_changed_image_of_its_flash() {
     let cluster = Setup::new().start();
@@ -364,7 +355,6 @@ fn the_smallest_page_is_the_one_that_the_store_accepts() {
 }
 
 /// With some of these sizes, the rest of a batch shifts the batches of the next page.
-/// covers: D8
 #[test]
 fn the_calculated_wear_equals_the_counted_wear() {
     for (word, page, batch) in [(1, 1024, 1), (8, 2048, 1), (8, 2048, 3), (8, 1040, 7), (16, 4096, 8), (32, 2048, 5)] {
@@ -383,7 +373,6 @@ fn the_calculated_wear_equals_the_counted_wear() {
 
 /// Compares the forecast with a log that takes snapshots. The difference of up to 0.2 per cent
 /// comes from the last page, which is only partly full.
-/// covers: D8
 #[test]
 fn the_forecast_equals_the_counted_wear() {
     let load = "--entry 32 --rate 0.5 --batch 2 --snapshot-bytes 900 --snapshot-every 50";

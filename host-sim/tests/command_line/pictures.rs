@@ -26,7 +26,6 @@ fn events<'d>(data: &'d Value, kind: &str) -> Vec<&'d [Value]> {
     events.filter(|event| event[0] == kind).map(|event| &event[1..]).collect()
 }
 
-/// covers: X5
 #[test]
 fn a_timeline_shows_states_frames_and_faults_in_the_order_of_time() {
     let (_, data) = page("replay --seed 4 --nodes 3 --entries 200 --faults crash --witness none --timeline");
@@ -102,7 +101,6 @@ fn the_arrows_of_a_perfetto_trace_begin_and_end_and_the_roles_of_a_node_follow_e
     assert_eq!(ends.len(), 3);
 }
 
-/// covers: X5
 #[test]
 fn the_page_of_a_log_comes_from_the_flash_of_a_simulated_node() {
     quoring("replay --seed 39 --nodes 3 --entries 200 --faults none --images flash").text(0);

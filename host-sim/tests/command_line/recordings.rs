@@ -70,8 +70,6 @@ fn frames(events: &[RunEvent]) -> impl Iterator<Item = &SentFrame> {
 
 /// The recorded states are compared by `repeat`, and the frames here. Some frames of the repetition
 /// were not sent: the link refused them, or their entries had left the ring.
-///
-/// covers: X4
 #[test]
 fn a_node_is_repeated_bit_for_bit_through_all_faults() {
     let (mut starts, mut runs) = (0, 0);
@@ -130,8 +128,6 @@ fn a_changed_input_is_noticed() {
 }
 
 /// The same seed gives the same run, so three runs give the recordings of all nodes in one.
-///
-/// covers: X4
 #[test]
 fn the_recordings_of_three_boards_get_one_time() {
     let runs = [0, 1, 2].map(|node| record(5, node, FaultSet::None));

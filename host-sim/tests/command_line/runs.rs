@@ -74,7 +74,6 @@ fn a_replay_has_the_same_trace_and_another_seed_has_not() {
     assert!(!first.contains(" \n"));
 }
 
-/// covers: X6
 #[test]
 fn the_merged_results_of_all_jobs_are_those_of_one_sweep() {
     let programs = std::path::Path::new(env!("CARGO_BIN_EXE_quoring")).parent().unwrap();
@@ -230,7 +229,6 @@ fn sizes_can_have_units_and_times_need_one() {
     }
 }
 
-/// covers: K2
 #[test]
 fn bound_calculates_the_time_without_a_leader_and_the_timeout_for_a_shorter_one() {
     let bound = |timeout: &str| quoring(format!("{BOUND} --write 5ms --within 300ms --timeout {timeout}"));

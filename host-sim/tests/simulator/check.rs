@@ -77,13 +77,11 @@ fn fails(words: &str, test: impl FnOnce() + UnwindSafe) -> String {
     message
 }
 
-/// covers: X1
 #[test]
 fn a_deterministic_application_passes() {
     check(Values::default(), command, 1..=20);
 }
 
-/// covers: X1
 #[test]
 fn an_application_with_a_mistake_is_found() {
     let with = |fault| move || Values { fault: Some(fault), ..Values::default() };
@@ -99,7 +97,6 @@ fn open_or_close(random: u64) -> Vec<u8> {
     if random.is_multiple_of(8) { b"close".into() } else { b"open".into() }
 }
 
-/// covers: K5, X1
 #[test]
 fn the_valve_of_the_guide_passes() {
     check(Valve::default(), open_or_close, 1..=20);

@@ -113,8 +113,6 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
 
 /// If this test becomes slow, run it with `--nocapture`, and put the seeds that it prints into the
 /// table.
-///
-/// covers: L4, M1, M2, M3, N2, T4
 #[test]
 fn every_planted_fault_is_found_by_its_checker() {
     for &(planted, checkers, known) in FAULTS {

@@ -53,9 +53,6 @@ fn count(runs: &[Outcome], faults: &[Fault]) -> u64 {
 }
 
 /// Scenarios 34, 44, 45, 47, 48, 52.
-/// covers: C1, C4, C6, C11, C12, D2, D3, D5, D6, D9, E1, E2, E3, E10, L4, L5
-/// covers: P2, P4, P5, P7, P8, P10, P13, P15, R1, R2, R6, R7, R9, R15, S1, S2, S3, S4, S5, S6
-/// covers: T2, T3, T5, T8
 #[test]
 fn twenty_seeds_pass_and_include_every_fault_and_action() {
     let runs = [clean(1..=20, options(5, 2000)), clean([1], failing_leaders(5, 2000))].concat();
@@ -65,7 +62,6 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
     assert!(missed.is_empty(), "{missed:?} did not occur");
 }
 
-/// covers: C6, C11, R15, S6
 #[test]
 fn seeds_that_once_failed_in_the_service_for_clients_pass() {
     // A node reported a session as expired, because its snapshot was older than the session.
@@ -81,7 +77,6 @@ fn seeds_that_once_failed_in_the_service_for_clients_pass() {
     clean([186, 373, 481], without_witness(options(5, 2000)));
 }
 
-/// covers: N2, N5
 #[test]
 fn seeds_that_once_failed_in_recovery_pass() {
     // A second board with the id of a voter said in its name that the cluster was new.
@@ -97,7 +92,6 @@ fn seeds_that_once_failed_in_recovery_pass() {
     clean([19], without_witness(options(3, 600)));
 }
 
-/// covers: N2, N3, N5
 #[test]
 fn seeds_that_once_failed_with_two_nodes_pass() {
     // Two blank boards began a new cluster beside the one with the data.
@@ -115,7 +109,6 @@ fn seeds_that_once_failed_with_two_nodes_pass() {
     clean([796_299], options(2, 300));
 }
 
-/// covers: P8, P10, P11, P12, R6
 #[test]
 fn a_ring_that_is_always_full_does_not_stop_the_cluster() {
     clean(1..=20, small_ring(3, 500));
@@ -139,8 +132,6 @@ fn each_fault_set_has_only_its_own_kinds() {
 }
 
 /// Catches: a node with a lease waited for two election timeouts before it asked for votes.
-///
-/// covers: K2
 #[test]
 fn another_leader_commits_in_the_promised_time() {
     let runs = (1..=10).flat_map(|seed| clean([seed], failing_leaders(3 + 2 * (seed as usize % 2), 500)));
@@ -149,8 +140,6 @@ fn another_leader_commits_in_the_promised_time() {
 }
 
 /// An attacker made two followers begin another sealed session just before they needed it.
-///
-/// covers: K2, T4
 #[test]
 fn seeds_with_late_elections_pass() {
     for (seed, nodes) in [(150, 3), (210, 5), (460, 7)] {
@@ -158,7 +147,6 @@ fn seeds_with_late_elections_pass() {
     }
 }
 
-/// covers: P9, P13, S3, S7
 /// Scenario 46
 #[test]
 fn a_small_log_is_purged_and_late_nodes_get_snapshots() {
@@ -168,14 +156,12 @@ fn a_small_log_is_purged_and_late_nodes_get_snapshots() {
     assert!(purged > 1000 && late > 1 && sent > 20, "{purged} {late} {sent}");
 }
 
-/// covers: D5
 #[test]
 fn nodes_with_bit_rot_are_replaced() {
     let runs = clean(1..=20, options(5, 300));
     assert!(count(&runs, &[Fault::BitRot]) > 3 && count(&runs, &[Fault::ReplacedBoards]) > 3);
 }
 
-/// covers: N2, N4
 #[test]
 fn replaced_boards_recover_in_clusters_of_any_size() {
     for nodes in 3..=7 {
@@ -188,7 +174,6 @@ fn replaced_boards_recover_in_clusters_of_any_size() {
     }
 }
 
-/// covers: P13
 #[test]
 fn the_memory_of_a_node_does_not_depend_on_the_number_of_commands() {
     let ram = |options| clean([3], options)[0].ram_bytes_per_node;
@@ -198,7 +183,6 @@ fn the_memory_of_a_node_does_not_depend_on_the_number_of_commands() {
     assert!(rams.is_sorted_by(|smaller, larger| smaller < larger), "but on the ring and the peers: {rams:?}");
 }
 
-/// covers: P14
 #[test]
 fn every_node_receives_a_text_unchanged() {
     for text in [&b""[..], b"\n", b"one line", b"\n\n\xFF\xFEnot text\0\r\n\nno end"] {
@@ -207,7 +191,6 @@ fn every_node_receives_a_text_unchanged() {
     }
 }
 
-/// covers: M1, L4
 #[test]
 fn a_leader_commits_with_the_vote_of_a_witness() {
     for nodes in [3, 5] {

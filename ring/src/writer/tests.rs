@@ -14,7 +14,6 @@ fn skip(writer: &mut Writer<'_>, units: u32) {
 
 /// After 2^32 units, the position in an old slot would be in the ring again, with other bytes
 /// there.
-/// covers: L15
 #[test]
 fn an_old_slot_is_cleared_before_positions_wrap() {
     const STRIDE: u32 = 4096;
@@ -47,7 +46,6 @@ fn large_appends_clear_several_slots() {
 
 /// If a record always ends exactly at the end of the arena, there is no pad, and no record crosses
 /// that end.
-/// covers: L15
 #[test]
 fn records_that_end_with_the_arena_clear_slots() {
     const UNITS: u32 = 8192;

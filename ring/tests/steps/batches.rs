@@ -7,7 +7,6 @@ fn put(ring: &mut Handles<'_>, size: usize) -> Result<(), AppendError> {
     ring.writer.append(Kind::Command, 1, index, &vec![1; size - 16]).map(drop)
 }
 
-/// covers: P12
 #[test]
 fn a_batch_fits_if_each_of_its_records_fits() {
     let mut outcomes = [0; 2];
@@ -59,7 +58,6 @@ fn taken<const UNITS: usize, const SLOTS: usize>(filled: u64, flushed: u64, coun
 
 /// A follower takes a whole append in one step if there is space in one piece, otherwise its first
 /// entry.
-/// covers: L1
 #[test]
 fn encoded_entries_are_appended_at_once_if_they_fit() {
     // Up to the end of the arena.
@@ -109,7 +107,6 @@ fn commands_of_every_size_arrive_unchanged() {
     }
 }
 
-/// covers: L15
 #[test]
 fn commands_are_appended_up_to_the_first_that_needs_more_care() {
     let appended = |last: u64, records: &[u8], term| {

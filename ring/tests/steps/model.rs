@@ -1,7 +1,5 @@
 //! Tests of the ring against a simple, slow model with 64-bit positions, which never wraps and
 //! never forgets.
-//!
-//! covers: P2, P3, P4, P7, P8, L15, R2, R3
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};

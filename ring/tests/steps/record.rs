@@ -72,7 +72,6 @@ fn a_record_of_any_length_is_in_the_ring_as_it_was_encoded() {
     }
 }
 
-/// covers: T3, L15
 #[test]
 fn a_record_of_another_cluster_or_index_is_refused() {
     let bytes = command(7, b"command");
@@ -84,7 +83,6 @@ fn a_record_of_another_cluster_or_index_is_refused() {
 }
 
 /// A damaged data line flips the same bit in two words.
-/// covers: T2
 #[test]
 fn one_or_two_flipped_bits_are_detected() {
     let bytes = command(7, b"command");
@@ -139,7 +137,6 @@ fn an_error_ends_the_records() {
     assert_eq!(Records::new(&padded).last(), Some(Err(RecordError::NonZeroPadding)));
 }
 
-/// covers: T5
 #[test]
 fn random_bytes_cause_no_panic() {
     let mut random = Rng::with_seed(5);

@@ -13,7 +13,6 @@ fn copied(reader: Reader<'_>, index: u64) -> Option<(u32, Vec<u8>)> {
 
 // Resetting the log.
 
-/// covers: S4, L15
 #[test]
 fn a_reset_record_removes_all_earlier_entries() {
     let mut ring = empty::<64, 8>();
@@ -55,7 +54,6 @@ fn a_reset_record_is_refused_below_the_commit_index_or_without_space() {
 
 // Rule 1: append.
 
-/// covers: P3
 #[test]
 fn entries_are_copied_by_index_and_gathered_in_order() {
     let mut ring = empty::<64, 8>();
@@ -92,7 +90,6 @@ fn a_pad_fills_the_end_of_the_arena_and_never_leaves_the_ring() {
 }
 
 /// Scenario 29.
-/// covers: L10
 #[test]
 fn the_largest_record_is_half_of_the_arena() {
     let mut ring = empty::<16, 8>();
@@ -136,8 +133,6 @@ fn an_invalid_append_changes_nothing() {
 }
 
 /// The incarnation of a vote takes the place of an index.
-///
-/// covers: R15
 #[test]
 fn a_vote_is_not_an_entry() {
     let mut ring = empty::<64, 8>();
@@ -157,7 +152,6 @@ fn a_vote_is_not_an_entry() {
     }
 }
 
-/// covers: P14
 #[test]
 fn an_encoded_record_is_appended_unchanged() {
     let mut leader = empty::<64, 8>();
@@ -177,7 +171,6 @@ fn an_encoded_record_is_appended_unchanged() {
 
 /// If the new entry took the space of the old one, a late completion of the old write would count
 /// for it.
-/// covers: P4, R1
 #[test]
 fn a_replacing_entry_takes_new_space() {
     let mut ring = empty::<64, 8>();
@@ -216,7 +209,6 @@ fn a_restarted_node_can_truncate_stored_entries() {
 
 /// If reclaiming also depended on the commit index, a ring full of durable but uncommitted entries
 /// could take neither the vote nor the entry that would free it.
-/// covers: P8, P10, P12
 #[test]
 fn an_append_waits_only_for_the_local_store() {
     let mut ring = empty::<16, 8>(); // 4 records of 32 bytes.
@@ -326,7 +318,6 @@ fn a_span_ends_at_the_end_of_the_arena() {
     assert_eq!(ring.writer.span(5, 5, 4096).unwrap().count, 1);
 }
 
-/// covers: P7
 #[test]
 fn a_span_is_copied_while_it_is_in_the_ring() {
     let mut ring = empty::<16, 8>();

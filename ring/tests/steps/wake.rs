@@ -1,6 +1,4 @@
 //! Tests of wake-ups, step by step. `loom.rs` explores their concurrency.
-//!
-//! covers: P2, R9
 
 use super::*;
 use std::cell::Cell;
@@ -78,8 +76,6 @@ fn until_next_checks_once_before_it_sleeps() {
 }
 
 /// The future of an `async fn` would panic.
-///
-/// covers: F5
 #[test]
 fn a_completed_wait_can_be_polled_again() {
     let cell = Counting::default();

@@ -2,7 +2,6 @@
 
 use super::*;
 
-/// covers: P2, P4, R2, R3
 #[test]
 fn flushed_only_increases() {
     let mut ring = empty::<64, 8>();
@@ -21,7 +20,6 @@ fn flushed_only_increases() {
     assert_eq!(ring.flusher.gather(&mut [0; 64]), Batch { bytes: 0, end: second.end });
 }
 
-/// covers: P2
 #[test]
 fn committed_and_applied_only_increase() {
     let mut ring = empty::<64, 8>();
@@ -39,7 +37,6 @@ fn committed_and_applied_only_increase() {
 }
 
 /// Rule 5.
-/// covers: P7
 #[test]
 fn leading_is_the_term_of_the_leader() {
     let mut ring = empty::<64, 8>();
@@ -50,7 +47,6 @@ fn leading_is_the_term_of_the_leader() {
     assert_eq!(ring.writer.reader().leading(), 0);
 }
 
-/// covers: L15
 #[test]
 fn a_low_half_extends_to_the_nearest_index() {
     const LAP: u64 = 1 << 32;
@@ -69,7 +65,6 @@ fn a_low_half_extends_to_the_nearest_index() {
 }
 
 /// A restarted application may lag by more than low halves of indices can express.
-/// covers: L15
 #[test]
 fn applied_is_correct_at_any_distance() {
     const FAR: u64 = 1 << 33;
@@ -82,7 +77,6 @@ fn applied_is_correct_at_any_distance() {
     }
 }
 
-/// covers: L15
 #[test]
 fn positions_compare_across_the_overflow() {
     let (before, after) = (Position::new(u32::MAX - 1), Position::new(4));

@@ -2,7 +2,6 @@
 
 use crate::*;
 
-/// covers: F4
 #[test]
 fn a_node_uses_one_static_of_at_most_8_kib() -> Result<()> {
     let Some(image) = Firmware::MPS2.with("open").for_test()? else { return Ok(()) };

@@ -5,7 +5,6 @@ use crate::*;
 /// The longest program, in lines.
 const LINES: usize = 105;
 
-/// covers: F1
 #[test]
 fn an_example_is_one_short_file_and_needs_no_private_crate() {
     let entries = fs::read_dir(source("drivers/examples/chips")).unwrap().map(|entry| entry.unwrap().path());

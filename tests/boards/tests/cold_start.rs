@@ -3,13 +3,11 @@
 use crate::*;
 
 /// Scenario 40.
-/// covers: D2, T6
 #[test]
 fn any_two_boards_elect_a_leader_over_ethernet() -> Result<()> {
     start_without_each(Firmware::MPS2)
 }
 
-/// covers: D2, F1, T6
 #[test]
 fn any_two_boards_elect_a_leader_over_udp() -> Result<()> {
     start_without_each(Firmware::MPS2_EXTRAS)

@@ -4,7 +4,6 @@ use crate::*;
 
 // There are more writes than the log has space for. At the end, only the flash survives.
 // Scenario 40.
-// covers: D2, F1, F4, R3, R11, S3, S5, T1
 #[test]
 fn three_boards_commit_and_read_all_registers() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(2)? else { return Ok(()) };
@@ -27,7 +26,6 @@ fn three_boards_commit_and_read_all_registers() -> Result<()> {
 }
 
 // Scenario 8.
-// covers: T1, T2
 #[test]
 fn faulty_lines_lose_no_command() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(3)? else { return Ok(()) };
@@ -42,7 +40,6 @@ fn faulty_lines_lose_no_command() -> Result<()> {
 }
 
 // Scenario 20.
-// covers: E1, N8
 #[test]
 fn a_disconnected_or_stopped_leader_is_replaced() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::start(4)? else { return Ok(()) };

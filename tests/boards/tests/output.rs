@@ -31,7 +31,6 @@ fn next_pulse(cluster: &mut Cluster, former: Option<usize>) -> Result<Pulse> {
     }
 }
 
-/// covers: K1
 #[test]
 fn at_most_one_board_drives_the_output() -> Result<()> {
     let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 41)? else { return Ok(()) };

@@ -25,22 +25,18 @@ fn check_node(firmware: Firmware) -> Result<()> {
 }
 
 /// This image for a Cortex-M3 uses streams, sessions and everything else that the others do not.
-///
-/// covers: F1, F5
 #[test]
 fn no_call_of_the_public_interface_can_panic_in_ring_or_core() -> Result<()> {
     check_node(Firmware::cortex_m3("quoring-handles"))?;
     if is_long() { check_node(Firmware::MPS2) } else { Ok(()) }
 }
 
-/// covers: F1, F5
 #[test]
 fn ring_and_core_cannot_panic_on_a_cortex_m0() -> Result<()> {
     check_node(SHARED)?;
     if is_long() { check_node(Firmware::MICROBIT) } else { Ok(()) }
 }
 
-/// covers: F5
 #[test]
 fn core_cannot_panic_in_a_witness() -> Result<()> {
     let Some((image, others)) = check(Firmware::WITNESS)? else { return Ok(()) };

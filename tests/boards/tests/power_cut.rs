@@ -98,14 +98,12 @@ impl Bench {
     }
 }
 
-/// covers: D2, D3
 #[test]
 fn a_power_cut_during_the_first_start_loses_no_acknowledged_write() -> Result<()> {
     let Some(mut bench) = Bench::new()? else { return Ok(()) };
     bench.sweep(4).map(drop)
 }
 
-/// covers: D2, D3, S3
 #[test]
 fn a_power_cut_during_a_snapshot_loses_no_acknowledged_write() -> Result<()> {
     let Some(mut bench) = Bench::new()? else { return Ok(()) };
@@ -122,7 +120,6 @@ fn a_power_cut_during_a_snapshot_loses_no_acknowledged_write() -> Result<()> {
     Ok(())
 }
 
-/// covers: D2, D3
 #[test]
 fn repeated_power_cuts_lose_no_acknowledged_write() -> Result<()> {
     let Some(mut bench) = Bench::new()? else { return Ok(()) };

@@ -53,8 +53,6 @@ const fn instructions(ticks: u32) -> u32 {
 /// and of the core while it holds its lock. In the second part, it interrupts the writer or the
 /// reader of a ring. No watermark may go back or overtake another, no record may be torn, and no
 /// task may wait for another.
-///
-/// covers: F2, P2, P3
 #[test]
 fn an_interrupt_at_any_instruction_sees_a_consistent_ring() -> Result<()> {
     // The run is deterministic, instruction for instruction.
@@ -83,8 +81,6 @@ fn an_interrupt_at_any_instruction_sees_a_consistent_ring() -> Result<()> {
 
 /// The same test in real time: interrupts occur when the host schedules them, and only between
 /// blocks of instructions.
-///
-/// covers: F2
 #[test]
 fn an_interrupt_at_any_time_sees_a_consistent_ring() -> Result<()> {
     let Some(report) = Report::of_run(&[])? else { return Ok(()) };

@@ -5,8 +5,6 @@ use quoring_sim::{Happening, NodeRole, repeat};
 use crate::*;
 
 /// The core behaves the same on a Cortex-M3 and on this computer.
-///
-/// covers: X4
 #[test]
 fn the_host_repeats_what_three_boards_have_recorded() -> Result<()> {
     let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 51)? else { return Ok(()) };

@@ -5,7 +5,6 @@ use crate::*;
 const QEMU: &str = "qemu-system-riscv32";
 
 // The image checks its results and ends.
-// covers: F1, E10
 #[test]
 fn three_nodes_on_one_chip_agree_and_transfer_leadership() -> Result<()> {
     if setup::has(&[QEMU])? {

@@ -7,7 +7,6 @@ const WRITES: u64 = 20;
 
 // The first image knows neither versions nor the new form of commands. If one of its nodes got such
 // a command, its checksum would differ from then on.
-// covers: K6
 #[test]
 fn a_cluster_is_updated_board_by_board_and_then_uses_new_commands() -> Result<()> {
     let Some(new) = Firmware::MPS2.with("open,versions").for_test()? else { return Ok(()) };
@@ -30,7 +29,6 @@ fn a_cluster_is_updated_board_by_board_and_then_uses_new_commands() -> Result<()
     cluster.check_agreement()
 }
 
-// covers: K6
 #[test]
 fn a_board_with_old_firmware_stops_and_says_why() -> Result<()> {
     let Some(new) = Firmware::MPS2.with("open,versions").for_test()? else { return Ok(()) };

@@ -10,7 +10,6 @@ const LIMIT: Duration = Duration::from_secs(5);
 
 // Leader, follower and witness are lost in turn, in a long run each in three ways. Once, a new
 // board takes the place of the witness.
-// covers: M1
 #[test]
 fn two_boards_and_a_witness_survive_the_loss_of_any_one() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::with_witness(6)? else { return Ok(()) };
@@ -49,7 +48,6 @@ fn two_boards_and_a_witness_survive_the_loss_of_any_one() -> Result<()> {
 
 // The leader has committed alone with the vote of the witness. It loses power while the other node
 // is behind. The witness remembers its vote after a reset, so the cluster waits for the leader.
-// covers: D2, M1
 #[test]
 fn the_witness_elects_no_board_without_the_last_entries() -> Result<()> {
     let Some(mut cluster) = MicrobitCluster::with_witness(7)? else { return Ok(()) };

@@ -3,8 +3,6 @@
 //! entry.
 //!
 //! All checksums are 0 here, so that the fuzzer gets past them.
-//!
-//! covers: T5
 #![no_main]
 
 use std::collections::BTreeMap;

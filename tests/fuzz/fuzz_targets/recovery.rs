@@ -1,8 +1,6 @@
 //! Fuzz target for the flash log (scenario 34): any bytes as the contents of a medium, and any
 //! history that ends with a power cut or damage. Recovery returns a log or an error, and writes
 //! nothing. A recovered log can be read to its end, accepts an entry, and can be recovered again.
-//!
-//! covers: D2, D3, D5
 #![no_main]
 
 use embassy_futures::block_on;

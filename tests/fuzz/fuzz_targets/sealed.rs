@@ -1,7 +1,5 @@
 //! Fuzz target for sealed links: everything that arrives before a tag is checked. No datagram may
 //! cause a panic, and a node receives only what its peer has sent to this start of it, once.
-//!
-//! covers: T4, T5
 #![no_main]
 
 use std::cell::Cell;

@@ -126,7 +126,6 @@ fn may_replace(cluster: &Cluster, id: Id) -> bool {
     voters.all(|voter| voter == id || cluster[voter].disk.hard_state().is_voter)
 }
 
-/// covers: K1, L4, M1, N2
 #[test]
 fn clusters_survive_accidents_that_meet() {
     let _counts = Counts::of("accidents");

@@ -33,7 +33,6 @@ fn replicate_to_full_store(cluster: &mut Cluster, free: u64) -> [u64; 3] {
 
 /// Half of a ring buffer of 512 bytes is for commands that are not durable. Another record after
 /// them does not make space for more.
-/// covers: P10, P12
 #[test]
 fn other_records_do_not_make_space_for_commands() {
     let mut cluster = alone((64, 16));
@@ -46,7 +45,6 @@ fn other_records_do_not_make_space_for_commands() {
 }
 
 /// A quarter of the slots stays free even if the entries are small.
-/// covers: P10
 #[test]
 fn commands_leave_a_quarter_of_the_slots_free() {
     let mut cluster = alone((256, 64));
@@ -57,7 +55,6 @@ fn commands_leave_a_quarter_of_the_slots_free() {
 }
 
 /// A write can use more of the store than its records need, and other data can fill the store, too.
-/// covers: P10, P12
 #[test]
 fn commands_are_refused_when_the_store_has_little_space() {
     let mut cluster = alone((1024, 256));
@@ -70,7 +67,6 @@ fn commands_are_refused_when_the_store_has_little_space() {
 }
 
 /// A follower with a full store accepts no commands, and accepts all of them when there is space.
-/// covers: P11, P12
 #[test]
 fn a_follower_accepts_only_what_its_store_can_hold() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -83,7 +79,6 @@ fn a_follower_accepts_only_what_its_store_can_hold() {
 }
 
 /// Records that are accepted but not written yet use the space of the store, too.
-/// covers: P11, P12
 #[test]
 fn accepted_records_count_as_used_space() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -93,7 +88,6 @@ fn accepted_records_count_as_used_space() {
 }
 
 /// Replaced entries stay in the store, so the entry that replaces them needs new space.
-/// covers: P11, P12
 #[test]
 fn a_tail_is_not_replaced_while_the_store_is_full() {
     let mut cluster = Cluster::scripted("cluster 1..3; log 3: 1 1 1; log 1: term 1; start; elect 1 with 2");
@@ -108,7 +102,6 @@ fn a_tail_is_not_replaced_while_the_store_is_full() {
 
 /// The follower has space for a no-op, and the next entry, which is only in the leader's store, is
 /// larger.
-/// covers: P11, L14
 #[test]
 fn the_leader_pauses_while_an_entry_of_its_store_does_not_fit_the_follower() {
     let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..THREE });
@@ -120,7 +113,6 @@ fn the_leader_pauses_while_an_entry_of_its_store_does_not_fit_the_follower() {
 }
 
 /// A larger batch would wait for ever, even with a snapshot after each entry.
-/// covers: C4
 #[test]
 fn a_batch_must_fit_half_of_the_store_of_the_slots_and_of_the_ring() {
     let mut cluster = alone((1024, 256));
@@ -136,7 +128,6 @@ fn a_batch_must_fit_half_of_the_store_of_the_slots_and_of_the_ring() {
     }
 }
 
-/// covers: C4
 #[test]
 fn commands_that_are_proposed_together_must_fit_half_of_the_ring_and_of_its_slots() {
     for (ring, command, most) in [((64, 16), &[7; 48][..], 4), ((64, 8), &[], 4)] {

@@ -17,7 +17,6 @@ pub(crate) fn candidacy(term: u32, entries: u32) -> VoteRequest {
 
 /// Scenario 23. Nodes with equal seeds have clocks that tick together and rarely. Catches: all
 /// election timeouts fire at the same tick, again and again, and no node is elected.
-/// covers: E1, E6
 #[test]
 fn nodes_with_coarse_equal_clocks_elect_a_leader() {
     for (millis, seed) in (0..short_or_full(50, 200)).flat_map(|seed| [100, 333, 500].map(|millis| (millis, seed))) {
@@ -29,7 +28,6 @@ fn nodes_with_coarse_equal_clocks_elect_a_leader() {
     }
 }
 
-/// covers: E1, F3
 #[test]
 fn election_timeouts_differ_between_nodes_and_stay_in_range() {
     let mut cluster = Cluster::started(Settings::of(5, 0));
@@ -47,7 +45,6 @@ fn election_timeouts_differ_between_nodes_and_stay_in_range() {
 ///
 /// Bug: after it had stepped down, it asked for pre-votes for ever. The others gave way to it each
 /// time, because it has the lowest id.
-/// covers: E1
 #[test]
 fn a_node_whose_receiver_has_failed_does_not_prevent_elections() {
     for (nodes, deaf) in [3, 5].into_iter().flat_map(|nodes| (0..nodes as Id).map(move |deaf| (nodes, deaf))) {
@@ -60,7 +57,6 @@ fn a_node_whose_receiver_has_failed_does_not_prevent_elections() {
 /// Scenario 27. Nodes 0 and 1 are elected in turn by the vote of node 2, and no append ever
 /// arrives. Catches: each election writes a vote and a no-op, until a ring buffer full of
 /// uncommitted entries accepts no more records.
-/// covers: P12, R6
 #[test]
 fn a_full_ring_allows_hundreds_of_elections_without_a_commit() {
     let mut cluster = Cluster::started(Settings { ring: (16, 8), frame: 128, ..THREE });
@@ -79,7 +75,6 @@ fn a_full_ring_allows_hundreds_of_elections_without_a_commit() {
 }
 
 /// The store must have space for four votes that are reserved, for the node's own, and for a no-op.
-/// covers: P12
 #[test]
 fn a_node_with_a_full_store_does_not_campaign() {
     for (records, role) in [(5, Role::Follower), (6, Role::PreCandidate)] {
@@ -90,7 +85,6 @@ fn a_node_with_a_full_store_does_not_campaign() {
     }
 }
 
-/// covers: E7
 #[test]
 fn an_election_in_the_last_term_is_refused_and_counted() {
     let cluster = Cluster::scripted(&format!("cluster 1..3; log 1: 1, term {}; start; timeout 1", u32::MAX));
@@ -100,7 +94,6 @@ fn an_election_in_the_last_term_is_refused_and_counted() {
 
 /// Everything that decides the future of a node is part of its state. A search through all possible
 /// schedules relies on this.
-/// covers: F3
 #[test]
 fn equal_inputs_give_equal_states_and_different_ones_do_not() {
     let play = |millis| {
@@ -111,7 +104,6 @@ fn equal_inputs_give_equal_states_and_different_ones_do_not() {
     assert_eq!(HashSet::from([500, 501, 700].map(play)).len(), 2, "nothing happens between 500 and 501 ms");
 }
 
-/// covers: E1
 #[test]
 fn a_node_that_hears_its_leader_ignores_other_candidates() {
     for (from, silence, term) in [(2, 999, 1), (2, 1000, 2), (0, 0, 2)] {
@@ -122,7 +114,6 @@ fn a_node_that_hears_its_leader_ignores_other_candidates() {
     }
 }
 
-/// covers: P9, E2
 #[test]
 fn a_refusal_replaces_a_vote_that_was_not_sent_yet() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -133,7 +124,6 @@ fn a_refusal_replaces_a_vote_that_was_not_sent_yet() {
     assert_eq!((cluster.count("vote-granted"), cluster.count("vote-refused")), (0, 1));
 }
 
-/// covers: R7
 #[test]
 fn a_node_that_has_halted_sends_no_vote() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -143,7 +133,6 @@ fn a_node_that_has_halted_sends_no_vote() {
     assert_eq!(cluster.sent, []);
 }
 
-/// covers: E9
 #[test]
 fn a_vote_counts_once() {
     use Role::{Candidate, Leader, PreCandidate};
@@ -156,7 +145,6 @@ fn a_vote_counts_once() {
     }
 }
 
-/// covers: E3
 #[test]
 fn a_single_node_leads_when_its_own_vote_is_durable() {
     let mut cluster = Cluster::scripted("cluster 1..1; start; hold disk 1; timeout 1");
@@ -165,7 +153,6 @@ fn a_single_node_leads_when_its_own_vote_is_durable() {
     assert!(cluster[1].is_leader());
 }
 
-/// covers: E1
 #[test]
 fn one_node_gets_the_pre_vote_in_each_heartbeat_interval() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -177,7 +164,6 @@ fn one_node_gets_the_pre_vote_in_each_heartbeat_interval() {
 }
 
 /// Until the term is written, the node could not become a candidate.
-/// covers: E2
 #[test]
 fn the_later_term_of_a_response_is_written_at_once() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -205,7 +191,6 @@ fn failover(timed: &mut TimedCluster) -> Duration {
 }
 
 /// Catches: split votes, which made one failover in a hundred take several election timeouts.
-/// covers: K2
 #[test]
 fn failover_never_takes_longer_than_the_bound() {
     let _counts = Counts::of("failovers");
@@ -228,7 +213,6 @@ fn failover_never_takes_longer_than_the_bound() {
 }
 
 /// Both survivors know at once that the leader has failed.
-/// covers: K2
 #[test]
 fn a_hint_saves_the_election_timeout() {
     for seed in 0..20 {

@@ -48,14 +48,12 @@ fn search(bounds: Bounds, is_bad: fn(&mut Explorer, &ClusterState) -> bool) {
     assert!(coverage.states > 10_000);
 }
 
-/// covers: L2, L3, L5
 #[test]
 fn elections_and_replication_are_safe_in_all_schedules() {
     explore(Bounds { has_leader: false, ..TWO_TERMS });
     explore(Bounds { delays: 1, ..COMMAND });
 }
 
-/// covers: E2, E3, L4, N2
 #[test]
 fn power_cuts_and_replaced_nodes_are_safe_in_all_schedules() {
     explore(Bounds { crashes: 1, ..COMMAND });
@@ -64,13 +62,11 @@ fn power_cuts_and_replaced_nodes_are_safe_in_all_schedules() {
     explore(Bounds { last_term: 2, commands: 1, crashes: 1, ..REPLACED });
 }
 
-/// covers: M1
 #[test]
 fn a_membership_change_is_safe_in_all_schedules() {
     explore(Bounds { voters: 2, spares: 1, changes: 1, ..TWO_TERMS });
 }
 
-/// covers: M1, L4, N2
 #[test]
 fn a_pair_with_a_witness_is_safe_in_all_schedules() {
     explore(Bounds { last_term: 4, commands: 2, ..PAIR });
@@ -81,7 +77,6 @@ fn a_pair_with_a_witness_is_safe_in_all_schedules() {
 
 /// The replaced node may be the witness. After any faults, some node can lead as soon as all nodes
 /// run, unless a majority lost its logs.
-/// covers: M1, N2
 #[test]
 fn a_pair_with_a_witness_and_a_replaced_node_is_safe_and_never_stops_for_good() {
     search(Bounds { replacements: 1, ..PAIR }, Explorer::is_dead_end);
@@ -179,7 +174,6 @@ fn planted_faults_of_the_witness_are_found() {
 }
 
 /// The witness is one of the first voters, or becomes one.
-/// covers: E2, L4, L5, N2, M1
 #[test]
 fn random_schedules_of_five_nodes_are_safe() {
     let wide = Bounds { last_term: 8, commands: 4, delays: 2, changes: 2, ..EVERYTHING };

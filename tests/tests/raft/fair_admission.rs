@@ -58,7 +58,6 @@ fn notifications(cluster: &mut Cluster, script: &str) -> u32 {
 
 /// Catches: a forwarded batch is notified that there is space, finds the log full again, and waits
 /// forever.
-/// covers: P10, C4
 #[test]
 fn a_forwarded_batch_gets_the_next_free_space() {
     let mut cluster = forwarding(3);
@@ -77,7 +76,6 @@ fn a_forwarded_batch_gets_the_next_free_space() {
 
 /// The buffers of all forwarders are always full, with batches of different sizes, and local
 /// clients take all the space that they get. Every node makes progress.
-/// covers: P10
 #[test]
 fn waiting_peers_and_local_clients_share_the_log_fairly() {
     let batches = [(1, 1), (2, 5), (3, 2), (4, 4)];
@@ -99,7 +97,6 @@ fn waiting_peers_and_local_clients_share_the_log_fairly() {
     }
 }
 
-/// covers: P10
 #[test]
 fn space_for_a_silent_peer_is_reserved_for_three_ticks() {
     let mut cluster = with_waiting_batch("");
@@ -125,7 +122,6 @@ fn space_for_a_silent_peer_is_reserved_for_three_ticks() {
     assert_eq!(accepted(&cluster, 1), 4);
 }
 
-/// covers: P10
 #[test]
 fn space_is_not_reserved_for_long_if_it_never_suffices() {
     let mut cluster = forwarding(3);
@@ -140,7 +136,6 @@ fn space_is_not_reserved_for_long_if_it_never_suffices() {
     assert_eq!(accepted(&cluster, 1), 5);
 }
 
-/// covers: P10
 #[test]
 fn space_is_reserved_while_more_becomes_free() {
     let mut cluster = with_waiting_batch("hold disk 0");
@@ -152,7 +147,6 @@ fn space_is_reserved_while_more_becomes_free() {
     assert_eq!(accepted(&cluster, 1), 4);
 }
 
-/// covers: P10, C4
 #[test]
 fn a_reservation_ends_with_the_forwarder_or_the_leader() {
     let [mut reopened, mut deposed] = ["", ""].map(with_waiting_batch);

@@ -131,7 +131,6 @@ fn receive(cluster: &mut Cluster, bytes: &[u8]) -> Result<Status, String> {
 
 /// Each field of each kind gets each value, while the other fields are plausible. Both peers send
 /// the frames, in the node's own term and in others.
-/// covers: T5, L15, R12
 #[test]
 fn forged_values_in_any_field_cause_no_panic_and_undo_nothing() {
     let _counts = Counts::of("forged-values");
@@ -169,7 +168,6 @@ fn forged_values_in_any_field_cause_no_panic_and_undo_nothing() {
     }
 }
 
-/// covers: T5, R7
 #[test]
 fn random_messages_cause_no_panic_and_undo_nothing() {
     let _counts = Counts::of("random-messages");
@@ -209,7 +207,6 @@ fn random_messages_cause_no_panic_and_undo_nothing() {
     }
 }
 
-/// covers: T5, N8
 #[test]
 fn a_frame_that_breaks_one_rule_is_counted_and_ignored() {
     let assert_ignored = |role, frame: &[u8], counter: &str| {
@@ -242,7 +239,6 @@ fn a_frame_that_breaks_one_rule_is_counted_and_ignored() {
 
 /// Forged snapshots end around the highest allowed index. The node refuses those beyond it, and can
 /// append entries after the others.
-/// covers: T5, L15
 #[test]
 fn a_snapshot_beyond_the_highest_index_is_refused() {
     const CEILING: u64 = LogIndex::CEILING.0;
@@ -260,7 +256,6 @@ fn a_snapshot_beyond_the_highest_index_is_refused() {
 
 /// Catches: one frame with the highest term prevents all further elections, or one with a high
 /// pipeline number makes a follower ignore its leader.
-/// covers: T5, E7
 #[test]
 fn one_forged_frame_cannot_stop_a_cluster() {
     for (kind, term) in [(0, u32::MAX), (1, u32::MAX), (3, u32::MAX), (4, u32::MAX), (APPEND, u32::MAX), (APPEND, 1)] {

@@ -61,7 +61,6 @@ pub(crate) fn assert_stale(cluster: &mut Cluster, id: Id, frame: &[u8]) {
     assert_eq!(cluster[id].raft().refusals().stale_response, before + 1);
 }
 
-/// covers: C1, C2, C10
 #[test]
 fn forwarded_commands_are_in_every_log_in_order() {
     let mut cluster = forwarding(THREE);
@@ -74,7 +73,6 @@ fn forwarded_commands_are_in_every_log_in_order() {
 }
 
 /// Catches: a deposed leader opens a forwarder, and the commands are lost.
-/// covers: C1, C3
 #[test]
 fn a_forwarder_opens_when_a_quorum_has_confirmed_the_leader() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -84,7 +82,6 @@ fn a_forwarder_opens_when_a_quorum_has_confirmed_the_leader() {
     assert_eq!(forwarder(&cluster).state, Open);
 }
 
-/// covers: C3
 #[test]
 fn opening_a_forwarder_reports_why_it_fails() {
     assert_eq!(Cluster::started(THREE).call(1, Raft::open_forwarder), Err(Refused::NoLeader));
@@ -103,7 +100,6 @@ fn opening_a_forwarder_reports_why_it_fails() {
 
 /// One of the three nodes has no capabilities: the leader, the follower, or the third node, which
 /// would have to read the entries.
-/// covers: C3, C9
 #[test]
 fn forwarding_needs_the_capability_on_all_nodes() {
     for incapable in 0..3 {
@@ -128,7 +124,6 @@ fn forwarding_needs_the_capability_on_all_nodes() {
     }
 }
 
-/// covers: C9
 #[test]
 fn a_new_leader_asks_for_capabilities_before_it_accepts_client_requests() {
     for (incapable, result) in [(&[][..], Ok(2)), (&[2], Err(Refused::Unsupported))] {
@@ -139,7 +134,6 @@ fn a_new_leader_asks_for_capabilities_before_it_accepts_client_requests() {
     }
 }
 
-/// covers: C1, C4
 #[test]
 fn repeated_reordered_and_lost_frames_leave_no_gap_and_no_duplicate() {
     let mut cluster = forwarding(THREE);
@@ -163,7 +157,6 @@ fn repeated_reordered_and_lost_frames_leave_no_gap_and_no_duplicate() {
 }
 
 /// The link loses all frames with more than two of the commands.
-/// covers: T8
 #[test]
 fn forwarded_frames_get_shorter_until_they_arrive() {
     let mut cluster = forwarding(THREE);
@@ -173,7 +166,6 @@ fn forwarded_frames_get_shorter_until_they_arrive() {
 }
 
 /// Catches: each read postpones the deadline at which the follower would repeat a lost frame.
-/// covers: C1, C12
 #[test]
 fn a_lost_frame_is_repeated_while_reads_follow_each_other() {
     let mut cluster = forwarding(THREE);
@@ -183,7 +175,6 @@ fn a_lost_frame_is_repeated_while_reads_follow_each_other() {
     assert_eq!((cluster.clients.completed, forwarded(&cluster, 0)), (30, 1));
 }
 
-/// covers: C1, R15
 #[test]
 fn late_frames_of_an_earlier_forwarder_are_ignored() {
     for restarts in [false, true] {
@@ -208,7 +199,6 @@ fn late_frames_of_an_earlier_forwarder_are_ignored() {
 
 /// A response to an earlier forwarder has no effect, nor has a response that acknowledges more than
 /// was sent.
-/// covers: C1, R12
 #[test]
 fn responses_to_an_earlier_forwarder_are_ignored() {
     let mut cluster = forwarding(THREE);
@@ -230,7 +220,6 @@ fn responses_to_an_earlier_forwarder_are_ignored() {
 
 /// A command of a stream must name the client and the number of its place. A command of a session
 /// may name any client.
-/// covers: C4, C10
 #[test]
 fn commands_with_a_wrong_client_or_number_are_refused() {
     let mut cluster = forwarding(THREE);
@@ -249,7 +238,6 @@ fn commands_with_a_wrong_client_or_number_are_refused() {
 }
 
 /// Batches wait as a whole, even if there is space for a part of one.
-/// covers: C4
 #[test]
 fn a_full_leader_tells_the_follower_when_to_continue() {
     let resumes = |cluster: &Cluster| cluster.sent.iter().any(|frame| frame.to_string().contains("Resume"));
@@ -269,7 +257,6 @@ fn a_full_leader_tells_the_follower_when_to_continue() {
 }
 
 /// The follower repeats its commands by itself, before the leader can tell it to continue.
-/// covers: C4
 #[test]
 fn the_request_to_continue_does_not_hide_a_rejection() {
     let mut cluster = forwarding(SMALL);
@@ -285,7 +272,6 @@ fn the_request_to_continue_does_not_hide_a_rejection() {
     assert_eq!(forwarder(&cluster).state, Closed(CloseReason::Rejected(Rejection(7))));
 }
 
-/// covers: C4, C15
 #[test]
 fn a_frame_ends_with_a_whole_batch_and_half_a_batch_is_not_stored() {
     let mut cluster = forwarding(Settings { frame: 160, ..THREE });
@@ -297,7 +283,6 @@ fn a_frame_ends_with_a_whole_batch_and_half_a_batch_is_not_stored() {
     assert_eq!(forwarded(&cluster, 0), 6);
 }
 
-/// covers: C4, L10
 #[test]
 fn a_batch_that_can_never_fit_is_refused_at_once() {
     // The batch is larger than a frame, or a command is larger than any record.
@@ -315,7 +300,6 @@ fn a_batch_that_can_never_fit_is_refused_at_once() {
     assert_eq!(propose_batch(&mut cluster, 0, &batch), Err(Refused::TooLarge { limit: 96 }));
 }
 
-/// covers: C4
 #[test]
 fn a_batch_may_fill_the_buffer_of_the_forwarder() {
     let limit = 2 * Item::size(RequestId::SIZE, 8);
@@ -327,7 +311,6 @@ fn a_batch_may_fill_the_buffer_of_the_forwarder() {
     assert_eq!(cluster.forward(1, &[&[1; 8], &[2; 8]]), Ok(0));
 }
 
-/// covers: C1
 #[test]
 fn commands_that_were_accepted_meanwhile_are_not_repeated() {
     let mut cluster = forwarding(THREE);
@@ -337,7 +320,6 @@ fn commands_that_were_accepted_meanwhile_are_not_repeated() {
 }
 
 /// In the entry that opens a session, this field says how many sessions each node keeps.
-/// covers: C9
 #[test]
 fn only_the_request_that_opens_a_session_is_limited_to_the_capacity() {
     let mut cluster = forwarding(THREE);
@@ -349,7 +331,6 @@ fn only_the_request_that_opens_a_session_is_limited_to_the_capacity() {
     }
 }
 
-/// covers: C8
 #[test]
 fn an_empty_batch_does_nothing() {
     let mut cluster = forwarding(THREE);
@@ -361,7 +342,6 @@ fn an_empty_batch_does_nothing() {
 /// Scenario 49. The leader appends the commands before a rejected one. It appends neither the
 /// rejected command nor any command after it, in the same batch or in later ones, even if frames
 /// are repeated.
-/// covers: C4
 #[test]
 fn nothing_after_a_rejected_command_is_appended() {
     let mut cluster = forwarding(CHECKING);
@@ -382,7 +362,6 @@ fn nothing_after_a_rejected_command_is_appended() {
     assert_eq!((forwarded_to_all(&cluster), cluster[0].status().last.0), ([3; 3], 4));
 }
 
-/// covers: C5
 #[test]
 fn a_closed_forwarder_keeps_its_reason_until_the_leader_is_lost() {
     let mut cluster = forwarding(THREE);
@@ -401,7 +380,6 @@ fn a_closed_forwarder_keeps_its_reason_until_the_leader_is_lost() {
 }
 
 /// Scenario 48. The committed commands are the first ones that were sent.
-/// covers: C1
 #[test]
 fn a_leader_change_closes_the_forwarder_and_keeps_the_first_commands() {
     for delivered in 0..4 {
@@ -421,7 +399,6 @@ fn a_leader_change_closes_the_forwarder_and_keeps_the_first_commands() {
     }
 }
 
-/// covers: C3
 #[test]
 fn without_pipelining_one_batch_is_in_flight() {
     let mut cluster = forwarding(Settings { pipelines_forwarding: false, ..THREE });
@@ -433,7 +410,6 @@ fn without_pipelining_one_batch_is_in_flight() {
     assert_eq!((forwarded(&cluster, 0), forwarder(&cluster).pipelines), (3, false));
 }
 
-/// covers: C10, R15
 #[test]
 fn all_clients_of_a_node_have_different_ids() {
     let (mut cluster, mut seen) = (Cluster::with_leader(THREE), BTreeSet::new());
@@ -445,7 +421,6 @@ fn all_clients_of_a_node_have_different_ids() {
     assert_eq!(BTreeSet::from_iter(seen.iter().map(|client| client.incarnation())).len(), 5);
 }
 
-/// covers: C10
 #[test]
 fn a_node_takes_a_new_incarnation_when_its_client_ids_are_used_up() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -458,7 +433,6 @@ fn a_node_takes_a_new_incarnation_when_its_client_ids_are_used_up() {
 
 /// If an incarnation is not durable, no message contains it, so the next incarnation may have the
 /// same number.
-/// covers: R15
 #[test]
 fn no_message_contains_an_incarnation_that_is_not_durable() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -471,7 +445,6 @@ fn no_message_contains_an_incarnation_that_is_not_durable() {
 
 /// The next number of the forwarder is 0. The frames begin two numbers before it, far ahead, as far
 /// behind as possible, and before it again.
-/// covers: L15
 #[test]
 fn command_numbers_are_compared_across_the_wrap() {
     let mut cluster = forwarding(THREE);

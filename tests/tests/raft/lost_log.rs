@@ -19,7 +19,6 @@ fn campaign(cluster: &mut Cluster) -> Vec<u8> {
 
 /// Node 1 asks node 2 for its vote in term 2, and loses its log with entry 2. It recovers, and is a
 /// candidate of term 2 again. Entry 2 is committed, and then node 2 receives the first request.
-/// covers: N2, L4
 #[test]
 fn a_vote_for_a_lost_log_does_not_count() {
     assert_finds(Planted::CountForgottenVote, "leader completeness", |planted| {
@@ -42,7 +41,6 @@ fn a_vote_for_a_lost_log_does_not_count() {
 }
 
 /// Two nodes with the id 1 and equal logs are candidates of one term. The other one asks first.
-/// covers: N5
 #[test]
 fn two_nodes_with_one_id_do_not_share_a_vote() {
     for other_instance in [0, 0x80] {
@@ -58,7 +56,6 @@ fn two_nodes_with_one_id_do_not_share_a_vote() {
 
 /// The board of node 2 is replaced twice. In between, it commits an entry that node 1 lacks. Then
 /// the leader is cut off, and the second new board receives the responses to the first one.
-/// covers: N2, L4
 #[test]
 fn responses_for_an_earlier_board_do_not_count() {
     assert_finds(Planted::RecoverByOldResponses, "leader completeness", |planted| {
@@ -76,7 +73,6 @@ fn responses_for_an_earlier_board_do_not_count() {
 
 /// Both boards of a pair are replaced by blank ones. One of these has heard of the log of the other
 /// old board, so they found no new cluster beside it. Then that board comes back.
-/// covers: N2
 #[test]
 fn no_new_cluster_is_founded_beside_a_log() {
     assert_finds(Planted::FoundBesideLog, "entry 2 is committed, but nodes 1 lack it", |planted| {
@@ -95,7 +91,6 @@ fn no_new_cluster_is_founded_beside_a_log() {
 /// gets one of these appends. If the first one takes the entry of term 2, it leads term 4 and
 /// commits this entry. If the second one takes the entry of term 3, its log seems to be newer than
 /// that of node 0, which ends with the committed entry.
-/// covers: N2, L4
 #[test]
 fn a_blank_node_of_a_pair_takes_no_late_entries() {
     assert_finds(Planted::TakeEntriesEarly, "entry 2 is committed, but nodes 1 lack it", |planted| {
@@ -126,7 +121,6 @@ fn a_blank_node_of_a_pair_takes_no_late_entries() {
 /// A cluster grows from node 0 to three nodes. Node 0 loses power before it has written a command
 /// that both new nodes have. Then the board of node 1 is replaced, and node 2 answers it before its
 /// links fail.
-/// covers: M1, N2
 #[test]
 fn a_change_of_voters_ends_when_all_entries_are_committed() {
     assert_finds(Planted::EndChangeEarly, "leader completeness", |planted| {
@@ -150,7 +144,6 @@ fn a_change_of_voters_ends_when_all_entries_are_committed() {
 
 /// Bug: a node told of its recovery before the record of it was durable. If the next board was
 /// replaced then, two nodes were recovering after a power cut.
-/// covers: N2
 #[test]
 fn a_node_has_recovered_when_the_record_of_it_is_durable() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -168,7 +161,6 @@ fn a_node_has_recovered_when_the_record_of_it_is_durable() {
 }
 
 /// A node with a log would take such a jump of the term for a forgery.
-/// covers: N2, E7
 #[test]
 fn a_blank_node_enters_any_term() {
     let logs = "log 1: 1, term 4000000000; log 2: 1, term 4000000000";
@@ -200,7 +192,6 @@ fn a_node_that_was_taken_back_or_updated_is_elected() {
     }
 }
 
-/// covers: N2, L4
 #[test]
 fn boards_are_replaced_while_a_cluster_is_taken_back_and_updated() {
     let run_with_commands = |cluster: &mut Cluster, times| {
@@ -229,7 +220,6 @@ fn boards_are_replaced_while_a_cluster_is_taken_back_and_updated() {
 /// Entry 3 is only on node 2: nodes 0 and 1 lose it. Node 1 has acknowledged it, and gets a new
 /// board. Node 2 responds to the new board before it has the entry, which is then committed with
 /// the old acknowledgement. Node 0 leads, and loses power before the entry is durable there.
-/// covers: N2, L4
 #[test]
 fn a_new_board_loses_no_entry_unless_it_has_the_released_firmware() {
     let play = |released| {

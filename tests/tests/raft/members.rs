@@ -29,7 +29,6 @@ pub(crate) fn members_of(cluster: &Cluster, id: Id) -> Members {
     cluster[id].status().members
 }
 
-/// covers: M1
 #[test]
 fn a_cluster_grows_from_one_node_to_five_and_shrinks_again() {
     let mut cluster = played(1, 4, "");
@@ -42,7 +41,6 @@ fn a_cluster_grows_from_one_node_to_five_and_shrinks_again() {
 
 /// The leader stops after each frame of a change. The members are then the old or the new ones, and
 /// the same request completes the change.
-/// covers: M2, M3
 #[test]
 fn a_change_that_is_interrupted_at_any_step_ends_in_one_of_the_two_configurations() {
     let _counts = Counts::of("interrupted-changes");
@@ -66,7 +64,6 @@ fn a_change_that_is_interrupted_at_any_step_ends_in_one_of_the_two_configuration
 }
 
 /// The new voters and the old ones have no node in common.
-/// covers: M1
 #[test]
 fn neither_half_of_a_joint_configuration_decides_alone() {
     for (first, others) in [(0, "3 4 5"), (3, "0 1 2")] {
@@ -82,7 +79,6 @@ fn neither_half_of_a_joint_configuration_decides_alone() {
     }
 }
 
-/// covers: M2
 #[test]
 fn a_joint_configuration_that_is_replaced_is_no_longer_in_force() {
     let mut cluster = joint("0>*");
@@ -92,7 +88,6 @@ fn a_joint_configuration_that_is_replaced_is_no_longer_in_force() {
     assert_eq!(members_of(&cluster, 0), members(&[0, 1, 2], &[3]));
 }
 
-/// covers: M3
 #[test]
 fn the_next_change_waits_until_the_last_one_is_committed() {
     let mut cluster = played(3, 2, "ask-for 0 1 2 learners 3");
@@ -108,13 +103,11 @@ fn the_next_change_waits_until_the_last_one_is_committed() {
     assert!([first, second].iter().all(|&members| cluster.events.contains(&Event::MembersChanged { members })));
 }
 
-/// covers: M3, M5
 #[test]
 fn other_voters_are_refused_during_a_joint_configuration() {
     assert_eq!(joint("0>*").ask_for(members(&[0, 1, 2], &[])), Err(MembersError::InProgress));
 }
 
-/// covers: M3
 #[test]
 fn the_next_leader_completes_a_change_also_after_a_restart_of_all_nodes() {
     for failure in ["crash 0 keeping 99", "crash keeping 99; start"] {
@@ -125,7 +118,6 @@ fn the_next_leader_completes_a_change_also_after_a_restart_of_all_nodes() {
     }
 }
 
-/// covers: M4
 #[test]
 fn a_leader_that_is_removed_hands_over_at_once() {
     let mut cluster = played(3, 0, "run 500; ask-for 1 2; settle");
@@ -137,7 +129,6 @@ fn a_leader_that_is_removed_hands_over_at_once() {
     assert_eq!(cluster.count("request-pre-vote"), 0);
 }
 
-/// covers: M4, R14
 #[test]
 fn a_removed_node_that_does_not_know_it_cannot_disturb_the_others() {
     let mut cluster = played(3, 1, "run 500; cut 2; change-to 0 1 3; work; run 10000; heal; run 30000");
@@ -147,7 +138,6 @@ fn a_removed_node_that_does_not_know_it_cannot_disturb_the_others() {
     assert_ne!(cluster.leader(), Some(2));
 }
 
-/// covers: M4
 #[test]
 fn a_removed_node_gets_entries_until_it_knows_of_its_removal() {
     let mut cluster = played(3, 0, "ask-for 0 1; run 500 losing *>2");
@@ -160,7 +150,6 @@ fn a_removed_node_gets_entries_until_it_knows_of_its_removal() {
 }
 
 /// A request to take over arrives late, when its receiver is a learner or was removed.
-/// covers: M4, R14
 #[test]
 fn only_a_voter_follows_a_request_to_take_over() {
     for (target, term) in [(members(&[0, 1, 2], &[]), 2), (members(&[0, 1], &[2]), 1), (members(&[0, 1], &[]), 1)] {
@@ -172,7 +161,6 @@ fn only_a_voter_follows_a_request_to_take_over() {
     }
 }
 
-/// covers: M5
 #[test]
 fn bad_changes_are_refused_before_anything_is_stored() {
     let mut cluster = played(3, 1, "run 500; crash 2; run 3000");
@@ -185,7 +173,6 @@ fn bad_changes_are_refused_before_anything_is_stored() {
     assert_eq!(cluster[0].status().last.0, 1);
 }
 
-/// covers: M5
 #[test]
 fn a_voter_that_never_comes_does_not_stop_the_cluster() {
     let mut cluster = played(3, 1, "run 500; crash 3; ask-for 0 1 3; run 20000; work");
@@ -194,7 +181,6 @@ fn a_voter_that_never_comes_does_not_stop_the_cluster() {
 }
 
 /// The learner had all entries, but has failed like one of the other new voters.
-/// covers: M5
 #[test]
 fn voters_are_not_exchanged_for_a_majority_that_is_silent() {
     let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 500; ask-for 0 1 2 learners 3; settle");
@@ -202,7 +188,6 @@ fn voters_are_not_exchanged_for_a_majority_that_is_silent() {
     assert_eq!(members_of(&cluster, 0), members(&[0, 1, 2], &[3]));
 }
 
-/// covers: M5, C9
 #[test]
 fn a_node_that_cannot_follow_changes_becomes_no_voter() {
     let mut cluster = Cluster::with_leader(Settings { without_capabilities: set(&[3]), ..Settings::of(3, 1) });
@@ -213,7 +198,6 @@ fn a_node_that_cannot_follow_changes_becomes_no_voter() {
 
 /// The board of a removed node is replaced by a blank one, which becomes a member again. It must
 /// not act on the old configurations that it receives.
-/// covers: M1, N2
 #[test]
 fn the_id_of_a_removed_node_can_be_used_again() {
     for is_blank in [false, true] {
@@ -230,7 +214,6 @@ fn the_id_of_a_removed_node_can_be_used_again() {
 
 /// The first voter of a cluster is replaced after others took its place. Its configuration names it
 /// as the only voter, but it must not begin a second cluster.
-/// covers: N4
 #[test]
 fn a_first_voter_that_was_removed_and_replaced_begins_no_second_cluster() {
     let mut cluster = played(1, 3, "change-to 1 2 3; cut *; replace 0; run 20000");
@@ -239,7 +222,6 @@ fn a_first_voter_that_was_removed_and_replaced_begins_no_second_cluster() {
     assert_eq!(members_of(&cluster, 0), members(&[0], &[]));
 }
 
-/// covers: M1, S6
 #[test]
 fn a_snapshot_carries_the_members_as_of_its_last_entry() {
     let mut cluster = joint("1");
@@ -251,7 +233,6 @@ fn a_snapshot_carries_the_members_as_of_its_last_entry() {
     assert_eq!([0, 1].map(|id| members_of(&cluster, id)), [snapshot.members; 2]);
 }
 
-/// covers: M1
 #[test]
 fn a_promoted_learner_is_a_voter_after_a_restart() {
     let mut cluster = played(1, 1, "change-to 0 1");
@@ -262,7 +243,6 @@ fn a_promoted_learner_is_a_voter_after_a_restart() {
     }
 }
 
-/// covers: M1, E10
 #[test]
 fn leadership_can_be_transferred_during_a_change() {
     let mut cluster = joint("");
@@ -272,7 +252,6 @@ fn leadership_can_be_transferred_during_a_change() {
     assert_eq!(members_of(&cluster, successor), members(&[0, 1, 3], &[]));
 }
 
-/// covers: M1, S6
 #[test]
 fn a_snapshot_does_not_hide_a_newer_configuration_of_the_log() {
     let (mut cluster, all) =
@@ -285,7 +264,6 @@ fn a_snapshot_does_not_hide_a_newer_configuration_of_the_log() {
 }
 
 /// Clients have filled the ring buffers. The entries of a change still fit.
-/// covers: M1, P4
 #[test]
 fn a_full_log_takes_the_entries_of_a_change() {
     let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..Settings::of(3, 1) });

@@ -7,7 +7,6 @@ use crate::members::{members_of, played};
 
 /// The leader sends the final configuration and loses power before it is durable. If only the
 /// removed node had it, neither could be elected.
-/// covers: M4
 #[test]
 fn a_removed_node_does_not_get_the_final_configuration_before_it_is_committed() {
     let mut cluster = played(2, 0, "run 3000; hold disk 0; insist-on 0; flush 0; settle");
@@ -17,7 +16,6 @@ fn a_removed_node_does_not_get_the_final_configuration_before_it_is_committed() 
 
 /// A new voter has more entries than the only old one, which loses power. Both know of the joint
 /// configuration, and neither knows whether it is committed.
-/// covers: M3
 #[test]
 fn a_new_voter_can_lead_with_a_joint_configuration() {
     let mut cluster = played(1, 1, "change-to 0 learners 1; run 3000; hold disk 0; insist-on 1");
@@ -26,7 +24,6 @@ fn a_new_voter_can_lead_with_a_joint_configuration() {
     assert_eq!(cluster.leader(), Some(1));
 }
 
-/// covers: M1, C12
 #[test]
 fn a_read_round_that_waits_for_an_outgoing_voter_ends_with_the_change() {
     let mut cluster = played(2, 0, "run 3000; hold disk 0; insist-on 0; read 0; drop confirm-leadership");
@@ -37,7 +34,6 @@ fn a_read_round_that_waits_for_an_outgoing_voter_ends_with_the_change() {
     assert!(cluster.clients.reads.is_empty());
 }
 
-/// covers: N2
 #[test]
 fn a_recovering_voter_does_not_wait_for_entries_that_only_a_learner_has() {
     let mut cluster = played(2, 1, "change-to 0 1 learners 2; run 3000");
@@ -46,7 +42,6 @@ fn a_recovering_voter_does_not_wait_for_entries_that_only_a_learner_has() {
 }
 
 /// Entries that are not durable can be lost after the response to a recovering node.
-/// covers: N2
 #[test]
 fn a_recovering_voter_does_not_wait_for_entries_that_were_never_durable() {
     let mut cluster = played(2, 0, "run 3000; hold disk 0; crash 1; propose 0 x; replace 1");
@@ -58,7 +53,6 @@ fn a_recovering_voter_does_not_wait_for_entries_that_were_never_durable() {
 
 /// The medium of a removed node was set back to the time when the node was the only voter. A leader
 /// has noticed it, and is now out of reach.
-/// covers: N4
 #[test]
 fn a_former_only_voter_that_recovers_begins_no_second_cluster() {
     let mut cluster = played(1, 2, "run 3000");
@@ -72,7 +66,6 @@ fn a_former_only_voter_that_recovers_begins_no_second_cluster() {
 
 /// The boards of all first voters are replaced after others took their place. One of them receives
 /// the beginning of the log, which names them as voters.
-/// covers: N4
 #[test]
 fn replaced_boards_with_the_beginning_of_the_log_begin_no_second_cluster() {
     let mut cluster = played(3, 1, "run 3000; propose 0 100 bytes 40 times; change-to 3; run 3000");
@@ -87,7 +80,6 @@ fn replaced_boards_with_the_beginning_of_the_log_begin_no_second_cluster() {
 
 /// A read request from before the loss arrives late. Its numbers must not be compared with the
 /// random ones of the recovering learner.
-/// covers: N2
 #[test]
 fn a_learner_recovers_although_its_leader_knows_an_earlier_read() {
     for seed in 0..16 {
@@ -109,7 +101,6 @@ fn a_learner_recovers_although_its_leader_knows_an_earlier_read() {
 
 /// A learner becomes the only voter. Its board is replaced before it has the joint configuration,
 /// and then the old voter loses power. The witness is a spare.
-/// covers: M1, N2
 #[test]
 fn a_witness_that_does_not_vote_has_no_influence_on_recovery() {
     for witness in [None, Some(2)] {
@@ -124,7 +115,6 @@ fn a_witness_that_does_not_vote_has_no_influence_on_recovery() {
 
 /// A single voter gets a second one and a witness, which has never voted. The board of the second
 /// one is replaced before it has the joint configuration.
-/// covers: M1, N2
 #[test]
 fn a_witness_votes_before_it_becomes_a_voter() {
     let mut cluster = Cluster::with_leader(Settings { witness: Some(2), ..Settings::of(1, 2) });
@@ -136,7 +126,6 @@ fn a_witness_votes_before_it_becomes_a_voter() {
 
 /// Two of five voters have lost what they stored, one of them the witness. They would be a majority
 /// of the new voters.
-/// covers: M1, N2
 #[test]
 fn a_blank_witness_votes_before_the_others_are_removed() {
     let mut cluster = Cluster::with_leader(Settings { witness: Some(4), ..Settings::of(5, 0) });
@@ -151,7 +140,6 @@ fn a_blank_witness_votes_before_the_others_are_removed() {
 /// The boards of all nodes are replaced one after the other, and one of them always has the log. A
 /// node without a link to that one hears only of empty logs. If it took the cluster for a new one,
 /// it would found a second one together with the next blank node.
-/// covers: N2
 #[test]
 fn boards_that_are_replaced_one_after_the_other_do_not_found_a_new_cluster() {
     let mut cluster = played(3, 0, "run 3000; change-to 1 learners 0 2; run 3000; propose 1 x; run 3000");
@@ -166,7 +154,6 @@ fn boards_that_are_replaced_one_after_the_other_do_not_found_a_new_cluster() {
 /// Node 0 makes node 1 the only voter, and is cut off before it learns that this is final. Node 1
 /// adds node 2 as a voter, and then the board of node 1 is replaced. If the response of node 0 were
 /// enough, nodes 0 and 1 would elect a leader without the entries of node 2.
-/// covers: N2
 #[test]
 fn a_replaced_voter_that_could_change_the_members_alone_asks_all_nodes() {
     let mut cluster = played(1, 2, "change-to 0 learners 1 2; run 3000; hold disk 1; insist-on 1 learners 2");
@@ -186,7 +173,6 @@ fn a_replaced_voter_that_could_change_the_members_alone_asks_all_nodes() {
 /// Node 0 replaces node 1 by node 3 and loses its links before the others know it. Node 1 can still
 /// win with the joint configuration, and has the vote of node 2, whose board is replaced. If the
 /// responses of nodes 0 and 3 were enough, node 2 would vote a second time in the same term.
-/// covers: N2
 #[test]
 fn a_replaced_voter_asks_the_outgoing_voters_until_the_change_is_complete() {
     let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 3000; hold disk 1 2 3; insist-on 0 2 3");
@@ -212,7 +198,6 @@ fn a_replaced_voter_asks_the_outgoing_voters_until_the_change_is_complete() {
 
 /// After a restart, a voter does not know whether the last change is complete. A replaced voter
 /// must not wait for a node that was removed because it is dead.
-/// covers: N2
 #[test]
 fn a_replaced_voter_does_not_wait_for_a_removed_one_after_a_restart() {
     let cluster = played(3, 0, "run 3000; crash 2; change-to 0 1; run 3000; restart 0; replace 1; run 20000");

@@ -60,7 +60,6 @@ fn wait_for_holder(timed: &mut TimedCluster) -> Id {
     holder.expect("no node becomes the holder")
 }
 
-/// covers: K1
 #[test]
 fn two_nodes_never_hold_the_lease_at_once() {
     let _counts = Counts::of("leases");
@@ -77,7 +76,6 @@ fn two_nodes_never_hold_the_lease_at_once() {
 }
 
 /// A lease that is one tick too long is found, mostly at the election of the next leader.
-/// covers: K1
 #[test]
 #[should_panic(expected = "lease")]
 fn an_overlap_of_one_tick_is_found() {
@@ -97,7 +95,6 @@ fn assert_next_lease_after(end: Instant, cluster: &mut Cluster, others: &[Id]) {
 
 /// Voters 1 and 2 are replaced by nodes 3 and 4, which have granted no lease for a while. Then the
 /// leader is cut off.
-/// covers: K1, M1
 #[test]
 fn new_voters_wait_for_the_end_of_a_lease_that_they_have_not_granted() {
     assert_finds(Planted::ForgetOldLease, "two outputs are on", |planted| {
@@ -115,7 +112,6 @@ fn new_voters_wait_for_the_end_of_a_lease_that_they_have_not_granted() {
 /// One of four nodes leads with the vote of a witness, which confirms its lease, too. It hands over
 /// as soon as two nodes are back. Then these two lose the successor, and elect another leader with
 /// the witness.
-/// covers: K1
 #[test]
 fn a_leader_that_the_witness_elected_waits_for_the_end_of_an_earlier_lease() {
     assert_finds(Planted::ForgetWitnessLease, "two outputs are on", |planted| {
@@ -138,7 +134,6 @@ fn a_leader_that_the_witness_elected_waits_for_the_end_of_an_earlier_lease() {
 
 /// Bug: the leader gave up its lease for the rest of its term, and nobody drove the output any
 /// more.
-/// covers: K1
 #[test]
 fn a_leader_gets_its_lease_back_after_a_failed_transfer() {
     let mut cluster = Cluster::with_leader(Settings { lease_drift: Some(0), ..THREE });

@@ -39,15 +39,12 @@ fn check(reference: Reference, settings: fn(u64) -> Settings) {
     }
 }
 
-/// covers: E1, E2, E3, E4, E5, E9, E10, C1, C4, C10, C12, L2, L3, L4, L5, L6, L8, L15
-/// covers: S1, S2, S3, S5, R1, R2, R4, R8, R10, R11, R12, R15
 #[test]
 fn the_core_agrees_with_the_reference_model() {
     let _counts = Counts::of("traces");
     check(Reference::Model, roomy);
 }
 
-/// covers: C1, C4, C12, P4, P5, P8, P9, P11, L1, L11, L12, S3, S4, R5, R6, R13
 #[test]
 fn full_rings_and_small_limits_are_safe() {
     let _counts = Counts::of("traces-with-full-rings");

@@ -33,7 +33,6 @@ fn elect_one_of(cluster: &mut Cluster, nodes: [u8; 2], mut meanwhile: impl FnMut
 }
 
 /// The first read uses one round, and all others share the next one. A follower asks the leader.
-/// covers: C12
 #[test]
 fn a_thousand_reads_need_two_rounds() {
     for (read, requests) in [("read 0;", 0), ("read 1;", 2)] {
@@ -46,7 +45,6 @@ fn a_thousand_reads_need_two_rounds() {
 
 /// Raft section 8: a new leader knows what its predecessor has committed only after it has
 /// committed an entry of its own term.
-/// covers: C12
 #[test]
 fn a_leader_completes_no_read_before_it_has_committed_an_entry_of_its_term() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -57,7 +55,6 @@ fn a_leader_completes_no_read_before_it_has_committed_an_entry_of_its_term() {
     assert_eq!(reads(&mut cluster, "settle"), (1, 2), "the no-op is committed");
 }
 
-/// covers: C12, R15
 #[test]
 fn responses_to_an_earlier_round_or_incarnation_complete_no_read() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -74,7 +71,6 @@ fn responses_to_an_earlier_round_or_incarnation_complete_no_read() {
 
 /// Catches: late confirmations of an earlier round complete a round that began after the leader was
 /// deposed.
-/// covers: C12, R15
 #[test]
 fn confirmations_of_an_earlier_round_complete_no_later_one() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -90,7 +86,6 @@ fn confirmations_of_an_earlier_round_complete_no_later_one() {
 
 /// The leader does not respond to a late request of an earlier round. Otherwise the follower could
 /// take the response for that of its newest round.
-/// covers: C12, R15
 #[test]
 fn late_requests_of_earlier_rounds_and_incarnations_are_ignored() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -103,7 +98,6 @@ fn late_requests_of_earlier_rounds_and_incarnations_are_ignored() {
     }
 }
 
-/// covers: C12
 #[test]
 fn pending_reads_fail_when_the_leader_is_lost() {
     for id in [0, 1] {
@@ -117,7 +111,6 @@ fn pending_reads_fail_when_the_leader_is_lost() {
     assert_eq!(Cluster::started(THREE).read(0), Err(Refused::NoLeader));
 }
 
-/// covers: C12
 #[test]
 fn pending_reads_fail_when_the_node_halts() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -126,7 +119,6 @@ fn pending_reads_fail_when_the_node_halts() {
     assert_eq!(cluster.read(1), Err(Refused::Halted));
 }
 
-/// covers: C12
 #[test]
 fn a_lease_saves_the_round() {
     let mut cluster = Cluster::with_leader(LEASES);
@@ -137,7 +129,6 @@ fn a_lease_saves_the_round() {
 }
 
 /// Catches: the lease begins when the responses arrive, not when the round begins.
-/// covers: C12
 #[test]
 fn a_lease_begins_with_its_round() {
     let mut cluster = Cluster::with_leader(LEASES);
@@ -148,7 +139,6 @@ fn a_lease_begins_with_its_round() {
 
 /// A follower without leases confirms the leader, but may vote for another node at once. The leader
 /// has no lease then.
-/// covers: C9, C12
 #[test]
 fn a_lease_needs_followers_with_leases() {
     let mut cluster = Cluster::with_leader(Settings { without_leases: set(&[1, 2]), ..LEASES });
@@ -174,7 +164,6 @@ fn is_stale(drift: i64, seed: u64) -> bool {
 
 /// Scenario 51. Leases are safe up to the configured clock drift. Far beyond it, a stale read is
 /// possible, and the test detects it.
-/// covers: C12
 #[test]
 fn leases_are_safe_up_to_the_configured_clock_drift() {
     let drift = i64::from(DRIFT);
@@ -184,7 +173,6 @@ fn leases_are_safe_up_to_the_configured_clock_drift() {
 
 /// Scenario 65. A voter confirms the leader, restarts at once, and gets a request for its vote. It
 /// does not remember the lease, but must not vote before it can have ended.
-/// covers: C12, R15
 #[test]
 fn a_voter_respects_a_forgotten_lease_after_a_restart() {
     // The restart may also switch leases off.
@@ -202,7 +190,6 @@ fn a_voter_respects_a_forgotten_lease_after_a_restart() {
 }
 
 /// Catches: after each restart, a cluster without leases waits for their end.
-/// covers: E1
 #[test]
 fn a_voter_without_leases_votes_right_after_a_restart() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -212,7 +199,6 @@ fn a_voter_without_leases_votes_right_after_a_restart() {
 
 /// A follower moves to a later term, so it knows no leader. The old leader may still rely on its
 /// lease.
-/// covers: C12
 #[test]
 fn a_lease_holds_after_the_voter_enters_a_later_term() {
     let mut cluster = Cluster::with_leader(Settings { lease_drift: Some(0), ..THREE });
@@ -230,7 +216,6 @@ fn a_lease_holds_after_the_voter_enters_a_later_term() {
     }
 }
 
-/// covers: R15
 #[test]
 fn a_response_to_a_node_without_a_request_is_refused() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -241,7 +226,6 @@ fn a_response_to_a_node_without_a_request_is_refused() {
 
 /// With threads, a client reads the clock before it locks the core, so the core may get an earlier
 /// time than before. A lease that has ended for one client must not come back for another.
-/// covers: C12
 #[test]
 fn an_expired_lease_does_not_come_back_with_an_earlier_time() {
     let mut cluster = Cluster::with_leader(LEASES);
@@ -257,7 +241,6 @@ fn an_expired_lease_does_not_come_back_with_an_earlier_time() {
 }
 
 /// A round that began before a request cannot confirm the leader for it.
-/// covers: C12
 #[test]
 fn only_the_repetition_of_an_open_request_shares_its_round() {
     let request = |round| Message::ReadIndex(ReadIndexRequest { incarnation: 1, round });

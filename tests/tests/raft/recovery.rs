@@ -113,7 +113,6 @@ impl Follower {
 
 /// A node that has lost its log, or got an old copy, can lead the same term twice. Then two entries
 /// have equal terms and indices, but different contents.
-/// covers: N3, L2
 #[test]
 fn entries_with_equal_terms_and_different_contents_are_replaced() {
     let [first, old, new, next] =
@@ -134,7 +133,6 @@ fn entries_with_equal_terms_and_different_contents_are_replaced() {
     }
 }
 
-/// covers: T5, L2
 #[test]
 fn an_invalid_record_replaces_no_entry() {
     let log = [command(1, 1, "first"), command(2, 2, "second"), command(2, 3, "third")];
@@ -150,7 +148,6 @@ fn an_invalid_record_replaces_no_entry() {
     }
 }
 
-/// covers: N6, R7
 #[test]
 fn a_conflict_with_a_committed_entry_halts_the_node() {
     let (first, second, other) = (command(1, 1, "first"), command(1, 2, "second"), command(1, 2, "other"));
@@ -164,7 +161,6 @@ fn a_conflict_with_a_committed_entry_halts_the_node() {
     }
 }
 
-/// covers: N2
 #[test]
 fn a_node_that_lacks_an_acknowledged_entry_does_not_vote_until_it_has_recovered() {
     let mut follower = Follower::new(&[command(1, 1, "first")]);
@@ -179,7 +175,6 @@ fn a_node_that_lacks_an_acknowledged_entry_does_not_vote_until_it_has_recovered(
 
 /// The node may have elected a later leader and forgotten it. It also grants no lease, because that
 /// would prevent the others from responding to its recovery requests.
-/// covers: N2, C12
 #[test]
 fn a_recovering_node_confirms_no_leader() {
     let mut follower = Follower::new(&[command(1, 1, "first")]);
@@ -193,7 +188,6 @@ fn a_recovering_node_confirms_no_leader() {
     }
 }
 
-/// covers: N2, N3, N4
 #[test]
 fn recovery_responses_of_other_instances_voters_and_clusters_do_not_count() {
     let respond = |follower: &mut Follower, from, response, unanswered: &[Id]| {
@@ -218,7 +212,6 @@ fn recovery_responses_of_other_instances_voters_and_clusters_do_not_count() {
     assert_eq!((follower.status().is_recovering, follower.node.raft().refusals().voters), (false, 2));
 }
 
-/// covers: N5
 #[test]
 fn the_later_of_two_nodes_with_one_id_is_told_to_stop() {
     let mut follower = Follower::new(&[]);
@@ -231,7 +224,6 @@ fn the_later_of_two_nodes_with_one_id_is_told_to_stop() {
 
 /// A node has restarted without its log, and hears the later instance first, which has no log
 /// either.
-/// covers: N5
 #[test]
 fn of_two_nodes_with_one_id_the_one_without_a_log_is_told_to_stop() {
     let mut follower = Follower::on(Disk::default());
@@ -242,7 +234,6 @@ fn of_two_nodes_with_one_id_the_one_without_a_log_is_told_to_stop() {
     assert_eq!(follower.stops(100, &[(202, response), (201, CONFIRM)]), Some(202));
 }
 
-/// covers: N5
 #[test]
 fn a_node_does_not_recover_while_another_one_with_its_id_is_active() {
     let (mut follower, both) = (Follower::new(&[command(1, 1, "x")]), [(1, CONFIRM), (2, Message::Recover(BLANK))]);
@@ -255,7 +246,6 @@ fn a_node_does_not_recover_while_another_one_with_its_id_is_active() {
     }
 }
 
-/// covers: N5
 #[test]
 fn a_node_halts_only_if_its_own_instance_is_told_to_stop() {
     for instance in 0..=u8::MAX {
@@ -268,7 +258,6 @@ fn a_node_halts_only_if_its_own_instance_is_told_to_stop() {
     }
 }
 
-/// covers: N8
 #[test]
 fn status_shows_silent_peers_foreign_clusters_and_swapped_addresses() {
     let (mut follower, now) = (Follower::new(&[]), Instant(700_001));
@@ -285,7 +274,6 @@ fn status_shows_silent_peers_foreign_clusters_and_swapped_addresses() {
 }
 
 /// Catches: with slow stores everywhere, leaders replace each other so fast that none can commit.
-/// covers: N7, E5
 #[test]
 fn a_leader_with_a_slow_store_stays_unless_a_follower_is_faster() {
     for (slow, stays) in [("0 1 2", true), ("0 2", false)] {
@@ -296,7 +284,6 @@ fn a_leader_with_a_slow_store_stays_unless_a_follower_is_faster() {
 }
 
 /// The followers respond, but make nothing durable.
-/// covers: N7, R7
 #[test]
 fn a_leader_that_commits_nothing_for_eight_timeouts_steps_down() {
     let mut cluster = Cluster::with_leader(THREE);

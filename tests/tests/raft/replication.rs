@@ -25,7 +25,6 @@ fn log(id: Id, terms: impl Iterator<Item = u32>) -> String {
 
 /// The commit index is the highest index that a quorum holds, whatever the order in which the peers
 /// and the leader's own disk make progress.
-/// covers: L5, P6
 #[test]
 fn the_commit_index_is_what_a_quorum_holds() {
     for (seed, voters) in (0..300).zip((2..8).cycle()) {
@@ -50,7 +49,6 @@ fn the_commit_index_is_what_a_quorum_holds() {
 }
 
 /// The rest of the follower's log may conflict with the leader's.
-/// covers: L3
 #[test]
 fn a_follower_commits_only_entries_that_it_shares_with_its_leader() {
     let mut cluster =
@@ -60,7 +58,6 @@ fn a_follower_commits_only_entries_that_it_shares_with_its_leader() {
     assert_eq!(cluster[3].to_string(), "3 follows 1 in term 2: 1-1..5, committed 2");
 }
 
-/// covers: E1
 #[test]
 fn a_second_leader_of_a_term_is_ignored() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -73,7 +70,6 @@ fn a_second_leader_of_a_term_is_ignored() {
 
 /// Bug: after a break, a follower did not report the committed entries that it had. Its leader
 /// waited for the response to an earlier frame forever, and sent no more entries.
-/// covers: L4
 #[test]
 fn a_follower_reports_its_committed_entries_after_a_break() {
     let mut cluster = played(3, 0, "propose 0 x; settle; timeout 1");
@@ -82,7 +78,6 @@ fn a_follower_reports_its_committed_entries_after_a_break() {
 
 /// The leader repeats entries for a silent follower less and less often. It does not slow down
 /// heartbeats, and serves the follower at once when it responds.
-/// covers: L13, L14
 #[test]
 fn the_backoff_for_a_silent_follower_grows_and_ends_with_its_response() {
     let mut cluster = Cluster::scripted("cluster 1..3; start 1 2; elect 1; settle; propose 1 x");
@@ -102,7 +97,6 @@ fn the_backoff_for_a_silent_follower_grows_and_ends_with_its_response() {
 }
 
 /// Scenario 30.
-/// covers: L8, L15
 #[test]
 fn pipeline_numbers_are_compared_across_the_wrap() {
     let mut cluster = played(3, 0, "restart 1");
@@ -119,7 +113,6 @@ fn pipeline_numbers_are_compared_across_the_wrap() {
 /// An append arrives whose previous entry is far below the commit index. The core has forgotten its
 /// term, and the entry has left the ring buffer. The append matches all the same, because committed
 /// entries do.
-/// covers: L2, L11, P12
 #[test]
 fn an_append_far_below_the_commit_index_matches() {
     let logs = [1, 2, 3].map(|id| log(id, 1..=40)).join(";");
@@ -138,7 +131,6 @@ fn an_append_far_below_the_commit_index_matches() {
 
 /// The logs have forty terms each and share only the first few. To find the last common entry, the
 /// leader needs terms that its core has forgotten.
-/// covers: L7, L11, P8
 #[test]
 fn logs_with_more_terms_than_the_core_remembers_converge() {
     for shared in [0, 1, 5, 20, 39] {
@@ -151,7 +143,6 @@ fn logs_with_more_terms_than_the_core_remembers_converge() {
 
 /// Catches: the leader reads from the store only if the limits for frames in flight have space for
 /// the largest possible record, and small limits never have it.
-/// covers: L1, P8, P11, R6
 #[test]
 fn small_limits_and_rings_are_served_from_the_store() {
     for (limit, ring) in [("in-flight-bytes 64", ""), ("", "ring 64x8")] {
@@ -162,7 +153,6 @@ fn small_limits_and_rings_are_served_from_the_store() {
 }
 
 /// A replicator abandons its plans. This delays the entries, but loses none.
-/// covers: P9
 #[test]
 fn an_abandoned_plan_loses_no_entry() {
     let plans = "propose 0 x; plan 0>1;".repeat(3);
@@ -171,7 +161,6 @@ fn an_abandoned_plan_loses_no_entry() {
 
 /// If planned entries leave the ring buffer, the replicator reads them from the store at once,
 /// without waiting for a heartbeat.
-/// covers: P8, P9
 #[test]
 fn entries_that_leave_the_ring_are_read_from_the_store_at_once() {
     let mut cluster = Cluster::with_leader(Settings { ring: (32, 8), frame: 96, ..THREE });
@@ -182,7 +171,6 @@ fn entries_that_leave_the_ring_are_read_from_the_store_at_once() {
     assert_eq!(cluster.command("finish 0>2").unwrap(), "sent");
 }
 
-/// covers: L1, L9
 #[test]
 fn appends_in_flight_are_limited_by_number_and_by_bytes() {
     for limit in ["in-flight 3", "in-flight-bytes 48"] {
@@ -193,7 +181,6 @@ fn appends_in_flight_are_limited_by_number_and_by_bytes() {
 }
 
 /// The link loses all frames with more than two of the entries.
-/// covers: T8
 #[test]
 fn frames_get_shorter_until_they_arrive() {
     let mut cluster =
@@ -203,7 +190,6 @@ fn frames_get_shorter_until_they_arrive() {
     assert_eq!(cluster[3].disk.log.last().0, 21);
 }
 
-/// covers: R12
 #[test]
 fn a_response_that_acknowledges_more_than_the_log_is_ignored() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -236,7 +222,6 @@ fn orders_of_writes() -> Vec<Vec<String>> {
 }
 
 /// The oracle checks after every step that only durable entries of the leader are acknowledged.
-/// covers: P4, R1, R2, R10
 #[test]
 fn writes_may_complete_in_any_order() {
     for steps in orders_of_writes() {
@@ -247,7 +232,6 @@ fn writes_may_complete_in_any_order() {
     }
 }
 
-/// covers: P4, E2
 #[test]
 fn a_power_cut_between_two_completions_leaves_a_valid_log_and_vote() {
     let prefixes = |steps: Vec<String>| (1..=8).map(move |taken| steps[..taken].join(";"));
@@ -269,7 +253,6 @@ fn a_power_cut_between_two_completions_leaves_a_valid_log_and_vote() {
     }
 }
 
-/// covers: P4, P7, R3
 #[test]
 fn a_copy_from_an_earlier_term_is_intact_and_known_to_be_stale() {
     let mut cluster = Cluster::default();

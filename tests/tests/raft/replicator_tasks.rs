@@ -184,7 +184,6 @@ impl TestNode {
     }
 }
 
-/// covers: L12, P8
 #[test]
 fn a_follower_far_behind_is_served_from_the_store() {
     let test = TestNode::new(&[], Fault::None);
@@ -195,7 +194,6 @@ fn a_follower_far_behind_is_served_from_the_store() {
 
 /// Catches: the leader lacks the checksum of the previous entry. It looks in the store for entries
 /// that are only in the ring buffer, and reports a broken medium.
-/// covers: L12, D6
 #[test]
 fn a_missing_checksum_is_not_searched_among_unwritten_entries() {
     let prev_fingerprint = fingerprint(&record(Kind::NoOp, 1, 15, &[]));
@@ -205,7 +203,6 @@ fn a_missing_checksum_is_not_searched_among_unwritten_entries() {
 
 /// Catches: the leader skips entries that it cannot read, and tells the follower that there are no
 /// more.
-/// covers: L12, D6
 #[test]
 fn a_node_that_cannot_read_its_store_halts_and_sends_nothing() {
     let test = TestNode::new(&[], Fault::None);
@@ -217,7 +214,6 @@ fn a_node_that_cannot_read_its_store_halts_and_sends_nothing() {
 /// The node loses leadership while its replicator waits for the store. Catches: the entries are
 /// truncated, and the node takes that for a broken medium and halts. Or they are replaced by those
 /// of another leader, and the replicator sends them.
-/// covers: P7, L12, R3
 #[test]
 fn a_deposed_leader_does_not_send_the_entries_of_its_successor() {
     for kept in [5, 15] {
@@ -230,7 +226,6 @@ fn a_deposed_leader_does_not_send_the_entries_of_its_successor() {
     }
 }
 
-/// covers: P7, R3
 #[test]
 fn a_leader_that_is_deposed_before_the_copy_sends_nothing_more() {
     TestNode::interrupted(|test| test.depose(21)).assert_sent_commands(2);
@@ -238,7 +233,6 @@ fn a_leader_that_is_deposed_before_the_copy_sends_nothing_more() {
 
 /// Catches: other entries have replaced the planned ones in the ring buffer, and the replicator
 /// sends them.
-/// covers: P7, P8
 #[test]
 fn entries_that_leave_the_ring_before_the_copy_come_from_the_store() {
     let test = TestNode::interrupted(|test| {

@@ -5,8 +5,6 @@
 //! `recover.rs`, `membership.rs` and `witness.rs` in `core/src/raft` implement the rules, except
 //! that new voters need not wait before they campaign: they receive the joint configuration later
 //! instead (`Raft::last_for`).
-//!
-//! covers: M1, M2, M3, N2
 
 use quoring_kit::short_or_full;
 use quoring_tests::rules::Rule::{self, *};

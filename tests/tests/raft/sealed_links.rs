@@ -17,7 +17,6 @@ const OTHER_KEY: [u8; 16] = *b"another one of16";
 const LAST_TERM: [u8; 24] =
     [0x1a, 0x8e, 0xb6, 0x5b, 0x44, 0, 0, 1, 7, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0];
 
-/// covers: T4
 #[test]
 fn a_forged_frame_with_the_last_term_does_not_arrive() {
     for (mut pair, expected) in [(Pair::new(), (1, 1, 0)), (Pair::connected(), (1, 0, 1))] {
@@ -40,14 +39,12 @@ fn every_flipped_bit_is_detected_with<K: Cipher + Copy>(cipher: K) {
     }
 }
 
-/// covers: T4, T2
 #[test]
 fn every_flipped_bit_and_every_truncated_frame_is_detected() {
     every_flipped_bit_is_detected_with(SipMac);
     every_flipped_bit_is_detected_with(Ascon);
 }
 
-/// covers: T4
 #[test]
 fn every_flipped_bit_of_a_hello_is_detected() {
     let mut pair = Pair::new();
@@ -57,7 +54,6 @@ fn every_flipped_bit_of_a_hello_is_detected() {
 }
 
 /// Each frame is replayed after every later one, and after each kind of restart.
-/// covers: T4
 #[test]
 fn no_frame_arrives_twice_after_any_restart() {
     // In the last cases, the nodes have new media and forget their incarnations. Their clocks have
@@ -97,7 +93,6 @@ fn new_media_without_random_numbers_repeat_earlier_sessions() {
     assert!((0..recorded).any(|at| pair.deliver(pair.datagram(at)).is_some()));
 }
 
-/// covers: T4
 #[test]
 fn a_frame_may_be_63_frames_late_but_not_64() {
     for late in [63, 64] {
@@ -110,7 +105,6 @@ fn a_frame_may_be_63_frames_late_but_not_64() {
     }
 }
 
-/// covers: T4
 #[test]
 fn sessions_begin_although_any_hello_is_lost() {
     for lost in 0..6 {
@@ -129,7 +123,6 @@ fn sessions_begin_although_any_hello_is_lost() {
     }
 }
 
-/// covers: T4
 #[test]
 fn sessions_begin_although_both_nodes_send_a_hello_at_once() {
     let mut pair = Pair::new();
@@ -149,7 +142,6 @@ fn sessions_begin_although_both_nodes_send_a_hello_at_once() {
 
 /// Two followers have had nothing to tell each other for some time. Damaged frames make one of them
 /// send a hello. Its last frame of the earlier session arrives during the exchange.
-/// covers: T4
 #[test]
 fn a_late_frame_of_the_earlier_session_does_not_prevent_the_next_one() {
     for late in 0..3 {
@@ -173,7 +165,6 @@ fn a_late_frame_of_the_earlier_session_does_not_prevent_the_next_one() {
     }
 }
 
-/// covers: T4
 #[test]
 fn a_restarted_node_is_heard_at_once() {
     let mut pair = Pair::connected();
@@ -188,7 +179,6 @@ fn a_restarted_node_is_heard_at_once() {
 
 /// Neither recorded hellos nor forged ones end a session. They cause at most one answer for each
 /// frame of the session, or in a heartbeat interval without one.
-/// covers: T4
 #[test]
 fn a_storm_of_hellos_changes_nothing() {
     let mut pair = Pair::connected();
@@ -212,7 +202,6 @@ fn a_storm_of_hellos_changes_nothing() {
     assert_eq!(pair.refuses(storm(30 * hellos.len())), 1);
 }
 
-/// covers: T4, R15
 #[test]
 fn nothing_leaves_before_the_incarnation_is_durable() {
     let mut pair = Pair::connected();
@@ -226,7 +215,6 @@ fn nothing_leaves_before_the_incarnation_is_durable() {
     assert_eq!(pair.connect(), Some(0));
 }
 
-/// covers: T4
 #[test]
 fn keys_are_replaced_without_a_lost_frame() {
     let mut pair = Pair::connected();
@@ -257,7 +245,6 @@ fn keys_that_are_no_secret_and_encryption_without_random_numbers_are_refused() {
     assert!(!format!("{:?}", pair.nodes[0]).contains("115"), "keys are not printed");
 }
 
-/// covers: T4
 #[test]
 fn encrypted_frames_reveal_only_the_ids() {
     let mut pair = Pair::with(Ascon, 9, None);
@@ -274,7 +261,6 @@ fn encrypted_frames_reveal_only_the_ids() {
     assert_eq!(pair.receive((1, sealed[1].clone())).unwrap(), frame[..40]);
 }
 
-/// covers: T4, N8
 #[test]
 fn nodes_with_and_without_seals_count_each_other() {
     let mut pair = Pair::new();
@@ -285,7 +271,6 @@ fn nodes_with_and_without_seals_count_each_other() {
     assert!(matches!(envelope(1).decode(&pair.datagram(0).1), Err(FrameError::Version(_))));
 }
 
-/// covers: T5
 #[test]
 fn random_datagrams_do_no_harm() {
     let mut random = quoring_kit::Random::new(3);

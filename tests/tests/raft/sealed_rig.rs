@@ -265,7 +265,6 @@ fn walk(seed: u64, planted: Option<Planted>) -> usize {
     received
 }
 
-/// covers: T4
 #[test]
 fn an_attacker_who_replays_everything_achieves_nothing() {
     let received: usize =
@@ -273,7 +272,6 @@ fn an_attacker_who_replays_everything_achieves_nothing() {
     assert!(received > 10_000, "only {received} frames were received");
 }
 
-/// covers: T4
 #[test]
 fn each_rule_of_sealed_links_is_needed() {
     for fault in Planted::OF_SEALS {
@@ -285,7 +283,6 @@ fn each_rule_of_sealed_links_is_needed() {
 /// in every interval, as in an election, while the attacker replays and damages what he has
 /// recorded. Frames arrive late and in any order, but none is lost. Within four intervals, each
 /// node receives a frame.
-/// covers: T4, K2
 #[test]
 fn an_attacker_cannot_keep_nodes_apart() {
     for seed in 1..=20_000 {

@@ -33,7 +33,6 @@ fn deliver_chunk(cluster: &mut Cluster, from: Id) -> Option<u64> {
 
 /// Scenario 44. The leader is isolated when the follower has some of the chunks. The next leader
 /// continues where the old one stopped if its snapshot is the same, and starts again if it is not.
-/// covers: S1, S2
 #[test]
 fn a_transfer_continues_with_another_leader_if_the_snapshot_is_the_same() {
     for (padding, stored) in (0..4).flat_map(|stored| [("", stored), ("padded with x", stored)]) {
@@ -52,7 +51,6 @@ fn a_transfer_continues_with_another_leader_if_the_snapshot_is_the_same() {
 /// its disk. After the restart it has either its old log or the snapshot, and the cluster
 /// continues. The application may have restored the snapshot before the record that resets the log
 /// is durable.
-/// covers: S3, S4, S5, R11
 #[test]
 fn a_power_cut_during_an_installation_leaves_the_old_log_or_the_snapshot() {
     let chunks = ["store-chunk 3; report-chunk 3"; 4].join("; deliver snapshot-ok 3>1; deliver install-snapshot 1>3;");
@@ -109,7 +107,6 @@ fn entries(start: u64, terms: &[u32]) -> Vec<Vec<u8>> {
     (start + 1..).zip(terms).map(|(index, &term)| record(Kind::NoOp, term, index, &[])).collect()
 }
 
-/// covers: S5, R11, R15
 #[test]
 fn recovery_handles_newer_overlapping_conflicting_and_missing_snapshots() {
     let found = |last: Option<_>, start: (u32, u64), terms: &[u32]| {
@@ -137,7 +134,6 @@ fn recovery_handles_newer_overlapping_conflicting_and_missing_snapshots() {
 }
 
 /// A node loses power when the snapshot is durable, but not the term in which it was sent.
-/// covers: S5, E2
 #[test]
 fn recovery_enters_the_term_of_the_snapshot_without_a_vote() {
     let found = recover(Some(snapshot((12, 8))), Some((1, 2)), &entries(2, &[1, 1])).expect("a valid log");
@@ -146,7 +142,6 @@ fn recovery_enters_the_term_of_the_snapshot_without_a_vote() {
 
 /// A log that was reset to one snapshot can be reset to a newer one. The entries between them do
 /// not count.
-/// covers: S5
 #[test]
 fn recovery_follows_log_resets_and_truncations() {
     let found = |last, log: &[&[Vec<u8>]]| {
@@ -167,7 +162,6 @@ fn recovery_follows_log_resets_and_truncations() {
     assert_eq!((found.needs_reset, found.start), (false, entry_id((0, 3))));
 }
 
-/// covers: D4
 #[test]
 fn recovery_refuses_gaps_and_damaged_resets() {
     let error = |record| recover(None, None, &[record]).err();
@@ -176,7 +170,6 @@ fn recovery_refuses_gaps_and_damaged_resets() {
     assert!(matches!(error([&[!reset[0]], &reset[1..]].concat()), Some(RecoveryError::Record(_))));
 }
 
-/// covers: S6, S8
 #[test]
 fn invalid_configurations_are_refused_at_construction() {
     use ConfigError::*;
@@ -208,7 +201,6 @@ fn invalid_configurations_are_refused_at_construction() {
 }
 
 /// The snapshot of a leader has members that this node does not know, or none.
-/// covers: S6
 #[test]
 fn a_snapshot_with_unknown_members_is_refused() {
     let mut cluster = with_purged_logs("");
@@ -224,7 +216,6 @@ fn a_snapshot_with_unknown_members_is_refused() {
 
 /// A snapshot arrives late, when the follower has all entries that it covers. The follower writes
 /// nothing, and learns that the entries are committed.
-/// covers: S2
 #[test]
 fn a_snapshot_of_known_entries_commits_them() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -237,7 +228,6 @@ fn a_snapshot_of_known_entries_commits_them() {
     assert_eq!(cluster[2].to_string(), "2 follows 0 in term 1: 1-1..5, committed 5");
 }
 
-/// covers: R7
 #[test]
 fn a_node_that_has_halted_neither_installs_nor_wants_a_snapshot() {
     let mut cluster = with_purged_logs("");
@@ -248,7 +238,6 @@ fn a_node_that_has_halted_neither_installs_nor_wants_a_snapshot() {
     assert_eq!(wants(&mut Cluster::with_leader(THREE), 1, "halt 1"), [false; 3]);
 }
 
-/// covers: S3, P9
 #[test]
 fn only_entries_that_a_durable_snapshot_covers_are_purgeable() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -275,7 +264,6 @@ fn wants(cluster: &mut Cluster, id: Id, script: &str) -> [bool; 3] {
     wants
 }
 
-/// covers: S8, P9
 #[test]
 fn a_snapshot_is_requested_after_enough_entries_or_when_the_log_fills_up() {
     let cluster = &mut Cluster::scripted("cluster 1..3 snapshot-after 8; start; elect 1");
@@ -296,7 +284,6 @@ fn a_snapshot_is_requested_after_enough_entries_or_when_the_log_fills_up() {
 
 /// A newer snapshot would restart the transfer, so the leader waits with it until its log is almost
 /// full.
-/// covers: S7, P9
 #[test]
 fn no_snapshot_is_requested_during_a_transfer() {
     let cluster = &mut Cluster::scripted("cluster 1..3 frame 144 snapshot-after 4; start 1 2; elect 1; settle");
@@ -312,7 +299,6 @@ fn no_snapshot_is_requested_during_a_transfer() {
 }
 
 /// The store has one place for a new snapshot. The node's own one would replace the chunks.
-/// covers: S1
 #[test]
 fn no_snapshot_is_requested_while_one_is_received() {
     let cluster = &mut Cluster::scripted("cluster 1..3 frame 144 snapshot-after 1; start; elect 1; settle");

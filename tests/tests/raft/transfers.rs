@@ -11,7 +11,6 @@ fn transfer(cluster: &mut Cluster, from: Id, to: Option<Id>) -> Result<Id, Trans
     cluster.call(from, |raft, now| raft.transfer(now, to.map(node))).map(|successor| successor.get())
 }
 
-/// covers: E10
 #[test]
 fn an_up_to_date_successor_takes_over_at_once() {
     for to in [1, 2] {
@@ -21,7 +20,6 @@ fn an_up_to_date_successor_takes_over_at_once() {
     }
 }
 
-/// covers: E10
 #[test]
 fn without_a_name_the_most_up_to_date_peer_is_the_successor() {
     let mut cluster = played(3, 0, "cut 0>1; propose 0 x; settle; heal");
@@ -30,7 +28,6 @@ fn without_a_name_the_most_up_to_date_peer_is_the_successor() {
     assert_eq!(cluster.leader(), Some(2));
 }
 
-/// covers: E10
 #[test]
 fn the_successor_starts_an_election_only_with_the_whole_log_on_its_disk() {
     let mut cluster = played(3, 0, "hold disk 1; propose 0 x 3 times; settle; transfer 0 to 1; timeout 0; settle");
@@ -41,7 +38,6 @@ fn the_successor_starts_an_election_only_with_the_whole_log_on_its_disk() {
     assert_eq!((cluster.count("timeout-now"), cluster.leader()), (1, Some(1)));
 }
 
-/// covers: E10
 #[test]
 fn a_successor_that_needs_a_snapshot_takes_over_after_it() {
     let mut cluster = played(3, 0, "cut 1; propose 0 x 20 times; settle; save 0 2000 bytes; purge 0");
@@ -59,7 +55,6 @@ fn a_successor_that_needs_a_snapshot_takes_over_after_it() {
 }
 
 /// The successor responds, but never has the whole log.
-/// covers: E10
 #[test]
 fn repeated_transfers_to_a_slow_successor_do_not_stop_the_cluster() {
     let mut cluster = played(3, 0, "hold disk 1; propose 0 x; run 200");
@@ -72,7 +67,6 @@ fn repeated_transfers_to_a_slow_successor_do_not_stop_the_cluster() {
     assert!((300..700).contains(&taken), "{taken} of 1000 commands in 10 s");
 }
 
-/// covers: E10
 #[test]
 fn a_leader_continues_if_the_successor_does_not_take_over() {
     let mut cluster = played(3, 0, "cut 1; transfer 0 to 1; run 990");
@@ -84,7 +78,6 @@ fn a_leader_continues_if_the_successor_does_not_take_over() {
     assert_eq!(cluster[0].raft().transfer_target(), None);
 }
 
-/// covers: E10
 #[test]
 fn only_a_leader_transfers_and_only_to_a_responsive_peer() {
     let mut cluster = played(3, 0, "cut 1; run 3000");
@@ -99,7 +92,6 @@ fn only_a_leader_transfers_and_only_to_a_responsive_peer() {
 }
 
 /// After a transfer begins, a lease no longer prevents the successor's election.
-/// covers: C12, E10
 #[test]
 fn a_transfer_ends_the_lease_of_the_leader() {
     let [mut cluster, mut failed] =
@@ -125,7 +117,6 @@ fn a_transfer_ends_the_lease_of_the_leader() {
 
 /// Scenario 61. A `TimeoutNow` that arrives late, twice, or at a node with missing entries has no
 /// effect.
-/// covers: E10
 #[test]
 fn late_and_repeated_timeout_now_messages_have_no_effect() {
     let mut cluster = played(3, 0, "transfer 0 to 1; duplicate timeout-now; duplicate timeout-now first");
@@ -146,7 +137,6 @@ fn late_and_repeated_timeout_now_messages_have_no_effect() {
 
 /// A candidate that was started by `TimeoutNow` and gets no votes uses pre-votes next time, like
 /// any other.
-/// covers: E10
 #[test]
 fn a_timeout_now_message_is_valid_for_one_election() {
     let mut cluster = played(3, 0, "run 300; transfer 0 to 1; cut 1; deliver timeout-now; drop *");

@@ -174,7 +174,6 @@ fn an_append_contains_the_records_of_the_log() {
     assert_eq!(RequestId::decode(&named[0]), Some((session, &b"on"[..])));
 }
 
-/// covers: C10
 #[test]
 fn a_forward_contains_the_payloads_of_the_entries() {
     let bytes = forwarded_commands();
@@ -187,7 +186,6 @@ fn a_forward_contains_the_payloads_of_the_entries() {
 }
 
 /// No command of the frame is accepted if one of them is malformed.
-/// covers: T5
 #[test]
 fn a_forward_with_a_malformed_command_is_refused_as_a_whole() {
     let valid = forwarded_commands();
@@ -207,7 +205,6 @@ fn a_forward_with_a_malformed_command_is_refused_as_a_whole() {
     }
 }
 
-/// covers: T2, T5
 #[test]
 fn frames_of_a_wrong_length_are_refused() {
     for (title, bytes) in vectors() {
@@ -218,7 +215,6 @@ fn frames_of_a_wrong_length_are_refused() {
     }
 }
 
-/// covers: T2
 #[test]
 fn one_or_two_flipped_bits_in_a_frame_are_detected() {
     for (title, bytes) in vectors() {
@@ -228,7 +224,6 @@ fn one_or_two_flipped_bits_in_a_frame_are_detected() {
 }
 
 /// The frame itself may be valid, but the record is not.
-/// covers: T2
 #[test]
 fn a_flipped_bit_in_a_record_is_detected() {
     let bytes = &vectors()[WITH_RECORDS[0]].1;
@@ -246,14 +241,12 @@ fn a_flipped_bit_in_a_record_is_detected() {
 
 /// The store returns what its medium holds, and nothing but the checksum of a vote can reveal an
 /// error.
-/// covers: T2, E2
 #[test]
 fn one_or_two_flipped_bits_in_a_stored_vote_are_detected() {
     let is_taken = |record: Record<'_>| Recovery::new(quoring_tests::CLUSTER, DEFAULT_CRC32C).record(&record).is_ok();
     assert_flips_are_detected("a vote", term_record(5, true), 128, |bytes| Record::parse(bytes).is_ok_and(is_taken));
 }
 
-/// covers: T3
 #[test]
 fn frames_of_other_clusters_versions_kinds_and_nodes_are_refused() {
     for (title, bytes) in vectors() {
@@ -268,7 +261,6 @@ fn frames_of_other_clusters_versions_kinds_and_nodes_are_refused() {
     }
 }
 
-/// covers: T5
 #[test]
 fn unknown_flags_and_outcomes_are_refused_and_reserved_fields_are_ignored() {
     let vectors = vectors();
@@ -284,7 +276,6 @@ fn unknown_flags_and_outcomes_are_refused_and_reserved_fields_are_ignored() {
     }
 }
 
-/// covers: T5
 #[test]
 fn random_bytes_cause_no_panic() {
     let mut random = Random(1);

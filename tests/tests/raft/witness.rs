@@ -32,7 +32,6 @@ fn assert_no_leader(cluster: &mut Cluster) {
     assert_eq!(cluster.leader(), None);
 }
 
-/// covers: M1
 #[test]
 fn a_pair_survives_the_loss_of_any_one_node() {
     let _counts = Counts::of("witness");
@@ -49,7 +48,6 @@ fn a_pair_survives_the_loss_of_any_one_node() {
 
 /// A read and a write that begin with the failure wait for little more than half an election
 /// timeout.
-/// covers: M1, C3
 #[test]
 fn a_leader_goes_on_soon_after_the_other_node_fails() {
     let cluster = pair("crash 1; propose 0 x; read 0; run 800");
@@ -58,7 +56,6 @@ fn a_leader_goes_on_soon_after_the_other_node_fails() {
 
 /// The leader commits an entry with the vote of the witness and fails. The other node returns
 /// without that entry.
-/// covers: M1, L4
 #[test]
 fn a_node_without_the_newest_entries_cannot_lead() {
     let mut cluster = pair("crash 1; run 2000; work; crash 0; start 1");
@@ -68,7 +65,6 @@ fn a_node_without_the_newest_entries_cannot_lead() {
 
 /// The leader fails before it receives the vote. The other node has all entries, but the witness
 /// cannot know that. Only the return of the leader with its log helps.
-/// covers: M1
 #[test]
 fn a_witness_that_voted_in_vain_keeps_the_other_node_from_leading() {
     let mut cluster = pair("");
@@ -88,7 +84,6 @@ fn a_witness_that_voted_in_vain_keeps_the_other_node_from_leading() {
     cluster.play("run 10000; work");
 }
 
-/// covers: M1, N2
 #[test]
 fn a_replaced_witness_votes_after_both_nodes_have_confirmed_a_leader() {
     let mut cluster = pair("crash 1");
@@ -102,14 +97,12 @@ fn a_replaced_witness_votes_after_both_nodes_have_confirmed_a_leader() {
 
 /// The node that was away may be replaced. The one that has the newest entries may not: its entries
 /// exist nowhere else, and the cluster stops instead of losing them silently.
-/// covers: M1, N2
 #[test]
 fn a_node_that_was_away_can_be_replaced() {
     pair("crash 1; run 2000; work; crash 0; erase-disk 1; start; run 20000; work");
     assert_no_leader(&mut pair("crash 1; run 2000; work; crash 0; erase-disk 0; start"));
 }
 
-/// covers: M1, M5
 #[test]
 fn a_single_node_gets_another_one_and_a_witness_and_loses_them_again() {
     let mut cluster = Cluster::started(Settings { witness: Some(2), ..Settings::of(1, 2) });
@@ -130,7 +123,6 @@ fn a_single_node_gets_another_one_and_a_witness_and_loses_them_again() {
 ///
 /// Bug: the acknowledgement of the other node and the vote committed an entry that the leader had
 /// not stored yet. After a power cut, the witness voted for the leader without the entry.
-/// covers: M1, L4
 #[test]
 fn the_witness_does_not_acknowledge_what_the_leader_has_not_stored() {
     let cluster = pair("cut 1; run 700; heal; hold disk 0; propose 0 x; timeout 0; settle");
@@ -143,14 +135,12 @@ fn the_witness_does_not_acknowledge_what_the_leader_has_not_stored() {
 ///
 /// Bug: it refused its vote, and this counted as a response. So the candidate did not ask the
 /// witness.
-/// covers: M1, N2
 #[test]
 fn the_witness_votes_if_the_other_node_recovers() {
     assert!(pair("crash 0; cut 1>2; replace 1; run 2000; start 0; run 10000; work")[1].status().is_recovering);
 }
 
 /// The witness may have voted again since it responded to an earlier start of the node.
-/// covers: N2
 #[test]
 fn an_earlier_response_of_the_witness_does_not_count() {
     let mut cluster = pair("crash 1; erase-disk 1");
@@ -168,7 +158,6 @@ fn an_earlier_response_of_the_witness_does_not_count() {
 }
 
 /// The other node is back, but the request to take over does not arrive.
-/// covers: M1
 #[test]
 fn a_leader_tolerates_no_failure_while_it_has_the_vote_of_the_witness() {
     let mut cluster = pair("run 700 losing *>1; run 300 losing timeout-now");
@@ -183,7 +172,6 @@ fn a_leader_tolerates_no_failure_while_it_has_the_vote_of_the_witness() {
 ///
 /// Bug: the leader asked the witness only if the other node was silent. It committed nothing for
 /// eight election timeouts.
-/// covers: M1
 #[test]
 fn the_witness_replaces_a_node_whose_store_hangs() {
     let mut cluster = pair("hold disk 1");
@@ -199,14 +187,12 @@ fn the_witness_replaces_a_node_whose_store_hangs() {
 /// The leader hears nobody, but its frames arrive.
 ///
 /// Bug: it asked the witness, which then voted for no other node.
-/// covers: M1
 #[test]
 fn a_leader_whose_receiver_fails_does_not_stop_the_cluster() {
     assert_eq!(pair("cut *>0; run 5000; work").leader(), Some(1));
 }
 
 /// Late requests of its own candidate, and requests to adopt it, must not take its vote back.
-/// covers: M1, E2
 #[test]
 fn the_vote_of_a_witness_never_goes_back() {
     let mut cluster = pair("");

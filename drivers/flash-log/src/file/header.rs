@@ -90,7 +90,6 @@ fn get<const N: usize>(bytes: &[u8; SIZE], at: usize) -> [u8; N] {
 mod tests {
     use super::*;
 
-    /// covers: D7
     #[test]
     fn the_file_header_matches_its_golden_image() {
         let size = FileSize { page: 0x0002_0000, log_pages: 0x81, snapshot_pages: 0x21 };

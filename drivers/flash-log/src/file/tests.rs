@@ -166,7 +166,6 @@ fn assert_says(error: &Error, text: &str) {
     assert!(error.to_string().contains(text), "{error}");
 }
 
-/// covers: D7, P12, S3, S7
 #[test]
 fn a_log_keeps_its_content_when_it_is_reopened_and_never_outgrows_its_file() {
     let (scratch, mut content) = (Scratch::new(), Content::default());
@@ -190,7 +189,6 @@ fn a_log_keeps_its_content_when_it_is_reopened_and_never_outgrows_its_file() {
     }
 }
 
-/// covers: D6
 #[cfg(target_os = "linux")]
 #[test]
 fn a_full_disk_prevents_the_creation_of_a_log() {
@@ -206,8 +204,6 @@ fn a_full_disk_prevents_the_creation_of_a_log() {
 }
 
 /// A read-only file simulates a disk that fails.
-///
-/// covers: D6
 #[test]
 fn after_a_failed_write_the_log_is_halted() {
     let (scratch, mut content) = (Scratch::new(), Content::default());
@@ -219,7 +215,6 @@ fn after_a_failed_write_the_log_is_halted() {
     assert_eq!(scratch.start().unwrap().1.last, LogIndex(1));
 }
 
-/// covers: D5
 #[test]
 fn the_error_for_damage_names_the_file() {
     let (scratch, mut content) = (Scratch::new(), Content::default());
@@ -234,8 +229,6 @@ fn the_error_for_damage_names_the_file() {
 }
 
 /// After a failed sync, the file may show data that is only in the cache.
-///
-/// covers: D6
 #[test]
 fn the_first_sync_rewrites_the_file() {
     let scratch = Scratch::with_log();
@@ -258,7 +251,6 @@ fn joined_writes_can_be_read_at_once_and_are_in_the_file_after_a_sync() {
     assert_eq!(scratch.bytes()[RESERVED as usize..][..48], [[3; 16], [2; 16], [4; 16]].concat());
 }
 
-/// covers: D5, D7
 #[test]
 fn every_flipped_bit_in_the_file_header_is_detected() {
     let scratch = Scratch::with_log();
@@ -286,8 +278,6 @@ fn files_with_a_wrong_length_or_content_are_refused_and_unchanged() {
 }
 
 /// A disk that loses blocks may return zeros. A new log is different, because it has a mark.
-///
-/// covers: N1
 #[test]
 fn a_file_of_zeros_is_refused_and_unchanged() {
     let scratch = Scratch::new();
@@ -334,8 +324,6 @@ fn a_log_of_the_default_size_accepts_the_largest_record() {
 }
 
 /// This also holds for another path to the folder, and if someone has deleted `lock`.
-///
-/// covers: N1
 #[cfg(unix)]
 #[test]
 fn a_folder_cannot_be_opened_twice() {
@@ -350,7 +338,6 @@ fn a_folder_cannot_be_opened_twice() {
     assert!(scratch.start().is_ok());
 }
 
-/// covers: N1
 #[cfg(unix)]
 #[test]
 fn a_link_to_a_missing_log_is_an_error_and_remains() {
@@ -369,7 +356,6 @@ fn a_link_to_a_missing_log_is_an_error_and_remains() {
     }
 }
 
-/// covers: N1
 #[test]
 fn a_deleted_log_is_reported_and_not_replaced() {
     let scratch = Scratch::with_log();
@@ -387,8 +373,6 @@ fn a_deleted_log_is_reported_and_not_replaced() {
 }
 
 /// Before the log file gets its name, there is `lock` or a partial file.
-///
-/// covers: D2, D4
 #[test]
 fn a_log_is_created_with_all_its_blocks_even_after_a_crash_during_its_creation() {
     for (name, len) in [("unrelated", 0), ("lock", 0), ("log.new", 100_000)] {

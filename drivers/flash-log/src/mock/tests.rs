@@ -4,7 +4,6 @@ use super::*;
 
 const NOR: Geometry = Geometry { word: 4, page: 32, pages: 4, erased: Some(0xFF), ordered: true };
 
-/// covers: D1
 #[test]
 fn a_word_is_programmed_once_between_two_erases() {
     let mut flash = MockFlash::new(NOR);
@@ -30,7 +29,6 @@ fn misaligned_and_outside_accesses_change_nothing() {
     assert!(flash.image().iter().all(|&byte| byte == 0xFF));
 }
 
-/// covers: D2
 #[test]
 fn a_power_cut_tears_one_word() {
     for (tear, cut) in Tear::ALL.into_iter().flat_map(|tear| (0..4).map(move |cut| (tear, cut))) {
@@ -53,7 +51,6 @@ fn a_power_cut_tears_one_word() {
     }
 }
 
-/// covers: D2
 #[test]
 fn a_power_cut_may_lose_any_unsynced_words() {
     let geometry = Geometry { erased: None, ordered: false, ..NOR };

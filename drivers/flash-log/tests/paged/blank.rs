@@ -73,8 +73,6 @@ fn start_on(flash: &MockFlash, model: &Model, chip: Unready) -> (bool, Quirky<Un
 }
 
 /// The chip becomes ready after any number of reads.
-///
-/// covers: N1
 #[test]
 fn a_chip_that_is_not_ready_is_not_an_empty_log() {
     for geometry in MEDIA {
@@ -99,8 +97,6 @@ fn a_chip_that_is_not_ready_is_not_an_empty_log() {
 }
 
 /// The supply voltage drops during recovery.
-///
-/// covers: N1
 #[test]
 fn a_brief_failure_of_the_chip_does_not_shorten_the_log() {
     for geometry in MEDIA {
@@ -119,7 +115,6 @@ fn a_brief_failure_of_the_chip_does_not_shorten_the_log() {
     }
 }
 
-/// covers: N1
 #[test]
 fn an_erased_chip_works_and_a_write_protected_one_is_refused() {
     for geometry in MEDIA {
@@ -136,8 +131,6 @@ fn an_erased_chip_works_and_a_write_protected_one_is_refused() {
 }
 
 /// Power fails repeatedly while a new board starts and writes its first record.
-///
-/// covers: N1, D2
 #[test]
 fn a_new_board_starts_after_repeated_power_cuts() {
     let first = vote(1, 0x83);
@@ -167,8 +160,6 @@ fn a_new_board_starts_after_repeated_power_cuts() {
 }
 
 /// The other data is a few bytes anywhere, or a program that fills some of the pages.
-///
-/// covers: N1
 #[test]
 fn a_partition_with_other_data_is_refused_until_it_is_formatted() {
     for geometry in MEDIA {
@@ -200,8 +191,6 @@ fn a_partition_with_other_data_is_refused_until_it_is_formatted() {
 }
 
 /// The remains do not look like an older state of the log.
-///
-/// covers: N1, D2
 #[test]
 fn interrupted_formatting_leaves_the_whole_log_or_none() {
     for geometry in MEDIA {
@@ -229,7 +218,6 @@ fn interrupted_formatting_leaves_the_whole_log_or_none() {
     }
 }
 
-/// covers: N1
 #[test]
 fn a_page_that_recovery_could_not_read_is_not_erased() {
     for geometry in MEDIA {

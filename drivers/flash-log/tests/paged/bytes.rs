@@ -4,7 +4,6 @@ use quoring_flash_log::paged::find_page_header;
 
 use super::*;
 
-/// covers: D7
 #[test]
 fn the_bytes_match_the_golden_images() {
     for (geometry, expected) in [(NOR, GOLDEN_8), (geometry(32, Some(0)), GOLDEN_32)] {
@@ -26,7 +25,6 @@ fn the_bytes_match_the_golden_images() {
     }
 }
 
-/// covers: D7, R15
 #[test]
 fn the_header_of_a_later_page_matches_its_golden_image() {
     let mut log = open(MockFlash::new(NOR)).with_salt(0xA1B2_C3D4);
@@ -49,8 +47,6 @@ fn the_header_of_a_later_page_matches_its_golden_image() {
 }
 
 /// The size of such a page does not fit the 16-bit field, even in units of 16 bytes.
-///
-/// covers: D4, D7
 #[test]
 fn a_log_with_the_largest_pages_is_recovered() {
     let (size, layout) = (1 << 20, Layout { log_pages: 3, snapshot_pages: 0 });

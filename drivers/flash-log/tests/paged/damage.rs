@@ -7,7 +7,6 @@ use super::*;
 /// After a flip of any bit, the node recovers the whole log or reports an error. Only a flip in the
 /// last word of the last batch looks like an interrupted write.
 ///
-/// covers: D5
 ///
 /// Scenarios 37, 59
 #[test]
@@ -75,7 +74,6 @@ fn newest_batch(log: &mut Log) -> (u32, u32) {
     end
 }
 
-/// covers: D5
 #[test]
 fn damage_before_acknowledged_records_is_reported_with_its_page() {
     let mut log = fresh(NOR);
@@ -97,7 +95,6 @@ fn damage_before_acknowledged_records_is_reported_with_its_page() {
 /// A batch is interrupted before its last word. After the restart, another batch with the same last
 /// bytes is written.
 ///
-/// covers: D2
 ///
 /// Scenario 35
 #[test]
@@ -129,7 +126,6 @@ fn a_torn_batch_is_never_completed_by_a_later_one() {
 /// On a medium without word order, the header of the page may be missing although the interrupted
 /// batch is whole.
 ///
-/// covers: D2
 ///
 /// Scenario 35
 #[test]
@@ -161,7 +157,6 @@ fn a_batch_without_a_page_header_never_counts_later() {
     assert!(lost > 100);
 }
 
-/// covers: D3
 ///
 /// Scenario 36
 #[test]
@@ -176,8 +171,6 @@ fn batches_from_an_earlier_use_of_a_page_are_ignored() {
 }
 
 /// The medium holds random bytes, or a valid log with damaged parts.
-///
-/// covers: D5
 #[test]
 fn random_bytes_are_recovered_or_refused() {
     let image = random_history(NOR, 77, 100).0.medium().image().to_vec();

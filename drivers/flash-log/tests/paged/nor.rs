@@ -119,7 +119,6 @@ fn goes_on<const READ: usize>() {
     assert_eq!(chip.counters().violations, 0);
 }
 
-/// covers: D4
 #[test]
 fn a_log_survives_restarts_with_any_read_size() {
     goes_on::<1>();
@@ -130,8 +129,6 @@ fn a_log_survives_restarts_with_any_read_size() {
 
 /// By default, flash programs pages of 256 bytes in any order. The node starts whatever an
 /// interruption leaves of one.
-///
-/// covers: D2
 #[test]
 fn a_partly_programmed_page_does_not_prevent_a_start() {
     assert_eq!(Nor::new(Chip::<1>(MockFlash::new(SPI))).geometry(), SPI);
@@ -164,8 +161,6 @@ fn a_partly_programmed_page_does_not_prevent_a_start() {
 
 /// A client sends a command that contains a valid batch for the position where it is stored. Power
 /// fails so that only these bytes remain. They must never count.
-///
-/// covers: D2, D3
 #[test]
 fn the_inside_of_a_torn_batch_is_not_taken_for_a_batch() {
     let layout = Layout { snapshot_pages: 0, ..LAYOUT };
@@ -257,15 +252,12 @@ fn survives_rejected_words<const WORD: usize, const PAGE: usize, const LOG_PAGES
     assert!(cuts > entries, "{cuts} cuts");
 }
 
-/// covers: D2
 #[test]
 fn an_stm32g474_starts_after_a_power_cut_at_any_word() {
     survives_rejected_words::<8, 2048, 12>(16, 60);
 }
 
 /// The pages are smaller than those of the chip, so that the log needs several.
-///
-/// covers: D2
 #[test]
 fn an_stm32h743_starts_after_a_power_cut_at_any_word() {
     survives_rejected_words::<32, 4096, 4>(8, 100);
@@ -284,7 +276,6 @@ impl Quirk for Qspi {
     }
 }
 
-/// covers: D4
 #[test]
 fn the_medium_gets_aligned_buffers_only() {
     let medium = Quirky(MockFlash::new(Geometry { word: 4, page: 4096, ..SPI }), Qspi);
@@ -313,7 +304,6 @@ fn the_medium_gets_aligned_buffers_only() {
     }
 }
 
-/// covers: D4
 #[test]
 fn sectors_of_different_sizes_are_pages_of_one_size() {
     const SECTORS: &[Range<u32>] = &[4096..6144, 6144..8192, 8192..16384, 16384..18432, 18432..22528, 22528..24576];

@@ -115,7 +115,6 @@ fn sweeps(geometry: Geometry, seeds: std::ops::Range<u64>, steps: usize) {
 macro_rules! every_cut {
     ($($name:ident: $geometry:expr, $seeds:expr, $steps:expr;)*) => {
         $(
-            /// covers: D1, D2, D3, D4
             ///
             /// Scenarios 34, 35, 36, 64
             #[test]

@@ -5,8 +5,6 @@ use super::*;
 /// Power can fail after a leader's snapshot is durable and before the log is reset to it. The log
 /// may then contradict the snapshot. This must remain visible until the reset record is written,
 /// whichever pages are erased.
-///
-/// covers: S3, S5
 #[test]
 fn a_log_contradicts_a_newer_snapshot_until_it_is_reset() {
     let mut dropped = 0;
@@ -29,8 +27,6 @@ fn a_log_contradicts_a_newer_snapshot_until_it_is_reset() {
 
 /// The last read stopped at an entry that a reset record then removed. The next one must not
 /// continue there.
-///
-/// covers: L2
 #[test]
 fn a_read_after_a_start_record_finds_the_new_entries() {
     let mut log = fresh(NOR);
@@ -46,7 +42,6 @@ fn a_read_after_a_start_record_finds_the_new_entries() {
 /// The remains of an interrupted batch stay on the page, with whole records in them. The next batch
 /// has the same number.
 ///
-/// covers: D2, D4
 ///
 /// Scenario 35
 #[test]
@@ -72,8 +67,6 @@ fn a_read_skips_torn_batches() {
 
 /// Three followers read at different positions while entries are appended. No reader scans a page
 /// from its beginning twice, even if its buffer was too small for an entry.
-///
-/// covers: D4, P8
 #[test]
 fn three_readers_continue_at_their_own_positions() {
     let mut log = fresh(NOR);
@@ -98,8 +91,6 @@ fn three_readers_continue_at_their_own_positions() {
 
 /// The end of the log is replaced on the same page, and again during the reads. The reader finds
 /// the live entries and looks at each record once.
-///
-/// covers: D4, P8
 #[test]
 fn a_reader_keeps_its_position_after_entries_are_replaced() {
     let geometry = Geometry { page: 8192, ..NOR };

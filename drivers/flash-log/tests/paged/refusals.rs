@@ -8,7 +8,6 @@ use quoring_flash_log::paged::find_page_header;
 
 use super::*;
 
-/// covers: D6, D9
 #[test]
 fn after_a_failed_or_cancelled_write_the_log_must_be_recovered() {
     let batch = [entry(1, 2, &[1; 40]), entry(1, 3, &[2; 40])].concat();
@@ -80,7 +79,6 @@ impl Medium for Slow {
     }
 }
 
-/// covers: D7
 #[test]
 fn a_log_of_another_node_version_or_geometry_is_refused() {
     let mut log = fresh(NOR);
@@ -117,7 +115,6 @@ fn a_batch_that_does_not_continue_the_log_is_refused() {
     assert_eq!(never, Err(Error::NotRecovered));
 }
 
-/// covers: N1, D7
 #[test]
 fn a_log_is_refused_if_its_medium_is_unreadable_or_its_records_exceed_the_buffer() {
     let mut flash = MockFlash::new(NOR);
@@ -147,8 +144,6 @@ fn an_invalid_layout_is_refused() {
 }
 
 /// The application saves a snapshot while the leader sends one. Even their bytes are the same.
-///
-/// covers: S1, S3
 #[test]
 fn only_the_snapshot_that_was_begun_last_is_written_and_only_as_a_whole() {
     let mut log = fresh(NOR);

@@ -4,8 +4,6 @@ use super::*;
 
 /// After any history, with any word size, all entries that may not be removed can be read, before
 /// and after a restart. `costs.txt` has what that takes, and a checksum of the bytes on the medium.
-///
-/// covers: D2, D4, S3
 #[test]
 fn all_entries_that_must_be_kept_can_be_read() {
     let mut costs = String::new();
@@ -46,7 +44,6 @@ fn all_entries_that_must_be_kept_can_be_read() {
     assert!(costs.lines().eq(include_str!("costs.txt").lines()), "if this is intended, use REWRITE=1:\n{costs}");
 }
 
-/// covers: P12
 #[test]
 fn entries_beyond_the_free_capacity_leave_space_for_votes() {
     for together in [1, 3] {
@@ -62,8 +59,6 @@ fn entries_beyond_the_free_capacity_leave_space_for_votes() {
 
 /// The log accepts as many bytes as `capacity` says are free, whatever it holds and however they
 /// are batched. A log full of live entries refuses more.
-///
-/// covers: P12
 #[test]
 fn the_free_capacity_can_be_used_with_any_batches() {
     for seed in 0..60 {
@@ -126,8 +121,6 @@ fn the_free_capacity_can_be_used_with_any_batches() {
 }
 
 /// Large batches waste no space, so they fill the log up to the reserve for votes.
-///
-/// covers: P12
 #[test]
 fn the_free_capacity_leaves_space_for_votes() {
     for word in [1, 8, 32, 256] {
@@ -146,7 +139,6 @@ fn the_free_capacity_leaves_space_for_votes() {
     }
 }
 
-/// covers: P12
 ///
 /// Scenario 27
 #[test]
@@ -169,7 +161,6 @@ fn a_full_log_stores_the_votes_of_a_thousand_elections() {
     }
 }
 
-/// covers: P12
 #[test]
 fn merges_remove_the_entries_of_a_thousand_truncations() {
     let (mut log, mut model, mut random, mut merged) = (fresh(NOR), Model::default(), random(5), 0);
@@ -191,8 +182,6 @@ fn merges_remove_the_entries_of_a_thousand_truncations() {
 
 /// Power fails during a merge, then a vote is written, then the merged page is damaged. Its old
 /// source pages must not come back without the vote.
-///
-/// covers: D2, D5
 #[test]
 fn the_sources_of_a_merged_page_do_not_come_back() {
     let mut log = fresh(NOR);
@@ -228,7 +217,6 @@ fn the_sources_of_a_merged_page_do_not_come_back() {
     assert!(refused > 0);
 }
 
-/// covers: P9
 #[test]
 fn entries_are_kept_until_their_space_is_needed() {
     let mut log = fresh(NOR);
@@ -245,8 +233,6 @@ fn entries_are_kept_until_their_space_is_needed() {
 
 /// On media without erase, one write may take as long as another, whatever its length. A page must
 /// be cleared in few writes, or the node could not vote in the meantime.
-///
-/// covers: P12
 #[test]
 fn a_page_is_cleared_and_a_batch_written_in_few_writes() {
     let geometry = Geometry { page: 8192, ..geometry(1, None) };
@@ -263,7 +249,6 @@ fn a_page_is_cleared_and_a_batch_written_in_few_writes() {
     assert!((3..=u64::from(geometry.page) / RECORD as u64 + 8).contains(&most), "{most} writes for an entry");
 }
 
-/// covers: D7, D8
 #[test]
 fn the_wear_estimate_matches_the_counters_of_the_medium() {
     for (word, payload) in [(1, 16), (4, 16), (8, 0), (8, 16), (16, 48), (32, 20), (256, 48)] {
@@ -294,7 +279,6 @@ fn the_wear_estimate_matches_the_counters_of_the_medium() {
     }
 }
 
-/// covers: D8
 #[test]
 fn the_cost_of_an_entry_is_bounded() {
     let layout = Layout { log_pages: 8, snapshot_pages: 0 };
@@ -312,7 +296,6 @@ fn the_cost_of_an_entry_is_bounded() {
     }
 }
 
-/// covers: D1
 #[test]
 fn snapshots_of_several_pages_take_turns_in_their_slots() {
     let mut log = fresh(NOR);
@@ -331,8 +314,6 @@ fn snapshots_of_several_pages_take_turns_in_their_slots() {
 
 /// An erase takes as long as a hundred appends. The log does it in advance if it gets the time
 /// whenever it asks for maintenance.
-///
-/// covers: D4
 #[test]
 fn no_append_waits_for_an_erase_after_maintenance() {
     let (mut log, mut calls) = (fresh(NOR), 0);

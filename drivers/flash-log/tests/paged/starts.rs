@@ -19,7 +19,6 @@ fn start(flash: MockFlash, layout: Layout, number: u32) -> MockFlash {
     log.into_medium()
 }
 
-/// covers: D8
 #[test]
 fn starts_wear_all_pages_alike() {
     let nor = |word, page, pages, ordered| Geometry { word, page, pages, erased: Some(0xFF), ordered };
@@ -56,8 +55,6 @@ fn starts_wear_all_pages_alike() {
 }
 
 /// A partition held other data, and a watchdog resets the board during the first erases.
-///
-/// covers: N1, D8
 #[test]
 fn formatting_continues_after_each_reset() {
     let geometry = Geometry { word: 4, page: 4096, pages: 64, erased: Some(0xFF), ordered: true };

@@ -6,7 +6,6 @@ use super::*;
 
 /// The record of the newest incarnation has an older term than the vote before it.
 ///
-/// covers: R15, D2, E2
 ///
 /// Scenario 64
 #[test]
@@ -39,8 +38,6 @@ fn vote_and_incarnation_survive_the_erasing_of_their_page() {
 }
 
 /// The medium is reset to an older state, and the log recovered again.
-///
-/// covers: R15
 #[test]
 fn a_second_recovery_forgets_the_result_of_the_first() {
     let mut log = fresh(NOR);
@@ -60,8 +57,6 @@ fn hard_state(log: &Log, index: u64) -> HardState {
 }
 
 /// A merge removes old votes, and a reset record removes everything before it.
-///
-/// covers: R15, P12
 #[test]
 fn the_newest_incarnation_survives_merges_and_start_records() {
     for word in [1, 8, 32, 256] {
@@ -88,8 +83,6 @@ fn the_newest_incarnation_survives_merges_and_start_records() {
 }
 
 /// The node was a voter in the same term, and the header of its first page still says so.
-///
-/// covers: N2, P12
 #[test]
 fn a_merge_does_not_make_a_recovering_node_a_voter() {
     const VOTER: u8 = 0x40;

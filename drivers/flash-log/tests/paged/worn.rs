@@ -18,7 +18,6 @@ fn start(flash: MockFlash) -> (Log, u64) {
     (log, last)
 }
 
-/// covers: D5, D8
 #[test]
 fn worn_pages_are_given_up_one_by_one() {
     for (word, ordered) in [(1, false), (4, true), (8, true), (32, true)] {
@@ -47,8 +46,6 @@ fn worn_pages_are_given_up_one_by_one() {
 }
 
 /// One worn bit anywhere costs one page and no entry. The log also begins anew on such flash.
-///
-/// covers: D5, N1
 #[test]
 fn a_worn_bit_harms_no_entry() {
     for offset in (0..10 * 1024).step_by(53) {
@@ -67,8 +64,6 @@ fn a_worn_bit_harms_no_entry() {
 }
 
 /// A snapshot that cannot be read back does not count, and the one before stays.
-///
-/// covers: D5
 #[test]
 fn a_snapshot_on_a_worn_page_does_not_count() {
     let (mut log, _) = start(MockFlash::new(geometry(4, true)));
@@ -146,8 +141,6 @@ fn run_history(geometry: Geometry, seed: u64, weak_write: i32) -> Option<u16> {
 }
 
 /// The weak write may belong to a batch, to the header of a page, or to a merge.
-///
-/// covers: D5
 #[test]
 fn a_write_that_loses_a_bit_costs_one_page_and_no_record() {
     for (geometry, seed) in [(NOR, 1), (NOR, 2), (rig::geometry(8, None), 3)] {

@@ -28,7 +28,6 @@ fn response(text: &str) -> Response {
     Response::new(text.as_bytes()).unwrap()
 }
 
-/// covers: P15, C11
 #[test]
 fn a_request_is_completed_by_any_entry_that_contains_it() {
     let mut slots = [WaiterState::Free; 4];
@@ -55,7 +54,6 @@ fn a_request_is_completed_by_any_entry_that_contains_it() {
     assert_eq!(table.awaiting_outcome, WakeSet::NONE);
 }
 
-/// covers: R7, P15
 #[test]
 fn a_request_survives_loss_of_leadership_but_not_a_halt() {
     let mut slots = [WaiterState::Free; 3];
@@ -71,8 +69,6 @@ fn a_request_survives_loss_of_leadership_but_not_a_halt() {
 }
 
 /// Scenario 52, every kind of waiter.
-///
-/// covers: R7, P15, S4
 #[test]
 fn a_restored_snapshot_completes_the_waits_for_what_it_covers() {
     let mut places = [Session::FREE; 2];

@@ -322,7 +322,6 @@ mod tests {
         SealedSession { key: 1, numbers, seal_key, open_key, sent, received: Window::EMPTY, before: Window::EMPTY }
     }
 
-    /// covers: T4
     #[test]
     fn a_session_ends_before_its_numbers_repeat() {
         let session = session((1, 1), LAST_FRAME - 1);
@@ -345,8 +344,6 @@ mod tests {
 
     /// Bug: frames that were sent again while a peer was idle made this node ask for a session, and
     /// stop because the peer has one already: the one with this node.
-    ///
-    /// covers: N5, T4
     #[test]
     fn only_a_session_with_another_node_takes_the_id() {
         let (key, session) = (1, session((8, 9), 0));

@@ -115,7 +115,6 @@ mod tests {
         Encoder::new(bytes.iter().copied()).collect()
     }
 
-    /// covers: T1
     #[test]
     fn the_encoding_is_that_of_the_cobs_paper() {
         let run: Vec<u8> = (1..=254).collect();
@@ -127,7 +126,6 @@ mod tests {
         assert_eq!(encode(&[&run[..], &[255]].concat()), [&[255], &run[..], &[2, 255]].concat());
     }
 
-    /// covers: T1
     #[test]
     fn frames_of_every_length_are_encoded_without_zeros() {
         for len in 0..600 {
@@ -143,7 +141,6 @@ mod tests {
         }
     }
 
-    /// covers: T2
     #[test]
     fn a_truncated_frame_is_detected_and_the_next_one_is_decoded() {
         let mut decoder = Decoder::default();

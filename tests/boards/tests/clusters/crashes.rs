@@ -4,7 +4,6 @@ use crate::*;
 
 /// There are more entries than fit into the log, so each node takes snapshots and removes entries.
 /// After a restart the nodes begin from their snapshots.
-/// covers: C12, F1, S3, S5
 #[test]
 fn three_boards_commit_and_read_all_registers() -> Result<()> {
     let Some(mut cluster) = cluster(3)? else { return Ok(()) };
@@ -15,7 +14,6 @@ fn three_boards_commit_and_read_all_registers() -> Result<()> {
     cluster.check_agreement()
 }
 
-/// covers: D2
 #[test]
 fn repeated_power_cuts_under_load_lose_no_acknowledged_write() -> Result<()> {
     let Some(mut cluster) = cluster(11)? else { return Ok(()) };
@@ -31,7 +29,6 @@ fn repeated_power_cuts_under_load_lose_no_acknowledged_write() -> Result<()> {
     cluster.check_agreement()
 }
 
-/// covers: P8, S1, S7
 #[test]
 fn a_minority_catches_up_by_snapshot() -> Result<()> {
     let Some((mut cluster, voters)) = largest_cluster(13)? else { return Ok(()) };
@@ -48,7 +45,6 @@ fn a_minority_catches_up_by_snapshot() -> Result<()> {
 }
 
 /// The clients learn that their writes may or may not be committed.
-/// covers: E1, R7
 #[test]
 fn a_node_without_a_quorum_acknowledges_nothing() -> Result<()> {
     let Some(mut cluster) = cluster(14)? else { return Ok(()) };
@@ -67,7 +63,6 @@ fn a_node_without_a_quorum_acknowledges_nothing() -> Result<()> {
 
 /// After the pause, the board continues with an old request of a client and with frames of an older
 /// term.
-/// covers: E1, P8, R7
 #[test]
 fn a_paused_leader_is_replaced_and_does_not_delay_commits() -> Result<()> {
     let Some(mut cluster) = cluster(21)? else { return Ok(()) };

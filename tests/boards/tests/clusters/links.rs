@@ -8,7 +8,6 @@ fn faults() -> Faults {
 }
 
 /// Scenario 20.
-/// covers: E1, R7
 #[test]
 fn only_the_majority_of_a_partition_acknowledges_writes() -> Result<()> {
     let Some((mut cluster, voters)) = largest_cluster(32)? else { return Ok(()) };
@@ -29,7 +28,6 @@ fn only_the_majority_of_a_partition_acknowledges_writes() -> Result<()> {
 }
 
 /// Scenario 21. Its heartbeats prevent an election until it notices that it receives no responses.
-/// covers: E1
 #[test]
 fn a_leader_that_receives_nothing_steps_down() -> Result<()> {
     let Some(mut cluster) = cluster(33)? else { return Ok(()) };
@@ -42,7 +40,6 @@ fn a_leader_that_receives_nothing_steps_down() -> Result<()> {
     cluster.check_agreement()
 }
 
-/// covers: T1, T2
 #[test]
 fn faulty_links_lose_no_command() -> Result<()> {
     let Some(mut cluster) = cluster(34)? else { return Ok(()) };
@@ -55,7 +52,6 @@ fn faulty_links_lose_no_command() -> Result<()> {
 
 /// The network stack resolves addresses with frames that can be lost. A restarted board knows no
 /// addresses, and commits continue while that of a dead board is not resolved. Scenario 40.
-/// covers: D2, T1
 #[test]
 fn boards_recover_from_power_cuts_over_lossy_udp() -> Result<()> {
     let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 72)? else { return Ok(()) };
@@ -75,7 +71,6 @@ fn boards_recover_from_power_cuts_over_lossy_udp() -> Result<()> {
 }
 
 /// Another station sends Ethernet packets that are longer than those of the boards.
-/// covers: T1, T5
 #[test]
 fn overlong_packets_do_not_block_the_receiver() -> Result<()> {
     let Some(mut cluster) = cluster(35)? else { return Ok(()) };

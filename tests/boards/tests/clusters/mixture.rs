@@ -55,7 +55,6 @@ impl FaultyCluster {
 
 /// Some kinds of faults occur at the same time, then all end, several times. `SEED` selects other
 /// kinds.
-/// covers: D2, E1, R7, T1, T2
 #[test]
 fn simultaneous_faults_lose_no_acknowledged_write() -> Result<()> {
     let Some((cluster, voters)) = largest_cluster(51)? else { return Ok(()) };

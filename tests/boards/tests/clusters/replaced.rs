@@ -6,7 +6,6 @@ use crate::*;
 const LIMIT: Duration = Duration::from_secs(10);
 
 // After three rounds no board has its original flash.
-// covers: N2
 #[test]
 fn a_replaced_board_recovers_within_10_s() -> Result<()> {
     let Some(mut cluster) = cluster(61)? else { return Ok(()) };
@@ -28,7 +27,6 @@ fn a_replaced_board_recovers_within_10_s() -> Result<()> {
 }
 
 // If the new board voted, it and the third one could elect a leader without the last entries.
-// covers: N2
 #[test]
 fn a_new_board_does_not_recover_without_the_last_entries() -> Result<()> {
     let Some(mut cluster) = cluster(62)? else { return Ok(()) };
@@ -61,7 +59,6 @@ fn a_new_board_does_not_recover_without_the_last_entries() -> Result<()> {
 }
 
 // Any of the three may lose power: the leader, the recovering board, or the last one with an entry.
-// covers: N2
 #[test]
 fn a_power_cut_during_recovery_loses_no_acknowledged_write() -> Result<()> {
     let Some(mut cluster) = cluster(63)? else { return Ok(()) };
@@ -79,7 +76,6 @@ fn a_power_cut_during_recovery_loses_no_acknowledged_write() -> Result<()> {
 }
 
 // One of four boards is always the spare one. It comes back with blank flash.
-// covers: M1
 #[test]
 fn a_fourth_board_takes_the_place_of_another_one_under_load() -> Result<()> {
     let Some(image) = Firmware::MPS2_EXTRAS.for_test()? else { return Ok(()) };

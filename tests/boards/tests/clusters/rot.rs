@@ -32,7 +32,6 @@ fn flip(flash: &Flash, bit: usize) -> Result<()> {
 
 /// In the first round, the log is one page, and all of it is needed. Later, snapshots and newer
 /// pages replace parts of it. Scenario 37.
-/// covers: D5
 #[test]
 fn a_flipped_bit_is_detected_or_harmless() -> Result<()> {
     let Some(mut cluster) = cluster(41)? else { return Ok(()) };

@@ -123,8 +123,6 @@ fn history(random: &mut impl FnMut(usize) -> usize) -> Vec<Change> {
 
 /// Power fails at each sync of the history, and random sectors survive. The log must hold
 /// everything acknowledged and a prefix of the interrupted operation, and must continue to work.
-///
-/// covers: D2, D3
 #[test]
 fn acknowledged_entries_survive_the_loss_of_unsynced_sectors() {
     let mut seed = 1_u64;
