@@ -44,7 +44,7 @@ pub(crate) struct Clients {
 struct ClientContext {
     workload: Workload,
     /// The time over which commands are spread, and the number of them that begin together.
-    pace: (Micros, u64),
+    span_and_burst: (Micros, u64),
     /// The number of clients.
     count: u64,
     /// The number of commands that a client may have in flight.
@@ -122,11 +122,16 @@ enum Verdict {
 }
 
 impl Clients {
-    pub(crate) fn new(world: &Rc<World>, options: &Options, pace: (Micros, u64), history: HistoryWriter) -> Self {
+    pub(crate) fn new(
+        world: &Rc<World>,
+        options: &Options,
+        span_and_burst: (Micros, u64),
+        history: HistoryWriter,
+    ) -> Self {
         let Options { seed, nodes, ref workload, .. } = *options;
         let (count, window) = workload.clients(&mut Prng::new(seed, "clients"));
         let (workload, history, (serving, done, streams)) = (workload.clone(), history.into(), Default::default());
-        let shared = ClientContext { workload, pace, count, window, serving, done, streams, history };
+        let shared = ClientContext { workload, span_and_burst, count, window, serving, done, streams, history };
         let (shared, mut kinds) = (Rc::new(shared), Prng::new(seed, "ways"));
         let client = |id: u64| {
             let mut prng = Prng::new(seed ^ id << 56, "client");
@@ -228,7 +233,7 @@ impl Client {
         while self.window.len() < if self.kind == ClientKind::Session { 1 } else { shared.window } {
             let (sequence, number) = (self.next, u64::from(self.next) * shared.count + u64::from(id));
             let entries = shared.workload.entries();
-            let start = (number < entries).then(|| start_time(number, entries, shared.pace))?;
+            let start = (number < entries).then(|| start_time(number, entries, shared.span_and_burst))?;
             if start > world.now() {
                 return Some(start);
             }

@@ -61,7 +61,7 @@ impl Raft<'_> {
             self.reset_election_backoff();
             // Only a leader receives frames from all nodes, so only a leader can detect another
             // node with this id. Recovery therefore needs a response from each new leader.
-            self.state.recovering.answered.remove(leader);
+            self.state.recovering.forget_response(leader);
         }
         self.cancel(Pending::VOTE_REQUEST);
         self.reset_election_timer(now);

@@ -68,22 +68,9 @@ impl Raft<'_> {
         let (interval, longest) = (self.config.heartbeat_interval, self.config.election_timeout);
         let never_retry = self.has_fault(Planted::NeverRetry);
         for peer in self.peers.iter_mut() {
-            // A successful append counts as a heartbeat.
-            if !peer.has_sent || now - peer.responded_at > interval {
-                peer.pending.set(Pending::HEARTBEAT);
-            }
-            peer.has_sent = false;
-            if peer.mode != ReplicationMode::Replicate
-                && peer.has_probe_in_flight
-                && now >= peer.retry_at
-                && !never_retry
-            {
-                peer.has_probe_in_flight = false;
-                if now - peer.responded_at <= interval.times(2) {
-                    // The peer is alive, so the link may lose only long frames.
-                    peer.shorten_frames();
-                }
-                peer.backoff = peer.backoff.times(2).min(longest);
+            peer.tick_heartbeat(now, interval);
+            if !never_retry {
+                peer.retry_lost_probe(now, interval, longest);
             }
         }
         self.state.changes.peers = self.config.peers();
@@ -241,19 +228,14 @@ impl Raft<'_> {
             return count(&mut self.refusals.invalid);
         }
         let Some(peer) = self.responding_peer(now, from, response.pipeline) else { return };
-        peer.backoff = interval;
-        peer.record_received(response.received, response.credit);
-        peer.next = peer.next.max(response.received.next());
-        if peer.mode == ReplicationMode::Probe && response.received.next() >= peer.next {
-            peer.mode = ReplicationMode::Replicate;
-        }
+        peer.record_received(response.received, response.credit, interval);
         let has_progress = response.matched > peer.matched;
         if has_progress {
             peer.record_match(response.matched);
         } else if response.matched == LogIndex::ZERO && peer.nonce > 0 {
             // The peer is recovering. It may commit entries, although it acknowledges none. As one
             // of two voters it may have acknowledged some before.
-            peer.commit_limit = peer.commit_limit.max(response.received);
+            peer.allow_commit(response.received);
         }
         #[cfg(feature = "witness")]
         let follows = peer.follows();
@@ -297,17 +279,7 @@ impl Raft<'_> {
         if is_stale || peer.mode == ReplicationMode::Probe && refusal.refused != peer.next.previous() {
             return count(&mut self.refusals.stale_response);
         }
-        if peer.mode == ReplicationMode::Replicate {
-            // An append that was sent before this one was lost.
-            peer.shorten_frames();
-        }
-        peer.start_probe(matching.max(peer.matched).next(), now);
-        peer.credit = refusal.credit;
-        if refusal.credit == 0 {
-            // The peer reports free space only in responses of this pipeline, so it must receive an
-            // append of it.
-            peer.pending.set(Pending::HEARTBEAT);
-        }
+        peer.record_refusal(matching, refusal.credit, now);
         self.state.changes.peers.insert(from);
     }
 
@@ -316,7 +288,7 @@ impl Raft<'_> {
         let index = self.peer_index(from)?;
         match self.peers.get_mut(index).filter(|peer| self.state.role == Role::Leader && peer.pipeline == pipeline) {
             Some(peer) => {
-                peer.responded_at = now;
+                peer.record_response(now);
                 Some(peer)
             }
             None => {

@@ -216,8 +216,7 @@ impl Raft<'_> {
     pub(super) fn handle_confirm_response(&mut self, now: Instant, from: NodeId, response: &ConfirmLeadership) {
         let (is_leader, timeout) = (self.state.role == Role::Leader, self.config.election_timeout);
         let Some(peer) = self.peer(from).filter(|_| is_leader) else { return count(&mut self.refusals.stale_response) };
-        peer.responded_at = now;
-        peer.capabilities = Some(response.capabilities);
+        peer.record_capabilities(now, response.capabilities);
         #[cfg(feature = "versions")]
         self.count_report(from);
         if response.round != self.state.read_rounds.wire_number {

@@ -86,7 +86,7 @@ impl Raft<'_> {
             self.state.envelope.sender(bytes).inspect_err(|error| self.refuse_address(bytes, error))?;
         match self.peer(node) {
             Some(peer) => {
-                peer.received_at = now;
+                peer.record_frame(now);
                 if peer.instances.last != instance {
                     self.handle_new_instance(now, node, instance);
                 }

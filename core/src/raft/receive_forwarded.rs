@@ -23,8 +23,7 @@ impl Raft<'_> {
         }
         let has_unique_id = self.has_unique_id(now, from);
         let Some(peer) = self.peer(from).expected() else { return };
-        peer.responded_at = now;
-        peer.capabilities = Some(forward.capabilities);
+        peer.record_capabilities(now, forward.capabilities);
         let mut receiver = peer.receiver;
         if forward.client != receiver.client {
             // The forwarders of a node have increasing client ids. Only a node that lost its log

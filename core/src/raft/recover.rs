@@ -196,7 +196,7 @@ impl Raft<'_> {
             peer.pending.set(Pending::HEARTBEAT);
         }
         // Otherwise two nodes with one id could vote and acknowledge.
-        (peer.nonce, peer.has_rival) = (request.nonce, !has_unique_id);
+        peer.record_nonce(request.nonce, !has_unique_id);
         self.state.changes.peers.insert(from);
         if may_respond {
             self.schedule(from, Pending::RECOVER_RESPONSE);

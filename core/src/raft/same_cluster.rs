@@ -5,7 +5,6 @@ use super::Raft;
 use crate::event::count;
 use crate::members::CAN_CHANGE;
 use crate::planted::Planted;
-use crate::state::Recovering;
 use crate::types::{Instant, LogIndex, NodeId};
 use crate::wire::Recover;
 
@@ -22,7 +21,7 @@ impl Raft<'_> {
             && self.knows_all(&state.members)
             && (is_own || !self.state.recovering.has_found_log)
         {
-            (self.state.recovering.log_heard_at, self.state.recovering.has_found_log) = (now, is_own);
+            self.state.recovering.hear_log(now, is_own);
         }
         if let Some(peer) = self.peer(from).filter(|_| state.is_recovering) {
             peer.instances.note_missing_log();
@@ -41,19 +40,14 @@ impl Raft<'_> {
         if !self.has_heard_log() || silence <= timeout.times(LOG_TIMEOUTS) {
             return self.has_heard_log() && silence > timeout.times(LOG_TIMEOUTS / 2);
         }
-        self.state.recovering.log_heard_at = Instant(0);
+        self.state.recovering.forget_log();
         if !self.state.hard.is_voter && self.last() == LogIndex::ZERO {
             self.state.envelope.bootstrap_id = 0;
             if self.state.recovering.has_found_log {
-                self.forget_responses();
+                self.state.recovering.forget_cluster();
             }
         }
         true
-    }
-
-    /// Forgets all responses: they came from another cluster.
-    fn forget_responses(&mut self) {
-        self.state.recovering = Recovering { nonce: self.state.recovering.nonce, ..Recovering::default() };
     }
 
     /// Returns whether a blank node leaves its cluster for another one with a log. It stays while
@@ -85,7 +79,7 @@ impl Raft<'_> {
         let names_cluster = has_log || !state.is_recovering && (own == 0 || from < self.config.id);
         if differs && is_blank && names_cluster {
             if own != 0 {
-                self.forget_responses();
+                self.state.recovering.forget_cluster();
             }
             self.state.envelope.bootstrap_id = bootstrap_id;
             self.note_log(now, from, state);

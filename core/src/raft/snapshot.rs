@@ -358,9 +358,7 @@ impl Raft<'_> {
         let data = data.get(..batch.len)?;
         let chunk = InstallSnapshot { snapshot: batch.snapshot, offset: batch.offset, pipeline: batch.pipeline, data };
         let header = self.state.envelope.encode(batch.peer, batch.term, &Message::InstallSnapshot(chunk), header)?;
-        let peer = self.peer(batch.peer).expected()?;
-        (peer.has_sent, peer.has_probe_in_flight) = (true, true);
-        peer.retry_at = now + peer.backoff;
+        self.peer(batch.peer).expected()?.record_chunk(now);
         Some(header + batch.len)
     }
 
@@ -378,12 +376,7 @@ impl Raft<'_> {
         if response.received == 0 {
             return peer.restart_snapshot(now, interval);
         }
-        let has_progress = response.received > peer.snapshot_offset;
-        peer.snapshot_offset = response.received;
-        if has_progress {
-            peer.backoff = interval;
-            peer.lengthen_frames();
-            peer.has_probe_in_flight = false;
+        if peer.record_snapshot_offset(response.received, interval) {
             self.state.changes.peers.insert(from);
         }
     }

@@ -44,7 +44,7 @@ impl Raft<'_> {
         require(state.store.fill() != Fill::AlmostFull && self.fits_commands(append.records.len()))?;
         let peer = self.peers.get_mut(self.peer_index(from)?).filter(|peer| peer.instances.last == instance)?;
 
-        peer.received_at = now;
+        peer.record_frame(now);
         self.hear_leader(now);
         let rest = self.ring.append_commands(append.records, term.0);
         // No response is due before the entries are durable.
@@ -70,9 +70,7 @@ impl Raft<'_> {
         require(response.matched > peer.matched && response.matched == response.received)?;
         require(response.received.0 == peer.next.0.wrapping_sub(1))?;
 
-        (peer.received_at, peer.responded_at, peer.backoff) = (now, now, self.config.heartbeat_interval);
-        peer.in_flight.clear();
-        peer.credit = response.credit;
+        peer.record_all_received(now, response.credit, self.config.heartbeat_interval);
         peer.record_match(response.matched);
         if peer.is_behind(last, committed) {
             self.state.changes.peers.insert(from);
@@ -148,7 +146,7 @@ impl Progress {
         let last = LogIndex(prev.0.wrapping_add(batch.count.into()));
         let fingerprint = Fingerprint { term: batch.term, checksum: 0 };
         let append = self.append(self.commit_with(committed, last), prev, fingerprint, batch.bytes() as u16);
-        (self.has_sent, self.commit_sent) = (true, append.commit);
+        self.record_commit_sent(append.commit);
         self.record_sent(last, batch.bytes());
         append
     }

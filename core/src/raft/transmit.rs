@@ -37,18 +37,14 @@ impl Progress {
 
     /// Records an append that is about to be sent, with entries up to `last`.
     fn record_append(&mut self, now: Instant, append: &Append<'_>, last: LogIndex) {
-        self.has_sent = true;
-        self.commit_sent = append.commit;
+        self.record_commit_sent(append.commit);
         self.pending.clear(Pending::HEARTBEAT);
         if append.bytes == 0 {
             return;
         }
         match self.mode {
             ReplicationMode::Replicate => self.record_sent(last, append.bytes.into()),
-            ReplicationMode::Probe | ReplicationMode::Snapshot => {
-                self.has_probe_in_flight = true;
-                self.retry_at = now + self.backoff;
-            }
+            ReplicationMode::Probe | ReplicationMode::Snapshot => self.record_probe(now),
         }
     }
 }
@@ -102,8 +98,7 @@ impl Raft<'_> {
     /// be read from the store.
     pub fn retry_from_store(&mut self, now: Instant, batch: &RingBatch) {
         if let Some(peer) = self.peer_in_pipeline(batch.peer, batch.term, batch.pipeline) {
-            peer.start_probe(batch.first.max(peer.matched.next()), now);
-            peer.credit = peer.credit.saturating_add(batch.bytes());
+            peer.take_back(batch.first, batch.bytes(), now);
             self.state.changes.peers.insert(batch.peer);
         }
     }
@@ -132,7 +127,7 @@ impl Raft<'_> {
             self.peer_in_pipeline(batch.peer, batch.term, batch.pipeline).filter(|peer| peer.next == batch.first)?;
         if bytes == 0 {
             peer.start_probe(batch.first, now);
-            (peer.has_probe_in_flight, peer.retry_at) = (true, now + peer.backoff);
+            peer.record_probe(now);
         }
         let commit = if bytes == 0 { peer.commit_for(committed) } else { peer.commit_with(committed, last) };
         let append = peer.append(commit, batch.first.previous(), prev_fingerprint, u16::try_from(bytes).ok()?);

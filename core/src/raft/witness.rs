@@ -86,7 +86,7 @@ impl Raft<'_> {
         if self.config.witness().is_some()
             && let Some(peer) = self.peer(from)
         {
-            peer.responded_at = now;
+            peer.record_response(now);
         }
     }
 
@@ -197,8 +197,7 @@ impl Raft<'_> {
         }
         if self.state.role == Role::Leader {
             if let Some(peer) = self.peer(from) {
-                // It gets no entries. The mode records that it is not blank.
-                peer.mode = if response.vote.is_some() { ReplicationMode::Replicate } else { ReplicationMode::Probe };
+                peer.record_witness(response.vote.is_some());
             }
             match response.vote {
                 None => self.start_adoption(now, from, response.challenge),
@@ -211,8 +210,7 @@ impl Raft<'_> {
             && response.nonce == self.state.recovering.nonce
             && !self.is_vote_locked(now)
         {
-            (self.state.recovering.witness_vote, self.state.recovering.witness_term) =
-                response.vote.map_or((NodeId::ZERO, Term::ZERO), |vote| (vote, response.term));
+            self.state.recovering.record_witness_vote(response.vote, response.term);
             self.note_recovery_response(now, from, response.vote.is_none());
         }
     }
@@ -224,7 +222,7 @@ impl Raft<'_> {
     fn start_adoption(&mut self, now: Instant, witness: NodeId, challenge: u32) {
         let challenge = if self.has_unique_id(now, witness) { challenge } else { 0 };
         let Some(peer) = self.peer(witness).filter(|peer| peer.nonce != challenge) else { return };
-        peer.nonce = challenge;
+        peer.record_nonce(challenge, false);
         self.state.witness.forget_confirmations();
         for peer in self.peers.iter_mut().filter(|peer| peer.mode != ReplicationMode::Snapshot) {
             peer.start_probe(peer.next, now);

@@ -273,12 +273,12 @@ impl Progress {
 
     /// Handles a lost frame while other frames arrive. After the second loss without progress, the
     /// next frames are half as long, because the link may lose long ones.
-    pub(crate) const fn shorten_frames(&mut self) {
+    const fn shorten_frames(&mut self) {
         self.frame_reduction = if self.frame_reduction == 0 { 1 } else { 128 + self.frame_reduction / 2 };
     }
 
     /// Handles a successful frame: the next ones may be a little longer.
-    pub(crate) const fn lengthen_frames(&mut self) {
+    const fn lengthen_frames(&mut self) {
         self.frame_reduction = self.frame_reduction.saturating_sub(1);
     }
 
@@ -331,11 +331,124 @@ impl Progress {
         self.next = last.next();
     }
 
+    /// Records an append with this commit index. It counts as a heartbeat.
+    pub(crate) const fn record_commit_sent(&mut self, commit: LogIndex) {
+        (self.has_sent, self.commit_sent) = (true, commit);
+    }
+
+    /// Records a probe with entries. No other one is sent before its response or its timeout.
+    pub(crate) fn record_probe(&mut self, now: Instant) {
+        (self.has_probe_in_flight, self.retry_at) = (true, now + self.backoff);
+    }
+
+    /// Records a chunk of a snapshot. It counts as a probe and as a heartbeat.
+    pub(crate) fn record_chunk(&mut self, now: Instant) {
+        self.has_sent = true;
+        self.record_probe(now);
+    }
+
+    /// Takes back `bytes` bytes of entries from `first` on, which were recorded but not sent.
+    pub(crate) fn take_back(&mut self, first: LogIndex, bytes: u32, now: Instant) {
+        self.start_probe(first.max(self.matched.next()), now);
+        self.credit = self.credit.saturating_add(bytes);
+    }
+
     /// Records that the peer has received entries up to `received`, and can take `credit` more
-    /// bytes.
-    pub(crate) fn record_received(&mut self, received: LogIndex, credit: u32) {
+    /// bytes. The backoff begins again at `interval`.
+    pub(crate) fn record_received(&mut self, received: LogIndex, credit: u32, interval: Duration) {
+        self.backoff = interval;
         self.in_flight.receive(received, self.next);
         self.credit = credit.saturating_sub(self.in_flight.bytes());
+        self.next = self.next.max(received.next());
+        if self.mode == ReplicationMode::Probe && received.next() >= self.next {
+            self.mode = ReplicationMode::Replicate;
+        }
+    }
+
+    /// Does the same for a response to all appends in flight, and records its time.
+    pub(crate) fn record_all_received(&mut self, now: Instant, credit: u32, interval: Duration) {
+        (self.received_at, self.responded_at, self.backoff) = (now, now, interval);
+        self.in_flight.clear();
+        self.credit = credit;
+    }
+
+    /// Lets the peer commit entries up to `received`, although it has not acknowledged them.
+    pub(crate) fn allow_commit(&mut self, received: LogIndex) {
+        self.commit_limit = self.commit_limit.max(received);
+    }
+
+    /// Records that the peer has refused an append. The logs may match up to `matching`.
+    pub(crate) fn record_refusal(&mut self, matching: LogIndex, credit: u32, now: Instant) {
+        if self.mode == ReplicationMode::Replicate {
+            // An append that was sent before this one was lost.
+            self.shorten_frames();
+        }
+        self.start_probe(matching.max(self.matched).next(), now);
+        self.credit = credit;
+        if credit == 0 {
+            // The peer reports free space only in responses of this pipeline, so it must receive an
+            // append of it.
+            self.pending.set(Pending::HEARTBEAT);
+        }
+    }
+
+    /// Records how many bytes of the snapshot the peer has. Returns whether these are more than
+    /// before, so that the next chunk can be sent.
+    pub(crate) fn record_snapshot_offset(&mut self, received: u64, interval: Duration) -> bool {
+        let has_progress = received > self.snapshot_offset;
+        self.snapshot_offset = received;
+        if has_progress {
+            (self.backoff, self.has_probe_in_flight) = (interval, false);
+            self.lengthen_frames();
+        }
+        has_progress
+    }
+
+    /// Schedules a heartbeat, unless an append has succeeded since the last tick.
+    pub(crate) fn tick_heartbeat(&mut self, now: Instant, interval: Duration) {
+        if !self.has_sent || now - self.responded_at > interval {
+            self.pending.set(Pending::HEARTBEAT);
+        }
+        self.has_sent = false;
+    }
+
+    /// Lets a probe without a response be sent again when it is due. The backoff doubles, up to
+    /// `longest`.
+    pub(crate) fn retry_lost_probe(&mut self, now: Instant, interval: Duration, longest: Duration) {
+        if self.mode != ReplicationMode::Replicate && self.has_probe_in_flight && now >= self.retry_at {
+            self.has_probe_in_flight = false;
+            if now - self.responded_at <= interval.times(2) {
+                // The peer is alive, so the link may lose only long frames.
+                self.shorten_frames();
+            }
+            self.backoff = self.backoff.times(2).min(longest);
+        }
+    }
+
+    /// Records that any frame of the peer has arrived.
+    pub(crate) const fn record_frame(&mut self, now: Instant) {
+        self.received_at = now;
+    }
+
+    /// Records that the peer has responded to this node.
+    pub(crate) const fn record_response(&mut self, now: Instant) {
+        self.responded_at = now;
+    }
+
+    /// Records a message of a follower with its capabilities. It counts as a response.
+    pub(crate) const fn record_capabilities(&mut self, now: Instant, capabilities: Capabilities) {
+        (self.responded_at, self.capabilities) = (now, Some(capabilities));
+    }
+
+    /// Records the number of the peer's recovery request, and whether another node has its id.
+    pub(crate) const fn record_nonce(&mut self, nonce: u32, has_rival: bool) {
+        (self.nonce, self.has_rival) = (nonce, has_rival);
+    }
+
+    /// Records whether a witness has a vote or is blank. It gets no entries, so its mode can say so.
+    #[cfg(feature = "witness")]
+    pub(crate) const fn record_witness(&mut self, has_vote: bool) {
+        self.mode = if has_vote { ReplicationMode::Replicate } else { ReplicationMode::Probe };
     }
 
     pub(crate) fn assert_invariants(&self, last: LogIndex) {
@@ -369,7 +482,7 @@ mod tests {
         }
         peer.assert_invariants(LogIndex(wrap + 5));
         for (received, in_flight) in [(0, 3), (wrap - 2, 3), (wrap - 1, 2), (wrap + 4, 1), (wrap + 5, 0)] {
-            peer.record_received(LogIndex(received), 100);
+            peer.record_received(LogIndex(received), 100, Duration::ZERO);
             assert_eq!(peer.in_flight.len(), in_flight, "received {received}");
             assert_eq!(peer.credit, 100 - 10 * in_flight as u32);
         }

@@ -35,3 +35,36 @@ pub(crate) struct Recovering {
     /// The commit index that a leader confirmed to this node as a learner; 0 if none has.
     pub(crate) confirmed: LogIndex,
 }
+
+impl Recovering {
+    /// Forgets the response of a node, which must be asked again.
+    pub(crate) fn forget_response(&mut self, node: NodeId) {
+        self.answered.remove(node);
+    }
+
+    /// Forgets all responses, and the log that was heard: they came from another cluster.
+    pub(crate) fn forget_cluster(&mut self) {
+        *self = Self { nonce: self.nonce, ..Self::default() };
+    }
+
+    /// Takes the present request as the first one, so that all nodes are asked once more.
+    pub(crate) const fn repeat_second_request(&mut self) {
+        self.is_second = false;
+    }
+
+    /// Records that a node has a log, and whether it has the bootstrap id of this node.
+    pub(crate) const fn hear_log(&mut self, now: Instant, is_own: bool) {
+        (self.log_heard_at, self.has_found_log) = (now, is_own);
+    }
+
+    /// Forgets when a log was heard.
+    pub(crate) const fn forget_log(&mut self) {
+        self.log_heard_at = Instant(0);
+    }
+
+    /// Records the last vote of the witness; `None` if it is blank.
+    #[cfg(feature = "witness")]
+    pub(crate) fn record_witness_vote(&mut self, vote: Option<NodeId>, term: Term) {
+        (self.witness_vote, self.witness_term) = vote.map_or((NodeId::ZERO, Term::ZERO), |vote| (vote, term));
+    }
+}

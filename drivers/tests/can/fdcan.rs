@@ -1,7 +1,7 @@
 //! A model of the FDCAN driver of `embassy-stm32` 0.6, as far as the port uses it. Its defaults
 //! and its behaviour are those in the driver's source.
 
-// The modules of the driver.
+// The port imports these four modules of the real driver. This file stands for all of them.
 pub use crate::can::{self as config, self as enums, self as filter, self as frame};
 use crate::*;
 
@@ -117,7 +117,7 @@ impl<const SIZE: usize> TxFdBuf<SIZE> {
     }
 }
 
-/// The driver in all its states, which are types of their own there.
+/// One type for all states of the driver. The real driver has a type for each.
 pub struct Fdcan {
     port: Port,
     config: FdCanConfig,
@@ -129,7 +129,7 @@ pub type CanConfigurator<'d> = Fdcan;
 pub type BufferedCanFd<'d, const TX: usize, const RX: usize> = Fdcan;
 
 impl Fdcan {
-    /// Replaces the driver of the model.
+    /// Returns a driver for the simulated controller of this port.
     pub fn new(port: Port) -> Self {
         Self { port, config: FdCanConfig::default(), filter: Cell::default() }
     }

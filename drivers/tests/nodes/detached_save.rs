@@ -89,7 +89,7 @@ fn start_holding() -> (Nodes, [Member; 2], Held) {
 }
 
 #[test]
-fn a_dropped_snapshot_lets_the_node_request_the_next_one_and_a_halt_ends_that() {
+fn a_dropped_snapshot_is_requested_again_but_not_written_after_a_halt() {
     let (_, [leader, follower], held) = start_holding();
     drop(held.take());
     sleep(ms(10));

@@ -187,10 +187,15 @@ fn a_node_applies_a_committed_entry_only_when_it_is_durable_there() {
         assert_eq!((leader.status().committed, proposal.is_done()), (leader.status().last, node != leader));
         sleep(ms(hangs_for));
         assert_eq!(cluster.leader() != leader, steps_down);
-        assert_eq!(cluster.each(Slot::history), cluster.each(|other| if other == node { "" } else { "one" }));
+        let history = if steps_down { "one, two" } else { "one" };
+        if steps_down {
+            cluster.leader().commit(b"two");
+            idle();
+        }
+        assert_eq!(cluster.each(Slot::history), cluster.each(|other| if other == node { "" } else { history }));
         node.store.set_fault(Fault::None);
         let outcome = if steps_down { Err(Lost::LeadershipLost.into()) } else { Ok(response(1)) };
-        assert_eq!((&*cluster.history(), proposal.outcome()), ("one", outcome));
+        assert_eq!((&*cluster.history(), proposal.outcome()), (history, outcome));
     }
 }
 

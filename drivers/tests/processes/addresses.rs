@@ -19,7 +19,7 @@ fn a_list_has_the_same_nodes_however_it_is_written() {
 }
 
 #[test]
-fn arguments_that_cannot_work_are_refused_with_the_way_out_and_the_usage() {
+fn arguments_that_cannot_work_are_refused_with_a_reason_and_the_usage() {
     for (wrong, reason) in [
         ("--peers ", "no address for node 0"),
         ("--peers 127.0.0.1:7100,,127.0.0.1:7102", "no address for node 1"),

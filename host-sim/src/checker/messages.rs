@@ -42,7 +42,11 @@ pub(super) fn check_claims(frame: &Frame<'_>, node: usize, logs: &DurableLogs, c
         Message::VoteResponse(vote) if vote.granted => return voted(vote.term, frame.to, "granted its vote"),
         _ => {}
     }
-    require!(frame.term.0 <= durable, "sent a frame of {}; only term {durable} is durable", SentFrame::of(frame).text)?;
+    require!(
+        frame.term.0 <= durable,
+        "sent a frame although only term {durable} is durable ({})",
+        SentFrame::of(frame).text
+    )?;
     let (last, end, covered) = (commit.last(), log.end(), log.covered());
     match frame.message {
         Message::Append(Append { commit, .. }) if commit.0 > last => {

@@ -67,9 +67,9 @@ pub(super) fn check_rejoin(logs: &DurableLogs, node: usize, voted: (u32, u8), co
         let entry = commit.get(index);
         if lost.holds(index, entry) && !logs[node].holds(index, entry) {
             let others = entry.map_or(NodeSet::EMPTY, |entry| logs.holders(index, entry).without(own));
-            let is_spare =
+            let is_safe_without_it =
                 commit.members_at(index).is_some_and(|all| !all.electorate().contains(own) || all.is_quorum(others));
-            require!(is_spare, "recovered without the committed entry {index}, which it had acknowledged")?;
+            require!(is_safe_without_it, "recovered without the committed entry {index}, which it had acknowledged")?;
         }
     }
     let (may_vote_again, first) = (lost.term() == term && lost.vote() != 0 && vote == 0, lost.vote() & 31);

@@ -10,6 +10,7 @@ use crate::node::digest;
 
 /// The digest of a restored state, if it could be decoded, and its bytes.
 type Restored<'b> = (Option<u64>, &'b [u8]);
+/// The durable log of a node, the committed entries and the sessions.
 type Seen<'c> = (&'c DurableLog, &'c CommitChecker, &'c SessionChecker);
 
 /// The progress of each node's application, and the states that applications had.

@@ -132,15 +132,22 @@ fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
 fn append_in_folder(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap) -> Result<()> {
     let LogLocation { owner, layout, geometry, .. } = *location;
     let size = FileSize::new(geometry.page, layout.log_pages, layout.snapshot_pages);
-    // This log only checks and locks the folder: its type would have to name the largest record.
+    // This log only checks and locks the folder. It cannot write, because the size of the largest
+    // record is not known when this program is compiled.
     let _lock = match FileLog::<64>::open_existing(folder, owner.cluster, owner.node, size) {
         Err(error @ file::Error::Locked(_)) => bail!("{error}: stop node {} first; nothing was written", owner.node),
         opened => opened?,
     };
     let path = folder.join("log");
-    let bytes = fs::read(&path)?.split_off(FILE_HEADER as usize).into();
-    let (geometry, file) = (Geometry { erased: None, ..geometry }, Some(File::options().write(true).open(&path)?));
-    append(&mut Image { bytes, geometry, file }, location, random(), bootstrap)
+    let change = || {
+        let (mut bytes, mut file) = (fs::read(&path)?, File::options().write(true).open(&path)?);
+        // After a failed sync, the kernel may show bytes that it will never write to the disk.
+        file.write_all(&bytes).and_then(|()| file.sync_data())?;
+        bytes.drain(..FILE_HEADER as usize);
+        let (bytes, geometry) = (bytes.into(), Geometry { erased: None, ..geometry });
+        append(&mut Image { bytes, geometry, file: Some(file) }, location, random(), bootstrap)
+    };
+    change().with_context(|| format!("cannot change {}", path.display()))
 }
 
 /// Appends the records that continue the log in an image.

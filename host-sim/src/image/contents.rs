@@ -269,7 +269,7 @@ fn preview(page: &[u8], offset: u32, header: &Header) -> Option<Vec<u8>> {
 pub(crate) struct Image<'b> {
     pub(crate) bytes: Cow<'b, [u8]>,
     pub(crate) geometry: Geometry,
-    /// A log file to which each sync writes all pages.
+    /// A log file with the same pages, to which each write goes, too.
     pub(crate) file: Option<File>,
 }
 
@@ -297,7 +297,10 @@ impl Medium for Image<'_> {
 
     fn write(&mut self, offset: u32, bytes: &[u8]) -> io::Result<()> {
         let Cow::Owned(all) = &mut self.bytes else { return Err(io::Error::other("an image cannot be written")) };
-        all.get_mut(offset as usize..).unwrap_or_default().write_all(bytes)
+        all.get_mut(offset as usize..).unwrap_or_default().write_all(bytes)?;
+        let Some(file) = &mut self.file else { return Ok(()) };
+        file.seek(io::SeekFrom::Start(FILE_HEADER as u64 + u64::from(offset)))?;
+        file.write_all(bytes)
     }
 
     async fn erase(&mut self, offset: u32) -> io::Result<()> {
@@ -306,9 +309,7 @@ impl Medium for Image<'_> {
     }
 
     async fn sync(&mut self) -> io::Result<()> {
-        let Some(file) = &mut self.file else { return Ok(()) };
-        file.seek(io::SeekFrom::Start(FILE_HEADER as u64))?;
-        file.write_all(&self.bytes).and_then(|()| file.sync_data())
+        self.file.as_ref().map_or(Ok(()), File::sync_data)
     }
 }
 
@@ -321,7 +322,8 @@ impl LogLocation {
     /// Returns the log in an image, with the largest record limit that fits its pages.
     pub(crate) fn open<'m, M: Medium>(self, image: &'m mut M, ram: &'m LogMemory) -> Result<FlashLog<'m, &'m mut M>> {
         let Self { geometry: Geometry { page, .. }, owner, layout, .. } = self;
-        let fits = |&at: &usize| !matches!(ram.open(&mut *image, owner, layout, at), Err(LayoutError::PageTooSmall(_)));
+        let fits =
+            |&limit: &usize| !matches!(ram.open(&mut *image, owner, layout, limit), Err(LayoutError::PageTooSmall(_)));
         let limit = RECORD_LIMITS.into_iter().find(fits).ok_or(anyhow!("a log cannot have pages of {page} bytes"))?;
         ram.open(image, owner, layout, limit).map_err(|error| anyhow!("a log cannot have these sizes: {error}"))
     }

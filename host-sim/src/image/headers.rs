@@ -187,13 +187,13 @@ pub(crate) fn possible_starts(dump: &Dump, log: &PageGroup, snapshots: &[(i64, S
 
     // The rest are only hints: an interrupted erase leaves data, and merges change the turn.
     let span = dump.span();
-    let doubt = |&place: &usize| {
+    let penalty = |&place: &usize| {
         let start = starts[place];
         let is_outside = start < span.start || start + log.size() > span.end;
         let foreign = written.iter().filter(|(at, _)| (start..start + log_pages * page).contains(at)).count();
         (span != (start..start + log.size()), foreign, is_outside, start != in_turn, start < span.start)
     };
-    let best = (0..starts.len()).min_by_key(doubt).unwrap_or(0);
+    let best = (0..starts.len()).min_by_key(penalty).unwrap_or(0);
     starts.swap(0, best);
     starts
 }

@@ -88,7 +88,7 @@ pub(crate) async fn run_worker<'a>(spec: &NodeSpec, node: SimNode<'a>, workers: 
 /// Waits until an accepted proposal is applied or lost.
 async fn await_response(spec: &NodeSpec, body: &RequestBody, pending: Proposal<'_, Sim<'_>>) -> RequestOutcome {
     let place = Some(EntryId { index: pending.index(), term: pending.term() });
-    let acknowledge = |response| spec.world.confirm(spec.node, body, place, response);
+    let acknowledge = |response| spec.world.acknowledge(spec.node, body, place, response);
     if spec.world.has_planted(PlantedFault::EarlyAcknowledgement) {
         acknowledge(Response::EMPTY);
     }
@@ -101,12 +101,12 @@ async fn execute(spec: &NodeSpec, node: SimNode<'_>, request: &Request) -> Reque
     match body {
         RequestBody::Apply(SubmitMode::Session { session, number }, command) => {
             match node.resume_session(*session, *number).propose(&in_newest_form(node, command)).await {
-                Ok(response) => world.confirm(id, body, None, response),
+                Ok(response) => world.acknowledge(id, body, None, response),
                 Err(error) => world.fail_command(id, Some((*session, *number)), error),
             }
         }
         RequestBody::Apply(_, command) => match node.propose(&in_newest_form(node, command)).await {
-            Ok(response) => world.confirm(id, body, None, response),
+            Ok(response) => world.acknowledge(id, body, None, response),
             Err(ProposeError::Lost(_)) => RequestOutcome::Unknown,
             Err(ProposeError::Refused(error)) => world.refuse(id, error),
         },
@@ -190,13 +190,19 @@ impl World {
     }
 
     /// Reports an applied command to the checkers, and returns the outcome for the client.
-    pub(super) fn confirm(&self, id: usize, body: &RequestBody, at: Option<EntryId>, told: Response) -> RequestOutcome {
+    pub(super) fn acknowledge(
+        &self,
+        id: usize,
+        body: &RequestBody,
+        place: Option<EntryId>,
+        response: Response,
+    ) -> RequestOutcome {
         let RequestBody::Apply(mode, command) = body else { return RequestOutcome::Unknown };
-        let reply = Reply::decode(&told);
-        if reply.is_none() && !told.is_empty() {
-            self.report(Checker::Linearizability, id, format_args!("answered with {told:?}, which is no reply"));
+        let reply = Reply::decode(&response);
+        if reply.is_none() && !response.is_empty() {
+            self.report(Checker::Linearizability, id, format_args!("answered with {response:?}, which is no reply"));
         }
-        self.observe(id, |checkers| checkers.on_response(*mode, command, at, reply));
+        self.observe(id, |checkers| checkers.on_response(*mode, command, place, reply));
         RequestOutcome::Applied(reply)
     }
 

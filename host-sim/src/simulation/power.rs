@@ -145,7 +145,7 @@ impl Simulation {
     /// starts again; any other reason is a violation.
     pub(super) fn on_halt(&mut self, node: usize, halt: &Halt) {
         self.world.trace(node, "halt", halt);
-        let has_twin = self.world.conflict.get().is_some_and(|conflict| conflict.node == node);
+        let has_duplicate_id = self.world.conflict.get().is_some_and(|conflict| conflict.node == node);
         let (mut at, mut outage) = (1_000, 1_000);
         if std::mem::take(&mut self.world.chips[node].borrow_mut().has_failed) {
             (at, outage) = (self.prng.octaves(1_000, 500_000), self.prng.octaves(1_000, 500_000));
@@ -154,7 +154,7 @@ impl Simulation {
             return;
         } else if self.world.chips[node].borrow().has_bit_rot {
             return self.restart_blank(node, outage);
-        } else if *halt == Halt::DuplicateId && has_twin && self.operator.plan.has_changes {
+        } else if *halt == Halt::DuplicateId && has_duplicate_id && self.operator.plan.has_changes {
             // A node that was removed keeps asking both boards for votes. If it started after them,
             // it does not know which was first.
             self.remove_second_board();

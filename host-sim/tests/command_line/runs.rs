@@ -213,6 +213,7 @@ fn an_input_error_is_one_line() {
 #[test]
 fn sizes_can_have_units_and_times_need_one() {
     write("dump", "x");
+    // No-break spaces, because `quoring` splits the arguments at ordinary ones.
     for (size, bytes) in [("2k", 2048), ("4KiB", 4096), ("4\u{a0}kB", 4096), ("1M", 1 << 20), ("0X8_C0fb", 0x8_C0FB)] {
         quoring(format!("inspect dump --offset {size}")).refused(&format!("byte {bytes} is beyond"));
     }

@@ -36,7 +36,7 @@ pub struct MicrobitCluster {
 #[derive(Debug)]
 struct Microbit {
     qemu: Qemu,
-    /// A witness has no client, and leaves its line alone.
+    /// The line to the client. A witness does not use it.
     line: Line,
     is_witness: bool,
     /// Whether its client has not heard yet that it has started.

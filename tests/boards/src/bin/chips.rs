@@ -42,7 +42,7 @@ fn main() -> Result<()> {
 }
 
 fn link(name: &str) -> Result<Sizes> {
-    // The firmware of the tests has built most of the macros there.
+    // The firmware of the tests has this folder, too, so most procedural macros are built already.
     let (folder, images) = (format!("{EXAMPLES}/{name}"), setup::built("firmware"));
     let config = fs::read_to_string(setup::source(&folder).join(".cargo/config.toml"))?;
     let target = config.lines().find_map(|line| line.strip_prefix("target = ")).context("no target")?.trim_matches('"');

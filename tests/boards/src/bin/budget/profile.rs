@@ -163,3 +163,20 @@ impl Effect {
         }
     }
 }
+
+#[test]
+fn the_effects_of_instructions_are_decoded() {
+    for (effect, instructions) in [
+        (Effect::Call, &["bl 1a4", "blx r3"][..]),
+        (Effect::Return, &["bx lr", "pop {r4, pc}", "ldr.w pc, [sp], #4"]),
+        (Effect::Other, &["ble.n 1a4", "b.w 1a4", "ldmia.w sp!, {r4, fp}"]),
+        (Effect::Mask, &["cpsid i"]),
+        (Effect::Unmask, &["cpsie i"]),
+        (Effect::Restore, &["msr PRIMASK, r0"]),
+    ] {
+        for (mnemonic, operands) in instructions.iter().filter_map(|text| text.split_once(' ')) {
+            let found = Effect::of(&Instruction { mnemonic: mnemonic.into(), operands: operands.into() });
+            assert!(found == effect, "{mnemonic} {operands}");
+        }
+    }
+}
