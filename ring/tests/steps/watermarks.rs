@@ -2,6 +2,22 @@
 
 use super::*;
 
+/// So each watermark has one writer.
+#[test]
+fn only_the_handle_that_moves_no_watermark_can_be_cloned() {
+    // The inherent constant hides that of the trait, but exists only if `T` is `Clone`.
+    struct Of<T>(std::marker::PhantomData<T>);
+    trait Otherwise {
+        const IS_CLONE: bool = false;
+    }
+    impl<T> Otherwise for Of<T> {}
+    impl<T: Clone> Of<T> {
+        const IS_CLONE: bool = true;
+    }
+    let writers = [Of::<Writer<'_>>::IS_CLONE, Of::<Flusher<'_>>::IS_CLONE, Of::<Applier<'_>>::IS_CLONE];
+    assert_eq!((writers, Of::<Reader<'_>>::IS_CLONE), ([false; 3], true));
+}
+
 #[test]
 fn flushed_only_increases() {
     let mut ring = empty::<64, 8>();

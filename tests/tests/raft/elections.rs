@@ -41,6 +41,18 @@ fn election_timeouts_differ_between_nodes_and_stay_in_range() {
     assert_eq!(spans(&cluster), first);
 }
 
+#[test]
+fn a_leader_that_steps_down_waits_for_a_whole_election_timeout() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("cut 0");
+    let has_stepped_down = (0..20).any(|_| {
+        cluster.time_out(0);
+        !cluster[0].is_leader()
+    });
+    assert!(has_stepped_down);
+    assert!(cluster[0].deadline().unwrap() >= cluster.now + THREE.election_timeout);
+}
+
 /// The leader hears nobody, but its frames arrive.
 ///
 /// Bug: after it had stepped down, it asked for pre-votes for ever. The others gave way to it each

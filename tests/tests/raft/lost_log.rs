@@ -239,3 +239,12 @@ fn a_new_board_loses_no_entry_unless_it_has_the_released_firmware() {
     play(set(&[0, 2]));
     assert!(catch(|| play(set(&[1]))).is_err_and(|error| error.contains("leader completeness")));
 }
+
+/// Node 1 cannot recover, because node 2 does not respond.
+#[test]
+fn a_recovering_node_takes_entries_but_acknowledges_none() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("crash 2; replace 1; run 1000; propose 0 x; run 1000");
+    let blank = cluster[1].status();
+    assert_eq!((blank.is_recovering, blank.durable.0, cluster[0].status().committed.0), (true, 2, 1));
+}

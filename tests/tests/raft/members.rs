@@ -63,6 +63,17 @@ fn a_change_that_is_interrupted_at_any_step_ends_in_one_of_the_two_configuration
     assert!((11..70).contains(&changed), "the new members came {changed} times of 80");
 }
 
+/// Scenarios 53 and 57. First the leader is leaving, and only a majority of the old voters has the
+/// entry. Then the leader is the only new voter, and no other node has the entry.
+#[test]
+fn a_joint_configuration_is_committed_only_by_both_majorities() {
+    for (voters, slow) in [("1 2", "2"), ("0", "1 2")] {
+        let cluster = played(3, 0, &format!("run 500; hold disk {slow}; ask-for {voters}; settle"));
+        let status = cluster[0].status();
+        assert_eq!((status.members.is_joint(), status.durable.0, status.committed.0), (true, 2, 1), "{voters}");
+    }
+}
+
 /// The new voters and the old ones have no node in common.
 #[test]
 fn neither_half_of_a_joint_configuration_decides_alone() {

@@ -96,6 +96,39 @@ fn the_backoff_for_a_silent_follower_grows_and_ends_with_its_response() {
     assert_eq!(cluster[3].status().last.0, 3);
 }
 
+/// The backoff for node 3 grows to an election timeout, and then the node responds. Later it
+/// refuses an append, and the leader's probe is lost.
+#[test]
+fn a_response_makes_the_backoff_short_again() {
+    let mut cluster = Cluster::scripted("cluster 1..3; start 1 2; elect 1; run 20000; start 3; run 1500");
+    cluster.play("propose 1 x; drop 1>3; propose 1 y; deliver 1>3; cut 1>3");
+    cluster.clear_history();
+    cluster.play("deliver append-refused; run 400");
+    assert!(cluster.count("append 1>3") >= 2, "the probe is not repeated");
+}
+
+#[test]
+fn appends_with_entries_replace_heartbeats() {
+    let cluster = played(3, 0, &"propose 0 x; run 50;".repeat(60));
+    assert_eq!((cluster.count("heartbeat"), cluster.count("request-pre-vote")), (0, 0));
+}
+
+/// Scenario 11. No further entry follows.
+#[test]
+fn the_response_to_a_heartbeat_replaces_a_lost_acknowledgement() {
+    let mut cluster = played(3, 0, "propose 0 x; deliver append; drop append-ok");
+    assert_eq!(cluster[0].status().committed.0, 1);
+    cluster.run(500);
+    assert_eq!(cluster.applied().0, 2);
+}
+
+#[test]
+fn the_status_of_a_peer_shows_its_last_acknowledged_entry() {
+    let cluster = played(3, 0, "cut 2; propose 0 x; settle");
+    let matched = |id| cluster[0].raft().peer_status(cluster.now, node(id)).map(|peer| peer.matched.0);
+    assert_eq!([1, 2].map(matched), [Some(2), Some(1)]);
+}
+
 /// Scenario 30.
 #[test]
 fn pipeline_numbers_are_compared_across_the_wrap() {
@@ -178,6 +211,15 @@ fn appends_in_flight_are_limited_by_number_and_by_bytes() {
             Cluster::scripted(&format!("cluster 1..2 {limit}; start; elect 1; settle; propose 1 0 bytes 10 times"));
         assert_eq!(cluster.frames("append").len(), 3, "{limit}");
     }
+}
+
+/// The header of an append has 48 bytes, and an empty command has 16.
+#[test]
+fn an_append_has_as_many_entries_as_fit_into_a_frame() {
+    let mut cluster = Cluster::with_leader(Settings { frame: 128, ..THREE });
+    cluster.play("hold replicator 0>1; propose 0 0 bytes 12 times");
+    cluster.play(&"plan 0>1; finish 0>1;".repeat(3));
+    assert_eq!(Vec::from_iter(cluster.frames("append 0>1").iter().map(|frame| frame.bytes.len())), [128, 128, 80]);
 }
 
 /// The link loses all frames with more than two of the entries.

@@ -244,3 +244,20 @@ fn entries_that_leave_the_ring_before_the_copy_come_from_the_store() {
     });
     test.assert_sent_commands(4);
 }
+
+#[test]
+fn a_node_that_halts_names_the_committed_entry_that_its_leader_contradicts() {
+    let test = TestNode::new(&[], Fault::None);
+    test.acknowledge(1);
+    let (no_op, prev_fingerprint) = (STORED + 1, Fingerprint { term: Term(3), checksum: 0 });
+    test.receive(2, 3, &Message::Append(Append { prev_fingerprint, ..append(no_op, 7, &[]) }));
+    assert_eq!(test.halt.get(), Some(Halt::CommittedConflict(LogIndex(no_op))));
+}
+
+/// The ring buffer has 64 KiB, and a frame has 4 KiB. There is no space for a queue of entries.
+#[test]
+fn another_peer_needs_memory_for_only_one_frame_and_its_progress() {
+    type Memory<const PEERS: usize> = Resources<'static, TestPlatform, 8192, 1024, PEERS, 4096>;
+    let more = size_of::<Memory<3>>() - size_of::<Memory<2>>();
+    assert!(more <= 4096 + 1024, "{more} bytes");
+}
