@@ -9,7 +9,7 @@ use crate::event::{Event, Role, StepDownReason, count};
 use crate::members::CAN_CHANGE;
 use crate::node_set::NodeSet;
 use crate::planted::Planted;
-use crate::state::{ClientLimit, FairShare, MemberChange, Pending, Progress, ReplicationMode, Reports};
+use crate::state::{ClientLimit, FairShare, MemberChange, Progress, ReplicationMode, Reports};
 use crate::types::{Instant, LogIndex, NodeId};
 use crate::wire::{AppendRefusal, AppendResponse};
 

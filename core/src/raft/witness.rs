@@ -28,7 +28,7 @@ use crate::state::Pending;
 use crate::state::{Progress, ReplicationMode};
 use crate::types::{Instant, NodeId};
 #[cfg(feature = "witness")]
-use crate::types::{LogIndex, Term};
+use crate::types::LogIndex;
 #[cfg(feature = "witness")]
 use crate::wire::{WitnessRequest, WitnessResponse};
 

@@ -273,12 +273,12 @@ impl Progress {
 
     /// Handles a lost frame while other frames arrive. After the second loss without progress, the
     /// next frames are half as long, because the link may lose long ones.
-    const fn shorten_frames(&mut self) {
+    pub(crate) const fn shorten_frames(&mut self) {
         self.frame_reduction = if self.frame_reduction == 0 { 1 } else { 128 + self.frame_reduction / 2 };
     }
 
     /// Handles a successful frame: the next ones may be a little longer.
-    const fn lengthen_frames(&mut self) {
+    pub(crate) const fn lengthen_frames(&mut self) {
         self.frame_reduction = self.frame_reduction.saturating_sub(1);
     }
 

@@ -172,7 +172,7 @@ pub(super) async fn collect(spec: &NodeSpec, items: &SentItems<'_>) -> Halt {
                 Poll::Ready(Ok(response)) => {
                     let before = std::mem::replace(&mut previous, response);
                     let told = if world.has_planted(PlantedFault::WrongItemResponse) { before } else { response };
-                    world.confirm(id, &request.body, None, told)
+                    world.acknowledge(id, &request.body, None, told)
                 }
             };
             world.respond(id, request.key, outcome);

@@ -14,6 +14,9 @@ use crate::*;
 /// The largest number of frames that wait for a board.
 const QUEUE: usize = 256;
 
+/// The EtherType of the Address Resolution Protocol.
+const ARP: [u8; 2] = [0x08, 0x06];
+
 /// The faults of a switch, as probabilities per 1000 frames.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Faults {
@@ -135,6 +138,11 @@ impl State {
         let drawn = faults.rates().map(|rate| rng.u32(..1000) < rate);
         counts.iter_mut().zip(drawn).for_each(|(count, occurs)| *count += u64::from(occurs));
         let [false, is_duplicated, is_corrupted, is_reordered, is_truncated, is_noisy] = drawn else { return };
+        // Only the checksum of Ethernet protects an ARP packet, and the emulated chip has none. A
+        // real one drops the frame, but here a board would use a wrong address for a minute.
+        if is_corrupted && frame.get(12..14) == Some(&ARP) {
+            return;
+        }
         let copy = is_duplicated.then(|| frame.clone());
         for _ in 0..if is_corrupted { rng.usize(1..=3) } else { 0 } {
             let byte = rng.usize(..frame.len());
