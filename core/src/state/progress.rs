@@ -445,7 +445,7 @@ impl Progress {
         (self.nonce, self.has_rival) = (nonce, has_rival);
     }
 
-    /// Records whether a witness has a vote or is blank. It gets no entries, so its mode can say so.
+    /// Records whether a witness has a vote or is blank. It gets no entries, so its mode says this.
     #[cfg(feature = "witness")]
     pub(crate) const fn record_witness(&mut self, has_vote: bool) {
         self.mode = if has_vote { ReplicationMode::Replicate } else { ReplicationMode::Probe };
