@@ -141,6 +141,7 @@ mod tests {
         assert!(survivor.is_survivor(&recovered) && !survivor.is_survivor(&recover(&records)));
         let many = Bootstrap { voters: NodeSet::first(3), ..survivor };
         assert_eq!(many.survivor_records(&recovered, CLUSTER, CRC), None);
+        assert_eq!(survivor.survivor_records(&Recovered { needs_reset: true, ..recovered }, CLUSTER, CRC), None);
     }
 
     /// Bug: the vote record came first. A loss of power after it let a node that had lost its log

@@ -26,9 +26,9 @@ use crate::planted::Planted;
 #[cfg(feature = "witness")]
 use crate::state::Pending;
 use crate::state::{Progress, ReplicationMode};
-use crate::types::{Instant, NodeId};
 #[cfg(feature = "witness")]
 use crate::types::LogIndex;
+use crate::types::{Instant, NodeId};
 #[cfg(feature = "witness")]
 use crate::wire::{WitnessRequest, WitnessResponse};
 

@@ -287,7 +287,7 @@ async fn read_batch<S: LogStore>(
             // The entries from here on are not durable yet. They are in the ring.
             Err(ReadError::Missing) if read.last >= batch.first => break,
             Err(ReadError::Missing) => return Err(LookupError::Missing(index)),
-            // Not `break`: a failed read must not look like the end of the log (L12).
+            // Not `break`: a failed read must not look like the end of the log.
             Err(ReadError::Store(_)) => return Err(LookupError::Failed(index)),
         }
     }

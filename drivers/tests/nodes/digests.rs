@@ -4,13 +4,17 @@ use crate::*;
 
 /// Starts a node that adds up its commands, and flips a bit after command `damaged_after`.
 fn start(node: Member, initial: u64, damaged_after: Option<u64>) -> &'static Cell<[u8; 8]> {
+    start_with(OnDifference::Halt, node, initial, damaged_after)
+}
+
+fn start_with(action: OnDifference, node: Member, initial: u64, damaged_after: Option<u64>) -> &'static Cell<[u8; 8]> {
     let shown = shared::<Cell<[u8; 8]>>();
     node.reboot_with(async move |_, mut committed| {
         let mut sum = ByteState::new(initial.to_le_bytes(), |sum, command| {
             *sum = (u64::from_le_bytes(*sum) + u64::from(command[0])).to_le_bytes();
             Response::EMPTY
         });
-        committed.compare_states(100, OnDifference::Halt);
+        committed.compare_states(100, action);
         loop {
             match committed.update(&mut sum).await {
                 Ok(()) => shown.set(sum.bytes),
@@ -73,4 +77,18 @@ fn without_a_majority_nobody_halts() {
     let others = set(&cluster).without(leader.id).iter().map(|node| (node, set(&[leader])));
     assert_eq!(differences(&cluster), others.collect::<Vec<_>>());
     assert_eq!(cluster.each(Slot::runs), [true; 3]);
+}
+
+/// The leader is the odd node. If it must halt, it hands over first.
+#[test]
+fn a_node_with_another_state_halts_only_if_it_is_set_to_and_not_as_the_leader() {
+    for action in [OnDifference::Report, OnDifference::Halt] {
+        let cluster = Setup::new().start();
+        cluster.each(|node| start_with(action, node, u64::from(node.number == 0), None));
+        let [odd, ..] = cluster.led_by_first();
+        let handovers = cluster.links.count(|message| matches!(message, Message::TimeoutNow(_)));
+        commit(&cluster, 250);
+        let halts = action == OnDifference::Halt;
+        assert_eq!((odd.halted().is_some(), handovers.get() > 0), (halts, halts));
+    }
 }

@@ -8,6 +8,7 @@ mod detached_save;
 mod digests;
 mod in_process;
 mod one_future;
+mod output_lease;
 mod random_faults;
 mod reads;
 mod replication_loops;

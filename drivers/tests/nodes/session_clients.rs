@@ -194,3 +194,22 @@ fn a_command_that_the_leader_refuses_does_not_affect_other_sessions() {
     assert_eq!(clients.map(|client| client.outcome().err()), [None, refused, None, refused, None]);
     assert_eq!(stream.closed(), Some(CloseReason::Rejected(BAD)), "it used the same forwarder");
 }
+
+#[test]
+fn a_node_without_memory_for_sessions_opens_none() {
+    let (_, [_, node, _]) = elect();
+    node.set_sessions::<0>();
+    node.reboot();
+    assert_eq!(node.session().at_once().err(), Some(Refused::Unsupported.into()));
+}
+
+#[test]
+fn each_command_of_a_session_has_its_own_number_and_none_is_taken_after_a_halt() {
+    on_leader_and_follower(Setup::new, |_, leader, node| {
+        let mut session = node.open_session();
+        assert_eq!([(); 2].map(|()| session.propose(b"same").wait()), [Ok(response(1)), Ok(response(2))]);
+        halt(node, leader);
+        assert_eq!(session.propose(b"late").at_once(), Err(Refused::Halted.into()));
+        assert_eq!(node.stream().wait().err(), Some(Refused::Halted));
+    });
+}

@@ -90,3 +90,13 @@ fn after_a_restart_clients_have_time_to_resume_the_sessions_of_a_snapshot() {
     assert_eq!(crowd.within(ms(3000)), None);
     assert!(cluster[1].resume_session(oldest, 1).propose(b"one").wait().is_ok());
 }
+
+#[test]
+fn only_as_many_clients_wait_for_a_session_as_the_node_has_places_and_a_halt_ends_the_wait() {
+    let leader = start(GRACE).leader();
+    (0..PROTECTED).for_each(|_| _ = leader.open_session());
+    let waiting = [(); 16].map(|()| leader.session().start_waiting());
+    assert_eq!(leader.session().at_once().err(), Some(Refused::TooManyPending.into()));
+    halt(leader, leader);
+    assert!(waiting.iter().all(|client| client.outcome().err() == Some(Refused::Halted.into())));
+}

@@ -166,7 +166,7 @@ fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state(
 fn a_snapshot_with_damaged_or_too_many_sessions_halts_the_node() {
     let [_, damaged, small] = with_three_sessions().roles();
     [damaged, small].into_iter().for_each(Slot::kill);
-    damaged.store.damage_snapshot();
+    damaged.store.damage_snapshot(0);
     small.set_sessions::<1>();
     [damaged, small].into_iter().for_each(Slot::reboot);
     sleep(ms(100));

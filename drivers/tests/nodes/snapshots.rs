@@ -14,7 +14,7 @@ fn a_damaged_snapshot_is_sent_with_growing_pauses() {
     let Status { start, snapshot, .. } = leader.status();
     assert!(start.0 > 500 && start <= snapshot && snapshot.0 > 700, "the log was purged: {start}, {snapshot}");
     sleep(ms(5000));
-    leader.store.damage_snapshot();
+    leader.store.damage_snapshot(0);
     away.reboot();
     sleep(ms(10_000));
     let begun = away.store.snapshots.get();
@@ -107,4 +107,93 @@ fn a_snapshot_lets_the_log_be_purged_although_its_future_was_dropped() {
     let (_, [leader, ..]) = setup.logs(64 * 1024, 1024).elect();
     leader.commit_numbers(0..30);
     assert!(!has_none(leader) && leader.store.purgeable.get() >= leader.status().snapshot);
+}
+
+/// The checksum shows the damage only at the end, and the application must not get the last bytes.
+#[test]
+fn a_node_halts_if_its_own_snapshot_is_damaged() {
+    let (cluster, [_, node, _]) = Setup::small().elect();
+    cluster.commit(0..60);
+    node.kill();
+    node.store.damage_snapshot(node.store.snapshot().unwrap().length - 1);
+    let outcome = shared::<Cell<Option<Result<(), RestoreError>>>>();
+    node.reboot_with(async move |_, mut committed| {
+        let Ok(Step::Restore(mut restore)) = committed.next().await else { panic!("it has a snapshot") };
+        let mut state = vec![0; restore.length() as usize];
+        outcome.set(Some(restore.fill(&mut state).await));
+    });
+    idle();
+    assert_eq!((outcome.get(), node.halted()), (Some(Err(RestoreError::Halted(Halt::Snapshot))), Some(Halt::Snapshot)));
+}
+
+#[test]
+fn a_restore_that_is_not_completed_begins_again() {
+    let (cluster, [leader, node, _]) = Setup::small().elect();
+    cluster.commit(0..60);
+    node.reboot_with(async |node, mut committed| {
+        for attempt in 0..3 {
+            let Ok(Step::Restore(mut restore)) = committed.next().await else { panic!("attempt {attempt}") };
+            let mut too_long = vec![0; restore.length() as usize + 1];
+            match attempt {
+                0 => assert_eq!(restore.finish(), Err(RestoreError::Incomplete)),
+                1 => assert_eq!(restore.fill(&mut too_long).await, Err(RestoreError::TooShort)),
+                _ => assert_eq!(node.status().applied, LogIndex::ZERO),
+            }
+        }
+        node.apply(committed).await;
+    });
+    cluster.agree_with(leader);
+}
+
+#[test]
+fn a_state_may_fill_the_limit_of_a_snapshot_but_not_exceed_it() {
+    let outcomes = shared::<RefCell<Vec<_>>>();
+    let setup = Setup::small().nodes(1).program(async move |_, mut committed| {
+        loop {
+            let Ok(Step::Save(mut save)) = committed.next().await else { continue };
+            // The first attempt has one byte too many.
+            let (limit, more) = (save.limit(), outcomes.borrow().is_empty());
+            let written = save.write(&vec![7; limit as usize + usize::from(more)]).await;
+            let outcome = if written.is_ok() { save.finish().await } else { written };
+            outcomes.borrow_mut().push(outcome.map_err(|error| error == SaveError::TooLarge(limit)));
+        }
+    });
+    let node = setup.start().leader();
+    while outcomes.borrow().len() < 2 {
+        node.commit(b"more");
+        sleep(ms(100));
+    }
+    assert_eq!((&outcomes.borrow()[..], node.halted()), (&[Err(true), Ok(())][..], None));
+}
+
+/// The application saves no bytes, but the snapshot must still have the sessions.
+#[test]
+fn an_empty_state_is_saved_with_its_sessions() {
+    let setup = Setup::small().nodes(1).program(async |_, mut committed| {
+        loop {
+            match committed.next().await.expect("the node runs") {
+                Step::Apply(entry) => entry.respond(&[7; RESPONSE_LIMIT + 1]),
+                Step::Save(save) => save.finish().await.expect("there is space"),
+                Step::Restore(restore) => restore.finish().expect("there is nothing to read"),
+                Step::Timer(_) => {}
+            }
+        }
+    });
+    let node = setup.start().leader();
+    let session = node.open_session().id();
+    node.commit_numbers(0..60);
+    node.reboot();
+    let response = node.resume_session(session, 1).propose(b"one").wait().expect("the session is known");
+    assert_eq!((&*response, node.status().snapshot), (&[7; RESPONSE_LIMIT][..], LogIndex(50)), "it is cut");
+}
+
+#[test]
+fn a_node_halts_instead_of_applying_an_entry_that_its_store_has_damaged() {
+    let (cluster, [leader, node, _]) = elect();
+    cluster.commit(0..3);
+    node.reboot();
+    node.store.set_fault(Fault::FlipsBits);
+    leader.commit_numbers(3..4);
+    sleep(ms(1000));
+    assert!(matches!(node.halted(), Some(Halt::Corrupt(_))) && node.applied().is_empty(), "{:?}", node.halted());
 }

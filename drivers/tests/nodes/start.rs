@@ -196,3 +196,18 @@ fn a_single_node_whose_clock_goes_back_stops_at_its_next_command() {
     back[0].set(WRAP / 2);
     assert!(cluster[0].propose(b"one").wait().is_err() && cluster[0].halted() == Some(Halt::Clock));
 }
+
+#[test]
+fn the_frames_that_a_link_refuses_are_counted_for_their_peer() {
+    let is_down = shared::<Cell<bool>>();
+    let setup: Setup = Setup::wrapped::<256, 16>(move |link, _| {
+        link.sending(async move |link, to, frame| match is_down.get() && to == node_id(2) {
+            true => Err("the link is down".into()),
+            false => link.send(to, frame).await,
+        })
+    });
+    let [leader, near, far] = setup.start().led_by_first();
+    is_down.set(true);
+    sleep(ms(500));
+    assert_eq!([near, far].map(|peer| leader.peer_status(peer.id).unwrap().send_failures > 0), [false, true]);
+}

@@ -96,3 +96,31 @@ fn the_preferred_node_leads_whenever_it_can() {
         cluster[2].reboot();
     }
 }
+
+/// No commands are accepted during a transfer, so a leader must not try one in vain again and again.
+#[test]
+fn a_preferred_node_is_asked_only_if_it_is_up_to_date_and_rarely_if_it_does_not_take_over() {
+    let (cluster, [leader, preferred, _]) = elect();
+    let is_paused = |_: &u32| {
+        sleep(ms(100));
+        leader.try_propose(b"on").is_err()
+    };
+    cluster.links.lose(is_timeout_now);
+    preferred.store.set_fault(Fault::Hangs);
+    leader.commit(b"ahead");
+    let task = leader.prefer_leader(preferred.id).start();
+    assert_eq!((0..30).filter(is_paused).count(), 0);
+    preferred.store.set_fault(Fault::None);
+    assert!((9..13).contains(&(0..80).filter(is_paused).count()), "one transfer takes an election timeout");
+    halt(leader, leader);
+    sleep(ms(11_000));
+    assert!(task.is_done());
+}
+
+#[test]
+fn followers_that_suspect_their_leader_elect_another_one_at_once() {
+    let (_, [leader, one, other]) = elect();
+    leader.kill();
+    [one, other].iter().for_each(|node| node.suspect_leader());
+    assert!(until(|| one.leads() || other.leads()) < ms(500));
+}

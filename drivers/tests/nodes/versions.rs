@@ -190,3 +190,11 @@ fn time_stamps_are_switched_on_and_back() {
         boards.assert_all_work();
     }
 }
+
+/// Its own log may be out of date.
+#[test]
+fn a_node_without_a_leader_does_not_say_which_firmware_can_run() {
+    let (_, [_, node, _]) = elect();
+    node.isolate();
+    assert!(matches!(node.check_firmware(Capabilities::ALL).wait(), Err(FirmwareError::Refused(_))));
+}

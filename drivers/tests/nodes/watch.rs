@@ -131,3 +131,14 @@ fn each_event_wakes_one_task_that_waits_for_it() {
     }
     assert_eq!(cluster.each(|node| node.refusals().lost_events), [0; 3]);
 }
+
+#[test]
+fn the_watermarks_show_what_is_committed_and_applied() {
+    let (_, [leader, ..]) = elect();
+    let (mut watermarks, first) = (leader.watermarks(), leader.try_propose(b"one").unwrap());
+    let index = first.index();
+    first.wait().unwrap();
+    leader.application().stop();
+    let _second = leader.propose(b"two").start_waiting();
+    assert_eq!((watermarks.applied(), watermarks.committed()), (index, index.next()));
+}

@@ -77,7 +77,10 @@ impl TestApplication {
             match committed.next().await {
                 Ok(Step::Apply(entry)) => {
                     let status = node.status();
-                    assert!(entry.index() <= status.committed.min(status.durable), "P5: {entry:?}, {status:?}");
+                    assert!(
+                        entry.index() <= status.committed.min(status.durable),
+                        "committed and durable: {entry:?}, {status:?}"
+                    );
                     assert!(entry.index() > status.applied, "each entry once: {entry:?}, {status:?}");
                     self.pause_at(Stop::WithinStep).await;
                     self.requests.borrow_mut().push(entry.request());

@@ -59,6 +59,8 @@ pub enum Fault {
     Tears,
     /// Writes the batch, but entries cannot be read back.
     Unreadable,
+    /// Writes the batch, but entries are read back with a flipped bit in their checksums.
+    FlipsBits,
 }
 
 /// A log store that survives its node and fails on demand. All clones use the same device.
@@ -86,7 +88,7 @@ pub struct Device {
     pub purgeable: Cell<LogIndex>,
     fault: Cell<Fault>,
     fault_changed: Signal<NoopRawMutex, ()>,
-    damaged: Cell<Option<Snapshot>>,
+    damaged: Cell<Option<(Snapshot, u64)>>,
 }
 
 impl Deref for Store {
@@ -143,9 +145,9 @@ impl Store {
         bytes
     }
 
-    /// Damages the newest snapshot: from now on, its first byte reads wrongly.
-    pub fn damage_snapshot(&self) {
-        self.damaged.set(self.snapshot());
+    /// Damages the newest snapshot: from now on, the byte at this offset reads wrongly.
+    pub fn damage_snapshot(&self, offset: u64) {
+        self.damaged.set(self.snapshot().zip(Some(offset)));
     }
 
     fn read_all(&self) -> Recovery {
@@ -190,6 +192,7 @@ impl LogStore for Store {
         self.reads.update(|count| count + 1);
         match self.fault.get() {
             Fault::Unreadable => Err(ReadError::Store(FAILURE)),
+            Fault::FlipsBits => block_on(self.log.borrow_mut().read(index, buffer)).inspect(|_| buffer[0] ^= 1),
             _ => block_on(self.log.borrow_mut().read(index, buffer)),
         }
     }
@@ -228,8 +231,9 @@ impl LogStore for Store {
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<Error>> {
         let read = block_on(self.log.borrow_mut().read_snapshot(of, at, buffer));
-        if self.damaged.get() == Some(*of) && at == 0 {
-            buffer[0] ^= 1;
+        let damaged = self.damaged.get().filter(|(snapshot, _)| snapshot == of);
+        if let Some(byte) = damaged.and_then(|(_, offset)| buffer.get_mut(offset.checked_sub(at)? as usize)) {
+            *byte ^= 1;
         }
         read
     }

@@ -6,6 +6,7 @@ use quoring_tests::disk::Disk;
 use quoring_tests::{Cluster, Counts, Settings, THREE, members, node};
 
 use crate::elections::candidacy;
+use crate::wire::with_byte;
 
 /// Returns a cluster whose witness has voted for node 1, which has then handed over to node 0.
 /// Plays a script on it.
@@ -208,5 +209,20 @@ fn the_vote_of_a_witness_never_goes_back() {
         let Message::WitnessResponse(response) = frames[0].decode().message else { panic!("{}", frames[0]) };
         assert_eq!((response.vote, response.term), (Some(vote.node), vote.term));
         request.adopted = response.challenge;
+    }
+}
+
+/// Two nodes with the id 1 are candidates of one term. Only one of them asks the witness.
+#[test]
+fn a_vote_of_the_witness_counts_only_for_the_instance_that_asked() {
+    for other_instance in [0, 0x80] {
+        let mut cluster = pair("crash 0");
+        while cluster.frames("request-vote 1>2").is_empty() {
+            cluster.play(if cluster.network.frames.is_empty() { "timeout 1" } else { "deliver first" });
+        }
+        let request = cluster.frame("request-vote 1>2");
+        cluster.receive(2, &with_byte(&request, 5, request[5] ^ other_instance));
+        cluster.play("deliver 2>1");
+        assert_eq!(cluster[1].is_leader(), other_instance == 0);
     }
 }
