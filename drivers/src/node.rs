@@ -348,7 +348,7 @@ impl<'a, P: Platform> Node<'a, P> {
         let now = self.shared.stamp_time();
         loop {
             if let Some(waiter) = waiter {
-                // Before the attempt: space that becomes free in between must wake this task (P2).
+                // Before the attempt: space that becomes free in between must wake this task.
                 waiter.register(cx);
             }
             let slot = waiter.as_ref().map(|waiter| waiter.slot);

@@ -155,7 +155,7 @@ async fn submit<'a, P: Platform>(
 
 impl Submission<'_> {
     fn poll<P: Platform>(&mut self, cx: &Context<'_>, waiter: &Waiter<'_, P>) -> Poll<Result<Response, ProposeError>> {
-        // Register before the check: a change in between must wake this task (P2).
+        // Register before the check: a change in between must wake this task.
         waiter.register(cx);
         let now = waiter.shared.clock.now();
         waiter.shared.step(|state| match state.waiter_table.outcome(waiter.slot) {

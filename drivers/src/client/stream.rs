@@ -168,7 +168,7 @@ impl<'a, P: Platform> Stream<'a, P> {
                 Ok(sent)
             }
             Err(SendFailure::NotReady) => Err(SendError::NotReady),
-            // A refused command closes the stream, because later ones must not overtake it (C4).
+            // A refused command closes the stream, because later ones must not overtake it.
             Err(SendFailure::Refused(closed)) => Err(SendError::Closed(self.close_with(closed))),
         }
     }

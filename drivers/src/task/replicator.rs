@@ -206,7 +206,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
         }
         // After the copy (ring rule 5): if this node no longer leads, the entries may have been
         // replaced during the copy. The copy takes no lock, so a change of leader never waits for
-        // it (P7).
+        // it.
         (reader.leading() == batch.term.0).then_some(batch.len)
     }
 

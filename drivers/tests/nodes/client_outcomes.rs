@@ -1,4 +1,4 @@
-//! Every waiting client gets an outcome: each kind of client in each kind of failure (P15, R7).
+//! Every waiting client gets an outcome: each kind of client in each kind of failure.
 
 use crate::*;
 
@@ -271,4 +271,13 @@ fn clients_on_followers_are_not_starved_by_clients_on_the_leader() {
     idle();
     let during = [in_session.outcome().1, in_stream.outcome().1];
     assert!(during.iter().all(|local| (20..LIMIT).contains(local)), "done after {during:?} commands on the leader");
+}
+
+#[test]
+fn a_follower_names_the_leader_although_all_its_places_for_clients_are_taken() {
+    let (_, [leader, follower, _]) = Setup::new().clients::<1>().elect();
+    let mut session = follower.open_session();
+    follower.isolate();
+    let _waiting = async move { session.propose(b"one").await }.start_waiting();
+    assert_eq!(follower.try_propose(b"two").unwrap_err(), Refused::NotLeader { leader: leader.id });
 }

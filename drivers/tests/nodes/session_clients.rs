@@ -213,3 +213,17 @@ fn each_command_of_a_session_has_its_own_number_and_none_is_taken_after_a_halt()
         assert_eq!(node.stream().wait().err(), Some(Refused::Halted));
     });
 }
+
+/// A refusal promises that a command has no effect. The node cannot know that of its first attempt.
+#[test]
+fn a_command_that_may_be_stored_is_lost_and_not_refused_if_the_next_leader_cannot_take_it() {
+    let (cluster, [leader, one, other]) = elect();
+    let mut session = leader.open_session();
+    leader.isolate();
+    let command = async move { session.propose(b"one").await }.start_waiting();
+    one.install(without_clients);
+    cluster.leader_among(&[one, other]);
+    cluster.links.heal();
+    until(|| command.is_done());
+    assert_eq!(command.outcome(), Err(Lost::LeadershipLost.into()));
+}

@@ -211,3 +211,37 @@ fn the_frames_that_a_link_refuses_are_counted_for_their_peer() {
     sleep(ms(500));
     assert_eq!([near, far].map(|peer| leader.peer_status(peer.id).unwrap().send_failures > 0), [false, true]);
 }
+
+#[test]
+fn a_node_shows_worn_pages_and_names_them_as_the_reason_when_its_store_fails() {
+    let (_, [leader, ..]) = elect();
+    leader.store.worn.set(2);
+    leader.commit(b"one");
+    assert_eq!(leader.worn_pages(), 2);
+    leader.store.set_fault(Fault::Fails);
+    assert!(leader.propose(b"two").wait().is_err() && leader.halted() == Some(Halt::WornOut));
+}
+
+/// Only the transport can say that it rejects changed frames. One bit in each frame to node 2 is
+/// flipped.
+#[test]
+fn checksums_are_verified_on_a_plain_link_whatever_the_configuration_says() {
+    let flipped = shared::<Cell<Option<u32>>>();
+    let setup: Setup = Setup::wrapped::<256, 16>(move |link, _| {
+        link.sending(async move |link, to, frame| {
+            let mut frame = frame.to_vec();
+            if let Some(count) = flipped.get().filter(|_| to == node_id(2)) {
+                flipped.set(Some(count + 1));
+                frame[20] ^= 1;
+            }
+            link.send(to, &frame).await
+        })
+    });
+    let [leader, _, far] = setup.tune(|config| config.has_authentic_frames = true).start().led_by_first();
+    leader.commit(b"one");
+    idle();
+    flipped.set(Some(0));
+    leader.commit(b"two");
+    idle();
+    assert_eq!((&*far.history(), Some(far.refusals().damaged)), ("one", flipped.get()));
+}

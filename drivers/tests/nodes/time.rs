@@ -121,3 +121,16 @@ fn time_and_timers_survive_snapshots_and_the_loss_of_power_on_all_nodes() {
     }
     assert!(cluster[0].application().restored.get() > 0);
 }
+
+#[test]
+fn a_timer_that_was_set_by_hand_survives_updates_of_an_application_without_deadlines() {
+    let has_fired = shared::<Cell<bool>>();
+    let setup = Setup::tuned(|config| config.time_stamps = true).nodes(1).program(async move |_, mut committed| {
+        committed.set_timer(Some(Timestamp(60_000_000)));
+        committed.update(&mut ByteState::new([], |_, _| Response::EMPTY)).await.unwrap();
+        has_fired.set(matches!(committed.next().await, Ok(Step::Timer(_))));
+    });
+    stamping_leader(&setup.start()).commit(b"one");
+    sleep(ms(70_000));
+    assert!(has_fired.get());
+}

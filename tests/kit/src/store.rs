@@ -86,6 +86,8 @@ pub struct Device {
     pub snapshots: Cell<usize>,
     /// The last entry that the node allows the store to remove.
     pub purgeable: Cell<LogIndex>,
+    /// The number of pages that the store reports as worn out.
+    pub worn: Cell<u16>,
     fault: Cell<Fault>,
     fault_changed: Signal<NoopRawMutex, ()>,
     damaged: Cell<Option<(Snapshot, u64)>>,
@@ -199,6 +201,10 @@ impl LogStore for Store {
 
     fn capacity(&self) -> Capacity {
         self.log.borrow().capacity()
+    }
+
+    fn worn_pages(&self) -> u16 {
+        self.worn.get()
     }
 
     fn purge(&mut self, index: LogIndex) {

@@ -118,7 +118,7 @@ fn every_planted_fault_is_detected() {
         // The model has no read rounds; only the oracle checks them.
         assert!(fault == Planted::StaleLease || detects(Reference::Model), "the model does not detect {fault:?}");
         // The first fault alone is harmless, because the commit index that a leader sends is
-        // limited as well (L6). The second one is harmless here, because the ring buffer refuses a
+        // limited as well. The second one is harmless here, because the ring buffer refuses a
         // reset below the commit index.
         let is_harmless = [Planted::CommitUnmatched, Planted::InstallStale].contains(&fault);
         // This needs a voter that restarts just before a late candidate asks for its vote. The

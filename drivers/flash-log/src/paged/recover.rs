@@ -24,7 +24,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.snapshots.find(&mut self.io)?;
         if let Some(snapshot) = self.snapshots.newest() {
             log.snapshot(&snapshot);
-            // The snapshot covers these entries (S3). Keep its last entry: the core compares it
+            // The snapshot covers these entries. Keep its last entry: the core compares it
             // with the snapshot, and resets the log if they contradict each other.
             self.pages.set_purge_limit(snapshot.last.index.previous());
         }
