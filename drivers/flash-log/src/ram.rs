@@ -68,3 +68,11 @@ impl fmt::Display for OutOfBounds {
 }
 
 impl core::error::Error for OutOfBounds {}
+
+#[test]
+fn it_keeps_bytes_across_pages_and_refuses_those_beyond_its_end() {
+    let (mut ram, mut bytes) = (Ram::<8, 2>::new(), [9; 12]);
+    assert_eq!([4, 12].map(|offset| ram.write(offset, &[7; 8])), [Ok(()), Err(OutOfBounds)]);
+    assert_eq!([8, 4].map(|offset| ram.read(offset, &mut bytes)), [Err(OutOfBounds), Ok(())]);
+    assert_eq!(bytes, [7, 7, 7, 7, 7, 7, 7, 7, 0, 0, 0, 0]);
+}

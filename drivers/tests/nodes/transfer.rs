@@ -97,7 +97,7 @@ fn the_preferred_node_leads_whenever_it_can() {
     }
 }
 
-/// No commands are accepted during a transfer, so a leader must not try one in vain again and again.
+/// No commands are accepted during a transfer, so a leader must not often try one in vain.
 #[test]
 fn a_preferred_node_is_asked_only_if_it_is_up_to_date_and_rarely_if_it_does_not_take_over() {
     let (cluster, [leader, preferred, _]) = elect();

@@ -3,10 +3,10 @@
 use std::collections::HashSet;
 
 use quoring_core::wire::{Message, VoteRequest};
-use quoring_core::{Duration, LogIndex, Role, Term};
+use quoring_core::{Duration, LogIndex, Role, Term, Wait};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::TimedCluster;
-use quoring_tests::{Cluster, Counts, Id, Settings, THREE, append_ok, ms};
+use quoring_tests::{Cluster, Counts, Id, Settings, THREE, append_ok, ms, set};
 
 use crate::capacity_limits::set_space;
 
@@ -236,4 +236,29 @@ fn a_hint_saves_the_election_timeout() {
         timed.run(8 * 5000);
         assert!(committing_leader(&timed.cluster).is_some(), "seed {seed}");
     }
+}
+
+#[test]
+fn no_pre_vote_is_granted_for_a_term_that_has_begun() {
+    let mut cluster = Cluster::with_leader(THREE);
+    for (term, granted) in [(1, 0), (2, 1)] {
+        cluster.play("drop *; wait 1000");
+        cluster.forge((2, 1), term, &Message::PreVote(candidacy(term, 1)));
+        assert_eq!(cluster.frames("pre-vote-granted").len(), granted, "term {term}");
+    }
+}
+
+#[test]
+fn a_late_pre_vote_starts_no_election_at_a_node_that_has_heard_its_leader_again() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("suspect 2; drop *; suspect 1; deliver request-pre-vote 1>2; propose 0 x; deliver 0>1");
+    assert_eq!(cluster.frames("pre-vote-granted").len(), 1);
+    cluster.play("deliver pre-vote-granted");
+    assert_eq!((cluster[1].status().role, cluster[1].status().term), (Role::Follower, Term(1)));
+}
+
+#[test]
+fn peers_that_were_never_heard_are_silent_from_the_start() {
+    let mut cluster = Cluster::scripted("cluster 1..3; start 1");
+    assert_eq!(cluster.call(1, |raft, now| raft.waits_for(now)), Some(Wait::Leader { silent: set(&[2, 3]) }));
 }

@@ -253,3 +253,14 @@ fn only_the_repetition_of_an_open_request_shares_its_round() {
         assert_eq!(cluster.count("confirm-leadership"), 2 * rounds, "request {second} after {between:?}");
     }
 }
+
+#[test]
+fn only_the_leader_can_tell_a_follower_the_read_index() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("read 1; deliver read-index; deliver confirm-leadership; deliver leadership-confirmed");
+    let response = cluster.frames("read-index-response").remove(0);
+    for (from, completed) in [(2, 0), (0, 1)] {
+        cluster.forge((from, 1), 1, &response.decode().message);
+        assert_eq!(cluster.clients.completed, completed, "node {from}");
+    }
+}

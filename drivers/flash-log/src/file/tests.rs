@@ -398,3 +398,12 @@ fn a_log_with_a_sync_thread_asks_before_a_sync() {
     let mut log = scratch.start().unwrap().0.with_sync_thread(|| panic!("is the thread wanted?")).unwrap();
     block_on(log.append(&vote())).unwrap();
 }
+
+#[test]
+fn a_write_beyond_the_last_page_is_refused() {
+    let scratch = Scratch::with_log();
+    let file = NamedFile::open_read_only(scratch.0.join("log")).unwrap();
+    // These writes stay in the buffer, so they need no access to the file.
+    let (mut medium, end) = (FileMedium::new(file, &HEADER), SIZE.page * SIZE.pages());
+    assert_eq!([end, end - 1].map(|offset| medium.write(offset, &[1]).is_ok()), [false, true]);
+}
