@@ -25,7 +25,7 @@ impl Raft<'_> {
     pub(super) fn handle_new_instance(&mut self, now: Instant, from: NodeId, instance: u8) {
         if may_have_lost_log(instance) {
             // It may have had that log between its two responses, so all nodes must be asked again.
-            self.state.recovering.repeat_second_request();
+            self.state.recovering.count_as_first_request();
         }
         let current = self.heartbeat_number(now);
         if self.peer(from).is_some_and(|peer| peer.instances.observe(instance, current)) {

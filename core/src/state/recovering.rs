@@ -48,7 +48,7 @@ impl Recovering {
     }
 
     /// Takes the present request as the first one, so that all nodes are asked once more.
-    pub(crate) const fn repeat_second_request(&mut self) {
+    pub(crate) const fn count_as_first_request(&mut self) {
         self.is_second = false;
     }
 

@@ -205,8 +205,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
             return None;
         }
         // After the copy (ring rule 5): if this node no longer leads, the entries may have been
-        // replaced during the copy. The copy takes no lock, so a change of leader never waits for
-        // it.
+        // replaced during the copy. The copy takes no lock, so a change of leader never waits.
         (reader.leading() == batch.term.0).then_some(batch.len)
     }
 

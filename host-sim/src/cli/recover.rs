@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, Write};
+use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -141,9 +141,10 @@ fn append_in_folder(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap
     let path = folder.join("log");
     let change = || {
         let (mut bytes, mut file) = (fs::read(&path)?, File::options().write(true).open(&path)?);
-        // After a failed sync, the kernel may show bytes that it will never write to the disk.
-        file.write_all(&bytes).and_then(|()| file.sync_data())?;
         bytes.drain(..FILE_HEADER as usize);
+        // After a failed sync, the kernel may show pages that it will never write to the disk.
+        file.seek(SeekFrom::Start(FILE_HEADER as u64))?;
+        file.write_all(&bytes).and_then(|()| file.sync_data())?;
         let (bytes, geometry) = (bytes.into(), Geometry { erased: None, ..geometry });
         append(&mut Image { bytes, geometry, file: Some(file) }, location, random(), bootstrap)
     };
