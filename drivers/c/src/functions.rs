@@ -16,7 +16,7 @@ use crate::settings::Settings;
 use crate::start::{self, open_store};
 
 /// `QUORING_VERSION`
-pub const VERSION: u32 = 100;
+pub const VERSION: u32 = 102;
 
 pub const fn text(result: Code) -> *const c_char {
     result.text().as_ptr()
