@@ -4,7 +4,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-cargo build --quiet --manifest-path benches/comparison/Cargo.toml --target-dir target/comparison --profile measure --features rafts
+cargo build --quiet --manifest-path benches/comparison/Cargo.toml --target-dir target/comparison \
+    --config .cargo/measure.toml --profile measure --features rafts
 peers=()
 for crate in raftbare omnipaxos openraft; do
     version=$(sed -n "/^name = \"$crate\"$/{n;s/version = \"\(.*\)\"/\1/p}" benches/comparison/Cargo.lock)

@@ -6,10 +6,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-cargo build --quiet --profile measure -p quoring-benches --bin instructions --bin whole-nodes --bin count
+cargo build --quiet --config .cargo/measure.toml --profile measure -p quoring-benches --bin instructions --bin whole-nodes --bin count
 target=${CARGO_TARGET_DIR:-target}
 if [ "${1:-}" = instructions ]; then
-    cargo build --quiet --profile measure -p quoring-benches --bin instructions --target-dir "$target/one-thread" \
+    cargo build --quiet --config .cargo/measure.toml --profile measure -p quoring-benches --bin instructions --target-dir "$target/one-thread" \
         --config 'target."cfg(all())".rustflags = ["--cfg=quoring_one_thread"]'
 fi
 "$target/measure/count" "$@"
