@@ -38,7 +38,9 @@ impl Bootstrap {
     /// each other when they first start.
     ///
     /// Write them only once. After the medium of a node was replaced, start that node with a blank
-    /// one: it recovers its log from the others.
+    /// one: it recovers its log from the others. Do not write them to spare boards, because a
+    /// majority of such spares begins again with an empty state. See "Known limits" in the guide of
+    /// the crate `quoring`.
     pub fn records(&self, cluster: ClusterId, crc: Crc32c) -> [u8; Self::RECORDS] {
         let first = EntryId { term: Term(1), index: LogIndex(1) };
         Self { id: self.id | 1, ..*self }.records_at(first, cluster, crc)

@@ -22,6 +22,9 @@ pub struct Config {
     /// The id of the cluster. Frames and records of other clusters are refused.
     pub cluster: ClusterId,
     /// The nodes that vote in a new cluster. Later, the log says who votes.
+    ///
+    /// A blank node asks only the voters and spares that its configuration lists. So on a spare
+    /// board they must include all present members, or it may begin a second cluster.
     pub voters: NodeSet,
     /// Other nodes that may become members; see
     /// [`Raft::set_members`](crate::Raft::set_members). A node needs memory for all of them.
@@ -35,7 +38,11 @@ pub struct Config {
     #[cfg(feature = "witness")]
     pub witness: Option<NodeId>,
     /// The minimum election timeout. A random time of up to a quarter of it is added each time.
-    /// Set it to at least ten round trips plus the longest stall of the store, and at most a day.
+    ///
+    /// Without a lease, it must be longer than the longest stall of the store, such as an erase,
+    /// plus ten round trips. With [`Self::lease_drift`], it must be longer than two stalls, two
+    /// heartbeat intervals and ten round trips, and at least five stalls. Otherwise the lease ends
+    /// without any fault.
     pub election_timeout: Duration,
     /// The interval between heartbeats. A peer that received other messages in an interval gets no
     /// heartbeat in it. At most a third of the election timeout.
@@ -52,8 +59,10 @@ pub struct Config {
     /// leases off.
     ///
     /// All nodes need the same `lease_drift` and the same election timeout, and clocks with a
-    /// resolution below half of the heartbeat interval. Do not use leases if a clock can stop while
-    /// its machine sleeps or migrates.
+    /// resolution below half of the heartbeat interval. Do not use leases if a clock can stop,
+    /// such as during an erase, or while its machine sleeps or migrates. Do not change the election
+    /// timeout node by node. In both cases two nodes can hold the lease: see "Known limits" in the
+    /// guide of the crate `quoring`.
     pub lease_drift: Option<u32>,
     /// The features that this node reports to its peers. A leader uses a feature only if no node
     /// lacks it. Use [`Capabilities::NONE`] during a rolling upgrade from a version without them.

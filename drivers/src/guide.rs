@@ -116,6 +116,9 @@ pages! {
     /// What to do when a board dies, a configuration is wrong, or new firmware comes.
     operations: "guide/operations.md"
 
+    /// Each known way to lose a command or to drive two outputs, and how to avoid it.
+    limits: "guide/limits.md"
+
     /// How to test an application, a store, a transport or a clock.
     testing: "guide/testing.md"
 

@@ -171,6 +171,9 @@ impl<'a, P: Platform> Node<'a, P> {
     /// If leadership changes meanwhile, ask the new leader for the same members: the change is
     /// completed, or begins again. To remove a node that never came, ask for members without it.
     ///
+    /// Replace or erase no board until the change has succeeded. Otherwise acknowledged commands
+    /// can be lost: see [known limits](crate::guide::limits).
+    ///
     /// # Errors
     /// See [`MembersError`](crate::MembersError).
     pub const fn set_members(&self, members: Members) -> MembersChange<'a, P> {

@@ -25,6 +25,10 @@ use quoring_ring::Reader;
 ///
 /// The output must be released at [`end`](Self::end), even if the program hangs. So whenever you
 /// drive the output, write that time to the compare register of a timer that switches it off.
+/// An interrupt is not enough, because on many chips none runs while the flash is erased.
+///
+/// Two nodes can hold the lease if a clock stands still, if their election timeouts differ, or
+/// after a wrong repair: see [known limits](crate::guide::limits).
 #[derive(Clone, Copy, Debug)]
 pub struct OutputLease<'a> {
     ring: Reader<'a>,

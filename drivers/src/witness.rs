@@ -16,6 +16,9 @@ use crate::transport::Transport;
 /// It needs no clock, no application and no [`Resources`](crate::Resources). Its medium needs two
 /// pages, which are written only when a node fails or comes back.
 ///
+/// Erase a witness that was replaced before you connect it again. Its old vote can lose
+/// acknowledged commands: see [known limits](crate::guide::limits).
+///
 /// ```
 /// # use quoring::store::medium::Medium;
 /// # use quoring::{Config, Transport, Witness, WitnessEvent};

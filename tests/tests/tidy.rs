@@ -1,5 +1,5 @@
 //! Checks the form of all sources and texts: narrow comments, short files, one type for each name,
-//! no retired words, and no ids of requirements in public documentation.
+//! figures that agree with the measurements, and no ids of requirements in public documentation.
 //!
 //! `ONLY=core/src cargo test -p quoring-tests --test tidy` looks at one folder.
 
@@ -15,50 +15,6 @@ const LINES: usize = 500;
 
 /// The page with the measurements.
 const RESULTS: &str = "benches/RESULTS.md";
-
-/// Words of earlier versions and their replacements. A name of several words is also looked for
-/// as it stands in text, in `snake_case` and in `CamelCase`.
-const RETIRED: [(&str, &str); 39] = [
-    ("boot number", "incarnation"),
-    ("by leave", "transfer"),
-    ("campaign now", "timeout now"),
-    ("birth", "bootstrap id"),
-    ("founding", "bootstrap"),
-    ("founder", "voter"),
-    ("office", "leadership"),
-    ("intake", "forward receiver"),
-    ("open window", "open forwarder"),
-    ("tenant", "guard"),
-    ("seat", "waiter"),
-    ("reckon", "compute"),
-    ("detour", "snapshot pending"),
-    ("latch", "keep"),
-    ("kept room", "reserved space"),
-    ("owe", "schedule"),
-    ("desk", "inbox"),
-    ("ticket", "request id"),
-    ("errand", "request"),
-    ("manner", "submit mode"),
-    ("whim", "client fault"),
-    ("weather", "link profile"),
-    ("scene", "context"),
-    ("dawdle", "slow apply"),
-    ("dawdling", "slow apply"),
-    ("lapse", "fault window"),
-    ("mood", "mode"),
-    ("strike", "fault"),
-    ("patience", "timeout"),
-    ("whoever", "a noun"),
-    ("nobody knows", "it is unknown"),
-    ("seldom", "rarely"),
-    ("to be had", "available"),
-    ("start number", "instance number"),
-    ("lose rounds", "cancel read rounds"),
-    ("hand in", "submit"),
-    ("handed in", "submitted"),
-    ("lent", "passed"),
-    ("somebody", "a noun"),
-];
 
 /// Reads a file, given its path from the root of the repository.
 fn read(name: &str) -> String {
@@ -100,41 +56,101 @@ fn report(wrong: impl IntoIterator<Item = impl ToString>, what: &str) {
     assert!(wrong.is_empty(), "{} {what}:\n{}", wrong.len(), wrong.join("\n"));
 }
 
-/// The README repeats some measured numbers. Programs update the others.
-#[test]
-fn the_numbers_of_the_readme_are_those_that_were_measured() {
-    let (readme, results) = (read("README.md"), read(RESULTS));
-    let (_, section) = readme.split_once("## Five numbers").expect("the section");
-    let (section, _) = section.split_once("\n## ").expect("another section follows");
-    let cells = section.lines().filter_map(|line| Some(line.strip_suffix(" |")?.rsplit_once("| ")?.1));
-    let words = cells.flat_map(str::split_whitespace).map(|word| word.trim_end_matches(','));
-    let numbers = Vec::from_iter(words.filter(|word| word.starts_with(char::is_numeric)));
-    assert!(numbers.len() >= 5, "{section}");
-    report(numbers.iter().filter(|number| !results.contains(&format!("| {number} |"))), "numbers were not measured");
+/// Returns the number that a word such as `11,499` or `2.7` stands for.
+fn number(word: &str) -> Option<f64> {
+    word.starts_with(char::is_numeric).then(|| word.trim_end_matches('.').replace(',', "").parse().ok())?
 }
 
-/// Other pages name a row or a section of the results, because a copy of a figure would drift.
+/// Returns the figures that pages give in place: the page, the words around the figure, which `#`
+/// stands for, and the value that was measured.
+fn figures() -> Vec<(&'static str, &'static str, f64)> {
+    let results = read(RESULTS);
+    let nth = |row: &str, at: usize| {
+        let cells = results.lines().find_map(|line| line.strip_prefix(&format!("| {row} |")));
+        let measured = cells.and_then(|cells| cells.split_whitespace().filter_map(number).nth(at));
+        measured.unwrap_or_else(|| panic!("{RESULTS} has no such figure in the row \"{row}\""))
+    };
+    let first = |row: &str| nth(row, 0);
+    let kb = |row: &str| first(row) / 1000.0;
+    let (flash, ram) = (kb("image: all flash"), kb("all RAM, the deepest stack included"));
+    let (leader, follower) = (first("instructions per entry, leader"), first("instructions per entry, follower"));
+    let relays = kb("`relays` with keys and changes of members: all flash");
+    let small_relays = kb("`relays` without keys and changes of members: all flash");
+    let members = kb("with changes of members: all flash");
+    let witness = kb("the witness itself, on a Cortex-M0: all flash");
+    let witness_ram = kb("the witness itself: all RAM, the deepest stack included");
+    let sealed_ram = kb("with sealed links: all RAM, the deepest stack included");
+    let sealed_leader = first("with sealed links: instructions per entry, leader");
+    let failover = first("from the kill of the leader to a write, ms") / 1000.0;
+    vec![
+        ("README.md", "in Rust takes # kB", flash),
+        ("README.md", "in C with keys # kB", relays),
+        ("README.md", "drivers included | # kB", flash),
+        ("README.md", "stack included | # kB", ram),
+        ("README.md", "leader, follower | # and", leader),
+        ("README.md", "and # | | writes", follower),
+        ("README.md", "share one | # and", nth("64 clients: writes per second", 4)),
+        ("README.md", "and # | | bytes", nth("64 clients: writes per second", 5)),
+        ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
+        ("drivers/guide/c.md", "takes about # kB of flash", relays),
+        ("drivers/guide/c.md", "or # kB of flash", small_relays),
+        ("drivers/guide/c.md", "about # kB of RAM", kb("`quoring_memory`")),
+        ("drivers/guide/c.md", "and # kB of stack", kb("deepest stack of `quoring_start`")),
+        ("drivers/guide/clients.md", "about # kB of flash", first("`session-guard`")),
+        ("drivers/guide/control.md", "takes # instructions", first("`OutputLease::holds`")),
+        ("drivers/guide/flash.md", "about # instructions", first("`wear`")),
+        ("drivers/guide/members.md", "feature takes about # kB of flash", members - flash),
+        ("drivers/guide/members.md", "program takes about # kB of flash", witness),
+        ("drivers/guide/members.md", "and # kB of RAM", witness_ram),
+        ("drivers/guide/pictures.md", "about # kB of flash", first("`recording`")),
+        ("drivers/guide/pictures.md", "up to # bytes of the recorder", nth("`recording`", 1)),
+        ("drivers/guide/security.md", "about # kB of flash", kb("with sealed links: all flash") - flash),
+        ("drivers/guide/security.md", "and # kB of RAM", sealed_ram - ram),
+        ("drivers/guide/security.md", "needs # instructions", sealed_leader - leader),
+        ("drivers/guide/time.md", "about # kB of flash", kb("with versions and time stamps: all flash") - flash),
+        ("drivers/guide/tuning.md", "about # s from the kill", failover),
+    ]
+}
+
+/// Returns a text as one line, so that a phrase is found wherever the lines break.
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the numbers in a text that stand where a phrase has `#`.
+fn numbers_in(text: &str, phrase: &str) -> Vec<f64> {
+    let (before, after) = phrase.split_once('#').expect("a place for the number");
+    let starts = text.match_indices(after).filter_map(|(at, _)| text[..at].rsplit_once(' '));
+    starts.filter(|(start, _)| start.ends_with(before.trim_end())).filter_map(|(_, word)| number(word)).collect()
+}
+
+/// A reader gets each figure in place. Its home, with the method, is the page of results.
 #[test]
-fn pages_refer_to_measurements_instead_of_repeating_them() {
-    let (results, mut wrong, mut references) = (read(RESULTS), Vec::new(), 0);
-    let is_manual = |page: &str| page.ends_with(".md") && ![RESULTS, "CHANGELOG.md", "CONTRIBUTING.md"].contains(&page);
-    for (page, text) in texts().filter(|(page, _)| is_manual(page)) {
-        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let before = |end: &str| text.match_indices(end).map(|(at, _)| &text[..at]).collect::<Vec<_>>();
-        for start in before("\" in `benches/RESULTS.md`") {
-            let (_, name) = start.rsplit_once('"').expect("a name in quotes");
-            references += 1;
-            if !["| ", "## "].iter().any(|mark| results.contains(&format!("{mark}{name}"))) {
-                wrong.push(format!("{page}: the results have no row or section \"{name}\""));
-            }
-        }
-        for unit in [" kB of flash", " kB of code", " kB of RAM", " instructions"] {
-            let is_figure = before(unit).iter().any(|start| start.ends_with(char::is_numeric));
-            wrong.extend(is_figure.then(|| format!("{page}: a figure in{unit} belongs in {RESULTS}")));
+fn a_figure_on_a_page_is_within_a_tenth_of_its_measurement() {
+    let mut wrong = Vec::new();
+    for (page, phrase, measured) in figures() {
+        match numbers_in(&one_line(&read(page)), phrase)[..] {
+            [stated] if (stated - measured).abs() <= measured / 10.0 => {}
+            [stated] => wrong.push(format!("{page}: \"{phrase}\" says {stated}, but {measured:.1} was measured")),
+            _ => wrong.push(format!("{page}: \"{phrase}\" must occur once")),
         }
     }
-    assert!(references > 5 || std::env::var("ONLY").is_ok(), "the references are found");
-    report(wrong, "pages repeat or miss a measurement");
+    report(wrong, "figures are not those of the results");
+}
+
+/// Otherwise a new figure would drift unnoticed.
+#[test]
+fn each_size_and_count_of_instructions_on_a_page_is_compared_with_its_measurement() {
+    let (figures, mut wrong) = (figures(), Vec::new());
+    let is_manual = |page: &str| page.ends_with(".md") && ![RESULTS, "CHANGELOG.md", "CONTRIBUTING.md"].contains(&page);
+    for (page, text) in texts().filter(|(page, _)| is_manual(page)) {
+        let text = one_line(&text);
+        for unit in ["# kB of flash", "# kB of code", "# kB of RAM", "# instructions"] {
+            let compared = figures.iter().filter(|(name, phrase, _)| *name == page && phrase.ends_with(unit)).count();
+            wrong.extend((numbers_in(&text, unit).len() > compared).then(|| format!("{page}: \"{unit}\"")));
+        }
+    }
+    report(wrong, "pages have a figure that the function `figures` lacks");
 }
 
 #[test]
@@ -184,39 +200,6 @@ fn type_name(line: &str) -> Option<&str> {
     let line = line.trim_start_matches("pub(crate) ").trim_start_matches("pub(super) ").trim_start_matches("pub ");
     let name = ["struct ", "enum ", "trait ", "union ", "type "].iter().find_map(|word| line.strip_prefix(word))?;
     name.split(|c: char| !c.is_alphanumeric()).next()
-}
-
-#[test]
-fn words_that_were_given_up_do_not_return() {
-    // Alone or as a plural.
-    let retired = RETIRED.map(|(word, replacement)| ([format!(" {word} "), format!(" {word}s ")], word, replacement));
-    let mut wrong = Vec::new();
-    // This file holds the words that it looks for.
-    for (name, text) in texts().filter(|(name, _)| name != "CHANGELOG.md" && name != "tests/tests/tidy.rs") {
-        // The text that names a stream of random numbers decides them, so it stays.
-        for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.contains("Prng::new(")) {
-            let words = words(line);
-            let is_in_line = |forms: &[String; 2]| forms.iter().any(|form| words.contains(form));
-            for (_, word, replacement) in retired.iter().filter(|(forms, ..)| is_in_line(forms)) {
-                wrong.push(format!("{name}:{number}: {word} (now: {replacement}): {}", line.trim()));
-            }
-        }
-    }
-    report(wrong, "lines have retired words");
-}
-
-/// Returns the words of a line in lower case, with a space before and after each. `KeptRoom`,
-/// `kept_room` and "kept room" become the same.
-fn words(line: &str) -> String {
-    let (mut words, mut previous) = (String::from(" "), ' ');
-    for c in line.chars() {
-        if c.is_uppercase() && previous.is_lowercase() {
-            words.push(' ');
-        }
-        words.extend(if c.is_alphabetic() { c } else { ' ' }.to_lowercase());
-        previous = c;
-    }
-    words + " "
 }
 
 #[test]

@@ -83,6 +83,9 @@ impl Raft<'_> {
     ///
     /// Another call replaces the target, unless voters are being exchanged already.
     ///
+    /// If nodes lose their logs before the change is complete, committed entries can be lost. See
+    /// "Known limits" in the guide of the crate `quoring`.
+    ///
     /// # Errors
     /// See [`MembersError`]. Nothing was changed.
     pub fn set_members(&mut self, now: Instant, target: &Members) -> Result<(), MembersError> {

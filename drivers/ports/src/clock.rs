@@ -7,6 +7,10 @@ use quoring_core::Instant;
 pub trait Clock {
     /// Returns the time in microseconds since any origin. It never decreases: a node stops if it
     /// does. Extend a counter that wraps around to 64 bits.
+    ///
+    /// With a lease it must also never stand still, or two nodes can drive the output. So read a
+    /// hardware counter that runs on during an erase and in sleep, not a tick that an interrupt
+    /// counts. See "Known limits" in the guide of the crate `quoring`.
     fn now(&self) -> Instant;
 
     /// Returns a random number that differs at each start, for instance from a hardware generator.

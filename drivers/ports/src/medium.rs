@@ -28,6 +28,9 @@ pub trait Medium {
 
     /// Returns whether pages may wear out without an error. The log then reads back what it has
     /// written, and gives up pages that no longer hold their bits.
+    ///
+    /// With `false`, a node acknowledges commands that worn or write-protected flash has not
+    /// stored. See "Known limits" in the guide of the crate `quoring`.
     fn wears_out(&self) -> bool {
         false
     }

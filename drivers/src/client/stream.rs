@@ -23,6 +23,9 @@ use crate::{Clock, Platform};
 /// Commands take effect in the order in which they were sent, each at most once. A stream closes
 /// when the leader changes or refuses a command. The commands that took effect are then the first
 /// ones that were sent, without a gap. A closed stream stays closed: open another one.
+///
+/// On a follower, faults can in rare cases make the leader append a command a second time: see
+/// [known limits](crate::guide::limits). Use a session for commands that must never repeat.
 pub struct Stream<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     number: u16,

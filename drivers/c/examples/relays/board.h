@@ -27,7 +27,8 @@ const void *board_chip_id(void);
 /* Returns a number that is different at each start. */
 uint64_t board_random(void);
 
-/* Returns microseconds. They never go back, and never stand still. */
+/* Returns microseconds. They never go back, and never stand still. So read a hardware counter: a
+ * tick that an interrupt counts loses time during an erase, and two boards could then drive. */
 uint64_t board_now_us(void);
 
 /* Sleeps until this time, or until a byte arrives or a button is pressed. Returns at once if that
