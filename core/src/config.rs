@@ -134,13 +134,9 @@ pub enum ConfigError {
     /// The frame or the ring is too small for one record. If the store holds snapshots, a frame
     /// needs at least 96 bytes.
     FrameTooSmall,
-    /// The election timeout is longer than a day. Check its unit: a [`Duration`] counts
-    /// microseconds.
+    /// Never returned. Only version 0.1.1 refused an election timeout of more than a day.
     TimeoutTooLong,
 }
-
-/// The longest election timeout. A blank node waits for several of them before it votes.
-const LONGEST_TIMEOUT: Duration = Duration::from_millis(24 * 60 * 60 * 1000);
 
 impl Config {
     /// Returns a configuration with an election timeout of one second, which fits most networks.
@@ -195,9 +191,10 @@ impl Config {
     pub const fn failover_bound(&self, round_trip: Duration, write: Duration) -> Duration {
         // The timeout with its random part; a voter that still heard the leader, or that gave its
         // pre-vote to another node first, is asked again; then pre-vote, vote, and the first entry.
-        let timeout = self.election_timeout.0 + self.election_jitter().0;
-        let retries = if self.witness().is_some() { 3 } else { 2 };
-        Duration(timeout + retries * self.heartbeat_interval.0 + 4 * (round_trip.0 + write.0))
+        let timeout = self.election_timeout.0.saturating_add(self.election_jitter().0);
+        let retries = self.heartbeat_interval.times(if self.witness().is_some() { 3 } else { 2 });
+        let rounds = Duration(round_trip.0.saturating_add(write.0)).times(4);
+        Duration(timeout.saturating_add(retries.0).saturating_add(rounds.0))
     }
 
     /// Returns the longest random part of the election timeout, unless elections fail repeatedly.
@@ -262,9 +259,6 @@ impl Config {
         let interval = self.heartbeat_interval;
         if interval == Duration::ZERO || interval.times(3) > self.election_timeout {
             return Err(ConfigError::Timeouts);
-        }
-        if self.election_timeout > LONGEST_TIMEOUT {
-            return Err(ConfigError::TimeoutTooLong);
         }
         if self.max_in_flight == 0 || self.max_in_flight > IN_FLIGHT || self.max_in_flight_bytes == 0 {
             return Err(ConfigError::InFlight);

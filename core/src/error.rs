@@ -41,8 +41,10 @@ pub enum Refused {
     TermEnded,
     /// The node has stopped.
     Halted,
-    /// The node is not a member of the cluster: it was removed, or was not added yet. Send the
-    /// request to a member.
+    /// The last change of members in the node's log has removed it. Send the request to a member.
+    ///
+    /// A node that was not added yet refuses with [`NoLeader`](Self::NoLeader) or
+    /// [`Recovering`](Self::Recovering) instead, so that its clients wait for it.
     NotMember,
 }
 
@@ -66,7 +68,7 @@ impl fmt::Display for Refused {
             }
             Self::TermEnded => "another term has begun; decide again with the current state",
             Self::Halted => "the node has stopped",
-            Self::NotMember => "this node is not a member of the cluster, it was removed or not added; ask a member",
+            Self::NotMember => "this node is not a member of the cluster, because it was removed; ask a member",
         })
     }
 }

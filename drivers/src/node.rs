@@ -238,7 +238,7 @@ impl<'a, P: Platform> Node<'a, P> {
     pub async fn prefer_leader(&self, preferred: NodeId) {
         let (id, timeout) = self.shared.with(|state| (state.raft.config().id, state.raft.config().election_timeout));
         let clock = self.shared.clock;
-        let pause = |timeouts| clock.sleep_until(clock.now() + Duration(timeouts * timeout.0));
+        let pause = |timeouts| clock.sleep_until(clock.now() + Duration(timeout.0.saturating_mul(timeouts)));
         let mut watch = self.watch();
         loop {
             let status = watch.changed().await;

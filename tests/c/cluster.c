@@ -165,6 +165,9 @@ static void a_spare_replaces_a_voter(void)
     power_on_all();
     leader = await_leader();
     run_commands(leader, 3);
+    run(5 * SECOND);
+    EXPECT(await_result(&boards[3], quoring_read(boards[3].node)), QUORING_E_NOT_MEMBER);
+    EXPECT(await_result(&boards[3], quoring_set_members(boards[3].node, 15, 0)), QUORING_E_NOT_MEMBER);
     removed = &boards[(leader->config.id + 1) % 3];
     voters = 15u & ~(1u << removed->config.id);
     EXPECT(await_result(removed, quoring_set_members(removed->node, voters, 0)), QUORING_E_NOT_LEADER);

@@ -44,10 +44,11 @@ impl Raft<'_> {
             && !self.recovery_members().all().contains(self.config.id)
     }
 
-    /// Returns the refusal for a client. A node that is not a member says so instead of `usual`,
-    /// because trying again would not help.
+    /// Returns the refusal for a client. A node that was removed says so instead of `usual`,
+    /// because trying again would not help. The clients of a spare try again until it is added.
     pub(super) fn refusal(&self, usual: Refused) -> Refused {
-        if self.is_outside() { Refused::NotMember } else { usual }
+        let was_removed = self.state.membership.has_removed(self.config.id);
+        if was_removed && self.is_outside() { Refused::NotMember } else { usual }
     }
 
     fn recovery_wait(&self) -> Wait {

@@ -2,7 +2,7 @@
 //! those of `membership.rs`.
 
 use crate::members::Members;
-use crate::types::LogIndex;
+use crate::types::{LogIndex, NodeId};
 
 /// The members of the cluster. They never change.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -22,6 +22,10 @@ impl FixedMembers {
     }
 
     pub(crate) const fn ends_change(&self) -> bool {
+        false
+    }
+
+    pub(crate) const fn has_removed(&self, _: NodeId) -> bool {
         false
     }
 

@@ -1,7 +1,7 @@
 //! The newest configurations of the log.
 
 use crate::members::Members;
-use crate::types::LogIndex;
+use crate::types::{LogIndex, NodeId};
 
 /// A configuration: the members from entry `index` on.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -48,6 +48,12 @@ impl Membership {
         self.previous.members.is_joint() && !self.newest.members.is_joint()
     }
 
+    /// Returns whether the newest configuration has removed a node that the log named before it.
+    pub(crate) fn has_removed(&self, node: NodeId) -> bool {
+        let was_member = self.previous.index > LogIndex::ZERO && self.previous.members.all().contains(node);
+        was_member && !self.newest.members.all().contains(node)
+    }
+
     /// Adds the configuration entry `index`, the last of the log.
     pub(crate) fn append(&mut self, index: LogIndex, members: Members) {
         self.truncate(index);
@@ -76,6 +82,18 @@ mod tests {
 
     fn members(count: u32) -> Members {
         Members::voters(NodeSet::first(count))
+    }
+
+    #[test]
+    fn only_a_node_that_the_log_named_counts_as_removed() {
+        let node = NodeId::new(3).unwrap();
+        let mut membership = Membership::after(LogIndex::ZERO, members(4));
+        membership.append(LogIndex(1), members(3));
+        assert!(!membership.has_removed(node), "only its own settings named it");
+        membership.append(LogIndex(4), members(4));
+        assert!(!membership.has_removed(node));
+        membership.append(LogIndex(7), members(3));
+        assert!(membership.has_removed(node));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The tasks that serve the caller's requests.
 
-use quoring::{Duration, Lost, Members, ProposeError, Refused, Response, Session, parts};
+use quoring::{Duration, Lost, Members, ProposeError, Refused, Response, Session, Wait, parts};
 
 use crate::code::Code;
 use crate::devices::Board;
@@ -68,6 +68,7 @@ pub async fn confirm_reads(node: &'static CNode) -> Code {
             match node.raft.read().await {
                 Ok(_) => break Code::OK,
                 Err(refused) if is_final(refused) => break refused.into(),
+                Err(_) if is_outside(node) => break Code::E_NOT_MEMBER,
                 Err(_) => pause(node).await,
             }
         };
@@ -91,6 +92,10 @@ pub async fn make_changes(node: &'static CNode) -> Code {
             }
             _ => Err(Code::E_REFUSED),
         };
+        let result = match result {
+            Err(Code::E_NOT_LEADER) if is_outside(node) => Err(Code::E_NOT_MEMBER),
+            result => result,
+        };
         node.requests.finish(slot, result.into(), &[]);
     }
 }
@@ -101,6 +106,12 @@ const fn is_final(refused: Refused) -> bool {
         refused,
         Refused::TooLarge { .. } | Refused::Rejected(_) | Refused::Unsupported | Refused::NotMember | Refused::Halted
     )
+}
+
+/// Returns whether the node is not a member. The header promises `E_NOT_MEMBER` also for a node
+/// that was not added yet, which [`Refused::NotMember`] does not cover.
+fn is_outside(node: &CNode) -> bool {
+    cfg!(feature = "members") && node.raft.waits_for() == Some(Wait::Membership)
 }
 
 fn pause(node: &CNode) -> impl Future<Output = ()> {

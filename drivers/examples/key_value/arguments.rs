@@ -23,7 +23,7 @@ options of a node:
   --key FILE                the secret key of the cluster: copy this file to all machines of the cluster first. If it
                             is missing, it is created. If left out: cluster.key beside the folder for the log
   --existing                fail if the folder has no log, for instance because its disk is not mounted
-  --timeout MS              the election timeout in milliseconds, from 10, the same on all nodes; 1000 if left out
+  --timeout MS              the election timeout in milliseconds, the same on all nodes; 1000 if left out
 
 options of a client:
   --at ID                   the node to connect to first

@@ -187,7 +187,7 @@ impl Submission<'_> {
         }
         let client = match state.open_forwarder(now) {
             Ok(client) => client,
-            // A node that is not a member may be added later.
+            // A node that was removed may be added again.
             Err(Refused::NoLeader | Refused::NotMember) => return Ok(()),
             Err(refused) => return Err(refused),
         };

@@ -103,7 +103,8 @@ impl<P: Platform> WaitWatch<'_, P> {
         if report.wait.is_none() {
             return is_new;
         }
-        report.duration.0 >= NORMAL * timeout.0 && (is_new || report.duration.0 / 2 >= self.reported.duration.0)
+        let is_long = report.duration.0 >= timeout.0.saturating_mul(NORMAL);
+        is_long && (is_new || report.duration.0 / 2 >= self.reported.duration.0)
     }
 }
 

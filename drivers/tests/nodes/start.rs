@@ -40,13 +40,28 @@ fn a_failed_or_cancelled_start_drops_the_devices() {
     assert_eq!(Rc::strong_count(&clock.0), 1);
 }
 
+/// Such a timeout keeps a node from ever campaigning.
 #[test]
-fn an_election_timeout_of_more_than_a_day_is_refused() {
-    fn error<const MILLIS: u64>() -> Option<NotStarted> {
-        Setup::new().start()[0].try_install(|config| config.election_timeout = ms(MILLIS)).err()
+fn a_node_follows_with_an_election_timeout_of_any_length() {
+    let two_days: fn(&mut Config) = |config| config.election_timeout = ms(2 * 24 * 60 * 60 * 1000);
+    let longest: fn(&mut Config) = |config| config.election_timeout = Duration(u64::MAX);
+    for firmware in [two_days, longest] {
+        let (cluster, [leader, patient, _]) = elect();
+        leader.commit(b"one");
+        patient.install(firmware);
+        let mut watch = patient.watch_waits();
+        patient.spawn(async move { while watch.next().await.is_some() {} });
+        patient.spawn(async move { patient.prefer_leader(leader.id).await });
+        sleep(ms(5000));
+        assert!(patient.session().wait().unwrap().propose(b"two").wait().is_ok());
+        assert_eq!(cluster.leader().number, leader.number);
     }
-    let errors = [error::<86_400_001>(), error::<1_000_000_000_000>(), error::<{ u64::MAX }>()];
-    assert_eq!((error::<86_400_000>(), errors), (None, [Some(StartError::Config(ConfigError::TimeoutTooLong)); 3]));
+}
+
+#[test]
+fn the_failover_bound_of_the_longest_timeout_does_not_overflow() {
+    let config = Config { election_timeout: Duration(u64::MAX), ..config() };
+    assert_eq!(config.failover_bound(ms(1), ms(1)), Duration(u64::MAX));
 }
 
 #[test]

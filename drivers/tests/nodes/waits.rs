@@ -87,13 +87,36 @@ fn a_change_of_members_names_the_node_that_never_comes() {
 fn a_blank_spare_and_a_removed_node_say_that_they_are_no_members() {
     let nodes @ [leader, kept, removed, spare] = with_spare();
     set_voters(leader, &[leader, kept]);
-    for node in [removed, spare] {
-        assert_eq!((lasting_wait(node), node.read().wait()), (Some(Wait::Membership), Err(Refused::NotMember)));
-        assert_eq!(node.propose(b"one").wait(), Err(Refused::NotMember.into()));
-    }
-    assert_eq!(removed.stream().wait().err(), Some(Refused::NotMember));
+    assert_eq!([removed, spare].map(lasting_wait), [Some(Wait::Membership); 2]);
     set_voters(leader, &nodes);
     assert_eq!(nodes.map(lasting_wait), [None; 4]);
+}
+
+#[test]
+fn a_removed_node_sends_its_clients_away() {
+    let [leader, kept, removed, _] = with_spare();
+    set_voters(leader, &[leader, kept]);
+    sleep(LONG);
+    assert_eq!(removed.read().wait(), Err(Refused::NotMember));
+    assert_eq!(removed.propose(b"one").wait(), Err(Refused::NotMember.into()));
+    assert_eq!(removed.stream().wait().err(), Some(Refused::NotMember));
+    removed.reboot();
+    sleep(LONG);
+    assert_eq!(removed.read().wait(), Err(Refused::NotMember));
+}
+
+#[test]
+fn a_spare_lets_its_clients_try_again_until_it_is_added() {
+    let nodes @ [leader, .., spare] = with_spare();
+    assert!(matches!(spare.read().wait(), Err(Refused::NoLeader | Refused::Recovering)));
+    assert_eq!(spare.propose(b"one").wait(), Err(Refused::NoLeader.into()));
+    assert_eq!(spare.stream().wait().err(), Some(Refused::NoLeader));
+    let mut session = Box::pin(spare.session());
+    assert!(session.as_mut().within(LONG).is_none(), "the session waits");
+    set_voters(leader, &nodes);
+    sleep(LONG);
+    assert!(session.wait().is_ok());
+    assert!(spare.read().wait().is_ok());
 }
 
 /// No leader sends entries to it, so its log still names it as a member.

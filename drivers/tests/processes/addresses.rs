@@ -35,9 +35,7 @@ fn arguments_that_cannot_work_are_refused_with_a_reason_and_the_usage() {
         ("--peers [fe80::1%missing0]:7100", "use the number of the interface"),
         ("--peers 127.0.0.1:7100, 127.0.0.1:7101", "put the list in quotes"),
         ("--timeout 0", "0 is not a timeout"),
-        ("--timeout 9", "from 10 to 86400000"),
-        ("--timeout 86400001", "from 10 to 86400000"),
-        ("--timeout 1000000000000", "from 10 to 86400000"),
+        ("--timeout 4294967296", "from 1 to 4294967295"),
         ("--id 3 --dir x", "there is no node 3"),
         ("--id 32 --dir x", "32 is not a node id"),
         ("--id", "--id needs a value"),
@@ -85,6 +83,16 @@ fn an_error_or_a_warning_at_the_start_names_what_it_concerns() {
     let file = file.to_str().unwrap();
     let ended = run(&["--peers", &free, "--id", "0", "--dir", file, "--key", file], b"stop\n");
     assert_contains(&ended.messages, &[file, "--dir must be a folder"]);
+}
+
+#[test]
+fn a_node_starts_with_the_shortest_and_the_longest_timeout() {
+    let [port, ..] = free_ports();
+    for timeout in ["1", "4294967295"] {
+        let folder = folder(&format!("timeout-{timeout}")).join("node");
+        let options = ["--peers", &local(port), "--id", "0", "--dir", folder.to_str().unwrap(), "--timeout", timeout];
+        run(&options, b"stop\n").assert(0, &["node 0 started"]);
+    }
 }
 
 /// The parts of a snapshot fill their frames.

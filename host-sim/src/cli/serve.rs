@@ -49,7 +49,7 @@ pub(super) struct Serve {
     /// Fail if there is no log, for instance because its disk is not mounted.
     #[arg(long)]
     existing: bool,
-    /// The election timeout in milliseconds, from 10 to a day, the same on all nodes.
+    /// The election timeout in milliseconds, the same on all nodes.
     #[arg(long, value_name = "MS", default_value = "1000", value_parser = parse_timeout)]
     timeout: Duration,
 }

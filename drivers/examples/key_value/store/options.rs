@@ -1,13 +1,10 @@
 //! The options of nodes and clients.
 
 use std::net::SocketAddr;
-use std::ops::RangeInclusive;
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
 use quoring::{Duration, NodeId};
-
-/// The election timeouts in milliseconds. With less, no heartbeat and no vote arrives in time.
-const TIMEOUTS: RangeInclusive<u64> = 10..=24 * 60 * 60 * 1000;
 
 /// The options of a node.
 pub(crate) struct NodeOptions {
@@ -48,11 +45,9 @@ pub(crate) fn parse_id(word: &str) -> Result<NodeId, String> {
 }
 
 pub(crate) fn parse_timeout(word: &str) -> Result<Duration, String> {
-    let milliseconds = word.trim().parse().ok().filter(|milliseconds| TIMEOUTS.contains(milliseconds));
-    milliseconds.map(Duration::from_millis).ok_or_else(|| {
-        let (least, most) = TIMEOUTS.into_inner();
-        format!("{word} is not a timeout: use a number of milliseconds from {least} to {most} (a day), such as 1000")
-    })
+    let wrong = |_| format!("{word} is not a timeout: use milliseconds from 1 to {}, such as 1000", u32::MAX);
+    let milliseconds: NonZeroU32 = word.trim().parse().map_err(wrong)?;
+    Ok(Duration::from_millis(milliseconds.get().into()))
 }
 
 /// Joins the arguments that are no options to a command; `None` if there are none.
