@@ -53,8 +53,9 @@ fn a_timeline_shows_states_frames_and_faults_in_the_order_of_time() {
     assert!(events(&data, "note").iter().any(|note| note[2] == "fault"));
 }
 
-/// Runs the first part of the page's script, which needs no browser, if Node.js is installed.
+/// Runs the first part of the page's script, which needs no browser.
 #[test]
+#[ignore = "needs Node.js"]
 fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
     let (page, data) = page("replay --seed 4 --nodes 3 --entries 200 --faults leader --witness none --timeline");
     let (_, script) = page.rsplit_once("<script>").unwrap();
@@ -66,7 +67,7 @@ fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
     write("model.js", [browser, model, result].concat());
     write("all.js", [browser, model, "//", drawing].concat());
     let node = |arguments: &[&str]| Command::new("node").args(arguments).current_dir(path("")).output();
-    let Ok(output) = node(&["model.js"]) else { return eprintln!("skipped: Node.js is not installed") };
+    let output = node(&["model.js"]).expect("node is missing: run .ci/setup");
     let found: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     let leads = events(&data, "state").into_iter().filter(|state| state[2] == "leader");
     let mut leaders: Vec<Value> = leads.map(|state| json!([state[1], state[3]])).collect();

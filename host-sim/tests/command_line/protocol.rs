@@ -260,10 +260,9 @@ mod clients {
     }
 
     #[test]
+    #[ignore = "needs Python"]
     fn the_client_in_python_keeps_values_and_executes_a_command_once() {
-        if Command::new("python3").arg("--version").output().is_err() {
-            return eprintln!("skipped: Python is not installed");
-        }
+        Command::new("python3").arg("--version").output().expect("python3 is missing: run .ci/setup");
         check("python");
     }
 

@@ -12,9 +12,10 @@ pub enum Features {
     Neither,
 }
 
-/// Builds an image for a test. Returns `None` if the test must be skipped: see [`setup::has`].
-pub fn for_test(name: &str) -> Result<Option<PathBuf>> {
-    setup::has(&[QEMU_ARM, "cmake", "arm-none-eabi-gcc"])?.then(|| build(name, Features::Both)).transpose()
+/// Builds an image for a test. Fails at once if a tool is missing.
+pub fn for_test(name: &str) -> Result<PathBuf> {
+    setup::require(&[QEMU_ARM, "cmake", "arm-none-eabi-gcc"])?;
+    build(name, Features::Both)
 }
 
 /// Builds the image of this name, and returns its path.

@@ -32,9 +32,9 @@ pub enum Cable {
 }
 
 impl Cluster {
-    /// Starts a cluster without spares. Returns `None` if the test must be skipped.
-    pub fn start(firmware: Firmware, voters: u8, seed: u64) -> Result<Option<Self>> {
-        firmware.for_test()?.map(|image| Self::with_image(&image, voters, 0, seed)).transpose()
+    /// Starts a cluster without spares.
+    pub fn start(firmware: Firmware, voters: u8, seed: u64) -> Result<Self> {
+        Self::with_image(&firmware.for_test()?, voters, 0, seed)
     }
 
     /// Starts boards on erased flash, and waits until all voters may vote and there is a leader.

@@ -46,9 +46,10 @@ impl Firmware {
         Self { is_unmerged: true, ..self }
     }
 
-    /// Builds the image for a test. Returns `None` if the test must be skipped: see [`setup::has`].
-    pub fn for_test(self) -> Result<Option<PathBuf>> {
-        setup::has(&[QEMU_ARM])?.then(|| self.build()).transpose()
+    /// Builds the image for a test. Fails at once if QEMU is missing.
+    pub fn for_test(self) -> Result<PathBuf> {
+        setup::require(&[QEMU_ARM])?;
+        self.build()
     }
 
     /// Builds the image, once in a process, and returns its path.

@@ -8,8 +8,7 @@
 //! ```
 //!
 //! The boards run the images of `tests/firmware`. `.ci/setup` installs everything that is needed
-//! besides Rust. Without it, the tests of boards are skipped, or fail if the environment variable
-//! `CI` is set: see [`setup::has`].
+//! besides Rust. A test that needs a tool is ignored by default, and fails if it runs without it.
 
 #![allow(missing_docs)] // Some items say everything with their names.
 

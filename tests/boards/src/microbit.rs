@@ -56,23 +56,22 @@ pub enum Loss {
 }
 
 impl MicrobitCluster {
-    /// Starts three nodes on erased flash, and waits until all may vote. Returns `None` if the test
-    /// must be skipped.
-    pub fn start(seed: u64) -> Result<Option<Self>> {
+    /// Starts three nodes on erased flash, and waits until all may vote.
+    pub fn start(seed: u64) -> Result<Self> {
         Self::start_with("paint-stack", None, seed)
     }
 
     /// Starts two nodes and a witness in the same way, and waits until the witness votes.
-    pub fn with_witness(seed: u64) -> Result<Option<Self>> {
+    pub fn with_witness(seed: u64) -> Result<Self> {
         let witness = Firmware::WITNESS.with("paint-stack").for_test()?;
-        let mut cluster = Self::start_with("paint-stack,witness", witness, seed)?;
-        cluster.iter_mut().try_for_each(Self::wait_for_redundancy)?;
+        let mut cluster = Self::start_with("paint-stack,witness", Some(witness), seed)?;
+        cluster.wait_for_redundancy()?;
         Ok(cluster)
     }
 
-    fn start_with(features: &'static str, witness: Option<PathBuf>, seed: u64) -> Result<Option<Self>> {
+    fn start_with(features: &'static str, witness: Option<PathBuf>, seed: u64) -> Result<Self> {
         let firmware = if setup::is_long() { Firmware::MICROBIT.with(features) } else { SHARED };
-        let Some(image) = firmware.for_test()? else { return Ok(None) };
+        let image = firmware.for_test()?;
         let image = |node| witness.as_ref().filter(|_| node == WITNESS).unwrap_or(&image);
         let switch = Switch::new(seed);
         let start = |node| Microbit::start(image(node), node, witness.as_ref().map(|_| WITNESS), &switch);
@@ -81,7 +80,7 @@ impl MicrobitCluster {
         cluster.wait_for_boards()?;
         // A new voter must first hear all others.
         cluster.until("all may vote", |statuses| statuses.iter().all(|status| !status.is_recovering).then_some(()))?;
-        Ok(Some(cluster))
+        Ok(cluster)
     }
 
     /// Resets boards at the same time, so that they lose their RAM, and waits until they have

@@ -171,15 +171,15 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs QEMU and setpriv"]
     fn the_emulator_ends_with_its_thread() -> Result<()> {
+        setup::require(&[QEMU_ARM, "setpriv"])?;
         let start = || {
             let image = setup::source("tests/boards/images/mps2-first.elf");
             let mut qemu = Qemu::start(QEMU_ARM, &image, &["-M mps2-an385", "-S"], &[])?;
             qemu.order("stop").map(|()| qemu)
         };
-        if setup::has(&[QEMU_ARM])? {
-            assert_eq!(std::thread::spawn(start).join().unwrap()?.wait()?.code(), None, "a signal ends it");
-        }
+        assert_eq!(std::thread::spawn(start).join().unwrap()?.wait()?.code(), None, "a signal ends it");
         Ok(())
     }
 }

@@ -1,7 +1,5 @@
 //! The tools of this machine, and the settings of a run.
 
-use std::io::stderr;
-
 use crate::*;
 
 /// Returns whether `QUORING_LONG=1` asks for all images and all repetitions.
@@ -14,15 +12,12 @@ pub fn number(variable: &str, usual: u64) -> u64 {
     std::env::var(variable).map_or(usual, |text| text.parse().unwrap_or_else(|_| panic!("{variable} is not a number")))
 }
 
-/// Returns whether the programs are installed. If not, a test should return without an error. It
-/// fails instead if the environment variable `CI` is set: no test may be skipped there.
-pub fn has(programs: &[&str]) -> Result<bool> {
-    let is_missing = |program: &&&str| Command::new(program).arg("--version").output().is_err();
-    let Some(missing) = programs.iter().find(is_missing) else { return Ok(true) };
-    ensure!(std::env::var_os("CI").is_none(), "{missing} is missing: run .ci/setup");
-    // The test harness would hide the output of `eprintln!`.
-    writeln!(stderr(), "SKIPPED: {missing} is missing: run .ci/setup")?;
-    Ok(false)
+/// Fails if one of the programs is not installed.
+pub fn require(programs: &[&str]) -> Result<()> {
+    for program in programs {
+        ensure!(Command::new(program).arg("--version").output().is_ok(), "{program} is missing: run .ci/setup");
+    }
+    Ok(())
 }
 
 /// Returns a path in this repository.

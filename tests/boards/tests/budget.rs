@@ -3,8 +3,9 @@
 use crate::*;
 
 #[test]
+#[ignore = "needs a build for a Cortex-M3"]
 fn a_node_uses_one_static_of_at_most_8_kib() -> Result<()> {
-    let Some(image) = Firmware::MPS2.with("open").for_test()? else { return Ok(()) };
+    let image = Firmware::MPS2.with("open").build()?;
     let image = Image::open(&image)?;
     let code = image.code();
     let of = |part: Part| -> u64 { code.iter().filter(|(owner, _)| owner.0 == part).map(|(_, bytes)| bytes).sum() };

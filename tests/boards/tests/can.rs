@@ -7,8 +7,9 @@ const CAN: Firmware = Firmware::cortex_m3("quoring-can");
 /// What remains is as in all drivers: a future that is polled after its end, and a lock that is
 /// taken twice. Each of them is a mistake of the program, whatever the bus does.
 #[test]
+#[ignore = "needs arm-none-eabi-objdump"]
 fn the_transport_has_no_allocator_and_no_panic_for_any_input() -> Result<()> {
-    let Some((image, mut calls)) = crate::panics::check(CAN.with("can,sealed"))? else { return Ok(()) };
+    let (image, mut calls) = crate::panics::check(CAN.with("can,sealed"))?;
     ensure!(image.functions_of(Part::Drivers) >= 20, "there is too little code of the transport");
     let remains = |target: &str| target.contains("async_fn_resumed") || target.contains("already_borrowed");
     calls.retain(|call| call.part == Part::Drivers && !remains(&call.target));
@@ -18,7 +19,7 @@ fn the_transport_has_no_allocator_and_no_panic_for_any_input() -> Result<()> {
 
 /// Prints the table of `drivers/guide/can.md`, and fails if a size has grown.
 #[test]
-#[ignore = "links six images"]
+#[ignore = "needs six builds for a Cortex-M3"]
 fn the_sizes_are_those_of_the_guide() -> Result<()> {
     let measure = |features| {
         let sizes = Image::open(&CAN.with(features).build()?)?.sizes();

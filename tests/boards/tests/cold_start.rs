@@ -4,17 +4,19 @@ use crate::*;
 
 /// Scenario 40.
 #[test]
+#[ignore = "needs QEMU"]
 fn any_two_boards_elect_a_leader_over_ethernet() -> Result<()> {
     start_without_each(Firmware::MPS2)
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn any_two_boards_elect_a_leader_over_udp() -> Result<()> {
     start_without_each(Firmware::MPS2_EXTRAS)
 }
 
 fn start_without_each(firmware: Firmware) -> Result<()> {
-    let Some(mut cluster) = Cluster::start(firmware, 3, 81)? else { return Ok(()) };
+    let mut cluster = Cluster::start(firmware, 3, 81)?;
     for dead in (0..3).cycle().take(rounds(3, 6)) {
         // Before the first entry is committed, a new cluster needs all its nodes.
         cluster.run_until_acknowledged(10)?;

@@ -1,5 +1,11 @@
 //! The tests with emulated boards. They are one program, so that they share images and overlap.
 //!
+//! Those that need more than Rust are ignored by default. `.ci/setup` installs their tools:
+//!
+//! ```text
+//! cargo test --test boards -- --include-ignored
+//! ```
+//!
 //! `QUORING_LONG=1` adds images and repetitions. The environment variable `ROUNDS` sets the number
 //! of repetitions, and `SEED` the random faults.
 
@@ -36,14 +42,14 @@ use quoring_boards::setup::{is_long, number, source};
 use quoring_boards::*;
 
 /// Starts a cluster of three.
-fn cluster(seed: u64) -> Result<Option<Cluster>> {
+fn cluster(seed: u64) -> Result<Cluster> {
     Cluster::start(Firmware::MPS2, 3, seed)
 }
 
 /// Starts a cluster of five in a long run, which needs another image, and else one of three.
-fn largest_cluster(seed: u64) -> Result<Option<(Cluster, usize)>> {
+fn largest_cluster(seed: u64) -> Result<(Cluster, usize)> {
     let (firmware, voters) = if is_long() { (Firmware::MPS2.with("five"), 5) } else { (Firmware::MPS2, 3) };
-    Ok(Cluster::start(firmware, voters, seed)?.map(|cluster| (cluster, voters.into())))
+    Ok((Cluster::start(firmware, voters, seed)?, voters.into()))
 }
 
 /// Returns the number of repetitions.

@@ -5,8 +5,9 @@ use crate::*;
 // There are more writes than the log has space for. At the end, only the flash survives.
 // Scenario 40.
 #[test]
+#[ignore = "needs QEMU"]
 fn three_boards_commit_and_read_all_registers() -> Result<()> {
-    let Some(mut cluster) = MicrobitCluster::start(2)? else { return Ok(()) };
+    let mut cluster = MicrobitCluster::start(2)?;
     for round in 0..4 {
         cluster.put(keys(60))?;
         let leader = cluster.leader()?;
@@ -27,8 +28,9 @@ fn three_boards_commit_and_read_all_registers() -> Result<()> {
 
 // Scenario 8.
 #[test]
+#[ignore = "needs QEMU"]
 fn faulty_lines_lose_no_command() -> Result<()> {
-    let Some(mut cluster) = MicrobitCluster::start(3)? else { return Ok(()) };
+    let mut cluster = MicrobitCluster::start(3)?;
     cluster.switch.set_faults(Faults { lost: 50, corrupted: 40, truncated: 30, noisy: 40, ..Faults::default() });
     cluster.put(keys(60))?;
     let leader = cluster.leader()?;
@@ -41,8 +43,9 @@ fn faulty_lines_lose_no_command() -> Result<()> {
 
 // Scenario 20.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_disconnected_or_stopped_leader_is_replaced() -> Result<()> {
-    let Some(mut cluster) = MicrobitCluster::start(4)? else { return Ok(()) };
+    let mut cluster = MicrobitCluster::start(4)?;
     cluster.put(0..10)?;
     let first = cluster.leader()?;
     cluster.switch.isolate(&[first]);

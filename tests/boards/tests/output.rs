@@ -32,8 +32,9 @@ fn next_pulse(cluster: &mut Cluster, former: Option<usize>) -> Result<Pulse> {
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn at_most_one_board_drives_the_output() -> Result<()> {
-    let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 41)? else { return Ok(()) };
+    let mut cluster = Cluster::start(Firmware::MPS2_EXTRAS, 3, 41)?;
     for _ in 0..crate::rounds(1, 2) {
         for fault in [Fault::Transfer, Fault::Unplugged, Fault::Hang, Fault::PowerCut] {
             let holder = next_pulse(&mut cluster, None)?.node;
@@ -70,8 +71,9 @@ fn at_most_one_board_drives_the_output() -> Result<()> {
 /// A lease relies on a clock that goes on. QEMU stops the clock of a paused board, which then
 /// drives its output beside another board. This also shows that the test above can fail.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_board_whose_clock_stood_still_is_found() -> Result<()> {
-    let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 42)? else { return Ok(()) };
+    let mut cluster = Cluster::start(Firmware::MPS2_EXTRAS, 3, 42)?;
     let holder = next_pulse(&mut cluster, None)?.node;
     cluster.connect(holder, Cable::Unplugged)?;
     cluster.pause(holder)?;

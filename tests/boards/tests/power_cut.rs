@@ -31,11 +31,11 @@ struct Bench {
 }
 
 impl Bench {
-    /// Creates a bench with erased flash. Returns `None` if the test must be skipped.
-    fn new() -> Result<Option<Self>> {
-        let Some(image) = Firmware::MPS2.for_test()? else { return Ok(None) };
+    /// Creates a bench with erased flash.
+    fn new() -> Result<Self> {
+        let image = Firmware::MPS2.for_test()?;
         let (probe, flash) = (Probe::new()?, Flash::erased()?);
-        Ok(Some(Self { image, probe, flash, history: History::default(), applied: 0 }))
+        Ok(Self { image, probe, flash, history: History::default(), applied: 0 })
     }
 
     /// Starts the board, checks its registers, and writes until the power is cut after this store.
@@ -99,14 +99,16 @@ impl Bench {
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn a_power_cut_during_the_first_start_loses_no_acknowledged_write() -> Result<()> {
-    let Some(mut bench) = Bench::new()? else { return Ok(()) };
+    let mut bench = Bench::new()?;
     bench.sweep(4).map(drop)
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn a_power_cut_during_a_snapshot_loses_no_acknowledged_write() -> Result<()> {
-    let Some(mut bench) = Bench::new()? else { return Ok(()) };
+    let mut bench = Bench::new()?;
     let mut board = bench.start(0)?;
     board.line.ready(0)?;
     // The node refuses until it is the leader. These commands write a register that the test
@@ -121,8 +123,9 @@ fn a_power_cut_during_a_snapshot_loses_no_acknowledged_write() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn repeated_power_cuts_lose_no_acknowledged_write() -> Result<()> {
-    let Some(mut bench) = Bench::new()? else { return Ok(()) };
+    let mut bench = Bench::new()?;
     let mut rng = fastrand::Rng::with_seed(1);
     for cut in 0..rounds(12, 80) {
         bench.run_until_cut(match cut % 3 {

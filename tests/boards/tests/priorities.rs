@@ -10,10 +10,9 @@ use crate::*;
 struct Report(HashMap<String, u32>);
 
 impl Report {
-    /// Runs the image until it ends. It fails if the image found an error, and returns `None` if
-    /// the test must be skipped.
-    fn of_run(timing: &[String]) -> Result<Option<Self>> {
-        let Some(image) = Firmware::cortex_m3("quoring-priorities").for_test()? else { return Ok(None) };
+    /// Runs the image until it ends. It fails if the image found an error.
+    fn of_run(timing: &[String]) -> Result<Self> {
+        let image = Firmware::cortex_m3("quoring-priorities").for_test()?;
         let options = ["-M mps2-an385", "-semihosting-config enable=on,target=native"];
         let mut numbers = HashMap::new();
         for line in Qemu::start(QEMU_ARM, &image, &options, timing)?.wait_for_output()?.lines() {
@@ -22,7 +21,7 @@ impl Report {
                 numbers.extend(number.parse().map(|number| (format!("{line} {name}"), number)));
             }
         }
-        Ok(Some(Self(numbers)))
+        Ok(Self(numbers))
     }
 
     fn get(&self, line: &str, name: &str) -> Result<u32> {
@@ -54,9 +53,10 @@ const fn instructions(ticks: u32) -> u32 {
 /// reader of a ring. No watermark may go back or overtake another, no record may be torn, and no
 /// task may wait for another.
 #[test]
+#[ignore = "needs QEMU"]
 fn an_interrupt_at_any_instruction_sees_a_consistent_ring() -> Result<()> {
     // The run is deterministic, instruction for instruction.
-    let Some(report) = Report::of_run(&["-icount shift=6,sleep=off".into()])? else { return Ok(()) };
+    let report = Report::of_run(&["-icount shift=6,sleep=off".into()])?;
     assert!(report.interrupts()? > 50_000, "{report:?}");
     report.all_above(500, "watermarks", &["in_sections", "unflushed", "unapplied", "moved"])?;
     let both = ["nested", "appended", "replaced", "copied", "missing"];
@@ -82,8 +82,9 @@ fn an_interrupt_at_any_instruction_sees_a_consistent_ring() -> Result<()> {
 /// The same test in real time: interrupts occur when the host schedules them, and only between
 /// blocks of instructions.
 #[test]
+#[ignore = "needs QEMU"]
 fn an_interrupt_at_any_time_sees_a_consistent_ring() -> Result<()> {
-    let Some(report) = Report::of_run(&[])? else { return Ok(()) };
+    let report = Report::of_run(&[])?;
     assert!(report.interrupts()? > 100, "{report:?}");
     Ok(())
 }

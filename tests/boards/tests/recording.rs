@@ -6,8 +6,9 @@ use crate::*;
 
 /// The core behaves the same on a Cortex-M3 and on this computer.
 #[test]
+#[ignore = "needs QEMU"]
 fn the_host_repeats_what_three_boards_have_recorded() -> Result<()> {
-    let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 51)? else { return Ok(()) };
+    let mut cluster = Cluster::start(Firmware::MPS2_EXTRAS, 3, 51)?;
     cluster.run_until_acknowledged(50)?;
     let former = cluster.leader()?;
     cluster.connect(former, Cable::Unplugged)?;

@@ -53,8 +53,9 @@ impl Plant {
 }
 
 #[test]
+#[ignore = "needs QEMU, CMake and arm-none-eabi-gcc"]
 fn another_board_drives_the_relays_within_a_second() -> Result<()> {
-    let Some(image) = c::for_test("lockstep")? else { return Ok(()) };
+    let image = c::for_test("lockstep")?;
     let mut plant = Plant { rack: Rack::start(image, number("SEED", 1))?, relays: 0 };
     for id in 0..BOARDS {
         plant.switch(id, id as u8)?;
@@ -92,8 +93,9 @@ fn another_board_drives_the_relays_within_a_second() -> Result<()> {
 
 /// The image as a user builds it, which sleeps between interrupts and follows the host's clock.
 #[test]
+#[ignore = "needs QEMU, CMake and arm-none-eabi-gcc"]
 fn a_board_without_cables_says_what_it_waits_for() -> Result<()> {
-    let Some(image) = c::for_test("relays")? else { return Ok(()) };
+    let image = c::for_test("relays")?;
     let mut qemu = Qemu::printing(QEMU_ARM, &image, &["-M mps2-an385"], &[])?;
     wait::until("the board logs it", || {
         std::thread::sleep(Duration::from_millis(50));
@@ -103,8 +105,9 @@ fn a_board_without_cables_says_what_it_waits_for() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs QEMU, CMake and arm-none-eabi-gcc"]
 fn the_macros_of_the_header_bound_the_memory_of_a_node() -> Result<()> {
-    let Some(image) = c::for_test("sizes")? else { return Ok(()) };
+    let image = c::for_test("sizes")?;
     println!("the least values: {:#?}", c::measure(&image, &[])?);
     Ok(())
 }

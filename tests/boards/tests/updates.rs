@@ -8,8 +8,9 @@ const WRITES: u64 = 20;
 // The first image knows neither versions nor the new form of commands. If one of its nodes got such
 // a command, its checksum would differ from then on.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_cluster_is_updated_board_by_board_and_then_uses_new_commands() -> Result<()> {
-    let Some(new) = Firmware::MPS2.with("open,versions").for_test()? else { return Ok(()) };
+    let new = Firmware::MPS2.with("open,versions").for_test()?;
     let mut cluster = Cluster::with_image(&source("tests/boards/images/mps2-first.elf"), 3, 0, 8)?;
     cluster.run_until_acknowledged(WRITES)?;
     for node in 0..3 {
@@ -30,8 +31,9 @@ fn a_cluster_is_updated_board_by_board_and_then_uses_new_commands() -> Result<()
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn a_board_with_old_firmware_stops_and_says_why() -> Result<()> {
-    let Some(new) = Firmware::MPS2.with("open,versions").for_test()? else { return Ok(()) };
+    let new = Firmware::MPS2.with("open,versions").for_test()?;
     let without_versions = Firmware::MPS2.with("open").build()?;
     let mut cluster = Cluster::with_image(&new, 3, 0, 9)?;
     // Few writes follow: after the first snapshot, the old firmware would stop at that instead.

@@ -11,8 +11,9 @@ const LIMIT: Duration = Duration::from_secs(5);
 // Leader, follower and witness are lost in turn, in a long run each in three ways. Once, a new
 // board takes the place of the witness.
 #[test]
+#[ignore = "needs QEMU"]
 fn two_boards_and_a_witness_survive_the_loss_of_any_one() -> Result<()> {
-    let Some(mut cluster) = MicrobitCluster::with_witness(6)? else { return Ok(()) };
+    let mut cluster = MicrobitCluster::with_witness(6)?;
     let rounds = crate::rounds(3, 9);
     let mut keys = (0..REGISTERS).cycle();
     let mut longest = Duration::ZERO;
@@ -49,8 +50,9 @@ fn two_boards_and_a_witness_survive_the_loss_of_any_one() -> Result<()> {
 // The leader has committed alone with the vote of the witness. It loses power while the other node
 // is behind. The witness remembers its vote after a reset, so the cluster waits for the leader.
 #[test]
+#[ignore = "needs QEMU"]
 fn the_witness_elects_no_board_without_the_last_entries() -> Result<()> {
-    let Some(mut cluster) = MicrobitCluster::with_witness(7)? else { return Ok(()) };
+    let mut cluster = MicrobitCluster::with_witness(7)?;
     for loss in [Loss::Off, Loss::Stopped].into_iter().take(crate::rounds(1, 2)) {
         let leader = cluster.leader()?;
         cluster.lose(1 - leader, loss)?;

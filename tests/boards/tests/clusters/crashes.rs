@@ -5,8 +5,9 @@ use crate::*;
 /// There are more entries than fit into the log, so each node takes snapshots and removes entries.
 /// After a restart the nodes begin from their snapshots.
 #[test]
+#[ignore = "needs QEMU"]
 fn three_boards_commit_and_read_all_registers() -> Result<()> {
-    let Some(mut cluster) = cluster(3)? else { return Ok(()) };
+    let mut cluster = cluster(3)?;
     cluster.run_until_all(0..3, "all logs begin after a snapshot", |status| status.start > 0)?;
     cluster.check_agreement()?;
     (0..3).for_each(|node| cluster.power_off(node));
@@ -15,8 +16,9 @@ fn three_boards_commit_and_read_all_registers() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn repeated_power_cuts_under_load_lose_no_acknowledged_write() -> Result<()> {
-    let Some(mut cluster) = cluster(11)? else { return Ok(()) };
+    let mut cluster = cluster(11)?;
     for round in 0..rounds(4, 12) {
         let first = cluster.rng.usize(..3);
         // Sometimes power off two of three boards.
@@ -30,8 +32,9 @@ fn repeated_power_cuts_under_load_lose_no_acknowledged_write() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn a_minority_catches_up_by_snapshot() -> Result<()> {
-    let Some((mut cluster, voters)) = largest_cluster(13)? else { return Ok(()) };
+    let (mut cluster, voters) = largest_cluster(13)?;
     cluster.run_until_acknowledged(20)?;
     let leader = cluster.leader()?;
     let (down, up): (Vec<_>, Vec<_>) = (0..voters).partition(|node| (node + voters - leader) % voters < voters / 2);
@@ -46,8 +49,9 @@ fn a_minority_catches_up_by_snapshot() -> Result<()> {
 
 /// The clients learn that their writes may or may not be committed.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_node_without_a_quorum_acknowledges_nothing() -> Result<()> {
-    let Some(mut cluster) = cluster(14)? else { return Ok(()) };
+    let mut cluster = cluster(14)?;
     cluster.run_until_acknowledged(20)?;
     let leader = cluster.leader()?;
     let down = [(leader + 1) % 3, (leader + 2) % 3];
@@ -64,8 +68,9 @@ fn a_node_without_a_quorum_acknowledges_nothing() -> Result<()> {
 /// After the pause, the board continues with an old request of a client and with frames of an older
 /// term.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_paused_leader_is_replaced_and_does_not_delay_commits() -> Result<()> {
-    let Some(mut cluster) = cluster(21)? else { return Ok(()) };
+    let mut cluster = cluster(21)?;
     for _ in 0..rounds(1, 3) {
         cluster.run_until_acknowledged(20)?;
         let leader = cluster.leader()?;

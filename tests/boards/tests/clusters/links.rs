@@ -9,8 +9,9 @@ fn faults() -> Faults {
 
 /// Scenario 20.
 #[test]
+#[ignore = "needs QEMU"]
 fn only_the_majority_of_a_partition_acknowledges_writes() -> Result<()> {
-    let Some((mut cluster, voters)) = largest_cluster(32)? else { return Ok(()) };
+    let (mut cluster, voters) = largest_cluster(32)?;
     for _ in 0..rounds(1, 3) {
         cluster.run_until_acknowledged(20)?;
         let leader = cluster.leader()?;
@@ -29,8 +30,9 @@ fn only_the_majority_of_a_partition_acknowledges_writes() -> Result<()> {
 
 /// Scenario 21. Its heartbeats prevent an election until it notices that it receives no responses.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_leader_that_receives_nothing_steps_down() -> Result<()> {
-    let Some(mut cluster) = cluster(33)? else { return Ok(()) };
+    let mut cluster = cluster(33)?;
     cluster.run_until_acknowledged(20)?;
     let leader = cluster.leader()?;
     (1..3).for_each(|number| cluster.switch.cut((leader + number) % 3, leader));
@@ -41,8 +43,9 @@ fn a_leader_that_receives_nothing_steps_down() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs QEMU"]
 fn faulty_links_lose_no_command() -> Result<()> {
-    let Some(mut cluster) = cluster(34)? else { return Ok(()) };
+    let mut cluster = cluster(34)?;
     cluster.switch.set_faults(faults());
     cluster.run_until_acknowledged(150 * rounds(1, 1) as u64)?;
     cluster.check_agreement()?;
@@ -53,8 +56,9 @@ fn faulty_links_lose_no_command() -> Result<()> {
 /// The network stack resolves addresses with frames that can be lost. A restarted board knows no
 /// addresses, and commits continue while that of a dead board is not resolved. Scenario 40.
 #[test]
+#[ignore = "needs QEMU"]
 fn boards_recover_from_power_cuts_over_lossy_udp() -> Result<()> {
-    let Some(mut cluster) = Cluster::start(Firmware::MPS2_EXTRAS, 3, 72)? else { return Ok(()) };
+    let mut cluster = Cluster::start(Firmware::MPS2_EXTRAS, 3, 72)?;
     cluster.switch.set_faults(faults());
     cluster.run_until_acknowledged(20)?;
     let leader = cluster.leader()?;
@@ -72,8 +76,9 @@ fn boards_recover_from_power_cuts_over_lossy_udp() -> Result<()> {
 
 /// Another station sends Ethernet packets that are longer than those of the boards.
 #[test]
+#[ignore = "needs QEMU"]
 fn overlong_packets_do_not_block_the_receiver() -> Result<()> {
-    let Some(mut cluster) = cluster(35)? else { return Ok(()) };
+    let mut cluster = cluster(35)?;
     cluster.run_until_acknowledged(1)?;
     // Two of three need each other, so one that receives nothing would stop both.
     cluster.power_off(2);

@@ -56,8 +56,9 @@ impl FaultyCluster {
 /// Some kinds of faults occur at the same time, then all end, several times. `SEED` selects other
 /// kinds.
 #[test]
+#[ignore = "needs QEMU"]
 fn simultaneous_faults_lose_no_acknowledged_write() -> Result<()> {
-    let Some((cluster, voters)) = largest_cluster(51)? else { return Ok(()) };
+    let (cluster, voters) = largest_cluster(51)?;
     let mut faulty = FaultyCluster(cluster, vec![Condition::Normal; voters]);
     for _ in 0..rounds(2, 4) {
         for _ in 0..4 {

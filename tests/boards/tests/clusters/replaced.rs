@@ -7,8 +7,9 @@ const LIMIT: Duration = Duration::from_secs(10);
 
 // After three rounds no board has its original flash.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_replaced_board_recovers_within_10_s() -> Result<()> {
-    let Some(mut cluster) = cluster(61)? else { return Ok(()) };
+    let mut cluster = cluster(61)?;
     for round in 0..rounds(3, 12) {
         let (replaced, leader) = (round % 3, cluster.leader()?);
         // Only the replaced board and one other have the last entries.
@@ -28,8 +29,9 @@ fn a_replaced_board_recovers_within_10_s() -> Result<()> {
 
 // If the new board voted, it and the third one could elect a leader without the last entries.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_new_board_does_not_recover_without_the_last_entries() -> Result<()> {
-    let Some(mut cluster) = cluster(62)? else { return Ok(()) };
+    let mut cluster = cluster(62)?;
     for _ in 0..rounds(1, 2) {
         cluster.run_until_acknowledged(10)?;
         let lagging = (cluster.leader()? + 1) % 3;
@@ -60,8 +62,9 @@ fn a_new_board_does_not_recover_without_the_last_entries() -> Result<()> {
 
 // Any of the three may lose power: the leader, the recovering board, or the last one with an entry.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_power_cut_during_recovery_loses_no_acknowledged_write() -> Result<()> {
-    let Some(mut cluster) = cluster(63)? else { return Ok(()) };
+    let mut cluster = cluster(63)?;
     for _ in 0..rounds(2, 4) {
         cluster.run_until_acknowledged(10)?;
         let (replaced, off) = (cluster.rng.usize(..3), cluster.rng.usize(..3));
@@ -77,8 +80,9 @@ fn a_power_cut_during_recovery_loses_no_acknowledged_write() -> Result<()> {
 
 // One of four boards is always the spare one. It comes back with blank flash.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_fourth_board_takes_the_place_of_another_one_under_load() -> Result<()> {
-    let Some(image) = Firmware::MPS2_EXTRAS.for_test()? else { return Ok(()) };
+    let image = Firmware::MPS2_EXTRAS.for_test()?;
     let mut cluster = Cluster::with_image(&image, 3, 1, 71)?;
     let mut spare = 3;
     for round in 0..rounds(2, 4) {

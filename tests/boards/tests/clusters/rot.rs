@@ -33,8 +33,9 @@ fn flip(flash: &Flash, bit: usize) -> Result<()> {
 /// In the first round, the log is one page, and all of it is needed. Later, snapshots and newer
 /// pages replace parts of it. Scenario 37.
 #[test]
+#[ignore = "needs QEMU"]
 fn a_flipped_bit_is_detected_or_harmless() -> Result<()> {
-    let Some(mut cluster) = cluster(41)? else { return Ok(()) };
+    let mut cluster = cluster(41)?;
     for round in 0..rounds(4, 12) {
         cluster.run_until_acknowledged(20)?;
         let follower = (cluster.leader()? + 1) % 3;

@@ -37,7 +37,7 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     }
     let witness = Image::open(&Firmware::WITNESS.build()?)?.sizes();
     // When the cluster has started, the witness has stored a vote. This needs the most stack.
-    let unused = MicrobitCluster::with_witness(1)?.context("QEMU is missing")?.unused_memory(WITNESS)?;
+    let unused = MicrobitCluster::with_witness(1)?.unused_memory(WITNESS)?;
     let profiles = open.profiles()?;
     rows.extend([
         Row::new("the witness itself, on a Cortex-M0: all flash", witness.flash()),
