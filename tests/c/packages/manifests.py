@@ -5,9 +5,9 @@ import sys
 import tarfile
 from pathlib import Path
 
-import kconfiglib
-from platformio.package.manifest.parser import ManifestParserFactory
-from platformio.package.manifest.schema import ManifestSchema
+import kconfiglib  # type: ignore[import-untyped]
+from platformio.package.manifest.parser import ManifestParserFactory  # type: ignore[import-untyped]
+from platformio.package.manifest.schema import ManifestSchema  # type: ignore[import-untyped]
 from ruamel.yaml import YAML
 
 packages, scratch, version = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
@@ -19,7 +19,8 @@ for package in folders:
         assert list(package.rglob(name)), f"{package} has no {name}"
     assert (package / "README.md").read_text().count("\n## ") == 2, f"the README of {package} lacks a section"
 
-packer = [Path(sys.executable).with_name("compote"), "component", "pack", "--name", "quoring", "--dest-dir", scratch]
+compote = Path(sys.executable).with_name("compote")
+packer = [str(compote), "component", "pack", "--name", "quoring", "--dest-dir", str(scratch)]
 subprocess.run(packer, cwd=packages / "esp-idf/quoring", check=True, stdout=subprocess.DEVNULL)
 with tarfile.open(scratch / f"quoring_{version}.tgz") as archive:
     packed = [Path(name).name for name in archive.getnames()]

@@ -6,8 +6,9 @@ their results in variables, so they keep their order.
 
 import re
 from dataclasses import dataclass
+from typing import Protocol
 
-from wasm import VALUE_TYPES, Reader, require
+from wasm import VALUE_TYPES, Module, Reader, Signature, require
 
 # In the order of their opcodes. `S` stands for the signed type, `N` for the number of bits.
 COMPARISONS = ["{} == {}", "{} != {}"]
@@ -51,17 +52,30 @@ class Block:
     is_target: bool = False
 
 
+class Names(Protocol):
+    """What a function needs of its program."""
+
+    module: Module
+    has_atomics: bool
+
+    def function(self, index: int) -> str: ...
+
+    def address(self, kind: str, value: int) -> str: ...
+
+
 class Function:
     """A translated function. `program` names other functions and the data."""
 
-    def __init__(self, program, index):
+    def __init__(self, program: Names, index: int) -> None:
         self.program, self.module = program, program.module
         self.name, self.signature = program.function(index), self.module.functions[index]
         self.code = Reader(self.module.code, self.module.bodies[index])
         groups = self.code.each(lambda: self.code.number() * [self.code.value_type()])
-        types = self.signature.parameters + sum(groups, [])
+        types = self.signature.parameters + [type for group in groups for type in group]
         self.variables = [Value(type, f"v{number}") for number, type in enumerate(types)]
-        self.lines, self.stack, self.blocks = [], [], []
+        self.lines: list[str] = []
+        self.stack: list[Value] = []
+        self.blocks: list[Block] = []
         self.frame = 0
         self.is_reachable = True
         self.begin(False, self.signature.result)
@@ -70,56 +84,56 @@ class Function:
         if self.stack:
             self.lines.append(f"return {self.pop()};")
 
-    def prototype(self):
-        parameters = self.variables[: len(self.signature.parameters)]
-        parameters = ", ".join(f"{value.type} {value.text}" for value in parameters)
+    def prototype(self) -> str:
+        values = self.variables[: len(self.signature.parameters)]
+        parameters = ", ".join(f"{value.type} {value.text}" for value in values)
         return f"FUNCTION {self.signature.result} {self.name}({parameters or 'void'})"
 
-    def definition(self):
+    def definition(self) -> str:
         variables = self.variables[len(self.signature.parameters) :]
         lines = [f"{value.type} {value.text} = 0;" for value in variables]
         lines += [f"FRAME({self.frame});"] * (self.frame > 0) + self.lines
         return self.prototype() + "\n{\n" + "".join(f"  {line}\n" for line in lines if line) + "}\n"
 
-    def variable(self, type):
+    def variable(self, type: str) -> Value:
         self.variables.append(Value(type, f"v{len(self.variables)}"))
         return self.variables[-1]
 
-    def evaluate(self, type, text):
+    def evaluate(self, type: str, text: str) -> Value:
         """Evaluates an expression now, and returns the variable that holds its value."""
         variable = self.variable(type)
         self.lines.append(f"{variable.text} = {text};")
         return variable
 
-    def evaluate_stack(self, pattern):
+    def evaluate_stack(self, pattern: str) -> None:
         """Evaluates the operands that contain a variable which is about to change."""
         for position, value in enumerate(self.stack):
             if re.search(pattern, value.text):
                 self.stack[position] = self.evaluate(value.type, value.text)
 
-    def pop(self):
+    def pop(self) -> str:
         return self.stack.pop().text
 
-    def operands(self, count):
+    def operands(self, count: int) -> list[str]:
         return [self.pop() for _ in range(count)][::-1]
 
-    def constant(self, type, signed):
+    def constant(self, type: str, signed: bool) -> str:
         kind = self.module.code_addresses.get(self.code.at)
         value = self.code.number(signed) % 2 ** int(type[1:])
         return self.program.address(kind, value) if kind else f"({type}){value}u"
 
-    def place(self, kind):
+    def place(self, kind: str) -> str:
         """Returns the memory that a load or a store names. Its alignment is what Rust promises."""
         alignment, address, offset = 1 << self.code.number(), self.pop(), self.constant("u32", signed=False)
         return f"AT({kind}_{alignment}, {address} + {offset})"
 
-    def begin(self, is_loop, result):
+    def begin(self, is_loop: bool, result: str) -> None:
         self.evaluate_stack(r"\bv\d")
-        result = None if result == "void" else self.variable(result)
-        self.blocks.append(Block(f"l{self.code.at}", is_loop, len(self.stack), result, len(self.lines)))
+        variable = None if result == "void" else self.variable(result)
+        self.blocks.append(Block(f"l{self.code.at}", is_loop, len(self.stack), variable, len(self.lines)))
         self.lines.append("")
 
-    def end(self):
+    def end(self) -> None:
         block = self.blocks.pop()
         if block.result and self.is_reachable:
             self.lines.append(f"{block.result.text} = {self.pop()};")
@@ -130,14 +144,14 @@ class Function:
             self.lines.append(f"{block.label}:;")
         self.is_reachable = True
 
-    def jump(self, depth):
+    def jump(self, depth: int) -> str:
         block = self.blocks[-1 - depth]
         block.is_target = True
         if block.result and not block.is_loop:
             return f"{block.result.text} = {self.stack[-1].text}; goto {block.label};"
         return f"goto {block.label};"
 
-    def leave(self, statement):
+    def leave(self, statement: str) -> None:
         self.lines.append(statement)
         self.is_reachable = False
         # LLVM leaves no code between a jump and the end of its block, except for traps.
@@ -145,21 +159,21 @@ class Function:
             self.code.byte()
         require(self.code.content[self.code.at] == 0x0B, f"{self.name} has unreachable code")
 
-    def call(self, callee, signature):
+    def call(self, callee: str, signature: Signature) -> None:
         call = f"{callee}({', '.join(self.operands(len(signature.parameters)))})"
         if signature.result == "void":
             self.lines.append(f"{call};")
         else:
             self.stack.append(self.evaluate(signature.result, call))
 
-    def take_frame(self):
+    def take_frame(self) -> None:
         """Turns `stack pointer - size` into an array on the C stack. So no call shares anything."""
         is_frame = self.code.number() == 0 and self.code.byte() == 0x41 and not self.frame
         self.frame = self.code.number(signed=True)
         require(is_frame and self.code.byte() == 0x6B, f"{self.name} has a frame of unknown size")
         self.stack.append(Value("u32", "ADDRESS(frame)"))
 
-    def atomic(self, code):
+    def atomic(self, code: int) -> None:
         if code == 0x03:
             self.code.byte()
             self.lines.append("FENCE();")
@@ -173,7 +187,7 @@ class Function:
             value, kind = self.pop(), ATOMIC_STORES[code]
             self.lines.append(f"RELEASE({self.place(f'volatile {kind}')} = ({kind}){value});")
 
-    def instruction(self, code):
+    def instruction(self, code: int) -> None:
         number = self.code.number
         match code:
             case 0x00:
@@ -187,9 +201,9 @@ class Function:
             case 0x0D:
                 self.lines.append(f"if ({self.pop()}) {{ {self.jump(number())} }}")
             case 0x0E:
-                index, depths, default = self.pop(), self.code.each(number), number()
+                selector, depths, default = self.pop(), self.code.each(number), number()
                 cases = [f"case {case}: {self.jump(depth)}" for case, depth in enumerate(depths)]
-                self.leave(f"switch ({index}) {{ {' '.join(cases)} default: {self.jump(default)} }}")
+                self.leave(f"switch ({selector}) {{ {' '.join(cases)} default: {self.jump(default)} }}")
             case 0x0F:
                 self.leave(self.jump(len(self.blocks) - 1))
             case 0x10:

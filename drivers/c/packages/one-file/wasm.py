@@ -3,7 +3,11 @@
 The relocations say which numbers are addresses, so that the C compiler can assign its own.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
+from typing import TypeVar
+
+T = TypeVar("T")
 
 VALUE_TYPES = {0x7F: "u32", 0x7E: "u64"}
 TYPE, IMPORT, FUNCTION, EXPORT, ELEMENT, CODE, DATA = 1, 2, 3, 7, 9, 10, 11
@@ -13,7 +17,7 @@ ADDRESSES = {1: "function", 2: "function", 3: "data", 4: "data", 5: "data"}
 INDICES = {0, 6, 7, 20}
 
 
-def require(condition, problem):
+def require(condition: bool, problem: str) -> None:
     if not condition:
         raise SystemExit(f"quoring.c cannot be generated: {problem}")
 
@@ -21,20 +25,20 @@ def require(condition, problem):
 class Reader:
     """A position in the bytes of a section."""
 
-    def __init__(self, content, at=0):
+    def __init__(self, content: bytes, at: int = 0) -> None:
         self.content, self.at = content, at
 
-    def is_done(self):
+    def is_done(self) -> bool:
         return self.at == len(self.content)
 
-    def take(self, count):
+    def take(self, count: int) -> bytes:
         self.at += count
         return self.content[self.at - count : self.at]
 
-    def byte(self):
+    def byte(self) -> int:
         return self.take(1)[0]
 
-    def number(self, signed=False):
+    def number(self, signed: bool = False) -> int:
         value = shift = 0
         while True:
             byte = self.byte()
@@ -43,18 +47,18 @@ class Reader:
             if byte < 0x80:
                 return value - (1 << shift) if signed and byte & 0x40 else value
 
-    def sized(self):
+    def sized(self) -> bytes:
         return self.take(self.number())
 
-    def each(self, read):
+    def each(self, read: Callable[[], T]) -> list[T]:
         return [read() for _ in range(self.number())]
 
-    def value_type(self):
+    def value_type(self) -> str:
         code = self.byte()
         require(code in VALUE_TYPES, f"the type {code:#x} is no integer")
         return VALUE_TYPES[code]
 
-    def segment_start(self):
+    def segment_start(self) -> int:
         require(self.take(2) == b"\0\x41", "a segment has no fixed address")
         start = self.number(signed=True)
         self.byte()
@@ -63,16 +67,16 @@ class Reader:
 
 @dataclass
 class Signature:
-    parameters: list
+    parameters: list[str]
     result: str
 
 
 class Module:
     """The parts of a module that has no imports but its memory, and no data but constants."""
 
-    def __init__(self, content):
+    def __init__(self, content: bytes) -> None:
         file = Reader(content, 8)
-        self.sections = {}
+        self.sections: dict[int | str, Reader] = {}
         while not file.is_done():
             kind, section = file.byte(), Reader(file.sized())
             self.sections[kind or section.sized().decode()] = section
@@ -94,11 +98,11 @@ class Module:
         self.code_addresses = self._addresses("reloc.CODE", 0)
         self.data_addresses = self._addresses("reloc.DATA", self.sections[DATA].at - len(self.data))
 
-    def _list(self, kind, read):
+    def _list(self, kind: int, read: Callable[[Reader], T]) -> list[T]:
         section = self.sections[kind]
         return section.each(lambda: read(section))
 
-    def _signature(self):
+    def _signature(self) -> Signature:
         section = self.sections[TYPE]
         section.byte()
         parameters, results = section.each(section.value_type), section.each(section.value_type)
@@ -106,26 +110,26 @@ class Module:
         return Signature(parameters, result)
 
     @staticmethod
-    def _table(section):
+    def _table(section: Reader) -> dict[int, int]:
         start = section.segment_start()
         return dict(enumerate(section.each(section.number), start))
 
     @staticmethod
-    def _body(section):
+    def _body(section: Reader) -> int:
         """Returns the offset of a function's body in the section."""
         size = len(section.sized())
         return section.at - size
 
-    def _names(self):
+    def _names(self) -> dict[int, dict[int, str]]:
         """Returns the names of functions (1) and of data segments (9), each by its index."""
         section, names = self.sections["name"], {}
         while not section.is_done():
             kind, part = section.byte(), Reader(section.sized())
             if kind in (1, 9):
-                names[kind] = dict(part.each(lambda: (part.number(), part.sized().decode())))
+                names[kind] = {part.number(): part.sized().decode() for _ in range(part.number())}
         return names
 
-    def _addresses(self, name, start):
+    def _addresses(self, name: str, start: int) -> dict[int, str]:
         section, addresses = self.sections[name], {}
         section.number()
         for _ in range(section.number()):

@@ -7,6 +7,12 @@ build, because PlatformIO runs it also for environments that do not use Quoring.
 import os
 import re
 import subprocess
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    # SCons defines these names when it runs the script.
+    Import: Any = None
+    env: Any = None
 
 Import("env")
 
@@ -14,7 +20,8 @@ root = env.Dir(".").srcnode().abspath
 command = [str(word) for word in env.subst_list("$CC $CFLAGS $CCFLAGS")[0]]
 command[0] = env.WhereIs(command[0]) or command[0]
 command += ["-E", "-P", os.path.join(root, "processor.h")]
-chosen = re.search(r'quoring_target "(.+)"', subprocess.run(command, stdout=subprocess.PIPE, text=True).stdout)
+preprocessed = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout
+chosen = re.search(r'quoring_target "(.+)"', preprocessed)
 folder = os.path.join(root, "lib", chosen[1] if chosen else "none")
 
 if os.path.isdir(folder):
