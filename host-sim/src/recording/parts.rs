@@ -122,7 +122,8 @@ fn in_text(text: &str) -> Result<Vec<Vec<u8>>> {
             (length, begun_at) = (numbers.next().and_then(|digits| digits.parse().ok()), number);
             parts.push(Vec::new());
         } else if let (Some((_, bytes)), Some(part)) = (line.split_once("quoring bytes ["), parts.last_mut()) {
-            let bytes = bytes.split_once(']').map(|(bytes, _)| bytes.split(',').map(|byte| byte.trim().parse().ok()));
+            let numbers = bytes.split_once(']').map(|(numbers, _)| numbers.split(','));
+            let bytes = numbers.map(|numbers| numbers.map(|byte| byte.trim().parse::<u8>().ok()));
             match bytes.and_then(Iterator::collect::<Option<Vec<u8>>>) {
                 Some(bytes) => part.extend(bytes),
                 // The file was cut off here.

@@ -2,8 +2,8 @@
 //! against processes of `quoring serve`.
 
 use std::io::{Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::net::{Shutdown, TcpStream};
+use std::process::{Child, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -176,6 +176,8 @@ fn lines_and_limits_are_as_the_page_says() {
 #[cfg(target_os = "linux")]
 mod clients {
     use std::io::{BufRead, BufReader};
+    use std::net::TcpListener;
+    use std::process::Command;
 
     use super::*;
 

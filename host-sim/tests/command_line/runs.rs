@@ -75,6 +75,7 @@ fn a_replay_has_the_same_trace_and_another_seed_has_not() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs a shell")]
 fn the_merged_results_of_all_jobs_are_those_of_one_sweep() {
     let programs = std::path::Path::new(env!("CARGO_BIN_EXE_quoring")).parent().unwrap();
     for job in ["0", "1", "2"] {

@@ -10,6 +10,7 @@
 //! The boards run the images of `tests/firmware`. `.ci/setup` installs everything that is needed
 //! besides Rust. A test that needs a tool is ignored by default, and fails if it runs without it.
 
+#![cfg(unix)] // It reaches QEMU through Unix sockets.
 #![allow(missing_docs)] // Some items say everything with their names.
 
 mod answer;

@@ -9,6 +9,8 @@
 //! `QUORING_LONG=1` adds images and repetitions. The environment variable `ROUNDS` sets the number
 //! of repetitions, and `SEED` the random faults.
 
+#![cfg(unix)]
+
 mod budget;
 mod can;
 mod chips;

@@ -6,13 +6,22 @@
 //! chips --write [FOLDER...]    puts the numbers into that table
 //! ```
 
-use std::fs;
+#[cfg(unix)]
+use {
+    anyhow::{Context, Result, ensure},
+    quoring_boards::{Image, Sizes, setup},
+    std::fs,
+};
 
-use anyhow::{Context, Result, ensure};
-use quoring_boards::{Image, Sizes, setup};
-
+#[cfg(unix)]
 const EXAMPLES: &str = "drivers/examples/chips";
 
+#[cfg(not(unix))]
+fn main() -> anyhow::Result<()> {
+    anyhow::bail!("this program needs Linux or another Unix")
+}
+
+#[cfg(unix)]
 fn main() -> Result<()> {
     let (flags, mut names): (Vec<_>, Vec<_>) = std::env::args().skip(1).partition(|word| word.starts_with('-'));
     let flag = flags.concat();
@@ -41,6 +50,7 @@ fn main() -> Result<()> {
     Ok(())
 }
 
+#[cfg(unix)]
 fn link(name: &str) -> Result<Sizes> {
     // The firmware of the tests has this folder, too, so most procedural macros are built already.
     let (folder, images) = (format!("{EXAMPLES}/{name}"), setup::built("firmware"));

@@ -12,25 +12,37 @@
 //! budget c             measures a node in C, which has its own table; also with --check or --write
 //! ```
 
+#[cfg(unix)]
 mod c;
+#[cfg(unix)]
 mod ethernet;
+#[cfg(unix)]
 mod functions;
+#[cfg(unix)]
 mod profile;
+#[cfg(unix)]
 mod run;
+#[cfg(unix)]
 mod rust;
+#[cfg(unix)]
 mod table;
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::time::Duration;
+#[cfg(unix)]
+use {
+    crate::profile::{Profile, Sections},
+    crate::run::{ENTRIES, Run, median},
+    crate::table::Row,
+    anyhow::{Context, Result, bail, ensure},
+    quoring_boards::*,
+    std::{collections::BTreeMap, fs, time::Duration},
+};
 
-use anyhow::{Context, Result, bail, ensure};
-use quoring_boards::*;
+#[cfg(not(unix))]
+fn main() -> anyhow::Result<()> {
+    anyhow::bail!("this program needs Linux or another Unix")
+}
 
-use crate::profile::{Profile, Sections};
-use crate::run::{ENTRIES, Run, median};
-use crate::table::Row;
-
+#[cfg(unix)]
 fn main() -> Result<()> {
     let arguments: Vec<_> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
@@ -42,6 +54,7 @@ fn main() -> Result<()> {
 }
 
 /// Which rows are measured. Each image takes many seconds to link.
+#[cfg(unix)]
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Extent {
     All,
@@ -49,6 +62,7 @@ enum Extent {
     Shared,
 }
 
+#[cfg(unix)]
 fn measure(command: &str, rows: fn(Extent) -> Result<Vec<Row>>, flag: &[&str]) -> Result<()> {
     let extent = if flag == ["--check"] && !setup::is_long() { Extent::Shared } else { Extent::All };
     let rows = rows(extent)?;
