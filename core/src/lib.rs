@@ -43,6 +43,7 @@
 //! | thesis 6.2 | forwarding of commands: follower's side | `raft/forward.rs` |
 //! | thesis 6.2 | forwarding of commands: leader's side | `raft/receive_forwarded.rs` |
 //! | VR Revisited 4.3 | recovery of a node that lost its log | `raft/recover.rs` |
+//! | | the same for a spare with the records of the factory | `raft/factory.rs` |
 //! | | capabilities of the whole cluster, for updates node by node | `raft/capabilities.rs` |
 //! | | time stamps | `raft/time.rs` |
 //! | | a witness: a voter without a log | `witness.rs`, `raft/witness.rs` |

@@ -116,6 +116,12 @@ pub fn term_record(term: u32, is_voter: bool) -> Vec<u8> {
     seal(Header { checksum: 0, term, index_low: 0, len: 0, kind: Kind::Vote, flags }, 0, &[])
 }
 
+/// Returns the record of a voter in term 1 whose incarnation shows that it is not from the factory.
+pub fn used_board_record() -> Vec<u8> {
+    let flags = HardState { is_voter: true, ..HardState::BLANK }.flags();
+    seal(Header { checksum: 0, term: 1, index_low: 1 << 30, len: 0, kind: Kind::Vote, flags }, 0, &[])
+}
+
 fn seal(header: Header, index_high: u32, payload: &[u8]) -> Vec<u8> {
     let checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, index_high, payload);
     let mut bytes = [&Header { checksum, ..header }.encode()[..], payload].concat();

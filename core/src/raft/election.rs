@@ -71,7 +71,7 @@ impl Raft<'_> {
         self.reset_election_timer(now);
         self.set_leader(None);
         self.state.hard.enter_term(term);
-        self.state.hard.vote_for(self.config.id);
+        self.vote_for(self.config.id);
         self.set_role(Role::Candidate);
         self.cancel(Pending::VOTE_RESPONSE);
         self.report(Event::ElectionStarted { term });
@@ -150,7 +150,7 @@ impl Raft<'_> {
             peer.vote_instance = instance;
         }
         if granted && is_new {
-            self.state.hard.vote_for(from);
+            self.vote_for(from);
             // The voter gives the candidate time to win before it becomes a candidate itself.
             self.set_role(Role::Follower);
             self.reset_election_timer(now);

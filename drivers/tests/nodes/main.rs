@@ -6,6 +6,7 @@ mod constant_memory;
 mod contracts;
 mod detached_save;
 mod digests;
+mod factory;
 mod in_process;
 mod one_future;
 mod output_lease;

@@ -110,6 +110,22 @@ fn a_repeated_or_impossible_request_writes_nothing() {
     assert!(survive(survivor, 7, &[survivor]) == Ok(true) && survivor.store.image() != image, "another loss");
 }
 
+/// The firmware of a node makes the call at every start. Its board is replaced, and the new one
+/// restarts while it copies the log.
+#[test]
+fn a_node_that_is_recovering_does_not_continue_the_cluster() {
+    let (_, [leader, silent, replaced]) = Setup::small().elect();
+    leader.commit_numbers(0..5);
+    silent.kill();
+    replaced.replace();
+    until(|| replaced.status().durable > LogIndex::ZERO);
+    assert!(replaced.status().is_recovering);
+    replaced.kill();
+    let image = replaced.store.image();
+    assert_eq!(survive(replaced, 9, &[replaced]), Ok(false));
+    assert!(replaced.store.image() == image);
+}
+
 /// After the restart, the application takes snapshots.
 #[test]
 fn a_node_with_a_full_log_can_continue() {

@@ -34,7 +34,10 @@ impl Simulation {
     /// among them if it may count for the log of one of them.
     fn lost_logs(&self, others: NodeSet) -> NodeSet {
         let checkers = self.world.checkers.borrow();
-        let is_lost = |&node: &usize| !checkers.has_full_log(node) || self.world.chips[node].borrow().has_bit_rot;
+        // A board with only the records of the factory may take itself for a spare, and recover.
+        let is_unused = |node: usize| self.world.bootstrap.is_some() && checkers.logs[node].end() == 1;
+        let has_bit_rot = |node: usize| self.world.chips[node].borrow().has_bit_rot;
+        let is_lost = |&node: &usize| !checkers.has_full_log(node) || is_unused(node) || has_bit_rot(node);
         let lost = others.union((0..self.options.nodes).filter(is_lost).map(id_of).collect());
         let has_only_log = lost.iter().any(|node| checkers.may_have_only_log(node.get().into()));
         self.world.witness.filter(|_| has_only_log).map_or(lost, |witness| lost.with(id_of(witness)))

@@ -19,7 +19,7 @@ use crate::disk::Disk;
 use crate::log::LogEntry;
 use crate::node::{Node, NodeMemory};
 use crate::replicator::FrameBuilder;
-use crate::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, Settings, hash, node};
+use crate::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, Settings, hash, node, used_board_record};
 
 /// The time of all inputs except for election timeouts. Normalized nodes do not notice that it
 /// stands still.
@@ -147,6 +147,7 @@ impl Table {
         let mut disk = Disk::default();
         let records = Bootstrap { id: BOOTSTRAP_ID, voters: self.settings.voters }.records(CLUSTER, DEFAULT_CRC32C);
         Records::new(&records).flatten().for_each(|record| disk.push(record.bytes.to_vec()));
+        disk.push(used_board_record());
         self.start(None, Start(id, 0, disk))
     }
 
