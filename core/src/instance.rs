@@ -32,6 +32,12 @@ pub(crate) const fn is_unknown(number: u8) -> bool {
     number & ASKED == 0
 }
 
+/// Returns whether the number itself shows that its node lacks its log. Those of version 0.1.0 show
+/// nothing.
+pub(crate) const fn shows_missing_log(number: u8) -> bool {
+    number & 0b11 == 0
+}
+
 /// Returns whether a node with this number may have lost a log that it had under its last number.
 pub(crate) const fn may_have_lost_log(number: u8) -> bool {
     number & 0b11 != ASKED

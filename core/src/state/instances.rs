@@ -1,5 +1,7 @@
 //! The instance numbers of a peer. Two nodes with one id have two; see `raft/duplicate_id.rs`.
 
+use crate::instance::shows_missing_log;
+
 /// The last two instance numbers that were received from a peer; 0 for none.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Instances {
@@ -25,9 +27,10 @@ impl Instances {
     }
 
     /// Records that the sender of the last frame has no log. It then counts as the newer of the two
-    /// nodes, even if it was heard first.
+    /// nodes, even if it was heard first. But the frame may be a late one from a recovery that has
+    /// ended, so it does not take the place of a node whose number shows that it has no log.
     pub(crate) const fn note_missing_log(&mut self) {
-        if self.last == self.previous {
+        if self.last == self.previous && !shows_missing_log(self.newest) {
             (self.previous, self.newest) = (self.newest, self.previous);
         }
     }
