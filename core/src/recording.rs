@@ -303,6 +303,12 @@ impl<'a> RecordedRaft<'a> {
         self.raft.take_changes()
     }
 
+    #[cfg(feature = "general-rules")]
+    #[doc(hidden)]
+    pub const fn use_general_rules(&mut self) {
+        self.raft.use_general_rules();
+    }
+
     // Frames.
 
     pub fn handle_message(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {

@@ -161,6 +161,12 @@ pub fn restores<P: Platform>(node: Node<'_, P>) -> u32 {
     node.shared.with(|state| state.restores)
 }
 
+/// Lets the core of `node` run the code of a microcontroller, for the simulator.
+#[cfg(feature = "general-rules")]
+pub fn use_general_rules<P: Platform>(node: Node<'_, P>) {
+    node.shared.with(|state| state.raft.use_general_rules());
+}
+
 impl<P: Platform> fmt::Debug for Parts<'_, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Parts")

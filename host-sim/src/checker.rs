@@ -146,6 +146,9 @@ pub(crate) struct Checkers {
 #[derive(Clone, Default)]
 pub(crate) struct WatchedNode {
     status: Option<Status>,
+    /// The highest commit index that the node has sent since that status. One poll of `Runner::run`
+    /// can commit an entry and send the index, and only the status after it shows the commit.
+    sent_commit: u64,
     completeness: CompletenessChecker,
     /// Whether the node must not start from its medium. Its earlier acknowledgements still count:
     /// without its vote, no other leader can replace what they helped to commit.
@@ -177,6 +180,12 @@ impl Checkers {
 
     /// A task of the node was polled, and this is the node's status.
     pub(crate) fn on_status(&mut self, node: usize, status: &Status) {
+        self.check_status(node, status);
+        let sent = std::mem::take(&mut self.nodes[node].sent_commit);
+        self.report.check(Checker::SentIsDurable, messages::check_sent_commit(sent, &self.commit));
+    }
+
+    fn check_status(&mut self, node: usize, status: &Status) {
         let Self { report, logs, election, commit, witness, .. } = self;
         let (before, log) = (self.nodes[node].status.replace(*status), &logs[node]);
         if before == Some(*status) {
@@ -197,9 +206,11 @@ impl Checkers {
     }
 
     pub(crate) fn on_send(&mut self, node: usize, frame: &Frame<'_>) {
-        self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs, &self.commit));
+        self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs));
         self.witness.on_send(node, frame);
-        if let Message::Append(Append { prev, prev_fingerprint, records, is_acknowledged, .. }) = frame.message {
+        if let Message::Append(Append { prev, prev_fingerprint, records, is_acknowledged, commit, .. }) = frame.message
+        {
+            self.nodes[node].sent_commit = self.nodes[node].sent_commit.max(commit.0);
             self.report.check(Checker::LogMatching, self.logs.check_sent(prev.0, prev_fingerprint.term.0, records));
             let (known, leader) = (&mut self.nodes[usize::from(frame.to.get())].acknowledged, (node, frame.term.0));
             let before = if known.0 == leader { known.1 } else { 0 };

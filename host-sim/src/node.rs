@@ -3,7 +3,8 @@
 //!
 //! | module | what it simulates |
 //! |---|---|
-//! | `config`, `executor` | the memory and the configuration, and the order in which tasks run |
+//! | `config` | the memory and the configuration |
+//! | `variant`, `executor` | the tasks, and the order in which they run |
 //! | `clock`, `chip`, `bus`, `store` | the devices below the drivers; links are part of the world |
 //! | `application`, `snapshots` | the application |
 //! | `subject` | a user's application, which runs beside it |
@@ -22,6 +23,7 @@ mod snapshots;
 mod store;
 mod streams;
 mod subject;
+mod variant;
 mod witness;
 
 use std::future::poll_fn;
@@ -31,8 +33,7 @@ use std::task::Poll;
 
 use allocation_counter::measure;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::parts::Assembled;
-use quoring::{Committed, Config, ConfigError, Entry, EntryId, Event, Halt, NodeId, Replicator, StartError, Step};
+use quoring::{Committed, Config, ConfigError, Entry, EntryId, Event, Halt, NodeId, Runner, StartError, Step};
 
 pub(crate) use self::application::*;
 pub(crate) use self::bus::*;
@@ -47,6 +48,8 @@ pub(crate) use self::store::*;
 use self::streams::*;
 pub use self::subject::Subject;
 pub(crate) use self::subject::Subjects;
+pub(crate) use self::variant::Variant;
+use self::variant::{CorePath, Scheduler};
 pub(crate) use self::witness::*;
 use crate::faults::NEW;
 use crate::log_memory::LogMemory;
@@ -110,8 +113,10 @@ async fn run_node<const RING: usize, const ENTRIES: usize, const PEERS: usize, c
             world.report_failure(id, "started although its configuration lacks a member that its log names");
         }
         Ok((node, committed, runner)) => {
-            let quoring::Tasks { log_writer, replicators, receiver, ticker } = runner.split();
-            run_tasks(&spec, Assembled { node, committed, log_writer, receiver, ticker }, replicators.into()).await;
+            if spec.world.variant.core_path == CorePath::GeneralRules {
+                quoring::parts::use_general_rules(node);
+            }
+            run_tasks(&spec, node, committed, spawn_drivers(&spec, runner)).await;
         }
         Err(StartError::Config(ConfigError::Members { .. } | ConfigError::Witness)) if spec.is_misconfigured => {
             world.count_fault(Fault::WrongVoters);
@@ -122,21 +127,34 @@ async fn run_node<const RING: usize, const ENTRIES: usize, const PEERS: usize, c
     }
 }
 
-/// Runs the tasks of a started node. Each poll polls one task once.
-async fn run_tasks<'a>(spec: &NodeSpec, parts: Assembled<'a, Sim<'a>>, replicators: Vec<Replicator<'a, Sim<'a>>>) {
-    let (world, id, Assembled { node, committed, log_writer, receiver, ticker }) = (&spec.world, spec.node, parts);
+/// Returns an executor with the tasks of the drivers.
+fn spawn_drivers<'a, const PEERS: usize>(spec: &NodeSpec, runner: Runner<'a, Sim<'a>, PEERS>) -> Executor<'a> {
+    let mut tasks = Executor { ready: spec.ready.clone(), tasks: Vec::new() };
+    match spec.world.variant.scheduler {
+        Scheduler::OneFuture => tasks.spawn("runner", runner.run()),
+        Scheduler::SeparateTasks => {
+            let quoring::Tasks { log_writer, replicators, receiver, ticker } = runner.split();
+            tasks.spawn("log writer", log_writer.run());
+            tasks.spawn("receiver", receiver.run());
+            tasks.spawn("ticker", ticker.run());
+            for replicator in replicators.into_iter().filter(|replicator| replicator.peer().is_some()) {
+                tasks.spawn("replicator", replicator.run());
+            }
+        }
+    }
+    tasks
+}
+
+/// Runs the drivers of a started node, its application and its clients. Each poll polls one task
+/// once.
+async fn run_tasks<'a>(spec: &NodeSpec, node: SimNode<'a>, committed: Committed<'a, Sim<'a>>, drivers: Executor<'a>) {
+    let (world, id) = (&spec.world, spec.node);
     world.observe(id, |checkers| checkers.on_start(id, &node.status()));
     world.network.borrow_mut().set_open(id, true);
     world.slots[id].inbox.borrow_mut().is_open |= !spec.is_quarantined;
 
     let (workers, items, detached) = (Workers::default(), SentItems::default(), Detached::new());
-    let mut tasks = Executor { ready: spec.ready.clone(), tasks: Vec::new() };
-    tasks.spawn("log writer", log_writer.run());
-    tasks.spawn("receiver", receiver.run());
-    tasks.spawn("ticker", ticker.run());
-    for replicator in replicators.into_iter().filter(|replicator| replicator.peer().is_some()) {
-        tasks.spawn("replicator", replicator.run());
-    }
+    let mut tasks = drivers;
     let mut prng = spec.prng.clone();
     let applying = run_steps(spec, committed, &detached, Prng::new(prng.next(), "application"));
     tasks.spawn("application", futures_lite::future::or(applying, write_detached(world, id, &detached)));

@@ -123,6 +123,7 @@ impl Simulation {
     /// commands.
     pub(crate) fn run(&mut self, progress: &mut dyn FnMut(u64)) {
         self.world.trace(Source::Simulator, "hardware", self.world.hardware);
+        self.world.trace(Source::Simulator, "variant", self.world.variant);
         for node in 0..self.options.nodes {
             match self.plan.late_start {
                 Some((late, moment)) if late == node => self.world.schedule(moment, SimEvent::NodeStart(node)),
@@ -174,12 +175,11 @@ impl Simulation {
         match self.phase {
             Phase::Faults(_) if self.clients.are_done() => self.heal(),
             Phase::Faults(_) => {}
-            Phase::Healing(deadline) if now > deadline => self.stuck("not everything was done in time"),
-            Phase::Healing(_) => {
-                let is_idle = || self.world.slots.iter().all(|slot| slot.inbox.borrow().is_idle());
-                let has_conflict = self.world.conflict.get().is_some();
-                return self.clients.are_done() && self.all_applied() && is_idle() && !has_conflict;
-            }
+            Phase::Healing(deadline) => match self.unfinished() {
+                None => return true,
+                Some(what) if now > deadline => self.stuck(&format!("not everything was done in time; {what}")),
+                Some(_) => {}
+            },
         }
         false
     }

@@ -27,7 +27,7 @@ pub(crate) use self::timeline::{Micros, SimEvent, Timeline};
 pub(crate) use self::trace::{Source, Trace, decode_frame};
 use crate::checker::{CheckResult, Checkers};
 use crate::faults::{FaultPlan, FaultRates, choose_witness};
-use crate::node::{Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects};
+use crate::node::{Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects, Variant};
 use crate::simulation::IdConflict;
 use crate::{Action, Checker, Counts, Fault, Options, PlantedFault, Workload};
 
@@ -41,6 +41,7 @@ pub(crate) struct World {
     /// The attacker, if the links are sealed.
     pub(crate) attacker: Option<RefCell<Attacker>>,
     pub(crate) hardware: Hardware,
+    pub(crate) variant: Variant,
     pub(crate) witness: Option<usize>,
     /// The bootstrap record, if it is written to all media before the first start.
     pub(crate) bootstrap: Option<Bootstrap>,
@@ -106,6 +107,7 @@ impl World {
             network: Network::new(slots, seed, plan.fair_links(), longest.unwrap_or(usize::MAX)).into(),
             attacker: Attacker::new(options).map(RefCell::new),
             hardware,
+            variant: Variant::of(seed),
             witness,
             bootstrap: is_provisioned.then_some(Bootstrap { id: seed as u32 | 1, voters }),
             size,

@@ -130,7 +130,7 @@ impl Raft<'_> {
     }
 
     /// Appends entries of the current term if there is space for all of them in one piece. Returns
-    /// whether it did. On 32-bit targets, it never does, to save flash.
+    /// whether it did. Without the steady state, it never does.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     fn append_together<'c>(
         &mut self,
@@ -139,9 +139,8 @@ impl Raft<'_> {
         count: u32,
     ) -> bool {
         let first = EntryId { term: self.state.hard.term, index: self.last().next() };
-        let appended = cfg!(target_pointer_width = "64")
-            && count > 0
-            && self.ring.append_batch(first.term.0, entries, size, count);
+        let appended =
+            self.has_steady_state() && count > 0 && self.ring.append_batch(first.term.0, entries, size, count);
         if appended {
             self.handle_appended(first);
         }

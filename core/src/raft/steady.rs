@@ -26,7 +26,18 @@ impl Raft<'_> {
         if self.config.planted.is_some() {
             return false;
         }
+        #[cfg(feature = "general-rules")]
+        if self.has_only_general_rules {
+            return false;
+        }
         cfg!(target_pointer_width = "64")
+    }
+
+    /// Turns the steady state off, so that a host runs the code of a microcontroller.
+    #[cfg(feature = "general-rules")]
+    #[doc(hidden)]
+    pub const fn use_general_rules(&mut self) {
+        self.has_only_general_rules = true;
     }
 
     /// On a follower, handles an append of its leader that continues the log in the same term.

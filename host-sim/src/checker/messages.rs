@@ -4,7 +4,7 @@
 
 // E2, E3, L4
 
-use quoring_core::wire::{Append, AppendResponse, Frame, Message};
+use quoring_core::wire::{AppendResponse, Frame, Message};
 use quoring_core::{NodeId, Term};
 
 use super::{CheckResult, CommitChecker, DurableLogs, vote_for};
@@ -18,9 +18,14 @@ pub(crate) fn check_sender(id: usize, bytes: &[u8]) -> Result<Frame<'_>, String>
     Ok(frame)
 }
 
-/// Checks the claims of a frame about the durable log of its sender, `node`, and about the commit
-/// index.
-pub(super) fn check_claims(frame: &Frame<'_>, node: usize, logs: &DurableLogs, commit: &CommitChecker) -> CheckResult {
+/// Checks the highest commit index that a node has sent during a poll.
+pub(super) fn check_sent_commit(sent: u64, commit: &CommitChecker) -> CheckResult {
+    let last = commit.last();
+    require!(sent <= last, "sent commit index {sent}; only entries up to {last} are committed")
+}
+
+/// Checks the claims of a frame about the durable log of its sender, `node`.
+pub(super) fn check_claims(frame: &Frame<'_>, node: usize, logs: &DurableLogs) -> CheckResult {
     let (log, durable) = (&logs[node], logs[node].term());
     let counts_in_quorum = match frame.message {
         Message::Vote(_) | Message::TransferVote(_) | Message::ConfirmLeadershipResponse(_) => true,
@@ -47,11 +52,8 @@ pub(super) fn check_claims(frame: &Frame<'_>, node: usize, logs: &DurableLogs, c
         "sent a frame although only term {durable} is durable ({})",
         SentFrame::of(frame).text
     )?;
-    let (last, end, covered) = (commit.last(), log.end(), log.covered());
+    let (end, covered) = (log.end(), log.covered());
     match frame.message {
-        Message::Append(Append { commit, .. }) if commit.0 > last => {
-            Err(format!("sent commit index {commit}; only entries up to {last} are committed"))
-        }
         Message::AppendResponse(AppendResponse { matched, .. }) if matched.0 > end => {
             Err(format!("acknowledged entry {matched}; only entries up to {end} are durable"))
         }

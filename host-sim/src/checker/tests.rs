@@ -216,11 +216,16 @@ fn watermarks_advance_in_order_from_what_was_durable() {
 }
 
 #[test]
-fn a_frame_claims_only_what_is_durable_and_committed() {
+fn a_node_sends_no_commit_index_above_the_committed_entries() {
+    let commit = committed(&logs(&[&[1, 1], &[1, 1]]), 1, 1).unwrap();
+    assert_eq!([1, 2].map(|sent| messages::check_sent_commit(sent, &commit).is_ok()), [true, false]);
+}
+
+#[test]
+fn a_frame_claims_only_what_is_durable() {
     let mut logs = logs(&[&[1, 1], &[1, 1]]);
-    let commit = committed(&logs, 1, 1).unwrap();
     let passes = |logs: &DurableLogs, route, message| {
-        send(route, message, |bytes| messages::check_claims(&check_sender(0, bytes)?, 0, logs, &commit))
+        send(route, message, |bytes| messages::check_claims(&check_sender(0, bytes)?, 0, logs))
     };
     let request = |term| VoteRequest { term: Term(term), last: LogIndex(2), last_term: Term(1) };
     let acknowledge = |matched| {
@@ -244,7 +249,6 @@ fn a_frame_claims_only_what_is_durable_and_committed() {
         ((0, 1, 4), Message::Vote(request(4))),
         ((0, 1, 3), acknowledge(3)),
         ((0, 1, 4), acknowledge(2)),
-        ((0, 1, 3), append(2)),
         ((1, 0, 1), append(0)),
     ] {
         assert!(!passes(&logs, route, message), "{route:?} {message:?}");

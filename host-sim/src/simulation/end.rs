@@ -71,14 +71,31 @@ impl Simulation {
         self.with_log(self.members().all()).iter().map(|node| node.get().into())
     }
 
-    /// Whether the last change of members is complete, and all members have applied all commands.
-    pub(super) fn all_applied(&self) -> bool {
+    /// Returns the first thing that must still happen before the run ends.
+    pub(super) fn unfinished(&self) -> Option<&'static str> {
         let last = self.world.checkers.borrow().commit.last_command;
-        let has_applied = |node: usize| {
-            let has_alarm = self.world.slots[node].application.borrow().alarm().is_some();
-            !has_alarm && self.status(node).is_some_and(|status| status.applied.0 >= last && !status.is_recovering)
-        };
-        self.operator.is_done && self.replicas().all(has_applied) && self.is_witness_ready()
+        let is_behind = |node| self.status(node).is_none_or(|status| status.applied.0 < last);
+        let is_recovering = |node| self.status(node).is_some_and(|status| status.is_recovering);
+        let has_alarm = |node: usize| self.world.slots[node].application.borrow().alarm().is_some();
+        Some(if !self.clients.are_done() {
+            "a client waits"
+        } else if !self.operator.is_done {
+            "the last change of members is not complete"
+        } else if self.replicas().any(is_behind) {
+            "a member has not applied all commands"
+        } else if self.replicas().any(is_recovering) {
+            "a member has not recovered"
+        } else if self.replicas().any(has_alarm) {
+            "a timer has not fired"
+        } else if !self.is_witness_ready() {
+            "the witness is blank, or the leader still needs its vote"
+        } else if self.world.slots.iter().any(|slot| !slot.inbox.borrow().is_idle()) {
+            "a node has not answered a request"
+        } else if self.world.conflict.get().is_some() {
+            "two boards have the same id"
+        } else {
+            return None;
+        })
     }
 
     /// Checks that all nodes have the same state, and that all commands took effect.

@@ -75,6 +75,17 @@ fn a_replay_has_the_same_trace_and_another_seed_has_not() {
 }
 
 #[test]
+fn the_seed_chooses_the_scheduler_and_the_path_of_the_core() {
+    let trace = |seed| quoring(format!("replay --seed {seed} --nodes 1 --entries 1 --faults none --trace")).text(0);
+    let traces: String = (1..=20).map(trace).collect();
+    for scheduler in ["all tasks in one future", "separate tasks"] {
+        for machine in ["microcontroller", "host"] {
+            contains(&traces, &format!("{scheduler}; the core as on a {machine}"));
+        }
+    }
+}
+
+#[test]
 #[cfg_attr(not(unix), ignore = "needs a shell")]
 fn the_merged_results_of_all_jobs_are_those_of_one_sweep() {
     let programs = std::path::Path::new(env!("CARGO_BIN_EXE_quoring")).parent().unwrap();

@@ -1,8 +1,7 @@
-//! Tests with fixed seeds: no violations, all kinds of faults, constant memory.
-
-use std::collections::BTreeSet;
-use std::sync::Mutex;
-use std::{env, fs};
+//! Runs with many seeds: no violations, all kinds of faults, constant memory.
+//!
+//! Any change of the nodes changes what happens in a run. So no test relies on a certain seed, and
+//! a failure that a seed has shown becomes a schedule in `tests/tests/raft` or `drivers/tests`.
 
 use quoring_sim::{Action, Fault, FaultSet, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run};
 
@@ -18,11 +17,6 @@ fn failing_leaders(nodes: usize, entries: u32) -> Options {
     Options { faults: FaultSet::Leader, ..options(nodes, entries) }
 }
 
-/// Returns the options of runs from before clusters had witnesses.
-fn without_witness(options: Options) -> Options {
-    Options { witness: WitnessRuns::None, ..options }
-}
-
 /// Simulates these seeds, which must have no violation.
 fn clean(seeds: impl IntoIterator<Item = u64>, options: Options) -> Vec<Outcome> {
     let outcomes = seeds.into_iter().map(|seed| run(&Options { seed, ..options.clone() }, Outputs::default()).unwrap());
@@ -30,21 +24,7 @@ fn clean(seeds: impl IntoIterator<Item = u64>, options: Options) -> Vec<Outcome>
         assert!(outcome.is_clean(), "{}: {:#?}", outcome.options, outcome.violations);
         assert_eq!((outcome.allocations, outcome.allocated_bytes), (0, 0));
     };
-    outcomes.inspect(check).inspect(assert_recorded).collect()
-}
-
-/// Checks that a run is the same as before: only then does its seed repeat a failure. If nodes or
-/// simulator change on purpose, run all these tests with `REWRITE=1`.
-fn assert_recorded(Outcome { options, steps, virtual_micros, last_index, erases, .. }: &Outcome) {
-    const FILE: &str = "tests/simulator/runs.txt";
-    static RUNS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let run = format!("{options}: {steps} steps, {virtual_micros} µs, {last_index} entries, {erases} erases");
-    if env::var_os("REWRITE").is_some() {
-        let mut runs = RUNS.lock().unwrap();
-        runs.insert(run + "\n");
-        return fs::write(FILE, String::from_iter(runs.iter().cloned())).unwrap();
-    }
-    assert!(include_str!("runs.txt").contains(&run), "this run is not in {FILE}: {run}");
+    outcomes.inspect(check).collect()
 }
 
 /// Returns how often these faults took effect in all runs.
@@ -60,53 +40,6 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
     let actions = Action::ALL.into_iter().filter(|&action| runs.iter().all(|run| run.counts.action(action) == 0));
     let missed: Vec<&str> = faults.map(Fault::name).chain(actions.map(Action::name)).collect();
     assert!(missed.is_empty(), "{missed:?} did not occur");
-}
-
-#[test]
-fn seeds_that_once_failed_in_the_service_for_clients_pass() {
-    // A node reported a session as expired, because its snapshot was older than the session.
-    clean([17, 45, 78], without_witness(options(5, 2000)));
-    // A command took effect after its client was told that the session had expired.
-    clean([87], without_witness(options(5, 2000)));
-    // A leader lost power before its incarnation was durable, but others had entries with it.
-    clean([1], options(2, 200));
-    clean([18], Options { ring: RingSize::Wide, ..options(7, 500) });
-    // After a late request from a recovered node, its leader applied items of a stream twice.
-    clean([497, 626, 771], without_witness(options(5, 2000)));
-    // A snapshot had no space for the session table.
-    clean([186, 373, 481], without_witness(options(5, 2000)));
-}
-
-#[test]
-fn seeds_that_once_failed_in_recovery_pass() {
-    // A second board with the id of a voter said in its name that the cluster was new.
-    clean([597, 600], without_witness(small_ring(3, 2000)));
-    // A replaced board could not forward the commands of its clients.
-    clean([628], without_witness(small_ring(3, 2000)));
-    // Only the leader had an entry. The others told a second board with its id that the cluster
-    // was new.
-    clean([47], without_witness(small_ring(3, 2000)));
-    // A board that asked its leader for recovery was never told that another one has its id.
-    clean([745], without_witness(options(5, 2000)));
-    // A node followed an old configuration with two voters, and acknowledged entries too early.
-    clean([19], without_witness(options(3, 600)));
-}
-
-#[test]
-fn seeds_that_once_failed_with_two_nodes_pass() {
-    // Two blank boards began a new cluster beside the one with the data.
-    clean([1138, 1819, 1936, 40_200_238, 40_201_294], options(2, 300));
-    // Too many entries of earlier terms for the ring of a recovering node.
-    clean([17_937], options(2, 300));
-    // An idle node seemed to be gone, so a second board with its id was served.
-    clean([501_243], options(2, 300));
-    // A clock that stood still let a node believe that another one has its id.
-    clean([502_480], options(2, 300));
-    // A follower with a full log took no entry that showed where the logs match.
-    clean([703_218], options(2, 300));
-    // A node that had acknowledged entries as one of two voters became a learner while it
-    // recovered, and was told of no more committed entries.
-    clean([796_299], options(2, 300));
 }
 
 #[test]
@@ -137,14 +70,6 @@ fn another_leader_commits_in_the_promised_time() {
     let runs = (1..=10).flat_map(|seed| clean([seed], failing_leaders(3 + 2 * (seed as usize % 2), 500)));
     let failovers: u64 = runs.map(|run| run.counts.action(Action::Failovers)).sum();
     assert!(failovers > 10, "{failovers}");
-}
-
-/// An attacker made two followers begin another sealed session just before they needed it.
-#[test]
-fn seeds_with_late_elections_pass() {
-    for (seed, nodes) in [(150, 3), (210, 5), (460, 7)] {
-        clean([seed], failing_leaders(nodes, 2000));
-    }
 }
 
 /// Scenario 46
@@ -204,6 +129,6 @@ fn a_leader_commits_with_the_vote_of_a_witness() {
 fn a_quarter_of_the_seeds_have_a_witness() {
     let count = clean(1..=100, options(3, 10)).iter().filter(|run| run.witness.is_some()).count();
     assert!((15..35).contains(&count), "{count}");
-    assert_eq!(clean([1], without_witness(options(3, 10)))[0].witness, None);
+    assert_eq!(clean([1], Options { witness: WitnessRuns::None, ..options(3, 10) })[0].witness, None);
     assert_eq!(clean([1], Options { witness: WitnessRuns::All, ..options(4, 10) })[0].witness, None, "four nodes");
 }
