@@ -18,7 +18,6 @@
 #![allow(missing_docs, reason = "only tests use this crate, and a comment should say more than a name")]
 
 pub mod cluster;
-mod counts;
 pub mod disk;
 pub mod explore;
 pub mod log;
@@ -36,7 +35,6 @@ pub mod timed;
 pub mod trace;
 
 pub use cluster::{Cluster, Settings, THREE};
-pub use counts::Counts;
 pub use network::InFlight;
 pub use random::Random;
 pub use short::*;

@@ -8,7 +8,6 @@ use quoring_core::{
 };
 use quoring_ring::{Applier, Checksum, Flusher, Handles, Origin, Position, Reader, Record, Records, Storage};
 
-use crate::counts::count;
 use crate::disk::Disk;
 use crate::log::{AppState, Log};
 use crate::{Id, Settings};
@@ -332,12 +331,7 @@ impl Running<'_> {
             ("committed entries", Changes::COMMITTED, old.committed != new.committed),
         ] {
             assert!(!has_changed || changes.has(flag), "the core does not report {what}: {changes:?}");
-            count("reports", what, changes.has(flag));
         }
-        count("reports", "a change for clients", changes.has(Changes::CLIENTS));
-        count("reports", "an event", changes.has(Changes::EVENT));
-        count("reports", "that it wants a snapshot", changes.has(Changes::SNAPSHOT));
-        count("reports", "frames for a peer", changes.peers.len());
         self.pending_peers = self.pending_peers.union(changes.peers);
         self.client_changes += u32::from(changes.has(Changes::CLIENTS));
         self.forwarder_changes += u32::from(changes.has(Changes::FORWARDER));
@@ -355,16 +349,9 @@ impl Running<'_> {
             if let Some(log) = disk.reset_log(&record) {
                 self.log = log;
             }
-            count("records", record.header.kind, true);
             self.pending.push_back((record.bytes.to_vec(), self.log.insert(&record)));
         }
         assert_eq!(self.log.last(), self.observed.0.last, "the ring lacks a record that the core has accepted");
-    }
-}
-
-impl Drop for Running<'_> {
-    fn drop(&mut self) {
-        self.raft.refusals().iter().for_each(|(reason, refusals)| count("refusals", reason, refusals));
     }
 }
 

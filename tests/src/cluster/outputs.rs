@@ -4,7 +4,6 @@
 use quoring_core::wire::{Envelope, Frame, Message, Recover};
 use quoring_core::{Event, RingBatch, Transmit};
 
-use crate::counts::{count, is_counting};
 use crate::replicator::FrameBuilder;
 use crate::{Cluster, Id, InFlight, Settings, encode, envelope, ids, node};
 
@@ -25,11 +24,6 @@ impl Cluster {
         self.oracle.check_quorum_durability(&self.nodes);
         self.check_leases();
         self.notify_clients(id);
-        if let Some(running) = self[id].running.as_ref().filter(|_| is_counting()) {
-            running.raft.waits_for(now).inspect(|wait| count("inputs with a wait for", wait, true));
-            count("inputs with", "tolerance of a failure", running.raft.tolerates_failure(now));
-            count("inputs with", "a lease", running.reader.lease() > now.0);
-        }
     }
 
     /// Checks that no leader was elected while an earlier one still holds a lease. Does nothing if
@@ -56,7 +50,6 @@ impl Cluster {
                 BecameFollower { .. } | PreVoteStarted { .. } | ElectionStarted { .. } | VoteGranted { .. }
             );
             self.lines.extend((self.shows_details || !is_minor).then(|| format!("{id} {event}")));
-            count("events", event, true);
             self.events.push(event);
         }
     }
@@ -141,8 +134,6 @@ impl Cluster {
         if self.network.send(&mut frame) && self.shows_details {
             self.lines.push(frame.line());
         }
-        count("frames", frame.kind, true);
-        count("bytes", "in frames", frame.bytes.len() as u64);
         self.sent.push(frame);
     }
 }

@@ -5,7 +5,7 @@
 use quoring_core::{Duration, Members, NodeSet, Planted};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
-use quoring_tests::{Cluster, Counts, Id, Random, Settings, catch, ids, node};
+use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node};
 
 /// The delays of frames, usually and while they are late.
 const USUAL: (u64, u64) = (0, 5);
@@ -128,7 +128,6 @@ fn may_replace(cluster: &Cluster, id: Id) -> bool {
 
 #[test]
 fn clusters_survive_accidents_that_meet() {
-    let _counts = Counts::of("accidents");
     (0..short_or_full(100, 10_000)).for_each(|seed| assert_eq!(failure(seed, None), None, "seed {seed}"));
 }
 

@@ -78,6 +78,19 @@ fn a_follower_accepts_only_what_its_store_can_hold() {
     assert_eq!(cluster[1].status().last.0, 21);
 }
 
+/// It takes no entry that would show where the logs match, and it frees space only by committing
+/// the matching ones.
+#[test]
+fn a_follower_with_a_full_store_commits_its_entries_under_a_new_leader() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("propose 0 x 10 times; settle; restart; cut 2; elect 0 with 1; settle 0 1");
+    cluster.play("propose 0 y 10 times; settle; restart 0; run 5000");
+    set_space(&mut cluster, 2, 1 << 20, 32);
+    cluster.play("heal; run 10000");
+    let full = cluster[2].status();
+    assert_eq!((full.last.0, full.committed.0), (11, 11));
+}
+
 /// Records that are accepted but not written yet use the space of the store, too.
 #[test]
 fn accepted_records_count_as_used_space() {

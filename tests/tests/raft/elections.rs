@@ -6,7 +6,7 @@ use quoring_core::wire::{Message, VoteRequest};
 use quoring_core::{Duration, LogIndex, Role, Term, Wait};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::TimedCluster;
-use quoring_tests::{Cluster, Counts, Id, Settings, THREE, append_ok, ms, set};
+use quoring_tests::{Cluster, Id, Settings, THREE, append_ok, ms, set};
 
 use crate::capacity_limits::set_space;
 
@@ -205,7 +205,6 @@ fn failover(timed: &mut TimedCluster) -> Duration {
 /// Catches: split votes, which made one failover in a hundred take several election timeouts.
 #[test]
 fn failover_never_takes_longer_than_the_bound() {
-    let _counts = Counts::of("failovers");
     let (election_timeout, heartbeat_interval) = (Duration(1000), Duration(100));
     for (nodes, witness) in [(3, None), (5, None), (3, Some(2))] {
         for delay in [(0, 1), (10, 10), (5, 50)] {

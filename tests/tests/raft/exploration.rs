@@ -82,37 +82,42 @@ fn a_pair_with_a_witness_and_a_replaced_node_is_safe_and_never_stops_for_good() 
     search(Bounds { replacements: 1, ..PAIR }, Explorer::is_dead_end);
 }
 
-#[test]
-#[ignore = "takes minutes; for changes of recovery and of the witness"]
-fn a_pair_with_a_replaced_node_and_a_command_is_safe_in_all_schedules() {
-    explore(Bounds { last_term: 4, commands: 1, replacements: 1, ..PAIR });
-}
+/// Explorations with wider bounds, which no check runs by itself.
+mod wide {
+    use super::{Bounds, Explorer, PAIR, REPLACED, TWO_TERMS, explore, search};
 
-#[test]
-#[ignore = "takes minutes and 1 GB; for changes of members with a witness"]
-fn a_membership_change_of_a_pair_with_a_witness_is_safe_in_all_schedules() {
-    explore(Bounds { spares: 1, changes: 1, ..PAIR });
-}
+    #[test]
+    #[ignore = "takes minutes; for changes of recovery and of the witness"]
+    fn a_pair_with_a_replaced_node_and_a_command_is_safe_in_all_schedules() {
+        explore(Bounds { last_term: 4, commands: 1, replacements: 1, ..PAIR });
+    }
 
-/// Bug: a replaced node had the log of a later leader, which lost its last entry in a power cut. It
-/// did not conclude from its own log that nothing was lost with the witness's last vote.
-#[test]
-#[ignore = "takes minutes; for changes of recovery and of the witness"]
-fn a_pair_with_a_witness_does_not_stop_after_a_power_cut() {
-    search(Bounds { replacements: 1, crashes: 1, ..PAIR }, Explorer::is_dead_end);
-}
+    #[test]
+    #[ignore = "takes minutes and 1 GB; for changes of members with a witness"]
+    fn a_membership_change_of_a_pair_with_a_witness_is_safe_in_all_schedules() {
+        explore(Bounds { spares: 1, changes: 1, ..PAIR });
+    }
 
-/// 105 million states and 467 million transitions.
-#[test]
-#[ignore = "takes 45 minutes and 8 GB; for changes of elections and replication"]
-fn a_delayed_frame_and_a_power_cut_are_safe_in_all_schedules() {
-    explore(Bounds { commands: 2, delays: 1, crashes: 1, ..TWO_TERMS });
-}
+    /// Bug: a replaced node had the log of a later leader, which lost its last entry in a power cut.
+    /// It did not conclude from its own log that nothing was lost with the witness's last vote.
+    #[test]
+    #[ignore = "takes minutes; for changes of recovery and of the witness"]
+    fn a_pair_with_a_witness_does_not_stop_after_a_power_cut() {
+        search(Bounds { replacements: 1, crashes: 1, ..PAIR }, Explorer::is_dead_end);
+    }
 
-#[test]
-#[ignore = "takes minutes; for changes of recovery"]
-fn a_replaced_node_and_a_command_are_safe_in_all_schedules() {
-    explore(Bounds { commands: 1, ..REPLACED });
+    /// 105 million states and 467 million transitions.
+    #[test]
+    #[ignore = "takes 45 minutes and 8 GB; for changes of elections and replication"]
+    fn a_delayed_frame_and_a_power_cut_are_safe_in_all_schedules() {
+        explore(Bounds { commands: 2, delays: 1, crashes: 1, ..TWO_TERMS });
+    }
+
+    #[test]
+    #[ignore = "takes minutes; for changes of recovery"]
+    fn a_replaced_node_and_a_command_are_safe_in_all_schedules() {
+        explore(Bounds { commands: 1, ..REPLACED });
+    }
 }
 
 /// Finds a fault, and shows a shortest schedule to the step that breaks this rule of the proof.

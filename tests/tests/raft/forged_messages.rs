@@ -133,7 +133,6 @@ fn receive(cluster: &mut Cluster, bytes: &[u8]) -> Result<Status, String> {
 /// the frames, in the node's own term and in others.
 #[test]
 fn forged_values_in_any_field_cause_no_panic_and_undo_nothing() {
-    let _counts = Counts::of("forged-values");
     // Values near the state of the node, and at the ends of the ranges.
     let ends = [100, 0x7FFF_FFFF, 0x8000_0000, 0xFFFF_FFFE, 0xFFFF_FFFF, 1 << 32, 1 << 63, u64::MAX - 1, u64::MAX];
     let changes = Vec::from_iter((0..7).chain(ends).flat_map(|value| (0..6).map(move |field| (field, value))));
@@ -170,7 +169,6 @@ fn forged_values_in_any_field_cause_no_panic_and_undo_nothing() {
 
 #[test]
 fn random_messages_cause_no_panic_and_undo_nothing() {
-    let _counts = Counts::of("random-messages");
     let mut random = Random(60);
     for role in ROLES.into_iter().cycle().take(100) {
         let mut cluster = in_role(role);

@@ -197,6 +197,35 @@ fn late_frames_of_an_earlier_forwarder_are_ignored() {
     }
 }
 
+/// The request makes the leader forget what the node has acknowledged, but not what it has
+/// forwarded.
+#[test]
+fn a_late_recovery_request_lets_no_command_be_appended_twice() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("replace 1; run 5000; open-forwarder 1; settle; forward 1 a b; settle");
+    let sent = cluster.sent.clone();
+    let request = sent.iter().find(|frame| frame.is("recover 1>0")).expect("the node has recovered");
+    cluster.receive(0, &request.bytes);
+    for frame in sent.iter().filter(|frame| frame.is("forward")) {
+        cluster.receive(0, &frame.bytes);
+        cluster.settle();
+    }
+    assert_eq!(forwarded(&cluster, 0), 2);
+}
+
+/// A new board continues at a random incarnation, so its client ids can be below the old ones.
+#[test]
+fn a_replaced_board_forwards_commands_although_its_client_ids_are_lower() {
+    let mut cluster = forwarding(THREE);
+    let has_lower_id = (1..=20).any(|board| {
+        let old = forwarder(&cluster).client;
+        cluster.play("replace 1; run 5000; open-forwarder 1; settle; forward 1 x; settle");
+        assert_eq!(forwarded(&cluster, 0), board);
+        forwarder(&cluster).client < old
+    });
+    assert!(has_lower_id, "the situation has not occurred");
+}
+
 /// A response to an earlier forwarder has no effect, nor has a response that acknowledges more than
 /// was sent.
 #[test]
@@ -441,6 +470,18 @@ fn no_message_contains_an_incarnation_that_is_not_durable() {
     assert_eq!(cluster.call(1, |raft, _| raft.incarnation()), None);
     cluster.play("release disk 1; settle");
     assert_eq!((cluster.clients.completed, forwarder(&cluster).state), (1, Open), "no deadline is needed");
+}
+
+/// Followers could keep the entry although the leader loses its incarnation in a power cut. It
+/// would then give the same client id to another client.
+#[test]
+fn a_leader_appends_no_request_before_its_incarnation_is_durable() {
+    let mut cluster = forwarding(THREE);
+    cluster.play("hold disk 0");
+    cluster.call(0, |raft, _| raft.new_client_id());
+    assert_eq!(propose_request(&mut cluster), Err(Refused::Busy));
+    cluster.play("release disk 0");
+    assert_eq!(propose_request(&mut cluster), Ok(2));
 }
 
 /// The next number of the forwarder is 0. The frames begin two numbers before it, far ahead, as far

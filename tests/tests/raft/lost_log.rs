@@ -4,7 +4,7 @@
 use quoring_core::wire::Message;
 use quoring_core::{Event, NodeSet, Planted, Refused};
 use quoring_tests::disk::Disk;
-use quoring_tests::{Cluster, Id, InFlight, Random, Settings, THREE, assert_finds, catch, members, set};
+use quoring_tests::{Cluster, Id, InFlight, Random, Settings, THREE, append_ok, assert_finds, catch, members, set};
 
 use crate::wire::with_byte;
 
@@ -247,4 +247,45 @@ fn a_recovering_node_takes_entries_but_acknowledges_none() {
     cluster.play("crash 2; replace 1; run 1000; propose 0 x; run 1000");
     let blank = cluster[1].status();
     assert_eq!((blank.is_recovering, blank.durable.0, cluster[0].status().committed.0), (true, 2, 1));
+}
+
+/// The leader has restarted, so it knows of no committed entry. The new board must keep entries in
+/// its ring until they are committed, and they are many more than that holds.
+#[test]
+fn one_of_two_boards_recovers_a_log_that_is_longer_than_its_ring() {
+    let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..Settings::of(2, 0) });
+    cluster.play(&"propose 0 x; settle;".repeat(100));
+    cluster.play("restart 0; replace 1; run 30000; work");
+    assert!(!cluster[1].status().is_recovering);
+}
+
+/// The beginning of the log names two voters, but the cluster has three now.
+#[test]
+fn a_recovering_node_does_not_acknowledge_entries_as_one_of_two_former_voters() {
+    let mut cluster = Cluster::with_leader(Settings::of(2, 1));
+    cluster.play("run 3000; propose 0 100 bytes 20 times; change-to 0 1 2");
+    cluster.play("replace 1; run 5000 losing append");
+    assert_eq!(cluster[1].status().unanswered, NodeSet::EMPTY);
+    cluster.clear_history();
+    while cluster[1].status().last.0 < 10 {
+        cluster.play(if cluster.network.frames.is_empty() { "timeout 0" } else { "deliver first" });
+    }
+    assert!(cluster[1].status().is_recovering && cluster.count("append-ok 1>0") > 0);
+    for frame in cluster.sent.iter().filter(|frame| frame.from == 1) {
+        let acknowledges = matches!(frame.decode().message, Message::AppendResponse(it) if it.matched.0 > 0);
+        assert!(!acknowledges, "{frame}");
+    }
+}
+
+/// As one of two voters, a recovering node acknowledges entries. As a learner it no longer does,
+/// but it has recovered only when it has committed more of them.
+#[test]
+fn a_recovering_node_that_stops_acknowledging_entries_is_still_told_to_commit_them() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("replace 1; run 5000; propose 0 x; run 500");
+    cluster.play("cut 1>0; propose 0 y; run 200; drop *");
+    let (term, pipeline) = cluster.pipelines[&(0, 1)];
+    cluster.forge((1, 0), term.0, &append_ok(pipeline, 0, 3));
+    cluster.run(200);
+    assert_eq!(cluster[1].status().committed.0, 3);
 }

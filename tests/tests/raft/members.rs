@@ -3,7 +3,7 @@
 
 use quoring_core::wire::{Message, TimeoutNow};
 use quoring_core::{Event, LogIndex, Members, MembersError, Refused, Role, Term};
-use quoring_tests::{Cluster, Counts, Id, Settings, members, node, set};
+use quoring_tests::{Cluster, Id, Settings, members, node, set};
 
 /// Returns a cluster of this many voters and spares, led by node 0, after a script.
 pub(crate) fn played(voters: u32, spares: u32, script: &str) -> Cluster {
@@ -43,7 +43,6 @@ fn a_cluster_grows_from_one_node_to_five_and_shrinks_again() {
 /// the same request completes the change.
 #[test]
 fn a_change_that_is_interrupted_at_any_step_ends_in_one_of_the_two_configurations() {
-    let _counts = Counts::of("interrupted-changes");
     let outcomes = [members(&[0, 1, 2], &[]), members(&[0, 1, 2], &[3]), members(&[1, 2, 3], &[])];
     let mut changed = 0;
     for steps in 0..80 {

@@ -3,7 +3,7 @@
 use quoring_core::{Duration, Instant, Planted};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
-use quoring_tests::{Cluster, Counts, Id, Random, Settings, THREE, assert_finds, catch, ms, set};
+use quoring_tests::{Cluster, Id, Random, Settings, THREE, assert_finds, catch, ms, node, set};
 
 /// What happens to the node that holds the lease.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -62,7 +62,6 @@ fn wait_for_holder(timed: &mut TimedCluster) -> Id {
 
 #[test]
 fn two_nodes_never_hold_the_lease_at_once() {
-    let _counts = Counts::of("leases");
     let seeds = 0..short_or_full(20, 2000);
     let all =
         Vec::from_iter(seeds.flat_map(|seed| catch(|| disturb(seed, None)).unwrap_or_else(|_| panic!("seed {seed}"))));
@@ -130,6 +129,27 @@ fn a_leader_that_the_witness_elected_waits_for_the_end_of_an_earlier_lease() {
         cluster.play(&format!("cut {first} {successor}"));
         assert_next_lease_after(end, &mut cluster, &[one, other]);
     });
+}
+
+/// Node 0 leads with the vote of the witness, and hands over when node 1 is back. That one hands
+/// back at once, and is told that node 0 has failed. With two voters beside the witness, a new
+/// leader does not wait for earlier leases, so node 1 must not become one before they have ended.
+#[test]
+fn a_successor_is_not_elected_again_before_the_lease_of_its_predecessor_has_ended() {
+    let mut cluster = Cluster::started(Settings { witness: Some(2), lease_drift: Some(0), ..THREE });
+    cluster.run(10_000);
+    let first = cluster.leader().expect("a leader");
+    let second = 1 - first;
+    cluster.play(&format!("cut {second}; run 5000; heal"));
+    let mut end = cluster.now;
+    while cluster.leader() != Some(second) {
+        end = end.max(cluster[first].lease_end());
+        cluster.run(1);
+    }
+    cluster.play(&format!("run 1; transfer {second} to {first}; run 1; cut {first}"));
+    assert_eq!(cluster[second].status().leader, Some(node(first)));
+    assert!(end > cluster.now + ms(500), "the first lease lasts");
+    assert_next_lease_after(end, &mut cluster, &[second]);
 }
 
 /// Bug: the leader gave up its lease for the rest of its term, and nobody drove the output any

@@ -4,9 +4,9 @@
 use quoring_core::{Event, Planted, Raft};
 use quoring_kit::short_or_full;
 use quoring_ring::Position;
+use quoring_tests::Settings;
 use quoring_tests::search::shrink;
 use quoring_tests::trace::{Reference, TracePlayer, failure, generate};
-use quoring_tests::{Counts, Settings};
 
 /// Settings with large ring buffers. Positions wrap at 32 bits. Frames are small or large, so
 /// snapshots have many chunks or one.
@@ -41,13 +41,11 @@ fn check(reference: Reference, settings: fn(u64) -> Settings) {
 
 #[test]
 fn the_core_agrees_with_the_reference_model() {
-    let _counts = Counts::of("traces");
     check(Reference::Model, roomy);
 }
 
 #[test]
 fn full_rings_and_small_limits_are_safe() {
-    let _counts = Counts::of("traces-with-full-rings");
     check(Reference::Oracle, tight);
 }
 

@@ -1,12 +1,12 @@
 //! How a follower handles a leader whose log conflicts with its own, how a node recovers that has
 //! lost its log, and how two nodes with the same id are found.
 
-use quoring_core::wire::{Append, ConfirmLeadership, Envelope, Message, Recover};
+use quoring_core::wire::{Append, ConfirmLeadership, Envelope, Message, Recover, VoteRequest, VoteResponse};
 use quoring_core::{
     Bootstrap, Capabilities, ClusterId, EntryId, Event, Fingerprint, Instant, LogIndex, Members, NodeSet, Refused,
     Role, Status, StepDownReason, Term,
 };
-use quoring_ring::Kind;
+use quoring_ring::{DEFAULT_CRC32C, Kind, Records};
 use quoring_tests::disk::{Disk, fingerprint};
 use quoring_tests::node::{Node, NodeMemory};
 use quoring_tests::replicator::FrameBuilder;
@@ -58,6 +58,10 @@ impl Follower {
     /// Receives messages from instances of node 1 after a heartbeat interval.
     fn hear(&mut self, messages: &[(u8, Message<'_>)]) {
         self.now = self.now + ms(100);
+        self.hear_at_once(messages);
+    }
+
+    fn hear_at_once(&mut self, messages: &[(u8, Message<'_>)]) {
         for &(instance, message) in messages {
             self.node.receive(self.now, &encode(Envelope { instance, ..envelope(1) }, 2, 1, &message));
             self.node.flush(self.now, usize::MAX);
@@ -173,6 +177,26 @@ fn a_node_that_lacks_an_acknowledged_entry_does_not_vote_until_it_has_recovered(
     assert_eq!((restarted.is_recovering, restarted.unanswered), (true, set(&[0, 1])));
 }
 
+/// If it took itself for a spare after the restart, a majority of the first boards could do so, and
+/// none of them would ever recover.
+#[test]
+fn a_board_from_the_factory_remembers_in_later_terms_that_it_has_voted() {
+    for has_voted in [false, true] {
+        let mut disk = Disk::default();
+        let records = Bootstrap { id: BOOTSTRAP_ID, voters: THREE.voters }.records(CLUSTER, DEFAULT_CRC32C);
+        Records::new(&records).flatten().for_each(|record| disk.push(record.bytes.to_vec()));
+        let mut board = Follower::on(disk);
+        if has_voted {
+            board.receive(1, 2, &Message::Vote(VoteRequest { term: Term(2), last: LogIndex(1), last_term: Term(1) }));
+        }
+        board.receive(0, 3, &Message::VoteResponse(VoteResponse { term: Term(3), granted: false }));
+        let mut board = Follower::on(board.node.disk);
+        assert_eq!((board.status().term, board.node.disk.hard_state().vote), (Term(3), None));
+        board.append(3, Default::default(), 0, &[]);
+        assert_eq!(board.status().is_recovering, !has_voted);
+    }
+}
+
 /// The node may have elected a later leader and forgotten it. It also grants no lease, because that
 /// would prevent the others from responding to its recovery requests.
 #[test]
@@ -234,6 +258,16 @@ fn of_two_nodes_with_one_id_the_one_without_a_log_is_told_to_stop() {
     assert_eq!(follower.stops(100, &[(202, response), (201, CONFIRM)]), Some(202));
 }
 
+/// The first board has recovered shortly before the second one starts, and its requests still
+/// arrive.
+#[test]
+fn late_recovery_requests_of_the_board_with_the_log_do_not_make_it_the_one_that_stops() {
+    let mut follower = Follower::new(&[command(1, 1, "x")]);
+    follower.hear(&[(202, CONFIRM)]);
+    let request = Message::Recover(BLANK);
+    assert_eq!(follower.stops(100, &[(100, request), (202, request)]), Some(100));
+}
+
 #[test]
 fn a_node_does_not_recover_while_another_one_with_its_id_is_active() {
     let (mut follower, both) = (Follower::new(&[command(1, 1, "x")]), [(1, CONFIRM), (2, Message::Recover(BLANK))]);
@@ -243,6 +277,48 @@ fn a_node_does_not_recover_while_another_one_with_its_id_is_active() {
         let response =
             follower.sends(|sent| matches!(sent, Message::RecoverResponse(Recover { nonce: 5, .. })).then_some(()));
         assert_eq!(response.is_some(), interval >= 53, "interval {interval}");
+    }
+}
+
+/// An idle node sends a frame in every second heartbeat interval. If its clock is slow, that is
+/// every third one here.
+#[test]
+fn a_second_board_does_not_recover_while_the_first_one_is_idle() {
+    let mut follower = Follower::new(&[command(1, 1, "x")]);
+    let both = [(2, Message::Recover(BLANK)), (1, CONFIRM), (2, Message::Recover(BLANK))];
+    follower.hear(&both);
+    follower.sent();
+    for interval in 1..30 {
+        follower.hear(&both[..1]);
+        let response =
+            follower.sends(|sent| matches!(sent, Message::RecoverResponse(Recover { nonce: 5, .. })).then_some(()));
+        assert_eq!(response, None, "interval {interval}");
+        if interval % 3 == 0 {
+            follower.hear_at_once(&both[1..]);
+        }
+    }
+}
+
+/// Only the leader has the first entry. If the others said that they have none, the second board
+/// would take the cluster for a new one, and vote.
+#[test]
+fn a_node_without_entries_does_not_respond_to_a_second_board_with_the_id_of_its_leader() {
+    let mut follower = Follower::new(&[]);
+    for _ in 0..10 {
+        follower.hear(&[(1, CONFIRM), (2, Message::Recover(BLANK))]);
+        assert!(!follower.sent().iter().any(|frame| frame.is("recover-response")));
+    }
+}
+
+/// The first board may have entries that this node has acknowledged.
+#[test]
+fn a_blank_second_board_does_not_respond_in_the_name_of_the_first_one() {
+    let mut follower = Follower::on(Disk::default());
+    let nonce = follower.nonce();
+    follower.receive(0, 1, &Message::RecoverResponse(Recover { nonce, ..VOTER }));
+    for _ in 0..10 {
+        follower.hear(&[(1, CONFIRM), (2, Message::RecoverResponse(Recover { nonce, ..BLANK }))]);
+        assert_eq!(follower.status().unanswered, set(&[1]));
     }
 }
 

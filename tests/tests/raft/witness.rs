@@ -3,7 +3,7 @@
 use quoring_core::wire::{Message, WitnessRequest};
 use quoring_core::{Event, MembersError, Wait, Witness};
 use quoring_tests::disk::Disk;
-use quoring_tests::{Cluster, Counts, Settings, THREE, members, node};
+use quoring_tests::{Cluster, Settings, THREE, members, node};
 
 use crate::elections::candidacy;
 use crate::wire::with_byte;
@@ -35,7 +35,6 @@ fn assert_no_leader(cluster: &mut Cluster) {
 
 #[test]
 fn a_pair_survives_the_loss_of_any_one_node() {
-    let _counts = Counts::of("witness");
     let mut cluster = pair("");
     for round in 0..30 {
         let leader = cluster.leader().expect("a leader");
