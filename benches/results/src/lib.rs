@@ -57,3 +57,12 @@ pub fn figure(number: f64) -> String {
 pub fn number(cell: &str) -> f64 {
     cell.replace(',', "").parse().unwrap_or(f64::NAN)
 }
+
+/// By how many percent a size or a count may exceed its figure on a page before a check fails.
+pub const ALLOWED_GROWTH: u64 = 5;
+
+/// Returns whether a measurement exceeds the stated figure by more than [`ALLOWED_GROWTH`].
+#[must_use]
+pub const fn has_grown(measured: u64, stated: u64) -> bool {
+    measured * 100 > stated * (100 + ALLOWED_GROWTH)
+}

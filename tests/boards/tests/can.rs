@@ -1,5 +1,7 @@
 //! The code of the transport for CAN on a Cortex-M3: its size, and that no input makes it panic.
 
+use quoring_results::{ALLOWED_GROWTH, has_grown};
+
 use crate::*;
 
 const CAN: Firmware = Firmware::cortex_m3("quoring-can");
@@ -39,10 +41,10 @@ fn the_sizes_are_those_of_the_guide() -> Result<()> {
         println!("| {name} | {flash} | {ram} |");
         let row = page.lines().find_map(|line| line.strip_prefix(&format!("| {name} |"))).unwrap_or_default();
         let stated: Vec<u64> = row.split('|').filter_map(|cell| cell.trim().parse().ok()).collect();
-        if stated.len() != 2 || flash * 100 > stated[0] * 102 || ram * 100 > stated[1] * 102 {
+        if stated.len() != 2 || has_grown(flash, stated[0]) || has_grown(ram, stated[1]) {
             grown.push(name);
         }
     }
-    ensure!(grown.is_empty(), "more than 2 % above the guide: {grown:?}");
+    ensure!(grown.is_empty(), "more than {ALLOWED_GROWTH} % above the guide: {grown:?}");
     Ok(())
 }

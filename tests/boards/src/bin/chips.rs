@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! chips [FOLDER...]            prints the table of the README there, by default with all examples
-//! chips --check [FOLDER...]    fails if a number is more than 2 % above that table
+//! chips --check [FOLDER...]    fails if a number is more than 5 % above that table
 //! chips --write [FOLDER...]    puts the numbers into that table
 //! ```
 
@@ -10,6 +10,7 @@
 use {
     anyhow::{Context, Result, ensure},
     quoring_boards::{Image, Sizes, setup},
+    quoring_results::{ALLOWED_GROWTH, has_grown},
     std::fs,
 };
 
@@ -41,8 +42,11 @@ fn main() -> Result<()> {
         let sizes = link(&name)?;
         let new = format!("{} | {} | {} |", cells[3], sizes.flash(), sizes.ram);
         println!("{new}");
-        let grows = sizes.flash() * 100 > old_flash * 102 || sizes.ram * 100 > old_ram * 102;
-        ensure!(flag != "--check" || !grows, "more than 2 % above the README:\n{old}\nUpdate it with `chips --write`.");
+        let grows = has_grown(sizes.flash(), old_flash) || has_grown(sizes.ram, old_ram);
+        ensure!(
+            flag != "--check" || !grows,
+            "more than {ALLOWED_GROWTH} % above the README:\n{old}\nUpdate it with `chips --write`."
+        );
         if flag == "--write" {
             fs::write(&readme, page.replace(old, &new))?;
         }

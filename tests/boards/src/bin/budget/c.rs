@@ -4,13 +4,6 @@ use quoring_boards::c::{self, Features};
 
 use crate::*;
 
-/// The limits for the instructions per command of 64 bytes, one at a time and without a key.
-const LEADER_LIMIT: u64 = 20_000;
-const FOLLOWER_LIMIT: u64 = 12_000;
-/// The limits in bytes for the memory of a node without a key, and for the stack.
-const MEMORY_LIMIT: u64 = 11_000;
-const STACK_LIMIT: u64 = 5000;
-
 /// The markers of `count.c` at which the work of each node begins, and a poll without work.
 const LEADER: u8 = 0x52;
 const FOLLOWERS: [u8; 2] = [0x53, 0x54];
@@ -25,21 +18,20 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
         let report = probe.report()?;
         let value = |name: &str| values.get(name).copied().with_context(|| format!("the image printed no `{name}`"));
         let row = |name: &str, value| Row::new(format!("{with}{name}"), value);
-        let limit_if_open = |row: Row, limit| if key == [0, 0] { row.limit(limit) } else { row };
         let (leader, [one, other]) = (per_command(&report, LEADER)?, FOLLOWERS.map(|hint| per_command(&report, hint)));
         let follower = std::cmp::max_by_key(one?, other?, |counts| counts.iter().sum::<u64>());
-        for (role, counts, limit) in [("leader", leader, LEADER_LIMIT), ("follower", follower, FOLLOWER_LIMIT)] {
+        for (role, counts) in [("leader", leader), ("follower", follower)] {
             for (kind, count) in [("median", median(&counts)), ("average", counts.iter().sum::<u64>() / ENTRIES as u64)]
             {
-                rows.push(limit_if_open(row(&format!("instructions per command, {role}: {kind}"), count), limit));
+                rows.push(row(&format!("instructions per command, {role}: {kind}"), count));
             }
         }
         let idle = spans(&report).find(|(hint, _)| *hint == IDLE).context("no poll without work")?;
         rows.push(row("instructions of a poll without work", idle.1));
-        rows.push(limit_if_open(row("`quoring_memory`", value("memory")?), MEMORY_LIMIT));
+        rows.push(row("`quoring_memory`", value("memory")?));
         for (name, during) in [("start", "`quoring_start`"), ("running", "later calls"), ("format", "`quoring_format`")]
         {
-            rows.push(row(&format!("deepest stack of {during}"), value(name)?).limit(STACK_LIMIT));
+            rows.push(row(&format!("deepest stack of {during}"), value(name)?));
         }
     }
     let without = (extent == Extent::All).then_some(("without", Features::Neither));

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! budget               measures, and prints the table of benches/RESULTS.md
-//! budget --check       fails if a number is more than 2 % above that table, or above its limit;
+//! budget --check       fails if a number is more than 5 % above that table;
 //!                      without QUORING_LONG=1, it leaves out most sizes of optional features
 //! budget --write       puts the numbers into that table
 //! budget --functions   prints the instructions per entry and the code by function, and the

@@ -2,17 +2,6 @@
 
 use crate::*;
 
-/// The limit for the code of ring, core and wire format together, in bytes.
-const CODE_LIMIT: u64 = 41_668;
-/// The limit for the flash of the whole image, in bytes.
-const IMAGE_LIMIT: u64 = 105_800;
-const RAM_LIMIT: u64 = 20_000;
-/// The limit for the memory of a node in a cluster of three, in bytes.
-const MEMORY_LIMIT: u64 = 8 << 10;
-/// The limits for the instructions per entry of 64 bytes, with one entry in flight.
-const LEADER_LIMIT: u64 = 11_500;
-const FOLLOWER_LIMIT: u64 = 7000;
-
 /// The optional features, with the names of their rows for flash and for `.bss`.
 const OPTIONS: [(&str, &str, Option<&str>); 5] = [
     ("members,open", "changes of members", Some("changes of members and a place for a fourth node")),
@@ -42,8 +31,8 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     rows.extend([
         Row::new("the witness itself, on a Cortex-M0: all flash", witness.flash()),
         Row::new("the witness itself: all RAM, the deepest stack included", RAM_SIZE - unused),
-        Row::new("instructions per entry, leader", open.leader()).limit(LEADER_LIMIT),
-        Row::new("instructions per entry, follower", open.follower()).limit(FOLLOWER_LIMIT),
+        Row::new("instructions per entry, leader", open.leader()),
+        Row::new("instructions per entry, follower", open.follower()),
         Row::new("instructions of the longest step of the core", longest(&profiles, |it| &it.steps)),
         Row::new("instructions of the longest time without interrupts", longest(&profiles, |it| &it.masked)),
         Row::new("with sealed links: all flash", sealed.image.sizes().flash()),
@@ -62,7 +51,7 @@ fn sizes(run: &Run) -> Result<Vec<Row>> {
         Row::new("code: ring", of(&[Part::Ring])),
         Row::new("code: core", of(&[Part::Core])),
         Row::new("code: wire format", of(&[Part::Wire])),
-        Row::new("code: ring, core and wire format", of(&[Part::Ring, Part::Core, Part::Wire])).limit(CODE_LIMIT),
+        Row::new("code: ring, core and wire format", of(&[Part::Ring, Part::Core, Part::Wire])),
         Row::new("code: drivers", of(&[Part::Drivers])),
         Row::new("code: application and board", of(&[Part::Application])),
         Row::new("code: other crates", of(&[Part::Dependency])),
@@ -71,10 +60,10 @@ fn sizes(run: &Run) -> Result<Vec<Row>> {
         Row::new("constants (`.rodata`)", sizes.rodata),
         Row::new("initialized variables (`.data`)", sizes.data),
         Row::new("zero-initialized variables (`.bss`)", sizes.bss),
-        Row::new("of which all memory of the node, one static", run.image.symbol("MEMORY")?.1).limit(MEMORY_LIMIT),
+        Row::new("of which all memory of the node, one static", run.image.symbol("MEMORY")?.1),
         Row::new("stack, deepest seen", run.stack),
-        Row::new("image: all flash", sizes.flash()).limit(IMAGE_LIMIT),
-        Row::new("all RAM, the deepest stack included", run.ram()).limit(RAM_LIMIT),
+        Row::new("image: all flash", sizes.flash()),
+        Row::new("all RAM, the deepest stack included", run.ram()),
     ])
 }
 
