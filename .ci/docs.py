@@ -6,6 +6,7 @@
 import base64
 import re
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
@@ -13,7 +14,7 @@ ROOT = Path(__file__).resolve().parent.parent
 PICTURES = ROOT / "drivers/guide/rustdoc/pictures.txt"
 
 
-def pictures():
+def pictures() -> str:
     """Returns a Markdown definition for each picture, with the picture itself as the address."""
     return "".join(
         f"[{path.stem}]: data:image/png;base64,{base64.b64encode(path.read_bytes()).decode()}\n"
@@ -21,14 +22,14 @@ def pictures():
     )
 
 
-def dead_links(page):
+def dead_links(page: Path) -> Iterator[str]:
     # The texts of blanket implementations are those of other crates.
     text = page.read_text().split('id="blanket-implementations"')[0]
     for link in sorted(set(re.findall(r'<(?:a|img) [^>]*?(?:href|src)="([^"]+)"', text))):
         parts = urlsplit(link)
-        if parts.scheme not in ("data", "http", "https") and parts.path:
-            if not (page.parent / unquote(parts.path)).exists():
-                yield f"{page.relative_to(ROOT)}: dead link {link}"
+        is_local = parts.scheme not in ("data", "http", "https") and parts.path
+        if is_local and not (page.parent / unquote(parts.path)).exists():
+            yield f"{page.relative_to(ROOT)}: dead link {link}"
 
 
 if sys.argv[1:] == ["--write"]:

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 target=thumbv7m-none-eabi
-build=(cargo build --quiet -p quoring-footprint --target $target)
+build=(cargo build --quiet -p quoring-footprint --target "$target")
 # Without the standard library of the target, `core` is built from source.
 compgen -G "$(rustc --print target-libdir --target $target)/*" >/dev/null || build=(env RUSTC_BOOTSTRAP=1 "${build[@]}" -Zbuild-std=core)
 "${build[@]}"

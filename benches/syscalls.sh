@@ -16,7 +16,7 @@ trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$folder"' EXIT
 # Runs CLIENTS clients with COMMANDS commands each, and prints the calls per command. One client
 # uses the leader. More are spread over the nodes.
 count() {
-    local clients=$1 commands=$2 limit=${3:-0} nodes=() running=() leader= node
+    local clients=$1 commands=$2 limit=${3:-0} nodes=() running=() leader node
     rm -rf "${folder:?}"/*
     for node in 0 1 2; do
         # With -D, the node is the child of this script, and strace ends with it.
@@ -34,6 +34,7 @@ count() {
     for client in "${running[@]}"; do wait "$client"; done
     kill "${nodes[@]}"
     for node in 0 1 2; do
+        # shellcheck disable=SC2016 # The inner shell expands it.
         timeout 30 sh -c 'until grep -q ^total "$0"; do sleep 0.1; done' "$folder/calls-$node"
     done
     echo "clients: $clients"

@@ -1,0 +1,29 @@
+# Runs the same checks as `.ci/run` on your own computer.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  checks:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The check of compatibility builds nodes from the commits of the releases.
+          fetch-depth: 0
+      # `.ci/setup` installs Lean and actionlint with it.
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/run
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: target/ci
