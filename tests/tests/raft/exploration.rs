@@ -99,7 +99,8 @@ mod wide {
     }
 
     /// Bug: a replaced node had the log of a later leader, which lost its last entry in a power
-    /// cut. It did not conclude from its own log that nothing was lost with the witness's last vote.
+    /// cut. It did not conclude from its own log that nothing was lost with the witness's last
+    /// vote.
     #[test]
     #[ignore = "takes minutes; for changes of recovery and of the witness"]
     fn a_pair_with_a_witness_does_not_stop_after_a_power_cut() {
