@@ -1,7 +1,7 @@
 """Guards the public API.
 
-    api.py save FILE CHECKOUT      saves the API of a release
-    api.py check FILE CHECKOUT     lists what programs could rely on then, but cannot now
+    api.py save FILE CHECKOUT        saves the API of a release
+    api.py check FILE... CHECKOUT    lists what programs could rely on then, but cannot now
 
 An API is a set of facts, such as the signature of a function, or all variants of an exhaustive
 enum. They come from the JSON of rustdoc. Each saved fact must still be true.
@@ -11,7 +11,15 @@ import lzma
 import os
 import subprocess
 import sys
+from collections.abc import Iterable, Iterator
 from pathlib import Path
+from typing import Any
+
+Json = Any
+# The path of an item, and something that is true of it.
+Fact = tuple[str, str]
+# The facts of each build.
+Api = dict[str, set[Fact]]
 
 # The JSON is not stable, so the compiler is fixed.
 TOOLCHAIN = "+1.91"
@@ -23,22 +31,25 @@ UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq"}
 # Crates whose types or traits are part of the API.
 FOREIGN = {
     "anyhow", "clap", "critical-section", "defmt", "embassy-net", "embassy-net-driver", "embassy-sync", "embassy-time",
-    "embedded-hal", "embedded-io-async", "embedded-storage", "heapless", "log", "serde", "serde_json",
+    "embedded-can", "embedded-hal", "embedded-io-async", "embedded-storage", "futures-io", "heapless", "log", "nb",
+    "serde", "serde_json",
 }
 
 
 class Crate:
     """The JSON of one crate. `crates` has the others by name, for items that it re-exports."""
 
-    def __init__(self, file, crates):
+    def __init__(self, file: Path, crates: dict[str, "Crate"]) -> None:
         data = json.loads(file.read_text())
         self.crates = crates
         self.items = {int(id): item for id, item in data["index"].items()}
-        self.paths = {int(id): (path["kind"], *path["path"]) for id, path in data["paths"].items()}
+        self.paths: dict[int, tuple[str, ...]] = {
+            int(id): (path["kind"], *path["path"]) for id, path in data["paths"].items()
+        }
         self.ids = {path: id for id, path in self.paths.items()}
         self.root = data["root"]
 
-    def facts(self, id, parent="", name=None):
+    def facts(self, id: int, parent: str = "", name: str | None = None) -> Iterator[Fact]:
         """Yields (path, fact) for an item and for everything in it."""
         if id not in self.items:
             yield from self.re_exported(id, parent, name)
@@ -68,15 +79,15 @@ class Crate:
         for child in children:
             yield from self.facts(child, path)
 
-    def re_exported(self, id, parent, name):
-        origin = self.paths.get(id)
-        crate = origin and self.crates.get(origin[1])
+    def re_exported(self, id: int, parent: str, name: str | None) -> Iterator[Fact]:
+        origin = self.paths.get(id, ())
+        crate = self.crates.get(origin[1]) if origin else None
         if crate and crate.ids.get(origin) in crate.items:
             yield from crate.facts(crate.ids[origin], parent, name)
         else:
             yield f"{parent}::{name}", "re-export"
 
-    def implementation(self, inner, path):
+    def implementation(self, inner: Json, path: str) -> Iterator[Fact]:
         trait = inner["trait"]
         if inner["blanket_impl"] or inner["is_negative"] or trait and self.name(trait) in UNSTABLE_TRAITS:
             return
@@ -90,7 +101,7 @@ class Crate:
             if not trait or "assoc_type" in item["inner"]:
                 yield from self.facts(id, path)
 
-    def properties(self, kind, inner):
+    def properties(self, kind: str, inner: Json) -> Iterator[str]:
         if kind == "function":
             header, signature = inner["header"], inner["sig"]
             inputs = self.text([type for _, type in signature["inputs"]])
@@ -109,14 +120,14 @@ class Crate:
             if inner["is_dyn_compatible"]:
                 yield "dyn compatible"
 
-    def names(self, ids):
+    def names(self, ids: Iterable[int]) -> str:
         return ", ".join(sorted(self.items[id]["name"] for id in ids))
 
-    def name(self, reference):
+    def name(self, reference: Json) -> str:
         """Returns the name of a type or trait without its modules, which may be private."""
-        return self.paths.get(reference["id"], reference["path"].split("::"))[-1]
+        return str(self.paths.get(reference["id"], reference["path"].split("::"))[-1])
 
-    def text(self, value):
+    def text(self, value: Json) -> str:
         """Returns a type, a bound or a list of them as text, without the ids of this build."""
         if isinstance(value, list):
             return ", ".join(filter(None, map(self.text, value)))
@@ -126,7 +137,7 @@ class Crate:
             arguments = self.text(value["args"])
             return self.name(value) + (f"<{arguments}>" if arguments else "")
         if "where_predicates" in value:
-            # `derive(Format)` adds a bound for each field. Without a parameter in it, it always holds.
+            # `derive(Format)` adds a bound for each field. One without parameters always holds.
             bounds = [bound for bound in value["where_predicates"] if has_parameter(bound)]
             value = {**value, "where_predicates": sorted(map(self.text, bounds))}
         words = []
@@ -137,7 +148,7 @@ class Crate:
         return " ".join(words)
 
 
-def members_of(kind, inner):
+def members_of(kind: str, inner: Json) -> tuple[str, list[int], bool]:
     """Returns the shape of a type, its public fields or variants, and whether it has no others."""
     if kind == "enum":
         return "variants", inner["variants"], not inner["has_stripped_variants"]
@@ -149,36 +160,36 @@ def members_of(kind, inner):
     return "fields", fields["fields"], not fields["has_stripped_fields"]
 
 
-def has_parameter(bound):
+def has_parameter(bound: Json) -> bool:
     return any(mark in json.dumps(bound) for mark in ('"generic":', '"const":', "'"))
 
 
-def is_required(item):
+def is_required(item: Json) -> bool:
     """Whether an item of a trait has no default."""
     (kind, inner), = item["inner"].items()
     return not inner[{"function": "has_body", "assoc_const": "value", "assoc_type": "type"}[kind]]
 
 
-def read(files):
-    crates = {}
+def read(files: list[Path]) -> set[Fact]:
+    crates: dict[str, Crate] = {}
     for file in files:
         crates[file.stem] = Crate(file, crates)
     return {fact for crate in crates.values() for fact in crate.facts(crate.root)}
 
 
-def documented(checkout, target, crates, *features):
+def documented(checkout: Path, target: Path, crates: list[str], *features: str) -> set[Fact]:
     """Returns the facts of some crates with the given features."""
     files = [target / "doc" / f"{crate.replace('-', '_')}.json" for crate in crates]
     for file in files:
         file.unlink(missing_ok=True)  # it may be that of other features
-    command = ["cargo", TOOLCHAIN, "doc", "--quiet", "--lib", "--no-deps", "--target-dir", target, *features]
+    command = ["cargo", TOOLCHAIN, "doc", "--quiet", "--lib", "--no-deps", "--target-dir", str(target), *features]
     environment = {**os.environ, "RUSTC_BOOTSTRAP": "1", "RUSTDOCFLAGS": " ".join(JSON_FLAGS), "RUSTFLAGS": ""}
     subprocess.run(command + [f"-p{crate}" for crate in crates], cwd=checkout, env=environment, check=True)
     # The feature `planted-faults` is private.
     return {(path, fact) for path, fact in read(files) if "::Planted" not in path}
 
 
-def manifests(checkout):
+def manifests(checkout: Path) -> Iterator[Fact]:
     """Yields the facts of the manifests: features, and the versions of foreign crates."""
     metadata = subprocess.check_output(["cargo", "metadata", "--no-deps", "--format-version=1"], cwd=checkout)
     for package in json.loads(metadata)["packages"]:
@@ -195,29 +206,30 @@ def manifests(checkout):
                 yield f"{package['name']} with {dependency['name']}", f"version {series}"
 
 
-def facts_of(checkout):
+def facts_of(checkout: Path) -> Api:
     target = checkout / "target/oldest"
     return {
         "manifests": set(manifests(checkout)),
         "no features": documented(checkout, target, LIBRARIES),
-        "std": documented(checkout, target, LIBRARIES, "--features=quoring/std"),
+        "std": documented(checkout, target, LIBRARIES, "--features=std"),
         "all features": documented(checkout, target, CRATES, "--all-features"),
     }
 
 
-def save(file, now):
+def save(file: Path, now: Api) -> None:
     with lzma.open(file, "xt") as output:
         output.writelines(f"{build}\t{path}\t{fact}\n" for build in now for path, fact in sorted(now[build]))
 
 
-def check(file, now):
-    before = {}
+def check(file: Path, now: Api) -> bool:
+    """Prints the saved facts that are not true any more. Returns whether all are true."""
+    before: Api = {}
     for line in lzma.decompress(file.read_bytes()).decode().splitlines():
         build, path, fact = line.split("\t")
         before.setdefault(build, set()).add((path, fact))
     lines = Path(__file__).with_name("api-exceptions.txt").read_text().splitlines()
     exceptions = {line for line in lines if not line.startswith("#")}
-    reported = set()
+    reported: set[Fact] = set()
     for build, facts in before.items():
         for path, fact in sorted(facts - now[build] - reported):
             if f"{path}: {fact}" not in exceptions:
@@ -226,12 +238,21 @@ def check(file, now):
                 for other_path, other in sorted(now[build] - facts):
                     if other_path == path and other.split()[0] == fact.split()[0]:
                         print(f"    now: {other}")
-    print(f"{len(set().union(*before.values()))} facts, {len(reported)} broken")
-    sys.exit(bool(reported))
+    print(f"{file.parent.name}: {len(set().union(*before.values()))} facts, {len(reported)} broken")
+    return not reported
+
+
+def main() -> None:
+    match sys.argv[1:]:
+        case ["save", file, checkout]:
+            save(Path(file), facts_of(Path(checkout).resolve()))
+        case ["check", *files, checkout] if files:
+            now = facts_of(Path(checkout).resolve())
+            results = [check(Path(file), now) for file in files]
+            sys.exit(not all(results))
+        case _:
+            sys.exit(__doc__)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 4 or sys.argv[1] not in ("save", "check"):
-        sys.exit(__doc__)
-    action = save if sys.argv[1] == "save" else check
-    action(Path(sys.argv[2]), facts_of(Path(sys.argv[3]).resolve()))
+    main()

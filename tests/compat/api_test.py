@@ -3,6 +3,7 @@ import os
 import subprocess
 import tempfile
 import unittest
+from collections.abc import Iterable
 from pathlib import Path
 
 import api
@@ -38,27 +39,27 @@ HARMLESS = [
 ]
 
 
-def facts(sources):
+def facts(sources: Iterable[str]) -> set[api.Fact]:
     """Returns the facts of a crate that has each source in a module."""
     with tempfile.TemporaryDirectory() as folder:
         crate = Path(folder, "cases.rs")
         crate.write_text("\n".join(f"pub mod m{number} {{ {source} }}" for number, source in enumerate(sources)))
-        command = ["rustdoc", api.TOOLCHAIN, *api.JSON_FLAGS, "--edition=2024", "-o", folder, crate]
+        command = ["rustdoc", api.TOOLCHAIN, *api.JSON_FLAGS, "--edition=2024", "-o", folder, str(crate)]
         subprocess.run(command, env={**os.environ, "RUSTC_BOOTSTRAP": "1"}, check=True)
         return api.read([crate.with_suffix(".json")])
 
 
-def reported(changes):
+def reported(changes: list[tuple[str, str]]) -> list[tuple[str, str]]:
     before, now = map(facts, zip(*changes))
     modules = {path.split("::")[1] for path, _ in before - now}
     return [change for number, change in enumerate(changes) if f"m{number}" in modules]
 
 
 class Changes(unittest.TestCase):
-    def test_each_breaking_change_is_reported(self):
+    def test_each_breaking_change_is_reported(self) -> None:
         self.assertEqual(reported(BREAKING), BREAKING)
 
-    def test_no_harmless_change_is_reported(self):
+    def test_no_harmless_change_is_reported(self) -> None:
         self.assertEqual(reported(HARMLESS), [])
 
 

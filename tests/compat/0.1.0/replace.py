@@ -1,32 +1,33 @@
-#!/usr/bin/env python3
-"""replace.py RELEASE OLD NEW FOLDER PORT: replaces boards while a cluster is updated and taken back.
+"""replace.py OLD NEW FOLDER PORT: replaces boards while a cluster is updated and taken back.
 
-RELEASE is the folder of a release. OLD and NEW are its `service`, built with either version.
+OLD and NEW are `service`, built with either version.
 """
+
 import shutil
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-release, old, new, folder, port = sys.argv[1:]
-sys.path.insert(0, release)
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster
 
-cluster, total = Cluster(folder, int(port)), 0
+old, new, folder, port = sys.argv[1:]
+cluster = Cluster(Path(folder), int(port))
+total = 0
 
 
-def add(node):
+def add(node: int) -> None:
     """Adds 1. The sum in the response shows that no earlier command is lost or applied twice."""
     global total
     total += 1
     cluster.ask(node, "add 1", f"sum {total}", tries=100)
 
 
-def restart(node, program, blank=False):
+def restart(node: int, program: str, blank: bool = False) -> None:
     """Kills a node and starts it again, while a client of another node writes without a pause."""
     is_back = threading.Event()
 
-    def write():
+    def write() -> None:
         while not is_back.is_set():
             add((node + 1) % 3)
 
@@ -47,15 +48,11 @@ def restart(node, program, blank=False):
         add(each)
 
 
-try:
-    for node in range(3):
-        cluster.start(old, node)
-    for node in range(3):
-        add(node)
-    for node, program in [(0, new), (1, new), (2, new), (1, old)]:
-        restart(node, program)
-        other = (node + 2) % 3
-        restart(other, cluster.nodes[other].program, blank=True)
-    print(f"{total} commands, none lost")
-finally:
-    cluster.end()
+cluster.start(old, 0, 1, 2)
+for node in range(3):
+    add(node)
+for node, program in [(0, new), (1, new), (2, new), (1, old)]:
+    restart(node, program)
+    other = (node + 2) % 3
+    restart(other, cluster.nodes[other].program, blank=True)
+print(f"{total} commands, none lost")

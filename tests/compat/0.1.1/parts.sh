@@ -1,0 +1,96 @@
+# shellcheck shell=bash
+# The parts of `tests/compat/check` for 0.1.1.
+
+programs() {
+    (enter new 0.1.1/firmware "$ROOT"; cargo check --quiet)
+    build 0.1.1/programs
+    timeout 600 "$BIN/valve"
+    timeout 600 "$BIN/counter" "$WORK/counter" "$PORT"
+}
+
+wire() {
+    build 0.1.1/programs
+    for kind in classic fd; do boards listen $kind "$BIN/can_board"; done
+}
+
+stored() {
+    build 0.1.1/programs
+    for node in "$RELEASE"/stored/*/node-*; do
+        "$BIN/image" "$node" | diff -u "$node/content.txt" -
+    done
+    boards stored sealed "$BIN/can_board"
+    build 0.1.0/programs # it has `quoring`
+    python3 "$RELEASE/store.py" stored "$WORK/store" $((PORT + 80)) "$BIN/quoring"
+}
+
+commands() {
+    build 0.1.0/programs
+    python3 "$RELEASE/flags.py" check "$BIN/quoring" "$WORK/flags"
+}
+
+c() {
+    require cc c++
+    build_library "$ROOT" new
+    link_program calls.c "$ROOT/drivers/c/include" new c++ -std=c++11 -x c++
+    "$WORK/new"
+    for headers in "$ROOT/drivers/c/include" "$RELEASE/c/include"; do
+        link_program calls.c "$headers" new cc -std=c99 -pedantic
+        "$WORK/new"
+        link_program board.c "$headers" new cc -std=c99
+        for kind in flash fram; do boards stored $kind "$WORK/new"; done
+    done
+}
+
+# The header has other sizes for 32 bits, and these are the ones that users have.
+chip() {
+    require arm-none-eabi-gcc qemu-system-arm
+    unset RUSTUP_TOOLCHAIN # the oldest one lacks the target
+    build_library "$ROOT" chip thumbv7m-none-eabi
+    for headers in "$ROOT/drivers/c/include" "$RELEASE/c/include"; do
+        link_program calls.c "$headers" chip \
+            arm-none-eabi-gcc -std=gnu99 -mcpu=cortex-m3 -mthumb -nostartfiles -T "$RELEASE/c/chip.ld" -Wl,--gc-sections
+        timeout 120 qemu-system-arm -M mps2-an385 -display none -monitor none -serial none -semihosting \
+            -kernel "$WORK/chip"
+    done
+}
+
+update() {
+    require cc
+    build 0.1.1/programs
+    build_old 0.1.1 0.1.1/programs can_board
+    for kind in classic fd sealed; do boards update $kind "$WORK/old_can_board" "$BIN/can_board"; done
+
+    released=$(sources 0.1.1)
+    build_library "$released" old
+    build_library "$ROOT" new
+    link_program board.c "$RELEASE/c/include" old cc -std=c99
+    link_program board.c "$ROOT/drivers/c/include" new cc -std=c99
+    for kind in flash fram; do boards update $kind "$WORK/old" "$WORK/new"; done
+}
+
+update_hosts() {
+    build 0.1.0/programs
+    build_old 0.1.1 0.1.0/programs service
+    python3 "$COMPAT/0.1.0/replace.py" "$WORK/old_service" "$BIN/service" "$WORK/replace" $((PORT + 70))
+    for version in 0.1.0 0.1.1; do
+        build_old $version 0.1.0/programs quoring
+        python3 "$RELEASE/store.py" update "$WORK/$version" $((PORT + 80)) "$WORK/old_quoring" "$BIN/quoring"
+    done
+}
+
+boards() { timeout 600 python3 "$RELEASE/boards.py" "$@"; }
+
+# Builds the C library of the sources `$1` as `$2.a`, for the target `$3` or for this machine.
+build_library() {
+    local folder=$CARGO_TARGET_DIR/compat/c-$2
+    cargo build --quiet --release --locked --manifest-path "$1/drivers/c/Cargo.toml" --target-dir "$folder" \
+        ${3:+--target "$3"}
+    cp "$folder/${3:-.}/release/libquoring_c.a" "$WORK/$2.a"
+}
+
+# Compiles the file `$1` with the headers in `$2`, and links it with `$3.a` to the program `$3`. The
+# other arguments are the compiler and its options.
+link_program() {
+    "${@:4}" -Wall -Wextra -Werror -Wno-deprecated-declarations -O1 -I"$2" "$RELEASE/c/$1" \
+        -x none "$WORK/$3.a" -o "$WORK/$3"
+}
