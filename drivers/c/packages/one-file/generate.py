@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Generates Quoring as one C file: generate CARGO_TARGET_DIR FEATURES OUTPUT
+"""Generates Quoring as one C file: generate.py CARGO_TARGET_DIR FEATURES OUTPUT
 
 Rust compiles the library to WebAssembly, a small instruction set with 32-bit addresses, and this
 program translates that to C. Addresses of data and functions become the C compiler's own, and each
