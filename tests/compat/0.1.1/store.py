@@ -88,6 +88,10 @@ def value(number: int) -> str:
     return f"größe-{number}-".ljust(510, "x") if number % 50 == 0 else str(number)
 
 
+def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+    return entry.replace(uid=0, gid=0, uname="", gname="", mtime=0, deep=False)
+
+
 def make(store: Store, quoring: str, path: str) -> None:
     """Leaves a snapshot, entries after it, the largest pair, and a session with a last command."""
     store.start(quoring, 0, 1, 2)
@@ -101,7 +105,7 @@ def make(store: Store, quoring: str, path: str) -> None:
     store.end()
     (store.folder / "session").write_text(session)
     with tarfile.open(path, "x:xz") as archive:
-        archive.add(store.folder, ".", filter=lambda entry: entry.replace(uid=0, gid=0, uname="", gname="", mtime=0))
+        archive.add(store.folder, ".", filter=anonymous)
 
 
 def open_stored(store: Store, quoring: str, archive: Path) -> None:
