@@ -219,6 +219,19 @@ impl Cluster {
         panic!("the cluster does not settle");
     }
 
+    /// Delivers the oldest frame. If none is in flight, fires the next deadline.
+    pub fn step(&mut self) {
+        match self.network.frames.first() {
+            Some(frame) => self.deliver(frame.number),
+            None => self.time_out(self.next_deadline().expect("a deadline").1),
+        }
+    }
+
+    /// Returns the earliest deadline, and its node.
+    fn next_deadline(&self) -> Option<(Instant, Id)> {
+        self.nodes.values().filter_map(|node| Some((node.deadline()?, node.id))).min()
+    }
+
     /// Advances the time. Frames arrive at once, and deadlines fire when they are due.
     pub fn run(&mut self, millis: u64) {
         self.run_losing(millis, |_| false);
@@ -228,7 +241,7 @@ impl Cluster {
         let end = self.now + ms(millis);
         loop {
             self.settle_frames(|_| true, &mut is_lost);
-            match self.nodes.values().filter_map(|node| Some((node.deadline()?, node.id))).min() {
+            match self.next_deadline() {
                 Some((at, id)) if at <= end => self.time_out(id),
                 _ => break,
             }

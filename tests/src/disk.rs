@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quoring_core::{
-    Capacity, ChunkResult, EntryId, Fingerprint, HardState, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot,
-    Term,
+    Bootstrap, Capacity, ChunkResult, EntryId, Fingerprint, HardState, LogIndex, Members, NodeSet, Recovered, Recovery,
+    Snapshot, Term,
 };
-use quoring_ring::{DEFAULT_CRC32C, Kind, Record};
+use quoring_ring::{DEFAULT_CRC32C, Kind, Record, Records};
 
 use crate::log::{AppState, Log};
 use crate::{BOOTSTRAP_ID, CLUSTER};
@@ -54,6 +54,14 @@ impl Disk {
             let (snapshot, bytes) = disk.log.base.save(Members::voters(voters), 0, 0);
             disk.write_chunk(&snapshot, 0, &bytes);
         }
+        disk
+    }
+
+    /// Returns a disk with the first records of a cluster of these voters.
+    pub fn from_the_factory(voters: NodeSet) -> Self {
+        let records = Bootstrap { id: BOOTSTRAP_ID, voters }.records(CLUSTER, DEFAULT_CRC32C);
+        let mut disk = Self::default();
+        Records::new(&records).flatten().for_each(|record| disk.push(record.bytes.to_vec()));
         disk
     }
 

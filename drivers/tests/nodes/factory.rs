@@ -40,12 +40,14 @@ fn a_spare_from_the_factory_elects_no_node_that_lacks_a_command() {
     let [leader, behind, replaced] = cluster.roles();
     leader.commit(b"one");
     cluster.agree(1);
-    behind.kill();
+    behind.isolate();
     leader.commit(b"two");
     leader.kill();
+    // The old board takes the last frames of the leader.
+    sleep(ms(100));
     provision(replaced);
-    behind.reboot();
     replaced.reboot();
+    cluster.links.heal();
     sleep(ms(10_000));
     leader.reboot();
     sleep(ms(10_000));

@@ -6,10 +6,8 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use quoring_core::{
-    Bootstrap, HardState, Instant, LogIndex, NodeId, NodeSet, Role, Term, Witness, WitnessAction, WitnessVote,
-};
-use quoring_ring::{DEFAULT_CRC32C, Kind, Record, Records};
+use quoring_core::{HardState, Instant, LogIndex, NodeId, NodeSet, Role, Term, Witness, WitnessAction, WitnessVote};
+use quoring_ring::{DEFAULT_CRC32C, Kind, Record};
 use rustc_hash::FxHashMap;
 
 use super::history::{LogId, Logs};
@@ -144,9 +142,7 @@ impl Table {
 
     /// Returns the first state of a node. Its log has one entry, the configuration.
     pub(super) fn first(&mut self, id: Id) -> StateId {
-        let mut disk = Disk::default();
-        let records = Bootstrap { id: BOOTSTRAP_ID, voters: self.settings.voters }.records(CLUSTER, DEFAULT_CRC32C);
-        Records::new(&records).flatten().for_each(|record| disk.push(record.bytes.to_vec()));
+        let mut disk = Disk::from_the_factory(self.settings.voters);
         disk.push(used_board_record());
         self.start(None, Start(id, 0, disk))
     }

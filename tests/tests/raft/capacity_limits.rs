@@ -84,8 +84,8 @@ fn a_follower_accepts_only_what_its_store_can_hold() {
 fn a_follower_with_a_full_store_commits_its_entries_under_a_new_leader() {
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("propose 0 x 10 times; settle; restart; cut 2; elect 0 with 1; settle 0 1");
-    cluster.play("propose 0 y 10 times; settle; restart 0; run 5000");
-    set_space(&mut cluster, 2, 1 << 20, 32);
+    cluster.play("propose 0 y 10 times; settle; restart 0 1; run 5000");
+    set_space(&mut cluster, 2, 1 << 20, 0);
     cluster.play("heal; run 10000");
     let full = cluster[2].status();
     assert_eq!((full.last.0, full.committed.0), (11, 11));

@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
-use quoring_core::wire::{Message, VoteRequest};
-use quoring_core::{Duration, LogIndex, Role, Term, Wait};
+use quoring_core::wire::{Message, VoteRequest, VoteResponse};
+use quoring_core::{Duration, Event, LogIndex, Role, Term, Wait};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::TimedCluster;
-use quoring_tests::{Cluster, Id, Settings, THREE, append_ok, ms, set};
+use quoring_tests::{Cluster, Id, Settings, THREE, append_ok, ms, node, set};
 
 use crate::capacity_limits::set_space;
 
@@ -260,4 +260,47 @@ fn a_late_pre_vote_starts_no_election_at_a_node_that_has_heard_its_leader_again(
 fn peers_that_were_never_heard_are_silent_from_the_start() {
     let mut cluster = Cluster::scripted("cluster 1..3; start 1");
     assert_eq!(cluster.call(1, |raft, now| raft.waits_for(now)), Some(Wait::Leader { silent: set(&[2, 3]) }));
+}
+
+#[test]
+fn the_events_of_an_election_tell_its_steps() {
+    let mut cluster = Cluster::started(Settings::of(2, 0));
+    cluster.clear_history();
+    cluster.play("elect 0");
+    let term = Term(1);
+    let steps = [
+        Event::PreVoteStarted { term },
+        Event::ElectionStarted { term },
+        Event::VoteGranted { term, candidate: node(0) },
+        Event::BecameLeader { term },
+    ];
+    let told = Vec::from_iter(cluster.events.iter().copied().filter(|event| steps.contains(event)));
+    assert_eq!(told, steps);
+}
+
+/// Otherwise both would become candidates, and split the votes.
+#[test]
+fn of_two_nodes_that_ask_for_pre_votes_at_once_the_one_with_the_higher_id_gives_way() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("crash 0; suspect 1 2; deliver request-pre-vote");
+    assert_eq!([1, 2].map(|id| cluster[id].status().role), [Role::PreCandidate, Role::Follower]);
+    cluster.settle();
+    assert_eq!((cluster.leader(), cluster[1].status().term), (Some(1), Term(2)));
+}
+
+#[test]
+fn a_pre_vote_counts_only_for_the_term_that_it_names() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("suspect 1; drop *");
+    for (term, role) in [(1, Role::PreCandidate), (3, Role::PreCandidate), (2, Role::Candidate)] {
+        cluster.forge((2, 1), 1, &Message::PreVoteResponse(VoteResponse { term: Term(term), granted: true }));
+        assert_eq!(cluster[1].status().role, role, "a pre-vote for term {term}");
+    }
+}
+
+#[test]
+fn a_pre_vote_is_refused_and_counted_while_the_leader_is_alive() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("suspect 1; deliver request-pre-vote");
+    assert_eq!((cluster.count("pre-vote-refused 2>1"), cluster[2].raft().refusals().disruptive), (1, 1));
 }

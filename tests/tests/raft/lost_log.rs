@@ -249,14 +249,18 @@ fn a_recovering_node_takes_entries_but_acknowledges_none() {
     assert_eq!((blank.is_recovering, blank.durable.0, cluster[0].status().committed.0), (true, 2, 1));
 }
 
-/// The leader has restarted, so it knows of no committed entry. The new board must keep entries in
-/// its ring until they are committed, and they are many more than that holds.
+/// The leader has restarted, so it knows of no committed entry. The new board may have no space for
+/// all entries before it has applied some.
 #[test]
-fn one_of_two_boards_recovers_a_log_that_is_longer_than_its_ring() {
+fn one_of_two_voters_commits_entries_with_the_leader_while_it_still_recovers() {
     let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..Settings::of(2, 0) });
     cluster.play(&"propose 0 x; settle;".repeat(100));
-    cluster.play("restart 0; replace 1; run 30000; work");
-    assert!(!cluster[1].status().is_recovering);
+    cluster.play("restart 0; replace 1");
+    while cluster[1].status().last.0 < 90 {
+        cluster.step();
+    }
+    let new = cluster[1].status();
+    assert!(new.is_recovering && new.applied.0 > 0, "{cluster}");
 }
 
 /// The beginning of the log names two voters, but the cluster has three now.
@@ -268,7 +272,7 @@ fn a_recovering_node_does_not_acknowledge_entries_as_one_of_two_former_voters() 
     assert_eq!(cluster[1].status().unanswered, NodeSet::EMPTY);
     cluster.clear_history();
     while cluster[1].status().last.0 < 10 {
-        cluster.play(if cluster.network.frames.is_empty() { "timeout 0" } else { "deliver first" });
+        cluster.step();
     }
     assert!(cluster[1].status().is_recovering && cluster.count("append-ok 1>0") > 0);
     for frame in cluster.sent.iter().filter(|frame| frame.from == 1) {

@@ -1,9 +1,12 @@
 //! The output lease: at most one node holds it at any instant.
 
-use quoring_core::{Duration, Instant, Planted};
+use quoring_core::wire::{Message, VoteResponse};
+use quoring_core::{Duration, Instant, Planted, Term};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
 use quoring_tests::{Cluster, Id, Random, Settings, THREE, assert_finds, catch, ms, node, set};
+
+use crate::elections::candidacy;
 
 /// What happens to the node that holds the lease.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -161,4 +164,60 @@ fn a_leader_gets_its_lease_back_after_a_failed_transfer() {
         cluster.play(script);
         assert!(cluster.running().any(|node| node.lease_end() > cluster.now), "no node has a lease:{cluster}");
     }
+}
+
+/// Returns a cluster in which node 0 drives the output.
+fn driven() -> Cluster {
+    let mut cluster = Cluster::with_leader(Settings { lease_drift: Some(0), ..Settings::of(3, 1) });
+    cluster.run(3000);
+    assert!(cluster[0].lease_end() > cluster.now);
+    cluster
+}
+
+#[test]
+fn a_leader_stops_driving_before_it_tells_its_successor_to_take_over() {
+    let mut cluster = driven();
+    cluster.play("transfer 0 to 1");
+    assert!(cluster[0].lease_end() <= cluster.now);
+}
+
+#[test]
+fn a_leader_stops_driving_when_it_learns_of_a_later_term() {
+    let mut cluster = driven();
+    cluster.forge((1, 0), 2, &Message::VoteResponse(VoteResponse { term: Term(2), granted: false }));
+    assert!(!cluster[0].is_leader() && cluster[0].lease_end() <= cluster.now);
+}
+
+/// The voters of the old configuration have granted it.
+#[test]
+fn a_leader_gives_up_its_lease_when_it_appends_a_configuration() {
+    let mut cluster = driven();
+    cluster.play("ask-for 0 1 2 learners 3");
+    assert!(cluster[0].status().members.learners.contains(node(3)));
+    assert!(cluster[0].lease_end() <= cluster.now);
+}
+
+/// A timer may drive the output until then.
+#[test]
+fn a_former_leader_grants_no_vote_before_the_end_of_the_lease_that_it_gave_up() {
+    let mut cluster = driven();
+    let end = cluster[0].lease_end();
+    cluster.play("cut 0");
+    cluster.forge((1, 0), 2, &Message::VoteResponse(VoteResponse { term: Term(2), granted: false }));
+    for (now, grants) in [(Instant(end.0 - 1), false), (end, true)] {
+        cluster.now = now;
+        cluster.clear_history();
+        cluster.forge((1, 0), 2, &Message::PreVote(candidacy(3, 1)));
+        assert_eq!(cluster.count("pre-vote-granted") > 0, grants);
+    }
+}
+
+/// Its state may lack commands that an earlier leader has acknowledged.
+#[test]
+fn a_leader_drives_only_when_its_application_has_caught_up() {
+    let mut cluster = Cluster::started(Settings { lease_drift: Some(0), ..THREE });
+    cluster.play("hold application 0; elect 0; run 3000");
+    assert!(cluster[0].is_leader() && cluster[0].lease_end() <= cluster.now);
+    cluster.play("release application 0; run 1000");
+    assert!(cluster[0].lease_end() > cluster.now);
 }

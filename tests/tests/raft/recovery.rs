@@ -1,16 +1,18 @@
 //! How a follower handles a leader whose log conflicts with its own, how a node recovers that has
 //! lost its log, and how two nodes with the same id are found.
 
-use quoring_core::wire::{Append, ConfirmLeadership, Envelope, Message, Recover, VoteRequest, VoteResponse};
+use quoring_core::wire::{Append, ConfirmLeadership, Envelope, Message, Recover, VoteResponse};
 use quoring_core::{
     Bootstrap, Capabilities, ClusterId, EntryId, Event, Fingerprint, Instant, LogIndex, Members, NodeSet, Refused,
     Role, Status, StepDownReason, Term,
 };
-use quoring_ring::{DEFAULT_CRC32C, Kind, Records};
+use quoring_ring::Kind;
 use quoring_tests::disk::{Disk, fingerprint};
 use quoring_tests::node::{Node, NodeMemory};
 use quoring_tests::replicator::FrameBuilder;
 use quoring_tests::*;
+
+use crate::elections::candidacy;
 
 const CONFIRM: Message<'_> =
     Message::ConfirmLeadership(ConfirmLeadership { round: 1, capabilities: Capabilities::ALL, promise: 0 });
@@ -182,12 +184,9 @@ fn a_node_that_lacks_an_acknowledged_entry_does_not_vote_until_it_has_recovered(
 #[test]
 fn a_board_from_the_factory_remembers_in_later_terms_that_it_has_voted() {
     for has_voted in [false, true] {
-        let mut disk = Disk::default();
-        let records = Bootstrap { id: BOOTSTRAP_ID, voters: THREE.voters }.records(CLUSTER, DEFAULT_CRC32C);
-        Records::new(&records).flatten().for_each(|record| disk.push(record.bytes.to_vec()));
-        let mut board = Follower::on(disk);
+        let mut board = Follower::on(Disk::from_the_factory(THREE.voters));
         if has_voted {
-            board.receive(1, 2, &Message::Vote(VoteRequest { term: Term(2), last: LogIndex(1), last_term: Term(1) }));
+            board.receive(1, 2, &Message::Vote(candidacy(2, 1)));
         }
         board.receive(0, 3, &Message::VoteResponse(VoteResponse { term: Term(3), granted: false }));
         let mut board = Follower::on(board.node.disk);
@@ -234,6 +233,41 @@ fn recovery_responses_of_other_instances_voters_and_clusters_do_not_count() {
     respond(follower, 0, Recover { nonce, bootstrap_id: other_cluster, ..VOTER }, &[0]);
     respond(follower, 0, Recover { nonce, ..VOTER }, &[]);
     assert_eq!((follower.status().is_recovering, follower.node.raft().refusals().voters), (false, 2));
+}
+
+/// Its old board may have voted in that term.
+#[test]
+fn a_node_that_has_recovered_grants_no_vote_in_the_term_that_it_has_learned() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("replace 2; run 5000; crash 0; restart 2; wait 2000");
+    cluster.clear_history();
+    cluster.forge((1, 2), 1, &Message::Vote(candidacy(1, 1)));
+    assert_eq!((cluster.count("vote-granted"), cluster.count("vote-refused")), (0, 1));
+}
+
+/// Between its two responses, the node that restarts may have had the only log.
+#[test]
+fn blank_nodes_begin_no_cluster_if_one_of_them_has_restarted_between_its_responses() {
+    for restarts in [false, true] {
+        // Node 0 has the first response. It asks again after an election timeout.
+        let mut cluster = Cluster::scripted("cluster 0..1; erase-disk; start; run 1500 losing recover 1>0");
+        if restarts {
+            cluster.settings.seed += 1;
+            cluster.play("replace 1");
+        }
+        cluster.play("run 1400 losing recover 1>0");
+        assert_eq!(cluster[0].status().is_recovering, restarts);
+    }
+}
+
+#[test]
+fn a_board_from_the_factory_grants_nothing_to_a_candidate_with_a_longer_log() {
+    for request in [Message::PreVote, Message::Vote, Message::TransferVote] {
+        let mut board = Follower::on(Disk::from_the_factory(THREE.voters));
+        board.receive(1, 2, &request(candidacy(2, 2)));
+        assert!(board.status().is_recovering && !board.node.disk.hard_state().is_voter);
+        assert!(!board.sent().iter().any(|frame| frame.kind.ends_with("granted")));
+    }
 }
 
 #[test]

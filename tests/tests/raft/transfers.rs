@@ -1,7 +1,8 @@
 //! Leadership transfer (Raft thesis 3.10): to which node, when, and what happens if the successor
 //! does not take over.
 
-use quoring_core::{Refused, Role, Term, TransferError};
+use quoring_core::wire::{Message, TimeoutNow};
+use quoring_core::{LogIndex, Refused, Role, Term, TransferError};
 use quoring_tests::{Cluster, Id, Settings, THREE, node};
 
 use crate::members::played;
@@ -150,4 +151,11 @@ fn a_timeout_now_message_is_valid_for_one_election() {
     cluster.clear_history();
     cluster.play(&format!("heal; wait 5000; {}", "elect 1;".repeat(10)));
     assert!(cluster.count("request-vote") > 0 && cluster.count("request-transfer-vote") == 0);
+}
+
+#[test]
+fn only_its_leader_can_tell_a_node_to_take_over() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.forge((2, 1), 1, &Message::TimeoutNow(TimeoutNow { last: LogIndex(1) }));
+    assert_eq!((cluster[1].status().role, cluster[1].status().term), (Role::Follower, Term(1)));
 }

@@ -225,3 +225,26 @@ fn a_vote_of_the_witness_counts_only_for_the_instance_that_asked() {
         assert_eq!(cluster[1].is_leader(), other_instance == 0);
     }
 }
+
+/// The silent node may have been elected with a vote that the old witness has given.
+#[test]
+fn a_blank_witness_is_adopted_only_after_all_voters_have_confirmed_the_leader() {
+    let mut cluster = Cluster::started(Settings { witness: Some(4), ..Settings::of(5, 0) });
+    cluster.run(10_000);
+    let silent = (cluster.leader().expect("a leader") + 1) % 4;
+    cluster.set_cut(silent, true);
+    cluster.replace_witness(2);
+    cluster.run(10_000);
+    assert!(!has_voted(&cluster));
+    cluster.play("heal; run 10000");
+    assert!(has_voted(&cluster));
+}
+
+#[test]
+fn a_witness_that_refuses_a_vote_keeps_its_last_one() {
+    let mut cluster = pair("");
+    let before = cluster.witness.as_ref().and_then(Witness::vote);
+    cluster.forge((0, 2), 9, &Message::Vote(candidacy(9, 0)));
+    assert_eq!(cluster.witness.as_ref().and_then(Witness::vote), before);
+    assert_eq!(cluster.frames("vote-refused 2>0").len(), 1);
+}
