@@ -8,6 +8,7 @@ mod fragments;
 mod half_duplex;
 mod radio;
 mod sealed;
+mod sealed_sessions;
 mod serial;
 
 use std::cell::{Cell, RefCell};

@@ -82,6 +82,23 @@ fn three_nodes_agree_with_each_cipher() {
     }
 }
 
+/// It takes a higher incarnation when it has recovered, and its sessions must follow.
+#[test]
+fn hellos_end_after_a_node_was_replaced() {
+    const HELLO: usize = 32;
+    let network = Network::new();
+    let (cluster, _) = network.sealed(SipMac);
+    cluster.commit(0..5);
+    sleep(ms(10_000));
+    let [_, replaced, _] = cluster.roles();
+    replaced.replace();
+    sleep(ms(10_000));
+    network.tape.take();
+    sleep(ms(10_000));
+    let hellos = network.tape.take().into_iter().filter(|(.., frame)| frame.len() == HELLO);
+    assert_eq!(hellos.count(), 0);
+}
+
 /// The frame is of this cluster, and has the last term that one step can reach.
 #[test]
 fn a_forged_vote_response_changes_no_sealed_node() {

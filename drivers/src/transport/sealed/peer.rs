@@ -188,7 +188,11 @@ impl SealedPeer {
         let has_left = hello.stage == SessionStage::Begun && hello.yours == self.number(context);
         let has_restarted = hello.mine >> 32 > session.numbers.1 >> 32;
         let has_better_key = session.key != context.key && hello.key == context.key;
-        has_left || has_restarted || has_better_key || self.is_silent(context)
+        // This node has asked for a session with its new incarnation, and the same peer responds.
+        let is_awaited = session.numbers.0 >> 32 != context.incarnation.into()
+            && hello.yours == self.number(context)
+            && hello.mine >> 32 == session.numbers.1 >> 32;
+        has_left || has_restarted || has_better_key || is_awaited || self.is_silent(context)
     }
 
     /// Returns whether no frame of the peer has opened for some time.
