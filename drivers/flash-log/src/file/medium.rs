@@ -33,7 +33,7 @@ pub struct FileMedium {
     /// beyond its first capacity.
     pending: Vec<u8>,
     pending_at: u64,
-    thread: Option<SyncThread>,
+    pub(super) thread: Option<SyncThread>,
 }
 
 impl FileMedium {

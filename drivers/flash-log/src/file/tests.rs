@@ -1,19 +1,23 @@
 //! Tests of a log in a folder: ownership, locking, disk space and recovery.
 
 mod cache;
+mod syncs;
+#[cfg(target_os = "linux")]
+mod system;
 
 #[cfg(unix)]
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::PathBuf;
 use std::string::ToString;
 use std::vec::Vec;
-use std::{fs, vec};
+use std::{fs, io, vec};
 
 use embassy_futures::block_on;
 use quoring_core::{Members, NodeSet, Recovered, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
 
 use super::named::NamedFile;
+use super::sync_thread::SyncThread;
 use super::*;
 
 const CLUSTER: ClusterId = ClusterId(0xC1A5_7E12);
@@ -58,6 +62,20 @@ impl Scratch {
 
     fn start(&self) -> Result<(Log, Recovered), Error> {
         recover(open(&self.0)?)
+    }
+
+    fn medium(&self) -> FileMedium {
+        FileMedium::new(NamedFile::open_existing(self.log()).unwrap(), &HEADER)
+    }
+
+    /// Returns a medium with a sync thread. In place of each sync, that calls `sync` with the pages
+    /// that the file has at this moment.
+    fn medium_with_thread(&self, mut sync: impl FnMut(Vec<u8>) -> io::Result<()> + Send + 'static) -> FileMedium {
+        let path = self.log();
+        let sync_pages = move || sync(fs::read(&path)?.split_off(RESERVED as usize));
+        let mut medium = self.medium();
+        medium.thread = Some(SyncThread::start(sync_pages, || true).unwrap());
+        medium
     }
 
     /// Returns the error if the folder has nothing but this log file, which must stay unchanged.
@@ -196,7 +214,7 @@ fn a_full_disk_prevents_the_creation_of_a_log() {
     symlink("/dev/full", scratch.0.join("log.new")).unwrap();
     let error = open(&scratch.0).unwrap_err();
     assert!(matches!(&error, Error::Io(IoError { action: "write", cause, .. })
-        if cause.kind() == std::io::ErrorKind::StorageFull));
+        if cause.kind() == io::ErrorKind::StorageFull));
     assert_says(&error, "log.new");
     assert!(!scratch.log().exists());
     fs::remove_file(scratch.0.join("log.new")).unwrap();
@@ -241,7 +259,7 @@ fn the_first_sync_rewrites_the_file() {
 #[test]
 fn joined_writes_can_be_read_at_once_and_are_in_the_file_after_a_sync() {
     let (scratch, mut read) = (Scratch::with_log(), [0; 48]);
-    let mut medium = FileMedium::new(NamedFile::open_existing(scratch.log()).unwrap(), &HEADER);
+    let mut medium = scratch.medium();
     // Adjacent, then over the first one.
     [(0, 1), (16, 2), (0, 3)].iter().for_each(|&(at, byte)| medium.write(at, &[byte; 16]).unwrap());
     medium.read(0, &mut read).unwrap();
@@ -406,4 +424,22 @@ fn a_write_beyond_the_last_page_is_refused() {
     // These writes stay in the buffer, so they need no access to the file.
     let (mut medium, end) = (FileMedium::new(file, &HEADER), SIZE.page * SIZE.pages());
     assert_eq!([end, end - 1].map(|offset| medium.write(offset, &[1]).is_ok()), [false, true]);
+}
+
+#[test]
+fn writes_of_any_size_reach_the_file_in_their_order() {
+    const PAGE: u32 = 1 << 16;
+    let scratch = Scratch::with_log();
+    let header = FileHeader { size: FileSize { page: PAGE, ..SIZE }, ..HEADER };
+    let mut medium = FileMedium::new(NamedFile::open_existing(scratch.log()).unwrap(), &header);
+    // Each write covers the end of the one before, or continues it.
+    let writes = [(0, 16), (16, 10_000), (10_016, 10_000), (20_000, 100_000), (119_984, 32), (120_016, 100_000)];
+    let mut expected = Vec::new();
+    for (byte, (offset, len)) in (1..).zip(writes) {
+        medium.write(offset, &vec![byte; len]).unwrap();
+        expected.truncate(offset as usize);
+        expected.resize(offset as usize + len, byte);
+    }
+    block_on(medium.sync()).unwrap();
+    assert!(scratch.bytes()[RESERVED as usize..] == expected);
 }

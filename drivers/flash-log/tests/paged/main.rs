@@ -2,7 +2,9 @@
 
 mod blank;
 mod bytes;
+mod costs;
 mod damage;
+mod failures;
 mod model;
 mod nor;
 mod power_cut;

@@ -333,3 +333,63 @@ fn a_partition_ends_with_its_last_byte() {
     let mut partition = Partition::<_, 1024, 2048>::new(Chip::<1>(MockFlash::new(SPI)));
     assert_eq!([2040, 2048].map(|offset| partition.write(offset, &[0; 8]).is_ok()), [true, false]);
 }
+
+/// A driver whose operations all fail.
+struct Broken;
+
+impl ErrorType for Broken {
+    type Error = NorFlashErrorKind;
+}
+
+impl ReadNorFlash for Broken {
+    const READ_SIZE: usize = 1;
+
+    fn read(&mut self, _: u32, _: &mut [u8]) -> Result<(), NorFlashErrorKind> {
+        Err(NorFlashErrorKind::Other)
+    }
+
+    fn capacity(&self) -> usize {
+        4096
+    }
+}
+
+impl NorFlash for Broken {
+    const WRITE_SIZE: usize = 8;
+    const ERASE_SIZE: usize = 1024;
+
+    fn erase(&mut self, _: u32, _: u32) -> Result<(), NorFlashErrorKind> {
+        Err(NorFlashErrorKind::Other)
+    }
+
+    fn write(&mut self, _: u32, _: &[u8]) -> Result<(), NorFlashErrorKind> {
+        Err(NorFlashErrorKind::Other)
+    }
+}
+
+#[test]
+fn each_adapter_passes_on_the_errors_of_its_driver() {
+    #[track_caller]
+    fn assert_fails(flash: impl NorFlash) {
+        let mut medium = Nor::new(flash);
+        assert!(medium.read(0, &mut [0; 8]).is_err());
+        assert!(medium.write(0, &[0; 8]).is_err());
+        assert!(now(medium.erase(0)).is_err());
+    }
+    assert_fails(Broken);
+    assert_fails(Guarded::new(Broken, guard));
+    assert_fails(Partition::<_, 1024, 2048>::new(Broken));
+    assert_fails(Sectors::<_, 1024>::new(Broken, &[0..1024, 1024..4096]).unwrap());
+}
+
+#[test]
+fn bytes_beyond_the_end_of_a_page_lie_in_the_next_sector() {
+    let chip = Chip::<1>(MockFlash::new(SPI));
+    let mut sectors = Sectors::<_, 1024>::new(chip, &[1024..3072, 4096..5120]).unwrap();
+    let bytes = [[1; 8], [2; 8]].concat();
+    sectors.write(1016, &bytes).unwrap();
+    let mut read = [0; 16];
+    sectors.read(1016, &mut read).unwrap();
+    assert_eq!(read[..], bytes);
+    let flash = sectors.into_inner().0;
+    assert_eq!([&flash.image()[2040..2048], &flash.image()[4096..4104]].concat(), bytes);
+}

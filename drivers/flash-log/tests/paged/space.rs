@@ -3,18 +3,15 @@
 use super::*;
 
 /// After any history, with any word size, all entries that may not be removed can be read, before
-/// and after a restart. `costs.txt` has what that takes, and a checksum of the bytes on the medium.
+/// and after a restart.
 #[test]
 fn all_entries_that_must_be_kept_can_be_read() {
-    let mut costs = String::new();
     for (seed, word) in (0..).zip([1, 4, 8, 16, 32, 256]) {
         for erased in [Some(0xFF), None] {
             let mut random_read = random(seed);
             let mut generator = OpGenerator::new(random(seed + 100));
             let (mut log, mut model) = (fresh(geometry(word, erased)), Model::default());
-            let mut requests = 0;
             for step in 0..1500 {
-                requests += u32::from(log.needs_maintenance());
                 let op = generator.next(&model, log.capacity().free);
                 op.run(&mut log).unwrap_or_else(|error| panic!("word {word} step {step} {op:?}: {error}"));
                 op.apply(&mut model);
@@ -33,15 +30,9 @@ fn all_entries_that_must_be_kept_can_be_read() {
                     model.agrees(&recover(&mut log).unwrap()).unwrap();
                 }
             }
-            let (counters, sum) = (log.medium().counters(), DEFAULT_CRC32C(0, log.medium().image()));
-            assert_eq!(counters.violations, 0);
-            costs += &format!("word {word}, erased {erased:?}: {counters:?}, {requests} requests, {sum:08x}\n");
+            assert_eq!(log.medium().counters().violations, 0);
         }
     }
-    if std::env::var_os("REWRITE").is_some() {
-        return std::fs::write("tests/paged/costs.txt", costs).unwrap();
-    }
-    assert!(costs.lines().eq(include_str!("costs.txt").lines()), "if this is intended, use REWRITE=1:\n{costs}");
 }
 
 #[test]
@@ -139,7 +130,6 @@ fn the_free_capacity_leaves_space_for_votes() {
     }
 }
 
-///
 /// Scenario 27
 #[test]
 fn a_full_log_stores_the_votes_of_a_thousand_elections() {
@@ -276,23 +266,6 @@ fn the_wear_estimate_matches_the_counters_of_the_medium() {
         let wear = log.medium().wear();
         let (least, most) = (wear[..4].iter().min().unwrap(), wear[..4].iter().max().unwrap());
         assert!(most - least <= 2, "the pages wear unequally: {wear:?}");
-    }
-}
-
-#[test]
-fn the_cost_of_an_entry_is_bounded() {
-    let layout = Layout { log_pages: 8, snapshot_pages: 0 };
-    for batch in [1, 8] {
-        let mut log = Log::new(MockFlash::new(Geometry { page: 2048, ..NOR }), owner(), layout).unwrap();
-        scan(&mut log).unwrap();
-        for first in (1..=4000).step_by(batch as usize) {
-            append(&mut log, &Vec::from_iter((first..first + batch).flat_map(|index| entry(1, index, &[1; 32]))));
-            log.purge(LogIndex(first + batch - 1));
-        }
-        let before = log.medium().counters();
-        assert!(before.words * 8 <= 4000 * 72, "{before:?}");
-        scan(&mut log).unwrap();
-        assert!(log.medium().counters().bytes_read - before.bytes_read < 6 * 16384);
     }
 }
 

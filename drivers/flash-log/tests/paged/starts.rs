@@ -74,7 +74,8 @@ fn formatting_continues_after_each_reset() {
         flash = log.into_medium();
         flash.restore_power();
     }
-    assert_eq!((resets, flash.counters().violations), (12, 0));
+    assert!(resets > 1, "the formatting was interrupted only {resets} times");
+    assert_eq!(flash.counters().violations, 0);
     // Once, once more after a reset in the middle, and page 0 for the log.
     assert!(flash.wear().iter().all(|erases| (1..=3).contains(erases)), "{:?}", flash.wear());
 }

@@ -150,3 +150,39 @@ fn a_write_that_loses_a_bit_costs_one_page_and_no_record() {
         assert!(2 * worn.iter().sum::<u16>() > worn.len() as u16, "seed {seed}: {worn:?}");
     }
 }
+
+/// The byte at this offset loses a bit each time that it is written.
+struct WeakByte(u32);
+
+impl Quirk for WeakByte {
+    const WEARS_OUT: bool = true;
+
+    fn after_write(&mut self, flash: &mut MockFlash, offset: u32, bytes: &[u8]) {
+        if (offset..offset + bytes.len() as u32).contains(&self.0) {
+            flash.flip_bit(self.0, 3);
+        }
+    }
+}
+
+/// One copy would do for now, but the next weak bit would cost the whole page.
+#[test]
+fn a_page_is_given_up_if_either_copy_of_its_header_loses_a_bit() {
+    const HEADER: u32 = 64;
+    for copy in 0..2 {
+        let medium = Quirky(MockFlash::new(NOR), WeakByte(NOR.page + copy * HEADER + 20));
+        let mut log = PagedLog::<_, 8, 256, RECORD>::new(medium, owner(), SIX_PAGES).unwrap();
+        scan(&mut log).unwrap();
+        // These take more than one page.
+        (1..=12).for_each(|index| now(log.append(&entry(1, index, &[7; 48]))).unwrap());
+        assert_eq!(log.worn_pages(), 1, "copy {copy}");
+    }
+}
+
+#[test]
+fn a_log_that_is_full_because_it_has_given_up_a_page_names_the_wear() {
+    let medium = Quirky(MockFlash::new(NOR), WeakByte(NOR.page + 20));
+    let mut log = PagedLog::<_, 8, 256, RECORD>::new(medium, owner(), SIX_PAGES).unwrap();
+    scan(&mut log).unwrap();
+    let refusal = (1..).find_map(|index| now(log.append(&entry(1, index, &[7; 48]))).err());
+    assert_eq!(refusal, Some(Error::WornOut));
+}

@@ -2,6 +2,7 @@
 //! be lost.
 
 use std::collections::BTreeMap;
+use std::sync::mpsc;
 
 use quoring_ports::Geometry;
 
@@ -91,6 +92,14 @@ impl Change {
     }
 }
 
+/// Returns a generator of random numbers below a bound.
+fn random(mut seed: u64) -> impl FnMut(usize) -> usize {
+    move |below| {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (seed >> 33) as usize % below.max(1)
+    }
+}
+
 /// Returns a random history: batches of many sizes, votes, replaced entries, commands that are
 /// copies of the log's own pages, and snapshots.
 fn history(random: &mut impl FnMut(usize) -> usize) -> Vec<Change> {
@@ -125,11 +134,7 @@ fn history(random: &mut impl FnMut(usize) -> usize) -> Vec<Change> {
 /// everything acknowledged and a prefix of the interrupted operation, and must continue to work.
 #[test]
 fn acknowledged_entries_survive_the_loss_of_unsynced_sectors() {
-    let mut seed = 1_u64;
-    let mut random = move |below: usize| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (seed >> 33) as usize % below.max(1)
-    };
+    let mut random = random(1);
     let history = history(&mut random);
     let end = std::slice::from_ref(history.last().unwrap().contents.last().unwrap());
     for syncs in 0.. {
@@ -151,6 +156,59 @@ fn acknowledged_entries_survive_the_loss_of_unsynced_sectors() {
         }
         if cut.is_none() {
             return assert!(syncs >= 50, "the history has only {syncs} syncs");
+        }
+    }
+}
+
+/// The history runs on a file. A sync makes durable what the file has when the sync begins.
+#[test]
+fn acknowledged_entries_survive_power_cuts_with_a_sync_thread() {
+    let mut random = random(2);
+    let scratch = Scratch::with_log();
+    let mut disk = Disk::new(scratch.bytes().split_off(RESERVED as usize));
+    let (begin_sync, syncs) = mpsc::channel();
+    let medium = scratch.medium_with_thread(move |pages| begin_sync.send(pages).map_err(io::Error::other));
+    let (mut log, _) = start_on(medium);
+    for (number, change) in history(&mut random).iter().enumerate() {
+        assert!(change.succeeds(&mut log), "change {number}");
+        for pages in syncs.try_iter() {
+            disk.write(0, &pages).unwrap();
+            let mut started = start_on(disk.after_loss(&mut random));
+            assert!(change.contents.iter().any(|content| content.is_recovered(&mut started)), "during change {number}");
+            block_on(disk.sync()).unwrap();
+        }
+        let acknowledged = change.contents.last().unwrap();
+        assert!(acknowledged.is_recovered(&mut start_on(disk.after_loss(|_| 0))), "after change {number}");
+    }
+}
+
+/// Each sync of the history fails once. A later one would succeed, but not write what was lost.
+#[test]
+fn nothing_is_acknowledged_from_a_failed_sync_on() {
+    let history = &history(&mut random(3))[..20];
+    for failing in 0.. {
+        let scratch = Scratch::with_log();
+        let (fail, failures) = mpsc::channel();
+        let mut syncs = 0..;
+        let sync = move |_| {
+            if syncs.next() != Some(failing) {
+                return Ok(());
+            }
+            fail.send(()).unwrap();
+            Err(io::ErrorKind::StorageFull.into())
+        };
+        let log = pages::<_, RECORD>(scratch.medium_with_thread(sync), &HEADER).unwrap();
+        let recovered = recover(log);
+        assert_eq!(recovered.is_err(), failures.try_recv().is_ok(), "sync {failing}, at the start");
+        let Ok((mut log, _)) = recovered else { continue };
+        let mut has_failed = false;
+        for change in history {
+            let is_acknowledged = change.succeeds(&mut log);
+            has_failed |= failures.try_recv().is_ok();
+            assert_eq!(is_acknowledged, !has_failed, "sync {failing}");
+        }
+        if !has_failed {
+            return assert!(failing >= history.len(), "the history has only {failing} syncs");
         }
     }
 }

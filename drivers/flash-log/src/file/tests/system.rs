@@ -1,0 +1,51 @@
+//! Syncs that reach the system. Linux refuses them for a pipe and for a device without a disk.
+
+use std::fs;
+use std::num::NonZeroU32;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{MetadataExt, symlink};
+
+use embassy_futures::block_on;
+use quoring_ports::{LogStore, Medium};
+
+use super::{Error, IoError, Scratch, open};
+
+#[test]
+fn a_sync_reaches_the_system_with_and_without_the_thread() {
+    for is_wanted in [None, Some((|| false) as fn() -> bool), Some(|| true)] {
+        let mut medium = Scratch::with_log().medium();
+        let (_reader, pipe) = std::io::pipe().unwrap();
+        medium.file.file = OwnedFd::from(pipe).into();
+        if let Some(is_wanted) = is_wanted {
+            medium.start_sync_thread(is_wanted).unwrap();
+        }
+        assert_eq!(block_on(medium.sync()).unwrap_err().action, "sync");
+    }
+}
+
+#[test]
+fn a_new_log_gets_its_name_only_when_it_is_durable() {
+    let scratch = Scratch::new();
+    symlink("/dev/null", scratch.0.join("log.new")).unwrap();
+    assert!(matches!(open(&scratch.0), Err(Error::Io(IoError { action: "sync", .. }))));
+    assert!(!scratch.log().exists());
+}
+
+#[test]
+fn a_machine_has_claimed_a_log_only_when_its_number_is_durable() {
+    let scratch = Scratch::with_log();
+    symlink("/dev/null", scratch.0.join("board")).unwrap();
+    let claimed = open(&scratch.0).unwrap().claim(NonZeroU32::MIN);
+    assert!(matches!(claimed, Err(Error::Io(IoError { action: "sync", .. }))));
+}
+
+/// A hole in a file gets its blocks when it is written.
+#[test]
+fn the_first_sync_rewrites_the_file_up_to_its_end() {
+    const LENGTH: u64 = 1 << 20;
+    let scratch = Scratch::with_log();
+    let mut medium = scratch.medium();
+    medium.file.file.set_len(LENGTH).unwrap();
+    block_on(medium.sync()).unwrap();
+    assert!(fs::metadata(scratch.log()).unwrap().blocks() * 512 >= LENGTH);
+}
