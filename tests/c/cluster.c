@@ -194,6 +194,7 @@ static void the_last_node_continues_after_the_loss_of_the_others(void)
     blank(&boards[1]);
     EXPECT(quoring_continue_after_loss(memory, sizeof memory, &boards[0].config, 1, 99), QUORING_E_NO_LOG);
     EXPECT(quoring_continue_after_loss(memory, sizeof memory, &boards[2].config, 7, 99), QUORING_E_REFUSED);
+    EXPECT(quoring_continue_after_loss(memory, sizeof memory, &boards[2].config, 12, 99), QUORING_E_REFUSED);
     EXPECT(quoring_continue_after_loss(memory, sizeof memory, &boards[2].config, 4, 99), QUORING_OK);
     power_on_all();
     run_commands(&boards[2], 1);

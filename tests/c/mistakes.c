@@ -35,6 +35,10 @@ static void a_wrong_configuration_is_named(void)
     REFUSES(nodes = 9, QUORING_E_NODES);
     REFUSES(first_voters = 9, QUORING_E_NODES);
     REFUSES(frame = 250, QUORING_E_FRAME);
+    REFUSES(frame = 112, QUORING_E_FRAME);
+    REFUSES(frame = 4112, QUORING_E_FRAME);
+    REFUSES(requests = 33, QUORING_E_PARALLEL);
+    REFUSES(requests = 32; config.parallel = 9, QUORING_E_PARALLEL);
     REFUSES(parallel = 5, QUORING_E_PARALLEL);
     REFUSES(sessions = 2, QUORING_E_SESSIONS);
     REFUSES(frames_in_flight = 17, QUORING_E_FRAME);
