@@ -15,6 +15,8 @@ pub struct Setup {
     pub bit_rate: u32,
     pub format: Format,
     pub is_extended: bool,
+    /// The first identifier of the cluster, if it is not the usual one for its length.
+    pub first_id: Option<u32>,
     /// The share of the bus that other devices use, in percent.
     pub foreign: u64,
     pub lease: bool,
@@ -37,6 +39,7 @@ pub const CLASSIC: Setup = Setup {
     bit_rate: 500_000,
     format: Format::Classic,
     is_extended: false,
+    first_id: None,
     foreign: 0,
     lease: false,
     timeout: None,
@@ -50,6 +53,13 @@ pub const CLASSIC: Setup = Setup {
 
 pub const FD: Setup = Setup { format: Format::Fd(2_000_000), ..CLASSIC };
 
+/// The frames of a command of 16 bytes on classic CAN with three nodes: the entry in four segments,
+/// two responses, and the commit index.
+pub const LEADER_COMMAND_FRAMES: f64 = 7.0;
+
+/// The same for a command in a session of a follower, which must forward it.
+pub const FOLLOWER_COMMAND_FRAMES: f64 = 14.0;
+
 impl Setup {
     pub const fn with_lease(self) -> Self {
         Self { lease: true, ..self }
@@ -57,6 +67,16 @@ impl Setup {
 
     pub const fn sealed(self) -> Self {
         Self { is_sealed: true, ..self }
+    }
+
+    /// Returns the frames a second that an idle cluster may need with the default timeouts.
+    pub fn idle_frames(self) -> f64 {
+        // A lease is renewed in each heartbeat interval. Without one, each second one is enough.
+        let heartbeats = if self.lease { 10 } else { 5 };
+        let followers = self.nodes - 1;
+        // A frame has space for only one tag.
+        let frames_of_leader = if self.is_sealed { followers } else { 1 };
+        (heartbeats * (frames_of_leader + followers)) as f64
     }
 
     pub fn config(self, node: usize) -> Config {
@@ -76,15 +96,23 @@ impl Setup {
     }
 
     pub fn can_config(self) -> CanConfig {
-        let standard = CanConfig::standard(0x680, self.bit_rate);
-        let config = if self.is_extended { CanConfig::extended(0x18FF_0000, self.bit_rate) } else { standard };
+        let config = if self.is_extended {
+            CanConfig::extended(self.first_id.unwrap_or(0x18FF_0000), self.bit_rate)
+        } else {
+            CanConfig::standard(self.first_id.unwrap_or(0x680) as u16, self.bit_rate)
+        };
         if self.format == Format::Classic { config } else { config.with_fd() }
+    }
+
+    /// Returns the identifiers of the cluster.
+    pub fn ids(self) -> Vec<Id> {
+        let first = self.can_config().first_id();
+        (first..first + 32).map(|raw| if self.is_extended { extended(raw) } else { standard(raw as u16) }).collect()
     }
 
     /// Powers on a controller that accepts the identifiers of the cluster.
     pub fn port(self, place: usize, bus: &'static Bus) -> Port {
-        let (short, long) = (standard(0x680)..=standard(0x69F), extended(0x18FF_0000)..=extended(0x18FF_001F));
-        let ids = if self.is_extended { long } else { short };
+        let ids = self.ids();
         bus.attach(place, Controller::new(move |id| ids.contains(&id)), self.format)
     }
 
@@ -111,6 +139,13 @@ impl Setup {
         let cluster = if self.is_one_future { nodes.in_one_future() } else { nodes }.start();
         Bench { setup: self, bus, sent, links, cluster }
     }
+}
+
+/// Checks that a cluster needs no more frames than the guide promises.
+#[track_caller]
+pub fn assert_frames(frames: f64, promised: f64) {
+    assert!(frames > 0.0, "no frames were counted");
+    assert!(frames <= promised, "{frames} frames instead of {promised}");
 }
 
 /// A running cluster.

@@ -9,11 +9,14 @@ extern crate self as embassy_stm32;
 
 mod bench;
 mod bus;
+mod bus_off;
 #[path = "fdcan.rs"]
 pub mod can;
 mod faults;
+mod foreign;
 mod format;
 mod link;
+mod losses;
 mod numbers;
 mod pair;
 mod ports;
@@ -36,8 +39,8 @@ use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFault, Ca
 use quoring::{Clock, Config, Duration, Instant, NodeId, NodeSet, Role, Transport};
 use quoring_kit::*;
 
-use crate::bench::{Bench, CLASSIC, FD, Setup};
+use crate::bench::{Bench, CLASSIC, FD, FOLLOWER_COMMAND_FRAMES, LEADER_COMMAND_FRAMES, Setup, assert_frames};
 use crate::bus::{Bus, Controller, Noise, Order, Port, extended, standard};
 use crate::link::Link;
-use crate::pair::{End, Ends, PAIR, append, confirm, confirm_response, flipped, message, response};
+use crate::pair::{End, Ends, PAIR, append, commit_index, confirm, confirm_response, flipped, message, response};
 use crate::timing::Format;

@@ -1,5 +1,7 @@
 //! Transports without nodes and without a bus: a test writes the messages, and carries each frame.
 
+use std::cell::RefMut;
+
 use embassy_futures::poll_once;
 use quoring::DEFAULT_CRC32C;
 use quoring_ring::Kind;
@@ -9,22 +11,37 @@ use crate::*;
 /// A leader and one follower.
 pub const PAIR: Setup = Setup { nodes: 2, ..CLASSIC };
 
-/// The frames that a transport has sent, and those that it will receive.
+/// A controller that a test operates.
+#[derive(Default)]
+pub struct Controls {
+    sent: Vec<CanFrame>,
+    received: VecDeque<CanFrame>,
+    pub state: BusState,
+    /// How many more frames it takes, if not all.
+    pub space: Option<usize>,
+}
+
+/// Its port.
 #[derive(Clone, Default)]
-pub struct Queues(Rc<RefCell<(Vec<CanFrame>, VecDeque<CanFrame>)>>);
+pub struct Queues(Rc<RefCell<Controls>>);
 
 impl CanPort for Queues {
     fn poll_send(&mut self, _: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
-        self.0.borrow_mut().0.push(*frame);
+        let mut controls = self.0.borrow_mut();
+        if controls.space == Some(0) {
+            return Poll::Pending;
+        }
+        controls.space = controls.space.map(|space| space - 1);
+        controls.sent.push(*frame);
         Poll::Ready(())
     }
 
     fn poll_receive(&mut self, _: &mut Context<'_>) -> Poll<CanFrame> {
-        self.0.borrow_mut().1.pop_front().map_or(Poll::Pending, Poll::Ready)
+        self.0.borrow_mut().received.pop_front().map_or(Poll::Pending, Poll::Ready)
     }
 
     fn state(&mut self) -> BusState {
-        BusState::Active
+        self.0.borrow().state
     }
 }
 
@@ -35,13 +52,19 @@ pub struct End {
 }
 
 impl End {
-    /// Creates a transport that has finished listening.
-    pub fn new(setup: Setup, node: usize, incarnation: u32) -> Self {
+    /// Creates a transport that has begun to listen.
+    pub fn listening(setup: Setup, node: usize, incarnation: u32) -> Self {
         let queues = Queues::default();
         let end = Self { link: setup.link(node, queues.clone()), queues };
         end.link.transport.set_incarnation(incarnation);
         end.receive(&[]);
-        sleep(ms(300));
+        end
+    }
+
+    /// Creates a transport that has listened for long enough.
+    pub fn new(setup: Setup, node: usize, incarnation: u32) -> Self {
+        let end = Self::listening(setup, node, incarnation);
+        sleep(setup.config(node).election_timeout);
         end
     }
 
@@ -54,18 +77,22 @@ impl End {
             }
         }
         assert_eq!(self.receive(&[]), Vec::<Vec<u8>>::new());
-        std::mem::take(&mut self.queues.0.borrow_mut().0)
+        std::mem::take(&mut self.controls().sent)
     }
 
     /// Returns the messages that these frames give.
     pub fn receive(&self, frames: &[CanFrame]) -> Vec<Vec<u8>> {
-        self.queues.0.borrow_mut().1.extend(frames);
+        self.controls().received.extend(frames);
         let receive = |_| {
             let mut buffer = [0; 272];
             let Poll::Ready(len) = poll_once(self.link.transport.receive(&mut buffer)) else { return None };
             Some(buffer[..len.unwrap()].to_vec())
         };
         (0..16 + frames.len()).filter_map(receive).collect()
+    }
+
+    pub fn controls(&self) -> RefMut<'_, Controls> {
+        self.queues.0.borrow_mut()
     }
 
     pub fn status(&self) -> CanStatus {
@@ -142,6 +169,11 @@ pub fn append(to: u8, pipeline: u32, prev: u32, commit: u32, commands: &[&[u8]])
     let records: Vec<_> = records.collect();
     let flags = if commands.is_empty() { 3 } else { 2 };
     [message(5, [0, to], &[prev, 0, commit, 0, 7, pipeline, records.len() as u32 | flags << 16, 0]), records].concat()
+}
+
+/// Returns an append that only tells a new commit index, and needs no response.
+pub fn commit_index(to: u8, prev: u32, commit: u32) -> Vec<u8> {
+    message(5, [0, to], &[prev, 0, commit, 0, 7, 1, 2 << 16, 0])
 }
 
 pub fn response(from: u8, pipeline: u32, matched: u32, credit: u32) -> Vec<u8> {

@@ -5,14 +5,14 @@ use crate::*;
 quoring::transport::can::fdcan_port!(fdcan);
 
 /// Returns the transport of a node on the port for FDCAN.
-fn on_fdcan(setup: Setup, node: usize, port: Port) -> Link {
+pub fn on_fdcan(setup: Setup, node: usize, port: Port) -> Link {
     setup.link(node, fdcan::Port::start(can::Fdcan::new(port), leak(fdcan::queues()), setup.can_config(), 2_000_000))
 }
 
 #[test]
 fn the_port_for_fdcan_works_on_classic_can_and_with_29_bits() {
     let bench = Setup { is_extended: true, ..CLASSIC }.start_with(on_fdcan);
-    assert_eq!(bench.frames_of_command(16, Role::Leader), 7.0);
+    assert_frames(bench.frames_of_command(16, Role::Leader), LEADER_COMMAND_FRAMES);
 }
 
 #[test]
@@ -24,7 +24,8 @@ fn the_port_of_the_stm32g474_runs_on_a_model_of_its_driver() {
     let bench = setup.sealed().start_with(on_fdcan);
     // As short as on the port of the model, so the frames switch to the faster bit rate.
     let (frames, share) = bench.idle();
-    assert!(frames == 20.0 && share < 1.1 * usual, "{frames}, {share}");
+    assert!(share < 1.1 * usual, "{share} % of the bus instead of {usual} %");
+    assert_frames(frames, bench.setup.idle_frames());
     // Long commands take several frames, which must stay in order.
     (0..20).for_each(|number| _ = bench.leader().commit(&[number; 170]));
     let statuses = bench.each(|node| bench.can_status(node));
@@ -53,6 +54,6 @@ fn a_port_that_wakes_no_sender_is_almost_as_fast() {
     for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
         (controller.mailboxes, controller.wakes_sender) = (1, false);
     }
-    assert_eq!(bench.idle().0, 15.0);
+    assert_frames(bench.idle().0, bench.setup.idle_frames());
     assert!(bench.speed::<1>() > 0.7 * bench.setup.start().speed::<1>());
 }

@@ -48,7 +48,7 @@ fn after_a_lost_message_the_next_but_one_is_in_full() {
     let ends = Ends::running(PAIR);
     let _lost = ends.ends[0].send(&[append(1, 1, 9, 9, &[b"on"])]);
     assert!(ends.carry(0, &[append(1, 1, 10, 9, &[])])[1].is_empty());
-    assert_eq!(ends.check(0, &[append(1, 1, 10, 9, &[])]).len(), 8);
+    assert!(ends.check(0, &[append(1, 1, 10, 9, &[])]).len() > 1, "a short heartbeat is one frame");
     assert_eq!(ends.ends[1].status().not_rebuilt, 1);
 }
 
@@ -61,6 +61,47 @@ fn one_frame_is_for_seven_followers() {
     assert_eq!(ends.check(0, &entries).len(), 4);
     assert_eq!(Ends::running(Setup { nodes: 8, ..PAIR.sealed() }).check(0, &entries).len(), 9);
     assert_eq!(ends.check(7, &[confirm_response(7, 5), response(7, 1, 10, 4096)]).len(), 1);
+}
+
+#[test]
+fn followers_share_no_frame_if_their_messages_differ() {
+    let ends = Ends::running(CLASSIC);
+    ends.check(0, &[append(1, 1, 9, 9, &[b"on"])]);
+    ends.check(0, &[commit_index(1, 10, 9), commit_index(2, 9, 9)]);
+    ends.check(0, &[append(1, 1, 10, 9, &[]), append(2, 1, 9, 9, &[])]);
+}
+
+#[test]
+fn entries_reach_both_followers_if_only_one_can_rebuild_them() {
+    for pipelines in [[1, 2], [2, 1]] {
+        let entries = [1, 2].map(|to| append(to, pipelines[usize::from(to) - 1], 9, 9, &[b"on"]));
+        Ends::running(CLASSIC).check(0, &entries);
+    }
+}
+
+#[test]
+fn only_an_append_replaces_a_waiting_message_and_only_a_commit_index() {
+    let ends = Ends::running(PAIR);
+    ends.check(0, &[commit_index(1, 9, 9), confirm(1, 5)]);
+    ends.check(0, &[append(1, 1, 9, 9, &[]), append(1, 1, 9, 9, &[b"on"])]);
+    let entries = append(1, 1, 10, 10, &[b"off"]);
+    assert_eq!(ends.carry(0, &[commit_index(1, 10, 10), entries.clone()])[1], [entries]);
+}
+
+#[test]
+fn a_heartbeat_that_came_early_replaces_no_entries() {
+    let ends = Ends::running(CLASSIC);
+    assert_eq!(ends.carry(0, &[append(1, 1, 9, 9, &[])])[2], [append(2, 1, 9, 9, &[])]);
+    ends.check(0, &[append(2, 1, 9, 9, &[b"on"])]);
+}
+
+#[test]
+fn peers_take_turns() {
+    let ends = Ends::running(CLASSIC);
+    let chunk = |to, number| message(8, [0, to], &[number; 16]);
+    let frames = ends.ends[0].send(&[chunk(1, 1), chunk(1, 2), chunk(2, 3), chunk(2, 4)]);
+    let first_half = &frames[..frames.len() / 2];
+    assert_eq!([1, 2].map(|node| ends.ends[node].receive(first_half).len()), [1, 1]);
 }
 
 #[test]

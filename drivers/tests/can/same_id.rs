@@ -87,3 +87,30 @@ fn a_few_frames_with_its_identifier_do_not_stop_a_node() {
     bench.agree(10);
     assert_eq!(bench.can_status(bench[0]).duplicate_id_frames, 110);
 }
+
+#[test]
+fn frames_with_its_identifier_do_not_add_up_over_long_pauses() {
+    let ends = Ends::running(PAIR);
+    for _ in 0..50 {
+        sleep(ms(1500));
+        ends.ends[0].receive(&[CanFrame::new(standard(0x688), &[0xFF; 8])]);
+        assert!(!ends.ends[0].status().is_listening);
+    }
+}
+
+/// They would be late, and could be taken for those of the other node.
+#[test]
+fn a_node_that_gives_way_drops_its_waiting_messages() {
+    let ends = Ends::running(PAIR);
+    let node = &ends.ends[0];
+    node.controls().space = Some(0);
+    node.send(&[confirm(1, 5), confirm(1, 6)]);
+    while !node.status().is_listening {
+        sleep(ms(100));
+        node.receive(&[CanFrame::new(standard(0x688), &[0xFF; 8])]);
+    }
+    node.send(&[confirm(1, 7)]);
+    node.controls().space = None;
+    sleep(ms(1000));
+    assert!(ends.carry(0, &[])[1].is_empty());
+}

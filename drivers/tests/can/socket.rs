@@ -12,6 +12,11 @@ use quoring::transport::can::{PolledPort, SocketCan};
 
 use crate::*;
 
+// The flags in the identifier of a frame of Linux.
+const EXTENDED_FLAG: u32 = 1 << 31;
+const REMOTE_FLAG: u32 = 1 << 30;
+const ERROR_FLAG: u32 = 1 << 29;
+
 #[test]
 fn messages_cross_a_socket() {
     for setup in [CLASSIC, FD].map(|setup| Setup { nodes: 2, timeout: Some(5000), ..setup }) {
@@ -69,10 +74,63 @@ fn the_port_writes_frames_of_linux_and_reads_its_error_frames() {
         (0x100, 0, BusState::Active),
     ];
     for (class, problem, state) in changes {
-        let frame = [(0x2000_0000_u32 | class).to_ne_bytes(), [8, 0, 0, 0], [0, problem, 0, 0], [0; 4]];
+        let frame = [(ERROR_FLAG | class).to_ne_bytes(), [8, 0, 0, 0], [0, problem, 0, 0], [0; 4]];
         kernel.send(frame.as_flattened()).unwrap();
         assert!(port.poll_receive(&mut Context::from_waker(Waker::noop())).is_pending());
         assert_eq!(port.state(), state);
+    }
+}
+
+/// Returns a port for classic CAN, and the other end of its socket.
+fn classic_port() -> (SocketCan, UnixDatagram) {
+    let (own, kernel) = UnixDatagram::pair().unwrap();
+    (SocketCan::from_socket(own.into(), CLASSIC.can_config()).unwrap(), kernel)
+}
+
+/// Returns a `can_frame` with this identifier and its flags.
+fn classic_frame(id: u32, data: [u8; 8]) -> Vec<u8> {
+    [&id.to_ne_bytes()[..], &[8, 0, 0, 0], &data].concat()
+}
+
+#[test]
+fn a_full_socket_makes_the_port_wait_and_loses_no_frame() {
+    let (mut port, kernel) = classic_port();
+    let frame = CanFrame::new(standard(0x680), &[7; 8]);
+    let is_taken = |_: &usize| port.poll_send(&mut Context::from_waker(Waker::noop()), &frame).is_ready();
+    let taken = (0..100_000).take_while(is_taken).count();
+    kernel.set_nonblocking(true).unwrap();
+    let mut bytes = [0; 100];
+    for _ in 0..taken {
+        let len = kernel.recv(&mut bytes).expect("each frame that the port has taken");
+        assert_eq!(bytes[..len], classic_frame(0x680, [7; 8]));
+    }
+}
+
+#[test]
+fn a_received_frame_ends_bus_off_but_not_the_passive_state() {
+    for (class, problem, state) in [(0x040, 0, BusState::Active), (0x004, 0x20, BusState::Passive)] {
+        let (mut port, kernel) = classic_port();
+        kernel.send(&classic_frame(ERROR_FLAG | class, [0, problem, 0, 0, 0, 0, 0, 0])).unwrap();
+        kernel.send(&classic_frame(0x680, [7; 8])).unwrap();
+        assert!(port.poll_receive(&mut Context::from_waker(Waker::noop())).is_pending());
+        assert!(port.poll_receive(&mut Context::from_waker(Waker::noop())).is_ready());
+        assert_eq!(port.state(), state);
+    }
+}
+
+#[test]
+fn the_port_skips_remote_frames() {
+    let (mut port, kernel) = classic_port();
+    kernel.send(&classic_frame(REMOTE_FLAG | 0x680, [0; 8])).unwrap();
+    assert!(port.poll_receive(&mut Context::from_waker(Waker::noop())).is_pending());
+}
+
+#[test]
+fn the_port_tells_identifiers_of_both_lengths_apart() {
+    let (mut port, kernel) = classic_port();
+    for (raw, id) in [(0x680, standard(0x680)), (0x680 | EXTENDED_FLAG, extended(0x680))] {
+        kernel.send(&classic_frame(raw, [7; 8])).unwrap();
+        assert_eq!(block_on(poll_fn(|cx| port.poll_receive(cx))), CanFrame::new(id, &[7; 8]));
     }
 }
 
@@ -96,12 +154,16 @@ impl embedded_can::nb::Can for Driver {
     }
 }
 
+/// Returns the transport of a node on that driver.
+pub fn polled(setup: Setup, node: usize, port: Port) -> Link {
+    setup.link(node, PolledPort::new(Driver(port), |driver| driver.0.state()))
+}
+
 /// As bxCAN: the lowest identifier leaves first, and three received frames can wait.
 #[test]
 fn a_driver_without_interrupts_loses_nothing() {
     let setup = Setup { bit_rate: 125_000, timeout: Some(250), ..CLASSIC };
-    let polled = |port| PolledPort::new(Driver(port), |driver| driver.0.state());
-    let bench = setup.start_with(move |setup, node, port| setup.link(node, polled(port)));
+    let bench = setup.start_with(polled);
     for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
         (controller.order, controller.depth) = (Order::IdThenAge, 3);
     }
@@ -110,4 +172,26 @@ fn a_driver_without_interrupts_loses_nothing() {
     for (node, status) in bench.each(|node| (node.number, bench.can_status(node))) {
         assert_eq!((bench.bus.controller(node).overruns, status.incomplete, status.not_rebuilt), (0, 0, 0));
     }
+}
+
+/// A driver that receives nothing but remote frames.
+struct Remote;
+
+impl embedded_can::nb::Can for Remote {
+    type Frame = socketcan::CanRemoteFrame;
+    type Error = embedded_can::ErrorKind;
+
+    fn transmit(&mut self, _: &Self::Frame) -> nb::Result<Option<Self::Frame>, Self::Error> {
+        Ok(None)
+    }
+
+    fn receive(&mut self) -> nb::Result<Self::Frame, Self::Error> {
+        Ok(Frame::new_remote(standard(0x680), 8).expect("a length of classic CAN"))
+    }
+}
+
+#[test]
+fn a_driver_without_interrupts_passes_on_no_remote_frames() {
+    let mut port = PolledPort::new(Remote, |_| BusState::Active);
+    assert!(port.poll_receive(&mut Context::from_waker(Waker::noop())).is_pending());
 }

@@ -77,6 +77,23 @@ fn a_node_checks_16_wrong_tags_a_minute() {
 }
 
 #[test]
+fn short_tags_are_refused_for_a_whole_minute_after_the_last_wrong_one() {
+    let ends = sealed(None);
+    let full = ends.check(0, &[append(1, 2, 9, 9, &[])]);
+    ends.check(1, &[response(1, 2, 9, 4096)]);
+    let [short] = ends.check(0, &[append(1, 2, 9, 9, &[])])[..] else { panic!("one frame") };
+    let follower = &ends.ends[1];
+    for _ in 0..16 {
+        sleep(ms(3000));
+        follower.receive(&[&full[..], &[flipped(&short, 4, 1)]].concat());
+    }
+    sleep(ms(59_000));
+    assert!(follower.status().refuses_short_tags);
+    sleep(ms(2000));
+    assert!(!follower.status().refuses_short_tags);
+}
+
+#[test]
 fn a_cluster_goes_on_in_full_while_short_tags_are_refused() {
     let bench = CLASSIC.with_lease().sealed().start();
     let [leader, follower, _] = bench.roles();
@@ -90,5 +107,6 @@ fn a_cluster_goes_on_in_full_while_short_tags_are_refused() {
     assert!(bench.idle_traffic().0 > 100.0);
     bench.commit(0..5);
     sleep(ms(53_000));
-    assert_eq!((bench.idle_traffic().0, leader.status().term), (40.0, term));
+    assert_frames(bench.idle_traffic().0, bench.setup.idle_frames());
+    assert_eq!(leader.status().term, term);
 }

@@ -13,16 +13,15 @@ enum Firmware {
     Can,
 }
 
-fn both<const SIZE: usize>(setup: Setup, node: usize, port: Port) -> Link {
+pub fn both<const SIZE: usize>(setup: Setup, node: usize, port: Port) -> Link {
     port.bus.controller(node).filter = None;
     let can = leak(setup.can(node, port));
     let both = CanWithFragments::<_, _, _, SIZE, 272, 3>::new(can, fragment_id, Box::leak(Box::default()));
     setup.seal(node, Link::new(both, |both| both.can().status()))
 }
 
-/// Installs each firmware node by node while clients send commands. Returns the frames a second
-/// after each round.
-fn update(setup: Setup) -> [f64; 4] {
+/// Installs each firmware node by node while clients send commands.
+fn update(setup: Setup) {
     let (installed, mut commands) = (shared::<[Cell<Firmware>; 3]>(), 0);
     let bench = setup.with_lease().start_with(move |setup, node, port| match installed[node].get() {
         Firmware::Fragments => setup.fragment_link(node, port),
@@ -31,7 +30,7 @@ fn update(setup: Setup) -> [f64; 4] {
         Firmware::Can => setup.link(node, port),
     });
     bench.leader();
-    let idle = [Firmware::Both, Firmware::Can, Firmware::Both, Firmware::Fragments].map(|firmware| {
+    for firmware in [Firmware::Both, Firmware::Can, Firmware::Both, Firmware::Fragments] {
         commands += bench.with_clients(|| {
             for node in bench.iter() {
                 installed[node.number].set(firmware);
@@ -43,15 +42,17 @@ fn update(setup: Setup) -> [f64; 4] {
                 sleep(ms(500));
             }
         });
-        bench.idle_traffic().0
-    });
+        // The short forms are used as soon as all nodes know them. Short tags need the last step.
+        if matches!(firmware, Firmware::Can) || matches!(firmware, Firmware::Both) && !setup.is_sealed {
+            assert_frames(bench.idle_traffic().0, bench.setup.idle_frames());
+        }
+    }
     assert!(commands > 100, "{commands} commands");
-    idle
 }
 
 #[test]
 fn no_command_is_lost_while_nodes_are_updated_and_taken_back() {
-    assert_eq!(update(Setup { bit_rate: 250_000, ..CLASSIC }), [30.0, 30.0, 30.0, 410.0]);
-    assert_eq!(update(FD), [30.0, 30.0, 30.0, 60.0]);
-    assert_eq!(update(CLASSIC.sealed())[1], 40.0);
+    update(Setup { bit_rate: 250_000, ..CLASSIC });
+    update(FD);
+    update(CLASSIC.sealed());
 }

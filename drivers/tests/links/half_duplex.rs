@@ -216,7 +216,7 @@ fn clusters_on_slow_shared_lines_elect_and_commit() {
         let settings = format!("| {baud} | {nodes} | {heartbeat} | {timeout}");
         format!("{settings} | {elected:.1} | {speed:.1} | {idle:.0} | {busy:.0} | {collided:.0} |\n")
     });
-    assert_published(include_str!("../../LINKS.md"), &rows.concat());
+    assert_figures_published(include_str!("../../LINKS.md"), &rows.concat(), BY_CHANCE);
 }
 
 #[test]

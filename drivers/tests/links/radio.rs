@@ -15,6 +15,10 @@ struct Air {
     unheard: Cell<usize>,
 }
 
+fn air() -> &'static Air {
+    leak(Air { heard: [const { Channel::new() }; 3], listens: Default::default(), unheard: 0.into() })
+}
+
 struct Device(usize, &'static Air);
 
 /// Switches the receiver off when it is dropped.
@@ -53,10 +57,26 @@ impl PacketRadio for Device {
 /// First with whole frames, then with short packets.
 #[test]
 fn three_radios_that_cannot_hear_while_they_send_are_a_cluster() {
-    let air = || &*leak(Air { heard: [const { Channel::new() }; 3], listens: Default::default(), unheard: 0.into() });
     let (airs, radio) = ([air(), air()], |own, air| Radio::<NoopRawMutex, _, 2>::new(Device(own, air)));
     elect_and_commit::<0>([0, 1, 2].map(|own| Boxed::new(radio(own, airs[0]))));
     assert!(airs[0].unheard.get() > 0, "some packets come while the receiver is off");
     reset_time();
     elect_and_commit::<0>([0, 1, 2].map(|own| in_fragments::<125>(radio(own, airs[1]), own)));
+}
+
+/// The task that receives runs more often than the one that sends.
+#[test]
+fn a_packet_to_send_goes_before_the_receiver() {
+    let air = air();
+    let radio = Radio::<NoopRawMutex, _, 2>::new(Device(0, air));
+    let mut buffer = [0; 8];
+    let mut receiving = pin!(radio.receive(&mut buffer));
+    assert!(poll_once(receiving.as_mut()).is_pending());
+    let mut sending = Box::pin(radio.send(node_id(1), b"packet"));
+    assert!(poll_once(sending.as_mut()).is_pending());
+    assert_eq!(ready(receiving.as_mut()), None);
+    assert!(!air.listens[0].get(), "the receiver leaves the device to the packet");
+    drop(sending);
+    assert_eq!(ready(receiving), None);
+    assert!(air.listens[0].get(), "a packet that is dropped gives it back");
 }

@@ -294,3 +294,48 @@ fn a_line_that_fails_does_not_disturb_the_others() {
     assert!(matches!(half.send(node_id(3), b"").wait(), Err(Error::UnknownPeer(peer)) if peer == node_id(3)));
     assert!(matches!(ready(none.receive(&mut [0; 256])), Some(Err(Error::AllFailed))));
 }
+
+/// Returns the frames that a node receives from these bytes on one of its lines, and the counts.
+fn read_on_lines(bytes: &[u8], size: usize) -> (Vec<Vec<u8>>, DroppedFrames) {
+    let (wires, [node, ..]) = triangle();
+    wires[1][0].write_all(bytes).wait();
+    (receive_all(&node, size), node.dropped(node_id(1)).expect("a line"))
+}
+
+#[test]
+fn one_delimiter_between_two_frames_is_enough_on_each_line() {
+    let bytes = [&written(&[b"first"])[..], &written(&[b"second"])[1..]].concat();
+    assert_eq!(read_on_lines(&bytes, 256), (vec![b"first".into(), b"second".into()], DroppedFrames::default()));
+}
+
+#[test]
+fn a_damaged_frame_is_counted_for_its_line_and_costs_no_other() {
+    let mut bytes = written(&[b"first", b"second"]);
+    bytes[3] ^= 1;
+    assert_eq!(read_on_lines(&bytes, 256), (vec![b"second".into()], DroppedFrames { damaged: 1, too_long: 0 }));
+}
+
+#[test]
+fn a_frame_from_one_of_several_lines_is_cut_to_the_buffer() {
+    assert_eq!(read_on_lines(&written(&[b"a long frame"]), 6).0, [b"a long"]);
+}
+
+#[test]
+fn frames_that_wait_on_several_lines_arrive_once_and_in_order() {
+    let (_, nodes) = triangle();
+    for number in 0..10 {
+        [1, 2].into_iter().for_each(|peer| send(&nodes[peer], 0, &[peer as u8, number]));
+    }
+    let mut received = receive_all(&nodes[0], 256);
+    received.sort_by_key(|frame| frame[0]);
+    assert_eq!(received, Vec::from_iter((1..=2).flat_map(|peer| (0..10).map(move |number| [peer, number]))));
+}
+
+#[test]
+fn all_lines_use_the_function_for_checksums_that_they_are_given() {
+    let (_, [node, first, second]) = triangle();
+    let node = node.with_crc(|sum, bytes| quoring::DEFAULT_CRC32C(sum, bytes) ^ 1);
+    send(&first, 0, b"with the usual checksum");
+    send(&second, 0, b"with the usual checksum");
+    assert_eq!(receive(&node, 256), None);
+}

@@ -36,12 +36,12 @@ fn response_times(clients: usize, detaches: bool) -> Vec<[Duration; 2]> {
 
 #[test]
 fn response_times_at_most_double_while_a_detached_snapshot_is_saved() {
-    assert_eq!(response_times(1, true), [[WRITE, ms(2)]]);
-    for [usual, saving] in response_times(3, true) {
+    for [usual, saving] in [1, 3].into_iter().flat_map(|clients| response_times(clients, true)) {
         assert!(saving.0 <= 2 * usual.0, "{usual:?} before, {saving:?} while the snapshot is saved");
     }
     // Without `detach`, no command is applied while 64 pieces are written.
-    assert_eq!(response_times(1, false), [[WRITE, ms(66)]]);
+    let [_, saving] = response_times(1, false)[0];
+    assert!(saving.0 >= 64 * WRITE.0, "{saving:?}");
 }
 
 /// The leader saves in the other way, so that its bytes can be compared.
@@ -112,4 +112,13 @@ fn a_snapshot_from_the_leader_replaces_a_detached_one() {
     let (installed, mut save) = (follower.status().snapshot, held.take().expect("the old snapshot"));
     assert_eq!([save.write(b"late").wait(), save.finish().wait()], [Err(SaveError::Superseded); 2]);
     assert!(installed > LogIndex(500) && follower.status().snapshot == installed, "{installed}");
+}
+
+#[test]
+fn a_snapshot_is_not_finished_after_a_halt() {
+    let (_, [leader, follower], held) = start_holding();
+    let mut save = held.take().expect("the first snapshot");
+    save.write(b"state").wait().expect("the store works");
+    halt(follower, leader);
+    assert_eq!(save.finish().wait(), Err(SaveError::Halted(Halt::Append)));
 }

@@ -92,3 +92,66 @@ fn a_node_with_another_state_halts_only_if_it_is_set_to_and_not_as_the_leader() 
         assert_eq!((odd.halted().is_some(), handovers.get() > 0), (halts, halts));
     }
 }
+
+/// Starts an application that handles its steps itself, and reports a digest after each command,
+/// whether or not one is due. Returns the entries after which the node has asked for one.
+fn start_reporting(node: Member, digest: u32) -> &'static RefCell<Vec<u64>> {
+    let asked = shared::<RefCell<Vec<u64>>>();
+    node.reboot_with(async move |_, mut committed| {
+        committed.compare_states(20, OnDifference::Report);
+        loop {
+            match committed.next().await.expect("the node runs") {
+                Step::Apply(entry) => entry.respond(b""),
+                Step::Save(save) => save.finish().await.expect("there is space"),
+                Step::Restore(restore) => restore.finish().expect("there is nothing to read"),
+                Step::Timer(_) => {}
+            }
+            if committed.needs_digest() {
+                asked.borrow_mut().push(node.status().applied.0);
+            }
+            committed.report_digest(digest);
+        }
+    });
+    asked
+}
+
+#[test]
+fn a_digest_is_due_once_in_each_interval_also_after_a_snapshot() {
+    let cluster = Setup::small().start();
+    let asked = cluster.each(|node| start_reporting(node, 7));
+    commit(&cluster, 70);
+    assert_eq!(asked[0].take(), [20, 40, 60]);
+    // Its snapshot ends with entry 50.
+    let restarted = start_reporting(cluster.roles()[1], 7);
+    sleep(ms(3000));
+    assert_eq!(restarted.take(), [60]);
+}
+
+#[test]
+fn digests_that_the_application_reports_itself_are_compared_when_they_are_due() {
+    let cluster = Setup::new().start();
+    cluster.each(|node| start_reporting(node, u32::from(node.number == 2)));
+    commit(&cluster, 10);
+    assert_eq!(differences(&cluster), []);
+    commit(&cluster, 40);
+    assert_eq!(differences(&cluster), [(cluster[2].id, set(&cluster[..2]))]);
+}
+
+/// It would be the digest of a later state than that on the other nodes.
+#[test]
+fn a_digest_is_no_longer_due_after_the_next_step_has_begun() {
+    let due = shared::<Cell<u32>>();
+    let setup = Setup::new().nodes(1).program(async move |_, mut committed| {
+        committed.compare_states(1, OnDifference::Report);
+        loop {
+            if let Step::Apply(entry) = committed.next().await.expect("the node runs") {
+                entry.respond(b"");
+            }
+            due.update(|count| count + u32::from(committed.needs_digest()));
+            assert!(poll_once(committed.next()).is_pending());
+            assert!(!committed.needs_digest());
+        }
+    });
+    setup.start().leader().commit(b"one");
+    assert_eq!(due.get(), 1);
+}

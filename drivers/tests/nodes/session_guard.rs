@@ -7,12 +7,16 @@ const GRACE: Duration = ms(4000);
 /// The sessions of 16 that can be protected at a time: the last takes one of three reserved slots.
 const PROTECTED: usize = 14;
 
-fn start(grace: Duration) -> Nodes {
+fn protected(grace: Duration) -> Setup {
     let setup = Setup::wrapped::<256, 64>(|link, _| link).program(async move |node, mut committed| {
         committed.protect_sessions(grace);
         node.apply(committed).await;
     });
-    setup.tune(|config| config.snapshot_after = 50).logs(64 * 1024, 8192).sessions::<16>().start()
+    setup.tune(|config| config.snapshot_after = 50).logs(64 * 1024, 8192).sessions::<16>()
+}
+
+fn start(grace: Duration) -> Nodes {
+    protected(grace).start()
 }
 
 /// Opens a session, sends one command, and sends it again as if the response was lost. Returns
@@ -99,4 +103,34 @@ fn only_as_many_clients_wait_for_a_session_as_the_node_has_places_and_a_halt_end
     assert_eq!(leader.session().at_once().err(), Some(Refused::TooManyPending.into()));
     halt(leader, leader);
     assert!(waiting.iter().all(|client| client.outcome().err() == Some(Refused::Halted.into())));
+}
+
+#[test]
+fn each_command_renews_the_protection_of_its_session() {
+    let leader = start(GRACE).leader();
+    let mut sessions = [leader; PROTECTED].map(Slot::open_session);
+    sleep(ms(3000));
+    let used = now();
+    for session in &mut sessions {
+        session.propose(b"one").wait().expect("it is protected");
+    }
+    leader.open_session();
+    assert!(now() - used >= GRACE);
+}
+
+/// The nodes have space for more sessions than the cluster keeps.
+#[test]
+fn the_oldest_session_is_protected_however_few_the_cluster_keeps() {
+    for kept in [1, 2, 4, 8] {
+        let setup = protected(GRACE).tune(move |config| config.capabilities = config.capabilities.with_sessions(kept));
+        let leader = setup.start().leader();
+        let mut oldest = leader.open_session();
+        let mut opened = 1;
+        while leader.session().within(ms(1000)).is_some() {
+            opened += 1;
+            assert!(opened <= kept, "{opened} sessions of {kept}");
+        }
+        assert!(4 * opened >= 3 * kept, "at most a quarter is reserved: {opened} sessions of {kept}");
+        assert!(oldest.propose(b"one").wait().is_ok(), "of {kept}");
+    }
 }

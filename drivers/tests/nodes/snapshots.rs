@@ -197,3 +197,23 @@ fn a_node_halts_instead_of_applying_an_entry_that_its_store_has_damaged() {
     sleep(ms(1000));
     assert!(matches!(node.halted(), Some(Halt::Corrupt(_))) && node.applied().is_empty(), "{:?}", node.halted());
 }
+
+/// The application has begun to restore a snapshot, and goes on when its bytes are gone.
+#[test]
+fn a_snapshot_from_the_leader_replaces_one_that_is_being_restored() {
+    let (cluster, [leader, slow, _]) = Setup::small().elect();
+    cluster.commit(0..60);
+    slow.reboot();
+    slow.application().stop();
+    idle();
+    for missed in [60..500, 500..1000] {
+        slow.isolate();
+        leader.commit_numbers(missed);
+        cluster.links.heal();
+        until(|| slow.status().last == leader.status().last);
+    }
+    slow.application().resume();
+    sleep(ms(1000));
+    assert_eq!(slow.halted(), None);
+    assert_eq!(slow.applied(), numbers(0..1000));
+}

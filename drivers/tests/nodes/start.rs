@@ -64,6 +64,14 @@ fn the_failover_bound_of_the_longest_timeout_does_not_overflow() {
     assert_eq!(config.failover_bound(ms(1), ms(1)), Duration(u64::MAX));
 }
 
+/// The leader would accept a command that it cannot write.
+#[test]
+fn a_store_whose_records_are_smaller_than_the_largest_command_is_refused() {
+    let memory = leak(Resources::<Board<Log>, 256, 64, 2, 512, 16>::new());
+    let started = quoring::new(config(), log(64 * 1024, 0), mailboxes()(0), chip(&[], 0), memory).wait();
+    assert_eq!(started.err(), Some(StartError::Config(ConfigError::RecordTooSmall)));
+}
+
 #[test]
 fn a_ring_that_is_too_small_for_sessions_is_reported_at_the_start() {
     let is_reported = |setup: Setup| setup.nodes(1).start()[0].poll_event() == Some(Event::NoSpaceForSessions);

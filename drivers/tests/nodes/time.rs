@@ -134,3 +134,21 @@ fn a_timer_that_was_set_by_hand_survives_updates_of_an_application_without_deadl
     sleep(ms(70_000));
     assert!(has_fired.get());
 }
+
+/// The time of a snapshot is known before the application has the state that belongs to it.
+#[test]
+fn no_timer_fires_while_a_snapshot_is_half_restored() {
+    let (cluster, _) = start(1);
+    sleep(ms(5000));
+    cluster.leader().commit_numbers(0..3);
+    let has_ended = shared::<Cell<bool>>();
+    cluster[0].reboot_with(async move |_, mut committed| {
+        committed.set_timer(Some(Timestamp(1)));
+        for attempt in 0..2 {
+            assert!(matches!(committed.next().await, Ok(Step::Restore(_))), "attempt {attempt}");
+        }
+        has_ended.set(true);
+    });
+    idle();
+    assert!(has_ended.get());
+}

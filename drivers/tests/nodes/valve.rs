@@ -226,3 +226,65 @@ fn a_leader_that_stamps_before_it_has_applied_its_log_is_not_late() {
     sleep(ms(2100));
     assert!(!valves.has_deadline[leader.number].get());
 }
+
+/// The first command starts it. It then moves its deadline by a second at a time.
+#[derive(Clone, Default)]
+struct Metronome {
+    deadline: Option<Timestamp>,
+    beats: u32,
+}
+
+impl Application for Metronome {
+    fn apply(&mut self, _: &[u8]) -> Response {
+        Response::EMPTY
+    }
+
+    fn apply_with_context(&mut self, _: &[u8], context: CommandContext) -> Response {
+        self.deadline = self.deadline.or(context.time().ok().map(|now| now + ms(1000)));
+        Response::EMPTY
+    }
+
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.deadline
+    }
+
+    fn handle_deadline(&mut self, _: Timestamp) {
+        self.deadline = self.deadline.map(|deadline| deadline + ms(1000));
+        self.beats += 1;
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        snapshot.write(&self.beats.to_le_bytes()).await
+    }
+
+    async fn restore(&mut self, _: &mut impl StateReader) -> Result<(), RestoreError> {
+        unreachable!("no node restarts or falls behind")
+    }
+}
+
+#[test]
+fn a_deadline_that_is_moved_comes_again() {
+    let cluster = Cluster::<3>::with_config(Metronome::default(), |config| config.time_stamps = true);
+    cluster.propose(b"start");
+    cluster.sleep(ms(3500));
+    assert_eq!(cluster.state().beats, 3);
+}
+
+/// The deadline was set before the node had caught up, so the timer must keep the output off.
+#[test]
+fn a_local_timer_changes_only_with_its_deadline() {
+    let ends = shared::<RefCell<Vec<Instant>>>();
+    let setup = Setup::tuned(|config| config.time_stamps = true).nodes(1).program(async move |node, mut committed| {
+        let deadline = Some(Timestamp(60_000_000));
+        let mut timer = LocalTimer::default();
+        node.spawn(node.run_local_timers());
+        loop {
+            ends.borrow_mut().push(timer.update(&committed, deadline));
+            committed.next().await.expect("the node runs");
+        }
+    });
+    let node = setup.start().leader();
+    sleep(ms(1000));
+    node.commit(b"later");
+    assert_eq!(ends.take(), [Instant(0); 2]);
+}

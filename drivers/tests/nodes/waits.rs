@@ -150,6 +150,19 @@ fn a_new_pair_with_a_witness_tells_when_it_survives_a_failure() {
 }
 
 #[test]
+fn a_wait_is_reported_again_as_soon_as_it_names_other_nodes() {
+    let cluster = Setup::new().start();
+    cluster[1].kill();
+    cluster[2].kill();
+    let mut watch = cluster[0].watch_waits();
+    // The next report of the same wait would come after a minute.
+    while watch.next().wait().expect("the node runs").duration < ms(60_000) {}
+    cluster[1].reboot();
+    let report = watch.next().within(LONG).flatten().expect("a report");
+    assert_eq!(report.wait, Some(Wait::NewCluster { unanswered: set(&cluster[2..]) }));
+}
+
+#[test]
 fn a_long_wait_is_reported_with_growing_pauses_until_it_ends() {
     let ((_, [leader, dead, _]), reports) = (elect(), shared::<RefCell<Vec<String>>>());
     let mut watch = leader.watch_waits();

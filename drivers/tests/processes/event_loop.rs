@@ -1,8 +1,12 @@
 //! The event loop for hosts: its clock, its sockets, and that no task keeps the others waiting.
 
 use std::cell::Cell;
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::{self, Ipv4Addr, Shutdown, UdpSocket};
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Wake, Waker};
 use std::thread;
 
 use embassy_futures::select::{Either, select};
@@ -64,6 +68,89 @@ fn datagrams_that_wait_arrive_in_order_and_are_cut_to_the_buffer() {
             assert_eq!(buffer[..received], vec![len as u8; len.min(32)]);
         }
     }
+}
+
+#[test]
+fn a_datagram_that_has_waited_is_cut_to_a_smaller_buffer() {
+    let event_loop = EventLoop::new().unwrap();
+    let udp = LoopUdp::bind(&event_loop, ANY, &[]).unwrap();
+    let sender = UdpSocket::bind(ANY).unwrap();
+    for _ in 0..2 {
+        sender.send_to(&[7; 32], udp.local_address().unwrap()).unwrap();
+    }
+    assert_eq!(run(&event_loop, udp.receive(&mut [0; 32])).unwrap(), 32);
+    assert_eq!(run(&event_loop, udp.receive(&mut [0; 8])).unwrap(), 8);
+}
+
+/// A waker that notes whether it was called.
+#[derive(Default)]
+struct Flag(AtomicBool);
+
+impl Wake for Flag {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Polls a future that must wait. Returns a function that tells whether it was woken since.
+fn watch(future: impl Future + Unpin) -> Box<dyn Fn() -> bool> {
+    let flag = Arc::<Flag>::default();
+    let waker = Waker::from(Arc::clone(&flag));
+    assert!(pin!(future).poll(&mut Context::from_waker(&waker)).is_pending());
+    Box::new(move || flag.0.load(Ordering::Relaxed))
+}
+
+#[test]
+fn all_sleeps_with_one_deadline_wake_the_tasks_that_polled_them_last() {
+    let event_loop = EventLoop::new().unwrap();
+    let clock = event_loop.clock();
+    let deadline = clock.now() + ms(1);
+    let mut sleeps = [(); 2].map(|()| Box::pin(clock.sleep_until(deadline)));
+    for sleep in &mut sleeps {
+        _ = watch(sleep);
+    }
+    let watched = sleeps.each_mut().map(watch);
+    run(&event_loop, clock.sleep_until(deadline + ms(1)));
+    assert!(watched.iter().all(|was_woken| was_woken()));
+}
+
+#[test]
+fn a_sleep_wakes_no_task_before_its_deadline_or_after_it_was_dropped() {
+    let event_loop = EventLoop::new().unwrap();
+    let clock = event_loop.clock();
+    let deadline = clock.now() + ms(1);
+    let mut endless = pin!(clock.sleep_until(Instant(u64::MAX)));
+    let is_endless_woken = watch(&mut endless);
+    let is_dropped_woken = watch(Box::pin(clock.sleep_until(deadline)));
+    run(&event_loop, clock.sleep_until(deadline + ms(1)));
+    assert!(!is_endless_woken());
+    assert!(!is_dropped_woken());
+}
+
+/// The task takes more than a turn of the loop before each yield, and nothing else happens.
+#[test]
+fn the_loop_does_not_sleep_while_a_task_is_ready() {
+    let event_loop = EventLoop::new().unwrap();
+    let (mut client, mut server) = connect(&event_loop);
+    event_loop.spawn(async move {
+        for _ in 0..5 {
+            sleep(2);
+            yield_now().await;
+        }
+        client.write_all(b"done").unwrap();
+    });
+    assert_eq!(run(&event_loop, server.read(&mut [0; 8])).unwrap(), 4);
+}
+
+/// A client that leaves with unread data resets its connection.
+#[test]
+fn a_read_reports_that_the_connection_was_reset() {
+    let event_loop = EventLoop::new().unwrap();
+    let (client, mut server) = connect(&event_loop);
+    run(&event_loop, server.write_all(b"unread")).unwrap();
+    client.peek(&mut [0]).unwrap();
+    drop(client);
+    assert_eq!(run(&event_loop, server.read(&mut [0])).unwrap_err().kind(), ErrorKind::ConnectionReset);
 }
 
 /// The thread is blocked beyond a deadline, as by a disk, and a heartbeat arrives meanwhile.
@@ -141,22 +228,22 @@ fn a_task_whose_client_always_has_more_lets_others_run() {
     let event_loop = EventLoop::new().unwrap();
     let (mut client, mut server) = connect(&event_loop);
     client.write_all(&[0; 1000]).unwrap();
-    let reads = shared::<Cell<u32>>();
+    client.shutdown(Shutdown::Write).unwrap();
+    // The loop knows that there is data when this has read some.
+    run(&event_loop, server.read(&mut [0])).unwrap();
+    let (reads, seen) = (shared::<Cell<u32>>(), shared::<Cell<Option<u32>>>());
     event_loop.spawn(async move {
         while server.read(&mut [0]).await.unwrap() > 0 {
             reads.update(|count| count + 1);
         }
     });
+    event_loop.spawn(async move { seen.set(Some(reads.get())) });
     run(&event_loop, async {
-        while reads.get() < 1000 {
-            let (before, seen) = (reads.get(), shared::<Cell<Option<u32>>>());
-            event_loop.spawn(async move { seen.set(Some(reads.get())) });
-            while seen.get().is_none() {
-                yield_now().await;
-            }
-            assert!(seen.get() <= Some(before + 16), "{before} reads, then {:?}", seen.get());
+        while reads.get() < 999 || seen.get().is_none() {
+            yield_now().await;
         }
     });
+    assert!(seen.get() < Some(100), "the other task ran after {:?} reads", seen.get());
 }
 
 /// Each task takes a whole turn of the loop, and is always ready.

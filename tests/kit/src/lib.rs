@@ -23,6 +23,7 @@ mod cluster;
 mod links;
 mod member;
 mod process;
+mod published;
 mod random;
 mod store;
 mod time;
@@ -34,6 +35,7 @@ pub use cluster::{COMPILED, Nodes, Setup, elect};
 pub use links::{Boxed, CLUSTER, Link, Links, MIXED, Mailboxes, SEAL, SealedLink, mailboxes, seal};
 pub use member::{Member, Slot, Steps, TestPlatform, chip, node_id, sized};
 pub use process::{Ended, assert_contains};
+pub use published::{BY_CHANCE, STEADY, assert_figures_published, assert_published};
 pub use quoring::testing::{Client, Executor, VirtualClock};
 pub use random::Random;
 pub use store::{Device, Fault, Log, NotStarted, Store, log, record};
@@ -64,11 +66,4 @@ pub fn assert_recorded(file: &str, lines: &str) {
     let line = 1 + recorded.lines().zip(lines.lines()).take_while(|(old, new)| old == new).count();
     let advice = "If this is intended, run the test with REWRITE=1 and read the diff.";
     assert!(recorded.lines().eq(lines.lines()), "{file}:{line} differs from this result:\n{lines}{advice}");
-}
-
-/// Prints measured rows of a table, and checks that a page has them. Commas do not count.
-#[track_caller]
-pub fn assert_published(page: &str, rows: &str) {
-    println!("{rows}");
-    assert!(page.replace(',', "").contains(&rows.replace(',', "")), "put these rows into the page:\n{rows}");
 }

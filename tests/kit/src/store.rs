@@ -88,6 +88,9 @@ pub struct Device {
     pub purgeable: Cell<LogIndex>,
     /// The number of pages that the store reports as worn out.
     pub worn: Cell<u16>,
+    /// The number of calls for snapshots, to write or to read, before one of them fails.
+    pub snapshot_calls_left: Cell<Option<usize>>,
+    pub fails_maintenance: Cell<bool>,
     fault: Cell<Fault>,
     fault_changed: Signal<NoopRawMutex, ()>,
     damaged: Cell<Option<(Snapshot, u64)>>,
@@ -152,6 +155,13 @@ impl Store {
         self.damaged.set(self.snapshot().zip(Some(offset)));
     }
 
+    /// Counts a call for a snapshot, and fails if it is the one that shall.
+    fn count_snapshot_call(&self) -> Result<(), Error> {
+        let left = self.snapshot_calls_left.get();
+        self.snapshot_calls_left.set(left.and_then(|left| left.checked_sub(1)));
+        if left == Some(0) { Err(FAILURE) } else { Ok(()) }
+    }
+
     fn read_all(&self) -> Recovery {
         let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
         block_on(self.log.borrow_mut().recover(&mut recovery)).expect("a readable log");
@@ -212,21 +222,28 @@ impl LogStore for Store {
         self.log.borrow_mut().purge(index);
     }
 
+    async fn maintain(&mut self) -> Result<bool, Error> {
+        if self.fails_maintenance.get() { Err(FAILURE) } else { Ok(false) }
+    }
+
     fn snapshot_limit(&self) -> u64 {
         self.log.borrow().snapshot_limit()
     }
 
     async fn begin_snapshot(&mut self, last: EntryId) -> Result<(), Error> {
         self.snapshots.update(|count| count + 1);
+        self.count_snapshot_call()?;
         block_on(self.log.borrow_mut().begin_snapshot(last))
     }
 
     async fn write_snapshot(&mut self, last: EntryId, offset: u64, bytes: &[u8]) -> Result<(), SnapshotError<Error>> {
         self.clock.sleep(self.write_time.get()).await;
+        self.count_snapshot_call().map_err(SnapshotError::Store)?;
         block_on(self.log.borrow_mut().write_snapshot(last, offset, bytes))
     }
 
     async fn finish_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), SnapshotError<Error>> {
+        self.count_snapshot_call().map_err(SnapshotError::Store)?;
         block_on(self.log.borrow_mut().finish_snapshot(snapshot))
     }
 
@@ -236,6 +253,7 @@ impl LogStore for Store {
         at: u64,
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<Error>> {
+        self.count_snapshot_call().map_err(SnapshotError::Store)?;
         let read = block_on(self.log.borrow_mut().read_snapshot(of, at, buffer));
         let damaged = self.damaged.get().filter(|(snapshot, _)| snapshot == of);
         if let Some(byte) = damaged.and_then(|(_, offset)| buffer.get_mut(offset.checked_sub(at)? as usize)) {

@@ -36,8 +36,7 @@ impl SocketCan {
     /// There is no such interface, or the system has no SocketCAN.
     pub fn open(interface: &str, bus: CanConfig) -> io::Result<Self> {
         let socket = CanFdSocket::open(interface)?;
-        let id = bus.first_id() | if bus.is_extended() { CAN_EFF_FLAG } else { 0 };
-        socket.set_filters(&[(id, CanConfig::MASK | CAN_EFF_FLAG | CAN_RTR_FLAG)])?;
+        socket.set_filters(&[filter(bus)])?;
         socket.set_error_filter(STATE_CHANGES)?;
         Self::new(socket, bus)
     }
@@ -73,6 +72,12 @@ impl SocketCan {
         }
         Poll::Ready(CanFrame::new(frame.id(), frame.data()))
     }
+}
+
+/// Returns the identifier and the mask that accept the data frames of a cluster.
+const fn filter(bus: CanConfig) -> (u32, u32) {
+    let id = bus.first_id() | if bus.is_extended() { CAN_EFF_FLAG } else { 0 };
+    (id, CanConfig::MASK | CAN_EFF_FLAG | CAN_RTR_FLAG)
 }
 
 impl CanPort for SocketCan {
@@ -122,5 +127,27 @@ impl CanPort for SocketCan {
 
     fn state(&mut self) -> BusState {
         self.state
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CAN_EFF_FLAG, CAN_RTR_FLAG, CanConfig, filter};
+
+    /// Linux accepts a frame if the bits of the mask are the same in its identifier and the filter.
+    #[test]
+    fn the_filter_accepts_the_data_frames_of_the_cluster_and_no_others() {
+        const FIRST: u32 = 0x680;
+        let standard = CanConfig::standard(FIRST as u16, 500_000);
+        for (bus, own_flags) in [(standard, 0), (CanConfig::extended(FIRST, 500_000), CAN_EFF_FLAG)] {
+            let (id, mask) = filter(bus);
+            let one_bit_away = (0..29).map(|bit| FIRST ^ 1 << bit);
+            for number in (FIRST - 32..FIRST + 64).chain(one_bit_away) {
+                for flags in [0, CAN_EFF_FLAG, CAN_RTR_FLAG, CAN_EFF_FLAG | CAN_RTR_FLAG] {
+                    let is_own = (FIRST..FIRST + 32).contains(&number) && flags == own_flags;
+                    assert_eq!((number | flags) & mask == id & mask, is_own, "{:#x}", number | flags);
+                }
+            }
+        }
     }
 }

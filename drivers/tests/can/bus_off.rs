@@ -1,0 +1,62 @@
+//! A controller that leaves the bus, and comes back.
+
+use quoring::transport::can::BusState;
+use quoring_kit::{ms, reset_time, sleep};
+
+use crate::pair::{End, Ends, PAIR, append, confirm};
+
+/// Sets the state of a controller, and lets its transport see it.
+fn set_state(end: &End, state: BusState) {
+    end.controls().state = state;
+    end.receive(&[]);
+}
+
+/// One message is partly sent, one waits, and one comes while the controller is off the bus.
+#[test]
+fn messages_that_would_be_late_are_dropped_and_counted() {
+    let ends = Ends::running(PAIR);
+    let leader = &ends.ends[0];
+    leader.controls().space = Some(1);
+    leader.send(&[append(1, 1, 9, 9, &[&[7; 40]]), confirm(1, 5)]);
+    set_state(leader, BusState::Off);
+    leader.send(&[confirm(1, 6)]);
+    leader.controls().space = None;
+    leader.controls().state = BusState::Active;
+    assert_eq!(leader.send(&[]).len(), 1, "nothing but a hello");
+    assert_eq!(leader.status().unsent, 2);
+}
+
+#[test]
+fn one_time_off_the_bus_is_counted_once() {
+    let ends = Ends::running(PAIR);
+    for state in [BusState::Off, BusState::Off, BusState::Active] {
+        set_state(&ends.ends[0], state);
+        sleep(ms(500));
+    }
+    assert_eq!(ends.ends[0].status().bus_offs, 1);
+}
+
+/// Both have lost messages that their short forms would build on.
+#[test]
+fn the_first_messages_after_bus_off_arrive_in_both_directions() {
+    for off in [0, 1] {
+        let ends = Ends::running(PAIR);
+        let _lost = ends.ends[0].send(&[append(1, 1, 9, 9, &[b"on"])]);
+        set_state(&ends.ends[off], BusState::Off);
+        ends.ends[off].controls().state = BusState::Active;
+        ends.settle();
+        ends.check(0, &[append(1, 1, 10, 9, &[])]);
+    }
+}
+
+/// It cannot have heard another node with its id meanwhile.
+#[test]
+fn a_node_that_was_off_the_bus_while_it_listened_listens_again() {
+    reset_time();
+    let end = End::listening(PAIR, 0, 2);
+    set_state(&end, BusState::Off);
+    sleep(ms(5000));
+    end.controls().state = BusState::Active;
+    assert!(end.send(&[]).is_empty());
+    assert!(end.status().is_listening);
+}
