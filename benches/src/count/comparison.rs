@@ -1,5 +1,5 @@
 //! The instructions per command on three nodes, for Quoring and for other libraries. The row of a
-//! library that is not counted anew comes from the page, and so does that of [`AS_NODES_USE_IT`].
+//! library that is not counted anew comes from the page.
 
 use anyhow::{Context, Result, ensure};
 use quoring_benches::cluster::{Load, fold};
@@ -7,9 +7,6 @@ use quoring_results::{figure, number, publish, row};
 
 use crate::callgrind::{Counts, LONG_RUN};
 
-/// The row of the core without `Raft::share_append`. The program `instructions` always makes that
-/// call, so it cannot count this row.
-const AS_NODES_USE_IT: &str = "Quoring: core, as nodes use it";
 const BYTES: [usize; 3] = [32, 256, 1024];
 const HEAD: [&str; 10] =
     ["32 bytes: 1", "64", "batches", "256 bytes: 1", "64", "batches", "1,024 bytes: 1", "64", "batches", "allocations"];
@@ -17,7 +14,6 @@ const HEAD: [&str; 10] =
 /// Each peer is `NAME=PROGRAM`. The program takes `LOAD COMMANDS BYTES`, and prints its [`sum`].
 pub(crate) fn run<'a>(counted: impl Iterator<Item = &'a str>) -> Result<()> {
     let mut peers = quoring_results::read("instructions")?;
-    let as_used = peers.iter().find(|row| row[0] == AS_NODES_USE_IT).context("the first row is missing")?.clone();
     peers.retain(|row| !row[0].contains("Quoring") && !row[0].contains("hash"));
     for peer in counted {
         let (name, command) = peer.split_once('=').context("a peer is NAME=PROGRAM")?;
@@ -39,20 +35,13 @@ pub(crate) fn run<'a>(counted: impl Iterator<Item = &'a str>) -> Result<()> {
         let ratio = |at: usize| (core[at].total() - left_out(&hash[at])) / (best(at) - left_out(&hash[at]));
         row(title, (0..core.len()).map(ratio).map(figure).chain([String::new()]))
     };
-    // A cell that was not counted stays empty.
-    let ratio_as_used = |at: usize| Some(number(&as_used[at + 1]) / best(at)).filter(|ratio| ratio.is_finite());
-    let ratios_as_used =
-        (0..core.len()).map(ratio_as_used).chain([None]).map(|ratio| ratio.map_or_else(String::new, figure));
-
-    let mut rows = vec![row("", HEAD), as_used.clone(), cells("Quoring: whole nodes", &whole)];
-    rows.push(cells("Quoring: core with `share_append`", &core));
-    rows.push(cells("Quoring: core with `share_append` and plain words", &plain));
+    let mut rows = vec![row("", HEAD), cells("Quoring: whole nodes", &whole), cells("Quoring: core", &core)];
+    rows.push(cells("Quoring: core with plain words", &plain));
     rows.extend(peers.iter().cloned());
     rows.push(cells("in each row: the application's hash", &hash));
-    rows.push(row("Quoring's core, as nodes use it ÷ the best other library", ratios_as_used));
-    rows.push(ratios("Quoring's core with `share_append` ÷ the best other library", &core, |_| 0.0));
-    rows.push(ratios("Quoring's core with `share_append` and plain words ÷ the best other library", &plain, |_| 0.0));
-    rows.push(ratios("the same ratio, both without the application's hash", &plain, Counts::total));
+    rows.push(ratios("Quoring's core ÷ the best other library", &core, |_| 0.0));
+    rows.push(ratios("Quoring's core with plain words ÷ the same", &plain, |_| 0.0));
+    rows.push(ratios("the last row without the hash", &plain, Counts::total));
     publish("instructions", &rows)
 }
 

@@ -73,10 +73,12 @@ impl Simulation {
         Some((leader, (0..self.options.nodes).filter(|&other| view(other) == view(node)).map(id_of).collect()))
     }
 
-    /// Whether the node belongs to a majority that has the same leader.
+    /// Whether the node has its log, and belongs to a majority that has the same leader.
     fn is_in_majority(&self, node: usize) -> bool {
         self.leader_of(node).is_some_and(|(leader, followers)| leader.members.is_quorum(followers))
             && self.world.checkers.borrow().has_full_log(node)
+            // The medium shows a recovery only a little after it has begun.
+            && self.status(node).is_none_or(|status| !status.is_recovering)
     }
 
     /// Watches the second board: it must stop in time, and never vote.
