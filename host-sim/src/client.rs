@@ -32,6 +32,9 @@ use crate::{Checker, Options};
 
 /// A client repeats a request that has no response after this time, at another node.
 pub(crate) const REQUEST_TIMEOUT: Micros = 1_500_000;
+/// After a command was applied out of order this often, its client repeats it only when the earlier
+/// ones are complete. Otherwise, useless repetitions could take all of a nearly full log.
+const MAX_OUT_OF_ORDER: u32 = 16;
 /// Size in bytes of everything but the command in a frame with one command, at most.
 const COMMAND_OVERHEAD: usize = 128;
 
@@ -99,6 +102,8 @@ struct PendingCommand {
     command: Rc<[u8]>,
     process: Process,
     attempts: u32,
+    /// How often it was applied without effect, because an earlier command was missing.
+    out_of_order: u32,
     /// The number of terms with a leader when the command began.
     elections: u64,
     state: CommandState,
@@ -209,6 +214,7 @@ impl Client {
                     waiting = Some(from).filter(|_| !self.is_opening());
                     break;
                 }
+                _ if position > 0 && self.window[position].out_of_order >= MAX_OUT_OF_ORDER => break,
                 (_, ClientKind::Proposer) => self.propose(position),
                 (_, ClientKind::Session) => self.send_in_session(position),
                 (_, ClientKind::Stream) if self.send_in_stream(position) => {}
@@ -246,7 +252,15 @@ impl Client {
             }
             let process = shared.history.borrow_mut().invoke(world.now(), op);
             let (elections, state) = (world.checkers.borrow().election.count(), CommandState::Waiting(0));
-            self.window.push_back(PendingCommand { sequence, command, process, attempts: 0, elections, state });
+            self.window.push_back(PendingCommand {
+                sequence,
+                command,
+                process,
+                attempts: 0,
+                out_of_order: 0,
+                elections,
+                state,
+            });
             self.next += 1;
             let rate = world.rates.read;
             (0..rate / 1_000_000 + u32::from(self.prng.chance(rate % 1_000_000))).for_each(|_| self.read());
@@ -315,7 +329,7 @@ impl Client {
             |sent: &PendingCommand| (sent.sequence, sent.attempts) == (sequence, attempt) && sent.expiry().is_some();
         let Some(position) = self.window.iter().position(is_meant) else { return };
         let verdict = match self.kind {
-            ClientKind::Proposer => self.receive_proposal(response),
+            ClientKind::Proposer => self.receive_proposal(position, response),
             ClientKind::Session => self.receive_in_session(position, response.outcome),
             ClientKind::Stream => self.receive_in_stream(response.outcome),
         };
@@ -325,7 +339,7 @@ impl Client {
         }
     }
 
-    fn receive_proposal(&mut self, response: &Response) -> Verdict {
+    fn receive_proposal(&mut self, position: usize, response: &Response) -> Verdict {
         Verdict::Again(match response.outcome {
             RequestOutcome::Applied(Some(reply)) if reply.took_effect() => return Verdict::Done(Some(reply)),
             RequestOutcome::NotLeader(Some(leader)) if leader != response.node => {
@@ -337,7 +351,10 @@ impl Client {
                 self.prng.between(2_000, 40_000)
             }
             RequestOutcome::Busy | RequestOutcome::Refused => self.prng.between(500, 10_000),
-            RequestOutcome::Applied(Some(_)) => self.prng.between(500, 2_000),
+            RequestOutcome::Applied(Some(_)) => {
+                self.window[position].out_of_order += 1;
+                self.prng.between(500, 2_000)
+            }
             _ => self.prng.between(0, 5_000),
         })
     }
