@@ -34,6 +34,8 @@ pub struct Cluster {
     nodes: Vec<BenchNode>,
     frame: Vec<u8>,
     now: Instant,
+    /// Whether the leader uses `Raft::share_append`, which no node does.
+    pub shares_appends: bool,
 }
 
 /// The load of the clients: what a client waits for before it proposes its next command.
@@ -101,7 +103,7 @@ impl Cluster {
         let voters = NodeSet::first(nodes);
         let nodes = voters.iter().map(|id| BenchNode::new(id, voters)).collect();
         // This is after the election timeout of the first node.
-        let mut cluster = Self { nodes, frame: vec![0; FRAME], now: Instant(10_000_000) };
+        let mut cluster = Self { nodes, frame: vec![0; FRAME], now: Instant(10_000_000), shares_appends: false };
         cluster.nodes[0].raft.handle_timeout(cluster.now);
         (0..SETTLE_ROUNDS).for_each(|_| cluster.round());
         assert!(cluster.nodes[0].raft.status().committed > LogIndex(0), "the first node is not elected");
@@ -156,7 +158,11 @@ impl Cluster {
     /// replicators, the applications.
     fn round(&mut self) {
         let (leader, followers) = self.nodes.split_first_mut().expect("a leader");
-        leader.replicate(self.now, &mut self.frame, followers);
+        if self.shares_appends {
+            leader.replicate::<true>(self.now, &mut self.frame, followers);
+        } else {
+            leader.replicate::<false>(self.now, &mut self.frame, followers);
+        }
         leader.write(self.now);
         for follower in followers {
             follower.write(self.now);
@@ -201,7 +207,7 @@ impl BenchNode {
 
     /// The work of the leader's replicators, which share one buffer.
     #[inline(never)]
-    fn replicate(&mut self, now: Instant, frame: &mut [u8], followers: &mut [Self]) {
+    fn replicate<const SHARES: bool>(&mut self, now: Instant, frame: &mut [u8], followers: &mut [Self]) {
         let number = |peer: NodeId| usize::from(peer.get()) - 1;
         let mut peers = self.raft.take_changes().peers;
         while let Some(peer) = peers.iter().next() {
@@ -215,7 +221,7 @@ impl BenchNode {
                     assert!(self.reader.leading() == batch.term.0, "the node leads");
                     followers[number(peer)].receive(now, frame);
                     for peer in peers.iter() {
-                        if self.raft.share_append(&batch, peer, frame) {
+                        if SHARES && self.raft.share_append(&batch, peer, frame) {
                             followers[number(peer)].receive(now, frame);
                             peers.remove(peer);
                         }
