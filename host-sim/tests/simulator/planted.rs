@@ -4,9 +4,9 @@ use quoring_core::Planted as Core;
 use quoring_sim::PlantedFault::Core as InCore;
 use quoring_sim::{Checker, Options, Outputs, PlantedFault, RingSize, WitnessRuns, Workload, run};
 
-/// How many seeds are tried at most. The rarest faults show in one of several hundred, and any
+/// How many seeds are tried at most. The rarest fault shows in about one of a thousand, and any
 /// change of the drivers changes in which.
-const SEEDS: u64 = 4000;
+const SEEDS: u64 = 20_000;
 
 /// Faults, each with the checkers of which one must find it, and a seed that is known to show it.
 const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
