@@ -17,6 +17,8 @@ use crate::members::CAN_CHANGE;
 pub struct Capabilities(u32);
 
 const FEATURES: u32 = 0xFF;
+/// Only with forwarded commands: the sender raises its client ids above those of earlier boards.
+const RAISES_IDS: u32 = 0x20;
 /// In a configuration: the command version is the highest one to report. The bit is never sent.
 #[cfg(feature = "versions")]
 const HELD: u32 = 0x80;
@@ -73,6 +75,17 @@ impl Capabilities {
     #[must_use]
     pub const fn with_command_version(self, version: u8) -> Self {
         Self(self.0 & !0xFF00 | (version as u32) << 8)
+    }
+
+    /// Returns the set that a node sends with forwarded commands.
+    pub(crate) const fn of_forwarder(self) -> Self {
+        Self(self.0 | RAISES_IDS)
+    }
+
+    /// Returns the set of the node that has sent this one with forwarded commands, and whether that
+    /// node raises its client ids.
+    pub(crate) const fn split_forwarder(self) -> (Self, bool) {
+        (Self(self.0 & !RAISES_IDS), self.0 & RAISES_IDS != 0)
     }
 
     /// Returns the same set for a node that reports no command version above this one.

@@ -7,7 +7,8 @@
 //!        | voted | voter | leases | candidate |      the flags of a vote record
 //!        +-------+-------+--------+-----------+
 //! ```
-//! `voted` distinguishes a vote for node 0 from no vote.
+//! `voted` distinguishes a vote for node 0 from no vote. When the promise of a node changes, the
+//! record has it as a payload of four bytes, in microseconds: see `raft/promise.rs`.
 
 use crate::types::{NodeId, Term};
 

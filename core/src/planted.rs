@@ -37,6 +37,10 @@ pub enum Planted {
     KeepLease,
     /// Votes right after a restart, although a leader may still rely on a lease.
     ForgetLease,
+    /// Waits for its own election timeout after a restart, although it has promised a longer one.
+    ForgetPromise,
+    /// Hands over at once to a successor that does not wait for the end of all leases.
+    HandOverEarly,
     /// Ends a change of voters although a leader may have a lease of the outgoing ones.
     ForgetOldLease,
     /// Drives an output as soon as the witness has elected this leader, although the witness may

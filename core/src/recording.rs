@@ -47,6 +47,8 @@ pub const START: u8 = 0;
 pub const INPUT: u8 = 1;
 /// The first byte of a part that contains the index and the value of a [`StateDigest`].
 pub const DIGEST: u8 = 2;
+/// The first byte of a part that contains the argument of [`Raft::restore_promise`].
+pub const PROMISE: u8 = 5;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -394,6 +396,13 @@ impl<'a> RecordedRaft<'a> {
             }
         };
         self.recorded(None, record, |raft| raft.handle_digest(digest));
+    }
+
+    pub fn restore_promise(&mut self, now: Instant, promise: crate::Duration) {
+        if let Some(recorder) = self.recorder.filter(|_| promise.0 > 0) {
+            write(recorder, PROMISE, &promise);
+        }
+        self.raft.restore_promise(now, promise);
     }
 
     // Snapshots.

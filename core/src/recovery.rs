@@ -11,7 +11,7 @@ use crate::hard_state::HardState;
 use crate::members::{CAN_CHANGE, Members};
 use crate::snapshot::Snapshot;
 use crate::state::{Membership, Snapshots, TermCache};
-use crate::types::{ClusterId, EntryId, Fingerprint, LogIndex, Term};
+use crate::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
 
 /// The state of a node, built from the records of its log in the order in which they were written.
 ///
@@ -24,6 +24,8 @@ pub struct Recovery {
     state: Recovered,
     /// The log's term at the last entry of the snapshot, once the log has reached it.
     term_at_snapshot: Option<Term>,
+    /// The promise in the newest vote record that has one, in microseconds.
+    promise: u32,
     /// The newest entry with the capabilities of all members, unless it was replaced.
     #[cfg(feature = "versions")]
     capabilities: Option<(LogIndex, Capabilities)>,
@@ -114,6 +116,7 @@ impl Recovery {
             checksum: Checksum::new(cluster.0, crc),
             state: Recovered::default(),
             term_at_snapshot: None,
+            promise: 0,
             #[cfg(feature = "versions")]
             capabilities: None,
         }
@@ -133,6 +136,19 @@ impl Recovery {
         self.state.hard.apply(hard);
     }
 
+    /// Adds the payload of the newest removed vote record that had one. It is the node's
+    /// [promise](Self::promise). Call it before [`record`](Self::record).
+    pub const fn removed_promise(&mut self, payload: [u8; 4]) {
+        self.promise = u32::from_le_bytes(payload);
+    }
+
+    /// Returns for how long the node has promised to elect no other leader when it confirmed a
+    /// lease; 0 if the log does not say. Pass it to
+    /// [`Raft::restore_promise`](crate::Raft::restore_promise).
+    pub const fn promise(&self) -> Duration {
+        Duration(self.promise as u64)
+    }
+
     /// Adds the next record of the log.
     ///
     /// # Errors
@@ -144,6 +160,9 @@ impl Recovery {
                 // A vote record stores the incarnation in place of an index.
                 let Header { term, flags, index_low: incarnation, .. } = record.header;
                 self.state.hard.apply(&HardState::decode(Term(term), flags, incarnation));
+                if let Some(payload) = record.payload.first_chunk() {
+                    self.removed_promise(*payload);
+                }
                 Ok(RecoveredRecord::Vote)
             }
             Kind::Reset => self.reset(record),

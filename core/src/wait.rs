@@ -61,6 +61,12 @@ pub enum Wait {
     },
     /// The node has stopped.
     Restart,
+    /// The node is blank, and hears a cluster with a node that its configuration does not list. It
+    /// begins no second cluster.
+    Configuration {
+        /// One of the missing nodes.
+        unlisted: NodeId,
+    },
 }
 
 /// Writes the wait as the end of a sentence whose subject is the node, with the way out.
@@ -82,7 +88,7 @@ impl fmt::Display for Wait {
             Self::LostLogs { recovering } => write!(
                 f,
                 "cannot recover the cluster, because {} have lost their logs: bring one of these logs back, or run \
-                 `quoring recover` on a node that still has its log",
+                 `quoring recover` on a node that still has its log; if none has, restart all nodes",
                 Nodes(recovering)
             ),
             Self::Membership => f.write_str(
@@ -111,6 +117,11 @@ impl fmt::Display for Wait {
             Self::Witness { witness } => write!(
                 f,
                 "waits until the witness, node {witness}, can stand in for every node: stop no node until then"
+            ),
+            Self::Configuration { unlisted } => write!(
+                f,
+                "hears node {unlisted}, which its configuration does not list: install firmware that lists all nodes \
+                 of the cluster"
             ),
             Self::Restart => f.write_str("has stopped: remove the cause, and start it again"),
         }

@@ -19,7 +19,7 @@ pub use clients::{
     ReadIndexResponse, TimeoutNow,
 };
 pub use frame::{Envelope, Frame, FrameError, HEADER};
-pub(crate) use frame::{Sender, has_bootstrap_id, instance, kind};
+pub(crate) use frame::{Sender, has_bootstrap_id, instance, kind, member_that_sent};
 #[cfg(feature = "witness")]
 pub(crate) use message::VOTE_FOR_LOG;
 pub(crate) use message::{APPEND, APPEND_RESPONSE, is_vote_for};

@@ -148,8 +148,23 @@ impl<'r> Writer<'r> {
     /// # Errors
     /// [`AppendError::Full`].
     pub fn append_vote(&mut self, term: u32, flags: u8, incarnation: u32) -> Result<Position, AppendError> {
-        let header = Header { checksum: 0, term, index_low: incarnation, len: 0, kind: Kind::Vote, flags };
-        let start = self.store_unindexed(header, &[])?;
+        self.append_vote_with(term, flags, incarnation, &[])
+    }
+
+    /// Does the same as [`append_vote`](Self::append_vote), for a record with a payload.
+    ///
+    /// # Errors
+    /// [`AppendError::Full`].
+    pub fn append_vote_with(
+        &mut self,
+        term: u32,
+        flags: u8,
+        incarnation: u32,
+        payload: &[u8],
+    ) -> Result<Position, AppendError> {
+        let len = u16::try_from(payload.len()).map_err(|_| AppendError::Full)?;
+        let header = Header { checksum: 0, term, index_low: incarnation, len, kind: Kind::Vote, flags };
+        let start = self.store_unindexed(header, payload)?;
         self.begin_unbroken(self.last.wrapping_add(1));
         self.accept(start.advanced((header.size() / UNIT) as u32));
         Ok(start)

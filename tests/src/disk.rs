@@ -16,6 +16,8 @@ use crate::{BOOTSTRAP_ID, CLUSTER};
 #[derive(Clone, Default, Debug)]
 pub struct Disk {
     pub log: Log,
+    /// The promise in the newest vote record that had one. Like the vote, it survives a purge.
+    pub promise: quoring_core::Duration,
     /// The total and the free bytes that the disk reports. `None` means that it never fills.
     pub space: Option<(u64, u64)>,
     /// The newest snapshot.
@@ -75,6 +77,9 @@ impl Disk {
             assert!(term > hard.term || term == hard.term && is_kept, "a record changes the vote of a term");
             assert!(new.incarnation >= hard.incarnation, "the incarnation decreases: {new:?} after {hard:?}");
             self.hard.apply(&new);
+            if let Some(promise) = record.payload.first_chunk() {
+                self.promise.0 = u32::from_le_bytes(*promise).into();
+            }
         } else {
             self.hard.enter(term);
         }

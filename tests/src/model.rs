@@ -235,10 +235,10 @@ impl Model {
 
     /// Handles a deadline. It may also be a retry: of a candidate's request for votes, or of a
     /// follower's request to its leader. The core says so by its status, and by whether it `asks`
-    /// for pre-votes.
-    pub(crate) fn time_out(&mut self, now: Instant, core: &Status, asks: bool) {
+    /// for pre-votes. `transfers` tells whether it is still handing over.
+    pub(crate) fn time_out(&mut self, now: Instant, core: &Status, asks: bool, transfers: bool) {
         match self.role {
-            Role::Leader => self.leader_tick(now),
+            Role::Leader => self.leader_tick(now, transfers),
             Role::Follower if core.leader.is_some() => {}
             role if role == Role::Follower || asks || core.role == Role::Follower => self.election_timeout(now),
             _ => {}
@@ -258,7 +258,7 @@ impl Model {
 
     /// Steps down if no quorum has responded for an election timeout, or if the disk has stalled
     /// while a peer's has not. Ends a transfer that has timed out.
-    fn leader_tick(&mut self, now: Instant) {
+    fn leader_tick(&mut self, now: Instant, transfers: bool) {
         if self.durable.len() != self.flush_seen.0 || self.written.is_empty() {
             self.flush_seen = (self.durable.len(), now);
         }
@@ -268,8 +268,10 @@ impl Model {
         if now - self.flush_seen.1 > self.timeout && is_slower || !self.is_quorum(heard) {
             return self.become_follower(now, None);
         }
+        // A transfer may first wait for the end of a lease.
+        let delay = if self.has_leases && transfers { self.timeout } else { Duration::ZERO };
+        let has_failed = self.successor.take_if(|(_, deadline)| now >= *deadline + delay).is_some();
         // Without a new term, this server would get no lease any more.
-        let has_failed = self.successor.take_if(|(_, deadline)| now >= *deadline).is_some();
         if has_failed && self.has_leases && self.vote_is_durable() {
             self.become_follower(now, None);
             self.become_candidate(true);

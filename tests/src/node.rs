@@ -102,6 +102,7 @@ impl<'m> Node<'m> {
         let Handles { writer, flusher, applier, reader } = memory.ring.handles(origin, checksum);
         let raft = Raft::new(&mut memory.raft, config, settings.frame, recovered, writer, &mut memory.peers, now);
         let raft = raft.expect("a valid configuration");
+        raft.restore_promise(now, self.disk.promise);
         raft.handle_capacity(&self.disk.capacity());
         self.running = Some(Running {
             observed: (raft.status(), raft.poll_timeout()),

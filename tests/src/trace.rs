@@ -214,7 +214,8 @@ impl TracePlayer {
             Verb::TimeOut => {
                 cluster.time_out(id);
                 let asks = cluster.events.iter().any(|event| matches!(event, Event::PreVoteStarted { .. }));
-                model.for_each(|model| model.time_out(cluster.clock(id), &cluster[id].status(), asks));
+                let transfers = cluster[id].raft().transfer_target().is_some();
+                model.for_each(|model| model.time_out(cluster.clock(id), &cluster[id].status(), asks, transfers));
             }
             Verb::Propose | Verb::ProposeAtLeader => {
                 let command = vec![number as u8 % 64; size % 64];

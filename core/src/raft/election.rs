@@ -72,6 +72,7 @@ impl Raft<'_> {
         self.set_leader(None);
         self.state.hard.enter_term(term);
         self.vote_for(self.config.id);
+        self.promise_as_candidate(now);
         self.set_role(Role::Candidate);
         self.cancel(Pending::VOTE_RESPONSE);
         self.report(Event::ElectionStarted { term });

@@ -13,6 +13,10 @@
 //! commands that the leader has not appended yet. To retry, the follower sends them again. The
 //! leader appends an item only after all items before it, so a prefix of the forwarded commands is
 //! committed. Each forwarder has its own client id, which identifies late frames of earlier ones.
+//!
+//! The leader opens a forwarder only with a higher id than the last one of that node. Otherwise
+//! late frames could open one again, and its commands would be appended twice. A node that has lost
+//! its log does not know its earlier ids, so it goes on above the one in the leader's response.
 
 use quoring_ring::{Expected, Kind, record_size};
 
@@ -45,7 +49,7 @@ impl<'a> Raft<'a> {
     }
 
     /// Opens a new forwarder to the leader of this term. [`forwarder`](Self::forwarder) tells when
-    /// it is open.
+    /// it is open. After a loss of the log, its client id may change until then.
     ///
     /// # Errors
     /// [`Refused::NoLeader`] if no other node is known to lead; [`Refused::Unsupported`] if the
@@ -237,7 +241,8 @@ impl<'a> Raft<'a> {
         // Commands that do not fit one frame are sent in several.
         let (bytes, count) = whole_batches(self.forward_buffer.get(items).expected().unwrap_or_default(), limit, share);
         let items = self.forward_buffer.get(send_offset..send_offset + bytes).expected().unwrap_or_default();
-        let forward = Forward { client, first: send_number, capabilities: self.config.capabilities, items };
+        let capabilities = self.config.capabilities.of_forwarder();
+        let forward = Forward { client, first: send_number, capabilities, items };
         let len =
             self.state.envelope.encode(to, self.state.hard.term, &crate::wire::Message::Forward(forward), frame)?;
         let forwarder = &mut self.state.forwarder;
@@ -251,14 +256,30 @@ impl<'a> Raft<'a> {
         Some(len)
     }
 
+    /// Goes on with higher client ids than `known`, which an earlier board with this id has used.
+    fn pass_client_id(&mut self, leader: NodeId, known: ClientId) {
+        // That board may have used some more incarnations.
+        let gap = known.incarnation().saturating_sub(self.state.hard.incarnation);
+        self.state.hard.advance_incarnation(gap.saturating_add(self.state.random.draw() as u32 >> 16));
+        self.start_incarnation();
+        if self.state.forwarder.state == ForwarderState::Opening {
+            self.state.forwarder.client = self.new_client_id();
+            self.schedule(leader, Pending::FORWARD);
+        } else {
+            // A late frame of that board has opened its forwarder in place of this one.
+            self.close_forwarder(CloseReason::NoResponse);
+        }
+    }
+
     pub(super) fn handle_forward_response(&mut self, now: Instant, from: NodeId, response: &ForwardResponse) {
         let forwarder = &mut self.state.forwarder;
         let is_open = matches!(forwarder.state, ForwarderState::Opening | ForwarderState::Open);
         let accepted = response.next.wrapping_sub(forwarder.first);
-        let is_expected = self.state.role == Role::Follower
-            && self.state.leader == Some(from)
-            && is_open
-            && forwarder.client == response.client;
+        let follows = self.state.role == Role::Follower && self.state.leader == Some(from);
+        if follows && is_open && response.client.node() == Some(self.config.id) && response.client > forwarder.client {
+            return self.pass_client_id(from, response.client);
+        }
+        let is_expected = follows && is_open && forwarder.client == response.client;
         // More commands than were sent cannot be in the leader's log. Fewer than before mean an old
         // response.
         if !is_expected || accepted > forwarder.sent.wrapping_sub(forwarder.first) {

@@ -37,7 +37,7 @@ impl Raft<'_> {
     /// none before this is durable.
     pub(super) fn start_granting_leases(&mut self) {
         if self.config.lease_drift.is_some() && !self.state.hard.grants_leases {
-            self.state.hard.grant_leases();
+            self.state.hard.grant_leases(self.asked_promise());
             if self.state.hard.is_voter {
                 self.write_hard_state();
             }
@@ -75,8 +75,11 @@ impl Raft<'_> {
     /// Appends the vote record, if there is space. Returns the progress of the write.
     fn append_hard_state(&mut self) -> WriteState {
         let hard = &self.state.hard;
-        match self.ring.append_vote(hard.term.0, hard.flags(), hard.incarnation) {
+        let promise = hard.promise().to_le_bytes();
+        let payload: &[u8] = if hard.has_new_promise() { &promise } else { &[] };
+        match self.ring.append_vote_with(hard.term.0, hard.flags(), hard.incarnation, payload) {
             Ok(_) => {
+                self.state.hard.accept_promise();
                 self.state.changes.add(Changes::ACCEPTED);
                 WriteState::Accepted(self.ring.accepted())
             }

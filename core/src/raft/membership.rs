@@ -113,6 +113,8 @@ impl Raft<'_> {
 
     pub(super) fn begin_change(&mut self, now: Instant, target: Members) {
         self.state.change.aim_at(Some(target));
+        // The caller of a change that this one replaces must learn of it, even if no entry follows.
+        self.notify_clients();
         self.tick_members(now);
     }
 

@@ -22,12 +22,12 @@
 //! With leases, a node that confirms a leader grants no votes for one election timeout, even after
 //! a restart. The leader counts the same time from the start of the round, minus the clock drift
 //! and one heartbeat interval for the clock's resolution. During this time it serves reads without
-//! a round. A leader that transfers its leadership gives up its lease.
+//! a round. A leader that transfers its leadership gives up its lease. `promise.rs` has the rules
+//! for nodes with different timeouts.
 
 use quoring_ring::Expected;
 
 use super::Raft;
-use crate::config::Config;
 use crate::division::divide;
 use crate::error::Refused;
 use crate::event::{Role, count};
@@ -105,7 +105,6 @@ impl Raft<'_> {
         if self.state.role == Role::Leader {
             self.state.read_rounds.start_index = self.committed();
             self.state.read_rounds.confirmed = NodeSet::EMPTY.with(self.config.id);
-            self.state.read_rounds.lease_voters = self.state.read_rounds.confirmed;
             self.schedule_confirmations();
             self.check_confirmations(now);
         } else if let Some(leader) = self.state.leader {
@@ -164,7 +163,7 @@ impl Raft<'_> {
     pub(super) fn end_lease(&mut self) {
         // A timer of this node may drive an output until then. So it elects no other node, except
         // for the successor in a transfer, which waits.
-        self.state.vote_lockout = self.state.vote_lockout.max(self.state.read_rounds.lease_end);
+        self.lock_votes(self.state.read_rounds.lease_end);
         self.state.read_rounds.lease_end = Instant(0);
         self.ring.set_lease(0);
     }
@@ -222,17 +221,15 @@ impl Raft<'_> {
         if response.round != self.state.read_rounds.wire_number {
             return count(&mut self.refusals.stale_response);
         }
-        if !self.state.read_rounds.in_progress {
-            // A quorum had confirmed the round before.
-            return;
+        // A lease is as long as this leader's election timeout. A shorter promise does not support
+        // it.
+        let voters = &mut self.state.read_rounds.lease_voters;
+        *voters = if Duration(response.promise.into()) >= timeout { voters.with(from) } else { voters.without(from) };
+        // A quorum may have confirmed the round before.
+        if self.state.read_rounds.in_progress {
+            self.state.read_rounds.confirmed.insert(from);
+            self.check_confirmations(now);
         }
-        self.state.read_rounds.confirmed.insert(from);
-        // A lease is as long as this leader's election timeout. A voter with a shorter one does not
-        // support it.
-        if Duration(response.promise.into()) >= timeout {
-            self.state.read_rounds.lease_voters.insert(from);
-        }
-        self.check_confirmations(now);
     }
 
     fn check_confirmations(&mut self, now: Instant) {
@@ -241,7 +238,8 @@ impl Raft<'_> {
         }
         // The successor may win an election although voters granted a lease.
         let has_allowed_election = self.state.leading.has_allowed_election() && !self.has_fault(Planted::KeepLease);
-        let lease_voters = self.with_witness_vote(self.state.read_rounds.lease_voters);
+        let rounds = &self.state.read_rounds;
+        let lease_voters = self.with_witness_vote(rounds.lease_voters.intersection(rounds.confirmed));
         let is_lease_granted = self.members().is_quorum(lease_voters) && !has_allowed_election;
         if let Some(lease) = self.lease().filter(|_| is_lease_granted) {
             self.extend_lease(now, self.state.read_rounds.started_at + lease);
@@ -317,8 +315,8 @@ impl Raft<'_> {
         let must_report = self.must_report(capabilities);
         #[cfg(feature = "versions")]
         let must_report = must_report || self.must_report_again(to);
-        let capabilities = self.config.capabilities;
-        let confirm = ConfirmLeadership { round: self.state.read_rounds.wire_number, capabilities, promise: 0 };
+        let (capabilities, promise) = (self.config.capabilities, self.asked_promise());
+        let confirm = ConfirmLeadership { round: self.state.read_rounds.wire_number, capabilities, promise };
         (self.state.read_rounds.in_progress || must_report).then_some(confirm)
     }
 }
@@ -327,17 +325,15 @@ impl Raft<'_> {
 impl Raft<'_> {
     /// Handles the leader's request to confirm that it still leads.
     pub(super) fn handle_confirm(&mut self, now: Instant, from: NodeId, confirm: &ConfirmLeadership) {
-        // A recovering node confirms no leader: it may have forgotten that it voted for a later
-        // one.
-        if !self.recognize_leader(now, from)
-            || !self.state.hard.is_voter && !self.has_fault(Planted::ConfirmWhileRecovering)
-        {
+        if !self.recognize_leader(now, from) {
             return;
         }
-        if self.config.lease_drift.is_some() {
-            self.state.vote_lockout = self.state.vote_lockout.max(now + self.config.election_timeout);
+        self.give_promise(now, confirm.promise);
+        // A recovering node confirms no leader: it may have forgotten that it voted for a later
+        // one.
+        if self.state.hard.is_voter || self.has_fault(Planted::ConfirmWhileRecovering) {
+            self.schedule_confirm_response(from, confirm);
         }
-        self.schedule_confirm_response(from, confirm);
     }
 
     /// Returns the ReadIndex request of the round in progress.
@@ -366,9 +362,9 @@ impl Raft<'_> {
 
     /// Returns the response to the leader's request for confirmation.
     pub(super) fn confirm_response(&self) -> ConfirmLeadership {
-        let Config { capabilities, lease_drift, election_timeout, .. } = self.config;
-        let promise = lease_drift.map_or(0, |_| u32::try_from(election_timeout.0).unwrap_or(u32::MAX));
-        ConfirmLeadership { round: self.state.following.confirm_round(), capabilities, promise }
+        let (capabilities, promise) =
+            (self.config.capabilities, self.config.lease_drift.map(|_| self.state.hard.promise()));
+        ConfirmLeadership { round: self.state.following.confirm_round(), capabilities, promise: promise.unwrap_or(0) }
     }
 
     /// Returns whether a leader may rely on this node not to elect another one.

@@ -23,12 +23,18 @@ impl Raft<'_> {
         }
         let has_unique_id = self.has_unique_id(now, from);
         let Some(peer) = self.peer(from).expected() else { return };
-        peer.record_capabilities(now, forward.capabilities);
+        let (capabilities, raises_ids) = forward.capabilities.split_forwarder();
+        peer.record_capabilities(now, capabilities);
         let mut receiver = peer.receiver;
         if forward.client != receiver.client {
-            // The forwarders of a node have increasing client ids. Only a node that lost its log
-            // may start again with lower ones.
-            let is_earlier = forward.client < receiver.client && !(receiver.has_lost_log && has_unique_id);
+            // The forwarders of a node have increasing client ids, so late frames open none again.
+            // Only a node of version 0.1.0 or 0.1.1 that lost its log may go on with lower ones.
+            let may_go_back = !raises_ids && receiver.has_lost_log && has_unique_id;
+            let is_earlier = forward.client < receiver.client && !may_go_back;
+            if is_earlier && forward.client.incarnation() != receiver.client.incarnation() {
+                // If the node has lost its log, it learns from the response where to go on.
+                self.schedule(from, Pending::FORWARD_RESPONSE);
+            }
             if is_earlier || forward.first != 0 || !forward.items.is_empty() {
                 return count(&mut self.refusals.stale_response);
             }

@@ -33,11 +33,13 @@ impl Raft<'_> {
         let best =
             self.peers.iter().filter(is_available).max_by_key(|peer| (peer.matched, core::cmp::Reverse(peer.node)));
         let target = best.ok_or(TransferError::NoSuccessor)?.node;
-        self.state.leading.begin_transfer(target, now + timeout);
         if !self.has_fault(Planted::KeepLease) {
             self.end_lease();
         }
-        self.ask_successor();
+        self.state.leading.begin_transfer(target, self.handover_time(target).max(now) + timeout);
+        self.ask_successor(now);
+        // A transfer to another node has ended.
+        self.notify_clients();
         Ok(target)
     }
 
@@ -49,7 +51,7 @@ impl Raft<'_> {
     /// Repeats the request to the successor until the transfer times out.
     pub(super) fn tick_transfer(&mut self, now: Instant) {
         if !self.state.leading.is_transfer_overdue(now) {
-            return self.ask_successor();
+            return self.ask_successor(now);
         }
         self.abort_transfer(now + self.config.election_timeout);
         if self.lease().is_some() && self.can_campaign() {
@@ -67,10 +69,11 @@ impl Raft<'_> {
     }
 
     /// Tells the successor, if there is one, to start an election once it has the whole log.
-    pub(super) fn ask_successor(&mut self) {
+    pub(super) fn ask_successor(&mut self, now: Instant) {
         let last = self.last();
         if let Some(successor) = self.state.leading.successor()
             && self.peer(successor).is_some_and(|peer| peer.matched == last)
+            && now >= self.handover_time(successor)
         {
             self.schedule(successor, Pending::TIMEOUT_NOW);
         }

@@ -53,7 +53,9 @@ impl Raft<'_> {
 
     fn recovery_wait(&self) -> Wait {
         let (unanswered, others) = (self.unanswered(), self.state.recovering.others);
-        if !self.knows_entry() && !self.has_heard_log() {
+        if let Some(unlisted) = self.state.recovering.unlisted.filter(|_| !self.state.recovering.has_found_log) {
+            Wait::Configuration { unlisted }
+        } else if !self.knows_entry() && !self.has_heard_log() {
             Wait::NewCluster { unanswered }
         } else if !unanswered.is_empty() {
             Wait::Responses { unanswered }

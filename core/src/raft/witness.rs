@@ -39,12 +39,11 @@ impl Raft<'_> {
         self.state.role == Role::Leader && (has_voted || self.has_fault(Planted::CountWitnessWithoutVote))
     }
 
-    /// Returns whether the witness elected this node, and may have confirmed the lease of an
-    /// earlier leader with its vote for that one. With two other voters, it cannot: one of them
-    /// would have confirmed that leader, too.
+    /// Returns whether the witness elected this node. It may have confirmed the lease of an earlier
+    /// leader with its vote for that one.
     pub(super) fn is_elected_by_witness(&self) -> bool {
         let has_voted = self.config.witness().is_some_and(|witness| self.state.votes.contains(witness));
-        has_voted && self.members().electorate().len() > 3 && !self.has_fault(Planted::ForgetWitnessLease)
+        has_voted && !self.has_fault(Planted::ForgetWitnessLease)
     }
 
     /// Returns these nodes with the witness if it counts for this leader, otherwise without it.

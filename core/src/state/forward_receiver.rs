@@ -9,7 +9,7 @@ use crate::wire::ForwardOutcome;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct ForwardReceiver {
     pub(crate) client: ClientId,
-    /// Whether the follower has lost its log since it opened the forwarder.
+    /// Whether the follower may have lost its log since it opened the forwarder.
     pub(crate) has_lost_log: bool,
     /// Items below this number are in the log.
     pub(crate) next: u32,

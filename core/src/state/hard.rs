@@ -13,6 +13,10 @@ pub(crate) struct Hard {
     vote_write: WriteState,
     /// The progress of writing the incarnation.
     incarnation_write: WriteState,
+    /// The length of the node's promise in microseconds; 0 if it is unknown.
+    promise: u32,
+    /// Whether the next vote record must contain that length.
+    has_new_promise: bool,
 }
 
 /// The progress of writing a vote record.
@@ -30,7 +34,8 @@ pub(crate) enum WriteState {
 impl Hard {
     /// Returns the state that a durable record has.
     pub(crate) const fn new(record: HardState) -> Self {
-        Self { record, vote_write: WriteState::Durable, incarnation_write: WriteState::Durable }
+        let write = WriteState::Durable;
+        Self { record, vote_write: write, incarnation_write: write, promise: 0, has_new_promise: false }
     }
 
     /// Enters a later term, without a vote. It is not written yet.
@@ -53,8 +58,26 @@ impl Hard {
         self.record.is_voter = is_voter;
     }
 
-    pub(crate) const fn grant_leases(&mut self) {
-        self.record.grants_leases = true;
+    /// Grants leases for the first time, with a promise of this length.
+    pub(crate) const fn grant_leases(&mut self, promise: u32) {
+        (self.record.grants_leases, self.promise, self.has_new_promise) = (true, promise, true);
+    }
+
+    /// Sets the promise that a durable record has.
+    pub(crate) const fn restore_promise(&mut self, promise: u32) {
+        self.promise = promise;
+    }
+
+    /// Sets the promise. If it is another one, it is not written yet.
+    pub(crate) const fn set_promise(&mut self, promise: u32) {
+        if promise != self.promise {
+            (self.promise, self.has_new_promise, self.vote_write) = (promise, true, WriteState::Pending);
+        }
+    }
+
+    /// Records that the ring has the promise.
+    pub(crate) const fn accept_promise(&mut self) {
+        self.has_new_promise = false;
     }
 
     pub(crate) const fn advance_incarnation(&mut self, by: u32) {
@@ -77,11 +100,19 @@ impl Hard {
             WriteState::Accepted(end) => WriteState::Accepted(Position::new(end.since(flushed))),
             WriteState::Pending | WriteState::Durable => write,
         });
-        Self { record: self.record, vote_write, incarnation_write }
+        Self { vote_write, incarnation_write, ..*self }
     }
 
     pub(crate) const fn record(&self) -> &HardState {
         &self.record
+    }
+
+    pub(crate) const fn promise(&self) -> u32 {
+        self.promise
+    }
+
+    pub(crate) const fn has_new_promise(&self) -> bool {
+        self.has_new_promise
     }
 
     pub(crate) const fn vote_write(&self) -> WriteState {

@@ -34,7 +34,7 @@ pub(crate) struct ReadRounds {
     /// The commit index when the current round started.
     pub(crate) start_index: LogIndex,
     pub(crate) confirmed: NodeSet,
-    /// The nodes that confirmed the round and granted a lease.
+    /// The nodes whose last confirmation in this term promised enough for a lease.
     pub(crate) lease_voters: NodeSet,
     /// No other leader can be elected before this time.
     pub(crate) lease_end: Instant,

@@ -14,6 +14,8 @@ pub(crate) struct Recovering {
     pub(crate) is_second: bool,
     /// Whether the node that `log_heard_at` is about has the same bootstrap id as this one.
     pub(crate) has_found_log: bool,
+    /// A node that the configuration does not list, and that takes this one for a member.
+    pub(crate) unlisted: Option<NodeId>,
     /// When a node of this cluster last said that it has a log; 0 if none has for a long time.
     pub(crate) log_heard_at: Instant,
     /// The nodes that have responded.
@@ -57,9 +59,14 @@ impl Recovering {
         (self.log_heard_at, self.has_found_log) = (now, is_own);
     }
 
+    /// Records that a node which the configuration does not list seems to have a log.
+    pub(crate) const fn hear_unlisted(&mut self, now: Instant, node: NodeId) {
+        (self.log_heard_at, self.unlisted) = (now, Some(node));
+    }
+
     /// Forgets when a log was heard.
     pub(crate) const fn forget_log(&mut self) {
-        self.log_heard_at = Instant(0);
+        (self.log_heard_at, self.unlisted) = (Instant(0), None);
     }
 
     /// Records the last vote of the witness; `None` if it is blank.

@@ -10,6 +10,7 @@ mod inspect;
 mod io;
 mod merge;
 mod pages;
+mod promise;
 mod read_entry;
 mod read_positions;
 mod recover;
@@ -98,6 +99,8 @@ pub struct PagedLog<
     salt: u32,
     last: EntryId,
     hard_state: HardState,
+    /// The payload of the newest vote record that has one; zeros for none.
+    promise: [u8; 4],
     /// The sequence number of the page whose header the vote came from, during recovery.
     vote_sequence: u32,
     read_positions: ReadPositions,
@@ -215,7 +218,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Resets everything that recovery reads from the medium.
     const fn reset_state(&mut self) {
         (self.sequence, self.vote_sequence, self.has_new_page) = (0, 0, false);
-        (self.last, self.hard_state) = (EntryId::ZERO, HardState::BLANK);
+        (self.last, self.hard_state, self.promise) = (EntryId::ZERO, HardState::BLANK, [0; 4]);
         self.read_positions.forget();
     }
 

@@ -92,17 +92,18 @@ impl<'a, P: Platform> Stream<'a, P> {
         let open = || {
             shared.step(|state| {
                 let outcome = match route {
-                    Route::Forwarded => state.check_forwarder(client),
-                    Route::Direct(term) => state.check_leadership(now, term),
+                    Route::Forwarded => state.check_forwarder(),
+                    Route::Direct(term) => state.check_leadership(now, term).map(|result| result.map(|()| client)),
                 };
                 // In the same step, so that a later change of leader closes the stream.
-                if outcome == Some(Ok(())) {
+                if let Some(Ok(client)) = outcome {
                     state.stream.open = Some((number, Some((route, client))));
                 }
                 outcome
             })
         };
-        shared.wakers.stream.until(open).await
+        self.client = shared.wakers.stream.until(open).await?;
+        Ok(())
     }
 
     /// Returns the size in bytes of the largest command. It is the same on all nodes.

@@ -101,6 +101,7 @@ fn check_start(start: &Start) -> Result<u64> {
 pub(crate) enum RecordedItem<'i> {
     Input(Input<'i>),
     Digest(StateDigest),
+    Promise(quoring_core::Duration),
 }
 
 impl<'i> RecordedItem<'i> {
@@ -115,6 +116,9 @@ impl<'i> RecordedItem<'i> {
             (&DIGEST, bytes) => {
                 let ((index, value), rest) = postcard::take_from_bytes(bytes).ok()?;
                 Some((0, Self::Digest(StateDigest { index, value }), rest))
+            }
+            (&quoring_core::recording::PROMISE, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(promise, rest)| (0, Self::Promise(promise), rest))
             }
             _ => None,
         }
@@ -196,12 +200,16 @@ impl Board {
             match item {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
+                RecordedItem::Promise(promise) => core.raft.restore_promise(*now, promise),
             }
             let events = std::iter::from_fn(|| core.raft.poll_event());
             self.events.extend(events.map(|event| (now.0, note("event", event.to_string()))));
             // These inputs only prepare the next one.
             use Input::{Progress, Rejected, Request};
-            if !matches!(item, RecordedItem::Input(Progress { .. } | Request { .. } | Rejected(..))) {
+            if !matches!(
+                item,
+                RecordedItem::Input(Progress { .. } | Request { .. } | Rejected(..)) | RecordedItem::Promise(_)
+            ) {
                 repeated = Summary::of(core.raft);
             }
         }

@@ -25,7 +25,7 @@ const MAX_SILENCE: Micros = HEARTBEAT.0 * 5 / 2;
 #[derive(Clone, Copy)]
 pub(crate) struct IdConflict {
     pub(crate) node: usize,
-    /// The time at which the second board started, or at which the cluster last had no leader.
+    /// The time at which a board last took another instance number, or the cluster had no leader.
     since: Micros,
     last_frame: Micros,
     longest_silence: Micros,
@@ -37,7 +37,10 @@ impl IdConflict {
     /// Records that the board in this slot sends a frame.
     pub(crate) fn on_send(mut self, now: Micros, slot: usize, frame: &[u8]) -> Self {
         let is_first = slot == self.node;
-        self.instances[usize::from(!is_first)] = frame[5];
+        // The other nodes count from 0 again when they hear a new number.
+        if std::mem::replace(&mut self.instances[usize::from(!is_first)], frame[5]) != frame[5] {
+            self.since = now;
+        }
         if is_first {
             self.longest_silence = self.longest_silence.max(now - self.last_frame);
             self.last_frame = now;
@@ -49,7 +52,11 @@ impl IdConflict {
 impl Simulation {
     /// Starts a second board with the id of `node`, when that node follows a leader or is one.
     pub(super) fn add_second_board(&mut self, node: usize, tries: u32) {
-        if self.is_in_majority(node) && self.can_notice_second_board(node) {
+        // If the other boards are blank, too, they may have heard nothing of the first one. No rule
+        // can then keep them from beginning a new cluster.
+        let has_log = |other: usize| other != node && self.world.checkers.borrow().logs[other].end() > 0;
+        let is_known = self.options.nodes == 1 || (0..self.options.nodes).any(has_log);
+        if is_known && self.is_in_majority(node) && self.can_notice_second_board(node) {
             self.world.trace_fault(node, Injection::AddDuplicateId { tries });
             self.clear_faults();
             self.start_second_board(node);

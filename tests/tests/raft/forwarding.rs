@@ -202,26 +202,37 @@ fn late_frames_of_an_earlier_forwarder_are_ignored() {
 #[test]
 fn a_late_recovery_request_lets_no_command_be_appended_twice() {
     let mut cluster = Cluster::with_leader(THREE);
-    cluster.play("replace 1; run 5000; open-forwarder 1; settle; forward 1 a b; settle");
-    let sent = cluster.sent.clone();
-    let request = sent.iter().find(|frame| frame.is("recover 1>0")).expect("the node has recovered");
+    cluster.play("replace 1; run 5000; open-forwarder 1; settle");
+    cluster.call(1, |raft, _| raft.close_forwarder(CloseReason::ByClient));
+    cluster.play("open-forwarder 1; settle; forward 1 a b; settle");
+    let request = cluster.sent.iter().find(|frame| frame.is("recover 1>0")).expect("the node has recovered").clone();
     cluster.receive(0, &request.bytes);
-    for frame in sent.iter().filter(|frame| frame.is("forward")) {
-        cluster.receive(0, &frame.bytes);
-        cluster.settle();
-    }
+    cluster.run(500);
+    repeat_forwarded(&mut cluster);
     assert_eq!(forwarded(&cluster, 0), 2);
 }
 
-/// A new board continues at a random incarnation, so its client ids can be below the old ones.
+/// Lets all frames with forwarded commands arrive once more, and those that open a forwarder.
+fn repeat_forwarded(cluster: &mut Cluster) {
+    for frame in cluster.sent.clone().iter().filter(|frame| frame.is("forward")) {
+        cluster.receive(0, &frame.bytes);
+        cluster.settle();
+    }
+}
+
+/// A new board continues at a random incarnation, so its client ids can be below the old ones. The
+/// frames of all boards arrive again.
 #[test]
-fn a_replaced_board_forwards_commands_although_its_client_ids_are_lower() {
+fn a_replaced_board_forwards_commands_once_although_its_client_ids_are_lower() {
     let mut cluster = forwarding(THREE);
     let has_lower_id = (1..=20).any(|board| {
         let old = forwarder(&cluster).client;
-        cluster.play("replace 1; run 5000; open-forwarder 1; settle; forward 1 x; settle");
+        cluster.play("replace 1; run 5000; open-forwarder 1");
+        let is_lower = forwarder(&cluster).client < old;
+        cluster.play("settle; forward 1 x; settle");
+        repeat_forwarded(&mut cluster);
         assert_eq!(forwarded(&cluster, 0), board);
-        forwarder(&cluster).client < old
+        is_lower && board > 1
     });
     assert!(has_lower_id, "the situation has not occurred");
 }

@@ -293,3 +293,17 @@ fn a_recovering_node_that_stops_acknowledging_entries_is_still_told_to_commit_th
     cluster.run(200);
     assert_eq!(cluster[1].status().committed.0, 3);
 }
+
+/// The blank node 1 hears of the log of node 0, and then nothing for a long time. A second board
+/// with id 0 is blank, too.
+#[test]
+fn no_new_cluster_is_founded_with_a_second_board_however_long_the_first_one_is_silent() {
+    let mut cluster = Cluster::with_leader(Settings::of(2, 0));
+    cluster.play("propose 0 x; run 1000; replace 1; run 3000 losing append; cut 0; run 30000");
+    let log = cluster.replace(0, Disk::default());
+    cluster.play("heal; run 30000");
+    assert!(matches!(cluster[1].raft().waits_for(cluster.now), Some(quoring_core::Wait::LostLogs { .. })), "{cluster}");
+    cluster.replace(0, log);
+    cluster.run(10_000);
+    assert!(cluster.applied().0 >= 2);
+}

@@ -23,6 +23,7 @@ mod scenarios;
 mod sealed_links;
 mod sealed_rig;
 mod snapshots;
+mod timeout_change;
 mod traffic;
 mod transfers;
 mod wire;

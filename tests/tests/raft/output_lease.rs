@@ -86,7 +86,7 @@ fn an_overlap_of_one_tick_is_found() {
 
 /// A leader is cut off, and its timer drives an output until `end`. The others are told so again
 /// and again, but must not get the lease before.
-fn assert_next_lease_after(end: Instant, cluster: &mut Cluster, others: &[Id]) {
+pub(crate) fn assert_next_lease_after(end: Instant, cluster: &mut Cluster, others: &[Id]) {
     while others.iter().all(|&id| cluster[id].lease_end() <= cluster.now) {
         assert!(cluster.now < end + ms(5000), "no other node gets the lease");
         others.iter().for_each(|id| cluster.play(&format!("suspect {id}")));
@@ -125,7 +125,7 @@ fn a_leader_that_the_witness_elected_waits_for_the_end_of_an_earlier_lease() {
         let end = cluster[first].lease_end();
         assert!(end > cluster.now + ms(500), "the leader has a lease");
         while cluster.leader() != Some(successor) {
-            assert!(cluster.now < end, "the leader hands over late");
+            assert!(cluster.now < end + ms(200), "the leader hands over late");
             cluster.command(&format!("transfer {first} to {successor}"));
             cluster.run(10);
         }
@@ -135,8 +135,7 @@ fn a_leader_that_the_witness_elected_waits_for_the_end_of_an_earlier_lease() {
 }
 
 /// Node 0 leads with the vote of the witness, and hands over when node 1 is back. That one hands
-/// back at once, and is told that node 0 has failed. With two voters beside the witness, a new
-/// leader does not wait for earlier leases, so node 1 must not become one before they have ended.
+/// back as soon as it may, and is told that node 0 has failed.
 #[test]
 fn a_successor_is_not_elected_again_before_the_lease_of_its_predecessor_has_ended() {
     let mut cluster = Cluster::started(Settings { witness: Some(2), lease_drift: Some(0), ..THREE });
@@ -149,10 +148,25 @@ fn a_successor_is_not_elected_again_before_the_lease_of_its_predecessor_has_ende
         end = end.max(cluster[first].lease_end());
         cluster.run(1);
     }
-    cluster.play(&format!("run 1; transfer {second} to {first}; run 1; cut {first}"));
+    cluster.play(&format!("run 110; transfer {second} to {first}; run 1; cut {first}"));
     assert_eq!(cluster[second].status().leader, Some(node(first)));
     assert!(end > cluster.now + ms(500), "the first lease lasts");
     assert_next_lease_after(end, &mut cluster, &[second]);
+}
+
+/// The proof of the lease relies on this, however many voters there are.
+#[test]
+fn each_leader_that_the_witness_elected_waits_for_an_election_timeout() {
+    let mut cluster = Cluster::started(Settings { witness: Some(2), lease_drift: Some(0), ..THREE });
+    cluster.run(10_000);
+    let first = cluster.leader().expect("a leader");
+    cluster.play(&format!("transfer {first}; run 5000"));
+    let first = cluster.leader().expect("a leader");
+    cluster.play(&format!("crash {first}"));
+    while cluster.leader().is_none() {
+        cluster.run(1);
+    }
+    assert_next_lease_after(cluster.now + ms(999), &mut cluster, &[1 - first]);
 }
 
 /// Bug: the leader gave up its lease for the rest of its term, and nobody drove the output any

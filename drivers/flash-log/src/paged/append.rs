@@ -104,6 +104,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         for record in Records::new(piece).flatten() {
             if let Some(taken) = classify(&record, self.last.index) {
                 self.track(head, &record.header, taken);
+                if let (RecoveredRecord::Vote, Some(promise)) = (taken, record.payload.first_chunk()) {
+                    self.promise = *promise;
+                }
             }
         }
         self.recount_live()
@@ -136,6 +139,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let before = self.pages.newest().map(|head| self.pages.get(head));
         let rank = before.map_or(Some(0), |page| page.last_rank.checked_add(1)).ok_or(Error::Exhausted)?;
         let header = PageHeader { before: self.last, ..self.page_header(Origin::Opened, (rank, rank), before)? };
+        self.write_promise(number)?;
         self.io.write_header(number, &header)?;
         self.sequence = header.sequence;
         self.has_new_page = true;

@@ -67,6 +67,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             salt: 0,
             last: EntryId::ZERO,
             hard_state: HardState::BLANK,
+            promise: [0; 4],
             vote_sequence: 0,
             read_positions: ReadPositions::NONE,
         })

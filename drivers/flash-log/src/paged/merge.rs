@@ -72,6 +72,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let sums = self.sum_run((first, last), BatchChecksums::new(&format, batch_seed, body))?;
 
         let is_newest = Some(last) == self.pages.newest();
+        self.write_promise(number)?;
         self.io.write_header(number, &header)?;
         self.sequence = header.sequence;
         let head = BatchHeader { number: 0, length: (body / 16) as u16, prefix: sums.prefix() };

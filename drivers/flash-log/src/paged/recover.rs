@@ -190,6 +190,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.last = first;
         let (mut next, mut end) = (Some(oldest), None);
         while let Some(number) = next {
+            self.read_promise(number)?;
             end = Some(self.scan(number)?);
             next = self.pages.next(number);
             self.check_order(number, next)?;
@@ -248,7 +249,11 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         loop {
             let Some(found) = self.io.next_record(&mut cursor)? else { return Ok(()) };
             let taken = match found.header.kind {
-                Kind::Vote => RecoveredRecord::Vote,
+                Kind::Vote if found.header.len < 4 => RecoveredRecord::Vote,
+                Kind::Vote => {
+                    self.promise = self.io.array(found.at + HEADER as u32)?.copied().unwrap_or(self.promise);
+                    RecoveredRecord::Vote
+                }
                 Kind::Reset => {
                     let index = self.io.array(found.at + HEADER as u32)?;
                     let index = LogIndex(index.copied().map_or(0, u64::from_le_bytes));
@@ -270,6 +275,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             index => EntryId { term: Term::ZERO, index },
         };
         log.start(begin, &self.hard_state);
+        log.removed_promise(self.promise);
         let mut next = self.pages.oldest();
         while let Some(number) = next {
             let mut live = self.live_records(number, self.begin_trusted_scan(number))?;

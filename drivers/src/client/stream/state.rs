@@ -131,12 +131,11 @@ impl State<'_> {
         }
     }
 
-    /// Returns `Ok` if the forwarder is open; `None` until the leader has answered.
-    pub(super) fn check_forwarder(&self, client: ClientId) -> Option<Result<(), Refused>> {
+    /// Returns the client id of the forwarder if it is open; `None` until the leader has answered.
+    pub(super) fn check_forwarder(&self) -> Option<Result<ClientId, Refused>> {
         let forwarder = self.raft.forwarder();
         match forwarder.state {
-            _ if forwarder.client != client => Some(Err(Refused::NoLeader)),
-            ForwarderState::Open => Some(Ok(())),
+            ForwarderState::Open => Some(Ok(forwarder.client)),
             ForwarderState::Opening => None,
             ForwarderState::Closed(CloseReason::NoResponse) => Some(Err(Refused::NoResponse)),
             ForwarderState::Closed(CloseReason::Unsupported) => Some(Err(Refused::Unsupported)),
