@@ -200,7 +200,7 @@ impl Board {
             match item {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
-                RecordedItem::Promise(promise) => core.raft.restore_promise(*now, promise),
+                RecordedItem::Promise(promise) => core.raft.restore_promise(now, promise),
             }
             let events = std::iter::from_fn(|| core.raft.poll_event());
             self.events.extend(events.map(|event| (now.0, note("event", event.to_string()))));
