@@ -35,7 +35,8 @@
 //! | paper 5.4.2 | commit rule | `raft/leader.rs`, `advance_commit` |
 //! | thesis 6.2 | check quorum: a leader steps down | `raft/leader.rs`, `check_quorum` |
 //! | paper 6 | membership changes with joint consensus | `raft/membership.rs` |
-//! | paper 7 | snapshots, InstallSnapshot | `raft/snapshot.rs` |
+//! | paper 7 | snapshots, InstallSnapshot | `raft/snapshot.rs`, `raft/catch_up.rs` |
+//! | paper 8 | the no-op of a new leader, also with a full log | `raft/no_op.rs` |
 //! | thesis 3.10 | leadership transfer | `raft/transfer.rs` |
 //! | thesis 6.3 | client sessions: each command takes effect once | [`sessions`] |
 //! | thesis 6.4 | linearizable reads with a read index | `raft/read_index.rs` |

@@ -263,7 +263,7 @@ impl Recovery {
         let term = Term(record.header.term);
         let covered = state.snapshot.map_or(LogIndex::ZERO, |snapshot| snapshot.last.index);
         state.hard.enter(term);
-        state.terms.append(index, term);
+        state.terms.append_header(index, &record.header);
         state.terms.insert_lookup(index, Fingerprint { term, checksum: record.header.checksum });
         state.last = index;
         if !CAN_CHANGE || index > covered {

@@ -92,7 +92,13 @@ impl Oracle {
             let commits = before.is_some_and(|before| before.role == Role::Leader && before.committed < committed);
             // With two voters, it is enough that the leader has an entry of its term.
             let last = if status.members.electorate().len() <= 2 { durable } else { committed };
-            let is_own = self.term(log, last) == Some(status.term);
+            // A provisional no-op on a quorum commits only the entries before it.
+            let next = committed.next();
+            let lacks = |disk: &Disk| disk.hard_state().is_voter && !self.is_durable(disk, log, next);
+            let lacking = nodes.values().filter(|each| lacks(&each.disk));
+            let holding = status.members.electorate().difference(lacking.map(|each| crate::node(each.id)).collect());
+            let is_own = self.term(log, last) == Some(status.term)
+                || self.term(log, next) == Some(status.term) && status.members.is_quorum(holding);
             check(!commits || is_own, "an entry of an earlier term is committed by counting replicas (L5)");
             self.check_leader(id, status.term, log);
         }

@@ -18,7 +18,7 @@
 //!
 //! Until a configuration is committed, only nodes that vote in it receive it: see `last_for`.
 
-use quoring_ring::{AppendError, Kind, Records};
+use quoring_ring::{AppendError, Kind, Records, record_size};
 
 use super::Raft;
 use crate::capabilities::Capabilities;
@@ -202,6 +202,9 @@ impl Raft<'_> {
 
     /// Takes one step of a change. If there is no space in the log, the next tick tries again.
     fn append_members(&mut self, now: Instant, members: Members) {
+        if !self.fits_commands(record_size(Members::SIZE)) {
+            return;
+        }
         let Ok(entry) = self.append_configuration(members) else { return };
         // The lease was granted by the voters of the last configuration.
         self.end_lease();

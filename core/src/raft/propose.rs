@@ -240,7 +240,7 @@ impl Raft<'_> {
     }
 
     /// Appends an entry that may have to begin at the start of the ring.
-    fn append_alone(&mut self, kind: Kind, id: EntryId, payload: &[u8]) -> Result<(), AppendError> {
+    pub(super) fn append_alone(&mut self, kind: Kind, id: EntryId, payload: &[u8]) -> Result<(), AppendError> {
         self.ring.append(kind, id.term.0, id.index.0, payload)?;
         self.handle_appended(id);
         Ok(())
@@ -274,7 +274,8 @@ impl Raft<'_> {
         let units = |bytes: usize| u32::try_from(bytes / UNIT).unwrap_or(u32::MAX);
         let (capacity, accepted) = (self.ring.capacity(), self.ring.accepted());
         let unflushed = accepted.since(self.ring.flushed());
-        let to_flush = units(self.state.store.client_space().min(capacity / 2)).saturating_sub(unflushed);
+        let in_store = self.state.store.client_space().saturating_sub(self.withheld_space());
+        let to_flush = units(in_store.min(capacity / 2)).saturating_sub(unflushed);
         let (last, applied) = (self.ring.last(), self.ring.applied());
         let unapplied = match self.ring.position(applied.saturating_add(1)) {
             _ if applied >= last => 0,

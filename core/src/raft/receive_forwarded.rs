@@ -115,6 +115,7 @@ impl Raft<'_> {
     /// Handles progress of the application: it has applied more entries.
     pub fn handle_applied(&mut self) {
         self.request_snapshot();
+        self.confirm_no_op();
         self.resume_forwarders();
     }
 

@@ -61,9 +61,9 @@ impl Raft<'_> {
     /// earlier if the log is half full. Not while a snapshot is being sent or received, and not
     /// right after the application declined.
     ///
-    /// If the log is almost full, a snapshot is wanted at once, also while one is being sent. But
-    /// if the application lags behind, it applies more entries first: a snapshot frees only applied
-    /// ones.
+    /// If the log is almost full, a snapshot is wanted at once, unless a follower is catching up.
+    /// But if the application lags behind, it applies more entries first: a snapshot frees only
+    /// applied ones.
     pub fn wants_snapshot(&self) -> bool {
         let since = self.entries_since_snapshot();
         // Most calls end here, so the other checks are in a function of their own.
@@ -93,6 +93,9 @@ impl Raft<'_> {
             return false;
         }
         if self.state.snapshots.incoming.is_some_and(|(snapshot, _)| snapshot.last.index > self.committed()) {
+            return false;
+        }
+        if self.waits_for_follower() {
             return false;
         }
         let soon = every.div_ceil(4);
@@ -367,6 +370,11 @@ impl Raft<'_> {
     /// snapshot in the meantime.
     pub(super) fn handle_snapshot_response(&mut self, now: Instant, from: NodeId, response: &SnapshotResponse) {
         let (interval, newest) = (self.config.heartbeat_interval, self.state.snapshots.newest);
+        if let Some(peer) = self.peer(from).filter(|peer| peer.snapshot_index > response.last && response.received > 0)
+        {
+            // The next snapshot was saved before the response to the first chunk could arrive.
+            peer.record_progress();
+        }
         let Some(peer) = self.responding_peer(now, from, response.pipeline) else { return };
         let current =
             newest.filter(|newest| peer.mode == ReplicationMode::Snapshot && newest.last.index == response.last);
@@ -377,6 +385,7 @@ impl Raft<'_> {
             return peer.restart_snapshot(now, interval);
         }
         if peer.record_snapshot_offset(response.received, interval) {
+            peer.record_progress();
             self.state.changes.peers.insert(from);
         }
     }

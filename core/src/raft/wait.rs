@@ -19,7 +19,9 @@ impl Raft<'_> {
             _ if self.is_outside() => Some(Wait::Membership),
             _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
             _ if self.state.is_recovering => Some(Wait::Log),
-            _ if self.state.store.client_space() < self.state.store.largest => Some(Wait::Snapshot),
+            _ if self.state.store.client_space() < self.state.store.largest && !self.waits_for_follower() => {
+                Some(Wait::Snapshot)
+            }
             Role::Leader => self.leader_wait(now),
             _ if self.state.leader.is_some() => None,
             _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),

@@ -60,6 +60,11 @@ impl StoreSpace {
         Self { capacity: capacity.total, fill, control, commands, clients, largest }
     }
 
+    /// Returns whether the log can fill up.
+    pub(crate) const fn is_limited(&self) -> bool {
+        self.capacity < Capacity::UNLIMITED.total
+    }
+
     /// Returns the fill level.
     pub(crate) const fn fill(&self) -> Fill {
         self.fill

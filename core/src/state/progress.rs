@@ -27,6 +27,8 @@ pub struct Progress {
     pub(crate) pending: Pending,
     /// The number of times that the snapshot had to start again. It may be damaged.
     pub(crate) snapshot_failures: u8,
+    /// 1 plus the heartbeat ticks without progress while it catches up (`raft/catch_up.rs`), or 0.
+    pub(crate) catch_up_ticks: u8,
     /// How much shorter frames to this peer are than the maximum, in 256ths. The value 1 does not
     /// shorten them: it records that one frame was lost.
     pub(crate) frame_reduction: u8,
@@ -178,6 +180,7 @@ impl Progress {
         snapshot_index: LogIndex::ZERO,
         snapshot_offset: 0,
         snapshot_failures: 0,
+        catch_up_ticks: 0,
         frame_reduction: 0,
         instances: Instances::NONE,
         credit: 0,
@@ -266,7 +269,7 @@ impl Progress {
     pub(crate) fn restart_snapshot(&mut self, now: Instant, interval: Duration) {
         const LONGEST: u8 = 8;
         self.snapshot_failures = self.snapshot_failures.saturating_add(1).min(LONGEST);
-        self.snapshot_offset = 0;
+        (self.snapshot_offset, self.catch_up_ticks) = (0, 0);
         self.has_probe_in_flight = true;
         self.retry_at = now + interval.times(1 << self.snapshot_failures);
     }
@@ -283,8 +286,9 @@ impl Progress {
     }
 
     /// Records that the peer has acknowledged more entries.
-    pub(crate) const fn record_match(&mut self, matched: LogIndex) {
+    pub(crate) fn record_match(&mut self, matched: LogIndex) {
         (self.matched, self.commit_limit) = (matched, matched);
+        self.record_progress();
         self.lengthen_frames();
     }
 
@@ -374,7 +378,10 @@ impl Progress {
 
     /// Lets the peer commit entries up to `received`, although it has not acknowledged them.
     pub(crate) fn allow_commit(&mut self, received: LogIndex) {
-        self.commit_limit = self.commit_limit.max(received);
+        if received > self.commit_limit {
+            self.commit_limit = received;
+            self.record_progress();
+        }
     }
 
     /// Records that the peer has refused an append. The logs may match up to `matching`.

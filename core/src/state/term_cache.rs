@@ -2,12 +2,15 @@
 //! as one run.
 
 use heapless::Vec;
-use quoring_ring::Expected;
+use quoring_ring::{Expected, Header, Kind};
 
 use crate::types::{EntryId, Fingerprint, LogIndex, Term};
 
 /// The maximum number of runs. Older terms are read from the ring or from the store.
 pub const RUNS: usize = 16;
+
+/// The flags of a provisional no-op; see `raft/no_op.rs`.
+pub(crate) const PROVISIONAL: u8 = 1;
 
 /// The terms of the newest entries. When the cache is full, it forgets the oldest run, so elections
 /// never fail because of it.
@@ -25,15 +28,32 @@ pub struct TermCache {
 /// Successive entries with one term: from `first` to the next run or to the end of the log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "recording", serde(from = "(LogIndex, u64)", into = "(LogIndex, u64)"))]
 struct Run {
     first: LogIndex,
     term: Term,
+    /// Whether the first entry is a provisional no-op. A recording has it in bit 32 of the term.
+    is_provisional: bool,
+}
+
+#[cfg(feature = "recording")]
+impl From<(LogIndex, u64)> for Run {
+    fn from((first, term): (LogIndex, u64)) -> Self {
+        Self { first, term: Term(term as u32), is_provisional: term >> 32 != 0 }
+    }
+}
+
+#[cfg(feature = "recording")]
+impl From<Run> for (LogIndex, u64) {
+    fn from(run: Run) -> Self {
+        (run.first, u64::from(run.is_provisional) << 32 | u64::from(run.term.0))
+    }
 }
 
 impl Default for Run {
     /// Returns an empty run.
     fn default() -> Self {
-        Self { first: LogIndex(u64::MAX), term: Term::ZERO }
+        Self { first: LogIndex(u64::MAX), term: Term::ZERO, is_provisional: false }
     }
 }
 
@@ -70,8 +90,32 @@ impl TermCache {
                 // This cannot fail: the oldest run was just removed if the list was full.
                 self.older.push(self.newest).ok().expected();
             }
-            self.newest = Run { first: index, term };
+            self.newest = Run { first: index, term, is_provisional: false };
         }
+    }
+
+    /// Does the same for the entry with this header.
+    pub(crate) fn append_header(&mut self, index: LogIndex, header: &Header) {
+        self.append(index, Term(header.term));
+        if header.kind == Kind::NoOp && header.flags == PROVISIONAL && self.newest.first == index {
+            self.mark_provisional();
+        }
+    }
+
+    /// Records that the first entry of the last term is a provisional no-op.
+    pub(crate) const fn mark_provisional(&mut self) {
+        self.newest.is_provisional = true;
+    }
+
+    /// Returns whether entry `index` is a provisional no-op; `None` if its run was forgotten.
+    pub(crate) fn is_provisional(&self, index: LogIndex) -> Option<bool> {
+        let run = if index >= self.newest.first { &self.newest } else { self.older_run(index)? };
+        Some(run.is_provisional && run.first == index)
+    }
+
+    /// Returns whether at least `count` terms begin after entry `index`. `count` is 2 or more.
+    pub(crate) fn has_terms_after(&self, index: LogIndex, count: usize) -> bool {
+        self.older.get((self.older.len() + 1).wrapping_sub(count)).is_some_and(|run| run.first > index)
     }
 
     /// Returns the term of `index`, which is at most the last entry. `None` if its run was
@@ -85,8 +129,11 @@ impl TermCache {
         if index == LogIndex::ZERO {
             return Some(Term::ZERO);
         }
-        let run = self.older.iter().rev().find(|run| run.first <= index);
-        run.map(|run| run.term).or_else(|| self.lookup(index).map(|fingerprint| fingerprint.term))
+        self.older_run(index).map(|run| run.term).or_else(|| self.lookup(index).map(|fingerprint| fingerprint.term))
+    }
+
+    fn older_run(&self, index: LogIndex) -> Option<&Run> {
+        self.older.iter().rev().find(|run| run.first <= index)
     }
 
     /// Returns the fingerprint of `index`, if it is the entry that was last read from the store.

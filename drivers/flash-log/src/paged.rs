@@ -282,7 +282,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let format = &self.io.format;
         let run = self.find_unworn().or_else(|| {
             let run = self.find_merge(format.reserve() + format.extent(self.io.largest_record()));
-            run.filter(|run| run.0 != run.1 || self.merge_gains() >= format.usable() / 4)
+            run.filter(|run| run.0 != run.1 || self.merge_gains() >= format.usable() / 4 || self.hinders_election())
         });
         run.map(|run| self.merge(run)).transpose()
     }
@@ -388,7 +388,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     fn needs_maintenance(&self) -> bool {
-        self.pages.has(PageState::Stale) || self.needs_erased_page() || !self.can_open()
+        self.pages.has(PageState::Stale) || self.needs_erased_page() || !self.can_open() || self.hinders_election()
     }
 
     async fn maintain(&mut self) -> Result<bool, Self::Error> {

@@ -210,7 +210,7 @@ fn opening_a_session_succeeds_although_the_first_one_expired_in_a_snapshot() {
     (0..4).for_each(|_| _ = leader.open_session());
     leader.commit_numbers(22..1000);
     sleep(ms(2000));
-    assert!(slow.status().applied < LogIndex(30) && slow.status().snapshot > LogIndex(500) && !opening.is_done());
+    assert!(slow.status().applied < LogIndex(30) && slow.status().snapshot > LogIndex(100) && !opening.is_done());
     slow.application().resume();
     cluster.agree_with(leader);
     sleep(ms(1000));

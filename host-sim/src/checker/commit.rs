@@ -81,7 +81,12 @@ impl CommitChecker {
         // two voters, it is enough that it has such an entry.
         let (end, own) = (self.get(committed).map_or(0, |entry| entry.term), &logs[node]);
         let has_own_entry = own.get(own.last()).is_some_and(|entry| entry.term == term);
-        let is_safe = end == term || status.members.electorate().len() <= 2 && has_own_entry;
+        // A provisional no-op on a quorum commits only the entries before it.
+        let next =
+            find_on_quorum(committed + 1, &status.members, logs).ok().and_then(|(log, _)| log.get(committed + 1));
+        let is_safe = end == term
+            || next.is_some_and(|next| (next.term, next.kind) == (term, Kind::NoOp))
+            || status.members.electorate().len() <= 2 && has_own_entry;
         let what = format_args!("committed entry {committed} of the earlier term {end} by counting replicas");
         require!(status.role != Role::Leader || is_safe, "the leader of term {term} {what}")
     }

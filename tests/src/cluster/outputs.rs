@@ -75,10 +75,8 @@ impl Cluster {
         let is_checked = raft.snapshot().is_none();
         for peer in ids(raft.config().peers().difference(reported)).filter(|_| is_checked) {
             let is_held = self.held_replicators.contains(&(id, peer)) || self.unpolled.contains(&(id, peer));
-            assert!(
-                is_held || self.plan(id, peer).is_none(),
-                "node {id} has a frame for {peer}, but did not report it"
-            );
+            let plan = if is_held { None } else { self.plan(id, peer).map(|builder| builder.plan) };
+            assert!(plan.is_none(), "node {id} has a frame for {peer}, but did not report it: {plan:?}{self}");
         }
     }
 

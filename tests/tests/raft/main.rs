@@ -3,12 +3,14 @@
 
 mod accidents;
 mod capacity_limits;
+mod catch_up;
 mod elections;
 mod exploration;
 mod fair_admission;
 mod forged_messages;
 mod formats;
 mod forwarding;
+mod full_log;
 mod lost_log;
 mod members;
 mod members_recovery;

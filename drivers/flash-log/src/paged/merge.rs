@@ -6,13 +6,16 @@ use super::format::{BatchHeader, MAX_BATCH_BODY, Origin, PageHeader};
 use super::io::{BatchChecksums, Operation, WritePosition, padding};
 use super::pages::{Page, PageState};
 use super::{EraseFrom, PagedLog, Tail};
-use quoring_ports::Medium;
+use quoring_ports::{LogStore, Medium};
 
 /// Two neighbouring pages, or one page twice.
 pub(super) type Run = (usize, usize);
 
 /// The number of times that all pages are begun anew before one with lasting entries is, too.
 const STAY: u32 = 8;
+
+/// The free bytes that a node needs for an election: its vote, a no-op, and a reserve for votes.
+const ELECTION: u64 = 8 * quoring_ring::HEADER as u64;
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
@@ -23,6 +26,13 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let limit = STAY * u32::from(self.io.format.layout.log_pages);
         let is_unworn = |page: &Page| page.is(PageState::Live) && self.sequence - page.sequence > limit;
         self.pages.all().iter().position(is_unworn).map(|number| (number, number))
+    }
+
+    /// Returns whether so little space is free that any merge is worth its erase. The node takes
+    /// part in no election then, so it would never write enough dead records for a cheaper one.
+    pub(super) fn hinders_election(&self) -> bool {
+        let spare = (self.pages.free() + self.pages.droppable()).saturating_sub(2);
+        (spare as u64) * u64::from(self.page_capacity) < ELECTION && self.capacity().free < ELECTION
     }
 
     /// Returns the cheapest useful merge: two neighbours that fit on one page, or else the newest

@@ -151,6 +151,34 @@ fn a_full_log_stores_the_votes_of_a_thousand_elections() {
     }
 }
 
+/// A node takes commands while 12 headers are free, and stands for election while 6 are. Each
+/// election writes a vote, and replaces the no-op of the last one.
+#[test]
+fn a_full_log_has_space_for_the_next_election_after_any_number_of_them() {
+    for (word, page, ordered) in [(4, 4096, false), (8, 2048, true), (32, 8192, true), (256, 3328, true)] {
+        for payload in [0, 16, 48] {
+            let flash = MockFlash::new(Geometry { page, ordered, pages: 10, ..geometry(word, Some(0xFF)) });
+            let open = |flash| Log::new(flash, owner(), Layout { log_pages: 8, snapshot_pages: 1 }).unwrap();
+            let (mut log, mut last) = (open(flash), 0);
+            scan(&mut log).unwrap();
+            while log.capacity().free >= 12 * 16 + 64 {
+                last += 1;
+                append(&mut log, &entry(1, last, &vec![9; payload]));
+            }
+            for term in 2..100 {
+                if term % 3 == 0 {
+                    log = open(log.into_medium());
+                    scan(&mut log).unwrap();
+                }
+                while now(log.maintain()).unwrap() {}
+                assert!(log.capacity().free >= 6 * 16, "word {word}, payload {payload}, term {term}");
+                append(&mut log, &vote(term, 0x82));
+                append(&mut log, &entry(term, last + 1, b""));
+            }
+        }
+    }
+}
+
 #[test]
 fn merges_remove_the_entries_of_a_thousand_truncations() {
     let (mut log, mut model, mut random, mut merged) = (fresh(NOR), Model::default(), random(5), 0);
