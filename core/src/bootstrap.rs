@@ -37,10 +37,9 @@ impl Bootstrap {
     /// node before its first start, for instance in the factory. The nodes then need not wait for
     /// each other when they first start.
     ///
-    /// Write them only once. After the medium of a node was replaced, start that node with a blank
-    /// one: it recovers its log from the others. Do not write them to spare boards, because a
-    /// majority of such spares begins again with an empty state. See "Known limits" in the guide of
-    /// the crate `quoring`.
+    /// In a log that was used, they replace all entries. So write them with `quoring::begin_log`,
+    /// which checks that. Do not write them to spare boards, because a majority of such spares
+    /// begins again with an empty state. See "Known limits" in the guide of the crate `quoring`.
     pub fn records(&self, cluster: ClusterId, crc: Crc32c) -> [u8; Self::RECORDS] {
         let first = EntryId { term: Term(1), index: LogIndex(1) };
         Self { id: self.id | 1, ..*self }.records_at(first, cluster, crc)
@@ -59,12 +58,25 @@ impl Bootstrap {
         let next = EntryId { term: log.hard.term.next()?, index: log.last.next() };
         // If a majority of the voters started with blank media, they would never finish recovery.
         let can_continue = log.last > LogIndex::ZERO && !log.needs_reset && (1..=2).contains(&self.voters.len());
-        can_continue.then(|| Self { id: self.survivor_id(), ..*self }.records_at(next, cluster, crc))
+        can_continue.then(|| Self { id: self.id_after(log.bootstrap_id), ..*self }.records_at(next, cluster, crc))
     }
 
     /// Returns whether `log` contains the [survivor records](Self::survivor_records) with this id.
     pub const fn is_survivor(&self, log: &Recovered) -> bool {
-        log.bootstrap_id == self.survivor_id() && log.hard.is_voter
+        is_continued(log.bootstrap_id) && digest(log.bootstrap_id) == digest(self.survivor_id()) && log.hard.is_voter
+    }
+
+    /// Returns whether the cluster of `log` was continued with this id, and once more since.
+    pub const fn is_superseded(&self, log: &Recovered) -> bool {
+        is_continued(log.bootstrap_id) && log.bootstrap_id >> 1 & DIGEST == digest(self.survivor_id())
+    }
+
+    /// Returns the bootstrap id of a cluster that continues one with the id `before`. If that one
+    /// was continued, too, the new id has its digest in bits 1 to 15. So it is remembered when
+    /// snapshots have replaced the entries.
+    const fn id_after(&self, before: u32) -> u32 {
+        let (own, earlier) = (digest(self.survivor_id()), digest(before));
+        if is_continued(before) && own != earlier { (own ^ earlier) << 16 | earlier << 1 } else { self.survivor_id() }
     }
 
     const fn survivor_id(&self) -> u32 {
@@ -95,6 +107,17 @@ impl Bootstrap {
     pub const fn encode(&self) -> [u8; Self::SIZE] {
         (self.id as u64 | (self.voters.bits() as u64) << 32).to_le_bytes()
     }
+}
+
+/// The bits of the digest of a bootstrap id.
+const DIGEST: u32 = 0x7FFF;
+
+const fn digest(id: u32) -> u32 {
+    (id >> 1 ^ id >> 16) & DIGEST
+}
+
+const fn is_continued(id: u32) -> bool {
+    id > 0 && id.is_multiple_of(2)
 }
 
 #[cfg(test)]

@@ -24,7 +24,8 @@ pub struct Config {
     /// The nodes that vote in a new cluster. Later, the log says who votes.
     ///
     /// A blank node asks only the voters and spares that its configuration lists. So on a spare
-    /// board they must include all present members, or it may begin a second cluster.
+    /// board they must include all present members. Otherwise it waits while it hears one that is
+    /// missing, and may begin a second cluster if it hears none.
     pub voters: NodeSet,
     /// Other nodes that may become members; see
     /// [`Raft::set_members`](crate::Raft::set_members). A node needs memory for all of them.
@@ -58,11 +59,10 @@ pub struct Config {
     /// leases, a leader serves reads without asking a quorum each time. `None`, the default, turns
     /// leases off.
     ///
-    /// All nodes need the same `lease_drift` and the same election timeout, and clocks with a
-    /// resolution below half of the heartbeat interval. Do not use leases if a clock can stop,
-    /// such as during an erase, or while its machine sleeps or migrates. Do not change the election
-    /// timeout node by node. In both cases two nodes can hold the lease: see "Known limits" in the
-    /// guide of the crate `quoring`.
+    /// All nodes need the same `lease_drift`, and clocks with a resolution below half of the
+    /// heartbeat interval. Do not use leases if a clock can stop, such as during an erase, or while
+    /// its machine sleeps or migrates. Two nodes could then hold the lease: see "Known limits" in
+    /// the guide of the crate `quoring`.
     pub lease_drift: Option<u32>,
     /// The features that this node reports to its peers. A leader uses a feature only if no node
     /// lacks it. Use [`Capabilities::NONE`] during a rolling upgrade from a version without them.

@@ -39,6 +39,7 @@ pub mod parts;
 mod platform;
 #[cfg(feature = "recording")]
 pub mod recording;
+mod repair;
 mod resources;
 mod runner;
 mod shared;
@@ -73,11 +74,14 @@ pub use halt::Halt;
 pub use node::{Node, Proposal, ProposeError};
 pub use output_lease::OutputLease;
 pub use platform::Platform;
+#[allow(deprecated)]
+pub use repair::continue_after_loss;
+pub use repair::{Repair, begin_log, continue_log, format_log};
 pub use resources::Resources;
 #[doc(hidden)]
 pub use resources::size_or;
 pub use runner::{Runner, Tasks};
-pub use start::{StartError, continue_after_loss, new};
+pub use start::{StartError, new};
 pub use store::{LogStore, SnapshotError};
 pub use task::{LogWriter, Receiver, Replicator, Ticker};
 pub use transport::Transport;
@@ -91,9 +95,9 @@ pub use quoring_core::Planted;
 pub use quoring_core::WitnessVote;
 pub use quoring_core::{
     Admit, Bootstrap, Capabilities, Capacity, ClientId, CloseReason, ClusterId, Config, ConfigError, Duration, EntryId,
-    Event, HardState, Instant, LogIndex, Lost, Members, MembersError, NodeId, NodeSet, PeerStatus, RESPONSE_LIMIT,
-    Recovered, RecoveredRecord, Recovery, RecoveryError, Refusals, Refused, Rejection, RequestId, Response, Role,
-    Snapshot, Status, StepDownReason, Term, Timestamp, TransferError, Wait,
+    Event, HardState, Instant, LogIndex, LogTag, Lost, Members, MembersError, NodeId, NodeSet, PeerStatus,
+    RESPONSE_LIMIT, Recovered, RecoveredRecord, Recovery, RecoveryError, Refusals, Refused, Rejection, RequestId,
+    Response, Role, Snapshot, Status, StepDownReason, Term, Timestamp, TransferError, Wait,
 };
 pub use quoring_ring::{Crc32c, DEFAULT_CRC32C, Position, RecordError};
 

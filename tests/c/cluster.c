@@ -202,6 +202,31 @@ static void the_last_node_continues_after_the_loss_of_the_others(void)
     CHECK(agreed_state().applied == 6);
 }
 
+static void a_repair_changes_only_the_log_that_it_names(void)
+{
+    static QUORING_MEMORY(memory, 3, 256, 8, 4);
+    uint32_t tag;
+    int id;
+    run_commands(new_cluster(11), 5);
+    agreed_state();
+    tag = quoring_log_tag(boards[2].node);
+    for (id = 0; id < 2; id++) {
+        uint32_t own = quoring_log_tag(boards[id].node);
+        power_off(&boards[id]);
+        EXPECT(quoring_continue_log(memory, sizeof memory, &boards[id].config, 4, tag), QUORING_E_OTHER_LOG);
+        EXPECT(quoring_format_log(memory, sizeof memory, &boards[id].config, 0), QUORING_E_OTHER_LOG);
+        EXPECT(quoring_format_log(memory, sizeof memory, &boards[id].config, own), QUORING_OK);
+    }
+    power_off(&boards[2]);
+    for (id = 0; id < 2; id++) {
+        EXPECT(quoring_continue_log(memory, sizeof memory, &boards[2].config, 4, tag), QUORING_OK);
+    }
+    power_on_all();
+    run_commands(&boards[2], 1);
+    EXPECT(await_result(&boards[2], quoring_set_members(boards[2].node, 7, 0)), QUORING_OK);
+    CHECK(agreed_state().applied == 6);
+}
+
 static uint32_t counter(board_t *board, const char *name)
 {
     quoring_counter_t found;
@@ -382,6 +407,7 @@ int main(void)
     a_hint_shortens_the_election();
     a_spare_replaces_a_voter();
     the_last_node_continues_after_the_loss_of_the_others();
+    a_repair_changes_only_the_log_that_it_names();
     a_wrong_key_is_named();
     status_peers_and_events_tell_of_a_failure();
     one_board_drives_while_another_is_held_up_in_a_call();

@@ -8,10 +8,11 @@
 use super::Raft;
 use crate::changes::Changes;
 use crate::event::count;
+use crate::log_tag::LogTag;
 use crate::members::{CAN_CHANGE, Members};
 use crate::planted::Planted;
 use crate::state::Membership;
-use crate::types::{EntryId, Instant, LogIndex, NodeId};
+use crate::types::{EntryId, Instant, LogIndex, NodeId, Term};
 use crate::wire::{self, Recover};
 
 /// The number of election timeouts after which a node gives up a silent cluster. It asks all nodes
@@ -19,6 +20,11 @@ use crate::wire::{self, Recover};
 const LOG_TIMEOUTS: u32 = 10;
 
 impl Raft<'_> {
+    /// Returns the tag of this node's log.
+    pub fn log_tag(&self) -> LogTag {
+        LogTag::new(self.state.envelope.bootstrap_id, self.config.id, self.last_entry(), self.config.crc)
+    }
+
     /// Records whether the sender has a log. If it has none and two nodes have its id, it must
     /// stop, even if it was heard first.
     pub(super) fn note_log(&mut self, now: Instant, from: NodeId, state: &Recover) {
@@ -49,7 +55,16 @@ impl Raft<'_> {
         if is_own_cluster {
             self.note_running_cluster(now);
         }
-        if !self.state.hard.is_voter && !self.state.recovering.has_found_log {
+        if self.state.recovering.has_found_log {
+            return;
+        }
+        // A founder votes an election timeout before the first election. The other cluster may have
+        // needed as long to notice that this node is missing.
+        if self.state.hard.is_voter && self.state.hard.term == Term::ZERO {
+            self.begin_recovery(now);
+            self.write_hard_state();
+        }
+        if !self.state.hard.is_voter {
             self.state.recovering.hear_unlisted(now, from);
         }
     }

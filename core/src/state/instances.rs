@@ -59,3 +59,22 @@ impl Instances {
         is_proven
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Instances;
+    use crate::instance::{of_known, of_unknown};
+
+    /// The first board has recovered, and a blank one with its id starts. Then a request from the
+    /// recovery of the first board arrives.
+    #[test]
+    fn a_late_recovery_request_does_not_stop_the_board_that_has_the_log() {
+        let (first, blank, mut instances) = (of_known(0xF0 << 56), of_unknown(0x10 << 56), Instances::NONE);
+        for (interval, instance) in [(10, first), (11, blank), (12, first)] {
+            instances.observe(instance, interval);
+            instances.note_missing_log();
+        }
+        let is_proven = (13..100).any(|at| instances.observe(if at % 2 == 0 { first } else { blank }, at));
+        assert!(is_proven && instances.newest == blank);
+    }
+}

@@ -35,6 +35,10 @@ export! {
     quoring_start_abi1 = start(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Code;
     quoring_poll = poll(node: Handle) -> u64;
     quoring_format = format(memory: Given, size: usize, config: In<RawConfig>) -> Code;
+    quoring_log_tag = log_tag(node: Handle) -> u32;
+    quoring_format_log = format_log(memory: Given, size: usize, config: In<RawConfig>, tag: u32) -> Code;
+    quoring_continue_log =
+        continue_log(memory: Given, size: usize, config: In<RawConfig>, voters: u32, tag: u32) -> Code;
     quoring_continue_after_loss =
         continue_after_loss(memory: Given, size: usize, config: In<RawConfig>, voters: u32, number: u32) -> Code;
     quoring_submit = submit(node: Handle, command: In<u8>, size: usize) -> Code;

@@ -86,6 +86,7 @@ codes! {
     E_RESTORE = -51:
         c"the snapshot is larger than `state_size`, or `restore` refused it: install the firmware of the other nodes",
     E_NO_LOG = -52: c"this node has no log to continue: choose another one, or start this one once first",
+    E_OTHER_LOG = -60: c"the log has another tag, and was not changed: the call is done, or is meant for another board",
 }
 
 impl Code {

@@ -4,7 +4,7 @@ use core::ffi::c_char;
 use core::fmt::{self, Write as _};
 
 use embassy_futures::block_on;
-use quoring::{Bootstrap, DEFAULT_CRC32C, Instant, NodeId, NodeSet};
+use quoring::{Bootstrap, DEFAULT_CRC32C, Instant, LogTag, NodeId, NodeSet, Repair};
 
 use crate::arena::Arena;
 use crate::border::{Given, Handle, In, Out};
@@ -54,6 +54,39 @@ pub fn format(memory: Given, size: usize, config: In<RawConfig>) -> Result<(), C
     Ok(block_on(store.format())?)
 }
 
+pub fn format_log(memory: Given, size: usize, config: In<RawConfig>, tag: u32) -> Result<(), Code> {
+    let settings = Settings::new(config.get()?)?;
+    let mut store = open_store(&settings, &mut Arena::new(memory.bytes(size)?))?;
+    repair_result(block_on(quoring::format_log(&mut store, &settings.config, LogTag(tag)))?)
+}
+
+pub fn continue_log(memory: Given, size: usize, config: In<RawConfig>, voters: u32, tag: u32) -> Result<(), Code> {
+    let settings = Settings::new(config.get()?)?;
+    let voters = new_voters(&settings, voters)?;
+    let mut store = open_store(&settings, &mut Arena::new(memory.bytes(size)?))?;
+    repair_result(block_on(quoring::continue_log(&mut store, &settings.config, LogTag(tag), voters))?)
+}
+
+const fn repair_result(repair: Repair) -> Result<(), Code> {
+    match repair {
+        Repair::Done | Repair::DoneBefore => Ok(()),
+        Repair::OtherLog(_) => Err(Code::E_OTHER_LOG),
+        _ => Err(Code::E_NO_LOG),
+    }
+}
+
+/// Returns the voters with which a log shall be continued, if that is possible.
+fn new_voters(settings: &Settings<'_>, voters: u32) -> Result<NodeSet, Code> {
+    let voters = NodeSet::from_bits(voters);
+    let are_known = voters.difference(settings.config.nodes()).is_empty();
+    if cfg!(feature = "members") && are_known && voters.len() <= 2 { Ok(voters) } else { Err(Code::E_REFUSED) }
+}
+
+pub fn log_tag(node: Handle) -> u32 {
+    node.get().and_then(|node| node.enter(|node| Ok(node.raft.log_tag().0))).unwrap_or(0)
+}
+
+#[allow(deprecated)]
 pub fn continue_after_loss(
     memory: Given,
     size: usize,
@@ -61,9 +94,9 @@ pub fn continue_after_loss(
     voters: u32,
     id: u32,
 ) -> Result<(), Code> {
-    let (settings, voters) = (Settings::new(config.get()?)?, NodeSet::from_bits(voters));
-    let are_known = voters.difference(settings.config.nodes()).is_empty() && voters.contains(settings.config.id);
-    if !cfg!(feature = "members") || !are_known || voters.len() > 2 {
+    let settings = Settings::new(config.get()?)?;
+    let voters = new_voters(&settings, voters)?;
+    if !voters.contains(settings.config.id) {
         return Err(Code::E_REFUSED);
     }
     let mut store = open_store(&settings, &mut Arena::new(memory.bytes(size)?))?;

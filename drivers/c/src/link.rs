@@ -108,6 +108,10 @@ impl Transport for Link {
         self.plain.send(peer, frame)
     }
 
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        self.sealed?.take_unlisted_node()
+    }
+
     fn pipelines(&self) -> bool {
         self.pipelines
     }

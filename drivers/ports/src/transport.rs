@@ -67,6 +67,13 @@ pub trait Transport {
         true
     }
 
+    /// Returns a node whose frames for this one were dropped since the last call, because the
+    /// configuration does not list it. A blank node then begins no second cluster. A transport that
+    /// passes such frames on needs no such method.
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        None
+    }
+
     /// Waits for the next frame, copies it into `buffer`, and returns its length. A frame that is
     /// longer than `buffer` is dropped or cut.
     ///
@@ -99,6 +106,10 @@ impl<T: Transport> Transport for &T {
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
         T::send(self, peer, frame).await
+    }
+
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        T::take_unlisted_node(self)
     }
 
     fn pipelines(&self) -> bool {

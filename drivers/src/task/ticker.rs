@@ -5,11 +5,14 @@ use core::future::poll_fn;
 use core::task::Poll;
 
 use embassy_futures::select::select;
+use quoring_core::wire::{Envelope, Message, TimeoutNow};
+use quoring_core::{ClusterId, Instant, LogIndex, NodeId, Term};
 
 use crate::clock::Clock;
 use crate::halt::Halt;
 use crate::platform::Platform;
-use crate::shared::Shared;
+use crate::shared::{Shared, State};
+use crate::transport::Transport;
 
 /// The task that keeps the deadlines of the node, such as election timeouts. It sleeps until the
 /// next one.
@@ -58,7 +61,24 @@ impl<'a, P: Platform> Ticker<'a, P> {
                 None => earlier.await,
             }
             let now = shared.checked_now(&mut latest);
+            if let Some(node) = shared.transport.take_unlisted_node() {
+                shared.step(|state| report_unlisted(state, now, node));
+            }
             shared.step(|state| state.raft.handle_timeout(now));
         }
+    }
+}
+
+/// Lets a blank core hear a node whose frames the transport has dropped. The frame in their
+/// place has the id of another cluster, so the core refuses it and only notes its sender.
+#[cold]
+fn report_unlisted(state: &mut State<'_>, now: Instant, node: NodeId) {
+    let (config, mut frame) = (state.raft.config(), [0; 24]);
+    let (cluster, message) = (ClusterId(!config.cluster.0), Message::TimeoutNow(TimeoutNow { last: LogIndex::ZERO }));
+    let envelope = Envelope { cluster, bootstrap_id: 0, node, instance: 0, crc: config.crc };
+    if state.raft.status().last == LogIndex::ZERO
+        && envelope.encode(config.id, Term::ZERO, &message, &mut frame).is_some()
+    {
+        let _ = state.raft.handle_message(now, &frame);
     }
 }

@@ -209,6 +209,10 @@ impl<M: RawMutex, P: CanPort, C: Clock> Transport for Can<'_, M, P, C> {
         self.push(peer, Payload::Message, frame)
     }
 
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        self.with(|pump, _| pump.link.unlisted.take())
+    }
+
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, CanError> {
         Ok(self.run(buffer, |_| None, |_, _, _| None).await)
     }

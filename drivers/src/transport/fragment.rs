@@ -228,6 +228,10 @@ impl<M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, const
         Ok(())
     }
 
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        self.link.take_unlisted_node()
+    }
+
     fn pipelines(&self) -> bool {
         self.link.pipelines()
     }

@@ -6,10 +6,12 @@ mod ascon;
 #[cfg(feature = "can")]
 pub(super) mod can;
 mod cipher;
+mod error;
 mod hello;
 mod mixed;
 mod peer;
 mod siphash;
+mod unlisted;
 
 use core::array;
 use core::cell::RefCell;
@@ -29,6 +31,7 @@ use quoring_ring::{Crc32c, Expected};
 pub use self::ascon::Ascon;
 use self::cipher::TAG;
 pub use self::cipher::{Cipher, SipMac, SipMac24};
+pub use self::error::SealError;
 use self::hello::{HELLO, Hello, Key};
 pub use self::mixed::Mixed;
 use self::peer::{Context, HelloOutcome, SealedPeer, SealedSession, Window};
@@ -70,6 +73,8 @@ struct SealedState<const PEERS: usize> {
     incarnation: u32,
     /// The instance number in the last frame of this node.
     instance: u8,
+    /// A node that was heard, and that the configuration does not list.
+    unlisted: Option<NodeId>,
     /// The key for new sessions.
     key: Key,
     /// Another key that peers may use.
@@ -101,19 +106,6 @@ pub struct SealCounts {
     pub ignored_hellos: u32,
 }
 
-/// The reason why a transport cannot authenticate frames.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-#[non_exhaustive]
-pub enum SealError {
-    /// All bytes of the key are equal, as in flash that was never written. Create a random key.
-    BlankKey,
-    /// The cipher needs random numbers, but [`Clock::seed`] returned 0.
-    NoRandomness,
-    /// The cluster has more than `PEERS` other nodes.
-    Peers,
-}
-
 impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PEERS, K> {
     /// Creates the transport of a node with this configuration. `key` consists of 16 random bytes
     /// that all nodes of the cluster have, and nobody else.
@@ -139,6 +131,7 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
         let state = SealedState {
             incarnation: u32::from(planted == Some(Planted::IncarnationNotDurable)),
             instance: 0,
+            unlisted: None,
             key,
             other_key: None,
             peers,
@@ -299,6 +292,7 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
             return Err(|counts| &mut counts.unsealed);
         };
         let from = NodeId::new(from).filter(|_| to == self.own.get()).ok_or::<Counter>(|counts| &mut counts.address)?;
+        self.check_listed(from)?;
         let accepted = self.with(|state| {
             let (key, incarnation) = (state.key.id, state.incarnation);
             let peer = state.peer(from)?;
@@ -332,9 +326,10 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
     /// returns its length.
     fn handle_hello(&self, bytes: &[u8; HELLO], frame: &mut [u8]) -> Result<Option<usize>, Counter> {
         let hello = Hello::decode(bytes).ok_or::<Counter>(|counts| &mut counts.unsealed)?;
-        if hello.to != self.own || self.with(|state| state.peer(hello.from).is_none()) {
+        if hello.to != self.own {
             return Err(|counts| &mut counts.address);
         }
+        self.check_listed(hello.from)?;
         let Some(key) = self.with(|state| state.find_key(hello.key)) else {
             self.with_peer(hello.from, |context, peer| peer.handle_unknown_key(context, self.own, hello.from));
             return Err(|counts| &mut counts.unknown_key);
@@ -449,6 +444,10 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
         self.link.send(peer, frame)
     }
 
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        self.with(|state| state.unlisted.take()).or_else(|| self.link.take_unlisted_node())
+    }
+
     fn pipelines(&self) -> bool {
         self.link.pipelines()
     }
@@ -482,15 +481,3 @@ impl<M: RawMutex, T, C, const PEERS: usize, K> fmt::Debug for Sealed<M, T, C, PE
         f.debug_struct("Sealed").field("own", &self.own).field("counts", &self.counts()).finish_non_exhaustive()
     }
 }
-
-impl fmt::Display for SealError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::BlankKey => "the key is blank: create 16 random bytes, and store them on every node",
-            Self::NoRandomness => "this cipher needs a clock whose `seed` returns a new random number at each start",
-            Self::Peers => "the cluster has more nodes than `PEERS` allows: build the node with a larger `PEERS`",
-        })
-    }
-}
-
-impl core::error::Error for SealError {}

@@ -132,3 +132,28 @@ fn a_cluster_that_also_takes_fragments_is_not_disturbed() {
     foreign.retain(|id| matches!(id, Id::Extended(_)) || !of_fragments.contains(id));
     assert_undisturbed(CLASSIC, both::<8>, &foreign);
 }
+
+/// These transports drop the frames of nodes that the configuration does not list.
+#[test]
+fn a_spare_that_lists_only_itself_begins_no_second_cluster() {
+    let links: [fn(Setup, usize, Port) -> Link; 2] = [|setup, node, port| setup.link(node, port), Setup::fragment_link];
+    for (setup, link) in [(CLASSIC, links[0]), (CLASSIC.sealed(), links[0]), (CLASSIC.sealed(), links[1])] {
+        let nodes = quoring_kit::shared::<std::cell::Cell<Option<usize>>>();
+        let bench = setup
+            .start_with(move |setup, node, port| link(Setup { nodes: nodes.get().unwrap_or(3), ..setup }, node, port));
+        let spare = bench[0];
+        bench.leader().commit(b"one");
+        nodes.set(Some(1));
+        for outage in [0, 10_000] {
+            spare.erase();
+            sleep(ms(outage));
+            spare.install(|config| config.voters = quoring::NodeSet::first(1));
+            sleep(ms(30_000));
+            assert!(
+                matches!(spare.waits_for(), Some(quoring::Wait::Configuration { .. })),
+                "sealed: {}, after {outage} ms",
+                setup.is_sealed
+            );
+        }
+    }
+}

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 
 use embassy_futures::yield_now;
-use quoring::{Bootstrap, ByteState, Config, Halt, NodeSet, Response, StartError, Transport, continue_after_loss};
+use quoring::{Bootstrap, ByteState, Config, Halt, NodeSet, Response, StartError, Transport};
 use quoring_kit::{CLUSTER, Drive, Fault, Member, Setup, Steps};
 use quoring_kit::{idle, leak, ms, shared, sleep, until};
 
@@ -89,7 +89,8 @@ fn a_survivor_does_not_continue_if_its_store_fails() {
     node.store.set_fault(Fault::Fails);
     let config = Config::new(node.id, CLUSTER, NodeSet::first(3));
     let bootstrap = Bootstrap { id: 99, voters: NodeSet::first(1) };
-    let continued = continue_after_loss(&mut node.store.clone(), &config, &bootstrap).wait();
+    #[allow(deprecated)]
+    let continued = quoring::continue_after_loss(&mut node.store.clone(), &config, &bootstrap).wait();
     assert!(matches!(continued, Err(StartError::Store(_))), "{continued:?}");
 }
 

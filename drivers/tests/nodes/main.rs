@@ -12,6 +12,7 @@ mod in_process;
 mod one_future;
 mod output_lease;
 mod pieces;
+mod procedures;
 mod random_faults;
 mod reads;
 mod replication_loops;

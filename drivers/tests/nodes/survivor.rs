@@ -4,6 +4,7 @@
 use crate::*;
 
 /// Lets a node that does not run continue the cluster with these voters.
+#[allow(deprecated)]
 fn survive(node: Member, id: u32, voters: &[Member]) -> Result<bool, NotStarted> {
     let config = Config::new(node.id, CLUSTER, NodeSet::first(3));
     continue_after_loss(&mut node.store.clone(), &config, &Bootstrap { id, voters: set(voters) }).wait()

@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use embassy_futures::block_on;
+use quoring::Repair;
 use quoring::store::file::{self, FileLog, FileSize};
 use quoring::store::medium::Geometry;
 use quoring::store::paged::Owner;
-use quoring_core::{Bootstrap, Config, NodeId, NodeSet, Recovered};
+use quoring_core::{Config, LogTag, Members, NodeId, NodeSet, Recovered};
 
 use super::print;
 use crate::dump::{DumpFormat, UF2_PAYLOAD, write_intel_hex, write_srec, write_uf2};
@@ -32,6 +33,10 @@ pub(crate) struct Recover {
     /// must start with a blank medium.
     #[arg(long, value_name = "IDS", required = true, value_delimiter = ',')]
     voters: Vec<u8>,
+    /// The tag of the log, as this command shows it without --force. Any other log stays as it is,
+    /// so it does no harm to repeat the command. Always give it together with --force.
+    #[arg(long, value_name = "TAG", value_parser = parse_tag)]
+    tag: Option<LogTag>,
     /// The new file for the changed flash image. The log in a folder is changed there.
     ///
     /// For a raw dump, it is a copy with the changed log. For a dump with addresses, it holds only
@@ -63,31 +68,46 @@ impl Recover {
         let has_voters = !log.members().voters.is_empty();
         ensure!(has_voters, "there is no log to continue: that of node {node} is empty; {advice}");
         ensure!(!log.needs_reset, "the log must be reset first: start node {node} once, and stop it");
-        let bootstrap = Bootstrap { id: random(), voters: self.voters(node, log)? };
+        ensure!(log.hard.is_voter, "node {node} is still recovering its log; {advice}");
+        let voters = self.voters(node, log)?;
+        let config = Config::new(node, location.owner.cluster, voters);
+        let tag = LogTag::of(log, &config);
+        if is_folder && log.bootstrap_id.is_multiple_of(2) && *log.members() == Members::voters(voters) {
+            print(format_args!(
+                "Nothing was written: the log was continued before, with these voters. Start node {node}."
+            ));
+            return Ok(true);
+        }
+        if let Some(named) = self.tag.filter(|named| *named != tag) {
+            bail!(
+                "nothing was changed: the log has the tag {tag}, not {named}. It is another log, or it has changed since"
+            );
+        }
+        let change = (&config, tag);
 
         // A log that cannot be continued, for instance because it is full, must stay as it is.
         let pages = placed.bytes(location.geometry.erased);
         let mut changed = Image { bytes: Cow::Owned(pages.clone()), geometry: location.geometry, file: None };
         // On flash, a node takes any other salt for the number of another board.
         let salt = if placed.placement.is_file { random() } else { before.newest_salt() };
-        append(&mut changed, location, salt, &bootstrap)?;
+        append(&mut changed, location, salt, change)?;
         let after = Contents::read(&changed.bytes, *location)?;
         let StartOutcome::Continues(continued) = &after.outcome else {
             bail!("the changed log would be invalid, so nothing was written: {}", describe_outcome(&after.outcome))
         };
-        print(describe_notes(&before) + &plan(location.owner, log, continued));
+        print(describe_notes(&before) + &plan(location.owner, tag, log, continued));
         check_change(placed, &before, &pages, &changed.bytes)?;
 
         let others = format!("Start the others without their old logs, and add them {ADD}.");
         match &self.output {
-            _ if !self.force => print("\nNothing was written. Add --force to write."),
+            _ if !self.force => print(format_args!("\nNothing was written. Add --force to write, with --tag {tag}.")),
             Some(output) => {
                 let (bytes, advice) = changed_file(placed, &changed.bytes, output)?;
                 write_new(output, &bytes).with_context(|| format!("cannot write {}", output.display()))?;
                 print(format_args!("\nWritten to {}. {advice} Then start node {node}. {others}", output.display()));
             }
             None if is_folder => {
-                append_in_folder(&self.image.path, location, &bootstrap)?;
+                append_in_folder(&self.image.path, location, change)?;
                 print(format_args!("\nWritten. Start node {node}. {others}"));
             }
             None if placed.placement.is_file => bail!("name the folder of the log to change it there, or {NAME_FILE}"),
@@ -109,13 +129,18 @@ impl Recover {
     }
 }
 
-fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
+fn parse_tag(text: &str) -> Result<LogTag, std::num::ParseIntError> {
+    u32::from_str_radix(text.trim_start_matches("0x"), 16).map(LogTag)
+}
+
+fn plan(owner: Owner, tag: LogTag, before: &Recovered, after: &Recovered) -> String {
     let (node, old, new) = (owner.node, before.members().all(), after.members().voters);
     let (lost, blank) = (old.without(node), new.without(node));
     let mut lines = vec![
         format!("log of node {node} of cluster {:#010x}", owner.cluster.0),
         format!("bootstrap id: {:#010x}; the change generates a new one", before.bootstrap_id),
         format!("last entry: {} of term {}", before.last, before.terms.last_term()),
+        format!("tag: {tag}"),
         format!("before: {}\nafter:  {}\n", describe_state(before), describe_state(after)),
         format!("Commands that were committed without node {node} are lost."),
     ];
@@ -129,7 +154,7 @@ fn plan(owner: Owner, before: &Recovered, after: &Recovered) -> String {
     lines.join("\n")
 }
 
-fn append_in_folder(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap) -> Result<()> {
+fn append_in_folder(folder: &Path, location: &LogLocation, continued: (&Config, LogTag)) -> Result<()> {
     let LogLocation { owner, layout, geometry, .. } = *location;
     let size = FileSize::new(geometry.page, layout.log_pages, layout.snapshot_pages);
     // This log only checks and locks the folder. It cannot write, because the size of the largest
@@ -146,18 +171,18 @@ fn append_in_folder(folder: &Path, location: &LogLocation, bootstrap: &Bootstrap
         file.seek(SeekFrom::Start(FILE_HEADER as u64))?;
         file.write_all(&bytes).and_then(|()| file.sync_data())?;
         let (bytes, geometry) = (bytes.into(), Geometry { erased: None, ..geometry });
-        append(&mut Image { bytes, geometry, file: Some(file) }, location, random(), bootstrap)
+        append(&mut Image { bytes, geometry, file: Some(file) }, location, random(), continued)
     };
     change().with_context(|| format!("cannot change {}", path.display()))
 }
 
-/// Appends the records that continue the log in an image.
-fn append(image: &mut Image<'_>, location: &LogLocation, salt: u32, bootstrap: &Bootstrap) -> Result<()> {
-    let (Owner { cluster, node }, memory) = (location.owner, LogMemory::default());
+/// Appends the records that continue the log with this tag in an image. The configuration names the
+/// new voters.
+fn append(image: &mut Image<'_>, location: &LogLocation, salt: u32, (config, tag): (&Config, LogTag)) -> Result<()> {
+    let memory = LogMemory::default();
     let mut log = location.open(image, &memory)?.with_salt(salt);
-    let config = Config::new(node, cluster, bootstrap.voters);
-    let is_written = block_on(quoring::continue_after_loss(&mut log, &config, bootstrap))?;
-    ensure!(is_written, "the log has changed meanwhile: run this command again");
+    let repair = block_on(quoring::continue_log(&mut log, config, tag, config.voters))?;
+    ensure!(repair == Repair::Done, "the log has changed meanwhile: run this command again");
     Ok(())
 }
 

@@ -290,7 +290,15 @@ fn the_log_in_a_folder_is_shown_and_is_changed_there_unless_a_node_uses_it() {
     let plan = quoring("recover node --voters 2").text(0);
     assert!(plan.contains("Nothing was written") && plan.contains("may be alive: 0, 1"), "{plan}");
     assert!(read("node/log") == before);
-    quoring("recover node --voters 2 --force").text(0);
+    quoring("recover node --voters 2 --force --tag 0x1234").refused("It is another log");
+    assert!(read("node/log") == before);
+    let tag = plan.lines().find_map(|line| line.strip_prefix("tag: ")).unwrap();
+    quoring(format!("recover node --voters 2 --force --tag {tag}")).text(0);
+    let after = read("node/log");
+    for option in [format!("--tag {tag}"), String::new()] {
+        let text = quoring(format!("recover node --voters 2 --force {option}")).text(0);
+        assert!(text.contains("continued before") && read("node/log") == after, "{text}");
+    }
     check_continues(&mut open(), 30);
 }
 

@@ -155,6 +155,10 @@ impl<T: Transport, const TRAILER: usize> Transport for Link<T, TRAILER> {
         if arrives { self.transport.send(peer, frame).await } else { Ok(()) }
     }
 
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        self.transport.take_unlisted_node()
+    }
+
     fn pipelines(&self) -> bool {
         !self.links.0.is_one_at_a_time.get() && self.transport.pipelines()
     }
@@ -178,6 +182,7 @@ pub struct Boxed {
     needs_incarnation: &'static dyn Fn() -> bool,
     set_incarnation: &'static dyn Fn(u32),
     pipelines: &'static dyn Fn() -> bool,
+    take_unlisted_node: &'static dyn Fn() -> Option<NodeId>,
     send: &'static Sender,
     receive: &'static Receiver,
     /// The usual network. It is used without the functions above, which allocate.
@@ -196,6 +201,7 @@ impl Boxed {
             needs_incarnation: leak(move || link.needs_incarnation()),
             set_incarnation: leak(move |incarnation| link.set_incarnation(incarnation)),
             pipelines: leak(move || link.pipelines()),
+            take_unlisted_node: leak(move || link.take_unlisted_node()),
             send: Box::leak(send),
             receive: Box::leak(receive),
             usual: None,
@@ -241,6 +247,10 @@ impl Transport for Boxed {
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), String> {
         let Some(usual) = self.usual else { return (self.send)(peer, frame).await };
         usual.send(peer, frame).await.map_err(text)
+    }
+
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        (self.take_unlisted_node)()
     }
 
     fn pipelines(&self) -> bool {

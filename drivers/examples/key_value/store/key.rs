@@ -72,7 +72,7 @@ impl ClusterKey {
              Finish each step on all machines before the next one. After each step, give each node the command\n\
              `keys`, or restart the nodes one by one.\n\
              1. Copy {new} to all machines, beside the key.\n\
-             2. Rename {path} to {old}, then {new} to {path}.\n\
+             2. Copy {path} to {old} unless that exists, then rename {new} to {path}.\n\
              3. Delete {old}."
         ))
     }

@@ -160,7 +160,7 @@ pub(crate) fn random(mut seed: u64) -> impl FnMut(u64) -> u64 {
     }
 }
 
-fn record(kind: Kind, term: u32, index: u64, flags: u8, payload: &[u8]) -> Vec<u8> {
+pub(crate) fn record(kind: Kind, term: u32, index: u64, flags: u8, payload: &[u8]) -> Vec<u8> {
     let mut header = Header { checksum: 0, term, index_low: index as u32, len: payload.len() as u16, kind, flags };
     header.checksum = Checksum::new(CLUSTER.0, DEFAULT_CRC32C).of(&header, (index >> 32) as u32, payload);
     let mut bytes = [&header.encode(), payload].concat();

@@ -56,6 +56,42 @@ fn hard_state(log: &Log, index: u64) -> HardState {
     recovery.finish().unwrap().hard
 }
 
+/// Pages are purged while entries come, and merged when the log is full. Power fails at each step
+/// of the first pages.
+#[test]
+fn the_promise_survives_purges_merges_and_power_cuts() {
+    let promise = |log: &Log| scan(&mut restarted(log.medium())).unwrap().promise().0;
+    for word in [1, 8, 32] {
+        let mut log = fresh(geometry(word, Some(0xFF)));
+        for length in [5000_u32, 700] {
+            append(&mut log, &record(quoring_ring::Kind::Vote, 9, 0, 0x20, &length.to_le_bytes()));
+        }
+        let (mut index, worn) = (0, log.medium().wear()[0]);
+        while log.medium().wear()[0] < worn + 2 {
+            index += 1;
+            log.purge(LogIndex(index - 1));
+            let before = log.clone();
+            append(&mut log, &entry(9, index, &[1; 48]));
+            for cut in 0..=log.medium().operations() - before.medium().operations() {
+                let mut log = before.clone();
+                log.medium_mut().cut_after(cut, Tear::Random);
+                let _ = now(log.append(&entry(9, index, &[1; 48])));
+                assert_eq!(promise(&log), 700, "word {word}, entry {index}, cut at {cut}");
+            }
+        }
+        let (mut log, mut merged) = (fresh(geometry(word, Some(0xFF))), 0);
+        fill(&mut log, 9, 0);
+        append(&mut log, &record(quoring_ring::Kind::Vote, 9, 0, 0x20, &700_u32.to_le_bytes()));
+        for term in 10..150 {
+            append(&mut log, &vote(term, 0x82));
+            merged = merged.max(merged_pages(&mut log).len());
+            log = restarted(log.medium());
+            assert_eq!(scan(&mut log).unwrap().promise().0, 700, "word {word}, term {term}");
+        }
+        assert!(merged > 0);
+    }
+}
+
 /// A merge removes old votes, and a reset record removes everything before it.
 #[test]
 fn the_newest_incarnation_survives_merges_and_start_records() {

@@ -60,6 +60,8 @@ pub(super) struct CanLink<'b> {
     /// The next hello: the nodes whose messages are forgotten, and those that shall respond.
     pub(super) hello: Option<(u8, u8)>,
     pub(super) asked_at: Instant,
+    /// A node that was heard, and that the configuration does not list.
+    pub(super) unlisted: Option<NodeId>,
     /// The second message of a frame, until the node takes it.
     pub(super) second: Excerpt,
 }
@@ -103,6 +105,7 @@ impl<'b> CanLink<'b> {
             await_commit: 0,
             hello: None,
             asked_at: Instant(0),
+            unlisted: None,
             second: Excerpt::EMPTY,
         })
     }

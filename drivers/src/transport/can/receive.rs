@@ -2,7 +2,7 @@
 
 use core::ops::Range;
 
-use quoring_core::Instant;
+use quoring_core::{Instant, NodeId};
 
 use super::CanFrame;
 use super::cursor::Cursor;
@@ -59,7 +59,11 @@ impl CanLink<'_> {
         if sender == self.own.get() {
             return self.handle_own_identifier(to.now, to.buffer);
         }
-        let (index, content) = (self.index(sender)?, Content::decode(frame.data())?);
+        let content = Content::decode(frame.data())?;
+        let Some(index) = self.index(sender) else {
+            self.unlisted = NodeId::new(sender);
+            return None;
+        };
         let peer = self.peers.get_mut(index)?;
         (peer.is_present, peer.absent_at) = (peer.is_present(to.now), None);
         if !peer.is_present && !matches!(content, Content::Hello(_)) {

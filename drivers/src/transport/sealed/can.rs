@@ -70,6 +70,10 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
         self.sealed.seal(peer, buffer, len)
     }
 
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        self.sealed.take_unlisted_node()
+    }
+
     fn needs_incarnation(&self) -> bool {
         self.sealed.needs_incarnation()
     }

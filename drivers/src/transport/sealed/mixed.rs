@@ -71,6 +71,10 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
         self.sealed.send(peer, frame)
     }
 
+    fn take_unlisted_node(&self) -> Option<NodeId> {
+        self.sealed.take_unlisted_node()
+    }
+
     fn pipelines(&self) -> bool {
         self.sealed.pipelines()
     }
