@@ -1,9 +1,9 @@
 /-!
 # Each condition of the rules is needed
 
-`lean --run EachRule.lean` prints a Lean file. For each condition in `Raft.lean`, `Recovery.lean`,
-`Pair.lean` and `Lease.lean`, it repeats the rule without this condition, and then its proof. Lean
-accepts the file if all these proofs fail, and the proof for the whole rule does not.
+`lean --run EachRule.lean` prints a Lean file. For each condition in `Raft.lean`, `Boards.lean`,
+`Recovery.lean`, `Pair.lean` and `Lease.lean`, it repeats the rule without this condition, and then
+its proof. Lean accepts the file if all these proofs fail, and that for the whole rule does not.
 -/
 
 /-- The lines from the one that begins with `start` up to one with `stop`. -/
@@ -57,7 +57,7 @@ import Proofs.Recovery
 import Proofs.Pair
 import Proofs.Lease
 open Classical
-variable {Node Command : Type}
+variable {Node Command : Type} {first : Configuration Node} {witness : Node → Prop}
 set_option Elab.async false
 
 open Lean Elab Command in
@@ -82,13 +82,16 @@ elab \"must_fail \" condition:str proof:command* \"end_proof\" : command => do
         between proofs s!"  | {rule} " fun line => line.isEmpty || isRule line
       let head := between steps "inductive Step" (·.isEmpty)
       count := count + (← leaveOut page rule head definition proof (·.startsWith "      ("))
-    -- The conditions that two rules share.
-    for (name, proof) in [("Newest", "newest_has"), ("CaughtUp", "restored")] do
-      let shared := withoutComments (between rules s!"structure {name}" (·.isEmpty))
-      let proof := between proofs s!"theorem {proof}" (·.isEmpty)
-      count := count + (← leaveOut page name [] shared proof isField)
-  let rules := withoutComments
-    (between (← IO.FS.lines "Lease.lean").toList "structure Obeys" (·.isEmpty))
-  let proof := between (← IO.FS.lines "Proofs/Lease.lean").toList "theorem" (·.startsWith "end ")
-  count := count + (← leaveOut "Lease" "Obeys" [] rules proof isField)
+  -- The conditions that rules share, and those of the lease.
+  let shared := [("Boards", "Half", "halves_meet"), ("Recovery", "Newest", "newest_has"),
+    ("Recovery", "CaughtUp", "restored"), ("Lease", "Obeys", "")]
+  for (page, name, proof) in shared do
+    let rules := (← IO.FS.lines s!"{page}.lean").toList
+    let proofs := (← IO.FS.lines s!"Proofs/{page}.lean").toList
+    let definition := withoutComments (between rules s!"structure {name}" (·.isEmpty))
+    -- The lease has its own variables, and needs all its theorems.
+    let head := if proof.isEmpty then between proofs "variable" (·.isEmpty) else []
+    let isEnd := fun (line : String) => line.startsWith "end " || line.isEmpty && !proof.isEmpty
+    let proof := between proofs s!"theorem {proof}" isEnd
+    count := count + (← leaveOut page name head definition proof isField)
   IO.println s!"#eval IO.println \"left out each of {count} conditions\""

@@ -5,46 +5,53 @@ This page is about time. So it has no steps, but a `Run`: everything that happen
 when. `Obeys` lists the rules, and what is assumed about the clocks. Times are natural numbers: real
 time in units as small as you like, clocks in ticks of `unit` such units.
 
-The voters can change, and `majority i` are the majorities of the voters number `i`. Each change
-replaces them by those number `i + 1`, and a joint configuration needs a majority of both.
+A `Voter` is a board with the seat of one generation, as in `Raft.lean`. Only the votes and
+confirmations that count appear here: those in the generation that the receiver's log names.
+
+The voters can change. Among the voters number `i`, `majority i` are the sets that grant a lease,
+and `quorum i` those that elect, which includes a half. Each change replaces the voters by those
+number `i + 1`, and a joint configuration needs both.
 -/
 
 namespace Lease
 
-variable {Node : Type}
+variable {Voter : Type}
 
 /-- The settings of a cluster. -/
 structure Setup where
-  /-- The election timeout in ticks of a clock. -/
-  timeout : Nat
-  /-- The length of a lease in ticks, counted from the start of the round that grants it. -/
-  lease : Nat
+  /-- The election timeout of the leader of each term, in ticks of a clock. -/
+  timeout : Nat → Nat
+  /-- The length of its leases in ticks, counted from the start of the round that grants one. -/
+  lease : Nat → Nat
   /-- Clocks go too fast or too slow by at most so many millionths. -/
   drift : Nat
   /-- The length of a tick. -/
   unit : Nat
   real : drift < 1000000
   /-- The lease is at least one tick shorter than `timeout * (1 - drift) / (1 + drift)`. -/
-  short : (lease + 1) * (1000000 + drift) ≤ timeout * (1000000 - drift)
+  short : ∀ t, (lease t + 1) * (1000000 + drift) ≤ timeout t * (1000000 - drift)
 
 /-- What happened. -/
-structure Run (Node : Type) where
-  /-- What the clock of a node shows at a real time. -/
-  clock : Node → Nat → Nat
+structure Run (Voter : Type) where
+  /-- The id of the node that a voter is. -/
+  id : Voter → Nat
+  /-- What the clock of a voter shows at a real time. -/
+  clock : Voter → Nat → Nat
   /-- The leader of a term, and when it was elected. -/
-  leader : Nat → Option Node
+  leader : Nat → Option Voter
   elected : Nat → Nat
-  /-- `electedBy t i`: a majority of the voters number `i` was needed to elect it. -/
+  /-- `electedBy t i`: a quorum of the voters number `i` was needed to elect it. -/
   electedBy : Nat → Nat → Prop
   /-- Whether the leader before has handed over to it. -/
   successor : Nat → Prop
-  /-- Whether it waits for an election timeout before it drives the output. -/
+  /-- Whether it waits before it drives the output, and for how many ticks. -/
   isCareful : Nat → Prop
-  /-- `vote t n v`: node `n` voted for the leader of term `t` at time `v`. -/
-  vote : Nat → Node → Nat → Prop
-  /-- `confirm t s n c`: at time `c`, node `n` confirmed the round that the leader of term `t` had
+  wait : Nat → Nat
+  /-- `vote t n v`: voter `n` voted for the leader of term `t` at time `v`. -/
+  vote : Nat → Voter → Nat → Prop
+  /-- `confirm t s n c`: at time `c`, voter `n` confirmed the round that the leader of term `t` had
       started at time `s`. -/
-  confirm : Nat → Nat → Node → Nat → Prop
+  confirm : Nat → Nat → Voter → Nat → Prop
   /-- `lease t s`: the leader of term `t` got a lease with the round that it had started at `s`. -/
   lease : Nat → Nat → Prop
   /-- `grantedBy t s i`: a majority of the voters number `i` was needed for that. -/
@@ -52,12 +59,18 @@ structure Run (Node : Type) where
   /-- `final t i a`: at time `a`, the leader of term `t` appended the final configuration with the
       voters number `i`. -/
   final : Nat → Nat → Nat → Prop
+  /-- `seated t n a`: at time `a`, voter `n` took its seat from the leader of term `t`. -/
+  seated : Nat → Voter → Nat → Prop
+
+/-- At time `x`, the leader `who` of term `t` has waited, if it is careful. -/
+def HasWaited (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
+  r.isCareful t → r.clock who (r.elected t) + r.wait t ≤ r.clock who x
 
 /-- The rules, and the assumptions about clocks. -/
-structure Obeys (majority : Nat → (Node → Prop) → Prop) (witness : Node → Prop) (c : Setup)
-    (r : Run Node) : Prop where
-  /-- Any two majorities of the same voters have a node in common. -/
-  meet : ∀ i A B, majority i A → majority i B → ∃ n, A n ∧ B n
+structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness : Nat → Prop) (c : Setup)
+    (r : Run Voter) : Prop where
+  /-- A majority and a quorum of the same voters have an id in common. -/
+  meet : ∀ i A B, majority i A → quorum i B → ∃ n m, A n ∧ B m ∧ r.id n = r.id m
   /-- A clock never goes back. It is neither too slow nor too fast, except for the tick that it is
       in. -/
   forward : ∀ n a b, a ≤ b → r.clock n a ≤ r.clock n b
@@ -66,34 +79,53 @@ structure Obeys (majority : Nat → (Node → Prop) → Prop) (witness : Node �
   notFast : ∀ n a b, a ≤ b →
     1000000 * c.unit * (r.clock n b - r.clock n a) <
       (1000000 + c.drift) * (b - a) + 1000000 * c.unit
-  /-- A leader was elected by majorities, and voted for itself. -/
+  /-- A leader was elected by quorums, and voted for itself. -/
   won : ∀ t who, r.leader t = some who →
-    ∃ Q, Q who ∧ (∀ i, r.electedBy t i → majority i Q) ∧
+    ∃ Q, Q who ∧ (∀ i, r.electedBy t i → quorum i Q) ∧
       ∀ n, Q n → ∃ v, v ≤ r.elected t ∧ r.vote t n v
   /-- Majorities have confirmed the round of a lease. A witness that voted for the leader counts
       without that. -/
   granted : ∀ t s who, r.lease t s → r.leader t = some who →
     ∃ Q, (∀ i, r.grantedBy t s i → majority i Q) ∧ (∃ d, r.confirm t s who d) ∧
-      ∀ n, Q n → (∃ d, r.confirm t s n d) ∨ witness n ∧ ∃ v, r.vote t n v
+      ∀ n, Q n → (∃ d, r.confirm t s n d) ∨ witness (r.id n) ∧ ∃ v, r.vote t n v
   /-- A round is confirmed after it started. -/
   after : ∀ t s n d, r.confirm t s n d → s ≤ d
   /-- A node that has voted in a later term does not confirm a leader any more. -/
   newest : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → d ≤ v
-  /-- A node that has confirmed a leader grants no vote for an election timeout, except to a
-      successor. After a restart, it waits as long. -/
+  /-- A node that has confirmed a leader grants no vote for that leader's election timeout, except
+      to a successor. After a restart, it waits as long. -/
   waits : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → ¬ r.successor t' →
     r.leader t ≠ some n →
-    r.clock n d + c.timeout ≤ r.clock n v
+    r.clock n d + c.timeout t ≤ r.clock n v
   /-- A leader itself grants no vote before its lease has ended. -/
   waitsItself : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → ¬ r.successor t' →
     r.leader t = some n →
-    r.clock n s + c.lease ≤ r.clock n v
+    r.clock n s + c.lease t ≤ r.clock n v
   /-- A successor is careful. -/
   successor : ∀ t, r.successor t → r.isCareful t
+  /-- A leader hands over at once only if its successor waits long enough. Otherwise it first waits
+      itself, also for the end of its own leases. -/
+  handover : ∀ t', r.successor t' →
+    ∃ t who, t' = t + 1 ∧ r.leader t = some who ∧ r.elected t ≤ r.elected t' ∧
+      (r.wait t ≤ c.timeout t ∧ c.timeout t ≤ r.wait t' ∨ HasWaited r t who (r.elected t') ∧
+        ∀ s, r.lease t s → r.clock who s + c.lease t ≤ r.clock who (r.elected t'))
+  /-- If one voter has confirmed a leader and another one with its id votes later, that has its seat
+      from a leader in between, or from the same one after the round began. This follows from the
+      other rules of Raft. -/
+  replaces : ∀ t s n d t' m v, r.confirm t s n d → r.vote t' m v → t < t' → r.id n = r.id m →
+    n ≠ m → ∃ u a, r.seated u m a ∧ t ≤ u ∧ u < t' ∧ a ≤ v ∧ (u = t → s ≤ a)
+  /-- A leader gives seats after its election. If it must wait for longer than its election timeout,
+      it does so before. -/
+  seatsLater : ∀ t n a, r.seated t n a → ∃ who, r.leader t = some who ∧ r.elected t ≤ a ∧
+    (r.wait t ≤ c.timeout t ∨ HasWaited r t who a)
+  /-- A board that has taken a seat grants no vote for that leader's election timeout, except to a
+      successor. -/
+  newBoardWaits : ∀ t n a t' v, r.seated t n a → r.vote t' n v → t < t' → ¬ r.successor t' →
+    r.clock n a + c.timeout t ≤ r.clock n v
   /-- A witness votes for another node only if that has an entry of a later term than the last vote.
-      The leader of that term was elected before. -/
-  witnessVotes : ∀ t t' n v v', witness n → r.vote t n v → r.vote t' n v' → t < t' →
-    r.leader t ≠ r.leader t' →
+      The leader of that term was elected before. A new witness begins with a vote for a leader. -/
+  witnessVotes : ∀ t t' n m v v', witness (r.id n) → r.id n = r.id m → r.vote t n v →
+    r.vote t' m v' → t < t' → r.leader t ≠ r.leader t' →
     ∃ u, t < u ∧ u < t' ∧ r.leader u ≠ none ∧ r.elected u ≤ r.elected t'
   /-- Voters that granted a lease are needed to elect each later leader, until a leader has appended
       a final configuration without them. This follows from the other rules of Raft. -/
@@ -101,24 +133,24 @@ structure Obeys (majority : Nat → (Node → Prop) → Prop) (witness : Node �
     (∃ i, r.grantedBy t s i ∧ r.electedBy t' i) ∨
     ∃ u i a, t ≤ u ∧ u < t' ∧ r.leader u ≠ none ∧ r.final u i a ∧ ¬ r.grantedBy t s i ∧
       a ≤ r.elected t'
-  /-- A leader appends a final configuration after its election. A careful one waits for an election
-      timeout before. -/
-  finalWaits : ∀ t i a who, r.final t i a → r.leader t = some who → r.elected t ≤ a ∧
-    (r.isCareful t → r.clock who (r.elected t) + c.timeout ≤ r.clock who a)
+  /-- A leader appends a final configuration after its election. A careful one waits before. -/
+  finalWaits : ∀ t i a who, r.final t i a → r.leader t = some who →
+    r.elected t ≤ a ∧ HasWaited r t who a
   /-- It also waits for the end of its own lease, unless the new voters have granted that, too. -/
   finalWaitsForLease : ∀ t i a s who, r.final t i a → r.leader t = some who → r.lease t s →
-    ¬ r.grantedBy t s i → r.clock who s + c.lease ≤ r.clock who a
+    ¬ r.grantedBy t s i → r.clock who s + c.lease t ≤ r.clock who a
 
-/-- A leader that was elected with the vote of a witness is careful. -/
-def CarefulWithWitness (witness : Node → Prop) (r : Run Node) : Prop :=
-  ∀ t n v, witness n → r.vote t n v → v ≤ r.elected t → r.isCareful t
+/-- A leader that was elected with the vote of a witness is careful. It is an **assumption** that
+    no earlier leader had a longer election timeout than it waits. -/
+def CarefulWithWitness (witness : Nat → Prop) (c : Setup) (r : Run Voter) : Prop :=
+  ∀ t n v, witness (r.id n) → r.vote t n v → v ≤ r.elected t →
+    r.isCareful t ∧ ∀ s, s < t → c.timeout s ≤ r.wait t
 
-/-- Node `who` drives the output at time `x` as the leader of term `t`: it got a lease with a round
+/-- Voter `who` drives the output at time `x` as the leader of term `t`: it got a lease with a round
     that began less than the length of a lease ago. This includes a timer that was set before the
     leader gave up its lease. -/
-def Drives (c : Setup) (r : Run Node) (t : Nat) (who : Node) (x : Nat) : Prop :=
+def Drives (c : Setup) (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
   r.leader t = some who ∧ ∃ s, r.lease t s ∧ r.elected t ≤ s ∧ s ≤ x ∧
-    r.clock who x < r.clock who s + c.lease ∧
-    (r.isCareful t → r.clock who (r.elected t) + c.timeout ≤ r.clock who x)
+    r.clock who x < r.clock who s + c.lease t ∧ HasWaited r t who x
 
 end Lease

@@ -1,78 +1,99 @@
-import Leaders
+import Boards
 
 /-!
-# The rules of Raft, with power cuts, changes of the voters and witnesses
+# The rules of Raft, with power cuts, changes of the voters, witnesses and replaced boards
 
-`Cluster` is the state of all nodes, and what has happened so far. `Step` lists what may happen
+`Cluster` is the state of all boards, and what has happened so far. `Step` lists what may happen
 next: each rule has a name, its conditions, and the new state. A step may use anything that was true
-once, because messages can be delayed, repeated, reordered or lost.
+once, because messages can be delayed, repeated, reordered or lost. Each board may take a step at
+any time, so blank boards appear and replaced ones return without a rule of their own.
 
-The letters mean the same everywhere: `w` is the cluster, `n`, `m` and `who` are nodes, `t` and `s`
-terms, `l`, `c`, `p` and `q` logs, `e` is an entry, and `Q` a quorum. `w.votedFor n t` is the vote
-of node `n` in term `t`. `{ w with log := … }` is the cluster `w` with other logs, and
-`update w.log n l` are the same logs, except that node `n` has `l`.
+The letters mean the same everywhere: `w` is the cluster, `b` and `a` are boards, `n` and `who` the
+ids of nodes, `t` and `s` terms, `g` is a generation, `l`, `c`, `p` and `q` are logs, `e` is an
+entry, and `Q` a quorum. `w.log b` is the log of board `b`. `{ w with log := … }` is the cluster `w`
+with other logs, and `update w.log b l` are the same logs, except that board `b` has `l`.
 -/
 
 namespace Raft
 
 variable {Node Command : Type}
 
-structure Cluster (Node Command : Type) extends Leaders Node Command where
-  currentTerm : Node → Nat
-  /-- The last term in which the node followed the leader. It does not vote in it any more. -/
-  followedTerm : Node → Nat
+structure Cluster (Node Command : Type) extends Leaders Node (Action Node Command) where
+  currentTerm : Board Node → Nat
+  /-- The last term in which the board followed the leader. It does not vote in it any more. -/
+  followedTerm : Board Node → Nat
   /-- The durable log. -/
-  log : Node → Log Node Command
-  /-- The log with which a node was a candidate in a term. -/
-  candidate : Node → Nat → Option (Log Node Command)
-  /-- The candidate that got the vote of a node in a term, and the log that the voter had. -/
-  votedFor : Node → Nat → Option (Node × Log Node Command)
-  /-- `acknowledged n t p`: in term `t`, node `n` told the leader that its log begins with `p`. -/
-  acknowledged : Node → Nat → Log Node Command → Prop
-  /-- The leader or candidate that a witness stood for in a term. -/
-  supports : Node → Nat → Option Node
-  /-- The last vote of a witness: term and node. -/
-  lastVote : Node → Option (Nat × Node)
+  log : Board Node → Entries Node Command
+  /-- A witness stores the generation of its seat. Other boards store only whether they have one,
+      because their log names the generation. -/
+  seat : Board Node → Seat
+  /-- The log with which a board was a candidate in a term. -/
+  candidate : Board Node → Nat → Option (Entries Node Command)
+  /-- `voted b x t who c`: in term `t`, board `b` with the seat `x` voted for node `who` with the
+      log `c`. A real vote names the last entry, which stands for the log by `log_matching`. -/
+  voted : Board Node → Seat → Nat → Node → Entries Node Command → Prop
+  /-- `acknowledged b x t p`: in term `t`, board `b` with the seat `x` told the leader that its log
+      begins with `p`. -/
+  acknowledged : Board Node → Seat → Nat → Entries Node Command → Prop
+  /-- `supports b t who c`: in term `t`, the witness `b` stood for node `who`, which was a candidate
+      with the log `c`. Of that log, it stores only the generation of `who`. -/
+  supports : Board Node → Nat → Node → Entries Node Command → Prop
+  /-- The last term in which a witness stood for a node. -/
+  lastVote : Board Node → Nat
+  /-- The seats that were taken for lost, because a quorum counted an answer without a seat in their
+      place. No node knows this. Only the assumption in `Half` refers to it. -/
+  lost : Board Node → Nat → Prop
+
+/-- Board `b` is the leader of term `t`. -/
+def Leads (w : Cluster Node Command) (b : Board Node) (t : Nat) : Prop :=
+  w.leader t = some b.id ∧ w.candidate b t = some (w.electedLog t)
 
 /-- What may happen next. `first` is the first configuration, and `witness` tells which nodes are
     witnesses. -/
 inductive Step (first : Configuration Node) (witness : Node → Prop) :
     Cluster Node Command → Cluster Node Command → Prop
 
-  /-- A node becomes a candidate in a new term (section 5.2). It also votes, by the next rule. -/
-  | campaign (w n t)
-      (hasLog : ¬ witness n)
-      (newTerm : w.currentTerm n < t) :
+  /-- A board becomes a candidate in a new term (section 5.2). It also votes, by the next rule. -/
+  | campaign (w b t)
+      (hasLog : ¬ witness b.id)
+      (hasSeat : w.seat b ≠ none)
+      (newTerm : w.currentTerm b < t) :
       Step first witness w { w with
-        currentTerm := update w.currentTerm n t
-        candidate := update2 w.candidate n t (some (w.log n)) }
+        currentTerm := update w.currentTerm b t
+        candidate := update2 w.candidate b t (some (w.log b)) }
 
-  /-- Node `n` votes for the candidate `who` with the log `c` (sections 5.2 and 5.4.1). -/
-  | vote (w n who t c)
-      (hasLog : ¬ witness n)
-      (isAsked : w.candidate who t = some c)
-      (oneVote : w.votedFor n t = none)
-      (noLeader : w.followedTerm n < t)
-      (noOldTerm : w.currentTerm n ≤ t)
-      (upToDate : UpToDate (w.log n) c) :
+  /-- Board `b` votes for node `who` with the log `c` (sections 5.2 and 5.4.1). It cannot tell two
+      boards with that id apart. Without a seat, it does not compare the logs. -/
+  | vote (w b who t c)
+      (hasLog : ¬ witness b.id)
+      (oneVote : ∀ x n l, w.voted b x t n l → n = who)
+      (noLeader : w.seat b ≠ none → w.followedTerm b < t)
+      (noOldTerm : w.currentTerm b ≤ t)
+      (upToDate : w.seat b ≠ none → UpToDate (w.log b) c) :
       Step first witness w { w with
-        currentTerm := update w.currentTerm n t
-        votedFor := update2 w.votedFor n t (some (who, w.log n)) }
+        currentTerm := update w.currentTerm b t
+        voted := fun a x s n l => w.voted a x s n l ∨
+          (a = b ∧ x = w.seat b ∧ s = t ∧ n = who ∧ l = c) }
 
-  /-- A candidate becomes leader with the votes of a quorum `Q` of its own latest configuration. -/
-  | elect (w who t c) (Q : Node → Prop)
-      (isFirst : w.leader t = none) -- `election_safety` shows that this excludes no other node.
-      (isCandidate : w.candidate who t = some c)
-      (isQuorum : (latestConfiguration first c).Quorum Q)
-      (votes : ∀ n, Q n → ∃ l, w.votedFor n t = some (who, l)) :
+  /-- A candidate becomes leader with the votes of a quorum `Q` of its own latest configuration. A
+      seat counts only in the generation that the candidate's log names. -/
+  | elect (w b t c) (Q : Answers Node)
+      (isFirst : w.leader t = none) -- `election_safety` shows that this excludes no other board.
+      (isCandidate : w.candidate b t = some c)
+      (isQuorum : Quorum witness w.lost (latestConfiguration first c) Q)
+      (votes : ∀ a x, Q a x → w.voted a x t b.id c)
+      (sameGeneration : ∀ a g, Q a (some g) → g = generation c a.id) :
       Step first witness w { w with
-        leader := update w.leader t (some who)
+        leader := update w.leader t (some b.id)
         electedLog := update w.electedLog t c
-        leaderLog := update w.leaderLog t c }
+        leaderLog := update w.leaderLog t c
+        lost := fun a g => w.lost a g ∨
+          ∃ blank, Q blank none ∧ blank.id = a.id ∧ g ≤ generation c a.id }
 
-  /-- The leader of term `t` appends an entry. A configuration must wait until the one before it is
-      committed, and an entry of the leader's term, too (section 6). If the term has no leader yet,
-      this has no effect, because `elect` sets the log. -/
+  /-- The leader of term `t` appends an entry, for instance one that raises a generation. A change
+      of the voters must wait until the one before it is committed, and an entry of the leader's
+      term, too (section 6). If the term has no leader yet, this has no effect, because `elect` sets
+      the log. -/
   | append (w t e)
       (ownTerm : e.term = t)
       (oneChange : e.isConfiguration → ConfigurationCommitted w.toLeaders t (w.leaderLog t) ∧
@@ -81,94 +102,141 @@ inductive Step (first : Configuration Node) (witness : Node → Prop) :
       Step first witness w { w with
         leaderLog := update w.leaderLog t (w.leaderLog t ++ [e]) }
 
-  /-- A node gets entries from the leader of term `t`. Its log is then `l`: a beginning of the
-      leader's log, or unchanged. It deletes entries only if they conflict (section 5.3). -/
-  | appendEntries (w n t l)
+  /-- A board gets entries from the leader of term `t`. Its log is then `l`: a beginning of the
+      leader's log, or unchanged. It deletes entries only if they conflict (section 5.3). It must
+      give up its seat before it stores another generation for its id. -/
+  | appendEntries (w b t l)
       (hasLeader : w.leader t ≠ none)
-      (noOldTerm : w.currentTerm n ≤ t)
-      (fromLeader : l = w.log n ∨ l <+: w.leaderLog t)
-      (keepsMatching : ∀ p, p <+: w.log n → p <+: w.leaderLog t → p <+: l) :
+      (noOldTerm : w.currentTerm b ≤ t)
+      (fromLeader : l = w.log b ∨ l <+: w.leaderLog t)
+      (keepsMatching : ∀ p, p <+: w.log b → p <+: w.leaderLog t → p <+: l)
+      (keepsGeneration : ∀ g, w.seat b = some g → generation l b.id = g) :
       Step first witness w { w with
-        log := update w.log n l
-        currentTerm := update w.currentTerm n t
-        followedTerm := update w.followedTerm n t }
+        log := update w.log b l
+        currentTerm := update w.currentTerm b t
+        followedTerm := update w.followedTerm b t }
 
-  /-- A node acknowledges what its log has in common with the leader's. The leader does so, too. -/
-  | acknowledge (w n t p)
-      (hasLog : ¬ witness n)
+  /-- A board acknowledges what its log has in common with the leader's. The leader does so, too. -/
+  | acknowledge (w b t p)
+      (hasLog : ¬ witness b.id)
       (hasLeader : w.leader t ≠ none)
-      (presentTerm : w.currentTerm n = t)
-      (follows : w.followedTerm n = t)
-      (isDurable : p <+: w.log n)
+      (presentTerm : w.currentTerm b = t)
+      (follows : w.followedTerm b = t)
+      (isDurable : p <+: w.log b)
       (matchesLeader : p <+: w.leaderLog t) :
       Step first witness w { w with
-        acknowledged := fun m s q => w.acknowledged m s q ∨ (m = n ∧ s = t ∧ q = p) }
+        acknowledged := fun a x s q => w.acknowledged a x s q ∨
+          (a = b ∧ x = w.seat b ∧ s = t ∧ q = p) }
 
   /-- The leader of term `t` commits the entry `e`, and the log `q` before it, when a quorum `Q` of
-      its latest configuration has acknowledged them (sections 5.3 and 5.4.2). -/
-  | commit (w t q e) (Q : Node → Prop)
+      its latest configuration has acknowledged them (sections 5.3 and 5.4.2). It need not know the
+      generations of their seats. -/
+  | commit (w t q e) (Q : Answers Node)
       (hasLeader : w.leader t ≠ none)
       (inLog : q ++ [e] <+: w.leaderLog t)
       (ownTerm : e.term = t)
-      (isQuorum : (latestConfiguration first (w.leaderLog t)).Quorum Q)
-      (acknowledgements : ∀ n, Q n → w.acknowledged n t (q ++ [e])) :
+      (isQuorum : Quorum witness w.lost (latestConfiguration first (w.leaderLog t)) Q)
+      (acknowledgements : ∀ a x, Q a x → w.acknowledged a x t (q ++ [e])) :
       Step first witness w { w with
         committed := fun s p k => w.committed s p k ∨
-          (s = t ∧ p = q ++ [e] ∧ k = upToConfiguration (w.leaderLog t)) }
+          (s = t ∧ p = q ++ [e] ∧ k = upToConfiguration (w.leaderLog t))
+        lost := fun a g => w.lost a g ∨
+          ∃ blank, Q blank none ∧ blank.id = a.id ∧ blank ≠ a ∧ g ≤ generation (q ++ [e]) a.id }
 
-  /-- The power of a node is cut, and its log is then `l`. -/
-  | powerCut (w n l)
-      (isBeginning : l <+: w.log n)
-      (keepsAcknowledged : ∀ t p, w.acknowledged n t p → p <+: w.log n → p <+: l)
-      (keepsCandidate : ∀ t c p, w.candidate n t = some c → p <+: c → p <+: w.log n → p <+: l) :
-      Step first witness w { w with log := update w.log n l }
+  /-- The power of a board is cut, and its log is then `l`. -/
+  | powerCut (w b l)
+      (isBeginning : l <+: w.log b)
+      (keepsAcknowledged : ∀ x t p, w.acknowledged b x t p → p <+: w.log b → p <+: l)
+      (keepsCandidate : ∀ t c p, w.candidate b t = some c → p <+: c → p <+: w.log b → p <+: l)
+      (keepsGeneration : ∀ g, w.seat b = some g → generation l b.id = g) :
+      Step first witness w { w with log := update w.log b l }
 
-  /-- A witness votes for the candidate `who` with the log `c`. It has no log: its vote stands for
-      that of the node it voted for last, here `other` in term `s`. So it votes for the same node
+  /-- A board takes a seat. The leader of term `t` has appended the entry `e` for it, after the log
+      `q`, and has committed it. The board has that entry, and no later one for its id. -/
+  | takeSeat (w b t q e)
+      (hasLog : ¬ witness b.id)
+      (isCommitted : ∃ p k, w.committed t p k ∧ q ++ [e] <+: p)
+      (sameLeader : e.term = t)
+      (sameNonce : e.content = .command (.raise b))
+      (hasEntry : q ++ [e] <+: w.log b)
+      (isLatest : generation (w.log b) b.id ≤ generation (q ++ [e]) b.id) :
+      Step first witness w { w with seat := update w.seat b (some (generation (w.log b) b.id)) }
+
+  /-- A board gives up its seat. A witness that does so draws a new nonce, and is another board. -/
+  | giveUpSeat (w b)
+      (hasLog : ¬ witness b.id) :
+      Step first witness w { w with seat := update w.seat b none }
+
+  /-- A witness votes for the candidate `a` with the log `c`. It has no log: its vote stands for
+      that of the node it voted for last. So it votes for the same node in the same generation
       again, or for one whose last entry is of a later term than that vote. -/
-  | witnessVote (w n who t c s other)
-      (isWitness : witness n)
-      (isAsked : w.candidate who t = some c)
-      (oneVote : w.votedFor n t = none)
-      (hasVoted : w.lastVote n = some (s, other))
-      (laterTerm : s < t)
-      (upToDate : s < lastTerm c ∨ other = who) :
+  | witnessVote (w b a t c)
+      (isWitness : witness b.id)
+      (hasSeat : w.seat b ≠ none)
+      (isAsked : w.candidate a t = some c)
+      (laterTerm : w.lastVote b < t)
+      (upToDate : ∀ n l, w.supports b (w.lastVote b) n l → w.lastVote b < lastTerm c ∨ n = a.id)
+      (sameGeneration : ∀ l, w.supports b (w.lastVote b) a.id l →
+        w.lastVote b < lastTerm c ∨ generation l a.id = generation c a.id) :
       Step first witness w { w with
-        votedFor := update2 w.votedFor n t (some (who, c))
-        supports := update2 w.supports n t (some who)
-        lastVote := update w.lastVote n (some (t, who)) }
+        voted := fun m x s n l => w.voted m x s n l ∨
+          (m = b ∧ x = w.seat b ∧ s = t ∧ n = a.id ∧ l = c)
+        supports := fun m s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)
+        lastVote := update w.lastVote b t }
 
-  /-- A witness votes for a leader that was elected without it. This can be its first vote. -/
-  | witnessJoins (w n who t)
-      (isWitness : witness n)
+  /-- A witness votes for a leader that was elected without it. -/
+  | witnessJoins (w b who t)
+      (isWitness : witness b.id)
+      (hasSeat : w.seat b ≠ none)
       (isLeader : w.leader t = some who)
-      (laterTerm : ∀ s other, w.lastVote n = some (s, other) → s < t) :
+      (laterTerm : w.lastVote b < t) :
       Step first witness w { w with
-        supports := update2 w.supports n t (some who)
-        lastVote := update w.lastVote n (some (t, who)) }
+        supports := fun m s n l => w.supports m s n l ∨
+          (m = b ∧ s = t ∧ n = who ∧ l = w.electedLog t)
+        lastVote := update w.lastVote b t }
 
-  /-- A witness acknowledges what the node that it stands for acknowledges in that term. -/
-  | witnessAcknowledges (w n who t p)
-      (isWitness : witness n)
-      (isSupported : w.supports n t = some who)
-      (hasAcknowledged : w.acknowledged who t p) :
+  /-- A blank witness takes a seat like other boards, and with it votes for that leader. -/
+  | witnessTakesSeat (w b who t q e)
+      (isWitness : witness b.id)
+      (isBlank : w.seat b = none)
+      (isLeader : w.leader t = some who)
+      (isCommitted : ∃ p k, w.committed t p k ∧ q ++ [e] <+: p)
+      (sameLeader : e.term = t)
+      (sameNonce : e.content = .command (.raise b)) :
       Step first witness w { w with
-        acknowledged := fun m s q => w.acknowledged m s q ∨ (m = n ∧ s = t ∧ q = p) }
+        seat := update w.seat b (some (generation (q ++ [e]) b.id))
+        supports := fun m s n l => w.supports m s n l ∨
+          (m = b ∧ s = t ∧ n = who ∧ l = w.electedLog t)
+        lastVote := update w.lastVote b t }
 
-/-- A new cluster. -/
+  /-- A witness acknowledges what the leader `a` acknowledges, if it stands for it in that term. It
+      does not count if it was replaced before that leader was elected. -/
+  | witnessAcknowledges (w b a t p g)
+      (isLeader : Leads w a t)
+      (isSupported : w.supports b t a.id (w.electedLog t))
+      (hasSeat : w.seat b = some g)
+      (sameGeneration : generation (w.electedLog t) b.id ≤ g)
+      (hasAcknowledged : ∃ x, w.acknowledged a x t p) :
+      Step first witness w { w with
+        acknowledged := fun m x s q => w.acknowledged m x s q ∨
+          (m = b ∧ x = some g ∧ s = t ∧ q = p) }
+
+/-- A new cluster. The first board of each node has the seat of generation 0. -/
 def start : Cluster Node Command where
   currentTerm := fun _ => 0
   followedTerm := fun _ => 0
   log := fun _ => []
+  seat := fun b => if b.number = 0 then some 0 else none
   candidate := fun _ _ => none
-  votedFor := fun _ _ => none
-  acknowledged := fun _ _ _ => False
+  voted := fun _ _ _ _ _ => False
+  acknowledged := fun _ _ _ _ => False
   leader := fun _ => none
   electedLog := fun _ => []
   leaderLog := fun _ => []
   committed := fun _ _ _ => False
-  supports := fun _ _ => none
-  lastVote := fun _ => none
+  supports := fun _ _ _ _ => False
+  lastVote := fun _ => 0
+  lost := fun _ _ => False
 
 /-- Every state that a cluster can reach. -/
 inductive Reachable (first : Configuration Node) (witness : Node → Prop) :
@@ -176,10 +244,10 @@ inductive Reachable (first : Configuration Node) (witness : Node → Prop) :
   | start : Reachable first witness start
   | step {w w'} : Reachable first witness w → Step first witness w w' → Reachable first witness w'
 
-/-- A quorum of the latest configuration in its log `c` voted for the candidate `who`. -/
-def Wins (first : Configuration Node) (w : Cluster Node Command) (t : Nat) (who : Node)
-    (c : Log Node Command) : Prop :=
-  ∃ Q, (latestConfiguration first c).Quorum Q ∧ w.candidate who t = some c ∧
-    ∀ n, Q n → ∃ l, w.votedFor n t = some (who, l)
+/-- Board `b` meets the conditions of `elect` in term `t`, except perhaps for `isFirst`. -/
+def Wins (first : Configuration Node) (witness : Node → Prop) (w : Cluster Node Command)
+    (b : Board Node) (t : Nat) (c : Entries Node Command) : Prop :=
+  ∃ Q, w.candidate b t = some c ∧ Quorum witness w.lost (latestConfiguration first c) Q ∧
+    (∀ a x, Q a x → w.voted a x t b.id c) ∧ ∀ a g, Q a (some g) → g = generation c a.id
 
 end Raft

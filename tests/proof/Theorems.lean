@@ -13,42 +13,57 @@ pages with the rules. Each theorem holds in every state `w` that a cluster can r
 
 variable {Node Command : Type} {first : Configuration Node} {witness : Node → Prop}
 
-/-! ## With power cuts, changes of the voters and witnesses -/
+/-! ## With power cuts, changes of the voters, witnesses and replaced boards -/
 
 namespace Raft
 
 variable {w : Cluster Node Command}
 
-/-- A term has at most one leader. -/
-theorem election_safety (r : Reachable first witness w) {t : Nat} {a b : Node}
-    {c d : Log Node Command} :
-    Wins first w t a c → Wins first w t b d → a = b :=
-  fun x y => (invariant first witness w r).one_winner x y
+/-- A term has at most one leader: if it has one, no other board can win it. -/
+theorem election_safety (r : Reachable first witness w) {t : Nat} {a b : Board Node}
+    {c : Entries Node Command} :
+    Leads w a t → Wins first witness w b t c → b = a :=
+  (invariant r).one_winner
 
-/-- If the logs of two nodes have entries with the same index and the same term, they are the same
+/-- If the logs of two boards have entries with the same index and the same term, they are the same
     up to these entries. -/
-theorem log_matching (r : Reachable first witness w) {a b : Node} {p q : Log Node Command}
-    {e f : Entry Node Command} :
+theorem log_matching (r : Reachable first witness w) {a b : Board Node}
+    {p q : Entries Node Command} {e f : Entry Node (Action Node Command)} :
     p ++ [e] <+: w.log a → q ++ [f] <+: w.log b → p.length = q.length → e.term = f.term →
     p ++ [e] = q ++ [f] :=
-  have h := invariant first witness w r
+  have h := (invariant r).boards
   _root_.log_matching (h.logs a) (h.logs b)
 
 /-- What the leader of term `t` committed is in the log of every later leader. -/
-theorem leader_completeness (r : Reachable first witness w) {t u : Nat} {p k : Log Node Command} :
+theorem leader_completeness (r : Reachable first witness w) {t u : Nat}
+    {p k : Entries Node Command} :
     w.committed t p k → t < u → w.leader u ≠ none → p <+: w.electedLog u :=
-  _root_.leader_completeness (invariant first witness w r).sound
+  (invariant r).complete t p k u
 
-/-- Of two committed logs, one begins with the other. So no two nodes apply different commands at
+/-- Of two committed logs, one begins with the other. So no two boards apply different commands at
     the same index. -/
 theorem state_machine_safety (r : Reachable first witness w) {t u : Nat}
-    {p q k l : Log Node Command} :
+    {p q k l : Entries Node Command} :
     w.committed t p k → w.committed u q l → p <+: q ∨ q <+: p :=
-  _root_.state_machine_safety (invariant first witness w r).sound
+  (invariant r).complete.one_line (invariant r).orderly
+
+/-- No two boards with the same id have the seat of the same generation. -/
+theorem one_board (r : Reachable first witness w) {a b : Board Node} {g : Nat} :
+    a.id = b.id → w.seat a = some g → w.seat b = some g → a = b := by
+  have h := invariant r
+  intro same x y
+  obtain ⟨_, _, x⟩ := h.seatEntitled x
+  obtain ⟨_, _, y⟩ := h.seatEntitled y
+  exact x.unique h.complete h.orderly y same
 
 end Raft
 
-/-! ## With nodes that lose their logs -/
+/-- An odd number of voters has no half. So it needs no assumption about boards that return. -/
+theorem no_half {lost : Board Node → Nat → Prop} {voters : List Node} {Q : Answers Node} :
+    voters.length % 2 = 1 → ¬ Half witness lost voters Q :=
+  fun _ half => by have := half.isHalf; omega
+
+/-! ## With nodes that lose their logs, in a cluster without generations -/
 
 namespace Recovery
 
@@ -83,7 +98,7 @@ theorem state_machine_safety (r : Reachable first w) {t u : Nat}
 
 end Recovery
 
-/-! ## With two voters, which follow special rules -/
+/-! ## With two voters without generations, which follow special rules -/
 
 namespace Pair
 
@@ -121,10 +136,11 @@ theorem snapshot_appends {leader log l p : Log Node Command} (isSent : p <+: lea
 
 namespace Lease
 
-/-- At any instant, at most one node drives the output. -/
-theorem one_holder {majority : Nat → (Node → Prop) → Prop} {c : Setup} {r : Run Node}
-    (h : Obeys majority witness c r) (w : CarefulWithWitness witness r)
-    {t u now : Nat} {a b : Node} :
+/-- At any instant, at most one board drives the output. -/
+theorem one_holder {Voter : Type} {majority quorum : Nat → (Voter → Prop) → Prop}
+    {witness : Nat → Prop} {c : Setup} {r : Run Voter}
+    (h : Obeys majority quorum witness c r) (w : CarefulWithWitness witness c r)
+    {t u now : Nat} {a b : Voter} :
     Drives c r t a now → Drives c r u b now → t = u ∧ a = b := by
   intro x y
   rcases Nat.lt_trichotomy t u with lt | rfl | gt
@@ -140,6 +156,7 @@ end Lease
 #print axioms Raft.log_matching
 #print axioms Raft.leader_completeness
 #print axioms Raft.state_machine_safety
+#print axioms Raft.one_board
 #print axioms Recovery.election_safety
 #print axioms Recovery.log_matching
 #print axioms Recovery.leader_completeness

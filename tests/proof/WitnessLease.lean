@@ -4,9 +4,9 @@ import Proofs.Logs
 /-!
 # Two nodes drive the output, if a leader that the witness elected does not wait
 
-`Lease.lean` assumes that such a leader waits for an election timeout. Here it does not, and the
-comments tell what happens. Four nodes with logs and a witness are the voters. Clocks are exact, the
-election timeout is 10, and a lease lasts 8.
+In `Lease.lean`, such a leader waits for an election timeout. Here it does not, and the comments
+tell what happens. Four nodes with logs and a witness are the voters. Clocks are exact, the election
+timeout is 10, and a lease lasts 8.
 -/
 
 namespace Lease
@@ -37,9 +37,11 @@ def leader (t : Nat) : Option Five :=
 /-- The leaders are elected at the times 1, 2 and 3. Those of the terms 1 and 3 get a lease with a
     round that begins at once. -/
 def run : Run Five where
+  id := fun | a => 0 | b => 1 | c => 2 | d => 3 | witness => 4
   clock := fun _ x => x
   leader := leader
-  elected := id
+  elected := fun t => t
+  wait := fun _ => 10
   electedBy := fun _ i => i = 0
   successor := fun t => t = 2
   isCareful := fun t => t = 2
@@ -48,12 +50,17 @@ def run : Run Five where
   lease := fun t s => (t = 1 ∨ t = 3) ∧ s = t
   grantedBy := fun _ _ i => i = 0
   final := fun _ _ _ => False
+  seated := fun _ _ _ => False
+
+def setup : Setup := ⟨fun _ => 10, fun _ => 8, 0, 1, by decide, fun _ => by decide⟩
 
 /-- At time 4, both `a` and `d` drive the output. -/
-theorem two_holders : Obeys (fun _ => Majority [a, b, c, d, witness]) (· = witness)
-    ⟨10, 8, 0, 1, by decide, by decide⟩ run ∧
-    Drives ⟨10, 8, 0, 1, by decide, by decide⟩ run 1 a 4 ∧
-    Drives ⟨10, 8, 0, 1, by decide, by decide⟩ run 3 d 4 := by
+theorem two_holders :
+    Obeys (fun _ => Majority [a, b, c, d, witness]) (fun _ => Majority [a, b, c, d, witness])
+      (· = 4) setup run ∧
+    Drives setup run 1 a 4 ∧ Drives setup run 3 d 4 := by
+  have same : ∀ n m, run.id n = run.id m → n = m := by
+    intro n m; cases n <;> cases m <;> simp [run]
   have led : ∀ t who, leader t = some who →
       t = 1 ∧ who = a ∨ t = 2 ∧ who = b ∨ t = 3 ∧ who = d := by
     intro t who h
@@ -77,10 +84,10 @@ theorem two_holders : Obeys (fun _ => Majority [a, b, c, d, witness]) (· = witn
       first | omega | (cases n <;> simp_all [voters])
   refine ⟨?_, ?_, ?_⟩
   · constructor
-    · exact fun _ => majorities_meet _
+    · exact fun _ A B x y => let ⟨n, i, j⟩ := majorities_meet _ A B x y; ⟨n, n, i, j, rfl⟩
     · exact fun _ _ _ h => h
-    · intro _ x y h; simp only [run]; omega
-    · intro _ x y h; simp only [run]; omega
+    · intro _ x y h; simp only [run, setup]; omega
+    · intro _ x y h; simp only [run, setup]; omega
     · exact fun t who h => ⟨(· ∈ voters t), (majority t who h).2, fun _ _ => (majority t who h).1,
         fun n hn => ⟨t, Nat.le_refl _, hn, rfl⟩⟩
     · rintro t s who ⟨ht, rfl⟩ h
@@ -88,7 +95,7 @@ theorem two_holders : Obeys (fun _ => Majority [a, b, c, d, witness]) (· = witn
       · refine ⟨s, ht, (majority s who h).2, ?_, rfl, rfl⟩
         rcases led s who h with ⟨_, rfl⟩ | ⟨_, rfl⟩ | ⟨_, rfl⟩ <;> simp
       · by_cases w : n = witness
-        · exact Or.inr ⟨w, s, hn, rfl⟩
+        · exact Or.inr ⟨w ▸ rfl, s, hn, rfl⟩
         · exact Or.inl ⟨s, ht, hn, w, rfl, rfl⟩
     · rintro t s n x ⟨_, _, _, rfl, rfl⟩; exact Nat.le_refl _
     · rintro t s n x t' v ⟨_, _, _, rfl, rfl⟩ ⟨_, rfl⟩ h; exact Nat.le_of_lt h
@@ -97,7 +104,13 @@ theorem two_holders : Obeys (fun _ => Majority [a, b, c, d, witness]) (· = witn
     · rintro t s n x t' v ⟨ht, hn, hw, rfl, rfl⟩ ⟨hv, rfl⟩ h su _
       exact (free _ _ _ ht hn hw hv h su).elim
     · exact fun _ h => h
-    · rintro t t' n _ _ rfl ⟨hn, rfl⟩ ⟨hn', rfl⟩ h _
+    · rintro _ rfl; exact ⟨1, a, rfl, rfl, by decide, Or.inl (by decide)⟩
+    · exact fun _ _ _ _ _ _ _ _ _ _ x y => (y (same _ _ x)).elim
+    · exact fun _ _ _ h => h.elim
+    · exact fun _ _ _ _ _ h => h.elim
+    · rintro t t' n m _ _ isWitness sameId ⟨hn, rfl⟩ ⟨hn', rfl⟩ h _
+      obtain rfl := same _ _ sameId
+      obtain rfl := same n witness isWitness
       rcases terms _ _ hn with rfl | rfl | rfl <;> rcases terms _ _ hn' with rfl | rfl | rfl <;>
         first
         | omega
@@ -106,8 +119,8 @@ theorem two_holders : Obeys (fun _ => Majority [a, b, c, d, witness]) (· = witn
     · exact fun t s t' _ _ _ => Or.inl ⟨0, rfl, rfl⟩
     · exact fun _ _ _ _ h => h.elim
     · exact fun _ _ _ _ _ h => h.elim
-  · exact ⟨rfl, 1, ⟨Or.inl rfl, rfl⟩, by decide, by decide, by decide, by simp [run]⟩
-  · exact ⟨rfl, 3, ⟨Or.inr rfl, rfl⟩, by decide, by decide, by decide, by simp [run]⟩
+  · exact ⟨rfl, 1, ⟨Or.inl rfl, rfl⟩, by decide, by decide, by decide, by simp [run, HasWaited]⟩
+  · exact ⟨rfl, 3, ⟨Or.inr rfl, rfl⟩, by decide, by decide, by decide, by simp [run, HasWaited]⟩
 
 end Lease
 

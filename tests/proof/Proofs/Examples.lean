@@ -1,32 +1,11 @@
-import Raft
 import Recovery
 import Lease
 
-/-! The rules allow something: otherwise the theorems would say nothing. -/
+/-! The rules allow something: otherwise the theorems would say nothing. `TwoHalves.lean` shows it for `Raft.lean`. -/
 
 /-- Checks a condition of a step by computing. -/
-local macro "holds" : tactic => `(tactic| simp [Raft.start, Recovery.start, update, update2,
+local macro "holds" : tactic => `(tactic| simp [Recovery.start, update, update2,
   UpToDate, lastTerm, SameLastEntry, upToConfiguration, Entry.isConfiguration])
-
-namespace Raft
-
-/-- A single node commits the command 7. -/
-example : ∃ w : Cluster Unit Nat, Reachable ⟨[()], []⟩ (fun _ => False) w ∧ w.committed 1 [⟨1, .command 7⟩] [] := by
-  let one : Configuration Unit := ⟨[()], []⟩
-  have all : ∀ l : Log Unit Nat, upToConfiguration l = [] → (latestConfiguration one l).Quorum (fun _ => True) := by
-    intro l h; simp [latestConfiguration, h, Configuration.Quorum, Majority, one]
-  have r := Reachable.start (Command := Nat) (first := one) (witness := fun _ => False)
-  have r := r.step (Step.campaign _ () 1 id (by holds))
-  have r := r.step (Step.vote _ () () 1 [] id (by holds) (by holds) (by holds) (by holds) (by holds))
-  have r := r.step (Step.elect _ () 1 [] (fun _ => True) (by holds) (by holds) (all _ (by holds)) (fun n _ => ⟨[], by simp [update2, start]⟩))
-  have r := r.step (Step.append _ 1 ⟨1, .command 7⟩ rfl (by holds))
-  have r := r.step (Step.appendEntries _ () 1 [⟨1, .command 7⟩] (by holds) (by holds) (Or.inr (by holds)) (by holds))
-  have r := r.step (Step.acknowledge _ () 1 [⟨1, .command 7⟩] id (by holds) (by holds) (by holds) (by holds) (by holds))
-  have r := r.step (Step.commit _ 1 [] ⟨1, .command 7⟩ (fun _ => True) (by holds) (by holds) rfl
-    (all _ (by holds)) (by holds))
-  exact ⟨_, r, Or.inr ⟨rfl, rfl, by simp [update, upToConfiguration, Entry.isConfiguration]⟩⟩
-
-end Raft
 
 namespace Recovery
 
@@ -71,18 +50,21 @@ end Recovery
 
 namespace Lease
 
+def setup : Setup := ⟨fun _ => 10, fun _ => 8, 100, 1, by decide, fun _ => by decide⟩
+
 /-- A single node drives the output. -/
-example : ∃ r : Run Unit, Obeys (fun _ A => A ()) (fun _ => False) ⟨10, 8, 100, 1, by decide, by decide⟩ r ∧ CarefulWithWitness (fun _ => False) r ∧
-    Drives ⟨10, 8, 100, 1, by decide, by decide⟩ r 1 () 5 := by
+example : ∃ r : Run Unit, Obeys (fun _ A => A ()) (fun _ A => A ()) (fun _ => False) setup r ∧ CarefulWithWitness (fun _ => False) setup r ∧
+    Drives setup r 1 () 5 := by
   refine ⟨{ clock := fun _ x => x, leader := fun t => if t = 1 then some () else none, elected := fun _ => 0, electedBy := fun _ i => i = 0,
+            id := fun _ => 0, wait := fun _ => 10, seated := fun _ _ _ => False,
             successor := fun _ => False, isCareful := fun _ => False, vote := fun t _ v => t = 1 ∧ v = 0, confirm := fun t s _ d => t = 1 ∧ s = 0 ∧ d = 0,
             lease := fun t s => t = 1 ∧ s = 0, grantedBy := fun _ _ i => i = 0, final := fun _ _ _ => False }, ?_, fun _ _ _ w => w.elim, ?_⟩
   · have one : ∀ t, (if t = 1 then some () else none) ≠ none → t = 1 := fun t h => Classical.byContradiction fun e => h (if_neg e)
     constructor
-    · exact fun _ A B a b => ⟨(), a, b⟩
+    · exact fun _ A B a b => ⟨(), (), a, b, rfl⟩
     · exact fun _ a b h => h
-    · intro _ a b h; simp only; omega
-    · intro _ a b h; simp only; omega
+    · intro _ a b h; simp only [setup]; omega
+    · intro _ a b h; simp only [setup]; omega
     · exact fun t who h => ⟨fun _ => True, trivial, fun _ _ => trivial, fun _ _ => ⟨0, Nat.le_refl _, one t (fun e => by have := h.symm.trans e; cases this), rfl⟩⟩
     · rintro t s who ⟨rfl, rfl⟩ _
       exact ⟨fun _ => True, fun _ _ => trivial, ⟨0, rfl, rfl, rfl⟩, fun _ _ => Or.inl ⟨0, rfl, rfl, rfl⟩⟩
@@ -91,11 +73,15 @@ example : ∃ r : Run Unit, Obeys (fun _ A => A ()) (fun _ => False) ⟨10, 8, 1
     · rintro t s n d t' v ⟨rfl, _, _⟩ ⟨rfl, _⟩ lt; omega
     · rintro t s n d t' v ⟨rfl, _, _⟩ ⟨rfl, _⟩ lt; omega
     · exact fun _ h => h
-    · exact fun _ _ _ _ _ w => w.elim
+    · exact fun _ h => h.elim
+    · exact fun _ _ _ _ _ _ _ _ _ _ _ h => (h rfl).elim
+    · exact fun _ _ _ h => h.elim
+    · exact fun _ _ _ _ _ h => h.elim
+    · exact fun _ _ _ _ _ _ w => w.elim
     · rintro t s t' ⟨rfl, _⟩ lt l
       have := one t' l; omega
     · exact fun _ _ _ _ h => h.elim
     · exact fun _ _ _ _ _ h => h.elim
-  · exact ⟨by simp, 0, ⟨rfl, rfl⟩, Nat.le_refl _, Nat.zero_le _, by simp, fun e => e.elim⟩
+  · exact ⟨by simp, 0, ⟨rfl, rfl⟩, Nat.le_refl _, Nat.zero_le _, by simp [setup], fun e => e.elim⟩
 
 end Lease

@@ -3,7 +3,7 @@ import Proofs.Logs
 
 /-!
 Why no committed entry is lost: the argument of section 5.4.3 of the Raft paper, with changes of the
-voters. It needs only what `Sound` says, so it serves for both sets of rules.
+voters. The part about configurations needs only what `Orderly` says, so it serves for all rules.
 -/
 
 open Classical
@@ -28,7 +28,15 @@ def Elected (first : Configuration Node) (voted : Node → Nat → Node → Log 
     (t : Nat) (who : Node) (c : Log Node Command) : Prop :=
   ∃ Q, (latestConfiguration first c).Quorum Q ∧ ∀ n, Q n → ∃ l, voted n t who c l
 
-/-- What must always be true, so that no committed entry is lost. Both sets of rules keep it. -/
+/-- What is true of the logs of all leaders, whoever has voted and acknowledged. -/
+structure Orderly (first : Configuration Node) (w : Leaders Node Command) : Prop where
+  leaderLogs : ∀ t, w.leader t ≠ none → FromLeaders first w (w.leaderLog t)
+  leaderTerms : ∀ t, w.leader t ≠ none → ∀ e ∈ w.leaderLog t, e.term ≤ t
+  appendOnly : ∀ t, w.leader t ≠ none → w.electedLog t <+: w.leaderLog t
+  commits : ∀ t p k, w.committed t p k → w.leader t ≠ none ∧ (∃ q e, p = q ++ [e] ∧ e.term = t) ∧ p <+: w.leaderLog t ∧
+    k <+: w.leaderLog t ∧ upToConfiguration k = k ∧ upToConfiguration p <+: k ∧ upToConfiguration (w.electedLog t) <+: k
+
+/-- What must always be true, so that no committed entry is lost, if each node has one board. -/
 structure Sound (first : Configuration Node) (w : Leaders Node Command)
     (acknowledged : Node → Nat → Log Node Command → Prop)
     (voted : Node → Nat → Node → Log Node Command → Log Node Command → Prop) : Prop where
@@ -48,6 +56,9 @@ structure Sound (first : Configuration Node) (w : Leaders Node Command)
 
 variable {acknowledged : Node → Nat → Log Node Command → Prop}
   {voted : Node → Nat → Node → Log Node Command → Log Node Command → Prop}
+
+theorem Sound.orderly {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted) : Orderly first w :=
+  ⟨h.leaderLogs, h.leaderTerms, h.appendOnly, fun t p k c => let ⟨a, b, c, d, e, f, g, _⟩ := h.commits t p k c; ⟨a, b, c, d, e, f, g⟩⟩
 
 /-- A candidate that was elected has a log from the leaders before it. -/
 theorem Elected.log {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted)
@@ -91,6 +102,21 @@ def After (first : Configuration Node) (w : Leaders Node Command) (k b k' : Log 
   k = [] ∨ ∃ r f p, k = r ++ [f] ∧ k <+: w.leaderLog f.term ∧ w.committed f.term p (upToConfiguration r) ∧ p <+: r ∧
     (∀ g ∈ r, g.term ≤ f.term) ∧ (latestConfiguration first r).MayFollow (latestConfiguration first k) ∧ p <+: b ∧ upToConfiguration r <+: k'
 
+/-- This holds for the logs of two candidates, if the second one has all that was committed before their term. -/
+theorem After.of_complete {first : Configuration Node} {w : Leaders Node Command} {t : Nat} {c d : Log Node Command}
+    (gc : FromLeaders first w c) (tc : ∀ e ∈ c, e.term < t) (has : ∀ T p k, w.committed T p k → T < t → p <+: d) :
+    After first w (upToConfiguration c) d (upToConfiguration d) := by
+  rcases upToConfiguration_cases c with hk | ⟨r, f, hk, hf⟩
+  · exact Or.inl hk
+  · have kc := upToConfiguration_prefix c
+    rw [hk] at kc ⊢
+    obtain ⟨_, g2, _, g4, g5⟩ := gc r f kc
+    obtain ⟨⟨p, s1, s2, s3⟩, mf⟩ := g5 hf
+    have pd := has f.term p _ s1 (tc f (kc.subset (by simp)))
+    have u := upToConfiguration_mono (s2.trans pd)
+    rw [upToConfiguration_twice] at u
+    exact Or.inr ⟨r, f, p, rfl, g2, s1, s3, g4, mf, pd, u⟩
+
 /-- When the configuration at the end of `new` was appended, the latest one was that at the end of
     `old`. -/
 def Follows (first : Configuration Node) (old new : Log Node Command) : Prop :=
@@ -98,7 +124,7 @@ def Follows (first : Configuration Node) (old new : Log Node Command) : Prop :=
 
 /-- The members in force in two such logs are the same, or one follows the other. This is why a
     configuration must be committed before the next one. -/
-theorem adjacent {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted)
+theorem adjacent {first : Configuration Node} {w : Leaders Node Command} (h : Orderly first w)
     {a b k k' : Log Node Command} (ka : k <+: a) (kb : k' <+: b) (kk : upToConfiguration k = k) (kk' : upToConfiguration k' = k')
     (x : After first w k b k') (y : After first w k' a k) : k' = k ∨ Follows first k k' ∨ Follows first k' k := by
   have follows : ∀ {r : Log Node Command} {f : Entry Node Command} {l : Log Node Command}, upToConfiguration r = l → upToConfiguration l = l →
@@ -151,7 +177,7 @@ theorem neighbours {first : Configuration Node} {k k' : Log Node Command} (next 
 /-- Let the log `c` lack a committed entry. Then it also lacks one that was committed under the same
     configuration as the latest one of `c`, or under the one before or after it. This holds among
     all committed entries, and among those up to known time, which `known` tells. -/
-theorem lacking {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted)
+theorem lacking {first : Configuration Node} {w : Leaders Node Command} (h : Orderly first w)
     {known : Nat → Log Node Command → Log Node Command → Prop} (sub : ∀ T p k, known T p k → w.committed T p k)
     (closed : ∀ T p r f, known T p (r ++ [f]) → ∃ p₁, known f.term p₁ (upToConfiguration r) ∧ upToConfiguration r <+: p₁ ∧ p₁ <+: r)
     {t : Nat} {c : Log Node Command} (gc : FromLeaders first w c) (tc : ∀ e ∈ c, e.term < t)
@@ -166,7 +192,7 @@ theorem lacking {first : Configuration Node} {w : Leaders Node Command} (h : Sou
   intro T p k hN hsome hT lacks
   subst hN
   have hcom := sub T p k hsome
-  obtain ⟨lT, ⟨q, e, rfl, he⟩, pL, kL, kk, pk, Ek, _⟩ := h.commits T p k hcom
+  obtain ⟨lT, ⟨q, e, rfl, he⟩, pL, kL, kk, pk, Ek⟩ := h.commits T p k hcom
   have before : (∃ r f, k = r ++ [f] ∧ ∃ p₁, known f.term p₁ (upToConfiguration r) ∧ f.term ≤ T ∧ ¬ p₁ <+: c) ∨ After first w k c (upToConfiguration c) := by
     rcases upToConfiguration_cases k with hk | ⟨r, f, hk, hf⟩
     · exact Or.inr (Or.inl (kk ▸ hk))
@@ -211,7 +237,7 @@ theorem lacking {first : Configuration Node} {w : Leaders Node Command} (h : Sou
   exact ⟨T, _, k, hsome, hT, lacks, adjacent h kL (upToConfiguration_prefix c) kk (upToConfiguration_twice c) x y⟩
 
 /-- When a configuration was appended, the one before it was committed. -/
-theorem closed {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted) (T : Nat) (p r : Log Node Command)
+theorem closed {first : Configuration Node} {w : Leaders Node Command} (h : Orderly first w) (T : Nat) (p r : Log Node Command)
     (f : Entry Node Command) (c : w.committed T p (r ++ [f])) : ∃ p₁, w.committed f.term p₁ (upToConfiguration r) ∧ upToConfiguration r <+: p₁ ∧ p₁ <+: r := by
   obtain ⟨lT, _, _, kL, kk, _⟩ := h.commits T p _ c
   refine ((h.leaderLogs T lT r f kL).2.2.2.2 ?_).1
@@ -236,7 +262,7 @@ theorem complete {first : Configuration Node} {w : Leaders Node Command} (h : So
   apply Classical.byContradiction
   intro lacks
   obtain ⟨gc, tc⟩ := wins.log h
-  obtain ⟨T, p, k, hcom, hT, lacks, near⟩ := lacking h (fun _ _ _ => id) (closed h) gc tc earlier T p k hcom hT lacks
+  obtain ⟨T, p, k, hcom, hT, lacks, near⟩ := lacking h.orderly (fun _ _ _ => id) (closed h.orderly) gc tc earlier T p k hcom hT lacks
   obtain ⟨Q', hQ', hv⟩ := wins
   obtain ⟨lT, ⟨q, e, rfl, he⟩, pL, kL, kk, pk, Ek, Q, hQ, ha⟩ := h.commits T p k hcom
   have fc : latestConfiguration first c = latestConfiguration first (upToConfiguration c) := latestConfiguration_eq first (upToConfiguration_twice c).symm
@@ -254,24 +280,14 @@ theorem election_safety {first : Configuration Node} {w : Leaders Node Command} 
     {t : Nat} {who who' : Node} {c c' : Log Node Command} (a : Elected first voted t who c) (b : Elected first voted t who' c') : who = who' := by
   have after : ∀ x c y d, Elected first voted t x c → Elected first voted t y d → After first w (upToConfiguration c) d (upToConfiguration d) := by
     intro x c y d hc hd
-    obtain ⟨gc, tc⟩ := hc.log h
-    rcases upToConfiguration_cases c with hk | ⟨r, f, hk, hf⟩
-    · exact Or.inl hk
-    · have kc := upToConfiguration_prefix c
-      rw [hk] at kc ⊢
-      obtain ⟨_, g2, _, g4, g5⟩ := gc r f kc
-      obtain ⟨⟨p, s1, s2, s3⟩, mf⟩ := g5 hf
-      have pd := complete h t y d hd f.term p _ s1 (tc f (kc.subset (by simp)))
-      have u := upToConfiguration_mono (s2.trans pd)
-      rw [upToConfiguration_twice] at u
-      exact Or.inr ⟨r, f, p, rfl, g2, s1, s3, g4, mf, pd, u⟩
+    exact After.of_complete (hc.log h).1 (hc.log h).2 (complete h t y d hd)
   have ab := after _ _ _ _ a b
   have ba := after _ _ _ _ b a
   obtain ⟨Q, hQ, hv⟩ := a
   obtain ⟨Q', hQ', hv'⟩ := b
   have f : ∀ c : Log Node Command, latestConfiguration first c = latestConfiguration first (upToConfiguration c) := fun c => latestConfiguration_eq first (upToConfiguration_twice c).symm
   rw [f] at hQ hQ'
-  obtain ⟨n, hn, hn'⟩ := neighbours (adjacent h (upToConfiguration_prefix c) (upToConfiguration_prefix c') (upToConfiguration_twice c)
+  obtain ⟨n, hn, hn'⟩ := neighbours (adjacent h.orderly (upToConfiguration_prefix c) (upToConfiguration_prefix c') (upToConfiguration_twice c)
     (upToConfiguration_twice c') ab ba) hQ hQ'
   obtain ⟨l, hl⟩ := hv n hn
   obtain ⟨l', hl'⟩ := hv' n hn'

@@ -4,17 +4,17 @@ import Lease
 
 namespace Lease
 
-variable {Node : Type}
+variable {Voter : Type} {majority quorum : Nat → (Voter → Prop) → Prop} {witness : Nat → Prop} {c : Setup} {r : Run Voter}
 
 /-- A lease that starts at `s` has ended on its holder before a timeout that starts later has ended
     on another node. -/
-theorem lease_is_shorter {majority : Nat → (Node → Prop) → Prop} {witness : Node → Prop} {c : Setup} {r : Run Node} (h : Obeys majority witness c r) {holder other : Node}
-    {s x a b : Nat} (sx : s ≤ x) (sa : s ≤ a) (ab : a ≤ b) (bx : b ≤ x) (lease : r.clock holder x < r.clock holder s + c.lease)
-    (timeout : r.clock other a + c.timeout ≤ r.clock other b) : False := by
+theorem lease_is_shorter (h : Obeys majority quorum witness c r) {holder other : Voter}
+    {t s x a b : Nat} (sx : s ≤ x) (sa : s ≤ a) (ab : a ≤ b) (bx : b ≤ x) (lease : r.clock holder x < r.clock holder s + c.lease t)
+    (timeout : r.clock other a + c.timeout t ≤ r.clock other b) : False := by
   have slow := h.notSlow holder s x sx
   have goes := h.forward holder s x sx
   have fast := h.notFast other a b ab
-  have short := c.short
+  have short := c.short t
   have real := c.real
   generalize hp : 1000000 - c.drift = p at slow short
   generalize hq : 1000000 + c.drift = q at fast short
@@ -22,86 +22,114 @@ theorem lease_is_shorter {majority : Nat → (Node → Prop) → Prop} {witness 
   have pq : p ≤ q := by omega
   have q0 : 0 < q := by omega
   -- In real time, the lease takes less than k * lease / p, and the timeout more than k * (timeout - 1) / q.
-  have l : p * (x - s) < k * c.lease := Nat.lt_of_lt_of_le slow (Nat.mul_le_mul_left k (by omega))
-  have t : k * c.timeout < q * (x - s) + k := by
-    have i : k * c.timeout ≤ k * (r.clock other b - r.clock other a) := Nat.mul_le_mul_left k (by omega)
+  have l : p * (x - s) < k * c.lease t := Nat.lt_of_lt_of_le slow (Nat.mul_le_mul_left k (by omega))
+  have o : k * c.timeout t < q * (x - s) + k := by
+    have i : k * c.timeout t ≤ k * (r.clock other b - r.clock other a) := Nat.mul_le_mul_left k (by omega)
     have j : q * (b - a) ≤ q * (x - s) := Nat.mul_le_mul_left q (by omega)
     omega
-  have l' : q * (p * (x - s)) < q * (k * c.lease) := Nat.mul_lt_mul_of_pos_left l q0
-  have t' : p * (k * c.timeout) ≤ p * (q * (x - s) + k) := Nat.mul_le_mul_left p (Nat.le_of_lt t)
-  have s' : k * ((c.lease + 1) * q) ≤ k * (c.timeout * p) := Nat.mul_le_mul_left k short
-  have e₁ : p * (k * c.timeout) = k * (c.timeout * p) := by ac_rfl
+  have l' : q * (p * (x - s)) < q * (k * c.lease t) := Nat.mul_lt_mul_of_pos_left l q0
+  have t' : p * (k * c.timeout t) ≤ p * (q * (x - s) + k) := Nat.mul_le_mul_left p (Nat.le_of_lt o)
+  have s' : k * ((c.lease t + 1) * q) ≤ k * (c.timeout t * p) := Nat.mul_le_mul_left k short
+  have e₁ : p * (k * c.timeout t) = k * (c.timeout t * p) := by ac_rfl
   have e₂ : p * (q * (x - s) + k) = q * (p * (x - s)) + k * p := by rw [Nat.mul_add]; ac_rfl
-  have e₃ : k * ((c.lease + 1) * q) = q * (k * c.lease) + k * q := by rw [Nat.add_mul, Nat.one_mul, Nat.mul_add]; ac_rfl
+  have e₃ : k * ((c.lease t + 1) * q) = q * (k * c.lease t) + k * q := by rw [Nat.add_mul, Nat.one_mul, Nat.mul_add]; ac_rfl
   have e₄ : k * p ≤ k * q := Nat.mul_le_mul_left k pq
   omega
 
-/-- When a later leader is elected, the lease has ended on its holder, or the new leader is careful. -/
-theorem ended {majority : Nat → (Node → Prop) → Prop} {witness : Node → Prop} {c : Setup} {r : Run Node} (h : Obeys majority witness c r)
-    (w : CarefulWithWitness witness r)
-    {t s x : Nat} {who : Node} (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease) :
-    ∀ t', t < t' → r.leader t' ≠ none → s ≤ r.elected t' ∧ (r.isCareful t' ∨ r.clock who s + c.lease ≤ r.clock who (r.elected t')) := by
-  have long : 0 < c.lease := by have := h.forward who s x sx; omega
+/-- When a later leader is elected, the lease has ended on its holder, or the new leader waits long enough. -/
+theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness witness c r)
+    {t s x : Nat} {who : Voter} (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease t) :
+    ∀ t', t < t' → r.leader t' ≠ none → s ≤ r.elected t' ∧
+      (r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who s + c.lease t ≤ r.clock who (r.elected t')) := by
+  have long : 0 < c.lease t := by have := h.forward who s x sx; omega
   -- After an election timeout that another node began later, the lease has ended.
-  have over : ∀ {n a b}, s ≤ a → a ≤ b → r.clock n a + c.timeout ≤ r.clock n b → r.clock who s + c.lease ≤ r.clock who b := fun sa ab timeout =>
+  have over : ∀ {n a b}, s ≤ a → a ≤ b → r.clock n a + c.timeout t ≤ r.clock n b → r.clock who s + c.lease t ≤ r.clock who b := fun sa ab timeout =>
     Nat.le_of_not_lt fun e => lease_is_shorter h (Nat.le_trans sa ab) sa ab (Nat.le_refl _) e timeout
   intro t'
   induction t' using Nat.strongRecOn with
   | _ t' ih =>
   intro lt lead'
+  -- It has also ended when a leader in between has waited.
+  have waited : ∀ {u n a}, t < u → u < t' → r.leader u = some n → r.elected u ≤ a → HasWaited r u n a → r.clock who s + c.lease t ≤ r.clock who a := by
+    intro u n a tu ut leadU ea done
+    obtain ⟨se, ⟨careful, enough⟩ | x⟩ := ih u ut tu (by simp [leadU])
+    · exact over (n := n) se ea (by have := done careful; omega)
+    · exact Nat.le_trans x (h.forward who _ _ ea)
+  have successor : r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who s + c.lease t ≤ r.clock who (r.elected t') := by
+    intro su
+    obtain ⟨u, n, rfl, leadU, eu, rule⟩ := h.handover t' su
+    rcases Nat.lt_or_eq_of_le (Nat.le_of_lt_succ lt) with tu | rfl
+    · rcases rule with ⟨short, enough⟩ | ⟨done, _⟩
+      · exact (ih u (by omega) tu (by simp [leadU])).2.imp (fun x => ⟨h.successor _ su, by omega⟩) (Nat.le_trans · (h.forward who _ _ eu))
+      · exact Or.inr (waited tu (by omega) leadU eu done)
+    · rw [lead] at leadU; cases leadU
+      exact rule.imp (fun x => ⟨h.successor _ su, x.2⟩) (·.2 s hs)
+  suffices H : s ≤ r.elected t' ∧ (¬ r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who s + c.lease t ≤ r.clock who (r.elected t')) from
+    ⟨H.1, Classical.byCases successor H.2⟩
   obtain ⟨Q, granted, own, confirmed⟩ := h.granted t s who hs lead
   obtain ⟨who', hw⟩ := Option.ne_none_iff_exists'.mp lead'
   obtain ⟨Q', own', elected, votes⟩ := h.won t' who' hw
   rcases h.changes t s t' hs lt lead' with ⟨i, gi, ei⟩ | ⟨u, i, a, tu, ut, leadU, fin, ng, ae⟩
-  · have node : ∀ n d, r.confirm t s n d → Q' n → s ≤ r.elected t' ∧ (r.isCareful t' ∨ r.clock who s + c.lease ≤ r.clock who (r.elected t')) := by
-      intro n d hd hn
-      obtain ⟨v, ve, hv⟩ := votes n hn
+  · suffices H : ∀ n d m v, r.confirm t s n d → r.vote t' m v → r.id n = r.id m → s ≤ v ∧ (¬ r.successor t' → r.clock who s + c.lease t ≤ r.clock who v) by
+      have node : ∀ n d m, r.confirm t s n d → Q' m → r.id n = r.id m →
+          s ≤ r.elected t' ∧ (¬ r.successor t' → r.clock who s + c.lease t ≤ r.clock who (r.elected t')) := by
+        intro n d m hd hm same
+        obtain ⟨v, ve, hv⟩ := votes m hm
+        exact (H n d m v hd hv same).imp (Nat.le_trans · ve) fun x su => Nat.le_trans (x su) (h.forward who v _ ve)
+      by_cases same : r.leader t = r.leader t'
+      · rw [lead, hw] at same; cases same
+        obtain ⟨d, hd⟩ := own
+        exact (node who d who hd own' rfl).imp id (Or.inr ∘ ·)
+      obtain ⟨n, m, hn, hm, sameId⟩ := h.meet i Q Q' (granted i gi) (elected i ei)
+      rcases confirmed n hn with ⟨d, hd⟩ | ⟨wn, v, hv⟩
+      · exact (node n d m hd hm sameId).imp id (Or.inr ∘ ·)
+      · obtain ⟨v', ve, hv'⟩ := votes m hm
+        obtain ⟨u, tu, ut, leadU, eu⟩ := h.witnessVotes t t' n m v v' wn sameId hv hv' lt same
+        exact ⟨Nat.le_trans (ih u ut tu leadU).1 eu, fun _ => Or.inl ((w t' m v' (sameId ▸ wn) hv' ve).imp id (· t lt))⟩
+    intro n d m v hd hv sameId
+    by_cases same : n = m
+    · subst same
       have sd := h.after t s n d hd
       have dv := h.newest t s n d t' v hd hv lt
-      refine ⟨Nat.le_trans sd (Nat.le_trans dv ve), ?_⟩
-      by_cases su : r.successor t'
-      · exact Or.inl (h.successor t' su)
-      · right
-        by_cases e : r.leader t = some n
-        · rw [lead] at e; cases e
-          exact Nat.le_trans (h.waitsItself t s who d t' v hd hv lt su lead) (h.forward who v _ ve)
-        · exact Nat.le_trans (over sd dv (h.waits t s n d t' v hd hv lt su e)) (h.forward who v _ ve)
-    by_cases same : r.leader t = r.leader t'
-    · rw [lead, hw] at same; cases same
-      obtain ⟨d, hd⟩ := own
-      exact node who d hd own'
-    · obtain ⟨n, hn, hn'⟩ := h.meet i Q Q' (granted i gi) (elected i ei)
-      rcases confirmed n hn with ⟨d, hd⟩ | ⟨wn, v, hv⟩
-      · exact node n d hd hn'
-      · obtain ⟨v', ve, hv'⟩ := votes n hn'
-        obtain ⟨u, tu, ut, leadU, eu⟩ := h.witnessVotes t t' n v v' wn hv hv' lt same
-        exact ⟨Nat.le_trans (ih u ut tu leadU).1 eu, Or.inl (w t' n v' wn hv' ve)⟩
+      refine ⟨Nat.le_trans sd dv, fun su => ?_⟩
+      by_cases e : r.leader t = some n
+      · rw [lead] at e; cases e
+        exact h.waitsItself t s who d t' v hd hv lt su lead
+      · exact over sd dv (h.waits t s n d t' v hd hv lt su e)
+    -- Another board votes than the one that has confirmed.
+    obtain ⟨u, a, seated, tu, ut, av, own⟩ := h.replaces t s n d t' m v hd hv lt sameId same
+    have waits := h.newBoardWaits u m a t' v seated hv ut
+    rcases Nat.lt_or_eq_of_le tu with tu | rfl
+    · obtain ⟨giver, leadU, ea, rule⟩ := h.seatsLater u m a seated
+      obtain ⟨se, x⟩ := ih u ut tu (by simp [leadU])
+      refine ⟨by omega, fun su => ?_⟩
+      rcases rule with short | done
+      · rcases x with ⟨_, enough⟩ | x
+        · exact over (n := m) (Nat.le_trans se ea) av (by have := waits su; omega)
+        · exact Nat.le_trans x (h.forward who _ _ (by omega))
+      · exact Nat.le_trans (waited tu ut leadU ea done) (h.forward who _ _ av)
+    · exact ⟨Nat.le_trans (own rfl) av, fun su => over (own rfl) av (waits su)⟩
   · obtain ⟨whoU, hu⟩ := Option.ne_none_iff_exists'.mp leadU
     obtain ⟨ea, careful⟩ := h.finalWaits u i a whoU fin hu
-    have done : s ≤ a ∧ r.clock who s + c.lease ≤ r.clock who a := by
+    have done : r.clock who s + c.lease t ≤ r.clock who a := by
       rcases Nat.lt_or_eq_of_le tu with tu | rfl
-      · obtain ⟨se, x⟩ := ih u ut tu leadU
-        refine ⟨Nat.le_trans se ea, ?_⟩
-        rcases x with x | x
-        · exact over se ea (careful x)
-        · exact Nat.le_trans x (h.forward who _ _ ea)
-      · have := h.finalWaitsForLease t i a s who fin lead hs ng
-        refine ⟨Nat.le_of_not_lt fun e => ?_, this⟩
-        have := h.forward who a s (Nat.le_of_lt e); omega
-    exact ⟨Nat.le_trans done.1 ae, Or.inr (Nat.le_trans done.2 (h.forward who a _ ae))⟩
+      · exact waited tu ut hu ea careful
+      · exact h.finalWaitsForLease t i a s who fin lead hs ng
+    refine ⟨Nat.le_of_not_lt fun e => ?_, fun _ => Or.inr (Nat.le_trans done (h.forward who a _ ae))⟩
+    have := h.forward who a s (by omega); omega
 
-theorem not_later {majority : Nat → (Node → Prop) → Prop} {witness : Node → Prop} {c : Setup} {r : Run Node} (h : Obeys majority witness c r)
-    (w : CarefulWithWitness witness r) {t t' x : Nat} {who who' : Node}
+theorem not_later (h : Obeys majority quorum witness c r)
+    (w : CarefulWithWitness witness c r) {t t' x : Nat} {who who' : Voter}
     (a : Drives c r t who x) (b : Drives c r t' who' x) (lt : t < t') : False := by
   obtain ⟨lead, s, hs, _, sx, lease, _⟩ := a
   obtain ⟨lead', s', _, es', sx', _, careful⟩ := b
   have ex := Nat.le_trans es' sx'
   obtain ⟨se, y⟩ := ended h w lead hs sx lease t' lt (by rw [lead']; simp)
   rcases y with y | y
-  · exact lease_is_shorter h sx se ex (Nat.le_refl x) lease (careful y)
+  · exact lease_is_shorter (other := who') h sx se ex (Nat.le_refl x) lease (by have := careful y.1; omega)
   · have := h.forward who _ _ ex; omega
 
-theorem same_leader {c : Setup} {r : Run Node} {t x : Nat} {who who' : Node}
+theorem same_leader {t x : Nat} {who who' : Voter}
     (a : Drives c r t who x) (b : Drives c r t who' x) : who = who' := by
   have := a.1; rw [b.1] at this; cases this; rfl
 

@@ -1,649 +1,381 @@
-import Raft
-import Proofs.Leaders
+import Proofs.Quorums
 
-/-! Each step of the rules in `Raft.lean` keeps an invariant, from which safety follows. -/
+/-! Each step of the rules in `Raft.lean` keeps the invariant of `Quorums.lean`. -/
 
 namespace Raft
 
 open Classical
 
-variable {Node Command : Type}
+variable {Node Command : Type} {first : Configuration Node} {witness : Node → Prop}
 
-instance : CoeOut (Cluster Node Command) (Leaders Node Command) := ⟨Cluster.toLeaders⟩
+/-- What is true of the boards stays true when leaders do more. -/
+theorem Boards.mono {L L' : Leaders Node (Action Node Command)} {w : Cluster Node Command} (h : Boards first witness L w) (x : Grows L L') :
+    Boards first witness L' w := by
+  have lacked : ∀ {A : Prop} {s p t}, A ∨ Lacked L s p t → A ∨ Lacked L' s p t := Or.imp id fun k => k.mono x (Nat.le_refl _)
+  have same : ∀ {t who}, L.leader t = some who → L'.leader t = some who ∧ L'.electedLog t = L.electedLog t :=
+    fun {t _} e => have y := x.1 t (by simp [e]); ⟨y.1.trans e, y.2.1⟩
+  refine { h with logs := fun b => (h.logs b).mono x, kept := fun b t p i j => lacked (h.kept b t p i j),
+                  candidateKept := fun b t c s p i j k => lacked (h.candidateKept b t c s p i j k),
+                  seats := ?_, candidates := ?_, acks := ?_, votes := ?_, witnessSeats := ?_, supported := ?_, witnessAcks := ?_ }
+  · intro b g i j
+    obtain ⟨a, s, r, e, d⟩ := h.seats b g i j
+    exact ⟨a, s, r, e.mono x.2, d⟩
+  · intro b t c i
+    obtain ⟨a, v, f, k, s, r, e, d⟩ := h.candidates b t c i
+    exact ⟨a, v, f.mono x, k, s, r, e.mono x.2, d⟩
+  · intro b y t p i j
+    obtain ⟨a, l, k, m⟩ := h.acks b y t p i j
+    exact ⟨a, (x.1 t l).1 ▸ l, k.trans (x.1 t l).2.2, fun g e => let ⟨n, s, r, e, d⟩ := m g e; ⟨n, s, r, e.mono x.2, d⟩⟩
+  · intro b g t who c i j
+    obtain ⟨a, l, f, u, ⟨s, r, e, d⟩, k⟩ := h.votes b g t who c i j
+    exact ⟨a, l, f.mono x, u, ⟨s, r, e.mono x.2, d⟩, fun y s p m n => lacked (k y s p m n)⟩
+  · intro b g i j
+    obtain ⟨s, r, e, a, k, d⟩ := h.witnessSeats b g i j
+    exact ⟨s, r, e.mono x.2, a, k.imp id fun ⟨who, l, m⟩ => ⟨who, (same l).1, (same l).2 ▸ m⟩, d⟩
+  · intro b t who c i
+    obtain ⟨a, d, e, f, g, k⟩ := h.supported b t who c i
+    exact ⟨a, d, e, f, g, k.imp (fun ⟨l, m⟩ => ⟨(x.1 t l).1 ▸ l, (x.1 t l).2.1 ▸ m⟩) id⟩
+  · intro b y t p i j
+    obtain ⟨g, a, z, e, f, k, l, m⟩ := h.witnessAcks b y t p i j
+    rw [(same l).2]
+    exact ⟨g, a, z, e, f, k, (same l).1, m⟩
 
-/-- The log `c` has whatever `who` acknowledged as the leader of term `s`, and whatever it may still
-    acknowledge there. -/
-def Covers (w : Cluster Node Command) (s : Nat) (who : Node) (c : Log Node Command) (b : Nat) : Prop :=
-  (∀ p, p <+: c ∨ Lacked w s p b) ∨ (s < w.currentTerm who ∧ ∀ p, w.acknowledged who s p → p <+: c ∨ Lacked w s p b)
-
-/-- What is always true. `kept` and `votes` are the heart of it. -/
-structure Invariant (first : Configuration Node) (witness : Node → Prop) (w : Cluster Node Command) : Prop where
-  leaderLogs : ∀ t, w.leader t ≠ none → FromLeaders first w (w.leaderLog t)
-  leaderTerms : ∀ t, w.leader t ≠ none → ∀ e ∈ w.leaderLog t, e.term ≤ t
-  appendOnly : ∀ t, w.leader t ≠ none → w.electedLog t <+: w.leaderLog t
-  logs : ∀ n, FromLeaders first w (w.log n)
-  logTerms : ∀ n, ∀ e ∈ w.log n, e.term ≤ w.currentTerm n
-  candidates : ∀ n t c, w.candidate n t = some c → FromLeaders first w c ∧ (∀ e ∈ c, e.term < t) ∧ t ≤ w.currentTerm n
-  followed : ∀ n, w.followedTerm n ≤ w.currentTerm n
-  acks : ∀ n t p, w.acknowledged n t p → w.leader t ≠ none ∧ p <+: w.leaderLog t ∧ (¬ witness n → t ≤ w.followedTerm n)
-  /-- A node still has what it acknowledged, unless a later leader had been elected without it. -/
-  kept : ∀ n t p, ¬ witness n → w.acknowledged n t p → p <+: w.log n ∨ Lacked w t p (w.followedTerm n + 1)
-  /-- A voter had what it had acknowledged in earlier terms, with the same exception. It
-      acknowledges nothing there any more. -/
-  votes : ∀ n t who l, w.votedFor n t = some (who, l) → (¬ witness n → t ≤ w.currentTerm n) ∧ FromLeaders first w l ∧
-    (∃ c, w.candidate who t = some c ∧ UpToDate l c) ∧ ∀ s p, s < t → w.acknowledged n s p → p <+: l ∨ Lacked w s p t
-  elected : ∀ t who, w.leader t = some who → Wins first w t who (w.electedLog t)
-  commits : ∀ t p k, w.committed t p k → w.leader t ≠ none ∧ (∃ q e, p = q ++ [e] ∧ e.term = t) ∧ p <+: w.leaderLog t ∧
-    k <+: w.leaderLog t ∧ upToConfiguration k = k ∧ upToConfiguration p <+: k ∧ upToConfiguration (w.electedLog t) <+: k ∧
-    ∃ Q, (latestConfiguration first k).Quorum Q ∧ ∀ n, Q n → w.acknowledged n t p
-  -- The rest is for the witness, which stands for the log of another node. So that node must keep its log.
-  candidateNode : ∀ n t c, w.candidate n t = some c → ¬ witness n ∧ 0 < t
-  candidateKept : ∀ n t c, w.candidate n t = some c → ∀ s p, s < t → w.acknowledged n s p → p <+: c ∨ Lacked w s p t
-  candidateLog : ∀ n t c, w.candidate n t = some c → ∀ p, p <+: c → p <+: w.log n ∨ Lacked w (t - 1) p (w.followedTerm n + 1)
-  candidateAgain : ∀ n t c t' c', w.candidate n t = some c → w.candidate n t' = some c' → t < t' →
-    ∀ p, p <+: c → p <+: c' ∨ Lacked w (t - 1) p t'
-  supported : ∀ n s who, w.supports n s = some who → witness n ∧ (∃ c, w.candidate who s = some c) ∧
-    ∃ r other, w.lastVote n = some (r, other) ∧ s ≤ r ∧ w.supports n r = some other
-  witnessAcks : ∀ n t p, witness n → w.acknowledged n t p → ∃ who, w.supports n t = some who ∧ w.acknowledged who t p
-  covers : ∀ n s who t who' c, w.supports n s = some who → w.supports n t = some who' → s < t → w.candidate who' t = some c →
-    Covers w s who c (t + 1)
-  coversVote : ∀ n t who' c, witness n → w.votedFor n t = some (who', c) → w.supports n t = some who' ∧
-    ∀ s who, w.supports n s = some who → s < t → Covers w s who c t
-  lastSupported : ∀ n t who, w.lastVote n = some (t, who) → w.supports n t = some who
-
-theorem Invariant.sound {first : Configuration Node} {witness : Node → Prop} {w : Cluster Node Command}
-    (h : Invariant first witness w) :
-    Sound first w.toLeaders w.acknowledged (fun n t who c l => w.candidate who t = some c ∧ w.votedFor n t = some (who, l)) where
-  leaderLogs := h.leaderLogs
-  leaderTerms := h.leaderTerms
-  appendOnly := h.appendOnly
-  oneVote := fun n t who c l who' c' l' a b => by have a := a.2; rw [b.2] at a; cases a; rfl
-  votes := fun n t who c l a => by
-    obtain ⟨_, b, ⟨c', d, e⟩, f⟩ := h.votes n t who l a.2
-    rw [a.1] at d; cases d
-    exact ⟨b, (h.candidates who t c a.1).1, (h.candidates who t c a.1).2.1, e, f⟩
-  elected := fun t who a => let ⟨Q, b, c, d⟩ := h.elected t who a; ⟨Q, b, fun n hn => let ⟨l, e⟩ := d n hn; ⟨l, c, e⟩⟩
-  commits := h.commits
-
-abbrev Later (w w' : Cluster Node Command) : Prop := Grows w.toLeaders w'.toLeaders
-
-theorem Covers.mono {w w' : Cluster Node Command} (x : Later w w') (ge : ∀ n, w.currentTerm n ≤ w'.currentTerm n) {s b b' : Nat}
-    {who : Node} {c : Log Node Command} (ak : ∀ p, s < w.currentTerm who → w'.acknowledged who s p → w.acknowledged who s p) (hb : b ≤ b')
-    (h : Covers w s who c b) : Covers w' s who c b' := by
-  rcases h with h | ⟨h1, h2⟩
-  · exact Or.inl fun p => (h p).imp id fun k => k.mono x hb
-  · exact Or.inr ⟨Nat.lt_of_lt_of_le h1 (ge who), fun p hp => (h2 p (ak p h1 hp)).imp id fun k => k.mono x hb⟩
-
-theorem preserve (first : Configuration Node) (witness : Node → Prop) (w w' : Cluster Node Command) (h : Invariant first witness w) (s : Step first witness w w') :
+/-- A step that changes only boards, and takes back nothing that they said. -/
+theorem Invariant.board {w w' : Cluster Node Command} (h : Invariant first witness w) (boards : Boards first witness w.toLeaders w')
+    (same : w'.toLeaders = w.toLeaders := by rfl) (lost : w'.lost = w.lost := by rfl)
+    (candidates : ∀ b t c, w.candidate b t = some c → w'.candidate b t = some c := by exact fun _ _ _ => id)
+    (votes : ∀ b x t n c, w.voted b x t n c → w'.voted b x t n c := by intro _ _ _ _ _ v; first | exact v | exact Or.inl v)
+    (acks : ∀ b x t p, w.acknowledged b x t p → w'.acknowledged b x t p := by intro _ _ _ _ v; first | exact v | exact Or.inl v) :
     Invariant first witness w' := by
+  refine ⟨same ▸ boards, same ▸ h.orderly, same ▸ h.complete, ?_, ?_⟩ <;> rw [same]
+  · intro t who l
+    obtain ⟨a, Q, before, i, j, k, m, n⟩ := h.won t who l
+    exact ⟨a, Q, before, i, candidates _ _ _ j, k, fun _ _ q => votes _ _ _ _ _ (m _ _ q), lost ▸ n⟩
+  · exact h.inOrder.mono acks fun _ _ => lost ▸ id
+
+/-- A witness stands for a node in a later term than before. This changes nothing about the earlier ones. -/
+theorem Linked.more {before after : Nat → Node → Entries Node Command → Prop} {t : Nat} {who : Node} {c : Entries Node Command}
+    (h : Linked before t who c) (same : ∀ s n l, s < t → (after s n l ↔ before s n l)) : Linked after t who c := by
+  intro s₀ n₀ l₀ x y
+  obtain ⟨s, n, l, a, b⟩ := h s₀ n₀ l₀ ((same _ _ _ y).1 x) y
+  exact ⟨s, n, l, (same _ _ _ b.1).2 a, b⟩
+
+/-- The witness `b` stands for the candidate `a` in term `t`, with the seat `g`. If it `votes`, that counts in the
+    election. Otherwise the candidate is the leader already. -/
+theorem Boards.support {w : Cluster Node Command} (h : Boards first witness w.toLeaders w) {b a : Board Node} {t g : Nat}
+    {c : Entries Node Command} {seat : Board Node → Seat} {voted : Board Node → Seat → Nat → Node → Entries Node Command → Prop}
+    (votes : Prop) (isWitness : witness b.id) (isCandidate : w.candidate a t = some c)
+    (hasSeat : seat b = some g) (others : ∀ m, m ≠ b → seat m = w.seat m)
+    (hasVoted : ∀ m x s n l, voted m x s n l ↔ w.voted m x s n l ∨ votes ∧ m = b ∧ x = some g ∧ s = t ∧ n = a.id ∧ l = c)
+    (linked : votes → Linked (w.supports b) t a.id c) (leads : ¬ votes → w.leader t = some a.id ∧ c = w.electedLog t)
+    (entitled : w.seat b = some g ∧ w.lastVote b < t ∨ w.seat b = none ∧ ¬ votes ∧ ∃ r, Entitled w.committed b g t r) :
+    Boards first witness w.toLeaders { w with
+      seat, voted, lastVote := update w.lastVote b t
+      supports := fun m s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c) } := by
+  have earlier : ∀ s n l, w.supports b s n l → s < t ∧ w.seat b = some g := by
+    intro s n l x; have := h.supported b s n l x; grind
+  have stays : ∀ m s n l, w.supports m s n l → seat m = w.seat m := by grind
+  have still : ∀ {m s n l}, w.supports m s n l → Linked (w.supports m) s n l →
+      Linked (fun s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)) s n l := fun x y => y.more (by grind)
+  have new : votes → Linked (fun s n l => w.supports b s n l ∨ (b = b ∧ s = t ∧ n = a.id ∧ l = c)) t a.id c := fun v => (linked v).more (by grind)
+  have old := fun x s n l v => (earlier _ _ _ (h.witnessVotes b x s n l isWitness v).2.1).1
+  refine { h with seats := ?_, votes := ?_, oneVote := ?_, witnessSeats := ?_, supported := ?_, witnessVotes := ?_, witnessAcks := ?_ }
+  · exact fun m x i j => h.seats m x i ((others m (by grind)).symm.trans j)
+  · exact fun m x s n l i j => h.votes m x s n l i (((hasVoted ..).1 j).resolve_right (by grind))
+  · intro m x y s n n' l l' i j
+    have := h.oneVote m x y s n n' l l'; have := (hasVoted ..).1 i; have := (hasVoted ..).1 j
+    clear stays still new; grind
+  · intro m x i j
+    dsimp only at j ⊢
+    by_cases e : m = b
+    · subst e
+      obtain rfl : g = x := by grind
+      rw [update_eq]
+      rcases entitled with ⟨had, later⟩ | ⟨blank, no, r, e⟩
+      · obtain ⟨s, r, e, le, k, d, f⟩ := h.witnessSeats m g i had
+        exact ⟨s, r, e, by omega, k.imp id fun ⟨n, l, z⟩ => ⟨n, l, Or.inl z⟩, by grind, by grind⟩
+      · have := fun x s n l v => (earlier _ _ _ (h.witnessVotes m x s n l i v).2.1).2
+        exact ⟨t, r, e, Nat.le_refl _, Or.inr ⟨_, (leads no).1, Or.inr ⟨rfl, rfl, rfl, (leads no).2.symm⟩⟩, by grind, by grind⟩
+    · simpa [update_ne _ _ e, hasVoted, e] using h.witnessSeats m x i (others m e ▸ j)
+  · rintro m s n l (x | ⟨rfl, rfl, rfl, rfl⟩) <;> dsimp only
+    · obtain ⟨i, j, k, ⟨n', l', d⟩, e, f⟩ := h.supported m s n l x
+      refine ⟨i, stays _ _ _ _ x ▸ j, ?_, ?_, e, f.imp id (still x)⟩
+      · have := earlier s n l; simp only [update]; grind
+      · by_cases e : m = b
+        · exact ⟨_, _, Or.inr ⟨e, by simp [update, e], rfl, rfl⟩⟩
+        · exact ⟨n', l', Or.inl (by rwa [update_ne _ _ e])⟩
+    · rw [update_eq]
+      refine ⟨isWitness, by simp [hasSeat], Nat.le_refl _, ⟨_, _, Or.inr ⟨rfl, rfl, rfl, rfl⟩⟩, ⟨a, rfl, isCandidate⟩, ?_⟩
+      by_cases v : votes
+      · exact Or.inr (new v)
+      · exact Or.inl ⟨by simp [(leads v).1], (leads v).2⟩
+  · intro m x s n l i j
+    rcases (hasVoted ..).1 j with j | ⟨v, rfl, rfl, rfl, rfl, rfl⟩
+    · obtain ⟨d, e, f⟩ := h.witnessVotes m x s n l i j
+      exact ⟨(stays _ _ _ _ e).trans d, Or.inl e, still e f⟩
+    · exact ⟨hasSeat, Or.inr ⟨rfl, rfl, rfl, rfl⟩, new v⟩
+  · intro m x s p i j
+    obtain ⟨g, a, y, d, e, f, k, l, n, o⟩ := h.witnessAcks m x s p i j
+    exact ⟨g, a, y, d, (stays _ _ _ _ n).trans e, f, k, l, Or.inl n, o⟩
+
+/-- A board with a log takes a seat, or gives it up. -/
+theorem Boards.reseat {w : Cluster Node Command} (h : Boards first witness w.toLeaders w) {b : Board Node} {x : Seat} (hasLog : ¬ witness b.id)
+    (entitled : ∀ g, x = some g → generation (w.log b) b.id = g ∧ ∃ s r, Entitled w.committed b g s r ∧ s ≤ w.followedTerm b ∧ r <+: w.log b) :
+    Boards first witness w.toLeaders { w with seat := update w.seat b x } := by
+  have same : ∀ m : Board Node, witness m.id → update w.seat b x m = w.seat m := fun m v => update_ne _ _ (by rintro rfl; exact hasLog v)
+  refine { h with seats := fun m g i j => ?_, witnessSeats := fun m g i j => h.witnessSeats m g i (same m i ▸ j),
+                  supported := fun m t n c i => ?_, witnessVotes := fun m y t n c i j => ?_, witnessAcks := fun m y t p i j => ?_ } <;> dsimp only at *
+  · by_cases e : m = b
+    · subst e; exact entitled g (by simpa [update] using j)
+    · exact h.seats m g i (by simpa [update, e] using j)
+  · rw [same m (h.supported m t n c i).1]; exact h.supported m t n c i
+  · rw [same m i]; exact h.witnessVotes m y t n c i j
+  · rw [same m i]; exact h.witnessAcks m y t p i j
+
+/-- A board enters a later term. -/
+theorem Boards.enter {w : Cluster Node Command} (h : Boards first witness w.toLeaders w) {b : Board Node} {t : Nat} (later : w.currentTerm b ≤ t) :
+    Boards first witness w.toLeaders { w with currentTerm := update w.currentTerm b t } :=
+  have ge := update_ge w.currentTerm b t later
+  { h with followed := fun m => Nat.le_trans (h.followed m) (ge m)
+           candidates := fun m s c i => (h.candidates m s c i).imp (Nat.le_trans · (ge m)) id
+           votes := fun m g s n c i j => (h.votes m g s n c i j).imp (Nat.le_trans · (ge m)) id }
+
+theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (s : Step first witness w w') :
+    Invariant first witness w' := by
+  have B := h.boards
   cases s with
-  | campaign n t nw hc =>
-    have S : Later w { w with currentTerm := update w.currentTerm n t, candidate := update2 w.candidate n t (some (w.log n)) } := Grows.refl _
-    have ge := update_ge w.currentTerm n t (Nat.le_of_lt hc)
-    have keep : ∀ m s c, w.candidate m s = some c → update2 w.candidate n t (some (w.log n)) m s = some c := by
-      intro m s c hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; have := (h.candidates _ _ _ hm).2.2; omega
-      · simp [update2, hx, hm]
-    refine { leaderLogs := h.leaderLogs, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, logs := h.logs, acks := h.acks, kept := h.kept,
-             commits := h.commits, logTerms := fun m e he => Nat.le_trans (h.logTerms m e he) (ge m),
-             followed := fun m => Nat.le_trans (h.followed m) (ge m), candidates := ?_, votes := ?_, elected := ?_,
-             witnessAcks := h.witnessAcks, lastSupported := h.lastSupported, candidateNode := ?_, candidateKept := ?_, candidateLog := ?_, candidateAgain := ?_,
-             supported := ?_, covers := ?_, coversVote := ?_ }
-    · intro m s c hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx
-        simp [update2] at hm; subst hm
-        refine ⟨h.logs _, fun e he => Nat.lt_of_le_of_lt (h.logTerms _ e he) hc, ?_⟩
-        show s ≤ update w.currentTerm m s m
-        rw [update_eq]; exact Nat.le_refl _
-      · simp [update2, hx] at hm
-        obtain ⟨a, b, c⟩ := h.candidates _ _ _ hm
-        exact ⟨a, b, Nat.le_trans c (ge m)⟩
-    · intro m s who l hm
-      obtain ⟨a, b, ⟨c, d, e⟩, f⟩ := h.votes m s who l hm
-      exact ⟨fun v => Nat.le_trans (a v) (ge m), b, ⟨c, keep _ _ _ d, e⟩, f⟩
-    · intro s who hs
-      obtain ⟨Q, a, b, c⟩ := h.elected s who hs
-      exact ⟨Q, a, keep _ _ _ b, c⟩
-    · intro m s c hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; exact ⟨nw, by omega⟩
-      · simp [update2, hx] at hm; exact h.candidateNode _ _ _ hm
-    · intro m s c hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; simp [update2] at hm; subst hm
-        intro s' p _ ha
-        exact (h.kept _ _ _ nw ha).imp id fun k => k.mono S (by have := h.followed m; omega)
-      · simp [update2, hx] at hm; exact h.candidateKept _ _ _ hm
-    · intro m s c hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; simp [update2] at hm; subst hm; exact fun p hp => Or.inl hp
-      · simp [update2, hx] at hm; exact h.candidateLog _ _ _ hm
-    · intro m s c s' c' hm hm' hs p hp
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx
-        have : ¬ (m = m ∧ s' = s) := by omega
-        simp [update2, show s' ≠ s by omega] at hm'
-        have := (h.candidates _ _ _ hm').2.2; omega
-      · simp [update2, hx] at hm
-        by_cases hx' : m = n ∧ s' = t
-        · obtain ⟨rfl, rfl⟩ := hx'; simp [update2] at hm'; subst hm'
-          exact (h.candidateLog _ _ _ hm p hp).imp id fun k => k.mono S (by have := h.followed m; omega)
-        · simp [update2, hx'] at hm'; exact h.candidateAgain _ _ _ _ _ hm hm' hs p hp
-    · intro m s who hm
-      obtain ⟨a, ⟨c, b⟩, d⟩ := h.supported m s who hm
-      exact ⟨a, ⟨c, keep _ _ _ b⟩, d⟩
-    · intro m s who s' who' c hm hm' hs hc'
-      obtain ⟨_, ⟨c₀, b⟩, _⟩ := h.supported m s' who' hm'
-      have : c = c₀ := by
-        have e : update2 w.candidate n t (some (w.log n)) who' s' = some c := hc'
-        rw [keep _ _ _ b] at e; cases e; rfl
-      subst this
-      exact (h.covers _ _ _ _ _ _ hm hm' hs b).mono S ge (fun _ _ => id) (Nat.le_refl _)
-    · intro m s who c v hm
-      obtain ⟨a, b⟩ := h.coversVote m s who c v hm
-      exact ⟨a, fun s' who' x y => (b s' who' x y).mono S ge (fun _ _ => id) (Nat.le_refl _)⟩
-  | vote n who t c nw hcand hnone hfol hcur up =>
-    have S : Later w { w with currentTerm := update w.currentTerm n t, votedFor := update2 w.votedFor n t (some (who, w.log n)) } := Grows.refl _
-    have ge := update_ge w.currentTerm n t hcur
-    refine { leaderLogs := h.leaderLogs, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, logs := h.logs, acks := h.acks, kept := h.kept,
-             commits := h.commits, logTerms := fun m e he => Nat.le_trans (h.logTerms m e he) (ge m),
-             followed := fun m => Nat.le_trans (h.followed m) (ge m), candidates := ?_, votes := ?_, elected := ?_,
-             supported := h.supported, witnessAcks := h.witnessAcks, lastSupported := h.lastSupported, candidateNode := h.candidateNode,
-             candidateAgain := fun m s c s' c' a b d p hp => (h.candidateAgain m s c s' c' a b d p hp).imp id fun k => k.mono S (Nat.le_refl _),
-             covers := fun m s who s' who' c a b d e => (h.covers m s who s' who' c a b d e).mono S ge (fun _ _ => id) (Nat.le_refl _),
-             candidateKept := fun m s c hm s' p a b => (h.candidateKept m s c hm s' p a b).imp id fun k => k.mono S (Nat.le_refl _),
-             candidateLog := fun m s c hm p hp => (h.candidateLog m s c hm p hp).imp id fun k => k.mono S (Nat.le_refl _),
-             coversVote := ?_ }
-    · intro m s c hm
-      obtain ⟨a, b, c⟩ := h.candidates _ _ _ hm
-      exact ⟨a, b, Nat.le_trans c (ge m)⟩
-    · intro m s who' l hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx
-        simp [update2] at hm; obtain ⟨rfl, rfl⟩ := hm
-        refine ⟨fun _ => ?_, h.logs _, ⟨c, hcand, up⟩, fun s' p hs ha => ?_⟩
-        · show s ≤ update w.currentTerm m s m
-          rw [update_eq]; exact Nat.le_refl _
-        · exact (h.kept _ _ _ nw ha).imp id fun k => k.mono S hfol
-      · simp [update2, hx] at hm
-        obtain ⟨a, b⟩ := h.votes m s who' l hm
-        exact ⟨fun v => Nat.le_trans (a v) (ge m), b⟩
-    · intro s who' hs
-      obtain ⟨Q, a, b, c⟩ := h.elected s who' hs
-      refine ⟨Q, a, b, fun m hm => ?_⟩
-      obtain ⟨l, hl⟩ := c m hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; rw [hnone] at hl; cases hl
-      · exact ⟨l, by simp [update2, hx, hl]⟩
-    · intro m s who' c' v hm
-      have hx : ¬ (m = n ∧ s = t) := by rintro ⟨rfl, _⟩; exact nw v
-      simp [update2, hx] at hm
-      obtain ⟨a, b⟩ := h.coversVote m s who' c' v hm
-      exact ⟨a, fun s' who'' x y => (b s' who'' x y).mono S ge (fun _ _ => id) (Nat.le_refl _)⟩
-  | elect who t c Q hnone hcand hQ hv =>
-    have ne : ∀ s, w.leader s ≠ none → s ≠ t := by rintro s hs rfl; exact hs hnone
-    have x : Later w { w with leader := update w.leader t (some who), electedLog := update w.electedLog t c, leaderLog := update w.leaderLog t c } := by
-      refine ⟨fun s hs => ?_, fun _ _ _ h => h⟩
-      simp only [update_ne _ _ (ne s hs)]
-      exact ⟨trivial, trivial, List.prefix_rfl⟩
-    obtain ⟨gc, tc, _⟩ := h.candidates who t c hcand
-    refine { leaderLogs := ?_, leaderTerms := ?_, appendOnly := ?_, logs := fun m => (h.logs m).mono x, logTerms := h.logTerms, candidates := ?_,
-             followed := h.followed, acks := ?_, kept := ?_, votes := ?_, elected := ?_, commits := ?_,
-             supported := h.supported, witnessAcks := h.witnessAcks, lastSupported := h.lastSupported, candidateNode := h.candidateNode,
-             candidateAgain := fun m s c s' c' a b d p hp => (h.candidateAgain m s c s' c' a b d p hp).imp id fun k => k.mono x (Nat.le_refl _),
-             covers := fun m s who s' who' c a b d e => (h.covers m s who s' who' c a b d e).mono x (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _),
-             candidateKept := fun m s c hm s' p a b => (h.candidateKept m s c hm s' p a b).imp id fun k => k.mono x (Nat.le_refl _),
-             candidateLog := fun m s c hm p hp => (h.candidateLog m s c hm p hp).imp id fun k => k.mono x (Nat.le_refl _),
-             coversVote := fun m s who c v hm => ⟨(h.coversVote m s who c v hm).1, fun s' who' a b =>
-               ((h.coversVote m s who c v hm).2 s' who' a b).mono x (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _)⟩ }
-    · intro s hs
-      by_cases hx : s = t
-      · subst hx; simp only [update_eq]; exact gc.mono x
-      · simp only [update_ne _ _ hx] at hs ⊢; exact (h.leaderLogs s hs).mono x
-    · intro s hs
-      by_cases hx : s = t
-      · subst hx; simp only [update_eq]; exact fun e he => Nat.le_of_lt (tc e he)
-      · simp only [update_ne _ _ hx] at hs ⊢; exact h.leaderTerms s hs
-    · intro s hs
-      by_cases hx : s = t
-      · subst hx; simp only [update_eq]; exact List.prefix_rfl
-      · simp only [update_ne _ _ hx] at hs ⊢; exact h.appendOnly s hs
-    · intro m s c' hm
-      obtain ⟨a, b⟩ := h.candidates m s c' hm
-      exact ⟨a.mono x, b⟩
-    · intro m s p hm
-      obtain ⟨a, b, d⟩ := h.acks m s p hm
-      exact ⟨fun e => a ((x.1 s a).1.symm.trans e), b.trans (x.1 s a).2.2, d⟩
-    · intro m s p nw hm
-      exact (h.kept m s p nw hm).imp id (fun k => k.mono x (Nat.le_refl _))
-    · intro m s who' l hm
-      obtain ⟨a, b, d, e⟩ := h.votes m s who' l hm
-      exact ⟨a, b.mono x, d, fun s' p hs ha => (e s' p hs ha).imp id (fun k => k.mono x (Nat.le_refl _))⟩
-    · intro s who' hs
-      by_cases hx : s = t
-      · subst hx; simp only [update_eq] at hs ⊢; cases hs; exact ⟨Q, hQ, hcand, hv⟩
-      · simp only [update_ne _ _ hx] at hs ⊢; exact h.elected s who' hs
-    · intro s p k hk
-      obtain ⟨a, b⟩ := h.commits s p k hk
-      simp only [update_ne _ _ (ne s a)]; exact ⟨a, b⟩
-  | append t e he hm =>
-    have x : Later w { w with leaderLog := update w.leaderLog t (w.leaderLog t ++ [e]) } := by
-      refine ⟨fun s _ => ⟨rfl, rfl, ?_⟩, fun _ _ _ h => h⟩
-      by_cases hx : s = t
-      · subst hx; simp only [update_eq]; exact List.prefix_append _ _
-      · simp only [update_ne _ _ hx]; exact List.prefix_rfl
-    refine { leaderLogs := ?_, leaderTerms := ?_, appendOnly := fun s hs => (h.appendOnly s hs).trans (x.1 s hs).2.2,
-             logs := fun m => (h.logs m).mono x, logTerms := h.logTerms, candidates := ?_, followed := h.followed, acks := ?_,
-             kept := ?_, votes := ?_, elected := h.elected, commits := ?_,
-             supported := h.supported, witnessAcks := h.witnessAcks, lastSupported := h.lastSupported, candidateNode := h.candidateNode,
-             candidateAgain := fun m s c s' c' a b d p hp => (h.candidateAgain m s c s' c' a b d p hp).imp id fun k => k.mono x (Nat.le_refl _),
-             covers := fun m s who s' who' c a b d e => (h.covers m s who s' who' c a b d e).mono x (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _),
-             candidateKept := fun m s c hm s' p a b => (h.candidateKept m s c hm s' p a b).imp id fun k => k.mono x (Nat.le_refl _),
-             candidateLog := fun m s c hm p hp => (h.candidateLog m s c hm p hp).imp id fun k => k.mono x (Nat.le_refl _),
-             coversVote := fun m s who c v hm => ⟨(h.coversVote m s who c v hm).1, fun s' who' a b =>
-               ((h.coversVote m s who c v hm).2 s' who' a b).mono x (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _)⟩ }
-    · intro s hs
-      by_cases hx : s = t
-      · subst hx
-        have g := (h.leaderLogs s hs).mono x
-        simp only [update_eq]
+  | campaign b t hasLog hasSeat newTerm =>
+    have keep : ∀ m s c, w.candidate m s = some c → update2 w.candidate b t (some (w.log b)) m s = some c := by
+      intro m s c i
+      have := (B.candidates _ _ _ i).1
+      rwa [update2, if_neg (by rintro ⟨rfl, rfl⟩; omega)]
+    have split : ∀ {m s c}, update2 w.candidate b t (some (w.log b)) m s = some c → w.candidate m s = some c ∨ m = b ∧ s = t ∧ c = w.log b := by
+      intro m s c; unfold update2; split <;> simp_all
+    have E := B.enter (Nat.le_of_lt newTerm)
+    have before := B.followed b
+    refine h.board (candidates := keep) { E with candidates := ?_, kept := ?_, candidateKept := ?_, supported := ?_, witnessAcks := ?_ }
+    · intro m s c i
+      rcases split i with i | ⟨rfl, rfl, rfl⟩
+      · exact E.candidates m s c i
+      · obtain ⟨g, seat⟩ := Option.ne_none_iff_exists'.mp hasSeat
+        obtain ⟨rfl, v, r, e, le, has⟩ := B.seats m g hasLog seat
+        exact ⟨by simp [update], hasLog, B.logs m, fun e i => by have := B.logTerms m e i; omega, v, r, e, by omega, has⟩
+    · rintro m s p i (j | ⟨c, j, k⟩)
+      · exact B.kept m s p i (Or.inl j)
+      rcases split j with j | ⟨rfl, _, rfl⟩
+      · exact B.kept m s p i (Or.inr ⟨c, j, k⟩)
+      · exact Or.inl k
+    · intro m u c s p i lt j
+      have old : Promised w m s p ∨ m = b ∧ s + 1 = t ∧ p <+: w.log b := by
+        rcases j with j | ⟨d, j, k⟩
+        · exact Or.inl (Or.inl j)
+        · exact (split j).imp (fun j => Or.inr ⟨d, j, k⟩) fun ⟨x, y, z⟩ => ⟨x, y, z ▸ k⟩
+      rcases split i with i | ⟨rfl, rfl, rfl⟩ <;> rcases old with j | ⟨e, f, k⟩
+      · exact B.candidateKept m u c s p i lt j
+      · have := (B.candidates _ _ _ i).1; subst e; omega
+      · exact (B.kept m s p hasLog j).imp id fun k => k.mono (Grows.refl _) (by omega)
+      · exact Or.inl k
+    · intro m s n c i
+      obtain ⟨d, e, f, g, ⟨a, j, k⟩, l⟩ := B.supported m s n c i
+      exact ⟨d, e, f, g, ⟨a, j, keep _ _ _ k⟩, l⟩
+    · intro m x s p i j
+      obtain ⟨g, a, y, d, e, f, k, l, n⟩ := B.witnessAcks m x s p i j
+      exact ⟨g, a, y, d, e, f, k, keep _ _ _ l, n⟩
+  | vote b who t c hasLog oneVote noLeader noOldTerm upToDate =>
+    have E := B.enter noOldTerm
+    have old : ∀ {m : Board Node} {A C : Prop}, witness m.id → A ∨ m = b ∧ C → A := fun v x => x.resolve_right fun y => hasLog (y.1 ▸ v)
+    refine h.board { E with votes := ?_, oneVote := ?_, witnessSeats := ?_, witnessVotes := fun m x s n l i j => B.witnessVotes m x s n l i (old i j) }
+    · rintro m g s n l i (j | ⟨rfl, seat, rfl, rfl, rfl⟩)
+      · exact E.votes m g s n l i j
+      have seated : w.seat m ≠ none := by simp [← seat]
+      obtain ⟨_, v, r, e, le, has⟩ := B.seats m g i seat.symm
+      exact ⟨by simp [update], _, B.logs m, upToDate seated, ⟨v, r, e, Nat.lt_of_le_of_lt le (noLeader seated), has⟩,
+        fun x u p _ ack => (B.kept m u p i (Or.inl ⟨x, ack⟩)).imp id fun k => k.mono (Grows.refl _) (noLeader seated)⟩
+    · rintro m x y s n n' l l' (i | ⟨rfl, _, rfl, rfl, _⟩) (j | ⟨e, _, f, rfl, _⟩)
+      · exact B.oneVote _ _ _ _ _ _ _ _ i j
+      · exact oneVote _ _ _ (e ▸ f ▸ i)
+      · exact (oneVote _ _ _ j).symm
+      · rfl
+    · intro m g i j
+      obtain ⟨s, r, d, e, f, k, l⟩ := B.witnessSeats m g i j
+      exact ⟨s, r, d, e, f, k, fun x u n c v => l x u n c (old i v)⟩
+  | elect b t c Q isFirst isCandidate isQuorum votes sameGeneration =>
+    have has := h.winnerHas ⟨Q, isCandidate, isQuorum, votes, sameGeneration⟩
+    have ne : ∀ s, w.leader s ≠ none → s ≠ t := by rintro s l rfl; exact l isFirst
+    have x : Grows w.toLeaders { w.toLeaders with leader := update w.leader t (some b.id), electedLog := update w.electedLog t c, leaderLog := update w.leaderLog t c } :=
+      ⟨fun s l => by simp [update_ne _ _ (ne s l)], fun _ _ _ => id⟩
+    obtain ⟨_, _, gc, tc, _⟩ := B.candidates _ _ _ isCandidate
+    refine ⟨{ B.mono x with }, ⟨fun s l => ?_, fun s l => ?_, fun s l => ?_, fun s p k done => ?_⟩, fun T p k s done lt l => ?_, fun s who l => ?_,
+      h.inOrder.mono (fun _ _ _ _ => id) fun _ _ => Or.inl⟩
+    case refine_4 =>
+      have := h.orderly.commits s p k done
+      simpa only [update_ne _ _ (ne s this.1)] using this
+    all_goals by_cases e : s = t <;> first | (subst e; simp only [update_eq] at l ⊢) | simp only [update_ne _ _ e] at l ⊢
+    · exact gc.mono x
+    · exact (h.orderly.leaderLogs s l).mono x
+    · exact fun e i => Nat.le_of_lt (tc e i)
+    · exact h.orderly.leaderTerms s l
+    · exact List.prefix_rfl
+    · exact h.orderly.appendOnly s l
+    · exact has T p k done lt
+    · exact h.complete T p k s done lt l
+    · cases l; exact ⟨b, Q, _, rfl, isCandidate, isQuorum, votes, sameGeneration, fun blank _ _ i j k => Or.inr ⟨blank, i, j, k⟩⟩
+    · obtain ⟨a, V, before, i, j, k, m, n, o⟩ := h.won s who l
+      exact ⟨a, V, before, i, j, k, m, n, fun _ _ _ p q r => Or.inl (o _ _ _ p q r)⟩
+  | append t e ownTerm oneChange =>
+    have x : Grows w.toLeaders { w.toLeaders with leaderLog := update w.leaderLog t (w.leaderLog t ++ [e]) } :=
+      ⟨fun s _ => ⟨rfl, rfl, by by_cases e : s = t <;> simp [update, e]⟩, fun _ _ _ => id⟩
+    have o := h.orderly
+    refine ⟨{ B.mono x with }, ⟨fun s l => ?_, fun s l f i => ?_, fun s l => (o.appendOnly s l).trans (x.1 s l).2.2, fun s p k done => ?_⟩, h.complete, h.won, h.inOrder⟩
+    · have g := (o.leaderLogs s l).mono x
+      by_cases same : s = t
+      · subst same; simp only [update_eq]
         intro q f hq
-        rcases prefix_concat hq with heq | hpr
-        · obtain ⟨h1, h2⟩ := List.append_inj' heq rfl
-          simp at h2; subst h1; subst h2
-          refine ⟨he ▸ hs, ?_, he ▸ h.appendOnly s hs, he ▸ h.leaderTerms s hs, fun m => ⟨he ▸ (hm m).1.mono x, (hm m).2⟩⟩
-          rw [he]; simp only [update_eq]; exact List.prefix_rfl
-        · exact g q f hpr
-      · simp only [update_ne _ _ hx]; exact (h.leaderLogs s hs).mono x
-    · intro s hs f hf
-      by_cases hx : s = t
-      · subst hx; simp only [update_eq] at hf
-        rcases List.mem_append.mp hf with hf | hf
-        · exact h.leaderTerms s hs f hf
-        · simp at hf; subst hf; exact Nat.le_of_eq he
-      · simp only [update_ne _ _ hx] at hf; exact h.leaderTerms s hs f hf
-    · intro m s c' hm
-      obtain ⟨a, b⟩ := h.candidates m s c' hm
-      exact ⟨a.mono x, b⟩
-    · intro m s p hm
-      obtain ⟨a, b, d⟩ := h.acks m s p hm
-      exact ⟨a, b.trans (x.1 s a).2.2, d⟩
-    · intro m s p nw hm
-      exact (h.kept m s p nw hm).imp id (fun k => k.mono x (Nat.le_refl _))
-    · intro m s who' l hm
-      obtain ⟨a, b, d, e⟩ := h.votes m s who' l hm
-      exact ⟨a, b.mono x, d, fun s' p hs ha => (e s' p hs ha).imp id (fun k => k.mono x (Nat.le_refl _))⟩
-    · intro s p k hk
-      obtain ⟨a, b, c, d, e⟩ := h.commits s p k hk
-      exact ⟨a, b, c.trans (x.1 s a).2.2, d.trans (x.1 s a).2.2, e⟩
-  | appendEntries n s l hl hcur hfrom keeps =>
-    have S : Later w { w with log := update w.log n l, currentTerm := update w.currentTerm n s, followedTerm := update w.followedTerm n s } := Grows.refl _
-    have ge := update_ge w.currentTerm n s hcur
-    have fs : w.followedTerm n ≤ s := Nat.le_trans (h.followed n) hcur
-    have fe := update_ge w.followedTerm n s fs
-    refine { leaderLogs := h.leaderLogs, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, elected := h.elected, commits := h.commits, logs := ?_,
-             logTerms := ?_, candidates := ?_, followed := ?_, acks := ?_, kept := ?_, votes := ?_,
-             supported := h.supported, witnessAcks := h.witnessAcks, lastSupported := h.lastSupported, candidateNode := h.candidateNode,
-             candidateAgain := fun m s c s' c' a b d p hp => (h.candidateAgain m s c s' c' a b d p hp).imp id fun k => k.mono S (Nat.le_refl _),
-             covers := fun m s who s' who' c a b d e => (h.covers m s who s' who' c a b d e).mono S ge (fun _ _ => id) (Nat.le_refl _),
-             candidateKept := fun m s c hm s' p a b => (h.candidateKept m s c hm s' p a b).imp id fun k => k.mono S (Nat.le_refl _),
-             coversVote := fun m s who c v hm => ⟨(h.coversVote m s who c v hm).1, fun s' who' a b =>
-               ((h.coversVote m s who c v hm).2 s' who' a b).mono S ge (fun _ _ => id) (Nat.le_refl _)⟩,
-             candidateLog := ?_ }
-    · intro m
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq]
-        rcases hfrom with rfl | hp
-        · exact h.logs _
-        · exact (h.leaderLogs s hl).pre hp
-      · simp only [update_ne _ _ hx]; exact h.logs m
-    · intro m e he
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq] at he ⊢
-        rcases hfrom with rfl | hp
-        · exact Nat.le_trans (h.logTerms _ e he) hcur
-        · exact h.leaderTerms s hl e (hp.subset he)
-      · simp only [update_ne _ _ hx] at he ⊢; exact h.logTerms m e he
-    · intro m t c hm
-      obtain ⟨a, b, c⟩ := h.candidates _ _ _ hm
-      exact ⟨a, b, Nat.le_trans c (ge m)⟩
-    · intro m
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq]; exact Nat.le_refl _
-      · simp only [update_ne _ _ hx]; exact h.followed m
-    · intro m t p hm
-      obtain ⟨a, b, c⟩ := h.acks m t p hm
-      exact ⟨a, b, fun v => Nat.le_trans (c v) (fe m)⟩
-    · intro m t p nm hm
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq]
-        rcases h.kept m t p nm hm with k | k
-        · by_cases hp : p <+: w.leaderLog s
-          · exact Or.inl (keeps p k hp)
-          · obtain ⟨_, b, c⟩ := h.acks m t p hm
-            have c := c nm
-            have : t ≠ s := by rintro rfl; exact hp b
-            exact Or.inr ⟨s, by omega, by omega, hl, fun he => hp (he.trans (h.appendOnly s hl))⟩
-        · exact Or.inr (k.mono S (by omega))
-      · simp only [update_ne _ _ hx]; exact h.kept m t p nm hm
-    · intro m t who l' hm
-      obtain ⟨a, b⟩ := h.votes m t who l' hm
-      exact ⟨fun v => Nat.le_trans (a v) (ge m), b⟩
-    · intro m t c hm p hp
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq]
-        have t0 := (h.candidateNode _ _ _ hm).2
-        have tc := (h.candidates _ _ _ hm).2.2
-        rcases h.candidateLog _ _ _ hm p hp with k | k
-        · by_cases hL : p <+: w.leaderLog s
-          · exact Or.inl (keeps p k hL)
-          · exact Or.inr ⟨s, by omega, by omega, hl, fun he => hL (he.trans (h.appendOnly s hl))⟩
-        · exact Or.inr (k.mono S (by omega))
-      · simp only [update_ne _ _ hx]; exact h.candidateLog _ _ _ hm p hp
-  | acknowledge n t p nw hl hcur hfol hlog hL =>
-    have S : Later w { w with acknowledged := fun m s q => w.acknowledged m s q ∨ (m = n ∧ s = t ∧ q = p) } := Grows.refl _
-    refine { leaderLogs := h.leaderLogs, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, logs := h.logs, logTerms := h.logTerms,
-             candidates := h.candidates, followed := h.followed, elected := h.elected, acks := ?_, kept := ?_, votes := ?_, commits := ?_,
-             supported := h.supported, lastSupported := h.lastSupported, candidateNode := h.candidateNode, candidateLog := h.candidateLog, candidateAgain := h.candidateAgain,
-             candidateKept := ?_, witnessAcks := ?_, covers := ?_, coversVote := ?_ }
-    · rintro m s q (hm | ⟨rfl, rfl, rfl⟩)
-      · exact h.acks m s q hm
-      · exact ⟨hl, hL, fun _ => by show s ≤ w.followedTerm m; omega⟩
-    · rintro m s q nm (hm | ⟨rfl, rfl, rfl⟩)
-      · exact h.kept m s q nm hm
-      · exact Or.inl hlog
-    · intro m s who l hm
-      obtain ⟨a, b, c, d⟩ := h.votes m s who l hm
-      refine ⟨a, b, c, ?_⟩
-      rintro s' q hs (ha | ⟨rfl, rfl, rfl⟩)
-      · exact d s' q hs ha
-      · exfalso; have : s ≤ w.currentTerm m := a nw; omega
-    · intro s q k hk
-      obtain ⟨a, b, c, d, e, f, g, Q, i, j⟩ := h.commits s q k hk
-      exact ⟨a, b, c, d, e, f, g, Q, i, fun m hm => Or.inl (j m hm)⟩
-    · rintro m s c hm s' q hs (ha | ⟨rfl, rfl, rfl⟩)
-      · exact h.candidateKept m s c hm s' q hs ha
-      · exfalso; have := (h.candidates _ _ _ hm).2.2; omega
-    · rintro m s q v (ha | ⟨rfl, rfl, rfl⟩)
-      · obtain ⟨who, a, b⟩ := h.witnessAcks m s q v ha
-        exact ⟨who, a, Or.inl b⟩
-      · exact absurd v nw
-    · intro m s who s' who' c a b d e
-      refine (h.covers m s who s' who' c a b d e).mono S (fun _ => Nat.le_refl _) ?_ (Nat.le_refl _)
-      rintro q hs (ha | ⟨rfl, rfl, rfl⟩)
-      · exact ha
-      · omega
-    · intro m s who c v hm
-      obtain ⟨a, b⟩ := h.coversVote m s who c v hm
-      refine ⟨a, fun s' who' x y => (b s' who' x y).mono S (fun _ => Nat.le_refl _) ?_ (Nat.le_refl _)⟩
-      rintro q hs (ha | ⟨rfl, rfl, rfl⟩)
-      · exact ha
-      · omega
-  | commit t q e Q hl hL he hQ ha =>
-    have x : Later w { w with committed := fun s p k => w.committed s p k ∨ (s = t ∧ p = q ++ [e] ∧ k = upToConfiguration (w.leaderLog t)) } :=
-      ⟨fun _ _ => ⟨rfl, rfl, List.prefix_rfl⟩, fun _ _ _ h => Or.inl h⟩
-    refine { leaderLogs := fun s hs => (h.leaderLogs s hs).mono x, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, logs := fun m => (h.logs m).mono x,
-             logTerms := h.logTerms, candidates := fun m s c hm => ⟨(h.candidates m s c hm).1.mono x, (h.candidates m s c hm).2⟩,
-             followed := h.followed, elected := h.elected, acks := h.acks, kept := h.kept, votes := ?_, commits := ?_,
-             supported := h.supported, witnessAcks := h.witnessAcks, lastSupported := h.lastSupported, candidateNode := h.candidateNode,
-             candidateAgain := fun m s c s' c' a b d p hp => (h.candidateAgain m s c s' c' a b d p hp).imp id fun k => k.mono x (Nat.le_refl _),
-             covers := fun m s who s' who' c a b d e => (h.covers m s who s' who' c a b d e).mono x (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _),
-             candidateKept := fun m s c hm s' p a b => (h.candidateKept m s c hm s' p a b).imp id fun k => k.mono x (Nat.le_refl _),
-             candidateLog := fun m s c hm p hp => (h.candidateLog m s c hm p hp).imp id fun k => k.mono x (Nat.le_refl _),
-             coversVote := fun m s who c v hm => ⟨(h.coversVote m s who c v hm).1, fun s' who' a b =>
-               ((h.coversVote m s who c v hm).2 s' who' a b).mono x (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _)⟩ }
-    · intro m s who l hm
-      obtain ⟨a, b, c⟩ := h.votes m s who l hm
-      exact ⟨a, b.mono x, c⟩
-    · rintro s p k (hk | ⟨rfl, rfl, rfl⟩)
-      · exact h.commits s p k hk
-      · refine ⟨hl, ⟨q, e, rfl, he⟩, hL, upToConfiguration_prefix _, upToConfiguration_twice _, upToConfiguration_mono hL,
-          upToConfiguration_mono (h.appendOnly _ hl), Q, ?_, ha⟩
-        rw [latestConfiguration_eq first (upToConfiguration_twice (w.leaderLog s))]; exact hQ
-  | powerCut n l hp keeps keepsC =>
-    refine { leaderLogs := h.leaderLogs, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, candidates := h.candidates, followed := h.followed, acks := h.acks,
-             votes := h.votes, elected := h.elected, commits := h.commits, logs := ?_, logTerms := ?_, kept := ?_,
-             supported := h.supported, witnessAcks := h.witnessAcks, lastSupported := h.lastSupported, candidateNode := h.candidateNode, candidateAgain := h.candidateAgain,
-             candidateKept := h.candidateKept, covers := h.covers, coversVote := h.coversVote, candidateLog := ?_ }
-    · intro m
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq]; exact (h.logs _).pre hp
-      · simp only [update_ne _ _ hx]; exact h.logs m
-    · intro m e he
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq] at he; exact h.logTerms _ e (hp.subset he)
-      · simp only [update_ne _ _ hx] at he; exact h.logTerms m e he
-    · intro m t p nm hm
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq]; exact (h.kept _ t p nm hm).imp (keeps t p hm) id
-      · simp only [update_ne _ _ hx]; exact h.kept m t p nm hm
-    · intro m t c hm p hc
-      by_cases hx : m = n
-      · subst hx; simp only [update_eq]; exact (h.candidateLog _ t c hm p hc).imp (keepsC t c p hm hc) id
-      · simp only [update_ne _ _ hx]; exact h.candidateLog m t c hm p hc
-  | witnessVote n who t c s₀ other wn hcand hnone hlast hs₀ hlog =>
-    have free : w.supports n t = none := by
-      cases hx : w.supports n t with
-      | none => rfl
-      | some x =>
-        obtain ⟨_, _, r, o, a, b, _⟩ := h.supported n t x hx
-        rw [hlast] at a; cases a; omega
-    have below : ∀ s who', w.supports n s = some who' → s ≤ s₀ := by
-      intro s who' hs
-      obtain ⟨_, _, r, o, a, b, _⟩ := h.supported n s who' hs
-      rw [hlast] at a; cases a; exact b
-    obtain ⟨gc, tc, tcur⟩ := h.candidates _ _ _ hcand
-    -- The candidate has all that the witness stands for.
-    have new : ∀ s who', w.supports n s = some who' → s < t → Covers w s who' c t := by
-      intro s who' hs hst
-      have hle := below s who' hs
-      rcases hlog with lt | rfl
-      · left; intro p
-        have cne : c ≠ [] := by rintro rfl; simp [lastTerm] at lt
-        obtain ⟨r, g, rfl, lg⟩ := last_of c cne
-        rw [lg] at lt
-        have gg := gc r g List.prefix_rfl
-        by_cases hp : p <+: w.electedLog g.term
-        · exact Or.inl (hp.trans (gg.2.2.1.trans (List.prefix_append _ _)))
-        · exact Or.inr ⟨g.term, by omega, tc g (by simp), gg.1, hp⟩
-      · have ho := h.lastSupported n s₀ other hlast
-        rcases Nat.lt_or_ge s s₀ with lt | ge
-        · obtain ⟨_, ⟨c₀, hc₀⟩, _⟩ := h.supported n s₀ other ho
-          have next := h.candidateAgain other s₀ c₀ t c hc₀ hcand hs₀
-          have step : ∀ p, p <+: c₀ ∨ Lacked w s p (s₀ + 1) → p <+: c ∨ Lacked w s p t := by
-            rintro p (hp | ⟨x, x1, x2, x3⟩)
-            · rcases next p hp with k | ⟨x, x1, x2, x3⟩
-              · exact Or.inl k
-              · exact Or.inr ⟨x, by omega, x2, x3⟩
-            · exact Or.inr ⟨x, x1, by omega, x3⟩
-          rcases h.covers n s who' s₀ other c₀ hs ho lt hc₀ with k | ⟨k1, k2⟩
-          · exact Or.inl fun p => step p (k p)
-          · exact Or.inr ⟨k1, fun p hp => step p (k2 p hp)⟩
-        · have : s = s₀ := by omega
-          subst this
-          rw [hs] at ho; cases ho
-          exact Or.inr ⟨by omega, fun p hp => h.candidateKept _ _ _ hcand s p hst hp⟩
-    have S : Later w { w with votedFor := update2 w.votedFor n t (some (who, c)), supports := update2 w.supports n t (some who), lastVote := update w.lastVote n (some (t, who)) } := Grows.refl _
-    refine { leaderLogs := h.leaderLogs, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, logs := h.logs, logTerms := h.logTerms, candidates := h.candidates,
-             followed := h.followed, acks := h.acks, kept := h.kept, commits := h.commits, candidateNode := h.candidateNode, candidateKept := h.candidateKept,
-             candidateLog := h.candidateLog, candidateAgain := h.candidateAgain, votes := ?_, elected := ?_, supported := ?_, witnessAcks := ?_,
-             covers := ?_, coversVote := ?_, lastSupported := ?_ }
-    · intro m s who' l hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx
-        simp [update2] at hm; obtain ⟨rfl, rfl⟩ := hm
-        refine ⟨fun v => absurd wn v, gc, ⟨c, hcand, Or.inr ⟨rfl, Nat.le_refl _⟩⟩, fun s' p hs ha => ?_⟩
-        obtain ⟨x, hx, hax⟩ := h.witnessAcks m s' p wn ha
-        rcases new s' x hx hs with k | ⟨_, k⟩
-        · exact k p
-        · exact k p hax
-      · simp [update2, hx] at hm; exact h.votes m s who' l hm
-    · intro s who' hs
-      obtain ⟨Q, a, b, d⟩ := h.elected s who' hs
-      refine ⟨Q, a, b, fun m hm => ?_⟩
-      obtain ⟨l, hl⟩ := d m hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; rw [hnone] at hl; cases hl
-      · exact ⟨l, by simp [update2, hx, hl]⟩
-    · intro m s who' hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; simp [update2] at hm; subst hm
-        exact ⟨wn, ⟨c, hcand⟩, s, who, by simp [update], Nat.le_refl _, by simp [update2]⟩
-      · simp [update2, hx] at hm
-        obtain ⟨a, b, r, o, d, e, f⟩ := h.supported m s who' hm
-        by_cases hn : m = n
-        · subst hn; exact ⟨a, b, t, who, by simp [update], by have := below s who' hm; omega, by simp [update2]⟩
-        · exact ⟨a, b, r, o, by simp [update, hn, d], e, by simp [update2, hn, f]⟩
-    · intro m s p v ha
-      obtain ⟨x, a, b⟩ := h.witnessAcks m s p v ha
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; rw [free] at a; cases a
-      · exact ⟨x, by simp [update2, hx, a], b⟩
-    · intro m s x s' x' c' hm hm' hs hc'
-      by_cases hx' : m = n ∧ s' = t
-      · obtain ⟨rfl, rfl⟩ := hx'
-        simp [update2] at hm'; subst hm'
-        simp [update2, show s ≠ s' by omega] at hm
-        have : c' = c := by have e : w.candidate who s' = some c' := hc'; rw [hcand] at e; cases e; rfl
-        subst this
-        exact (new s x hm hs).mono S (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_succ _)
-      · simp [update2, hx'] at hm'
-        by_cases hx : m = n ∧ s = t
-        · obtain ⟨rfl, rfl⟩ := hx; have := below s' x' hm'; omega
-        · simp [update2, hx] at hm
-          exact (h.covers m s x s' x' c' hm hm' hs hc').mono S (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _)
-    · intro m s x c' v hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; simp [update2] at hm; obtain ⟨rfl, rfl⟩ := hm
-        refine ⟨by simp [update2], fun s' x' a b => ?_⟩
-        simp [update2, show s' ≠ s by omega] at a
-        exact (new s' x' a b).mono S (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _)
-      · simp [update2, hx] at hm
-        obtain ⟨a, b⟩ := h.coversVote m s x c' v hm
-        refine ⟨by simp [update2, hx, a], fun s' x' d e => ?_⟩
-        by_cases hx' : m = n ∧ s' = t
-        · obtain ⟨rfl, rfl⟩ := hx'; have := below s x a; omega
-        · simp [update2, hx'] at d
-          exact (b s' x' d e).mono S (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _)
-    · intro m s x hm
-      by_cases hn : m = n
-      · subst hn; simp [update] at hm; obtain ⟨rfl, rfl⟩ := hm; simp [update2]
-      · simp [update, hn] at hm; simp [update2, hn, h.lastSupported m s x hm]
-  | witnessJoins n who t wn hlead hlast =>
-    have below : ∀ s who', w.supports n s = some who' → s < t := by
-      intro s who' hs
-      obtain ⟨_, _, r, o, a, b, _⟩ := h.supported n s who' hs
-      have := hlast r o a; omega
-    have free : w.supports n t = none := by
-      cases hx : w.supports n t with
-      | none => rfl
-      | some x => have := below t x hx; omega
-    obtain ⟨_, _, hcand, _⟩ := h.elected t who hlead
-    have S : Later w { w with supports := update2 w.supports n t (some who), lastVote := update w.lastVote n (some (t, who)) } := Grows.refl _
-    refine { leaderLogs := h.leaderLogs, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, logs := h.logs, logTerms := h.logTerms, candidates := h.candidates,
-             followed := h.followed, acks := h.acks, kept := h.kept, commits := h.commits, candidateNode := h.candidateNode, candidateKept := h.candidateKept,
-             candidateLog := h.candidateLog, candidateAgain := h.candidateAgain, votes := h.votes, elected := h.elected, supported := ?_, witnessAcks := ?_,
-             covers := ?_, coversVote := ?_, lastSupported := ?_ }
-    · intro m s who' hm
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; simp [update2] at hm; subst hm
-        exact ⟨wn, ⟨_, hcand⟩, s, who, by simp [update], Nat.le_refl _, by simp [update2]⟩
-      · simp [update2, hx] at hm
-        obtain ⟨a, b, r, o, d, e, f⟩ := h.supported m s who' hm
-        by_cases hn : m = n
-        · subst hn; exact ⟨a, b, t, who, by simp [update], by have := below s who' hm; omega, by simp [update2]⟩
-        · exact ⟨a, b, r, o, by simp [update, hn, d], e, by simp [update2, hn, f]⟩
-    · intro m s p v ha
-      obtain ⟨x, a, b⟩ := h.witnessAcks m s p v ha
-      by_cases hx : m = n ∧ s = t
-      · obtain ⟨rfl, rfl⟩ := hx; rw [free] at a; cases a
-      · exact ⟨x, by simp [update2, hx, a], b⟩
-    · intro m s x s' x' c' hm hm' hs hc'
-      by_cases hx' : m = n ∧ s' = t
-      · obtain ⟨rfl, rfl⟩ := hx'
-        simp [update2] at hm'; subst hm'
-        have : c' = w.electedLog s' := by have e : w.candidate who s' = some c' := hc'; rw [hcand] at e; cases e; rfl
-        subst this
-        left; intro p
-        by_cases hp : p <+: w.electedLog s'
-        · exact Or.inl hp
-        · exact Or.inr ⟨s', hs, Nat.lt_succ_self _, by show w.leader s' ≠ none; rw [hlead]; simp, hp⟩
-      · simp [update2, hx'] at hm'
-        by_cases hx : m = n ∧ s = t
-        · obtain ⟨rfl, rfl⟩ := hx; have := below s' x' hm'; omega
-        · simp [update2, hx] at hm
-          exact (h.covers m s x s' x' c' hm hm' hs hc').mono S (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _)
-    · intro m s x c' v hm
-      obtain ⟨a, b⟩ := h.coversVote m s x c' v hm
-      have hx : ¬ (m = n ∧ s = t) := by rintro ⟨rfl, rfl⟩; rw [free] at a; cases a
-      refine ⟨by simp [update2, hx, a], fun s' x' d e => ?_⟩
-      by_cases hx' : m = n ∧ s' = t
-      · obtain ⟨rfl, rfl⟩ := hx'; have := below s x a; omega
-      · simp [update2, hx'] at d
-        exact (b s' x' d e).mono S (fun _ => Nat.le_refl _) (fun _ _ => id) (Nat.le_refl _)
-    · intro m s x hm
-      by_cases hn : m = n
-      · subst hn; simp [update] at hm; obtain ⟨rfl, rfl⟩ := hm; simp [update2]
-      · simp [update, hn] at hm; simp [update2, hn, h.lastSupported m s x hm]
-  | witnessAcknowledges n who t p wn hsup hack =>
-    have S : Later w { w with acknowledged := fun m s q => w.acknowledged m s q ∨ (m = n ∧ s = t ∧ q = p) } := Grows.refl _
-    have others : ∀ m s x, w.supports m s = some x → x ≠ n := by
-      rintro m s x hm rfl
-      obtain ⟨_, ⟨c, hc⟩, _⟩ := h.supported m s x hm
-      exact (h.candidateNode _ _ _ hc).1 wn
-    refine { leaderLogs := h.leaderLogs, leaderTerms := h.leaderTerms, appendOnly := h.appendOnly, logs := h.logs, logTerms := h.logTerms, candidates := h.candidates,
-             followed := h.followed, elected := h.elected, candidateNode := h.candidateNode, candidateLog := h.candidateLog, candidateAgain := h.candidateAgain,
-             supported := h.supported, lastSupported := h.lastSupported, acks := ?_, kept := ?_, votes := ?_, commits := ?_, candidateKept := ?_,
-             witnessAcks := ?_, covers := ?_, coversVote := ?_ }
-    · rintro m s q (hm | ⟨rfl, rfl, rfl⟩)
-      · exact h.acks m s q hm
-      · obtain ⟨a, b, _⟩ := h.acks who s q hack
-        exact ⟨a, b, fun v => absurd wn v⟩
-    · rintro m s q nm (hm | ⟨rfl, rfl, rfl⟩)
-      · exact h.kept m s q nm hm
-      · exact absurd wn nm
-    · intro m s x l hm
-      obtain ⟨a, b, c, d⟩ := h.votes m s x l hm
-      refine ⟨a, b, c, ?_⟩
-      rintro s' q hs (ha | ⟨rfl, rfl, rfl⟩)
-      · exact d s' q hs ha
-      · rcases (h.coversVote m s x l wn hm).2 s' who hsup hs with k | ⟨_, k⟩
-        · exact k q
-        · exact k q hack
-    · intro s q k hk
-      obtain ⟨a, b, c, d, e, f, g, Q, i, j⟩ := h.commits s q k hk
-      exact ⟨a, b, c, d, e, f, g, Q, i, fun m hm => Or.inl (j m hm)⟩
-    · rintro m s c hm s' q hs (ha | ⟨rfl, rfl, rfl⟩)
-      · exact h.candidateKept m s c hm s' q hs ha
-      · exact absurd wn (h.candidateNode _ _ _ hm).1
-    · rintro m s q v (ha | ⟨rfl, rfl, rfl⟩)
-      · obtain ⟨x, a, b⟩ := h.witnessAcks m s q v ha
-        exact ⟨x, a, Or.inl b⟩
-      · exact ⟨who, hsup, Or.inl hack⟩
-    · intro m s x s' x' c a b d e
-      refine (h.covers m s x s' x' c a b d e).mono S (fun _ => Nat.le_refl _) ?_ (Nat.le_refl _)
-      rintro q hs (ha | ⟨rfl, rfl, rfl⟩)
-      · exact ha
-      · exact absurd rfl (others m _ _ a)
-    · intro m s x c v hm
-      obtain ⟨a, b⟩ := h.coversVote m s x c v hm
-      refine ⟨a, fun s' x' y z => (b s' x' y z).mono S (fun _ => Nat.le_refl _) ?_ (Nat.le_refl _)⟩
-      rintro q hs (ha | ⟨rfl, rfl, rfl⟩)
-      · exact ha
-      · exact absurd rfl (others m _ _ y)
+        rcases prefix_concat hq with eq | hq
+        · obtain ⟨rfl, rfl⟩ : q = w.leaderLog s ∧ f = e := by simpa using eq
+          refine ⟨ownTerm ▸ l, ?_, ownTerm ▸ o.appendOnly s l, ownTerm ▸ o.leaderTerms s l, fun m => ⟨ownTerm ▸ (oneChange m).1.mono x, (oneChange m).2⟩⟩
+          simp [ownTerm, update]
+        · exact g q f hq
+      · simp only [update_ne _ _ same]; exact g
+    · have := o.leaderTerms s l f
+      simp only [update] at i; grind
+    · obtain ⟨l, i, j, m, n⟩ := o.commits s p k done
+      exact ⟨l, i, j.trans (x.1 s l).2.2, m.trans (x.1 s l).2.2, n⟩
+  | appendEntries b t l hasLeader noOldTerm fromLeader keepsMatching keepsGeneration =>
+    have E := B.enter noOldTerm
+    have before : w.followedTerm b ≤ t := Nat.le_trans (B.followed b) noOldTerm
+    refine h.board { E with logs := fun m => ?_, logTerms := fun m => ?_, followed := fun m => ?_, seats := fun m => ?_, kept := fun m => ?_,
+                            acks := fun m x s p i j => (B.acks m x s p i j).imp (Nat.le_trans · (update_ge _ b t before m)) id }
+    all_goals by_cases e : m = b <;> first | (subst e; simp only [update_eq]) | simp only [update_ne _ _ e]
+    · exact fromLeader.elim (· ▸ B.logs m) (h.orderly.leaderLogs t hasLeader).pre
+    · exact B.logs m
+    · intro e i
+      rcases fromLeader with rfl | x
+      · exact Nat.le_trans (B.logTerms m e i) before
+      · exact h.orderly.leaderTerms t hasLeader e (x.subset i)
+    · exact B.logTerms m
+    · exact Nat.le_refl _
+    · exact B.followed m
+    · intro g i j
+      obtain ⟨_, s, r, e, le, has⟩ := B.seats m g i j
+      exact ⟨keepsGeneration g j, s, r, e, by omega, keepsMatching r has (e.within fun _ _ c => h.complete.leaderLog h.orderly c (by omega) hasLeader)⟩
+    · exact B.seats m
+    · intro s p i j
+      rcases B.kept m s p i j with has | k
+      · by_cases x : p <+: w.leaderLog t
+        · exact Or.inl (keepsMatching p has x)
+        refine Or.inr ⟨t, ?_, by omega, hasLeader, fun y => x (y.trans (h.orderly.appendOnly t hasLeader))⟩
+        rcases j with ⟨y, j⟩ | ⟨c, j, _⟩
+        · obtain ⟨_, _, k, _⟩ := B.acks m y s p i j
+          have : s ≠ t := by rintro rfl; exact x k
+          omega
+        · have := (B.candidates _ _ _ j).1; omega
+      · exact Or.inr (k.mono (Grows.refl _) (by omega))
+    · exact B.kept m
+  | acknowledge b t p hasLog hasLeader presentTerm follows isDurable matchesLeader =>
+    refine h.board { B with acks := ?_, kept := ?_, candidateKept := ?_, votes := ?_, witnessAcks := ?_ }
+    · rintro m x s q i (j | ⟨rfl, rfl, rfl, rfl⟩)
+      · exact B.acks m x s q i j
+      refine ⟨Nat.le_of_eq follows.symm, hasLeader, matchesLeader, fun g seat => ?_⟩
+      obtain ⟨named, v, r, e, le, _⟩ := B.seats m g i seat
+      exact ⟨named ▸ generation_mono isDurable _, v, r, e, follows ▸ le⟩
+    · rintro m s q i (⟨x, j | ⟨rfl, _, _, rfl⟩⟩ | j)
+      · exact B.kept m s q i (Or.inl ⟨x, j⟩)
+      · exact Or.inl isDurable
+      · exact B.kept m s q i (Or.inr j)
+    · rintro m u c s q i lt (⟨x, j | ⟨rfl, _, rfl, _⟩⟩ | j)
+      · exact B.candidateKept m u c s q i lt (Or.inl ⟨x, j⟩)
+      · have := (B.candidates _ _ _ i).1; omega
+      · exact B.candidateKept m u c s q i lt (Or.inr j)
+    · intro m g u n c i j
+      obtain ⟨le, l, d, e, f, k⟩ := B.votes m g u n c i j
+      exact ⟨le, l, d, e, f, fun x s q lt ack => k x s q lt (ack.resolve_right (by rintro ⟨rfl, _, rfl, _⟩; omega))⟩
+    · intro m x s q i j
+      obtain ⟨g, a, y, d, e, f, k, l, n, o⟩ := B.witnessAcks m x s q i (j.resolve_right fun y => hasLog (y.1 ▸ i))
+      exact ⟨g, a, y, d, e, f, k, l, n, Or.inl o⟩
+  | commit t q e Q hasLeader inLog ownTerm isQuorum acknowledgements =>
+    let L := { w.toLeaders with committed := fun s p k => w.committed s p k ∨ (s = t ∧ p = q ++ [e] ∧ k = upToConfiguration (w.leaderLog t)) }
+    have x : Grows w.toLeaders L := ⟨fun _ _ => ⟨rfl, rfl, List.prefix_rfl⟩, fun _ _ _ => Or.inl⟩
+    have o : Orderly first L := by
+      refine ⟨fun s l => (h.orderly.leaderLogs s l).mono x, h.orderly.leaderTerms, h.orderly.appendOnly, ?_⟩
+      rintro s p k (done | ⟨rfl, rfl, rfl⟩)
+      · exact h.orderly.commits s p k done
+      · exact ⟨hasLeader, ⟨q, e, rfl, ownTerm⟩, inLog, upToConfiguration_prefix _, upToConfiguration_twice _, upToConfiguration_mono inLog,
+          upToConfiguration_mono (h.orderly.appendOnly _ hasLeader)⟩
+    rw [latestConfiguration_eq first (upToConfiguration_twice (w.leaderLog t)).symm] at isQuorum
+    refine ⟨{ B.mono x with }, o, ?_, fun s who l => ?_, .more (h.inOrder.mono (fun _ _ _ _ => id) fun _ _ => Or.inl) (fun _ _ _ => Iff.rfl) (closed o) isQuorum
+      acknowledgements (fun _ _ i => h.ackEntitled (acknowledgements _ _ i)) fun blank _ _ i j k l => Or.inr ⟨blank, i, j, k, l⟩⟩
+    · rintro T p k s (done | ⟨rfl, rfl, rfl⟩)
+      · exact h.complete T p k s done
+      · exact h.leadersHave o isQuorum acknowledgements s
+    · obtain ⟨a, V, before, i, j, k, m, n, o⟩ := h.won s who l
+      exact ⟨a, V, before, i, j, k, m, n, fun _ _ _ p q r => Or.inl (o _ _ _ p q r)⟩
+  | powerCut b l isBeginning keepsAcknowledged keepsCandidate keepsGeneration =>
+    refine h.board { B with logs := fun m => ?_, logTerms := fun m => ?_, seats := fun m => ?_, kept := fun m => ?_ }
+    all_goals by_cases e : m = b <;> first | (subst e; simp only [update_eq]) | simp only [update_ne _ _ e]
+    · exact (B.logs m).pre isBeginning
+    · exact B.logs m
+    · exact fun e i => B.logTerms m e (isBeginning.subset i)
+    · exact B.logTerms m
+    · intro g i j
+      obtain ⟨_, s, r, e, le, has⟩ := B.seats m g i j
+      exact ⟨keepsGeneration g j, s, r, e, le, e.kept has isBeginning (keepsGeneration g j)⟩
+    · exact B.seats m
+    · exact fun s p i j => (B.kept m s p i j).imp (j.elim (fun ⟨x, j⟩ => keepsAcknowledged x s p j) fun ⟨c, j, k⟩ => keepsCandidate _ c p j k) id
+    · exact B.kept m
+  | takeSeat b t q e hasLog isCommitted sameLeader sameNonce hasEntry isLatest =>
+    obtain ⟨p, k, done, within⟩ := isCommitted
+    refine h.board (B.reseat hasLog ?_)
+    rintro _ ⟨⟩
+    exact ⟨rfl, t, _, ⟨Nat.le_antisymm (generation_mono hasEntry _) isLatest, Or.inr ⟨q, p, k, by rw [← sameLeader, ← sameNonce], done, within⟩⟩,
+      sameLeader ▸ B.logTerms b e (hasEntry.subset (by simp)), hasEntry⟩
+  | giveUpSeat b hasLog =>
+    exact h.board (B.reseat hasLog nofun)
+  | witnessVote b a t c isWitness hasSeat isAsked laterTerm upToDate sameGeneration =>
+    obtain ⟨g, seat⟩ := Option.ne_none_iff_exists'.mp hasSeat
+    refine h.board (B.support True isWitness isAsked seat (fun _ _ => rfl) (by simp [seat]) (fun _ s n l x _ => ?_) (absurd trivial) (Or.inl ⟨seat, laterTerm⟩))
+    have allowed : ∀ n l, w.supports b (w.lastVote b) n l → w.lastVote b < lastTerm c ∨ n = a.id ∧ generation l a.id = generation c a.id :=
+      fun n l y => (upToDate n l y).elim Or.inl fun e => (sameGeneration l (e ▸ y)).imp id fun z => ⟨e, z⟩
+    obtain ⟨_, _, le, ⟨n', l', last⟩, _⟩ := B.supported _ _ _ _ x
+    rcases Nat.lt_or_eq_of_le le with lt | rfl
+    · exact ⟨_, n', l', last, laterTerm, Or.inl lt, allowed _ _ last⟩
+    · exact ⟨_, n, l, x, laterTerm, Or.inr ⟨rfl, rfl, rfl⟩, allowed _ _ x⟩
+  | witnessJoins b who t isWitness hasSeat isLeader laterTerm =>
+    obtain ⟨g, seat⟩ := Option.ne_none_iff_exists'.mp hasSeat
+    obtain ⟨a, _, _, rfl, isCandidate, _⟩ := h.won t who isLeader
+    exact h.board (B.support False isWitness isCandidate seat (fun _ _ => rfl) (by simp) nofun (fun _ => ⟨isLeader, rfl⟩) (Or.inl ⟨seat, laterTerm⟩))
+  | witnessTakesSeat b who t q e isWitness isBlank isLeader isCommitted sameLeader sameNonce =>
+    obtain ⟨p, k, done, within⟩ := isCommitted
+    obtain ⟨a, _, _, rfl, isCandidate, _⟩ := h.won t who isLeader
+    exact h.board (B.support False isWitness isCandidate (update_eq ..) (fun _ => update_ne _ _) (by simp) nofun (fun _ => ⟨isLeader, rfl⟩)
+      (Or.inr ⟨isBlank, id, _, rfl, Or.inr ⟨q, p, k, by rw [← sameLeader, ← sameNonce], done, within⟩⟩))
+  | witnessAcknowledges b a t p g isLeader isSupported hasSeat sameGeneration hasAcknowledged =>
+    have isWitness := (B.supported _ _ _ _ isSupported).1
+    have old : ∀ {m : Board Node} {A C : Prop}, ¬ witness m.id → A ∨ m = b ∧ C → A := fun v x => x.resolve_right fun y => v (y.1 ▸ isWitness)
+    refine h.board { B with acks := fun m x s q i j => B.acks m x s q i (old i j), votes := ?_, witnessAcks := ?_,
+                            kept := fun m s q i j => B.kept m s q i (j.imp (.imp fun _ => old i) id),
+                            candidateKept := fun m u c s q i lt j => B.candidateKept m u c s q i lt (j.imp (.imp fun _ => old (B.candidates _ _ _ i).2.1) id) }
+    · intro m g u n c i j
+      obtain ⟨le, l, d, e, f, k⟩ := B.votes m g u n c i j
+      exact ⟨le, l, d, e, f, fun x s q lt ack => k x s q lt (old i ack)⟩
+    · rintro m x s q i (j | ⟨rfl, rfl, rfl, rfl⟩)
+      · obtain ⟨g, a, y, d, e, f, k, l, n, o⟩ := B.witnessAcks m x s q i j
+        exact ⟨g, a, y, d, e, f, k, l, n, Or.inl o⟩
+      · obtain ⟨y, ack⟩ := hasAcknowledged
+        exact ⟨g, a, y, rfl, hasSeat, sameGeneration, isLeader.1, isLeader.2, isSupported, Or.inl ack⟩
 
-theorem invariant (first : Configuration Node) (witness : Node → Prop) (w : Cluster Node Command) (r : Reachable first witness w) :
-    Invariant first witness w := by
+theorem invariant {w : Cluster Node Command} (r : Reachable first witness w) : Invariant first witness w := by
   induction r with
-  | start => constructor <;> simp [FromLeaders, start]
-  | step _ s ih => exact preserve first witness _ _ ih s
-
-theorem Invariant.one_winner {first : Configuration Node} {witness : Node → Prop} {w : Cluster Node Command}
-    (h : Invariant first witness w) {t : Nat} {a b : Node} {c d : Log Node Command}
-    (x : Wins first w t a c) (y : Wins first w t b d) : a = b :=
-  election_safety h.sound (let ⟨Q, q, e, v⟩ := x; ⟨Q, q, fun n hn => let ⟨l, f⟩ := v n hn; ⟨l, e, f⟩⟩)
-    (let ⟨Q, q, e, v⟩ := y; ⟨Q, q, fun n hn => let ⟨l, f⟩ := v n hn; ⟨l, e, f⟩⟩)
+  | step _ s ih => exact preserve _ _ ih s
+  | start =>
+    have founder : ∀ (b : Board Node) g, (start (Command := Command)).seat b = some g → g = 0 ∧ Entitled (start (Command := Command)).committed b g 0 [] := by
+      intro b g x
+      obtain ⟨n, rfl⟩ : b.number = 0 ∧ 0 = g := by simpa [start] using x
+      exact ⟨rfl, rfl, Or.inl ⟨rfl, n, rfl⟩⟩
+    refine ⟨?_, by constructor <;> simp [start], by simp [Complete, start], by simp [start], .none⟩
+    constructor
+    case seats => exact fun b g _ x => ⟨(founder b g x).1.symm, 0, [], (founder b g x).2, Nat.le_refl _, List.prefix_rfl⟩
+    case witnessSeats => exact fun b g _ x => ⟨0, [], (founder b g x).2, Nat.le_refl _, Or.inl rfl, nofun, nofun⟩
+    all_goals simp [FromLeaders, Promised, start]
 
 end Raft

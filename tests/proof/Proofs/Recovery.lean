@@ -102,7 +102,7 @@ theorem beaten {w : Cluster Node Command} (h : Invariant first w) {t : Nat} (who
     {T : Nat} {p k : Log Node Command} (com : w.committed T p k) (hT : T < t) (lacks : ¬ p <+: c) : Beaten first w t who c := by
   apply Classical.byContradiction
   intro no
-  obtain ⟨T, p, k, com, hT, lacks, near⟩ := lacking h.sound (fun _ _ _ => id) (closed h.sound) gc tc
+  obtain ⟨T, p, k, com, hT, lacks, near⟩ := lacking h.sound.orderly (fun _ _ _ => id) (closed h.sound.orderly) gc tc
     (fun s _ hl T p k hc hT => leader_completeness h.sound hc hT hl) T p k com hT lacks
   obtain ⟨_, own, _, _, _, _, _, Q, hQ, ha⟩ := h.commits T p k com
   refine no ⟨T, p, k, Q, hT, com, lacks, fun B hB => neighbours near hQ ?_, fun m hm => ⟨ha m hm, fun l hl => ?_⟩⟩
@@ -234,7 +234,7 @@ theorem newest_has {w : Cluster Node Command} (h : Invariant first w) {n : Node}
     by_cases e : f.isConfiguration
     · exact e
     · have := (upToConfiguration_prefix r).length_le; rw [if_neg e] at d; rw [d] at this; simp at this; omega
-  obtain ⟨T, p, k, c, _, lacks, near⟩ := lacking (t := max (w.currentTerm n + 1) (T + 1)) h.sound s.past.grows.2 before gK
+  obtain ⟨T, p, k, c, _, lacks, near⟩ := lacking (t := max (w.currentTerm n + 1) (T + 1)) h.sound.orderly s.past.grows.2 before gK
     (fun e he => by have := tK e he; omega) (fun s _ hl T p k hc hT => leader_completeness h.sound hc hT hl) T p k c (by omega) lacks
   obtain ⟨Q, q, ha⟩ := s.commits T p k c
   obtain ⟨lT, _, _, kL, kk, _⟩ := h.commits T p k (s.past.grows.2 _ _ _ c)
@@ -260,7 +260,7 @@ theorem near {w : Cluster Node Command} (h : Invariant first w) {v : Leaders Nod
     (gl : FromLeaders first v l) (has : ∀ t p k, v.committed t p k → p <+: K) {b : Nat} (tK : ∀ e ∈ K, e.term ≤ b)
     (old : ∀ t p k, t ≤ b → w.committed t p k → p <+: l) :
     upToConfiguration l = upToConfiguration K ∨ Follows first (upToConfiguration K) (upToConfiguration l) ∨ Follows first (upToConfiguration l) (upToConfiguration K) := by
-  refine adjacent h.sound (upToConfiguration_prefix K) (upToConfiguration_prefix l) (upToConfiguration_twice K) (upToConfiguration_twice l)
+  refine adjacent h.sound.orderly (upToConfiguration_prefix K) (upToConfiguration_prefix l) (upToConfiguration_twice K) (upToConfiguration_twice l)
     (after_of gK fun r f x hf => ?_) (after_of (gl.mono past.grows) fun r f x hf => ?_)
   · obtain ⟨⟨p, a, b, c⟩, _⟩ := (gK r f x).2.2.2.2 hf
     exact ⟨p, a, b, c, old _ _ _ (tK f (x.subset (by simp))) a⟩
