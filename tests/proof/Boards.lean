@@ -52,7 +52,7 @@ structure Half (witness : Node → Prop) (lost : Board Node → Nat → Prop) (v
       boards that have returned. `TwoHalves.lean` shows what happens otherwise. -/
   notAllLost : ∃ b g, Q b (some g) ∧ b.id ∈ voters ∧ ¬ witness b.id ∧ ¬ lost b g
 
-/-- The answers are enough among the voters, and in a joint configuration also among the old ones. -/
+/-- The answers are enough for the voters, and in a joint configuration also for the old ones. -/
 def Quorum (witness : Node → Prop) (lost : Board Node → Nat → Prop) (c : Configuration Node)
     (Q : Answers Node) : Prop :=
   let enough voters := Majority voters (Seated Q) ∨ Half witness lost voters Q

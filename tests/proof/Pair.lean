@@ -1,7 +1,7 @@
 import Leaders
 
 /-!
-# The special rules for two voters
+# The special rules for two voters without generations
 
 In a cluster of two voters that do not change, Quoring follows the rules of `Recovery.lean`, except
 for two:

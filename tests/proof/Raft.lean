@@ -77,7 +77,7 @@ inductive Step (first : Configuration Node) (witness : Node → Prop) :
 
   /-- A candidate becomes leader with the votes of a quorum `Q` of its own latest configuration. A
       seat counts only in the generation that the candidate's log names. -/
-  | elect (w b t c) (Q : Answers Node)
+  | elect (w) (b : Board Node) (t c) (Q : Answers Node)
       (isFirst : w.leader t = none) -- `election_safety` shows that this excludes no other board.
       (isCandidate : w.candidate b t = some c)
       (isQuorum : Quorum witness w.lost (latestConfiguration first c) Q)
@@ -170,7 +170,7 @@ inductive Step (first : Configuration Node) (witness : Node → Prop) :
   /-- A witness votes for the candidate `a` with the log `c`. It has no log: its vote stands for
       that of the node it voted for last. So it votes for the same node in the same generation
       again, or for one whose last entry is of a later term than that vote. -/
-  | witnessVote (w b a t c)
+  | witnessVote (w) (b a : Board Node) (t c)
       (isWitness : witness b.id)
       (hasSeat : w.seat b ≠ none)
       (isAsked : w.candidate a t = some c)
@@ -211,7 +211,7 @@ inductive Step (first : Configuration Node) (witness : Node → Prop) :
 
   /-- A witness acknowledges what the leader `a` acknowledges, if it stands for it in that term. It
       does not count if it was replaced before that leader was elected. -/
-  | witnessAcknowledges (w b a t p g)
+  | witnessAcknowledges (w) (b a : Board Node) (t p g)
       (isLeader : Leads w a t)
       (isSupported : w.supports b t a.id (w.electedLog t))
       (hasSeat : w.seat b = some g)

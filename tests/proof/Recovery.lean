@@ -1,7 +1,10 @@
 import Leaders
 
 /-!
-# The rules for nodes that lose their logs
+# The rules for nodes that lose their logs, in a cluster without generations
+
+These rules serve until all members have firmware with generations. Each id has one board here: a
+replaced one never returns.
 
 A node whose medium is blank, or lacks entries that it acknowledged, is *recovering*. It receives
 entries, but acknowledges none, and is no candidate. It asks the other nodes twice:
@@ -11,7 +14,7 @@ entries, but acknowledges none, and is no candidate. It asks the other nodes twi
 2. The answers to the second request show which log it needs. When it has that log, it is a normal
    node again. Before that, it votes only for candidates that have it.
 
-`Raft.lean` explains the other rules and the letters. Here is no witness.
+`Raft.lean` explains the other rules and the letters; `n` and `m` are nodes. Here is no witness.
 -/
 
 namespace Recovery

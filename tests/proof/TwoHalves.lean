@@ -32,7 +32,8 @@ local macro "holds" : tactic =>
 
 /-- Such answers are a quorum of two voters, unless that seat was taken for lost. -/
 theorem is_quorum {lost} (seated blank : Board Bool) {l : Entries Bool Unit}
-    (noChange : upToConfiguration l = []) (differ : blank.id = !seated.id) (kept : ¬ lost seated 0) :
+    (noChange : upToConfiguration l = []) (differ : blank.id = !seated.id)
+    (kept : ¬ lost seated 0) :
     Quorum (fun _ => False) lost (latestConfiguration pair l) (half seated blank) := by
   have who : Seated (half seated blank) = (seated.id = ·) := by ext; simp [Seated, half, and_assoc]
   simp only [latestConfiguration, noChange]
