@@ -11,6 +11,7 @@
 //!   the voters have stopped to wait for an old leader.
 //! - A frame is built when it is delivered, from the sender's present state. Only a limited number
 //!   of frames are delayed: they are delivered later, repeatedly or never.
+//! - Only one board with each id runs at a time, but frames of a replaced one may still arrive.
 //! - A witness responds at once. The response arrives, or is delayed or lost.
 //! - States that differ only in the ids of the nodes count as one (`symmetry.rs`).
 //!
@@ -43,6 +44,9 @@ const IDS: usize = 5;
 /// The number in place of a delayed frame if there is none.
 const NO_FRAME: FrameId = FrameId::MAX;
 
+/// The number in place of a replaced board if there is none, or if it cannot return.
+const NO_BOARD: StateId = StateId::MAX;
+
 /// The limits of an exploration. Within them, all schedules are explored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Bounds {
@@ -63,6 +67,8 @@ pub struct Bounds {
     /// The number of nodes that are replaced by blank ones. They must be a minority of the voters,
     /// otherwise committed entries are lost.
     pub replacements: u8,
+    /// How often a replaced board is put back, in exchange for the one that runs with its id.
+    pub returns: u8,
     /// The number of membership changes that a leader is asked for.
     pub changes: u8,
 }
@@ -70,6 +76,8 @@ pub struct Bounds {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct ClusterState {
     nodes: [StateId; IDS],
+    /// The last board with each id that was taken out, as it will be after its next start.
+    taken_out: [StateId; IDS],
     delayed: [FrameId; 2],
     history: History,
     /// The state of the proof. It has more to remember than the safety checks.
@@ -79,6 +87,7 @@ pub struct ClusterState {
     crashes: [u8; IDS],
     delays: u8,
     replacements: u8,
+    returns: u8,
     changes: u8,
 }
 
@@ -90,6 +99,8 @@ pub enum Transition {
     Send(Id, Id, Cause, Fate),
     /// A delayed frame arrives. It may arrive again.
     Late(FrameId),
+    /// The board that was taken out starts again, and the present one with this id is taken out.
+    Return(Id),
 }
 
 /// An input of a node.
@@ -170,6 +181,7 @@ impl Space for Explorer {
                 let spared = u32::from(bounds.replacements.max(has_witness.into()));
                 offer(voters.len() > 2 * spared, Input::ChangeVoters(voters));
             }
+            steps.extend((state.taken_out[usize::from(id)] != NO_BOARD).then_some(Transition::Return(id)));
             for to in self.ids().filter(|&to| has_log && to != id) {
                 let (delays, responds) = (state.delays > 0, bounds.witness == Some(to));
                 let requests = [(true, Fate::Arrives), (delays, Fate::Delayed)];
@@ -222,8 +234,10 @@ impl Explorer {
 
     /// Returns the first states. They differ in the nodes whose power will be cut.
     fn first_states(&mut self) -> Vec<ClusterState> {
-        let Bounds { delays, replacements, changes, witness, .. } = self.bounds;
-        let mut first = ClusterState { delayed: [NO_FRAME; 2], delays, replacements, changes, ..Default::default() };
+        let Bounds { delays, replacements, returns, changes, witness, .. } = self.bounds;
+        let (taken_out, delayed) = ([NO_BOARD; IDS], [NO_FRAME; 2]);
+        let mut first =
+            ClusterState { taken_out, delayed, delays, replacements, returns, changes, ..Default::default() };
         self.ids().for_each(|id| first.nodes[usize::from(id)] = self.table.first(id));
         let log = self.facts(&first, 0).log;
         (first.history, first.proof) = (History::after(log), ProofState::first(log, witness));
@@ -261,6 +275,7 @@ impl Explorer {
             Transition::Input(id, input) => (self.input(&mut state, id, input), Fate::Arrives),
             Transition::Send(from, to, cause, fate) => (self.input(&mut state, from, Input::Send(to, cause)), fate),
             Transition::Late(frame) => (Some(frame), Fate::Arrives),
+            Transition::Return(id) => return self.put_back(state, id),
         };
         if fate != Fate::Delayed {
             frame = frame.and_then(|frame| self.receive(&mut state, frame));
@@ -273,15 +288,37 @@ impl Explorer {
                 state.delays -= 1;
             }
         }
-        // Frames without any further effect are dropped. A blank node takes those of any term.
+        // Frames without any further effect are dropped. Another board takes those of any term.
         let is_outdated = |frame: FrameId| {
             let sent = &self.table.frames[frame as usize];
-            state.replacements == 0 && sent.is_outdated(self.facts(&state, sent.frame.to))
+            state.replacements + state.returns == 0 && sent.is_outdated(self.facts(&state, sent.frame.to))
         };
         state.delayed =
             state.delayed.map(|frame| if frame == NO_FRAME || is_outdated(frame) { NO_FRAME } else { frame });
         state.delayed.sort_unstable();
         state
+    }
+
+    /// Returns the state after the board that was taken out and the present one change places.
+    fn put_back(&mut self, mut state: ClusterState, id: Id) -> ClusterState {
+        let (place, old) = (usize::from(id), state.taken_out[usize::from(id)]);
+        state.returns -= 1;
+        self.take_out(&mut state, id);
+        state.nodes[place] = old;
+        state.proof.put_back();
+        state
+    }
+
+    /// Cuts the power of the board with this id, and keeps it if it can return.
+    fn take_out(&mut self, state: &mut ClusterState, id: Id) {
+        let (place, board) = (usize::from(id), state.nodes[usize::from(id)]);
+        if state.returns == 0 {
+            state.taken_out = [NO_BOARD; IDS];
+        } else if self.bounds.witness == Some(id) {
+            state.taken_out[place] = board;
+        } else {
+            state.taken_out[place] = self.table.step(board, Input::Crash).0;
+        }
     }
 
     /// Gives a frame to its receiver. Returns the response if that is the witness.
@@ -299,7 +336,10 @@ impl Explorer {
         let (before, (after, sent)) = (state.nodes[place], self.table.step(state.nodes[place], input));
         match input {
             Input::Crash => state.crashes[place] -= 1,
-            Input::Replace => state.replacements -= 1,
+            Input::Replace => {
+                state.replacements -= 1;
+                self.take_out(state, id);
+            }
             Input::ChangeVoters(_) => state.changes -= 1,
             Input::Receive(frame) => answer = Some(&self.table.frames[frame as usize]).filter(|sent| sent.is_answer()),
             _ => {}

@@ -26,12 +26,12 @@
 //! - Nodes recover in a cluster with a witness. The witness answers for the node of the vote in its
 //!   latest answer, unless another log is newer than that vote.
 //! - A witness loses its vote. A leader may adopt it, but not if the lost vote was of a later term.
-//! - A witness has a vote before the first term. In the proof, it joins a leader first.
 //! - The voters change to or from two.
 //!
 //! # What is not checked
 //! - A vote for a node that cannot win with it any more. It counts as no step.
 //! - `vote: oneVote`. The test disk refuses a second vote in a term before.
+//! - The rules for seats in `Raft.lean`, and all steps after a replaced board has returned.
 //! - The recovery of learners. The proofs have no rule for it.
 //! - Snapshots, reads and leases. The explorer has none.
 
@@ -57,6 +57,8 @@ pub(super) struct ProofState {
     recovery: [Recovery; IDS],
     /// The last vote of the witness, which may have lost it: term and node.
     last_vote: (u8, Id),
+    /// Whether a replaced board has returned. `Recovery.lean` assumes that none does.
+    has_old_board: bool,
 }
 
 /// A candidate, or the leader that it became.
@@ -147,6 +149,9 @@ impl ProofState {
     /// once: a leader that commits a joint configuration then appends the final one.
     pub(super) fn follow(&mut self, change: &Change<'_>) {
         let place = change.place;
+        if self.has_old_board {
+            return;
+        }
         if change.witness == Some(change.id) {
             return self.witness_vote(change);
         }
@@ -165,6 +170,11 @@ impl ProofState {
         self.commit(change);
         self.append(change);
         self.forget(change);
+    }
+
+    /// A replaced board returns. From here on, only the safety properties are checked.
+    pub(super) fn put_back(&mut self) {
+        *self = Self { has_old_board: true, ..Self::default() };
     }
 
     /// `answerFirst` and `answerSecond`: the node gets an answer to its request.
@@ -404,6 +414,9 @@ impl ProofState {
     }
 
     pub(super) fn renamed(&self, new: Renaming) -> Self {
+        if self.has_old_board {
+            return *self;
+        }
         let (bits, vote) = (|bits| new.set(set(bits)).bits() as u8, |(term, id)| (term, new.id(id)));
         let recovery = |old: Recovery| {
             let (last_entries, witness_vote) = (new.places(old.last_entries), vote(old.witness_vote));
@@ -417,6 +430,7 @@ impl ProofState {
             acknowledged: new.places(self.acknowledged.map(|logs| new.places(logs))),
             recovery: new.places(self.recovery.map(recovery)),
             last_vote: vote(self.last_vote),
+            has_old_board: false,
         }
     }
 }

@@ -7,7 +7,7 @@
 use quoring_core::NodeSet;
 
 use super::table::{FrameId, StateId, Table};
-use super::{ClusterState, Explorer, IDS, Input, NO_FRAME};
+use super::{ClusterState, Explorer, IDS, Input, NO_BOARD, NO_FRAME};
 use crate::{Id, Settings, ids, node, set};
 
 /// The new id of each node.
@@ -117,6 +117,8 @@ impl Explorer {
     fn image(&mut self, state: &ClusterState, number: usize) -> ClusterState {
         let (renaming, nodes) = (self.table.images.renamings[number], self.renamed_nodes(state, number));
         let mut image = ClusterState { nodes, crashes: renaming.places(state.crashes), ..*state };
+        let taken_out = state.taken_out.map(|old| if old == NO_BOARD { old } else { self.table.image(old, number) });
+        image.taken_out = renaming.places(taken_out);
         image.delayed = state.delayed.map(|id| if id == NO_FRAME { id } else { self.table.frame_image(id, number) });
         image.delayed.sort_unstable();
         image.history.leaders = state.history.leaders.map(|id| if id == 0 { 0 } else { renaming.id(id - 1) + 1 });

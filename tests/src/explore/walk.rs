@@ -43,7 +43,10 @@ impl Explorer {
     pub fn assert_repeatable(&mut self, schedule: Schedule<Self>) {
         let mut histories = schedule[0].0.nodes.map(|start| (start, Vec::new()));
         for (mut state, transition) in schedule {
-            self.take(state, transition);
+            let after = self.take(state, transition);
+            if let Transition::Return(id) = transition {
+                histories[usize::from(id)] = (after.nodes[usize::from(id)], Vec::new());
+            }
             for (id, input) in self.inputs.clone() {
                 let (node, (start, inputs)) = (&mut state.nodes[usize::from(id)], &mut histories[usize::from(id)]);
                 let outcome = self.table.step(*node, input);
@@ -66,7 +69,7 @@ fn weight(seed: u64, transition: Transition) -> u64 {
         Transition::Input(id, Input::Campaign) => (8 + id, &WEIGHTS[..3]),
         Transition::Input(id, Input::StepDown) => (16 + id, &WEIGHTS[..3]),
         Transition::Input(_, Input::Propose) => (2, &WEIGHTS[..]),
-        Transition::Input(..) => (3, &WEIGHTS[..3]),
+        Transition::Input(..) | Transition::Return(_) => (3, &WEIGHTS[..3]),
         Transition::Send(.., Fate::Delayed | Fate::ResponseDelayed) => (4, &WEIGHTS[..4]),
         Transition::Send(.., Fate::ResponseLost) => (6, &WEIGHTS[..4]),
         Transition::Send(from, to, _, Fate::Arrives) => (32 + 8 * from + to, &WEIGHTS[..]),

@@ -23,6 +23,7 @@ const TWO_TERMS: Bounds = Bounds {
     delays: 0,
     crashes: 0,
     replacements: 0,
+    returns: 0,
     changes: 0,
 };
 
@@ -105,6 +106,16 @@ mod wide {
     #[ignore = "takes minutes; for changes of recovery and of the witness"]
     fn a_pair_with_a_witness_does_not_stop_after_a_power_cut() {
         search(Bounds { replacements: 1, crashes: 1, ..PAIR }, Explorer::is_dead_end);
+    }
+
+    /// Without generations, no node can tell the old board from the one that has recovered.
+    #[test]
+    #[ignore = "takes 20 seconds; for changes of the explorer"]
+    fn a_replaced_board_that_returns_is_unsafe_without_generations() {
+        let bounds = Bounds { has_leader: false, last_term: 2, returns: 1, ..REPLACED };
+        let found = Explorer::new(bounds, None).search(4_000_000, |_, _| false).expect_err("a violation");
+        println!("{found}");
+        assert!(found.contains("Return(") && found.contains("is the second leader"));
     }
 
     /// 105 million states and 467 million transitions.
