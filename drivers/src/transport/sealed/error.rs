@@ -9,7 +9,7 @@ use core::fmt;
 pub enum SealError {
     /// All bytes of the key are equal, as in flash that was never written. Create a random key.
     BlankKey,
-    /// The cipher needs random numbers, but [`Clock::seed`] returned 0.
+    /// The cipher needs random numbers, but [`Clock::seed`](crate::Clock::seed) returned 0.
     NoRandomness,
     /// The cluster has more than `PEERS` other nodes.
     Peers,
