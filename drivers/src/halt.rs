@@ -3,6 +3,7 @@
 use core::fmt;
 
 use quoring_core::LogIndex;
+use quoring_ports::Defect;
 
 /// The reason why a node has halted. A halted node sends no more messages, and the other nodes
 /// continue without it.
@@ -58,6 +59,24 @@ pub enum Halt {
     /// The [`Clock`](crate::Clock) went back, for instance because a counter of 32 bits wrapped
     /// around. Start the node again; its medium is intact. Then correct the clock.
     Clock,
+    /// A write or an erase had no effect. Remove the medium's write protection at each start, and
+    /// start the node again. Its log is intact.
+    WriteProtected,
+    /// An erase cleared more or less than one page. Correct the page size, and start the node with
+    /// a blank medium.
+    PageSize,
+}
+
+impl Halt {
+    /// Returns the reason that names the defect of the medium, or `self` if none is known.
+    pub(crate) const fn or_defect(self, defect: Option<Defect>) -> Self {
+        match defect {
+            Some(Defect::WriteProtected) => Self::WriteProtected,
+            Some(Defect::PageSize) => Self::PageSize,
+            Some(Defect::WornOut) => Self::WornOut,
+            _ => self,
+        }
+    }
 }
 
 impl fmt::Display for Halt {
@@ -84,7 +103,9 @@ impl fmt::Display for Halt {
             Self::Clock => f.write_str(
                 "the clock went back: start the node again (the log is intact), and use a monotonic clock of 64 bits",
             ),
-            Self::WornOut => f.write_str("the medium is worn out: start the node with a new one"),
+            Self::WornOut => f.write_str(Defect::WornOut.text()),
+            Self::WriteProtected => f.write_str(Defect::WriteProtected.text()),
+            Self::PageSize => f.write_str(Defect::PageSize.text()),
             Self::DuplicateId => f.write_str("another node has the same id: give each node an id of its own"),
             #[cfg(feature = "versions")]
             Self::Firmware { command_version } => {

@@ -17,5 +17,5 @@ pub use quoring_ports::{LogStore, ReadError, SnapshotError};
 
 /// The storage device under a [`paged`] log.
 pub mod medium {
-    pub use quoring_ports::{Geometry, Medium};
+    pub use quoring_ports::{Defect, Geometry, Medium, WithoutReadBack};
 }

@@ -7,7 +7,7 @@ use quoring_core::wire::FrameError;
 use quoring_core::{ClusterId, Config, ConfigError, NodeId, WitnessAction, WitnessVote};
 use quoring_ring::Crc32c;
 
-use crate::store::medium::{Geometry, Medium};
+use crate::store::medium::{Defect, Geometry, Medium};
 use crate::transport::Transport;
 
 /// A witness: a voter that stores its last vote and nothing else. [Members](crate::guide::members)
@@ -76,6 +76,8 @@ pub enum WitnessError<E> {
     Medium(E),
     /// Another witness with this id started earlier. Stop one of them.
     DuplicateId,
+    /// The medium does not hold the vote that was written to it. The vote was not sent.
+    Defect(Defect),
 }
 
 impl<T: Transport, M: Medium> Witness<T, M> {
@@ -111,7 +113,7 @@ impl<T: Transport, M: Medium> Witness<T, M> {
             if let Some(vote) = vote
                 && stored != Some(vote)
             {
-                witness.write(page, vote).await.map_err(WitnessError::Medium)?;
+                witness.write(page, vote).await?;
             }
         }
         Ok(witness)
@@ -120,7 +122,7 @@ impl<T: Transport, M: Medium> Witness<T, M> {
     /// Waits for the next frame and handles it. Not cancel-safe while it stores a vote.
     ///
     /// # Errors
-    /// [`WitnessError::Medium`] or [`WitnessError::DuplicateId`]. Do not call it again.
+    /// The medium failed, or [`WitnessError::DuplicateId`]. Do not call it again.
     pub async fn step(&mut self) -> Result<WitnessEvent, WitnessError<M::Error>> {
         let (mut frame, mut response) = ([0; BUFFER], [0; BUFFER]);
         let Ok(len) = self.transport.receive(&mut frame).await else { return Ok(WitnessEvent::Ignored(None)) };
@@ -135,7 +137,7 @@ impl<T: Transport, M: Medium> Witness<T, M> {
             // One page after the other: so one of them is always whole, and the vote survives if a
             // page becomes unreadable later.
             for page in 0..PAGES {
-                self.write(page, vote).await.map_err(WitnessError::Medium)?;
+                self.write(page, vote).await?;
             }
         }
         // If the response is lost, the node asks again.
@@ -150,15 +152,38 @@ impl<T: Transport, M: Medium> Witness<T, M> {
         self.witness.vote()
     }
 
-    async fn write(&mut self, page: u32, vote: WitnessVote) -> Result<(), M::Error> {
+    async fn write(&mut self, page: u32, vote: WitnessVote) -> Result<(), WitnessError<M::Error>> {
         let Geometry { word, page: size, .. } = self.medium.geometry();
         // The largest word.
         let mut bytes = [0; 256];
         bytes.iter_mut().zip(vote.encode(self.cluster, self.crc)).for_each(|(to, from)| *to = from);
         let bytes = bytes.get(..WitnessVote::SIZE.max(word as usize)).unwrap_or_default();
-        self.medium.erase(page * size).await?;
-        self.medium.write(page * size, bytes)?;
-        self.medium.sync().await
+        let had_other = self.medium.wears_out() && self.stored(1 - page).is_some();
+        self.medium.erase(page * size).await.map_err(WitnessError::Medium)?;
+        self.medium.write(page * size, bytes).map_err(WitnessError::Medium)?;
+        self.medium.sync().await.map_err(WitnessError::Medium)?;
+        if self.medium.wears_out() { self.read_back(page, vote, had_other) } else { Ok(()) }
+    }
+
+    /// Checks that `page` holds the vote, and that the other page has kept its own.
+    fn read_back(&mut self, page: u32, vote: WitnessVote, had_other: bool) -> Result<(), WitnessError<M::Error>> {
+        let Geometry { page: size, erased, .. } = self.medium.geometry();
+        let mut bytes = [erased.unwrap_or(0); 32];
+        let len = WitnessVote::SIZE.max(self.medium.read_size() as usize);
+        self.medium.read(page * size, bytes.get_mut(..len).unwrap_or_default()).map_err(WitnessError::Medium)?;
+        let stored = bytes.first_chunk().and_then(|bytes| WitnessVote::decode(bytes, self.cluster, self.crc));
+        let defect = match stored {
+            Some(stored) if stored != vote => Defect::WriteProtected,
+            Some(_) if had_other && self.stored(1 - page).is_none() => Defect::PageSize,
+            Some(_) => return Ok(()),
+            None if bytes == [erased.unwrap_or(0); 32] => Defect::WriteProtected,
+            None => Defect::WornOut,
+        };
+        Err(WitnessError::Defect(defect))
+    }
+
+    fn stored(&mut self, page: u32) -> Option<WitnessVote> {
+        read(&mut self.medium, page, self.cluster, self.crc)
     }
 }
 
@@ -178,6 +203,7 @@ impl<E: fmt::Debug> fmt::Display for WitnessError<E> {
             Self::NoRandomness => f.write_str("the seed is 0; set it to a new random number at each start"),
             Self::TooFewPages => f.write_str("the medium needs two pages"),
             Self::Medium(error) => write!(f, "the medium failed: {error:?}"),
+            Self::Defect(defect) => f.write_str(defect.text()),
             Self::DuplicateId => f.write_str("another witness with this id is running"),
         }
     }

@@ -336,7 +336,7 @@ static void configure_at_random(void)
     CONFIGURE(flash.overwrites, medium < 2);
     CONFIGURE(flash.writes_in_order, medium % 2 == 0);
     CONFIGURE(flash.erases_to_zero, medium == 4);
-    CONFIGURE(flash.reads_back, kind & 1);
+    CONFIGURE(flash.reads_back, kind & 1 ? 0 : QUORING_NO_READ_BACK);
     CONFIGURE(key, kind & 2 ? KEY : NULL);
     CONFIGURE(frames_in_flight, kind & 4 ? 1 : 0);
     CONFIGURE(app.save, kind & 8 ? save : NULL);

@@ -113,7 +113,7 @@ static void configure(quoring_config_t *config, uint8_t *state)
     config->flash.overwrites = random_below(4) == 0;
     config->flash.erases_to_zero = random_below(4) == 0;
     config->flash.writes_in_order = random_below(2);
-    config->flash.reads_back = random_below(2);
+    config->flash.reads_back = random_below(2) ? 0 : QUORING_NO_READ_BACK;
     config->flash.read = OR_NULL(read_flash);
     config->flash.write = OR_NULL(write_flash);
     config->flash.erase = OR_NULL(erase_flash);

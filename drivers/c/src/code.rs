@@ -78,6 +78,8 @@ codes! {
         c"the log was written with other `nodes`, voters or settings of the flash: use those, or call quoring_format()",
     E_CORRUPT = -45: c"the log is damaged: call quoring_format() on this node, which then recovers from the others",
     E_WORN_OUT = -46: c"the flash is worn out: replace it or the board",
+    E_PROTECTED = -60: c"a write or an erase had no effect: remove the write protection of the flash; the log is intact",
+    E_ERASE_SIZE = -61: c"`erase` clears more or less than `page_size`: correct it, and call quoring_format()",
     E_FIRMWARE = -47: c"the log or the snapshot needs newer firmware: install it; the log is intact",
     E_CONFLICT = -48:
         c"the leader has another committed entry: one of the two runs from an old copy; call quoring_format() there",
@@ -147,6 +149,8 @@ impl From<Halt> for Code {
             Halt::Corrupt(_) => Self::E_CORRUPT,
             Halt::CommittedConflict(_) => Self::E_CONFLICT,
             Halt::WornOut => Self::E_WORN_OUT,
+            Halt::WriteProtected => Self::E_PROTECTED,
+            Halt::PageSize => Self::E_ERASE_SIZE,
             Halt::DuplicateId => Self::E_DUPLICATE_ID,
             Halt::Sessions { .. } => Self::E_SESSIONS,
             Halt::Clock => Self::E_CLOCK,
@@ -186,6 +190,8 @@ impl From<LogError<Self>> for Code {
             LogError::WrongGeometry | LogError::TooLarge(_) => Self::E_OTHER_CONFIG,
             LogError::Corrupt { .. } | LogError::Record(_) => Self::E_CORRUPT,
             LogError::WornOut | LogError::Exhausted => Self::E_WORN_OUT,
+            LogError::WriteProtected => Self::E_PROTECTED,
+            LogError::PageSize => Self::E_ERASE_SIZE,
             LogError::Version(_) => Self::E_FIRMWARE,
             _ => Self::E_FLASH,
         }

@@ -4,6 +4,9 @@ use core::ffi::c_void;
 
 use crate::border::{AppFunctions, ClockFunction, FlashFunctions, In, LinkFunctions};
 
+/// `QUORING_NO_READ_BACK`: a value that no `bool` of an earlier header has.
+pub const NO_READ_BACK: u8 = 0xA5;
+
 /// `quoring_config_t`
 #[repr(C)]
 pub struct RawConfig {

@@ -7,7 +7,7 @@ use quoring::store::paged::{Layout, Owner, PagedLog, Slices};
 use quoring::{Clock, Instant, Platform};
 
 use crate::code::Code;
-use crate::config::RawFlash;
+use crate::config::{NO_READ_BACK, RawFlash};
 use crate::link::Link;
 use crate::scheduler::Scheduler;
 use crate::settings::{MAX_WORD, Settings};
@@ -73,7 +73,7 @@ impl Medium for Flash {
     }
 
     fn wears_out(&self) -> bool {
-        self.raw.reads_back != 0
+        self.raw.reads_back != NO_READ_BACK
     }
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), Code> {

@@ -3,6 +3,7 @@
 mod error;
 #[cfg(test)]
 mod tests;
+mod weak;
 mod wear;
 
 use std::vec;
@@ -35,6 +36,9 @@ pub struct MockFlash {
     endurance: Option<u32>,
     /// The offsets and masks of the bits that no erase brings back.
     worn_bits: Vec<(usize, u8)>,
+    /// The same for the bits that read differently from start to start.
+    weak_bits: Vec<(usize, u8)>,
+    leaves_weak_bits: bool,
     counters: Counters,
     /// The number of operations so far.
     operations: u64,
@@ -123,6 +127,8 @@ impl MockFlash {
             wear: vec![0; pages as usize],
             endurance: None,
             worn_bits: Vec::new(),
+            weak_bits: Vec::new(),
+            leaves_weak_bits: false,
             counters: Counters::default(),
             operations: 0,
             power: Power::On,
@@ -182,6 +188,7 @@ impl MockFlash {
     /// Restores the power and removes a scheduled cut.
     pub fn restore_power(&mut self) {
         self.power = Power::On;
+        self.choose_weak_bits();
     }
 
     /// Returns whether the medium has power.
@@ -261,6 +268,7 @@ impl MockFlash {
         self.counters.erases += 1;
         self.wear[from / page] += 1;
         self.age(from / page);
+        self.weak_bits.retain(|(offset, _)| offset / page != from / page);
         let target = vec![erased; self.word()];
         for index in from / self.word()..(from + page) / self.word() {
             match cut {
@@ -440,7 +448,12 @@ impl Medium for MockFlash {
         let (mut at, mut rest) = (offset as usize, bytes);
         while !rest.is_empty() {
             let (now, later) = rest.split_at(rest.len().min(step - at % step));
-            self.program(at / word, now)?;
+            let is_weak = later.is_empty() && matches!(self.power, Power::Cut(0, Tear::Whole));
+            let programmed = self.program(at / word, now);
+            if is_weak {
+                self.weaken_last_word(offset, bytes);
+            }
+            programmed?;
             (at, rest) = (at + now.len(), later);
         }
         Ok(())

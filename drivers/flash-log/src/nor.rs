@@ -259,10 +259,6 @@ impl<F: NorFlash> Nor<F> {
 impl<F: NorFlash> Medium for Nor<F> {
     type Error = F::Error;
 
-    fn wears_out(&self) -> bool {
-        cfg!(feature = "wear")
-    }
-
     fn geometry(&self) -> Geometry {
         Geometry {
             word: F::WRITE_SIZE as u32,

@@ -8,6 +8,7 @@ mod error;
 mod format;
 mod inspect;
 mod io;
+mod mend;
 mod merge;
 mod pages;
 mod promise;
@@ -22,7 +23,7 @@ mod worn;
 use core::num::NonZeroU32;
 
 use quoring_core::{Capacity, EntryId, HardState, LogIndex, RecoveredRecord, Recovery, RecoveryError, Snapshot, Term};
-use quoring_ports::{LogStore, Medium, ReadError, SnapshotError};
+use quoring_ports::{Defect, LogStore, Medium, ReadError, SnapshotError};
 use quoring_ring::{Crc32c, Record};
 
 use self::append::{classify, next_entry};
@@ -280,7 +281,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             return self.clean_one();
         }
         let format = &self.io.format;
-        let run = self.find_unworn().or_else(|| {
+        let run = self.pages.weak().map(|weak| (weak, weak)).or_else(|| self.find_unworn()).or_else(|| {
             let run = self.find_merge(format.reserve() + format.extent(self.io.largest_record()));
             run.filter(|run| run.0 != run.1 || self.merge_gains() >= format.usable() / 4 || self.hinders_election())
         });
@@ -369,6 +370,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.count_worn() as u16
     }
 
+    fn defect(error: &Self::Error) -> Option<Defect> {
+        error.defect()
+    }
+
     fn capacity(&self) -> Capacity {
         let all = self.pages.usable();
         let pages = (self.pages.free() + self.pages.droppable()).saturating_sub(1);
@@ -388,7 +393,11 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     fn needs_maintenance(&self) -> bool {
-        self.pages.has(PageState::Stale) || self.needs_erased_page() || !self.can_open() || self.hinders_election()
+        self.pages.has(PageState::Stale)
+            || self.needs_erased_page()
+            || !self.can_open()
+            || self.hinders_election()
+            || self.pages.weak().is_some()
     }
 
     async fn maintain(&mut self) -> Result<bool, Self::Error> {
@@ -425,7 +434,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         loop {
             let written = self.snapshots.write(&mut self.io, (last, offset), bytes);
             match self.resume_after_refusal(written)? {
-                Some(operation) => self.io.finish(operation).await.map_err(Error::Medium)?,
+                Some(operation) => self.io.finish(operation).await?,
                 None => break,
             }
         }
@@ -437,8 +446,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.begin_write()?;
         let finished = self.snapshots.finish(&mut self.io, snapshot);
         let operation = self.resume_after_refusal(finished)?;
-        self.io.finish(operation).await.map_err(Error::Medium)?;
-        let is_right = self.snapshots.check(&mut self.io, snapshot).map_err(Error::Medium)?;
+        self.io.finish(operation).await?;
+        let is_right = self.snapshots.check(&mut self.io, snapshot)?;
         self.pages.has_worn_snapshot = !is_right;
         if !is_right && !self.can_open() {
             // Without snapshots, nothing can be removed from the full log.

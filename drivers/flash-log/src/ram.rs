@@ -38,6 +38,11 @@ impl<const PAGE: usize, const PAGES: usize> Default for Ram<PAGE, PAGES> {
 impl<const PAGE: usize, const PAGES: usize> Medium for Ram<PAGE, PAGES> {
     type Error = OutOfBounds;
 
+    /// RAM holds what it is given.
+    fn wears_out(&self) -> bool {
+        false
+    }
+
     fn geometry(&self) -> Geometry {
         Geometry { word: 4, page: PAGE as u32, pages: PAGES as u32, erased: None, ordered: true }
     }

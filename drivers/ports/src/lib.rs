@@ -21,5 +21,5 @@ mod transport;
 
 pub use clock::Clock;
 pub use log_store::{LogStore, ReadError, SnapshotError};
-pub use medium::{Geometry, Medium};
+pub use medium::{Defect, Geometry, Medium, WithoutReadBack};
 pub use transport::Transport;

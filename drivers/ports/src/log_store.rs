@@ -5,6 +5,8 @@ use core::num::NonZeroU32;
 
 use quoring_core::{Capacity, EntryId, LogIndex, Recovery, Snapshot};
 
+use crate::medium::Defect;
+
 /// The storage of a node's log and of its two newest snapshots.
 ///
 /// A *record* is a 16-byte header and a payload, padded to 16 bytes; `quoring-ring` defines it as
@@ -89,6 +91,12 @@ pub trait LogStore {
     /// no longer hold what is written to them. Replace the medium soon if it is above 0.
     fn worn_pages(&self) -> u16 {
         0
+    }
+
+    /// The defect of the medium that `error` stands for, if any. The node names it when it halts.
+    fn defect(error: &Self::Error) -> Option<Defect> {
+        let _ = error;
+        None
     }
 
     /// Allows the store to remove entries up to `index`, which a durable snapshot covers. The store

@@ -26,13 +26,10 @@ pub trait Medium {
         4
     }
 
-    /// Returns whether pages may wear out without an error. The log then reads back what it has
-    /// written, and gives up pages that no longer hold their bits.
-    ///
-    /// With `false`, a node acknowledges commands that worn or write-protected flash has not
-    /// stored. See "Known limits" in the guide of the crate `quoring`.
+    /// Returns whether the medium may fail without an error, as worn or write-protected flash does.
+    /// Everything that is written is then read back before it counts. See [`WithoutReadBack`].
     fn wears_out(&self) -> bool {
-        false
+        true
     }
 
     /// Reads bytes from `offset` on until `bytes` is full. Returns the last written data, also if
@@ -93,6 +90,69 @@ impl<M: Medium> Medium for &mut M {
 
     async fn sync(&mut self) -> Result<(), Self::Error> {
         (**self).sync().await
+    }
+}
+
+/// A medium whose writes are not read back. Use it only if the driver checks each write and each
+/// erase itself: otherwise a node acknowledges commands that worn or write-protected flash has not
+/// stored.
+#[derive(Clone, Debug)]
+pub struct WithoutReadBack<M>(pub M);
+
+impl<M: Medium> Medium for WithoutReadBack<M> {
+    type Error = M::Error;
+
+    fn geometry(&self) -> Geometry {
+        self.0.geometry()
+    }
+
+    fn read_size(&self) -> u32 {
+        self.0.read_size()
+    }
+
+    fn wears_out(&self) -> bool {
+        false
+    }
+
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), Self::Error> {
+        self.0.read(offset, bytes)
+    }
+
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), Self::Error> {
+        self.0.write(offset, bytes)
+    }
+
+    fn erase(&mut self, offset: u32) -> impl Future<Output = Result<(), Self::Error>> {
+        self.0.erase(offset)
+    }
+
+    fn sync(&mut self) -> impl Future<Output = Result<(), Self::Error>> {
+        self.0.sync()
+    }
+}
+
+/// The reason why a medium does not hold what it was given, although it reported no error.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum Defect {
+    /// A write or an erase had no effect at all.
+    WriteProtected,
+    /// An erase cleared more or less than one page.
+    PageSize,
+    /// Single bits are wrong.
+    WornOut,
+}
+
+impl Defect {
+    /// Returns the cause and the way out.
+    #[must_use]
+    pub const fn text(self) -> &'static str {
+        match self {
+            Self::WriteProtected => "a write or an erase had no effect: remove the medium's write protection",
+            Self::PageSize => "an erase cleared more or less than a page: set the page size of the data sheet",
+            Self::WornOut => "the medium is worn out: start the node with a new one",
+        }
     }
 }
 

@@ -178,13 +178,14 @@ impl<P: Platform> Writer<'_, P> {
         Ok(())
     }
 
-    fn error<E>(&self, error: SnapshotError<E>) -> SaveError {
+    fn error(&self, error: SnapshotError<<P::Store as LogStore>::Error>) -> SaveError {
         match error {
             SnapshotError::TooLarge => SaveError::TooLarge(self.limit),
             SnapshotError::Superseded | SnapshotError::Mismatch => SaveError::Superseded,
-            SnapshotError::Store(_) => {
+            SnapshotError::Store(error) => {
                 let is_worn = self.shared.worn_pages.load(Ordering::Relaxed) > 0;
-                SaveError::Halted(self.shared.halt(if is_worn { Halt::WornOut } else { Halt::Snapshot }))
+                let halt = if is_worn { Halt::WornOut } else { Halt::Snapshot };
+                SaveError::Halted(self.shared.halt(halt.or_defect(P::Store::defect(&error))))
             }
         }
     }

@@ -11,6 +11,7 @@ use crate::halt::Halt;
 use crate::platform::Platform;
 use crate::shared::Shared;
 use crate::store::LogStore;
+use crate::store::medium::Defect;
 use crate::transport::Transport;
 
 /// The task that appends accepted entries to the store. When it is idle, it purges old entries and
@@ -70,8 +71,9 @@ impl<'a, P: Platform> LogWriter<'a, P> {
             let done = if appends { self.append().await } else { self.maintain().await };
             match done {
                 Ok(more) => needs_maintenance = more,
-                Err(Failure::WornOut) => return shared.halt(Halt::WornOut),
-                Err(Failure::Other) => return shared.halt(if appends { Halt::Append } else { Halt::Maintenance }),
+                Err(Failure(defect)) => {
+                    return shared.halt(if appends { Halt::Append } else { Halt::Maintenance }.or_defect(defect));
+                }
             }
         }
     }
@@ -86,10 +88,10 @@ impl<'a, P: Platform> LogWriter<'a, P> {
             let mut store = shared.write_store().await;
             if !records.is_empty() {
                 if shared.is_halted() {
-                    return Err(Failure::Other);
+                    return Err(Failure(None));
                 }
                 let appended = store.append(records).await;
-                appended.map_err(|_| Failure::of(&*store))?;
+                appended.map_err(|error| Failure::of(&*store, &error))?;
             }
             let now = shared.checked_now(&mut self.latest);
             (shared.handle_stored(now, &store, Some((&mut self.flusher, batch.end))), store.needs_maintenance())
@@ -107,11 +109,11 @@ impl<'a, P: Platform> LogWriter<'a, P> {
         let more = {
             let mut store = shared.write_store().await;
             if shared.is_halted() {
-                return Err(Failure::Other);
+                return Err(Failure(None));
             }
             store.purge(purgeable);
             let maintained = store.maintain().await;
-            let more = maintained.map_err(|_| Failure::of(&*store))?;
+            let more = maintained.map_err(|error| Failure::of(&*store, &error))?;
             // Proposals may have waited for the space that is free now.
             shared.handle_stored(shared.checked_now(&mut self.latest), &store, None);
             more
@@ -121,16 +123,13 @@ impl<'a, P: Platform> LogWriter<'a, P> {
     }
 }
 
-/// The reason why the store was not written. Unlike a [`Halt`], it fits into a register.
-enum Failure {
-    WornOut,
-    /// The store has failed, or the node has stopped and keeps its first reason.
-    Other,
-}
+/// The reason why the store was not written. Unlike a [`Halt`], it fits into a register. Without a
+/// defect, the store has failed, or the node has stopped and keeps its first reason.
+struct Failure(Option<Defect>);
 
 impl Failure {
-    fn of(store: &impl LogStore) -> Self {
-        if store.worn_pages() > 0 { Self::WornOut } else { Self::Other }
+    fn of<S: LogStore>(store: &S, error: &S::Error) -> Self {
+        Self(S::defect(error).or((store.worn_pages() > 0).then_some(Defect::WornOut)))
     }
 }
 

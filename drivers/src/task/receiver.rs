@@ -125,7 +125,9 @@ async fn store_chunk<P: Platform>(shared: &Shared<'_, P>, chunk: &Chunk, frame: 
             Ok(()) => ChunkResult::Stored,
             Err(SnapshotError::TooLarge) => ChunkResult::TooLarge,
             Err(SnapshotError::Superseded | SnapshotError::Mismatch) => ChunkResult::Discarded,
-            Err(SnapshotError::Store(_)) => return Err(shared.halt(Halt::Snapshot)),
+            Err(SnapshotError::Store(error)) => {
+                return Err(shared.halt(Halt::Snapshot.or_defect(P::Store::defect(&error))));
+            }
         };
         // Before the store is released: the application may be saving a snapshot of its own, which
         // must not replace this one.

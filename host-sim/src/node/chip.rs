@@ -74,7 +74,7 @@ impl Chip {
     pub(crate) fn new(seed: u64, node: usize, geometry: Geometry, latency: Micros) -> Self {
         let mut prng = Prng::new(seed ^ (node as u64) << 56, "chip");
         Self {
-            flash: MockFlash::new(geometry).with_seed(prng.next()),
+            flash: MockFlash::new(geometry).with_seed(prng.next()).with_weak_bits(),
             latency,
             slowness: 1,
             stalled_until: 0,
@@ -96,7 +96,7 @@ impl Chip {
     /// Replaces the flash memory by this one, or by a blank one.
     pub(crate) fn replace(&mut self, flash: Option<MockFlash>) {
         let (version, seed) = (self.version(), self.prng.next());
-        self.flash = flash.unwrap_or_else(|| MockFlash::new(self.flash.geometry()).with_seed(seed));
+        self.flash = flash.unwrap_or_else(|| MockFlash::new(self.flash.geometry()).with_seed(seed).with_weak_bits());
         self.outside_changes = version + 1 - self.changes();
         (self.operations, self.last_batches, self.reads) = (Vec::new(), Vec::new(), 0);
         (self.is_writing, self.has_failed, self.has_bit_rot) = (false, false, false);
@@ -181,6 +181,8 @@ impl Chip {
 
     pub(crate) fn spoil_last_word(&mut self) {
         if let Some(batch) = self.last_batches.last() {
+            // A batch that lacks only its checksum would be kept.
+            self.flash.make_unreadable(batch.end - 1 - CHECKSUM);
             self.flash.make_unreadable(batch.end - 1);
             self.outside_changes += 1;
         }

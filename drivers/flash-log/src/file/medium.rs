@@ -82,6 +82,11 @@ impl FileMedium {
 impl Medium for FileMedium {
     type Error = IoError;
 
+    /// A read would only show the cache of the operating system.
+    fn wears_out(&self) -> bool {
+        false
+    }
+
     fn geometry(&self) -> Geometry {
         self.geometry
     }

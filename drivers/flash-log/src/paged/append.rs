@@ -24,6 +24,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         if let Some(stale) = self.pages.find(PageState::Stale) {
             return Ok((self.wipe(stale)?, 0));
         }
+        if let Some(weak) = self.pages.weak() {
+            return Ok((self.merge((weak, weak))?, 0));
+        }
         let piece = batch.get(..self.fitting_length(batch)).unwrap_or(batch);
         let Some(head) = self.pages.newest().filter(|_| !piece.is_empty()) else {
             return Ok((self.make_space(batch)?, 0));

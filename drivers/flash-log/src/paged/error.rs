@@ -3,6 +3,7 @@
 use core::fmt;
 
 use quoring_core::RecoveryError;
+use quoring_ports::Defect;
 
 use super::format::Owner;
 
@@ -57,6 +58,10 @@ pub enum Error<E> {
     /// from the others. If the medium was moved here, start the node with that board's unique id or
     /// with none.
     OtherBoard,
+    /// A write or an erase had no effect. Remove the write protection, and start again.
+    WriteProtected,
+    /// An erase cleared more or less than one page. Correct the page size, and format the medium.
+    PageSize,
 }
 
 /// The kind of damage in a log.
@@ -146,6 +151,8 @@ impl<E: fmt::Display> fmt::Display for Error<E> {
             }
             Self::Exhausted => f.write_str("the log has used up its page numbers: start the node with an empty log"),
             Self::WornOut => f.write_str("too many pages are worn out: replace the medium"),
+            Self::WriteProtected => f.write_str(Defect::WriteProtected.text()),
+            Self::PageSize => f.write_str(Defect::PageSize.text()),
             Self::OtherBoard => f.write_str(
                 "another board has written the log: if it is a copy, erase it; \
                  if it was moved here, start the node without the unique id of this chip",
@@ -155,6 +162,17 @@ impl<E: fmt::Display> fmt::Display for Error<E> {
 }
 
 impl<E: fmt::Debug + fmt::Display> core::error::Error for Error<E> {}
+
+impl<E> Error<E> {
+    pub(super) const fn defect(&self) -> Option<Defect> {
+        match self {
+            Self::WriteProtected => Some(Defect::WriteProtected),
+            Self::PageSize => Some(Defect::PageSize),
+            Self::WornOut => Some(Defect::WornOut),
+            _ => None,
+        }
+    }
+}
 
 impl<E> From<E> for Error<E> {
     fn from(error: E) -> Self {

@@ -3,7 +3,9 @@
 use core::ops::Range;
 
 use super::buffers::{Aligned, Buffers};
+use super::error::Error;
 use super::format::{BATCH_HEADER, BatchHeader, Format, HEADER, LENGTH_UNIT, PageHeader, TRAILER};
+use super::mend::Correction;
 use quoring_ports::Medium;
 
 /// A medium with a read buffer and with write buffers for words that are not complete yet.
@@ -14,6 +16,7 @@ pub(super) struct Io<M, const MAX_WORD: usize, B: Buffers> {
     buffer: B::Record,
     /// The range of the medium that `buffer` holds.
     held: Range<u32>,
+    pub(super) correction: Correction,
     word: Aligned<MAX_WORD>,
     /// The incomplete word of the snapshot that is being written.
     snapshot_word: Aligned<MAX_WORD>,
@@ -90,14 +93,18 @@ impl BatchChecksums {
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     pub(super) const fn new(medium: M, format: Format, buffer: B::Record) -> Self {
         let (word, snapshot_word) = (Aligned([0; MAX_WORD]), Aligned([0; MAX_WORD]));
-        Self { medium, format, buffer, held: 0..0, word, snapshot_word }
+        Self { medium, format, buffer, held: 0..0, correction: Correction::NONE, word, snapshot_word }
     }
 
     /// Waits until the medium has done the operation.
-    pub(super) async fn finish(&mut self, operation: Operation) -> Result<(), M::Error> {
+    pub(super) async fn finish(&mut self, operation: Operation) -> Result<(), Error<M::Error>> {
         match operation {
-            Operation::Erase(page) => self.medium.erase(page).await,
-            Operation::Sync => self.medium.sync().await,
+            Operation::Erase(page) => {
+                let neighbours = self.used_neighbours(page)?;
+                self.medium.erase(page).await?;
+                self.check_erase(page, neighbours)
+            }
+            Operation::Sync => Ok(self.medium.sync().await?),
         }
     }
 
@@ -143,6 +150,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
                 Ok(()) => start..start + ahead,
                 Err(_) => fill(end - start).map(|()| start..end)?,
             };
+            self.correction.apply(start, self.buffer.as_mut());
         }
         let from = at.saturating_sub(self.held.start) as usize;
         Ok(from..from + length as usize)
@@ -206,7 +214,12 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Reads the header of a page from the first copy that is valid. `Err` holds an unsupported
     /// version.
     pub(super) fn header(&mut self, number: usize) -> Result<Option<Result<PageHeader, u8>>, M::Error> {
-        let (base, crc) = (self.format.base(number), self.format.crc);
+        self.header_at(self.format.base(number))
+    }
+
+    /// Does the same for the page that begins at `base`.
+    pub(super) fn header_at(&mut self, base: u32) -> Result<Option<Result<PageHeader, u8>>, M::Error> {
+        let crc = self.format.crc;
         for at in [base, base + self.format.header()] {
             if let Some(bytes) = self.array::<HEADER>(at)?
                 && let Some(header) = PageHeader::decode(bytes, crc)
@@ -327,6 +340,9 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Erases the page at `base`. On media without erase, it clears the first `head` bytes instead.
     pub(super) fn wipe(&mut self, base: u32, head: u32) -> Result<Operation, M::Error> {
         self.forget();
+        if (base..base + self.format.page()).contains(&self.correction.at) {
+            self.correction = Correction::NONE;
+        }
         if self.format.geometry.erased.is_some() {
             return Ok(Operation::Erase(base));
         }

@@ -134,6 +134,8 @@ pub(super) struct Pages<B: Buffers> {
     recount_needed: bool,
     /// The last snapshot could not be read back.
     pub(super) has_worn_snapshot: bool,
+    /// A live page with a mended batch, which must be written anew; `u16::MAX` for none.
+    weak: u16,
 }
 
 impl<B: Buffers> Pages<B> {
@@ -151,19 +153,30 @@ impl<B: Buffers> Pages<B> {
             empty: 0,
             recount_needed: false,
             has_worn_snapshot: false,
+            weak: u16::MAX,
         }
     }
 
     /// Marks all pages as unused.
     pub(super) fn clear(&mut self) {
         // Names all fields, so that none is forgotten.
-        let Self { table, count, order: _, states, purge_limit, droppable, empty, recount_needed, has_worn_snapshot } =
-            self;
+        let Self {
+            table,
+            count,
+            order: _,
+            states,
+            purge_limit,
+            droppable,
+            empty,
+            recount_needed,
+            has_worn_snapshot,
+            weak,
+        } = self;
         table.as_mut().fill(Page::NONE);
         *states = [0; PageState::COUNT];
         states[PageState::Dirty as usize] = *count as u16;
         (*purge_limit, *droppable, *empty) = (LogIndex::ZERO, 0, 0);
-        (*recount_needed, *has_worn_snapshot) = (false, false);
+        (*recount_needed, *has_worn_snapshot, *weak) = (false, false, u16::MAX);
     }
 
     #[cfg_attr(target_pointer_width = "32", inline(never))]
@@ -177,6 +190,9 @@ impl<B: Buffers> Pages<B> {
         };
         let before = core::mem::replace(entry, page);
         self.recount_needed |= page.needs_recount;
+        if self.weak() == Some(number) && !page.is(PageState::Live) {
+            self.weak = u16::MAX;
+        }
         if before.is(PageState::Live) {
             // Moves the later pages down. The count of live pages then drops the last number.
             let position = self.order().iter().take_while(|other| usize::from(**other) != number).count();
@@ -198,6 +214,15 @@ impl<B: Buffers> Pages<B> {
             *count += 1;
         }
         self.count_oldest();
+    }
+
+    /// Returns a page that must be written anew before its bits get worse.
+    pub(super) fn weak(&self) -> Option<usize> {
+        (self.weak < u16::MAX).then_some(self.weak.into())
+    }
+
+    pub(super) const fn set_weak(&mut self, number: usize) {
+        self.weak = number as u16;
     }
 
     pub(super) fn set_state(&mut self, number: usize, state: PageState) {

@@ -7,6 +7,7 @@ use super::append::entry_index;
 use super::buffers::Buffers;
 use super::error::{Damage, Error};
 use super::format::{Origin, PageHeader};
+use super::mend::Correction;
 use super::pages::{Page, PageState};
 use super::scan::{FoundRecord, PageScan, RecordCursor, Scanned};
 use super::{PagedLog, Tail};
@@ -32,6 +33,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.drop_unfinished()?;
         self.drop_superseded();
         self.check_unfinished()?;
+        self.drop_half_begun()?;
         let broken = self.drop_broken_oldest()?;
         let (first, end) = self.scan_pages()?;
         self.recount_live()?;
@@ -46,7 +48,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Reads all page headers into the page table.
     pub(super) fn read_headers(&mut self) -> Result<(), Error<M::Error>> {
-        self.io.forget();
+        self.io.set_correction(Correction::NONE);
         self.pages.clear();
         self.reset_state();
         let mut unreadable = (0, None);
@@ -129,6 +131,42 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             Some(number) => Err(corrupt(number, self.io.format.data(), Damage::Missing)),
             None => Ok(()),
         }
+    }
+
+    /// Marks pages as stale if their beginning was interrupted: merged pages that are not complete,
+    /// and a page without its second header that no other one follows. At the next start they may
+    /// read differently, so they are erased before anything is written.
+    fn drop_half_begun(&mut self) -> Result<(), Error<M::Error>> {
+        for number in 0..self.pages.all().len() {
+            let page = *self.pages.get(number);
+            let has_rank = |other: &&Page| {
+                other.is(PageState::Live) && (other.first_rank..=other.last_rank).contains(&page.first_rank)
+            };
+            let is_needless = page.is(PageState::Live)
+                && self.pages.previous(number).is_some()
+                && (self.pages.next(number).is_none() || self.pages.all().iter().filter(has_rank).count() > 1);
+            let is_unfinished = page.is(PageState::Dirty) && page.sequence > 0;
+            if is_unfinished || is_needless && self.has_only_first_header(number)? {
+                self.pages.set_state(number, PageState::Stale);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads twice, and the header in between: a chip that fails for a moment also reads as blank.
+    fn has_only_first_header(&mut self, number: usize) -> Result<bool, Error<M::Error>> {
+        let (format, base) = (self.io.format, self.io.format.base(number));
+        for _ in 0..2 {
+            self.io.forget();
+            if !self.io.is_blank(base + format.header(), base + format.mark())?
+                || !self.io.is_blank(base + format.data(), base + format.data() + format.unit())?
+            {
+                return Ok(false);
+            }
+            self.io.forget();
+            self.header(number)?;
+        }
+        Ok(true)
     }
 
     /// Marks pages as stale if a later merged page replaces them.
@@ -237,9 +275,14 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let page = self.pages.get(number);
         let seed = format.page_seed(page.sequence, page.salt);
         self.tail = Tail { at: format.next_program_boundary(number, end.max(stray) + 2 * format.unit()), seed };
-        // With one copy of the header left, a single flipped bit would lose the page: write no more
-        // to it.
-        if expected.is_none() && !self.io.has_both_headers(number)? {
+        let base = format.base(number);
+        if scan.has_mended || (base..base + format.page()).contains(&self.io.correction.at) {
+            self.pages.set_weak(number);
+        }
+        // The remains of an interrupted write may read as a batch at the next start. And with one
+        // copy of the header left, a single flipped bit would lose the page. Write no more to it.
+        let has_remains = format.geometry.erased.is_some() && end.max(stray + 1) > whole.position();
+        if expected.is_none() && (has_remains || !self.io.has_both_headers(number)?) {
             self.tail.at = format.page();
         }
         Ok(whole)

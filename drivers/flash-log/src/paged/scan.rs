@@ -9,6 +9,7 @@ use super::buffers::Buffers;
 use super::error::{Damage, Error};
 use super::format::{BATCH_HEADER, BatchHeader, Format, TRAILER};
 use super::io::Io;
+use super::mend::Correction;
 use super::pages::Page;
 use super::recover::corrupt;
 use quoring_ports::Medium;
@@ -26,6 +27,10 @@ pub(super) struct PageScan {
     before: Before,
     /// All batches are known to be whole, so their checksums are skipped.
     trusted: bool,
+    /// A batch that may have been the last one at a start is mended if possible.
+    mends: bool,
+    /// A batch was mended.
+    pub(super) has_mended: bool,
 }
 
 /// The content of a unit of a page.
@@ -76,12 +81,22 @@ impl PageScan {
     /// Begins a scan of page `number`, whose checksums start from `seed`.
     pub(super) const fn new(format: &Format, number: usize, seed: u32) -> Self {
         let (page, base) = (number as u16, format.base(number));
-        Self { page, base, seed, at: format.data(), number: 0, before: Before::Batch, trusted: false }
+        Self {
+            page,
+            base,
+            seed,
+            at: format.data(),
+            number: 0,
+            before: Before::Batch,
+            trusted: false,
+            mends: true,
+            has_mended: false,
+        }
     }
 
-    /// Continues with batch `number` at offset `at`.
+    /// Continues with batch `number` at offset `at`, which must be exactly as it was written.
     pub(super) const fn at_batch(self, at: u32, number: u16) -> Self {
-        Self { at, number, ..self }
+        Self { at, number, mends: false, ..self }
     }
 
     /// Skips the checksums of batches that were verified or written since the start.
@@ -102,6 +117,11 @@ impl PageScan {
     /// Returns the error for a damaged record at this offset of the medium.
     const fn entry_damage<E>(&self, at: u32) -> Error<E> {
         corrupt(self.page as usize, at - self.base, Damage::Entry)
+    }
+
+    /// Returns the offset in the page at which the scan continues.
+    pub(super) const fn position(&self) -> u32 {
+        self.at
     }
 
     /// Returns the number of batches found so far.
@@ -125,8 +145,16 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             if let Some(header) = head.and_then(|head| scan.begins(head, &format, batch_seed)) {
                 return self.batch(scan, batch_seed, &header);
             }
+            let is_used =
+                (erases || format.geometry.ordered) && !self.is_blank(scan.base + at, scan.base + at + unit)?;
+            if is_used
+                && scan.mends
+                && let Some(batch) = self.mend_header(scan, batch_seed)?
+            {
+                return Ok(batch);
+            }
             scan.at += unit;
-            let written = erases && !self.is_blank(scan.base + at, scan.base + at + unit)?;
+            let written = erases && is_used;
             let before = mem::replace(&mut scan.before, if written { Before::Stray } else { Before::Nothing });
             if written && before == Before::Stray && format.geometry.ordered {
                 return Ok(Scanned::Corrupt(at - unit, Damage::Header));
@@ -138,6 +166,44 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(Scanned::End)
     }
 
+    /// Returns the batch at the current position if one bit of its header is all that is wrong.
+    fn mend_header(&mut self, scan: &mut PageScan, batch_seed: u32) -> Result<Option<Scanned>, M::Error> {
+        let (format, at) = (self.format, scan.base + scan.at);
+        let Some(&[ref fields @ .., a, b, c, d]) = self.array::<{ BATCH_HEADER as usize }>(at)? else {
+            return Ok(None);
+        };
+        let syndrome = (format.crc)(batch_seed, fields) ^ u32::from_le_bytes([a, b, c, d]);
+        if !self.correct(syndrome, at + BATCH_HEADER, BATCH_HEADER)? {
+            return Ok(None);
+        }
+        let mut after = PageScan { mends: false, trusted: false, ..*scan };
+        if let Some(header) = self.array(at)?.and_then(|head| scan.begins(head, &format, batch_seed))
+            && let found @ Scanned::Batch(_) = self.batch(&mut after, batch_seed, &header)?
+            && self.was_last(&after, header.number)?
+        {
+            *scan = PageScan { mends: true, has_mended: true, trusted: scan.trusted, ..after };
+            return Ok(Some(found));
+        }
+        self.set_correction(Correction::NONE);
+        Ok(None)
+    }
+
+    /// Returns whether batch `number`, which ends at the current position, was the last one at a
+    /// start, and that start did not write another batch in its place.
+    fn was_last(&mut self, scan: &PageScan, number: u16) -> Result<bool, M::Error> {
+        let (format, mut next) = (self.format, PageScan { number, ..*scan });
+        while next.at + format.unit() <= format.page() {
+            let batch_seed = format.batch_seed(next.seed, next.at);
+            if let Some(header) =
+                self.array(next.base + next.at)?.and_then(|head| next.begins(head, &format, batch_seed))
+            {
+                return Ok(next.at > scan.at && header.number != number);
+            }
+            (next.at, next.before) = (next.at + format.unit(), Before::Nothing);
+        }
+        Ok(true)
+    }
+
     /// Returns the batch at the current position.
     fn batch(&mut self, scan: &mut PageScan, batch_seed: u32, header: &BatchHeader) -> Result<Scanned, M::Error> {
         let batch = Batch { at: scan.at, number: header.number, body: header.body() };
@@ -146,11 +212,8 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             return Ok(Scanned::Corrupt(scan.at, Damage::Number));
         }
         (scan.at, scan.before) = (end, Before::Batch);
-        let step = if scan.trusted {
-            Scanned::Batch(batch)
-        } else {
-            self.check(scan.base, batch_seed, &batch, header.prefix)?
-        };
+        let step =
+            if scan.trusted { Scanned::Batch(batch) } else { self.check(scan, batch_seed, &batch, header.prefix)? };
         if matches!(step, Scanned::Batch(_)) {
             scan.number = scan.number.saturating_add(1);
         }
@@ -158,8 +221,8 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     }
 
     /// Determines whether a batch is whole, torn or damaged.
-    fn check(&mut self, base: u32, batch_seed: u32, batch: &Batch, prefix: u32) -> Result<Scanned, M::Error> {
-        let format = self.format;
+    fn check(&mut self, scan: &mut PageScan, batch_seed: u32, batch: &Batch, prefix: u32) -> Result<Scanned, M::Error> {
+        let (format, base) = (self.format, scan.base);
         let start = base + batch.at + BATCH_HEADER;
         let end = base + batch.end(&format);
         let tail = (end - format.tail()).max(start);
@@ -170,6 +233,13 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         };
         let sum = self.array(end - TRAILER)?.copied().map(u32::from_le_bytes);
         if whole.is_some() && whole == sum {
+            return Ok(Scanned::Batch(*batch));
+        }
+        if let Some(found) = found.filter(|_| scan.mends)
+            && self.was_last(scan, batch.number)?
+            && self.mend(base, batch, prefix, found)?
+        {
+            scan.has_mended = true;
             return Ok(Scanned::Batch(*batch));
         }
         let provable = format.geometry.ordered && format.geometry.erased.is_some();

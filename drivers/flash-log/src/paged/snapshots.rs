@@ -3,8 +3,10 @@
 use quoring_core::{EntryId, Snapshot};
 
 use super::buffers::Buffers;
+use super::error::Error;
 use super::format::{HEADER, SnapshotHeader};
 use super::io::{Io, Operation, WritePosition};
+use super::mend::wrong_bit;
 use quoring_ports::{Medium, SnapshotError};
 
 /// The state of both slots.
@@ -133,17 +135,20 @@ impl Snapshots {
         &mut self,
         io: &mut Io<M, W, B>,
         snapshot: &Snapshot,
-    ) -> Result<bool, M::Error> {
+    ) -> Result<bool, Error<M::Error>> {
         let is_new = |slot: &Option<(u32, Snapshot)>| slot.is_some_and(|(_, new)| new == *snapshot);
-        if io.medium.wears_out()
-            && let Some(slot) = self.slots.iter().position(is_new)
-            && io.snapshot_header(slot)?.is_none()
-            && let Some(state) = self.slots.get_mut(slot)
-        {
-            *state = None;
-            return Ok(false);
+        let Some(slot) = self.slots.iter().position(is_new).filter(|_| io.medium.wears_out()) else { return Ok(true) };
+        let (base, crc) = (io.format.slot(slot), io.format.crc);
+        let header = io.array::<HEADER>(base)?.and_then(|bytes| SnapshotHeader::decode(bytes, crc));
+        if header.is_some_and(|header| header.snapshot.last != snapshot.last) {
+            return Err(Error::WriteProtected);
         }
-        Ok(true)
+        io.check_written(base)?;
+        let is_right = header.is_some() && io.snapshot_header(slot)?.is_some();
+        if let Some(state) = self.slots.get_mut(slot).filter(|_| !is_right) {
+            *state = None;
+        }
+        Ok(is_right)
     }
 
     pub(super) fn read<M: Medium, const W: usize, B: Buffers>(
@@ -171,9 +176,15 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         }
         let base = self.format.slot(slot);
         let crc = self.format.crc;
-        let Some(header) = self.array::<HEADER>(base)?.and_then(|bytes| SnapshotHeader::decode(bytes, crc)) else {
-            return Ok(None);
-        };
+        let Some(mut bytes) = self.array::<HEADER>(base)?.copied() else { return Ok(None) };
+        // An interrupted header may have read as whole before, and entries were purged then.
+        let syndrome = bytes.split_last_chunk().map_or(0, |(fields, sum)| crc(0, fields) ^ u32::from_le_bytes(*sum));
+        if let Some((back, mask)) = wrong_bit(syndrome, HEADER as u32)
+            && let Some(byte) = bytes.get_mut(HEADER.wrapping_sub(back as usize))
+        {
+            *byte ^= mask;
+        }
+        let Some(header) = SnapshotHeader::decode(&bytes, crc) else { return Ok(None) };
         let length = header.snapshot.length;
         if header.owner != self.format.owner || length > u64::from(self.format.slot_bytes()) {
             return Ok(None);

@@ -10,6 +10,7 @@ use quoring_ports::Medium;
 
 use super::buffers::Buffers;
 use super::error::Error;
+use super::io::Io;
 use super::pages::{Page, PageState};
 use super::scan::{PageScan, Scanned};
 use super::{PagedLog, Tail};
@@ -29,12 +30,22 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Returns whether batch `number` at offset `at` of a page can be read back.
-    pub(super) fn holds_batch(&mut self, page: usize, seed: u32, at: u32, number: u16) -> Result<bool, M::Error> {
+    pub(super) fn holds_batch(
+        &mut self,
+        page: usize,
+        seed: u32,
+        at: u32,
+        number: u16,
+    ) -> Result<bool, Error<M::Error>> {
         if !self.io.medium.wears_out() {
             return Ok(true);
         }
         let mut scan = PageScan::new(&self.io.format, page, seed).at_batch(at, number);
-        Ok(matches!(self.io.next_batch(&mut scan)?, Scanned::Batch(batch) if batch.at == at))
+        if matches!(self.io.next_batch(&mut scan)?, Scanned::Batch(batch) if batch.at == at) {
+            return Ok(true);
+        }
+        self.io.check_written(self.io.format.base(page) + at)?;
+        Ok(false)
     }
 
     /// Checks the page that was begun last, when it is durable. If it cannot be read back, it is
@@ -47,6 +58,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let Some(number) = self.pages.all().iter().position(begun_last) else { return Ok(()) };
         let (format, page) = (self.io.format, *self.pages.get(number));
         let seed = format.page_seed(page.sequence, page.salt);
+        if matches!(self.io.header(number)?, Some(Ok(header)) if header.sequence != page.sequence) {
+            return Err(Error::WriteProtected);
+        }
+        self.io.check_written(format.base(number))?;
         // A merged page has one batch, any other new page none.
         if self.io.has_both_headers(number)?
             && (page.batches == 0 || self.holds_batch(number, seed, format.data(), 0)?)
@@ -85,5 +100,47 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             return 0;
         }
         self.pages.all().iter().filter(|page| page.is_worn).count() + usize::from(self.pages.has_worn_snapshot)
+    }
+}
+
+// Defects that are not wear. No other page would do better, so the log stops.
+impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
+    /// Fails if nothing is left of a write at `at`.
+    pub(super) fn check_written(&mut self, at: u32) -> Result<(), Error<M::Error>> {
+        if self.is_blank(at, at + 16)? { Err(Error::WriteProtected) } else { Ok(()) }
+    }
+
+    /// Returns which of the two pages next to that at `base` have a header or a mark, as bits.
+    pub(super) fn used_neighbours(&mut self, base: u32) -> Result<u8, M::Error> {
+        let (format, mut used) = (self.format, 0);
+        for at in [base.wrapping_sub(format.page()), base + format.page()] {
+            let exists = self.medium.wears_out() && at < format.base(format.pages());
+            used = used << 1 | u8::from(exists && self.has_header_or_mark(at)?);
+        }
+        Ok(used)
+    }
+
+    /// Single bits do not count, because those of an interrupted write or erase come and go.
+    fn has_header_or_mark(&mut self, base: u32) -> Result<bool, M::Error> {
+        let (mark, written) = (base + self.format.mark(), !self.format.blank());
+        Ok(self.array(base)? == Some(b"QP") || self.array(mark)? == Some(&[written]))
+    }
+
+    /// Checks that an erase has had an effect, on all of the page and on none of its `neighbours`.
+    pub(super) fn check_erase(&mut self, base: u32, neighbours: u8) -> Result<(), Error<M::Error>> {
+        if !self.medium.wears_out() {
+            return Ok(());
+        }
+        self.forget();
+        if self.array(base)? == Some(b"QP") {
+            return Err(Error::WriteProtected);
+        }
+        // Wear leaves single bits anywhere. Too small an erase leaves all of the second half.
+        let (middle, mut is_half) = (base + (self.format.page() / 2).next_multiple_of(16), true);
+        for at in [middle, middle + 16, middle + 32, middle + 48] {
+            is_half = is_half && !self.is_blank(at, at + 16)?;
+        }
+        is_half = is_half && self.is_blank(base, base + self.format.data())?;
+        if is_half || neighbours & !self.used_neighbours(base)? != 0 { Err(Error::PageSize) } else { Ok(()) }
     }
 }

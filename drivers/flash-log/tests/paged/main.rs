@@ -4,6 +4,7 @@ mod blank;
 mod bytes;
 mod costs;
 mod damage;
+mod defects;
 mod failures;
 mod model;
 mod nor;

@@ -31,7 +31,7 @@ fn find(log: &mut Log, models: &[Model], context: &dyn Fn() -> String) -> usize 
 
 fn sweep(geometry: Geometry, seed: u64, steps: usize, tally: &mut Tally) {
     let (mut generator, mut model, earlier_cuts) = (OpGenerator::new(random(seed)), Model::default(), tally.cuts);
-    let mut log = open(MockFlash::new(geometry).with_seed(seed));
+    let mut log = open(MockFlash::new(geometry).with_seed(seed).with_weak_bits());
     recover(&mut log).unwrap();
     for step in 0..steps {
         let op = generator.next(&model, log.capacity().free);

@@ -30,6 +30,7 @@ fn conditions() -> Vec<String> {
     let mut all = vec![
         format!("QUORING_VERSION == {VERSION}"),
         format!("QUORING_RESPONSE_LIMIT == {}", quoring::RESPONSE_LIMIT),
+        format!("QUORING_NO_READ_BACK == {}", crate::config::NO_READ_BACK),
         format!("QUORING_NO_NODE == {NO_NODE}"),
     ];
     all.extend(Code::ALL.iter().map(|(name, code)| format!("QUORING_{name} == {}", code.0)));

@@ -1,0 +1,119 @@
+//! Keeping a batch that was the last one at some start, although it does not read as it was
+//! written. It may have been acknowledged: a bit has aged, or an interrupted word read as whole at
+//! an earlier start. It is kept if its records are whole, or if one bit is wrong.
+
+use quoring_ports::Medium;
+use quoring_ring::{Checksum, HEADER, Header, Kind, Record, extend};
+
+use super::buffers::Buffers;
+use super::format::{BATCH_HEADER, TRAILER};
+use super::io::Io;
+use super::scan::Batch;
+
+/// The value that one bit of the medium should have. All reads return it until its page is erased.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Correction {
+    pub(super) at: u32,
+    /// The bit in that byte; 0 for none.
+    mask: u8,
+    value: u8,
+}
+
+impl Correction {
+    pub(super) const NONE: Self = Self { at: u32::MAX, mask: 0, value: 0 };
+
+    /// Corrects the bytes that were read from offset `start` on.
+    pub(super) fn apply(self, start: u32, bytes: &mut [u8]) {
+        if let Some(byte) = bytes.get_mut(self.at.wrapping_sub(start) as usize) {
+            *byte = *byte & !self.mask | self.value;
+        }
+    }
+}
+
+/// Finds the one wrong bit in the last `bytes` bytes of data that end with their CRC-32C.
+/// `syndrome` has the bits in which this checksum differs from the computed one. Returns the
+/// distance of the byte from the end, and the mask of the bit.
+pub(super) fn wrong_bit(syndrome: u32, bytes: u32) -> Option<(u32, u8)> {
+    const POLYNOMIAL: u32 = 0x82F6_3B78;
+    // The syndrome of the last bit, and then that of each bit before it.
+    let mut candidate = 1_u32 << 31;
+    for bit in 0..8 * bytes {
+        if candidate == syndrome {
+            return Some((bit / 8 + 1, 0x80 >> (bit % 8)));
+        }
+        candidate = candidate >> 1 ^ if candidate & 1 == 1 { POLYNOMIAL } else { 0 };
+    }
+    None
+}
+
+impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
+    /// Corrects the one wrong bit in the `bytes` bytes before `end`. Returns whether there is such
+    /// a bit, and no other one is corrected already.
+    pub(super) fn correct(&mut self, syndrome: u32, end: u32, bytes: u32) -> Result<bool, M::Error> {
+        let Some((back, mask)) = wrong_bit(syndrome, bytes).filter(|_| self.correction.mask == 0) else {
+            return Ok(false);
+        };
+        let Some(&[byte]) = self.array(end - back)? else { return Ok(false) };
+        self.set_correction(Correction { at: end - back, mask, value: !byte & mask });
+        Ok(true)
+    }
+
+    pub(super) const fn set_correction(&mut self, correction: Correction) {
+        self.correction = correction;
+        self.forget();
+    }
+
+    /// Returns whether a batch with a wrong checksum can be kept. `prefix` is the checksum in its
+    /// header, and `found` the one that was computed in its place.
+    pub(super) fn mend(&mut self, base: u32, batch: &Batch, prefix: u32, found: u32) -> Result<bool, M::Error> {
+        let format = self.format;
+        let (start, end) = (base + batch.at + BATCH_HEADER, base + batch.end(&format));
+        let tail = (end - format.tail()).max(start);
+        if self.is_blank(tail, end)? {
+            // It has never read as whole, and the word before the tail may be a weak one.
+            return Ok(false);
+        }
+        let sum = self.array(end - TRAILER)?.copied().map(u32::from_le_bytes);
+        let expected = self.sum(prefix, tail, end - TRAILER)?;
+        let syndrome = expected.zip(sum).map(|(expected, sum)| expected ^ sum);
+        // A file loses whole blocks, and old records show in their place.
+        let is_file = format.geometry.erased.is_none() && !format.geometry.ordered;
+        if found != prefix {
+            // If the tail agrees with the header, the write has got to its end.
+            let (is_complete, syndrome) = (syndrome == Some(0) && !is_file, found ^ prefix);
+            // A syndrome of one bit points to the checksum, which is not behind these bytes.
+            return Ok(is_complete
+                && !syndrome.is_power_of_two()
+                && self.correct(syndrome, tail + TRAILER, tail + TRAILER - start)?);
+        }
+        if tail >= start + batch.body {
+            return Ok(true);
+        }
+        if self.correct(syndrome.unwrap_or(0), end, end - tail)? {
+            return Ok(true);
+        }
+        Ok((!is_file || format.tail() <= HEADER as u32) && self.has_whole_records(base, batch)?)
+    }
+
+    /// Returns whether each record of a batch has the right checksum of its own.
+    fn has_whole_records(&mut self, base: u32, batch: &Batch) -> Result<bool, M::Error> {
+        let format = self.format;
+        let Some(Ok(page)) = self.header_at(base)? else { return Ok(false) };
+        let checksum = Checksum::new(format.owner.cluster.0, format.crc);
+        let mut at = base + batch.at + BATCH_HEADER;
+        let end = at + batch.body;
+        while at < end {
+            let header = self.array::<HEADER>(at)?.and_then(|bytes| Header::decode(bytes).ok());
+            let limit = (end - at).min(self.max_read());
+            let Some(header) = header.filter(|header| header.size() as u32 <= limit) else { return Ok(false) };
+            let has_index = !matches!(header.kind, Kind::Vote | Kind::Reset);
+            let high = if has_index { extend(page.before.index.0, header.index_low) >> 32 } else { 0 };
+            let record = self.get(at, header.size() as u32).ok().and_then(|bytes| Record::parse(bytes).ok());
+            if record.is_none_or(|record| checksum.verify(&record, high as u32).is_err()) {
+                return Ok(false);
+            }
+            at += header.size() as u32;
+        }
+        Ok(true)
+    }
+}

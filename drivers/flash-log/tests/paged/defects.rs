@@ -1,0 +1,160 @@
+//! Tests of media that report success and do something else, and of bits that change in the last
+//! batch.
+
+use super::*;
+
+/// Flash as most drivers show it: no call fails, and a write only clears bits.
+#[derive(Clone)]
+struct Chip {
+    bytes: Vec<u8>,
+    geometry: Geometry,
+    /// The bytes that an erase really clears.
+    sector: usize,
+    is_protected: bool,
+}
+
+impl Chip {
+    fn new(sector: usize, erased: Option<u8>) -> Self {
+        let geometry = Geometry { word: 4, page: 1024, pages: 8, erased, ordered: erased.is_none() };
+        Self { bytes: vec![erased.unwrap_or(0); 8 * 1024], geometry, sector, is_protected: false }
+    }
+}
+
+impl Medium for Chip {
+    type Error = ();
+
+    fn geometry(&self) -> Geometry {
+        self.geometry
+    }
+
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), ()> {
+        bytes.copy_from_slice(&self.bytes[offset as usize..][..bytes.len()]);
+        Ok(())
+    }
+
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), ()> {
+        for (cell, new) in self.bytes[offset as usize..].iter_mut().zip(bytes).filter(|_| !self.is_protected) {
+            *cell = if self.geometry.erased.is_some() { *cell & new } else { *new };
+        }
+        Ok(())
+    }
+
+    async fn erase(&mut self, offset: u32) -> Result<(), ()> {
+        if !self.is_protected {
+            self.bytes[offset as usize / self.sector * self.sector..][..self.sector].fill(0xFF);
+        }
+        Ok(())
+    }
+
+    async fn sync(&mut self) -> Result<(), ()> {
+        Ok(())
+    }
+}
+
+/// Appends entries, of which the log must keep only the last one.
+fn run<M: Medium>(
+    log: &mut PagedLog<M, 8, 256, RECORD>,
+    mut indices: std::ops::Range<u64>,
+) -> Result<(), Error<M::Error>> {
+    indices.try_for_each(|index| {
+        log.purge(LogIndex(index - 1));
+        now(log.maintain())?;
+        now(log.append(&entry(1, index, &[7; 16])))
+    })
+}
+
+#[test]
+fn a_write_protected_medium_takes_no_record_and_no_snapshot() {
+    for (erased, count) in (1..120).flat_map(|count| [(Some(0xFF), count), (None, count)]) {
+        let mut log = open(Chip::new(1024, erased));
+        scan(&mut log).unwrap();
+        run(&mut log, 1..count + 1).unwrap();
+        (1..=count % 3).for_each(|index| _ = save(&mut log, (1, index), b"state").unwrap());
+        log.medium_mut().is_protected = true;
+        assert_eq!(save(&mut log.clone(), (1, 9), b"state"), Err(SnapshotError::Store(Error::WriteProtected)));
+        assert_eq!(now(log.clone().append(&vote(2, 0x80))), Err(Error::WriteProtected), "{erased:?} {count}");
+        assert_eq!(run(&mut log, count + 1..count + 2), Err(Error::WriteProtected), "{erased:?} {count}");
+    }
+}
+
+#[test]
+fn a_product_can_do_without_reading_back() {
+    let mut log = open(quoring_ports::WithoutReadBack(Chip::new(1024, Some(0xFF))));
+    scan(&mut log).unwrap();
+    log.medium_mut().0.is_protected = true;
+    assert_eq!(run(&mut log, 1..5), Ok(()));
+}
+
+/// If an erase takes the neighbours with it, this shows before the first record is acknowledged.
+#[test]
+fn a_wrong_page_size_is_not_taken_for_wear() {
+    for (sector, entries) in [(256, 200), (512, 200), (2048, 1), (4096, 1)] {
+        let mut log = open(Chip::new(sector, Some(0xFF)));
+        scan(&mut log).unwrap();
+        assert_eq!((run(&mut log, 1..entries + 1), log.worn_pages()), (Err(Error::PageSize), 0), "{sector}");
+    }
+}
+
+/// Returns a log with three entries, and the bytes of its last batch.
+fn with_last_batch(geometry: Geometry) -> (MockFlash, std::ops::Range<u32>) {
+    let mut log = fresh(geometry);
+    append(&mut log, &entry(1, 1, b"a"));
+    append(&mut log, &[entry(1, 2, b"b"), entry(1, 3, &[0x5A; 16])].concat());
+    let mut start = 0;
+    log.inspect(|finding| {
+        if let Finding::Batch { offset, .. } = finding {
+            start = offset
+        }
+    })
+    .unwrap();
+    (log.into_medium(), start..start + 80_u32.next_multiple_of(geometry.word))
+}
+
+/// The bit changes before the next start, or after that start has written more.
+#[test]
+fn the_last_batch_is_kept_and_written_anew_if_any_one_bit_changes() {
+    let ordered = [1, 4, 8, 32].map(|word| geometry(word, Some(0xFF)));
+    for geometry in ordered.into_iter().chain([unordered(1, Some(0xFF)), geometry(4, None)]) {
+        let (flash, batch) = with_last_batch(geometry);
+        let mut continued = restarted(&flash);
+        let whole = recover(&mut continued).unwrap().entries;
+        append(&mut continued, &vote(2, 0x80));
+        for (offset, bit) in batch.flat_map(|offset| (0..8).map(move |bit| (offset, bit))) {
+            for (term, flash) in [(1, &flash), (2, continued.medium())] {
+                let mut log = restarted(flash);
+                log.medium_mut().flip_bit(offset, bit);
+                let found = recover(&mut log).unwrap_or_else(|error| panic!("{geometry:?} {offset} {bit}: {error:?}"));
+                assert_eq!((found.term, &found.entries), (term, &whole), "{geometry:?} {offset} {bit}");
+                while now(log.maintain()).unwrap() {}
+                assert_eq!(merged_pages(&mut log).len(), 1, "{geometry:?} {offset} {bit}");
+                assert_eq!(after_restart(&log).unwrap().entries, whole);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_last_batch_is_kept_if_only_its_checksum_is_damaged() {
+    for geometry in [geometry(4, Some(0xFF)), NOR, geometry(32, Some(0xFF)), unordered(16, None)] {
+        let (mut flash, batch) = with_last_batch(geometry);
+        (1..=4).for_each(|back| flash.flip_bit(batch.end - back, back as u8));
+        assert_eq!(recover(&mut restarted(&flash)).unwrap().last, 3, "{geometry:?}");
+    }
+}
+
+/// Two bits of any interrupted write are missing at one start, and there at the next.
+#[test]
+fn an_interrupted_write_that_reads_as_whole_later_replaces_nothing() {
+    let (flash, batch) = with_last_batch(unordered(4, Some(0xFF)));
+    for offset in batch {
+        let flip = |log: &mut Log| (0..2).for_each(|bit| log.medium_mut().flip_bit(offset, bit));
+        let mut log = restarted(&flash);
+        flip(&mut log);
+        if recover(&mut log).unwrap().last == 1 {
+            append(&mut log, &entry(2, 2, b"c"));
+            flip(&mut log);
+            let found = after_restart(&log).unwrap();
+            assert_eq!((found.last, found.term), (2, 2), "{offset}");
+        }
+    }
+}
