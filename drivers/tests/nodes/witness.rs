@@ -1,6 +1,6 @@
 //! A witness and its medium: it must never forget a vote that it has sent.
 
-use quoring::store::medium::Geometry;
+use quoring::store::medium::{Defect, Geometry};
 use quoring::store::mock::{self, MockFlash, Tear};
 use quoring_core::wire::{Envelope, VoteRequest, WitnessRequest, WitnessResponse};
 
@@ -128,6 +128,20 @@ fn a_vote_that_was_sent_survives_a_power_cut_at_any_word() {
                 assert_eq!(Rig::start(ends, &mut damaged).witness.vote(), Some(after));
             }
         }
+    }
+}
+
+#[test]
+fn a_witness_stops_if_its_medium_does_not_hold_the_vote() {
+    for page in 0..2 {
+        let mut flash = MockFlash::new(GEOMETRIES[0]);
+        Rig::adopted(&mut flash);
+        let offset = page * GEOMETRIES[0].page;
+        (0..8).for_each(|bit| flash.wear_out_bit(offset + 1, bit));
+        (0..8).for_each(|bit| flash.wear_out_bit(offset + 4, bit));
+        // The start writes the damaged copy again, as it would write a new vote.
+        let started = Witness::new(&config(), network()[2], &mut flash).wait();
+        assert_eq!(started.err(), Some(WitnessError::Defect(Defect::WornOut)));
     }
 }
 

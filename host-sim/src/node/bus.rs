@@ -107,11 +107,6 @@ impl Medium for Bus {
         self.world.chips[self.node].borrow().flash.geometry()
     }
 
-    /// A failed read means that the whole chip fails, not that a page is worn out.
-    fn wears_out(&self) -> bool {
-        false
-    }
-
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), ChipError> {
         self.fail_if_due()?;
         let read = self.world.chips[self.node].borrow_mut().read(offset, bytes);
