@@ -54,13 +54,17 @@ impl Raft<'_> {
         if id.index > self.last() && self.fits_commands(HEADER) && !grows_in_vain {
             return self.append_in_term(Kind::NoOp, &[]);
         }
-        self.ring.set_next_flags(PROVISIONAL);
-        let appended = self.append_alone(Kind::NoOp, id, &[]);
-        self.ring.set_next_flags(0);
-        appended?;
+        self.append_alone(Kind::NoOp, id, &PROVISIONAL)?;
         self.state.terms.mark_provisional();
         self.state.durable = self.state.durable.min(id.index.previous());
         Ok(id)
+    }
+
+    /// Returns how many bytes to send from entry `first` on to a peer that takes `sendable` bytes.
+    /// A follower with a full log reports the space of an ordinary no-op, and takes any no-op.
+    pub(super) fn allow_no_op(&self, first: LogIndex, sendable: usize) -> usize {
+        let is_no_op = sendable >= HEADER && self.state.terms.is_provisional(first) == Some(true);
+        if is_no_op { sendable.max(2 * HEADER) } else { sendable }
     }
 
     /// Returns the commit index for the case that a quorum has `index`.
@@ -77,9 +81,6 @@ impl Raft<'_> {
             && self.fits_commands(HEADER)
             && !(self.state.store.fill() == Fill::AlmostFull && self.wants_snapshot())
         {
-            // The stamp of a refused command may be left in the flags.
-            #[cfg(feature = "time")]
-            self.reset_stamps();
             // If the ring is full, the next tick tries again.
             let _ = self.append_in_term(Kind::NoOp, &[]);
         }

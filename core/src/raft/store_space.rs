@@ -65,9 +65,9 @@ impl Raft<'_> {
         bytes + self.bytes_since(self.ring.flushed()) <= self.state.store.commands
     }
 
-    /// Returns whether a vote and a no-op entry fit.
+    /// Returns whether a vote and a provisional no-op fit.
     pub(super) fn fits_no_op(&self) -> bool {
-        self.bytes_since(self.ring.flushed()) + 2 * HEADER <= self.state.store.control
+        self.bytes_since(self.ring.flushed()) + 3 * HEADER <= self.state.store.control
     }
 
     /// Returns the number of bytes in the ring from `start` on.

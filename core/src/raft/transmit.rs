@@ -306,6 +306,7 @@ impl Raft<'_> {
             return Some(chunk);
         }
         let sendable = peer.sendable_bytes(self.config.max_in_flight, self.config.max_in_flight_bytes) as usize;
+        let sendable = self.allow_no_op(first, sendable);
         let frame_space = frame.len().saturating_sub(APPEND_HEADER).min(usize::from(u16::MAX));
         let longest = sendable.min(frame_space);
         if longest == 0 {

@@ -9,8 +9,9 @@ use crate::types::{EntryId, Fingerprint, LogIndex, Term};
 /// The maximum number of runs. Older terms are read from the ring or from the store.
 pub const RUNS: usize = 16;
 
-/// The flags of a provisional no-op; see `raft/no_op.rs`.
-pub(crate) const PROVISIONAL: u8 = 1;
+/// The payload of a provisional no-op; see `raft/no_op.rs`. An ordinary one has none. The flags
+/// cannot tell them apart, because they advance the time of the cluster.
+pub(crate) const PROVISIONAL: [u8; 1] = [1];
 
 /// The terms of the newest entries. When the cache is full, it forgets the oldest run, so elections
 /// never fail because of it.
@@ -97,7 +98,7 @@ impl TermCache {
     /// Does the same for the entry with this header.
     pub(crate) fn append_header(&mut self, index: LogIndex, header: &Header) {
         self.append(index, Term(header.term));
-        if header.kind == Kind::NoOp && header.flags == PROVISIONAL && self.newest.first == index {
+        if header.kind == Kind::NoOp && header.len > 0 && self.newest.first == index {
             self.mark_provisional();
         }
     }

@@ -8,7 +8,7 @@ use crate::capacity_limits::set_space;
 
 const TOTAL: u64 = 1 << 16;
 /// Space for four votes, and for one more vote and a no-op.
-const LEAST: u64 = 6 * 16;
+const LEAST: u64 = 7 * 16;
 
 /// Clusters, and the nodes of each that stay down.
 const CLUSTERS: [(Settings, &[Id]); 7] = [
@@ -104,6 +104,16 @@ fn elections_do_not_fill_an_almost_full_log_while_no_snapshot_is_saved() {
     }
     assert!(longest_log(&cluster) <= 11 + 8, "{cluster}");
     assert_way_out(&mut cluster);
+}
+
+/// The flags of an entry are its time stamp, also in a cluster that uses none.
+#[test]
+fn a_provisional_no_op_does_not_advance_the_time() {
+    let mut cluster = with_commands(THREE, &[]);
+    (0..3).for_each(|id| reset(&mut cluster, id, LEAST));
+    cluster.run(20_000);
+    let no_op = quoring_ring::Record::parse(cluster[0].disk.read(quoring_core::LogIndex(12)).unwrap()).unwrap();
+    assert_eq!((no_op.header.flags, no_op.payload), (0, &[1][..]));
 }
 
 #[test]

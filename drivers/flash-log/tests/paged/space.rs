@@ -151,7 +151,7 @@ fn a_full_log_stores_the_votes_of_a_thousand_elections() {
     }
 }
 
-/// A node takes commands while 12 headers are free, and stands for election while 6 are. Each
+/// A node takes commands while 12 headers are free, and stands for election while 7 are. Each
 /// election writes a vote, and replaces the no-op of the last one.
 #[test]
 fn a_full_log_has_space_for_the_next_election_after_any_number_of_them() {
@@ -171,9 +171,9 @@ fn a_full_log_has_space_for_the_next_election_after_any_number_of_them() {
                     scan(&mut log).unwrap();
                 }
                 while now(log.maintain()).unwrap() {}
-                assert!(log.capacity().free >= 6 * 16, "word {word}, payload {payload}, term {term}");
+                assert!(log.capacity().free >= 7 * 16, "word {word}, payload {payload}, term {term}");
                 append(&mut log, &vote(term, 0x82));
-                append(&mut log, &entry(term, last + 1, b""));
+                append(&mut log, &entry(term, last + 1, &[1]));
             }
         }
     }
