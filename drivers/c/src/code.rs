@@ -78,8 +78,8 @@ codes! {
         c"the log was written with other `nodes`, voters or settings of the flash: use those, or call quoring_format()",
     E_CORRUPT = -45: c"the log is damaged: call quoring_format() on this node, which then recovers from the others",
     E_WORN_OUT = -46: c"the flash is worn out: replace it or the board",
-    E_PROTECTED = -60: c"a write or an erase had no effect: remove the write protection of the flash; the log is intact",
-    E_ERASE_SIZE = -61: c"`erase` clears more or less than `page_size`: correct it, and call quoring_format()",
+    E_PROTECTED = -70: c"a write or an erase had no effect: remove the write protection of the flash; the log is intact",
+    E_ERASE_SIZE = -71: c"`erase` clears more or less than `page_size`: correct it, and call quoring_format()",
     E_FIRMWARE = -47: c"the log or the snapshot needs newer firmware: install it; the log is intact",
     E_CONFLICT = -48:
         c"the leader has another committed entry: one of the two runs from an old copy; call quoring_format() there",

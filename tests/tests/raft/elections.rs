@@ -86,10 +86,11 @@ fn a_full_ring_allows_hundreds_of_elections_without_a_commit() {
     assert!(cluster.applied().0 >= elections as u64 / 2, "the nodes have not applied the leader's log:{cluster}");
 }
 
-/// The store must have space for four votes that are reserved, for the node's own, and for a no-op.
+/// The store must have space for four votes that are reserved, for the node's own, and for a
+/// provisional no-op.
 #[test]
 fn a_node_with_a_full_store_does_not_campaign() {
-    for (records, role) in [(5, Role::Follower), (6, Role::PreCandidate)] {
+    for (records, role) in [(6, Role::Follower), (7, Role::PreCandidate)] {
         let mut cluster = Cluster::started(THREE);
         set_space(&mut cluster, 0, 1 << 20, 16 * records);
         cluster.time_out(0);
