@@ -97,7 +97,7 @@ impl Raft<'_> {
     /// increase, its earlier writes are durable, its log is not being reset, and a vote and a no-op
     /// entry fit.
     pub(super) fn can_campaign(&mut self) -> bool {
-        const VOTE_AND_NO_OP: usize = 3 * quoring_ring::HEADER;
+        const VOTE_AND_NO_OP: usize = 2 * quoring_ring::HEADER;
         let can_campaign = (self.state.hard.is_voter || self.has_fault(Planted::VoteWhileRecovering))
             && (!CAN_CHANGE || self.members().electorate().contains(self.config.id))
             // A new cluster needs a bootstrap id first.
