@@ -6,10 +6,10 @@ use crate::members::CAN_CHANGE;
 /// commands; and the number of sessions that the node can keep. Unknown bits are ignored.
 ///
 /// ```text
-///  31        16 15             8 7    3   2        1         0
-///  +-----------+----------------+------+------+---------+---------+
-///  | sessions  | command version| 0    | time | members | clients |
-///  +-----------+----------------+------+------+---------+---------+
+///  31        16 15             8 7    4   3             2        1         0
+///  +-----------+----------------+------+-------------+------+---------+---------+
+///  | sessions  | command version| 0    | generations | time | members | clients |
+///  +-----------+----------------+------+-------------+------+---------+---------+
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -19,6 +19,8 @@ pub struct Capabilities(u32);
 const FEATURES: u32 = 0xFF;
 /// Only with forwarded commands: the sender raises its client ids above those of earlier boards.
 const RAISES_IDS: u32 = 0x20;
+/// In a configuration: the node keeps the cluster from its first new generation. It is never sent.
+const HOLDS_GENERATIONS: u32 = 0x40;
 /// In a configuration: the command version is the highest one to report. The bit is never sent.
 #[cfg(feature = "versions")]
 const HELD: u32 = 0x80;
@@ -32,6 +34,8 @@ impl Capabilities {
     pub const MEMBERS: Self = Self(2);
     /// Knows the time of the cluster.
     pub const TIME: Self = Self(4);
+    /// Lets the cluster begin to use generations. The node adds this by itself.
+    pub(crate) const GENERATIONS: Self = Self(8);
     /// All features of this version, with any number of sessions.
     pub const ALL: Self = Self(
         Self::CLIENTS.0
@@ -75,6 +79,21 @@ impl Capabilities {
     #[must_use]
     pub const fn with_command_version(self, version: u8) -> Self {
         Self(self.0 & !0xFF00 | (version as u32) << 8)
+    }
+
+    /// Returns the same set with the features of `other`.
+    pub(crate) const fn with(self, other: Self) -> Self {
+        Self(self.0 | other.0 & FEATURES)
+    }
+
+    /// Returns the same set for a node that keeps the cluster from its first new generation.
+    pub(crate) const fn holding_generations(self) -> Self {
+        Self(self.0 | HOLDS_GENERATIONS)
+    }
+
+    /// Returns a configured set without what it says about generations, and whether it holds them.
+    pub(crate) const fn split_generations(self) -> (Self, bool) {
+        (Self(self.0 & !(HOLDS_GENERATIONS | Self::GENERATIONS.0)), self.0 & HOLDS_GENERATIONS != 0)
     }
 
     /// Returns the set that a node sends with forwarded commands.

@@ -100,8 +100,8 @@ pub enum Event {
         term: Term,
     },
     /// The node recovers: it may have lost entries that it acknowledged, or its vote (Viewstamped
-    /// Replication Revisited, section 4.3). It grants no votes until all other nodes have
-    /// responded, and acknowledges no entries until it has recovered.
+    /// Replication Revisited, section 4.3). Its votes and acknowledgements do not count until it
+    /// has recovered.
     Recovering {
         /// The nodes that have not responded yet.
         unanswered: NodeSet,
@@ -111,6 +111,16 @@ pub enum Event {
     },
     /// The node has recovered and votes again, also after a loss of power.
     Recovered,
+    /// This leader has appended an entry that gives a node id to a new board.
+    NewGeneration {
+        /// The id.
+        node: NodeId,
+        /// Its generation from now on.
+        generation: u8,
+    },
+    /// Another board has taken the id of this one. This one recovers like a new board if the other
+    /// one is gone.
+    Replaced,
     /// Two running nodes have the same id. The one that started later is told to stop.
     DuplicateId {
         /// The id.
@@ -183,6 +193,8 @@ impl fmt::Display for Event {
                 if recovering.is_empty() { Ok(()) } else { write!(f, "; recovering too: {recovering}") }
             }
             Self::Recovered => f.write_str("has recovered"),
+            Self::NewGeneration { node, generation } => write!(f, "begins generation {generation} of node {node}"),
+            Self::Replaced => f.write_str("was replaced by another board, and no longer counts"),
             Self::DuplicateId { node } => {
                 write!(f, "has found two nodes with id {node}: stop the one that started later")
             }

@@ -43,7 +43,8 @@
 //! | thesis 6.4.1 | leases | `raft/read_index.rs`, `check_confirmations` |
 //! | thesis 6.2 | forwarding of commands: follower's side | `raft/forward.rs` |
 //! | thesis 6.2 | forwarding of commands: leader's side | `raft/receive_forwarded.rs` |
-//! | VR Revisited 4.3 | recovery of a node that lost its log | `raft/recover.rs` |
+//! | | a board that replaces another one: generations | `raft/seat.rs`, [`Generations`] |
+//! | VR Revisited 4.3 | requests of a node that lost its log | `raft/recover.rs` |
 //! | | the same for a spare with the records of the factory | `raft/factory.rs` |
 //! | | capabilities of the whole cluster, for updates node by node | `raft/capabilities.rs` |
 //! | | time stamps | `raft/time.rs` |
@@ -81,6 +82,7 @@ mod config;
 mod division;
 mod error;
 mod event;
+mod generations;
 mod hard_state;
 mod instance;
 mod late;
@@ -88,6 +90,7 @@ mod log_state;
 mod log_tag;
 mod members;
 mod node_set;
+mod nonce;
 mod output;
 #[cfg_attr(not(feature = "planted-faults"), allow(dead_code, unreachable_pub))]
 mod planted;
@@ -113,6 +116,7 @@ pub use changes::Changes;
 pub use config::{Admit, Config, ConfigError};
 pub use error::{Lost, MembersError, Refused, TransferError};
 pub use event::{Event, PeerStatus, Refusals, Role, Status, StepDownReason};
+pub use generations::{Generations, LogGenerations, NewGeneration};
 pub use hard_state::HardState;
 pub use late::Late;
 pub use log_state::LogState;
@@ -134,4 +138,4 @@ pub use state::{
 pub use types::{ClusterId, Duration, EntryId, Fingerprint, Instant, LogIndex, NodeId, Rejection, Term, Timestamp};
 pub use wait::Wait;
 #[cfg(feature = "witness")]
-pub use witness::{Witness, WitnessAction, WitnessVote};
+pub use witness::{Witness, WitnessAction, WitnessRecord, WitnessVote};

@@ -45,7 +45,8 @@ impl LogState {
     /// [`Capabilities`](quoring_ring::Kind::Capabilities).
     #[cfg(feature = "versions")]
     pub fn add_capabilities(&mut self, payload: &[u8]) {
-        if let Some(bits) = payload.first_chunk() {
+        // A longer payload is that of a new generation.
+        if let Ok(bits) = <&[u8; 4]>::try_from(payload) {
             self.capabilities = self.capabilities.union(Capabilities::from_bits(u32::from_le_bytes(*bits)));
         }
     }

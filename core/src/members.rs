@@ -109,6 +109,16 @@ impl Members {
         nodes.is_quorum_of(self.voters) && (!self.is_joint() || nodes.is_quorum_of(self.outgoing()))
     }
 
+    /// Returns whether `seated` are a quorum for a vote or an entry. Exactly half of a set of voters
+    /// is enough if all others are `seatless`: they have responded without a seat.
+    pub(crate) const fn is_quorum_with(&self, seated: NodeSet, seatless: NodeSet) -> bool {
+        const fn suffices(voters: NodeSet, seated: NodeSet, seatless: NodeSet) -> bool {
+            let others = voters.difference(seated);
+            seated.is_quorum_of(voters) || !others.is_quorum_of(voters) && others.difference(seatless).is_empty()
+        }
+        suffices(self.voters, seated, seatless) && suffices(self.outgoing(), seated, seatless)
+    }
+
     /// Returns voters of which a majority has every committed entry. In a joint configuration these
     /// are the outgoing ones: the new ones alone cannot commit anything.
     pub(crate) const fn decisive(&self) -> NodeSet {

@@ -114,6 +114,24 @@ pub enum Planted {
     /// A recovering node does not count the log of the witness as lost with that of the node that
     /// the witness voted for.
     KeepLostWitness,
+    /// Counts a vote of any generation.
+    CountOldVote,
+    /// Counts a confirmation of any generation. Breaks reads and leases.
+    CountOldConfirmation,
+    /// Signs like a board with a seat before it has one.
+    CountWithoutSeat,
+    /// Gives a seat before its generation is committed.
+    GiveSeatUncommitted,
+    /// Gives the seat of a generation to every board that asks.
+    GiveSeatAgain,
+    /// Takes a seat without the entry of its generation.
+    TakeSeatWithoutEntry,
+    /// Votes right after it has taken a seat, although the old board may have granted a lease.
+    VoteAtOnceWithSeat,
+    /// Keeps its seat although it stores another generation for its id.
+    KeepSeat,
+    /// The witness takes all boards with one id for the same node.
+    WitnessIgnoresGeneration,
     /// Uses new commands before members with old firmware have been updated.
     AgreeEarly,
     /// Accepts sealed frames that have arrived before.

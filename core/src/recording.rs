@@ -47,6 +47,10 @@ pub const START: u8 = 0;
 pub const INPUT: u8 = 1;
 /// The first byte of a part that contains the index and the value of a [`StateDigest`].
 pub const DIGEST: u8 = 2;
+/// The first byte of a part that contains the argument of [`Raft::use_generations`].
+pub const GENERATIONS: u8 = 3;
+/// The first byte of a part that contains the arguments of [`Raft::handle_snapshot_generations`].
+pub const SNAPSHOT_GENERATIONS: u8 = 4;
 /// The first byte of a part that contains the argument of [`Raft::restore_promise`].
 pub const PROMISE: u8 = 5;
 
@@ -405,7 +409,21 @@ impl<'a> RecordedRaft<'a> {
         self.raft.restore_promise(now, promise);
     }
 
+    pub fn use_generations(&mut self, generations: &crate::LogGenerations) {
+        if let Some(recorder) = self.recorder {
+            write(recorder, GENERATIONS, generations);
+        }
+        self.raft.use_generations(generations);
+    }
+
     // Snapshots.
+
+    pub fn handle_snapshot_generations(&mut self, last: EntryId, generations: &crate::Generations) {
+        if let Some(recorder) = self.recorder {
+            write(recorder, SNAPSHOT_GENERATIONS, &(last, generations));
+        }
+        self.raft.handle_snapshot_generations(last, generations);
+    }
 
     pub fn handle_chunk(&mut self, now: Instant, chunk: &Chunk, stored: ChunkResult) {
         self.input(Some(now), Input::Chunk(*chunk, stored), |raft| raft.handle_chunk(now, chunk, stored));

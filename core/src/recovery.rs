@@ -7,6 +7,7 @@ use quoring_ring::{Checksum, Crc32c, Header, Kind, Origin, Position, Record, Rec
 
 #[cfg(feature = "versions")]
 use crate::capabilities::Capabilities;
+use crate::generations::{Generations, LogGenerations, NewGeneration};
 use crate::hard_state::HardState;
 use crate::members::{CAN_CHANGE, Members};
 use crate::snapshot::Snapshot;
@@ -24,6 +25,8 @@ pub struct Recovery {
     state: Recovered,
     /// The log's term at the last entry of the snapshot, once the log has reached it.
     term_at_snapshot: Option<Term>,
+    /// The generations that entries after the snapshot have set.
+    generations: LogGenerations,
     /// The promise in the newest vote record that has one, in microseconds.
     promise: u32,
     /// The newest entry with the capabilities of all members, unless it was replaced.
@@ -116,6 +119,7 @@ impl Recovery {
             checksum: Checksum::new(cluster.0, crc),
             state: Recovered::default(),
             term_at_snapshot: None,
+            generations: LogGenerations::default(),
             promise: 0,
             #[cfg(feature = "versions")]
             capabilities: None,
@@ -183,6 +187,35 @@ impl Recovery {
         self.capabilities.map_or(Capabilities::NONE, |(_, capabilities)| capabilities)
     }
 
+    /// Returns the snapshot that was added.
+    pub const fn newest_snapshot(&self) -> Option<&Snapshot> {
+        self.state.snapshot.as_ref()
+    }
+
+    /// Returns the generations of the log, given those in its snapshot. Pass them to
+    /// [`Raft::use_generations`](crate::Raft::use_generations).
+    pub fn generations(&self, in_snapshot: &Generations) -> LogGenerations {
+        let mut generations = if self.needs_reset() { LogGenerations::default() } else { self.generations };
+        generations.continue_from(self.covered().index, in_snapshot);
+        generations
+    }
+
+    /// Returns the last entry that the snapshot covers.
+    fn covered(&self) -> EntryId {
+        self.state.snapshot.map_or(EntryId::ZERO, |snapshot| snapshot.last)
+    }
+
+    /// Returns whether the log starts right after the snapshot, without a known term. It continues
+    /// the snapshot, because the purged entries were covered.
+    fn starts_at_snapshot(&self) -> bool {
+        self.state.start == EntryId { term: Term::ZERO, ..self.covered() }
+    }
+
+    /// Returns whether the log ends before the snapshot or conflicts with it.
+    fn needs_reset(&self) -> bool {
+        !self.starts_at_snapshot() && self.term_at_snapshot != Some(self.covered().term)
+    }
+
     /// Returns the recovered state, to create a [`Raft`](crate::Raft) with.
     ///
     /// Power may fail between writing the snapshot and the log. If the snapshot is newer than the
@@ -194,8 +227,8 @@ impl Recovery {
     /// snapshot is too large.
     #[inline(never)] // See `Raft::new`.
     pub fn finish(self) -> Result<Recovered, RecoveryError> {
+        let (covered, unknown, needs_reset) = (self.covered(), self.starts_at_snapshot(), self.needs_reset());
         let mut state = self.state;
-        let covered = state.snapshot.map_or(EntryId::ZERO, |snapshot| snapshot.last);
         if state.start.index > covered.index {
             return Err(RecoveryError::MissingEntries(state.start.index));
         }
@@ -204,10 +237,7 @@ impl Recovery {
         }
         // The snapshot may come from a leader whose term was not written yet.
         state.hard.enter(covered.term);
-        // The purged entries were covered. A log that starts right after the snapshot continues it,
-        // even if its own term there is unknown.
-        let unknown = state.start.index == covered.index && state.start.term == Term::ZERO;
-        state.needs_reset = !unknown && self.term_at_snapshot != Some(covered.term);
+        state.needs_reset = needs_reset;
         if state.needs_reset {
             state.last = covered.index;
             // The entries after the snapshot are invalid.
@@ -226,6 +256,7 @@ impl Recovery {
     fn begin_after(&mut self, before: EntryId) {
         #[cfg(feature = "versions")]
         self.capabilities.take();
+        self.generations = LogGenerations::default();
         self.state.start = before;
         self.state.last = before.index;
         self.state.membership.truncate(before.index.next());
@@ -275,9 +306,10 @@ impl Recovery {
                 state.membership.append(index, members);
             }
         }
+        self.generations.append(index, NewGeneration::of(record).filter(|_| index > covered));
         #[cfg(feature = "versions")]
-        match record.payload.first_chunk() {
-            Some(bits) if record.header.kind == Kind::Capabilities && index > covered => {
+        match <&[u8; 4]>::try_from(record.payload) {
+            Ok(bits) if record.header.kind == Kind::Capabilities && index > covered => {
                 self.capabilities = Some((index, Capabilities::from_bits(u32::from_le_bytes(*bits))));
             }
             _ => self.capabilities = self.capabilities.filter(|(at, _)| *at < index),

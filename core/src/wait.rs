@@ -53,6 +53,11 @@ pub enum Wait {
         /// These members.
         behind: NodeSet,
     },
+    /// These members are blank, and their firmware is too old to replace a board in this cluster.
+    NewerFirmware {
+        /// The members.
+        nodes: NodeSet,
+    },
     /// The witness cannot yet stand in for every node: it is blank, or the leader relies on its
     /// vote.
     Witness {
@@ -113,6 +118,9 @@ impl fmt::Display for Wait {
             }
             Self::Followers { behind } => {
                 write!(f, "waits for {} to catch up: stop no other node until then", Nodes(behind))
+            }
+            Self::NewerFirmware { nodes } => {
+                write!(f, "cannot take in {}: install firmware with Quoring 0.1.2 or later there", Nodes(nodes))
             }
             Self::Witness { witness } => write!(
                 f,

@@ -6,6 +6,7 @@
 mod bytes;
 mod clients;
 mod frame;
+mod marks;
 mod message;
 mod recover;
 mod snapshot;
@@ -20,6 +21,9 @@ pub use clients::{
 };
 pub use frame::{Envelope, Frame, FrameError, HEADER};
 pub(crate) use frame::{Sender, has_bootstrap_id, instance, kind, member_that_sent};
+pub(crate) use marks::{Mark, Support, sign, signature};
+#[cfg(feature = "witness")]
+pub(crate) use marks::{index_signature, sign_index};
 #[cfg(feature = "witness")]
 pub(crate) use message::VOTE_FOR_LOG;
 pub(crate) use message::{APPEND, APPEND_RESPONSE, is_vote_for};

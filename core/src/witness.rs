@@ -13,16 +13,21 @@
 //! A candidate's last entry is older than its term, so a witness never votes for two candidates in
 //! one term.
 //!
-//! A blank witness has forgotten its vote. It does not vote until a leader adopts it that all other
-//! voters have confirmed since the witness started. It then votes for this leader.
+//! "The same node" has the same id and the same generation: see `raft/seat.rs`.
+//!
+//! A blank witness has forgotten its vote. It does not vote until a leader adopts it, and then votes
+//! for this leader. The leader first commits a new generation for it. In a cluster that does not use
+//! generations, all other voters must confirm the leader after the witness has started.
 
 use quoring_ring::Crc32c;
 
+use crate::config::Config;
 use crate::instance::understands_named_votes;
+use crate::nonce;
 use crate::planted::Planted;
 use crate::types::{ClusterId, NodeId, Term};
 use crate::wire::{
-    Envelope, FrameError, Message, Sender, VOTE_FOR_LOG, VoteRequest, VoteResponse, WitnessRequest, WitnessResponse,
+    Envelope, FrameError, Mark, Message, Sender, Support, VOTE_FOR_LOG, VoteRequest, VoteResponse, WitnessRequest, WitnessResponse, index_signature, sign_index,
 };
 
 /// The state machine of a witness. It understands the messages of the nodes, and has no timers.
@@ -32,6 +37,16 @@ pub struct Witness {
     /// A random number of this start, which a leader must repeat to adopt the witness; never 0.
     challenge: u32,
     vote: Option<WitnessVote>,
+    /// Its own generation.
+    generation: u8,
+    /// The generation of the node that got the vote.
+    voted_generation: u8,
+    /// Whether the driver stores both.
+    stores_generations: bool,
+    /// Whether its configuration keeps the cluster from its first new generation.
+    is_held: bool,
+    /// Whether it has taken part in founding a cluster, which has not adopted it yet.
+    is_founder: bool,
     #[cfg(feature = "planted-faults")]
     planted: Option<Planted>,
 }
@@ -46,6 +61,19 @@ pub struct WitnessVote {
     pub term: Term,
     /// The node that got the vote.
     pub node: NodeId,
+}
+
+/// What a witness stores: its last vote, its generation, and that of the node it voted for.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub struct WitnessRecord {
+    /// The last vote.
+    pub vote: WitnessVote,
+    /// The generation of the witness.
+    pub generation: u8,
+    /// The generation of the node that got the vote.
+    pub voted_generation: u8,
 }
 
 /// What a witness does after a frame.
@@ -72,6 +100,9 @@ impl Witness {
 
     /// Creates a witness with this id. `seed` is a random number that differs at each start. `vote`
     /// is the last vote that was stored, or `None` on a blank medium.
+    ///
+    /// Such a witness keeps its cluster from using generations. Prefer
+    /// [`from_record`](Self::from_record).
     pub fn new(id: NodeId, cluster: ClusterId, crc: Crc32c, seed: u64, vote: Option<WitnessVote>) -> Self {
         let challenge = (seed ^ seed >> 32) as u32 | 1;
         let bootstrap_id = vote.map_or(0, |vote| vote.bootstrap_id);
@@ -79,9 +110,29 @@ impl Witness {
             envelope: Envelope { cluster, bootstrap_id, node: id, instance: challenge as u8, crc },
             challenge,
             vote,
+            generation: 0,
+            voted_generation: 0,
+            stores_generations: false,
+            is_held: false,
+            is_founder: false,
             #[cfg(feature = "planted-faults")]
             planted: None,
         }
+    }
+
+    /// Creates the witness of this configuration from the record that was stored, or from `None` on
+    /// a blank medium. Store its [`record`](Self::record) whenever an action has a new vote.
+    pub fn from_record(config: &Config, record: Option<WitnessRecord>) -> Self {
+        let (generation, voted_generation) = record.map_or((0, 0), |it| (it.generation, it.voted_generation));
+        let (_, is_held) = config.capabilities.split_generations();
+        let witness = Self::new(config.id, config.cluster, config.crc, config.seed, record.map(|it| it.vote));
+        Self { generation, voted_generation, stores_generations: true, is_held, ..witness }
+    }
+
+    /// Returns what must be stored; `None` on a blank witness.
+    pub fn record(&self) -> Option<WitnessRecord> {
+        let Self { generation, voted_generation, .. } = *self;
+        self.vote.map(|vote| WitnessRecord { vote, generation, voted_generation })
     }
 
     /// Gives this witness a protocol fault, for a test.
@@ -112,7 +163,7 @@ impl Witness {
     /// # Errors
     /// The frame could not be decoded, or is not for this witness. It was ignored.
     pub fn handle_message(&mut self, bytes: &[u8], buffer: &mut [u8]) -> Result<WitnessAction, FrameError> {
-        let before = self.vote;
+        let before = self.record();
         let message = self.envelope.read(bytes, Message::decode_for_witness)?;
         let Sender { node: from, instance, term } = self.envelope.sender(bytes)?;
         if let Message::Vote(VoteRequest { term, .. }) | Message::TransferVote(VoteRequest { term, .. }) = message
@@ -126,11 +177,12 @@ impl Witness {
             }
             Message::Vote(request) | Message::TransferVote(request) => {
                 let granted = self.can_vote(from, &request);
+                let generation = self.generation_in(&request);
                 if granted {
-                    self.vote_for(from, request.term, self.envelope.bootstrap_id);
+                    self.vote_for(from, generation, request.term, self.envelope.bootstrap_id);
                 }
                 if granted && understands_named_votes(instance) {
-                    request.vote(instance)
+                    VoteRequest { last: sign_index(request.last, generation), ..request }.vote(instance)
                 } else {
                     Message::VoteResponse(VoteResponse { term: request.term, granted })
                 }
@@ -145,23 +197,47 @@ impl Witness {
             _ => self.vote.map_or(Term::ZERO, |vote| vote.term),
         };
         let kind = if let Message::Vote(_) = response { VOTE_FOR_LOG } else { response.kind() };
+        let mark = match &response {
+            Message::WitnessResponse(_) => {
+                Mark { generation: self.generation, support: self.support(), voted_generation: self.voted_generation }
+            }
+            Message::VoteResponse(response) | Message::PreVoteResponse(response) if !response.granted => Mark::of(0),
+            _ => Mark::of(self.generation),
+        };
         let len = self.envelope.encode_kind(from, term, kind, &response, buffer);
-        let vote = self.vote.filter(|vote| before != Some(*vote));
+        let len = len.and_then(|len| mark.write(buffer, len, self.envelope.crc));
+        let vote = self.vote.filter(|_| before != self.record());
         Ok(len.map_or(WitnessAction::Ignore, |len| WitnessAction::Respond { to: from, len, vote }))
     }
 
     /// Returns whether the log of this candidate or leader has every entry that the witness
     /// acknowledged.
     fn can_vote(&self, from: NodeId, request: &VoteRequest) -> bool {
+        let is_same_board =
+            self.generation_in(request) == self.voted_generation || self.has_fault(Planted::WitnessIgnoresGeneration);
         self.vote.is_some_and(|vote| {
             request.last_term > vote.term
-                || vote.node == from && request.term >= vote.term
+                || vote.node == from && is_same_board && request.term >= vote.term
                 || self.has_fault(Planted::WitnessVotesForEqualTerm) && request.last_term == vote.term
         })
     }
 
-    fn vote_for(&mut self, node: NodeId, term: Term, bootstrap_id: u32) {
-        self.envelope.bootstrap_id = bootstrap_id;
+    /// Returns the generation of the sender of a request.
+    const fn generation_in(&self, request: &VoteRequest) -> u8 {
+        if self.stores_generations { index_signature(request.last) } else { 0 }
+    }
+
+    /// Returns what this witness says about generations. A founder needs no new one.
+    const fn support(&self) -> Support {
+        match self.stores_generations {
+            true if self.is_held && self.generation == 0 && self.voted_generation == 0 => Support::Lacks,
+            true if !self.is_founder => Support::Ready,
+            _ => Support::Lacks,
+        }
+    }
+
+    fn vote_for(&mut self, node: NodeId, generation: u8, term: Term, bootstrap_id: u32) {
+        (self.envelope.bootstrap_id, self.voted_generation) = (bootstrap_id, generation);
         self.vote = Some(WitnessVote { bootstrap_id, term, node });
     }
 
@@ -170,13 +246,17 @@ impl Witness {
         let WitnessRequest { nonce, bootstrap_id, adopted } = *request;
         // In another cluster, a witness with an old vote is as good as a blank one.
         let in_cluster = |vote: &WitnessVote| bootstrap_id == 0 || vote.bootstrap_id == bootstrap_id;
-        if adopted == self.challenge && self.vote.filter(in_cluster).is_none() {
-            self.vote_for(from, term, bootstrap_id);
+        let (own, leaders) = nonce::generations_in(nonce);
+        // A cluster that has begun to use generations adopts no witness without a new one.
+        self.is_founder = nonce::founds_cluster(nonce, bootstrap_id) || self.is_founder && own | leaders == 0;
+        if adopted == self.challenge && (self.vote.filter(in_cluster).is_none() || own != self.generation) {
+            (self.generation, self.is_founder) = (own, false);
+            self.vote_for(from, leaders, term, bootstrap_id);
             // Repeated requests must not adopt it once more, after another cluster has.
             self.challenge = self.challenge.wrapping_add(2);
         }
         if self.vote.is_none() && self.has_fault(Planted::BlankWitnessVotes) {
-            self.vote_for(from, Term::ZERO, bootstrap_id);
+            self.vote_for(from, 0, Term::ZERO, bootstrap_id);
         }
         let vote = self.vote.filter(in_cluster);
         WitnessResponse {
@@ -193,35 +273,48 @@ impl WitnessVote {
     /// The size of the stored form in bytes.
     pub const SIZE: usize = 16;
 
-    /// Encodes the vote to be stored:
+    /// Encodes the vote like a [record](WitnessRecord::encode) in which both generations are 0.
+    pub fn encode(&self, cluster: ClusterId, crc: Crc32c) -> [u8; Self::SIZE] {
+        WitnessRecord { vote: *self, generation: 0, voted_generation: 0 }.encode(cluster, crc)
+    }
+
+    /// Decodes a stored vote. Returns `None` if the bytes are blank, damaged or of another cluster,
+    /// or if they have a generation.
+    pub fn decode(bytes: &[u8; Self::SIZE], cluster: ClusterId, crc: Crc32c) -> Option<Self> {
+        let record = WitnessRecord::decode(bytes, cluster, crc)?;
+        (record.generation | record.voted_generation == 0).then_some(record.vote)
+    }
+}
+
+impl WitnessRecord {
+    /// Encodes the record to be stored:
     ///
     /// ```text
-    ///  0        4              8      12     13         16
-    ///  +--------+--------------+------+------+----------+
-    ///  | crc32c | bootstrap id | term | node | reserved |      little-endian; reserved is 0
-    ///  +--------+--------------+------+------+----------+
+    ///  0        4              8      12     13           14                 15  16
+    ///  +--------+--------------+------+------+------------+------------------+---+
+    ///  | crc32c | bootstrap id | term | node | generation | voted generation | 0 |   little-endian
+    ///  +--------+--------------+------+------+------------+------------------+---+
     /// ```
     ///
     /// The checksum covers the rest, and starts with the id of the cluster.
-    pub fn encode(&self, cluster: ClusterId, crc: Crc32c) -> [u8; Self::SIZE] {
+    pub fn encode(&self, cluster: ClusterId, crc: Crc32c) -> [u8; WitnessVote::SIZE] {
         let mut fields = [0; 3 * size_of::<u32>()];
-        let words = [self.bootstrap_id, self.term.0, self.node.get().into()];
+        let ids = u32::from_le_bytes([self.vote.node.get(), self.generation, self.voted_generation, 0]);
+        let words = [self.vote.bootstrap_id, self.vote.term.0, ids];
         fields.as_chunks_mut().0.iter_mut().zip(words).for_each(|(bytes, word)| *bytes = word.to_le_bytes());
-        let mut bytes = [0; Self::SIZE];
+        let mut bytes = [0; WitnessVote::SIZE];
         let sum = crc(cluster.0, &fields).to_le_bytes();
         bytes.iter_mut().zip(sum.iter().chain(&fields)).for_each(|(to, from)| *to = *from);
         bytes
     }
 
-    /// Decodes a stored vote. Returns `None` if the bytes are blank, damaged or of another cluster.
-    pub fn decode(bytes: &[u8; Self::SIZE], cluster: ClusterId, crc: Crc32c) -> Option<Self> {
+    /// Decodes a stored record. Returns `None` if the bytes are blank, damaged or of another cluster.
+    pub fn decode(bytes: &[u8; WitnessVote::SIZE], cluster: ClusterId, crc: Crc32c) -> Option<Self> {
         let (words, _) = bytes.as_chunks();
-        let [_, bootstrap_id, term, node] = *words else { return None };
-        let vote = Self {
-            bootstrap_id: u32::from_le_bytes(bootstrap_id),
-            term: Term(u32::from_le_bytes(term)),
-            node: NodeId::new(node[0])?,
-        };
-        (vote.encode(cluster, crc) == *bytes).then_some(vote)
+        let [_, bootstrap_id, term, [node, generation, voted_generation, _]] = *words else { return None };
+        let (bootstrap_id, term) = (u32::from_le_bytes(bootstrap_id), Term(u32::from_le_bytes(term)));
+        let vote = WitnessVote { bootstrap_id, term, node: NodeId::new(node)? };
+        let record = Self { vote, generation, voted_generation };
+        (record.encode(cluster, crc) == *bytes).then_some(record)
     }
 }

@@ -17,7 +17,7 @@ mod time;
 use core::fmt;
 use core::sync::atomic::Ordering;
 
-use quoring_core::{EntryId, LogIndex, LogState, Lost, Planted, RequestId, Response, Snapshot, Term, Timestamp};
+use quoring_core::{EntryId, LogIndex, LogState, Lost, NewGeneration, Planted, RequestId, Response, Snapshot, Term, Timestamp};
 use quoring_ring::{Applier, CopyError, Expected, Kind};
 
 pub use self::application::{Application, ByteState, StateReader, StateWriter, UpdateError};
@@ -371,6 +371,9 @@ impl<'a, P: Platform> Committed<'a, P> {
     /// Handles an entry that is neither a plain command nor a command of a stream.
     fn outcome(&mut self, kind: Kind, request: Option<RequestKey>) -> Outcome {
         match (kind, request) {
+            _ if NewGeneration::decode(kind, self.copied.payload(self.buffer)).is_some() => {
+                Outcome::Done(Ok(Response::EMPTY))
+            }
             (Kind::Session, Some(RequestKey { request, .. })) => self.request_outcome(&request),
             #[cfg(feature = "versions")]
             (Kind::Capabilities, _) => self.add_capabilities(),

@@ -30,6 +30,7 @@ pub mod event_loop;
 #[cfg(feature = "versions")]
 mod firmware;
 pub mod guide;
+mod generations;
 mod halt;
 pub mod mutex;
 mod node;
@@ -95,7 +96,7 @@ pub use quoring_core::Planted;
 pub use quoring_core::WitnessVote;
 pub use quoring_core::{
     Admit, Bootstrap, Capabilities, Capacity, ClientId, CloseReason, ClusterId, Config, ConfigError, Duration, EntryId,
-    Event, HardState, Instant, LogIndex, LogTag, Lost, Members, MembersError, NodeId, NodeSet, PeerStatus,
+    Event, Generations, HardState, Instant, LogIndex, LogTag, Lost, Members, MembersError, NodeId, NodeSet, PeerStatus,
     RESPONSE_LIMIT, Recovered, RecoveredRecord, Recovery, RecoveryError, Refusals, Refused, Rejection, RequestId,
     Response, Role, Snapshot, Status, StepDownReason, Term, Timestamp, TransferError, Wait,
 };

@@ -7,7 +7,7 @@ use core::future::{Future, poll_fn};
 use core::sync::atomic::Ordering;
 use core::task::{Context, Poll, ready};
 
-use quoring_core::{
+use quoring_core::{Generations, 
     Duration, EntryId, Event, Instant, Lost, Members, NodeId, PeerStatus, Refusals, Refused, Response, Role, Status,
     Term,
 };
@@ -202,6 +202,12 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Returns the current state of the node: its role, term, leader and indices.
     pub fn status(&self) -> Status {
         self.shared.with(|state| state.raft.status())
+    }
+
+    /// Returns the generation of each node id: how often a board has taken the place of another.
+    /// Unless it is [`Generations::FIRST`], firmware with Quoring 0.1.0 or 0.1.1 no longer runs.
+    pub fn generations(&self) -> Generations {
+        self.shared.with(|state| *state.raft.generations())
     }
 
     /// Returns how many pages of its medium this node has given up since its start, because they no

@@ -134,7 +134,8 @@ impl<'a, P: Platform> PlacedDevices<'a, P> {
     ) -> Result<Assembled<'a, P>, StartError<<P::Store as LogStore>::Error>> {
         let mut recovery = Recovery::new(config.cluster, config.crc);
         block_on(self.store().recover(&mut recovery)).map_err(StartError::Store)?;
-        let found = finish_recovery(self.store(), recovery)?;
+        let in_snapshot = block_on(crate::generations::read(self.store(), recovery.newest_snapshot()));
+        let found = finish_recovery(self.store(), recovery, in_snapshot)?;
         assemble(*config, found, self.0, parts)
     }
 }

@@ -4,7 +4,7 @@
 use core::fmt;
 
 use quoring_core::wire::FrameError;
-use quoring_core::{ClusterId, Config, ConfigError, NodeId, WitnessAction, WitnessVote};
+use quoring_core::{ClusterId, Config, ConfigError, NodeId, WitnessAction, WitnessRecord, WitnessVote};
 use quoring_ring::Crc32c;
 
 use crate::store::medium::{Defect, Geometry, Medium};
@@ -15,9 +15,6 @@ use crate::transport::Transport;
 ///
 /// It needs no clock, no application and no [`Resources`](crate::Resources). Its medium needs two
 /// pages, which are written only when a node fails or comes back.
-///
-/// Erase a witness that was replaced before you connect it again. Its old vote can lose
-/// acknowledged commands: see [known limits](crate::guide::limits).
 ///
 /// ```
 /// # use quoring::store::medium::Medium;
@@ -101,8 +98,8 @@ impl<T: Transport, M: Medium> Witness<T, M> {
             return Err(WitnessError::TooFewPages);
         }
         let votes = [0, 1].map(|page| read(&mut medium, page, cluster, crc));
-        let vote = votes.into_iter().flatten().max_by_key(|vote| vote.term);
-        let witness = quoring_core::Witness::new(id, cluster, crc, seed, vote);
+        let vote = votes.into_iter().flatten().max_by_key(|record| record.vote.term);
+        let witness = quoring_core::Witness::from_record(config, vote);
         // A witness stores no incarnation. The seed is random, and never 0 here.
         transport.set_incarnation(seed as u32 | 1);
         let mut witness = Self { witness, transport, medium, cluster, crc };
@@ -133,7 +130,7 @@ impl<T: Transport, M: Medium> Witness<T, M> {
             Ok(WitnessAction::Halt) => return Err(WitnessError::DuplicateId),
             Err(error) => return Ok(WitnessEvent::Ignored(Some(error))),
         };
-        if let Some(vote) = new_vote {
+        if let Some(vote) = new_vote.and(self.witness.record()) {
             // One page after the other: so one of them is always whole, and the vote survives if a
             // page becomes unreadable later.
             for page in 0..PAGES {
@@ -152,7 +149,7 @@ impl<T: Transport, M: Medium> Witness<T, M> {
         self.witness.vote()
     }
 
-    async fn write(&mut self, page: u32, vote: WitnessVote) -> Result<(), WitnessError<M::Error>> {
+    async fn write(&mut self, page: u32, vote: WitnessRecord) -> Result<(), WitnessError<M::Error>> {
         let Geometry { word, page: size, .. } = self.medium.geometry();
         // The largest word.
         let mut bytes = [0; 256];
@@ -188,12 +185,12 @@ impl<T: Transport, M: Medium> Witness<T, M> {
 }
 
 /// Returns the vote on a page. After a loss of power, error correction may report a torn one.
-fn read(medium: &mut impl Medium, page: u32, cluster: ClusterId, crc: Crc32c) -> Option<WitnessVote> {
+fn read(medium: &mut impl Medium, page: u32, cluster: ClusterId, crc: Crc32c) -> Option<WitnessRecord> {
     // The largest alignment of reads.
     let mut bytes = [0; 32];
     let len = WitnessVote::SIZE.max(medium.read_size() as usize);
     medium.read(page * medium.geometry().page, bytes.get_mut(..len)?).ok()?;
-    WitnessVote::decode(bytes.first_chunk()?, cluster, crc)
+    WitnessRecord::decode(bytes.first_chunk()?, cluster, crc)
 }
 
 impl<E: fmt::Debug> fmt::Display for WitnessError<E> {

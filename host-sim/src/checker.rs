@@ -139,6 +139,9 @@ pub(crate) struct Checkers {
     pub(crate) streams: StreamChecker,
     pub(crate) witness: WitnessChecker,
     pub(crate) nodes: Vec<WatchedNode>,
+    /// Whether blank boards get new generations. They then vote and acknowledge without a seat.
+    has_generations: bool,
+    pipelines: messages::Pipelines,
     /// The nodes that accept forbidden commands, one bit each.
     lax_nodes: u32,
 }
@@ -166,6 +169,10 @@ impl Checkers {
         let (logs, state_machine) = (DurableLogs::new(slots, nodes), StateMachineChecker::new(slots, state));
         let (witness, nodes) = (WitnessChecker::new(witness), vec![WatchedNode::default(); slots]);
         Self { logs, state_machine, witness, nodes, lax_nodes, ..Self::default() }
+    }
+
+    pub(crate) fn with_generations(self, has_generations: bool) -> Self {
+        Self { has_generations, ..self }
     }
 
     // The life of a node.
@@ -206,7 +213,11 @@ impl Checkers {
     }
 
     pub(crate) fn on_send(&mut self, node: usize, frame: &Frame<'_>) {
+        if !self.pipelines.is_seatless(frame) {
+            self.report.check(Checker::SentIsDurable, messages::check_voter(frame, node, &self.logs));
+        }
         self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs));
+        self.pipelines.on_send(frame);
         self.witness.on_send(node, frame);
         if let Message::Append(Append { prev, prev_fingerprint, records, is_acknowledged, commit, .. }) = frame.message
         {
@@ -221,7 +232,7 @@ impl Checkers {
     // The medium of a node.
 
     pub(crate) fn on_durable(&mut self, node: usize, record: DurableRecord<'_>) {
-        let Self { report, logs, election, commit, .. } = self;
+        let Self { report, logs, election, commit, has_generations, .. } = self;
         match record {
             DurableRecord::Vote { term, flags, incarnation } => {
                 let (vote, ends_recovery) = (flags & !VOTER, logs.ends_recovery(node, flags));
@@ -231,6 +242,9 @@ impl Checkers {
                 // A node that recovers may have voted in this term before.
                 if ends_recovery || flags == vote_for(id_of(node)) {
                     election.recovered_in.insert(node, term);
+                }
+                if *has_generations && flags & VOTER == 0 {
+                    election.on_seatless_vote(node, term, vote);
                 }
                 report.check(Checker::ElectionSafety, election.check_vote(node, term, vote));
                 logs.append_vote(node, term, flags, incarnation);

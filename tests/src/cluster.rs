@@ -10,7 +10,7 @@ use std::fmt;
 use std::ops::{Index, IndexMut};
 
 use quoring_core::wire::Message;
-use quoring_core::{EntryId, Event, Instant, LogIndex, Raft, Refused, Term, Witness, WitnessAction};
+use quoring_core::{Config, EntryId, Event, Instant, LogIndex, Raft, Refused, Term, Witness, WitnessAction};
 use quoring_ring::DEFAULT_CRC32C;
 
 pub use self::settings::{Settings, THREE};
@@ -116,13 +116,17 @@ impl Cluster {
     pub fn replace(&mut self, id: Id, disk: Disk) -> Disk {
         self.crash(id, 0, 0);
         let old = std::mem::replace(&mut self[id].disk, disk);
+        self.oracle.forget_disk(id);
         self.start(id);
         old
     }
 
     /// Starts a witness with a blank medium.
     pub fn replace_witness(&mut self, seed: u64) {
-        self.witness = self.settings.witness.map(|id| Witness::new(node(id), CLUSTER, DEFAULT_CRC32C, seed, None));
+        self.witness = self.settings.witness.map(|id| match self.settings.has_generations {
+            true => Witness::from_record(&Config { seed, ..self.settings.config(id) }, None),
+            false => Witness::new(node(id), CLUSTER, DEFAULT_CRC32C, seed, None),
+        });
     }
 
     /// Cuts or restores the links that a word names, as in scripts.

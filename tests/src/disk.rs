@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quoring_core::{
-    Bootstrap, Capacity, ChunkResult, EntryId, Fingerprint, HardState, LogIndex, Members, NodeSet, Recovered, Recovery,
+    Bootstrap, Capacity, ChunkResult, EntryId, Fingerprint, Generations, HardState, LogGenerations, LogIndex, Members, NodeSet, Recovered, Recovery,
     Snapshot, Term,
 };
 use quoring_ring::{DEFAULT_CRC32C, Kind, Record, Records};
 
-use crate::log::{AppState, Log};
+use crate::log::{AppState, Log, generations_in};
 use crate::{BOOTSTRAP_ID, CLUSTER};
 
 /// The durable records and snapshots of a node. The default is a blank disk.
@@ -136,8 +136,17 @@ impl Disk {
         ChunkResult::Stored
     }
 
-    /// Returns the state that a core starts with, and checks that it has all that is durable.
-    pub fn recover(&self) -> Recovered {
+    /// Returns the generations in the newest snapshot.
+    pub fn snapshot_generations(&self) -> Generations {
+        self.snapshot.as_ref().map_or(Generations::FIRST, |(_, bytes)| generations_in(bytes))
+    }
+
+    /// Returns the generations that a core starts with.
+    pub fn generations(&self) -> LogGenerations {
+        self.read_log().generations(&self.snapshot_generations())
+    }
+
+    fn read_log(&self) -> Recovery {
         let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
         self.snapshot.iter().for_each(|(snapshot, _)| recovery.snapshot(snapshot));
         let (before, hard) = self.records.front().map_or((self.log.end().after, self.hard), |first| first.before);
@@ -147,7 +156,12 @@ impl Disk {
         for stored in &self.records {
             recovery.record(&Record::parse(&stored.bytes).expect("whole records")).expect("records in order");
         }
-        let mut found = recovery.finish().expect("the snapshot does not cover what was purged (S3, S5)");
+        recovery
+    }
+
+    /// Returns the state that a core starts with, and checks that it has all that is durable.
+    pub fn recover(&self) -> Recovered {
+        let mut found = self.read_log().finish().expect("the snapshot does not cover what was purged (S3, S5)");
         if self.is_bootstrapped {
             found.hard.is_voter = self.hard.is_voter;
         }

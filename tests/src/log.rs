@@ -1,9 +1,12 @@
 //! The logs of test nodes, and the state of their application: a hash of all applied entries.
 
-use quoring_core::{ClientId, EntryId, LogIndex, Members, RequestId, Snapshot, Term};
+use quoring_core::{ClientId, EntryId, Generations, LogIndex, Members, RequestId, Snapshot, Term};
 use quoring_ring::{DEFAULT_CRC32C, Kind, Record, extend};
 
 use crate::{BOOTSTRAP_ID, hash};
+
+/// The last bytes of a snapshot that has generations.
+const GENERATIONS: &[u8] = b"generations";
 
 /// The state of the application. Two nodes with equal states have applied equal logs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -23,9 +26,17 @@ impl AppState {
 
     /// Returns a snapshot of the state and its bytes, padded with `filler` to `length`.
     pub fn save(self, members: Members, length: usize, filler: u8) -> (Snapshot, Vec<u8>) {
+        self.save_with(members, &Generations::FIRST, length, filler)
+    }
+
+    /// Does the same in a cluster with these generations. They follow the padding.
+    pub fn save_with(self, members: Members, generations: &Generations, length: usize, filler: u8) -> (Snapshot, Vec<u8>) {
         let Self { after: last, chain } = self;
         let mut bytes = [&last.index.0.to_le_bytes()[..], &last.term.0.to_le_bytes(), &chain.to_le_bytes()].concat();
         bytes.resize(length.max(bytes.len()), filler);
+        if let generations @ [_, ..] = generations.as_bytes() {
+            bytes.extend([generations, &[generations.len() as u8], GENERATIONS].concat());
+        }
         let (checksum, bootstrap_id) = (DEFAULT_CRC32C(0, &bytes), BOOTSTRAP_ID.try_into().expect("not zero"));
         (Snapshot { last, length: bytes.len() as u64, checksum, bootstrap_id, members }, bytes)
     }
@@ -36,6 +47,14 @@ impl AppState {
         let after = EntryId { term: Term(number(8)? as u32), index: LogIndex(number(0)?) };
         Some(Self { after, chain: number(12)? })
     }
+}
+
+/// Returns the generations in the bytes of a snapshot.
+pub fn generations_in(bytes: &[u8]) -> Generations {
+    let Some((count, bytes)) = bytes.strip_suffix(GENERATIONS).and_then(<[u8]>::split_last) else {
+        return Generations::FIRST;
+    };
+    Generations::from_bytes(&bytes[bytes.len() - usize::from(*count)..]).expect("at most 32 ids")
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -103,6 +103,9 @@ impl<'m> Node<'m> {
         let raft = Raft::new(&mut memory.raft, config, settings.frame, recovered, writer, &mut memory.peers, now);
         let raft = raft.expect("a valid configuration");
         raft.restore_promise(now, self.disk.promise);
+        if settings.has_generations && !settings.released.contains(config.id) {
+            raft.use_generations(&self.disk.generations());
+        }
         raft.handle_capacity(&self.disk.capacity());
         self.running = Some(Running {
             observed: (raft.status(), raft.poll_timeout()),
@@ -176,7 +179,13 @@ impl<'m> Node<'m> {
     pub fn report_chunk(&mut self, now: Instant) -> Option<(Chunk, ChunkResult)> {
         let (chunk, _, result) = self.running.as_mut()?.chunk.take_if(|(.., result)| result.is_some())?;
         let result = result?;
-        self.call(|raft| raft.handle_chunk(now, &chunk, result));
+        let generations = self.disk.snapshot_generations();
+        self.call(|raft| {
+            if result == ChunkResult::Stored && chunk.is_last() {
+                raft.handle_snapshot_generations(chunk.snapshot.last, &generations);
+            }
+            raft.handle_chunk(now, &chunk, result);
+        });
         Some((chunk, result))
     }
 
@@ -185,7 +194,8 @@ impl<'m> Node<'m> {
     pub fn save(&mut self, length: usize, filler: u8) -> Option<Snapshot> {
         let state =
             Some(self.running.as_ref()?.application).filter(|new| new.after.index > self.disk.covered().index)?;
-        let (snapshot, bytes) = state.save(self.raft().members_at(state.after.index)?, length, filler);
+        let (raft, last) = (self.raft(), state.after.index);
+        let (snapshot, bytes) = state.save_with(raft.members_at(last)?, &raft.generations_at(last)?, length, filler);
         self.disk.write_chunk(&snapshot, 0, &bytes);
         self.call(|raft| raft.handle_snapshot_saved(&snapshot));
         Some(snapshot)

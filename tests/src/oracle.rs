@@ -46,6 +46,11 @@ impl Oracle {
         self.committed.last()
     }
 
+    /// Lets a node start with another disk, whose snapshot may be older.
+    pub fn forget_disk(&mut self, id: Id) {
+        self.disks.remove(&id);
+    }
+
     /// Returns the newest committed members.
     pub fn members(&self) -> Members {
         self.committed.members().unwrap_or(Members::voters(self.voters))

@@ -25,6 +25,7 @@
 use quoring_ring::Expected;
 
 use super::Raft;
+use super::seat::Signer;
 use crate::event::{Event, Role, count};
 use crate::node_set::NodeSet;
 use crate::planted::Planted;
@@ -51,7 +52,7 @@ impl Raft<'_> {
         self.set_role(Role::PreCandidate);
         self.report(Event::PreVoteStarted { term });
         self.request_votes(now);
-        self.count_vote(now, self.config.id);
+        self.count_own_vote(now);
     }
 
     /// Handles a hint that the leader has failed, for instance from the link: this node does not
@@ -83,7 +84,7 @@ impl Raft<'_> {
     /// Sends vote requests to all peers and forgets earlier votes.
     fn request_votes(&mut self, now: Instant) {
         let asked = self.first_asked();
-        self.state.votes = NodeSet::EMPTY;
+        (self.state.votes, self.state.seatless_votes) = (NodeSet::EMPTY, NodeSet::EMPTY);
         self.reset_tick(now);
         self.schedule_all(asked, Pending::VOTE_REQUEST);
     }
@@ -162,37 +163,46 @@ impl Raft<'_> {
         }
     }
 
-    pub(super) fn handle_pre_vote_response(&mut self, now: Instant, from: NodeId, response: &VoteResponse) {
-        self.note_vote_response(now, from);
+    pub(super) fn handle_pre_vote_response(&mut self, now: Instant, from: NodeId, response: &VoteResponse, signature: u8) {
+        let signer = self.note_vote_response(now, from, response, signature);
         if self.state.role == Role::PreCandidate
             && response.granted
             && Some(response.term) == self.state.hard.term.next()
         {
-            self.count_vote(now, from);
+            self.count_signed_vote(now, from, signer);
         }
     }
 
-    pub(super) fn handle_vote_response(&mut self, now: Instant, from: NodeId, response: &VoteResponse) {
-        self.note_vote_response(now, from);
+    pub(super) fn handle_vote_response(&mut self, now: Instant, from: NodeId, response: &VoteResponse, signature: u8) {
+        let signer = self.note_vote_response(now, from, response, signature);
         if response.granted && response.term == self.state.hard.term {
             match self.state.role {
-                Role::Candidate => self.count_vote(now, from),
-                Role::Leader if self.config.witness() == Some(from) => self.count_witness_vote(now, from),
+                Role::Candidate => self.count_signed_vote(now, from, signer),
+                Role::Leader if self.config.witness() == Some(from) && signer == Signer::Seated => self.count_witness_vote(now, from),
                 _ => {}
             }
         }
     }
 
+    /// Counts the vote or pre-vote of this node.
+    pub(super) fn count_own_vote(&mut self, now: Instant) {
+        self.count_signed_vote(now, self.config.id, Signer::Seated);
+    }
+
     /// Counts a vote or a pre-vote. Each voter counts once.
-    pub(super) fn count_vote(&mut self, now: Instant, from: NodeId) {
-        self.state.votes.insert(from);
+    fn count_signed_vote(&mut self, now: Instant, from: NodeId, signer: Signer) {
+        match signer {
+            Signer::Seated => self.state.votes.insert(from),
+            Signer::Seatless => self.state.seatless_votes.insert(from),
+            Signer::Void => return,
+        }
         // A candidate must not win before its own vote is durable. It could forget the vote in a
         // crash, and win the same term again with a shorter log.
         let has_own_vote = self.state.votes.contains(self.config.id);
         let is_quorum = if self.has_fault(Planted::ElectByNewVoters) {
             self.state.votes.is_quorum_of(self.members().voters)
         } else {
-            self.members().is_quorum(self.state.votes)
+            self.members().is_quorum_with(self.state.votes, self.state.seatless_votes)
         };
         if has_own_vote && is_quorum {
             match self.state.role {
@@ -208,7 +218,8 @@ impl Raft<'_> {
     pub(super) fn can_vote_for(&self, request: &VoteRequest) -> bool {
         let last = EntryId { term: request.last_term, index: request.last };
         let is_up_to_date = !last.is_older_than(&self.last_entry()) || self.has_fault(Planted::VoteForOlderLog);
-        is_up_to_date && (self.state.hard.is_voter || self.can_vote_while_recovering(last))
+        // A board without a seat only says that it has none. Its log does not matter.
+        self.asks_for_seat() || is_up_to_date && (self.state.hard.is_voter || self.can_vote_while_recovering(last))
     }
 
     /// Returns whether this node refuses votes. If a recovering node did, the candidate would not

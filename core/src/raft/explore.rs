@@ -86,6 +86,9 @@ impl Raft<'_> {
             Role::Leader => self.with_witness_vote(NodeSet::EMPTY),
             _ => NodeSet::EMPTY,
         };
+        if state.role != Role::Candidate {
+            state.seatless_votes = NodeSet::EMPTY;
+        }
         if !self.needs_recovery_responses() {
             state.recovering = Recovering::default();
         }

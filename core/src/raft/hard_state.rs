@@ -94,7 +94,7 @@ impl Raft<'_> {
         self.report_recovered();
         if self.state.role == Role::Candidate {
             // The own vote counts only when it is durable.
-            self.count_vote(now, self.config.id);
+            self.count_own_vote(now);
         }
     }
 

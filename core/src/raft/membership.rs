@@ -73,6 +73,11 @@ impl Raft<'_> {
         }
     }
 
+    /// Returns these nodes and the leader, if one is known.
+    pub(super) fn with_leader(&self, nodes: NodeSet) -> NodeSet {
+        self.state.leader.map_or(nodes, |leader| nodes.with(leader))
+    }
+
     /// Returns the members as of entry `index`, for a snapshot; `None` if they are forgotten.
     pub fn members_at(&self, index: LogIndex) -> Option<Members> {
         self.state.membership.at(index)
@@ -82,9 +87,6 @@ impl Raft<'_> {
     /// leader only. Ask [`poll_members`](Self::poll_members) for the outcome.
     ///
     /// Another call replaces the target, unless voters are being exchanged already.
-    ///
-    /// If nodes lose their logs before the change is complete, committed entries can be lost. See
-    /// "Known limits" in the guide of the crate `quoring`.
     ///
     /// # Errors
     /// See [`MembersError`]. Nothing was changed.
@@ -135,10 +137,7 @@ impl Raft<'_> {
 
     /// Takes the next step of a change, if the last one is committed.
     pub(super) fn tick_members(&mut self, now: Instant) {
-        // Until an entry of its own term is committed, a leader does not know whether an earlier
-        // leader has committed another configuration.
-        let is_committed = self.state.membership.index().max(self.state.leading.first_index()) <= self.committed();
-        if !is_committed && !self.has_fault(Planted::ChangeTwice) || self.state.leading.successor().is_some() {
+        if !self.may_change() && !self.has_fault(Planted::ChangeTwice) || self.state.leading.successor().is_some() {
             return;
         }
         let current = *self.members();

@@ -36,7 +36,7 @@ use crate::node_set::NodeSet;
 use crate::planted::Planted;
 use crate::state::{PeerRead, Pending, ReadRound};
 use crate::types::{Duration, Instant, LogIndex, NodeId};
-use crate::wire::{ConfirmLeadership, ReadIndexRequest, ReadIndexResponse};
+use crate::wire::{ConfirmLeadership, ReadIndexRequest, ReadIndexResponse, sign, signature};
 
 impl Raft<'_> {
     /// Starts a read. Returns the round to wait for with [`poll_read`](Self::poll_read).
@@ -218,7 +218,10 @@ impl Raft<'_> {
         peer.record_capabilities(now, response.capabilities);
         #[cfg(feature = "versions")]
         self.count_report(from);
-        if response.round != self.state.read_rounds.wire_number {
+        let round = self.state.read_rounds.wire_number;
+        let is_any = self.has_fault(Planted::CountOldConfirmation);
+        let generation = if is_any { signature(response.round, round) } else { self.generation_of(from) };
+        if response.round != sign(round, generation) {
             return count(&mut self.refusals.stale_response);
         }
         // A lease is as long as this leader's election timeout. A shorter promise does not support
@@ -364,7 +367,8 @@ impl Raft<'_> {
     pub(super) fn confirm_response(&self) -> ConfirmLeadership {
         let (capabilities, promise) =
             (self.config.capabilities, self.config.lease_drift.map(|_| self.state.hard.promise()));
-        ConfirmLeadership { round: self.state.following.confirm_round(), capabilities, promise: promise.unwrap_or(0) }
+        let round = sign(self.state.following.confirm_round(), self.signature());
+        ConfirmLeadership { round, capabilities, promise: promise.unwrap_or(0) }
     }
 
     /// Returns whether a leader may rely on this node not to elect another one.

@@ -8,6 +8,7 @@
 use super::Raft;
 use crate::changes::Changes;
 use crate::event::count;
+use crate::generations::LogGenerations;
 use crate::log_tag::LogTag;
 use crate::members::{CAN_CHANGE, Members};
 use crate::planted::Planted;
@@ -120,6 +121,7 @@ impl Raft<'_> {
             None if self.ring.append_reset(0, 0).is_ok() => {
                 (self.state.start, self.state.durable) = (EntryId::ZERO, LogIndex::ZERO);
                 self.state.terms.reset(EntryId::ZERO);
+                self.state.generations = LogGenerations::default();
                 self.state.membership = Membership::after(LogIndex::ZERO, Members::voters(self.config.voters));
                 self.state.changes.add(Changes::ACCEPTED | Changes::STATUS);
             }

@@ -31,7 +31,7 @@ use crate::planted::Planted;
 use crate::snapshot::Snapshot;
 use crate::state::{Fill, Progress, ReplicationMode};
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
-use crate::wire::{CHUNK_HEADER, InstallSnapshot, Message, SnapshotResponse};
+use crate::wire::{CHUNK_HEADER, InstallSnapshot, Mark, Message, SnapshotResponse};
 
 impl Raft<'_> {
     /// Returns the newest durable snapshot of this node.
@@ -88,8 +88,9 @@ impl Raft<'_> {
     #[cold]
     fn can_use_snapshot(&self, since: u32) -> bool {
         let (every, applied, fill) = (self.config.snapshot_after, self.applied(), self.state.store.fill());
-        // A snapshot contains the members as of its last entry.
-        if since == 0 || self.state.role == Role::Halted || self.members_at(applied).is_none() {
+        // A snapshot contains the members and the generations as of its last entry.
+        let is_known = self.members_at(applied).is_some() && self.generations_at(applied).is_some();
+        if since == 0 || self.state.role == Role::Halted || !is_known {
             return false;
         }
         if self.state.snapshots.incoming.is_some_and(|(snapshot, _)| snapshot.last.index > self.committed()) {
@@ -173,6 +174,7 @@ impl Raft<'_> {
         now: Instant,
         from: NodeId,
         chunk: &InstallSnapshot<'_>,
+        generation: u8,
     ) -> Handled {
         if !self.accept_pipeline(now, from, chunk.pipeline) {
             return Handled::Done;
@@ -201,6 +203,11 @@ impl Raft<'_> {
                 Some(_) => {}
                 None => return Handled::NeedsFingerprint(last.index),
             }
+        }
+        self.prepare_for_generation(now, generation);
+        if generation != self.generation_of(self.config.id) && !self.state.hard.is_durable() {
+            // The snapshot must not be durable before the loss of the seat. The leader repeats it.
+            return Handled::Done;
         }
         let received = match self.state.snapshots.incoming {
             Some((snapshot, received)) if snapshot == chunk.snapshot => received,
@@ -246,7 +253,7 @@ impl Raft<'_> {
     fn install(&mut self, now: Instant, snapshot: &Snapshot) {
         let last = snapshot.last;
         self.state.snapshots.newest = Some(*snapshot);
-        if last.index <= self.last() && self.term_of(last.index) == Some(last.term) {
+        if self.has_entry(last) {
             self.state.snapshots.purgeable = last.index;
             self.commit(last.index);
             return self.acknowledge_snapshot(last.index);
@@ -360,7 +367,8 @@ impl Raft<'_> {
         let (header, data) = frame.split_at_mut_checked(CHUNK_HEADER)?;
         let data = data.get(..batch.len)?;
         let chunk = InstallSnapshot { snapshot: batch.snapshot, offset: batch.offset, pipeline: batch.pipeline, data };
-        let header = self.state.envelope.encode(batch.peer, batch.term, &Message::InstallSnapshot(chunk), header)?;
+        let len = self.state.envelope.encode(batch.peer, batch.term, &Message::InstallSnapshot(chunk), header)?;
+        let header = Mark::of(self.generation_of(batch.peer)).write(header, len, self.config.crc)?;
         self.peer(batch.peer).expected()?.record_chunk(now);
         Some(header + batch.len)
     }

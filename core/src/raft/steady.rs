@@ -15,7 +15,7 @@ use quoring_ring::Span;
 
 use super::Raft;
 use crate::output::{RingBatch, Transmit};
-use crate::state::{Fill, Pending, Progress, ReplicationMode};
+use crate::state::{Fill, Pending, Progress, ReplicationMode, SeatRequest};
 use crate::types::{Fingerprint, Instant, LogIndex, NodeId};
 use crate::wire::{self, APPEND_HEADER, Append, AppendResponse};
 
@@ -61,7 +61,7 @@ impl Raft<'_> {
         // No response is due before the entries are durable.
         self.match_appended();
         if rest > 0 {
-            self.append_rest(append.records, rest, last);
+            self.append_rest(now, append.records, rest, last);
         }
         if append.commit > self.committed() {
             self.commit(append.commit);
@@ -76,8 +76,9 @@ impl Raft<'_> {
         let (from, instance) = state.envelope.sender_of(bytes, wire::APPEND_RESPONSE, state.hard.term)?;
         let response = AppendResponse::decode(bytes, self.frame_crc()).ok()?;
         require(state.leading.successor().is_none())?;
+        let pipeline = wire::sign(response.pipeline, self.generation_of(from));
         let peer = self.peers.get_mut(self.peer_index(from)?).filter(|peer| peer.instances.last == instance)?;
-        require(peer.mode == ReplicationMode::Replicate && peer.pipeline == response.pipeline)?;
+        require(peer.mode == ReplicationMode::Replicate && peer.pipeline == pipeline && peer.seat == SeatRequest::None)?;
         require(response.matched > peer.matched && response.matched == response.received)?;
         require(response.received.0 == peer.next.0.wrapping_sub(1))?;
 

@@ -12,7 +12,7 @@ use crate::output::{RingBatch, StoreBatch, Transmit};
 use crate::planted::Planted;
 use crate::state::{Pending, Progress, ReplicationMode};
 use crate::types::{Fingerprint, Instant, LogIndex, NodeId, Term};
-use crate::wire::{APPEND_HEADER, Append, Message, VoteResponse};
+use crate::wire::{APPEND_HEADER, Append, Mark, Message, VoteResponse};
 
 impl Progress {
     /// Returns an append to this peer, without its records.
@@ -160,18 +160,13 @@ impl Raft<'_> {
     #[cold]
     fn poll_rare(&mut self, to: NodeId, frame: &mut [u8]) -> Option<Transmit> {
         if let Some(message) = self.poll_vote(to) {
-            if let Message::VoteResponse(VoteResponse { granted: true, .. }) = message
-                && let Some(peer) = self.peer(to).filter(|peer| understands_named_votes(peer.instances.last))
-            {
-                let (request, instance) = (peer.vote_request, peer.vote_instance);
-                return self.state.envelope.encode_vote(to, &request, instance, frame).map(Transmit::Frame);
-            }
-            return self.encode_frame(to, &message, frame);
+            return self.encode_election(to, &message, frame);
         }
         if self.hard_state_is_durable()
-            && let Some(message) = self.poll_recover(to)
+            && let Some((message, mark)) = self.poll_recover(to)
         {
-            return self.encode_frame(to, &message, frame);
+            let len = self.state.envelope.encode(to, self.state.hard.term, &message, frame)?;
+            return mark.write(frame, len, self.config.crc).map(Transmit::Frame);
         }
         match self.state.role {
             Role::Leader => {
@@ -189,6 +184,23 @@ impl Raft<'_> {
             }
             _ => None,
         }
+    }
+
+    /// Encodes a message of an election, and signs it if it grants a vote. A vote for a node of
+    /// version 0.1.0 has no place for a signature, so only generation 0 sends one.
+    fn encode_election(&mut self, to: NodeId, message: &Message<'_>, frame: &mut [u8]) -> Option<Transmit> {
+        let (envelope, term, signature) = (self.state.envelope, self.state.hard.term, self.signature());
+        let peer = self.peer(to).expected()?;
+        let (len, is_granted) = match message {
+            Message::VoteResponse(response) if response.granted && understands_named_votes(peer.instances.last) => {
+                (envelope.encode_vote(to, &peer.vote_request, peer.vote_instance, frame)?, true)
+            }
+            Message::VoteResponse(response) | Message::PreVoteResponse(response) => {
+                (envelope.encode(to, term, message, frame)?, response.granted)
+            }
+            _ => (envelope.encode(to, term, message, frame)?, false),
+        };
+        Mark::of(if is_granted { signature } else { 0 }).write(frame, len, envelope.crc).map(Transmit::Frame)
     }
 
     /// Returns the next message of a leader on behalf of clients.
@@ -244,7 +256,7 @@ impl Raft<'_> {
         if role == Role::Halted {
             return None;
         }
-        let request = self.vote_request();
+        let request = self.signed_for(to, self.vote_request());
         let peer = self.peer(to).expected()?;
         let response = VoteResponse { term: peer.vote_request.term, granted: peer.pending.has(Pending::VOTE_GRANTED) };
         if peer.pending.has(Pending::VOTE_REQUEST)

@@ -59,6 +59,10 @@ impl Raft<'_> {
             Wait::Configuration { unlisted }
         } else if !self.knows_entry() && !self.has_heard_log() {
             Wait::NewCluster { unanswered }
+        } else if self.asks_for_seat() && self.has_lost_quorum() {
+            Wait::LostLogs { recovering: others.with(self.config.id) }
+        } else if self.asks_for_seat() && (self.state.leader.is_some() || unanswered.is_empty()) {
+            Wait::Log
         } else if !unanswered.is_empty() {
             Wait::Responses { unanswered }
         } else if self.state.recovering.is_second && !self.knows_what_is_lost() && !others.is_empty() {
@@ -75,8 +79,11 @@ impl Raft<'_> {
         // These peers take entries, but acknowledge none. In a new cluster, all do so at first.
         let is_recovering = |peer: &Progress| peer.mode == ReplicationMode::Replicate && !peer.follows();
         let recovering = self.nodes_that(is_recovering, false);
+        let outdated = self.outdated_boards().difference(silent);
         if self.committed() > LogIndex::ZERO && recovering.is_quorum_of(members.voters) {
             Some(Wait::LostLogs { recovering })
+        } else if !outdated.is_empty() {
+            Some(Wait::NewerFirmware { nodes: outdated })
         } else if !absent.is_empty() {
             Some(Wait::NewVoters { silent: absent })
         } else if !silent.is_empty() {

@@ -16,21 +16,27 @@
 //! fails, no other node can lead. In the next term the nodes with logs are a quorum by themselves.
 
 use super::Raft;
+use super::seat::Signer;
+#[cfg(feature = "witness")]
+use crate::capabilities::Capabilities;
 #[cfg(feature = "witness")]
 use crate::config::Config;
 use crate::event::Role;
 #[cfg(feature = "witness")]
 use crate::event::{Event, count};
 use crate::node_set::NodeSet;
+#[cfg(feature = "witness")]
+use crate::nonce;
 use crate::planted::Planted;
 #[cfg(feature = "witness")]
-use crate::state::Pending;
+use crate::state::{Pending, SeatRequest};
 use crate::state::{Progress, ReplicationMode};
 #[cfg(feature = "witness")]
 use crate::types::LogIndex;
 use crate::types::{Instant, NodeId};
 #[cfg(feature = "witness")]
-use crate::wire::{WitnessRequest, WitnessResponse};
+use crate::wire::{Mark, Support, WitnessRequest, WitnessResponse, sign_index};
+use crate::wire::{VoteRequest, VoteResponse};
 
 impl Raft<'_> {
     /// Returns whether this node leads, and the witness voted for it in this term.
@@ -79,14 +85,33 @@ impl Raft<'_> {
         if is_needed { voters } else { self.config.without_witness(voters) }
     }
 
-    /// Records that a node responded to a vote request. If others do not, a candidate asks the
-    /// witness.
-    pub(super) fn note_vote_response(&mut self, now: Instant, from: NodeId) {
+    /// Returns who has signed a response to a vote request, and records that it has responded. If
+    /// too few voters with a seat do, a candidate asks the witness. Refusals are not signed.
+    pub(super) fn note_vote_response(
+        &mut self,
+        now: Instant,
+        from: NodeId,
+        response: &VoteResponse,
+        signature: u8,
+    ) -> Signer {
+        let signer = self.signer(now, from, signature);
         if self.config.witness().is_some()
+            && (!response.granted || signer == Signer::Seated)
             && let Some(peer) = self.peer(from)
         {
             peer.record_response(now);
         }
+        signer
+    }
+
+    /// Returns a vote request as it is sent to this node. The witness needs the generation.
+    #[cfg_attr(not(feature = "witness"), expect(unused_variables))]
+    pub(super) fn signed_for(&self, to: NodeId, request: VoteRequest) -> VoteRequest {
+        #[cfg(feature = "witness")]
+        if self.config.witness() == Some(to) {
+            return VoteRequest { last: sign_index(request.last, self.signature()), ..request };
+        }
+        request
     }
 
     /// Returns whether the voters may be exchanged for these now. If one of them is a blank
@@ -170,8 +195,8 @@ impl Raft<'_> {
         }
     }
 
-    /// Returns the request for the last vote of the witness. A leader that all other voters have
-    /// confirmed adopts a blank witness with it.
+    /// Returns the request for the last vote of the witness. A leader adopts a blank witness with
+    /// it: after it has committed a new generation, or else if all other voters have confirmed it.
     pub(super) fn witness_request(&mut self, witness: NodeId) -> WitnessRequest {
         let others = self.config.without_witness(self.members().electorate());
         // A peer with a full log is asked again and again where it matches, so its mode may be
@@ -182,35 +207,64 @@ impl Raft<'_> {
         let is_settled = self.state.membership.index() <= self.committed();
         let is_confirmed = self.state.role == Role::Leader
             && (is_settled && others.difference(confirmed).is_empty() || self.has_fault(Planted::AdoptUnconfirmed));
+        let has_no_request = self.peer(witness).is_some_and(|peer| peer.seat == SeatRequest::None);
+        let is_confirmed =
+            self.may_give_seat(witness) || is_confirmed && has_no_request && !self.state.generations.is_used();
+        let nonce = match self.state.role {
+            Role::Leader if self.state.support.is_known => {
+                nonce::of_leader(self.generation_of(witness), self.signature())
+            }
+            _ => self.state.recovering.nonce,
+        };
         WitnessRequest {
-            nonce: self.state.recovering.nonce,
+            nonce,
             bootstrap_id: self.state.envelope.bootstrap_id,
             adopted: self.peer(witness).filter(|_| is_confirmed).map_or(0, |peer| peer.nonce),
         }
     }
 
     /// Handles the last vote of the witness.
-    pub(super) fn handle_witness_response(&mut self, now: Instant, from: NodeId, response: &WitnessResponse) {
+    pub(super) fn handle_witness_response(&mut self, now: Instant, from: NodeId, response: &WitnessResponse, mark: Mark) {
         if self.config.witness() != Some(from) {
             return count(&mut self.refusals.invalid);
         }
         if self.state.role == Role::Leader {
+            let vote = response.vote.filter(|_| mark.generation == self.generation_of(from));
             if let Some(peer) = self.peer(from) {
-                peer.record_witness(response.vote.is_some());
+                peer.record_witness(vote.is_some());
             }
-            match response.vote {
-                None => self.start_adoption(now, from, response.challenge),
-                Some(node) if (node, response.term) == (self.config.id, self.state.hard.term) => {
-                    self.count_witness_vote(now, from);
+            let own = (self.config.id, self.signature(), self.state.hard.term);
+            match vote {
+                None => {
+                    self.start_adoption(now, from, response.challenge);
+                    self.seat_witness(now, from, mark.support);
                 }
+                Some(node) if (node, mark.voted_generation, response.term) == own => self.count_witness_vote(now, from),
                 Some(_) => {}
             }
         } else if self.needs_recovery_responses()
             && response.nonce == self.state.recovering.nonce
             && !self.is_vote_locked(now)
         {
+            self.state.recovering.support.record(from, mark.support);
             self.state.recovering.record_witness_vote(response.vote, response.term);
             self.note_recovery_response(now, from, response.vote.is_none());
+        }
+    }
+
+    /// Raises the generation of a witness without a seat, if all members are ready for that.
+    fn seat_witness(&mut self, now: Instant, witness: NodeId, support: Support) {
+        let is_used = self.state.generations.is_used();
+        let is_wanted = support >= Support::Ready && (is_used || self.all_support(Capabilities::GENERATIONS));
+        let Some(peer) = self.peer(witness).filter(|peer| peer.nonce > 0) else { return };
+        peer.record_seat(is_wanted);
+        let reported = self.nodes_where(|peer| peer.capabilities.is_some(), true).with(witness);
+        if is_used || self.members().electorate().difference(reported).is_empty() {
+            self.raise_generation(now, witness);
+        }
+        if !is_used && support >= Support::Ready {
+            // The members report their capabilities when they confirm a round.
+            self.join_read_round(now);
         }
     }
 
@@ -222,6 +276,7 @@ impl Raft<'_> {
         let challenge = if self.has_unique_id(now, witness) { challenge } else { 0 };
         let Some(peer) = self.peer(witness).filter(|peer| peer.nonce != challenge) else { return };
         peer.record_nonce(challenge, false);
+        peer.record_seat(false);
         self.state.witness.forget_confirmations();
         for peer in self.peers.iter_mut().filter(|peer| peer.mode != ReplicationMode::Snapshot) {
             peer.start_probe(peer.next, now);

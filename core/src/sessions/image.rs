@@ -4,10 +4,11 @@
 use quoring_ring::Expected;
 
 use super::{Session, SessionTable};
+use crate::generations::Generations;
 use crate::log_state::LogState;
 use crate::request::ClientId;
 use crate::response::{RESPONSE_LIMIT, Response};
-use crate::types::LogIndex;
+use crate::types::{LogIndex, NodeId};
 
 /// The size in bytes of the header: the version and the number of sessions. In version 2, the state
 /// of the log follows.
@@ -19,6 +20,11 @@ pub(super) const PIECE_LIMIT: usize = SESSION_HEADER + RESPONSE_LIMIT;
 
 const SESSIONS_ONLY: u8 = 1;
 const WITH_LOG_STATE: u8 = 2;
+/// What the version increases by if generations follow the header.
+const WITH_GENERATIONS: u8 = 2;
+
+/// The size in bytes of the header with the most generations.
+pub const GENERATIONS_LIMIT: usize = IMAGE_HEADER + 1 + NodeId::COUNT;
 
 impl SessionTable<'_> {
     /// Returns the size in bytes of all pieces.
@@ -40,6 +46,27 @@ impl SessionTable<'_> {
             *pieces += 1;
         }
         buffer.get(..len).expected().unwrap_or_default()
+    }
+
+    /// Does the same for a cluster with these generations. They are a part of the first piece.
+    pub fn write_image_with<'b>(
+        &self,
+        log: &LogState,
+        generations: &Generations,
+        pieces: &mut usize,
+        buffer: &'b mut [u8],
+    ) -> &'b [u8] {
+        let (added, generations) = (generations_len(generations), generations.as_bytes());
+        if *pieces > 0 || added == 0 {
+            return self.write_image(log, pieces, buffer);
+        }
+        let len = self.write_image(log, pieces, buffer.get_mut(added..).expected().unwrap_or_default()).len();
+        let image = buffer.get_mut(..added + len).expected().unwrap_or_default();
+        if let Some(&[version, low, high]) = image.get(added..).and_then(<[u8]>::first_chunk) {
+            let head = [version + WITH_GENERATIONS, low, high, generations.len() as u8];
+            image.iter_mut().zip(head.iter().chain(generations)).for_each(|(to, from)| *to = *from);
+        }
+        image
     }
 
     /// Writes piece `number` to `buffer` and returns it. Piece 0 is the header, and each session is
@@ -115,17 +142,48 @@ impl Session {
     }
 }
 
-/// Returns whether the state of the log follows the header.
+/// Returns the number of bytes that these generations add to an image.
+pub fn generations_len(generations: &Generations) -> usize {
+    match generations.as_bytes().len() {
+        0 => 0,
+        len => 1 + len,
+    }
+}
+
+/// Returns whether generations follow the header: their number, and one byte for each.
+pub const fn has_generations(head: [u8; IMAGE_HEADER]) -> bool {
+    let [version, ..] = head;
+    version > WITH_GENERATIONS && version <= WITH_GENERATIONS + WITH_LOG_STATE
+}
+
+/// Returns the generations in the first [`GENERATIONS_LIMIT`] bytes of an image, or `None` if they
+/// are invalid.
+pub fn generations_in(image: &[u8]) -> Option<Generations> {
+    match image.split_first_chunk() {
+        Some((head, rest)) if has_generations(*head) => {
+            let (count, bytes) = rest.split_first()?;
+            Generations::from_bytes(bytes.get(..usize::from(*count))?)
+        }
+        _ => Some(Generations::FIRST),
+    }
+}
+
+/// Returns the version that an image would have without its generations.
+const fn plain_version(head: [u8; IMAGE_HEADER]) -> u8 {
+    let [version, ..] = head;
+    if has_generations(head) { version - WITH_GENERATIONS } else { version }
+}
+
+/// Returns whether the state of the log follows the header and the generations.
 #[cfg(feature = "versions")]
 pub const fn has_log_state(head: [u8; IMAGE_HEADER]) -> bool {
-    let [version, ..] = head;
-    version == WITH_LOG_STATE
+    plain_version(head) == WITH_LOG_STATE
 }
 
 /// Returns the number of sessions in an image of at most `length` bytes, or `None` if the header is
 /// invalid.
 pub fn session_count(head: [u8; IMAGE_HEADER], length: u64) -> Option<u16> {
-    let [version, low, high] = head;
+    let ([_, low, high], version) = (head, plain_version(head));
     let count = u16::from_le_bytes([low, high]);
     let fits = IMAGE_HEADER as u64 + u64::from(count) * SESSION_HEADER as u64 <= length;
     ((version == SESSIONS_ONLY || cfg!(feature = "versions") && version == WITH_LOG_STATE) && fits).then_some(count)

@@ -5,6 +5,7 @@ use super::forward_receiver::ForwardReceiver;
 use super::in_flight::InFlight;
 use super::instances::Instances;
 use super::read_rounds::PeerRead;
+use super::seats::SeatRequest;
 use crate::capabilities::Capabilities;
 use crate::types::{Duration, Instant, LogIndex, NodeId};
 use crate::wire::VoteRequest;
@@ -38,6 +39,8 @@ pub struct Progress {
     pub(crate) has_rival: bool,
     /// The peer's instance number in the request that got this node's vote; 0 after a restart.
     pub(crate) vote_instance: u8,
+    /// Whether the peer waits for a seat.
+    pub(crate) seat: SeatRequest,
     /// The number of the peer's last recovery request; 0 for none.
     pub(crate) nonce: u32,
     /// The number of the current pipeline: a sequence of appends without gaps. Responses of earlier
@@ -167,6 +170,7 @@ impl Progress {
         pending: Pending::NONE,
         vote_request: VoteRequest::NONE,
         vote_instance: 0,
+        seat: SeatRequest::None,
         mode: ReplicationMode::Probe,
         has_sent: false,
         has_probe_in_flight: false,
@@ -290,6 +294,28 @@ impl Progress {
         (self.matched, self.commit_limit) = (matched, matched);
         self.record_progress();
         self.lengthen_frames();
+    }
+
+    /// Records whether the peer's last response came without a seat, and is the only one heard.
+    pub(crate) const fn record_seat(&mut self, is_seatless: bool) {
+        self.seat = match self.seat {
+            _ if !is_seatless => SeatRequest::None,
+            SeatRequest::None => SeatRequest::Waiting,
+            request => request,
+        };
+    }
+
+    /// Records the last durable entry of a peer without a seat.
+    pub(crate) fn record_copy(&mut self, durable: LogIndex) {
+        if durable > self.commit_limit {
+            self.lengthen_frames();
+        }
+        self.commit_limit = durable;
+    }
+
+    /// Returns the last durable entry of a peer without a seat; 0 for any other peer.
+    pub(crate) const fn copied(&self) -> LogIndex {
+        if matches!(self.seat, SeatRequest::None) { LogIndex::ZERO } else { self.commit_limit }
     }
 
     /// Returns how many of these bytes may go into one frame.

@@ -1,5 +1,6 @@
 //! The state of a node's recovery; see `raft/recover.rs`.
 
+use super::PeerSupport;
 use crate::members::Members;
 use crate::node_set::NodeSet;
 use crate::types::{EntryId, Instant, LogIndex, NodeId, Term};
@@ -22,6 +23,8 @@ pub(crate) struct Recovering {
     pub(crate) answered: NodeSet,
     /// The other nodes that are recovering.
     pub(crate) others: NodeSet,
+    /// What the responses have said about generations. It outlasts a request.
+    pub(crate) support: PeerSupport,
     /// The newest last entry in all responses.
     pub(crate) newest: EntryId,
     /// The members according to the response with that entry.

@@ -23,7 +23,7 @@ pub const CHUNK_HEADER: usize = HEADER + 64;
 
 const PRE_VOTE: u8 = 1;
 const VOTE: u8 = 2;
-const PRE_VOTE_RESPONSE: u8 = 3;
+pub(super) const PRE_VOTE_RESPONSE: u8 = 3;
 const VOTE_RESPONSE: u8 = 4;
 pub(crate) const APPEND: u8 = 5;
 pub(crate) const APPEND_RESPONSE: u8 = 6;
@@ -39,12 +39,12 @@ const TRANSFER_VOTE: u8 = 15;
 pub(super) const FORWARD: u8 = 16;
 const FORWARD_RESPONSE: u8 = 17;
 pub(super) const RECOVER: u8 = 18;
-const RECOVER_RESPONSE: u8 = 19;
+pub(super) const RECOVER_RESPONSE: u8 = 19;
 const DUPLICATE_ID: u8 = 20;
 #[cfg(feature = "witness")]
 const WITNESS_REQUEST: u8 = 21;
 #[cfg(feature = "witness")]
-const WITNESS_RESPONSE: u8 = 22;
+pub(super) const WITNESS_RESPONSE: u8 = 22;
 pub(crate) const VOTE_FOR_LOG: u8 = 23;
 
 /// The flags of an append.
@@ -340,8 +340,8 @@ impl<'b> Message<'b> {
 pub(crate) fn is_vote_for(bytes: &[u8], last: EntryId, own_instance: u8) -> bool {
     match bytes.first_chunk::<VOTE_SIZE>() {
         Some(frame) if kind(bytes) == VOTE_FOR_LOG => {
-            (u64_at::<16, VOTE_SIZE>(frame), u32_at::<24, VOTE_SIZE>(frame), u32_at::<28, VOTE_SIZE>(frame))
-                == (last.index.0, last.term.0, own_instance.into())
+            (u64_at::<16, VOTE_SIZE>(frame), u32_at::<24, VOTE_SIZE>(frame), u8_at::<28, VOTE_SIZE>(frame))
+                == (last.index.0, last.term.0, own_instance)
         }
         // A voter that names logs got the request from older firmware of this node.
         _ => !instance::understands_named_votes(super::instance(bytes)),
@@ -375,7 +375,7 @@ impl VoteRequest {
 
 impl VoteResponse {
     fn decode(frame: &FixedPart) -> Result<Self, FrameError> {
-        let granted = flag(u32_at::<20, CHUNK_HEADER>(frame))?;
+        let granted = flag(u8_at::<20, CHUNK_HEADER>(frame).into())?;
         Ok(Self { term: Term(u32_at::<16, CHUNK_HEADER>(frame)), granted })
     }
 

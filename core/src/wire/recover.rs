@@ -1,6 +1,6 @@
 //! The message of a node's recovery. `WIRE.md` describes its bytes.
 
-use super::bytes::{put_u32, put_u64, u32_at, u64_at};
+use super::bytes::{put_u32, put_u64, u8_at, u32_at, u64_at};
 use super::frame::{FixedPart, FrameError, HEADER};
 use super::message::CHUNK_HEADER;
 use crate::members::Members;
@@ -33,7 +33,7 @@ pub struct Recover {
 impl Recover {
     pub(super) fn decode(frame: &FixedPart) -> Result<Self, FrameError> {
         let index = LogIndex(u64_at::<16, CHUNK_HEADER>(frame));
-        let flags = u32_at::<40, CHUNK_HEADER>(frame);
+        let flags = u32::from(u8_at::<40, CHUNK_HEADER>(frame));
         if flags > RECOVERING | MAY_BE_JOINT {
             return Err(FrameError::Malformed);
         }

@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use quoring_core::sessions::{IMAGE_HEADER, SESSION_HEADER, response_len, session_count};
+use quoring_core::sessions::{IMAGE_HEADER, SESSION_HEADER, has_generations, response_len, session_count};
 use quoring_core::{LogIndex, RESPONSE_LIMIT, Snapshot, Term};
 #[cfg(feature = "versions")]
 use quoring_core::{LogState, sessions::has_log_state};
@@ -124,6 +124,14 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
         let mut head = [0; IMAGE_HEADER];
         self.fill(&mut head).await?;
         let count = session_count(head, self.snapshot.length).ok_or_else(|| self.reject_content())?;
+        if has_generations(head) {
+            // The core has them already.
+            let mut byte = [0];
+            self.fill(&mut byte).await?;
+            for _ in 0..u8::from_le_bytes(byte) {
+                self.fill(&mut byte).await?;
+            }
+        }
         #[cfg(feature = "versions")]
         self.read_log_state(head).await?;
         if !self.committed.sessions.begin_restore(count) {

@@ -3,6 +3,7 @@
 use core::fmt;
 use core::sync::atomic::Ordering;
 
+use quoring_core::sessions::generations_len;
 use quoring_core::{EntryId, LogIndex, LogState, Snapshot, Term};
 
 use super::{Committed, Current};
@@ -61,7 +62,8 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
     pub(super) fn new(committed: &'s mut Committed<'a, P>, snapshot: Snapshot) -> Self {
         committed.current = Current::Save;
         let (shared, piece_limit) = (committed.shared, committed.buffer.len().max(1));
-        let limit = shared.snapshot_limit.saturating_sub(committed.sessions.image_len(&committed.log));
+        let generations = shared.with(|state| generations_len(state.raft.generations()) as u64);
+        let limit = shared.snapshot_limit.saturating_sub(committed.sessions.image_len(&committed.log) + generations);
         let writer = Writer { shared, snapshot, limit, piece_limit, log: committed.log };
         Self { committed: Some(committed), writer, sessions_written: 0 }
     }
@@ -148,7 +150,12 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
         loop {
             // In few pieces, because no entry is applied meanwhile.
             let mut written = self.sessions_written;
-            let piece = sessions.write_image(log, &mut written, buffer);
+            let Writer { shared, snapshot, .. } = &self.writer;
+            let piece = match shared.with(|state| state.raft.generations_at(snapshot.last.index)) {
+                Some(generations) => sessions.write_image_with(log, &generations, &mut written, buffer),
+                None if written > 0 => sessions.write_image(log, &mut written, buffer),
+                None => return Err(SaveError::Superseded),
+            };
             if piece.is_empty() {
                 return Ok(());
             }

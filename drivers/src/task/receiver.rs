@@ -121,6 +121,13 @@ async fn store_chunk<P: Platform>(shared: &Shared<'_, P>, chunk: &Chunk, frame: 
         let mut store = shared.use_store(&shared.wakers.receiver).await;
         shared.check_halted()?;
         let written = if fits { write_chunk(&mut *store, chunk, bytes).await } else { Err(SnapshotError::TooLarge) };
+        let generations = match written {
+            Ok(()) if chunk.is_last() => {
+                let read = crate::generations::read(&mut *store, Some(&chunk.snapshot)).await;
+                Some(read.ok_or_else(|| shared.halt(Halt::Snapshot))?)
+            }
+            _ => None,
+        };
         let stored = match written {
             Ok(()) => ChunkResult::Stored,
             Err(SnapshotError::TooLarge) => ChunkResult::TooLarge,
@@ -132,7 +139,12 @@ async fn store_chunk<P: Platform>(shared: &Shared<'_, P>, chunk: &Chunk, frame: 
         // Before the store is released: the application may be saving a snapshot of its own, which
         // must not replace this one.
         let now = shared.clock.now();
-        shared.step(|state| state.raft.handle_chunk(now, chunk, stored));
+        shared.step(|state| {
+            if let Some(generations) = &generations {
+                state.raft.handle_snapshot_generations(chunk.snapshot.last, generations);
+            }
+            state.raft.handle_chunk(now, chunk, stored);
+        });
         stored
     };
     if stored == ChunkResult::Stored && chunk.is_last() {

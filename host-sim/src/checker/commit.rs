@@ -116,6 +116,15 @@ impl CommitChecker {
     }
 }
 
+/// Returns whether each set of voters has a majority in `seated`, or half of it there and the other
+/// half in `seatless`.
+pub(super) fn is_quorum_with(members: &Members, seated: NodeSet, seatless: NodeSet) -> bool {
+    [members.voters, members.outgoing].into_iter().all(|voters| {
+        let twice = 2 * voters.intersection(seated).len();
+        twice > voters.len() || twice == voters.len() && voters.difference(seated.union(seatless)).is_empty()
+    })
+}
+
 /// Returns a log whose entry `index` is durable on a quorum, and whether this quorum needs the
 /// witness. Either the members at this entry count or the newest ones of the node that commits it:
 /// after a joint configuration, the new voters may commit the entries before the final one.
@@ -126,7 +135,9 @@ fn find_on_quorum<'l>(index: u64, newest: &Members, logs: &'l DurableLogs) -> Re
         let Some(entry) = log.get(index) else { return NodeSet::EMPTY };
         // With two voters, a recovering node acknowledges what it got since it lost its log.
         let is_pair = members(log).iter().any(|members| members.electorate().len() <= 2);
-        logs.holders(index, entry).union(if is_pair { logs.copies(index, entry) } else { NodeSet::EMPTY })
+        let (holders, copies) = (logs.holders(index, entry), logs.copies(index, entry));
+        let has_half = members(log).iter().any(|members| is_quorum_with(members, holders, copies));
+        if is_pair || has_half { holders.union(copies) } else { holders }
     };
     let counted = || logs.counted().map(|(_, log)| (log, holders(log)));
     let Some((log, nodes)) = counted().find(|&(log, nodes)| is_quorum(log, nodes)) else {

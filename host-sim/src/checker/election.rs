@@ -7,12 +7,16 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use quoring_core::{Duration, NodeId, NodeSet, Role, Status, Term};
 
 use super::CheckResult;
+use super::commit::is_quorum_with;
 
 #[derive(Default)]
 pub(crate) struct ElectionChecker {
     leaders: BTreeMap<u32, usize>,
     /// The candidate that each node has voted for in each term.
     votes: HashMap<(usize, u32), usize>,
+    /// The votes of boards without a seat: node, term and candidate. Such a board is another voter
+    /// than the one before it.
+    seatless: HashSet<(usize, u32, usize)>,
     /// The terms whose leaders had the votes of a quorum.
     elected: HashSet<u32>,
     /// The term in which each node has recovered. In this term its vote counts as given to itself,
@@ -57,7 +61,9 @@ impl ElectionChecker {
         let has_voted = |&id: &NodeId| self.votes.get(&(id.get().into(), term)) == Some(&node) || Some(id) == witness;
         let voters: NodeSet = members.electorate().iter().filter(has_voted).collect();
         let what = format_args!("became leader of term {term} with the votes of nodes {voters}");
-        require!(members.is_quorum(voters), "{what}; the members are: {members}")
+        let has_responded = |&id: &NodeId| self.seatless.contains(&(id.get().into(), term, node));
+        let seatless: NodeSet = members.electorate().iter().filter(has_responded).collect();
+        require!(is_quorum_with(&members, voters, seatless), "{what}; the members are: {members}")
     }
 
     /// The node has another medium. It cannot win the elections that it has asked votes for, so
@@ -66,10 +72,20 @@ impl ElectionChecker {
         self.votes.retain(|(_, term), candidate| *candidate != node || self.leaders.get(term) == Some(&node));
     }
 
+    /// The vote of a board without a seat is durable. `flags` are as in `check_vote`.
+    pub(super) fn on_seatless_vote(&mut self, node: usize, term: u32, flags: u8) {
+        let vote = usize::from(flags & 31);
+        // A board that gives up its seat repeats the vote that it has cast with it.
+        if flags & 0x80 != 0 && self.votes.get(&(node, term)) != Some(&vote) {
+            self.seatless.insert((node, term, vote));
+        }
+    }
+
     /// A vote is durable. `flags` name the candidate; 0 means no vote.
     pub(super) fn check_vote(&mut self, node: usize, term: u32, flags: u8) -> CheckResult {
         let vote = usize::from(flags & 31);
-        if flags != 0 && (vote != node || self.recovered_in.get(&node) != Some(&term)) {
+        let is_seatless = self.seatless.contains(&(node, term, vote));
+        if flags != 0 && !is_seatless && (vote != node || self.recovered_in.get(&node) != Some(&term)) {
             let first = *self.votes.entry((node, term)).or_insert(vote);
             require!(first == vote, "voted for node {vote} in term {term}, although it had voted for node {first}")?;
         }

@@ -4,6 +4,8 @@
 
 // E2, E3, L4
 
+use std::collections::HashSet;
+
 use quoring_core::wire::{AppendResponse, Frame, Message};
 use quoring_core::{NodeId, Term};
 
@@ -24,16 +26,40 @@ pub(super) fn check_sent_commit(sent: u64, commit: &CommitChecker) -> CheckResul
     require!(sent <= last, "sent commit index {sent}; only entries up to {last} are committed")
 }
 
-/// Checks the claims of a frame about the durable log of its sender, `node`.
-pub(super) fn check_claims(frame: &Frame<'_>, node: usize, logs: &DurableLogs) -> CheckResult {
-    let (log, durable) = (&logs[node], logs[node].term());
+/// The pipelines that leaders have used. A response repeats the number with its signature.
+#[derive(Default)]
+pub(super) struct Pipelines(HashSet<(Term, u32)>);
+
+impl Pipelines {
+    pub(super) fn on_send(&mut self, frame: &Frame<'_>) {
+        match frame.message {
+            Message::Append(append) => self.0.insert((frame.term, append.pipeline)),
+            Message::InstallSnapshot(chunk) => self.0.insert((frame.term, chunk.pipeline)),
+            _ => false,
+        };
+    }
+
+    /// Returns whether this is an acknowledgement that says that its sender has no seat.
+    pub(super) fn is_seatless(&self, frame: &Frame<'_>) -> bool {
+        const NO_SEAT: u32 = 0xFF << 24;
+        matches!(frame.message, Message::AppendResponse(it) if self.0.contains(&(frame.term, it.pipeline ^ NO_SEAT)))
+    }
+}
+
+/// Checks that the sender of a frame, `node`, may count in a quorum if the frame does.
+pub(super) fn check_voter(frame: &Frame<'_>, node: usize, logs: &DurableLogs) -> CheckResult {
     let counts_in_quorum = match frame.message {
         Message::Vote(_) | Message::TransferVote(_) | Message::ConfirmLeadershipResponse(_) => true,
         // With two voters, a node may acknowledge entries while it recovers.
         Message::AppendResponse(response) => response.matched.0 > 0 && !logs.is_pair(),
         _ => false,
     };
-    require!(log.is_voter || !counts_in_quorum, "took part in a quorum before it had recovered its lost log")?;
+    require!(logs[node].is_voter || !counts_in_quorum, "took part in a quorum before it had recovered its lost log")
+}
+
+/// Checks the claims of a frame about the durable log of its sender, `node`.
+pub(super) fn check_claims(frame: &Frame<'_>, node: usize, logs: &DurableLogs) -> CheckResult {
+    let (log, durable) = (&logs[node], logs[node].term());
     let voted = |Term(term), candidate: NodeId, what: &str| {
         // If a later term is durable already, the vote came before it. The election checker has
         // seen that vote.

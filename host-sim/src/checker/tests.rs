@@ -225,7 +225,9 @@ fn a_node_sends_no_commit_index_above_the_committed_entries() {
 fn a_frame_claims_only_what_is_durable() {
     let mut logs = logs(&[&[1, 1], &[1, 1]]);
     let passes = |logs: &DurableLogs, route, message| {
-        send(route, message, |bytes| messages::check_claims(&check_sender(0, bytes)?, 0, logs))
+        send(route, message, |bytes| {
+ let frame = check_sender(0, bytes)?;
+ messages::check_voter(&frame, 0, logs).and(messages::check_claims(&frame, 0, logs)) })
     };
     let request = |term| VoteRequest { term: Term(term), last: LogIndex(2), last_term: Term(1) };
     let acknowledge = |matched| {

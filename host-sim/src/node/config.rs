@@ -64,7 +64,7 @@ impl Options {
         // Let most nodes start shortly before their ring positions wrap around. Records begin at
         // even positions.
         let before_wrap = prng.octaves(1, u64::from(u32::MAX)) as u32;
-        Config {
+        let mut config = Config {
             witness: choose_witness(self).map(id_of),
             election_timeout: ELECTION_TIMEOUT,
             heartbeat_interval: HEARTBEAT,
@@ -78,7 +78,11 @@ impl Options {
             #[cfg(feature = "recording")]
             recorder: self.recorder.filter(|(recorded, _)| *recorded == node).map(|(_, recorder)| recorder),
             ..Config::new(id_of(node), CLUSTER, NodeSet::first(self.nodes as u32))
+        };
+        if self.holds_generations() {
+            config.hold_generations();
         }
+        config
     }
 
     pub(crate) const fn core_plant(&self) -> Option<quoring_core::Planted> {

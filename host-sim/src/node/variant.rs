@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+use quoring_core::Planted;
+
+use crate::Options;
 use crate::prng::Prng;
 
 /// How the tasks of a node are polled.
@@ -35,6 +38,17 @@ impl Variant {
         let scheduler = if prng.below(2) == 0 { Scheduler::OneFuture } else { Scheduler::SeparateTasks };
         let core_path = if prng.below(2) == 0 { CorePath::GeneralRules } else { CorePath::SteadyState };
         Self { scheduler, core_path }
+    }
+}
+
+impl Options {
+    /// Returns whether the nodes hold the generations, as during an update. Blank boards then
+    /// recover by asking all others, and only these rules can have the planted faults of recovery.
+    pub(crate) fn holds_generations(&self) -> bool {
+        match self.core_plant() {
+            Some(fault) => Planted::OF_RECOVERY.contains(&fault) || fault == Planted::BlankWitnessVotes,
+            None => Prng::new(self.seed, "generations").below(4) == 0,
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use std::task::Poll;
 use allocation_counter::measure;
 use quoring::store::medium::Medium;
 use quoring::{DEFAULT_CRC32C, Halt, Witness, WitnessError, WitnessEvent, WitnessVote};
+use quoring_core::WitnessRecord;
 
 use super::{Bus, NodeSpec};
 use crate::world::{CLUSTER, SimLink, World, uncounted};
@@ -60,7 +61,7 @@ impl World {
             // A torn word may still hold its old bytes.
             let stored = flash.image()[offset as usize..].first_chunk()?;
             let is_readable = flash.is_readable(offset, stored.len());
-            WitnessVote::decode(stored, CLUSTER, DEFAULT_CRC32C).filter(|_| is_readable)
+            WitnessRecord::decode(stored, CLUSTER, DEFAULT_CRC32C).filter(|_| is_readable).map(|record| record.vote)
         })
     }
 

@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use quoring_core::recording::{DIGEST, INPUT, Input, START, Start, Summary, TimedInput};
+use quoring_core::recording::{DIGEST, GENERATIONS, INPUT, Input, SNAPSHOT_GENERATIONS, START, Start, Summary, TimedInput};
 use quoring_core::wire::StateDigest;
-use quoring_core::{Instant, Late, NodeId, Progress, Raft, Rejection, RequestId, Transmit};
+use quoring_core::{EntryId, Generations, Instant, Late, LogGenerations, NodeId, Progress, Raft, Rejection, RequestId, Transmit};
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
 use super::Parts;
@@ -102,6 +102,8 @@ pub(crate) enum RecordedItem<'i> {
     Input(Input<'i>),
     Digest(StateDigest),
     Promise(quoring_core::Duration),
+    Generations(LogGenerations),
+    SnapshotGenerations(EntryId, Generations),
 }
 
 impl<'i> RecordedItem<'i> {
@@ -119,6 +121,13 @@ impl<'i> RecordedItem<'i> {
             }
             (&quoring_core::recording::PROMISE, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(promise, rest)| (0, Self::Promise(promise), rest))
+            }
+            (&GENERATIONS, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(log, rest)| (0, Self::Generations(log), rest))
+            }
+            (&SNAPSHOT_GENERATIONS, bytes) => {
+                let ((last, generations), rest) = postcard::take_from_bytes(bytes).ok()?;
+                Some((0, Self::SnapshotGenerations(last, generations), rest))
             }
             _ => None,
         }
@@ -201,6 +210,8 @@ impl Board {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
                 RecordedItem::Promise(promise) => core.raft.restore_promise(now, promise),
+                RecordedItem::Generations(generations) => core.raft.use_generations(&generations),
+                RecordedItem::SnapshotGenerations(last, generations) => core.raft.handle_snapshot_generations(last, &generations),
             }
             let events = std::iter::from_fn(|| core.raft.poll_event());
             self.events.extend(events.map(|event| (now.0, note("event", event.to_string()))));
@@ -208,7 +219,7 @@ impl Board {
             use Input::{Progress, Rejected, Request};
             if !matches!(
                 item,
-                RecordedItem::Input(Progress { .. } | Request { .. } | Rejected(..)) | RecordedItem::Promise(_)
+                RecordedItem::Input(Progress { .. } | Request { .. } | Rejected(..)) | RecordedItem::Promise(_) | RecordedItem::Generations(_) | RecordedItem::SnapshotGenerations(..)
             ) {
                 repeated = Summary::of(core.raft);
             }

@@ -33,6 +33,8 @@ pub struct Settings {
     /// Nodes that start with the firmware of version 0.1.0, as far as votes and recovery are
     /// concerned.
     pub released: NodeSet,
+    /// Whether the nodes use generations. If not, blank nodes recover by asking all others.
+    pub has_generations: bool,
     /// The bytes that a follower has for commands that it forwards.
     pub forward_buffer: usize,
     /// Whether a follower may forward a second frame before the first one has a response.
@@ -62,6 +64,7 @@ pub const THREE: Settings = Settings {
     without_leases: NodeSet::EMPTY,
     without_capabilities: NodeSet::EMPTY,
     released: NodeSet::EMPTY,
+    has_generations: true,
     forward_buffer: 256,
     pipelines_forwarding: true,
     shares_appends: false,
@@ -74,6 +77,11 @@ impl Settings {
     pub const fn of(voters: u32, spares: u32) -> Self {
         let (all, voters) = (NodeSet::first(voters + spares), NodeSet::first(voters));
         Self { voters, spares: all.difference(voters), ..THREE }
+    }
+
+    /// Returns the same settings for nodes that do not use generations.
+    pub const fn without_generations(self) -> Self {
+        Self { has_generations: false, ..self }
     }
 
     pub const fn nodes(&self) -> NodeSet {

@@ -28,6 +28,8 @@ pub(super) const ACKNOWLEDGED: u8 = 2;
 pub(super) const MATCHED: Field = Field(16, 8);
 pub(super) const RECEIVED: Field = Field(24, 8);
 pub(super) const RESPONSE_PIPELINE: Field = Field(32, 4);
+/// The bits of the pipeline that a response repeats. The others depend on its sender's generation.
+pub(super) const UNSIGNED: u32 = 0x00FF_FFFF;
 pub(super) const CREDIT: Field = Field(36, 4);
 
 // A request to confirm the leadership, and its response.

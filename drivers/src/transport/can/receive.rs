@@ -9,7 +9,7 @@ use super::cursor::Cursor;
 use super::fault::CanFault;
 use super::format::{Content, Greeting, MessageHead, Single};
 use super::history::{Excerpt, History, NUMBER_BITS, ShortForm, extend};
-use super::layout::{ACKNOWLEDGED, CommonPart, MessageKind, RESPONSE_PIPELINE, TERM};
+use super::layout::{ACKNOWLEDGED, CommonPart, MessageKind, RESPONSE_PIPELINE, TERM, UNSIGNED};
 use super::link::CanLink;
 use super::segments::Reassembly;
 use super::status::count;
@@ -229,7 +229,7 @@ impl CanLink<'_> {
             let unsealed @ Unsealed { message, .. } = Unsealed::of(frame, self.uses_tags);
             peer.received.add(unsealed);
             if MessageKind::of(message) == MessageKind::AppendResponse {
-                peer.responded = Some((TERM.get(message) as u32, RESPONSE_PIPELINE.get(message) as u32));
+                peer.responded = Some((TERM.get(message) as u32, RESPONSE_PIPELINE.get(message) as u32 & UNSIGNED));
             }
         }
         Some(len)

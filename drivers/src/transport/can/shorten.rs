@@ -210,7 +210,7 @@ impl CanLink<'_> {
         let Some(peer) = self.peers.get(index).filter(|peer| peer.is_present(trial.now)) else { return false };
         let Unsealed { message, number, .. } = own;
         // The checksum leaves out the pipeline. A follower that has responded in one knows it.
-        let pipeline = (layout::TERM.get(message) as u32, layout::PIPELINE.get(message) as u32);
+        let pipeline = (layout::TERM.get(message) as u32, layout::PIPELINE.get(message) as u32 & layout::UNSIGNED);
         let knows_pipeline = !matches!(form, ShortForm::Append { .. })
             || peer.responded == Some(pipeline)
             || self.has_fault(CanFault::AnyPipeline);

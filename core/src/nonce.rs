@@ -1,0 +1,61 @@
+//! Nonces: the numbers of recovery requests. A response repeats the number, so a response to an
+//! earlier request, or to another board, does not count.
+//!
+//! ```text
+//!   bit   31 .. 4   3     2       1        0
+//!        +---------+---+------+--------+-------+
+//!        | random  | 1 | seat | legacy | first |      0 as a whole: no request
+//!        +---------+---+------+--------+-------+
+//! ```
+//! `first` is 0 in the second request of a start, and `seat` is 1 in a request for a seat. `legacy`
+//! is 1 if the sender does not know generations; bits 2 and 3 are then random, too.
+
+const FIRST: u32 = 0b0001;
+const LEGACY: u32 = 0b0010;
+const SEAT: u32 = 0b0100;
+const ALWAYS: u32 = 0b1000;
+
+/// Returns the number of a request from a node that does not know generations.
+pub(crate) const fn legacy(random: u32, is_second: bool) -> u32 {
+    (random | LEGACY | FIRST) ^ is_second as u32
+}
+
+/// Returns the number of the same request from a node that knows generations.
+pub(crate) const fn with_generations(nonce: u32) -> u32 {
+    nonce & !(LEGACY | SEAT) | ALWAYS
+}
+
+/// Returns the number of a request for a seat.
+pub(crate) const fn for_seat(random: u32) -> u32 {
+    with_generations(random) | SEAT | FIRST
+}
+
+/// Returns whether the sender of this request knows generations.
+pub(crate) const fn knows_generations(nonce: u32) -> bool {
+    nonce & (ALWAYS | LEGACY) == ALWAYS
+}
+
+/// Returns whether this is a request for a seat.
+pub(crate) const fn asks_for_seat(nonce: u32) -> bool {
+    knows_generations(nonce) && nonce & SEAT != 0
+}
+
+/// Returns whether this is the second request of a node that founds a cluster: it has heard all
+/// nodes, and knows of no bootstrap id.
+pub(crate) const fn founds_cluster(nonce: u32, bootstrap_id: u32) -> bool {
+    knows_generations(nonce) && nonce & FIRST == 0 && bootstrap_id == 0
+}
+
+/// Returns the number with which a leader asks its witness. It has the generations of both in place
+/// of random bits.
+#[cfg(feature = "witness")]
+pub(crate) const fn of_leader(witness: u8, leader: u8) -> u32 {
+    for_seat(u32::from_be_bytes([witness, leader, 0, 0]))
+}
+
+/// Returns the generations of the witness and of the leader in that number.
+#[cfg(feature = "witness")]
+pub(crate) const fn generations_in(nonce: u32) -> (u8, u8) {
+    let [witness, leader, ..] = nonce.to_be_bytes();
+    if asks_for_seat(nonce) { (witness, leader) } else { (0, 0) }
+}

@@ -1,0 +1,278 @@
+//! Replacement of a board. A new board never takes over the promises of the old one: it is another
+//! voter, and the old one counts for nothing, even if it comes back with its log.
+//!
+//! Each node id has a *generation*, which entries of the log raise. A board has a *seat* if it may
+//! count as a voter. Its own generation is then the one that its log names.
+//!
+//! ```text
+//!   board without a seat                       leader
+//!   Recover(nonce), every heartbeat     -->    appends an entry that raises the generation
+//!   takes entries, but does not count   <--    commits the entry with the other voters
+//!   has the entry: takes the seat       <--    RecoverResponse(nonce, gives the seat)
+//! ```
+//!
+//! # The rules
+//! 1. Votes, acknowledgements and confirmations are signed with the sender's generation. They count
+//!    only if the receiver's log names the same.
+//! 2. A board without a seat takes entries, but does not count and is no candidate.
+//! 3. The leader gives the seat after the entry is committed, to the nonce that it was appended
+//!    for. So one board has each generation, and no leader without the entry is elected any more.
+//! 4. The board takes the seat when it has the entry durably, and no later one for its id. It then
+//!    grants no vote for an election timeout, because the old board may have granted a lease.
+//! 5. A board gives up its seat, durably, before it stores another generation for its id.
+//! 6. Exactly half of the voters is a quorum for votes and entries, if all the others respond
+//!    without a seat. Otherwise two nodes would stop after each replacement.
+//!
+//! `raft/witness.rs` has the same for a witness, and `tests/proof` the proofs.
+//!
+//! # The first new generation
+//! Firmware from before generations stops at that entry. So a board asks for a seat only if the
+//! cluster has such an entry already, or all other voters have said that they are ready for it. If
+//! a member says that it is not, the board recovers by the rules of `recover.rs`.
+
+use quoring_ring::{Kind, Record, record_size};
+
+use super::Raft;
+use crate::capabilities::Capabilities;
+use crate::event::{Event, Role};
+use crate::generations::{Generations, LogGenerations, NO_SEAT, NewGeneration};
+use crate::instance;
+use crate::node_set::NodeSet;
+use crate::nonce;
+use crate::planted::Planted;
+use crate::state::{PeerSupport, Pending, Progress, SeatRequest};
+use crate::types::{EntryId, Instant, LogIndex, NodeId};
+use crate::wire::{Mark, Support};
+
+/// What the signature of a vote or an acknowledgement says about its sender.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Signer {
+    /// It has the seat of its id.
+    Seated,
+    /// It has no seat, and no other board with its id is heard.
+    Seatless,
+    /// It counts for nothing.
+    Void,
+}
+
+impl Progress {
+    /// Returns whether the sender of the last recovery request knows generations. All bits of the
+    /// nonce are random in version 0.1.0.
+    const fn knows_generations(&self) -> bool {
+        nonce::knows_generations(self.nonce) && instance::understands_named_votes(self.instances.last)
+    }
+}
+
+// The driver's side.
+impl Raft<'_> {
+    /// Lets this node use generations. Call it once, right after [`new`](Self::new), with what
+    /// [`Recovery::generations`](crate::Recovery::generations) has returned.
+    ///
+    /// The driver must then keep the [generations](Self::generations_at) in each snapshot, and
+    /// [pass in](Self::handle_snapshot_generations) those of a snapshot that it receives. Without
+    /// this call, a board that was replaced counts again if it comes back.
+    pub fn use_generations(&mut self, generations: &LogGenerations) {
+        (self.state.generations, self.state.support.is_known) = (*generations, true);
+        if !self.state.support.is_held {
+            self.config.capabilities = self.config.capabilities.with(Capabilities::GENERATIONS);
+        }
+        if self.state.recovering.nonce > 0 {
+            self.state.recovering.nonce = nonce::with_generations(self.state.recovering.nonce);
+        }
+    }
+
+    /// Returns the generations at the end of the log.
+    pub const fn generations(&self) -> &Generations {
+        self.state.generations.newest()
+    }
+
+    /// Returns the generations as of entry `index`, for a snapshot; `None` if they are forgotten.
+    pub fn generations_at(&self, index: LogIndex) -> Option<Generations> {
+        self.state.generations.at(index)
+    }
+
+    /// Handles the generations in the leader's snapshot up to `last`, which is durable. Call it
+    /// right before [`handle_chunk`](Self::handle_chunk) for the last chunk.
+    pub fn handle_snapshot_generations(&mut self, last: EntryId, generations: &Generations) {
+        if !self.has_entry(last) && self.state.role != Role::Leader {
+            self.state.generations = LogGenerations::after(last.index, generations);
+        }
+    }
+}
+
+// Who counts.
+impl Raft<'_> {
+    /// Returns the generation of an id according to this log.
+    pub(super) fn generation_of(&self, node: NodeId) -> u8 {
+        self.generations().of(node)
+    }
+
+    /// Returns what this board signs its votes, acknowledgements and confirmations with.
+    pub(super) fn signature(&self) -> u8 {
+        let is_seatless = self.asks_for_seat() && !self.has_fault(Planted::CountWithoutSeat);
+        if is_seatless { NO_SEAT } else { self.generation_of(self.config.id) }
+    }
+
+    /// Returns what the signature of a peer says about it.
+    pub(super) fn signer(&mut self, now: Instant, from: NodeId, signature: u8) -> Signer {
+        match signature {
+            // Otherwise a spare on the bus would be counted while the board with the seat lags.
+            NO_SEAT if self.has_unique_id(now, from) => Signer::Seatless,
+            NO_SEAT => Signer::Void,
+            _ if signature == self.generation_of(from) || self.has_fault(Planted::CountOldVote) => Signer::Seated,
+            _ => Signer::Void,
+        }
+    }
+
+    /// Returns whether the newest change of the members or of a generation is committed, and an
+    /// entry of this leader's term, too. Until then, the leader does not know whether an earlier
+    /// one has committed another change.
+    pub(super) fn may_change(&self) -> bool {
+        let newest = self.state.membership.index().max(self.state.generations.index());
+        newest.max(self.state.leading.first_index()) <= self.committed()
+    }
+}
+
+// The side of the board.
+impl Raft<'_> {
+    /// Returns whether this board has no seat, and asks for one.
+    pub(super) fn asks_for_seat(&self) -> bool {
+        !self.state.hard.is_voter && nonce::asks_for_seat(self.state.recovering.nonce)
+    }
+
+    /// Returns whether this log or that of a peer has a generation.
+    fn knows_of_generation(&self) -> bool {
+        self.state.generations.is_used() || !self.state.recovering.support.using.is_empty()
+    }
+
+    /// Returns whether this board must recover without a new generation. A founder has no
+    /// predecessor, so it needs none.
+    pub(super) fn recovers_by_asking(&self) -> bool {
+        let PeerSupport { lacking, is_founder, .. } = self.state.recovering.support;
+        let is_lacking = !self.with_leader(self.recovery_members().all()).intersection(lacking).is_empty();
+        !self.knows_of_generation() && (!self.is_ready_for_generations() || is_founder || is_lacking)
+    }
+
+    /// Returns whether this node lets the cluster begin to use generations.
+    pub(super) const fn is_ready_for_generations(&self) -> bool {
+        self.config.capabilities.has(Capabilities::GENERATIONS)
+    }
+
+    /// Begins or ends to ask for a seat, according to what the other nodes have said.
+    pub(super) fn choose_recovery(&mut self, now: Instant) {
+        let voters = self.recovery_members().electorate();
+        // A learner must not wait for a dead voter that it is to replace. The leader speaks for all.
+        let asked = self.with_leader(if voters.contains(self.config.id) { voters } else { NodeSet::EMPTY });
+        let missing = asked.without(self.config.id).difference(self.state.recovering.support.ready);
+        let are_ready = !asked.is_empty() && missing.is_empty() && !self.recovers_by_asking();
+        let needs_seat = !self.state.hard.is_voter && self.state.support.is_known && self.knows_entry();
+        if (needs_seat && (are_ready || self.knows_of_generation())) == self.asks_for_seat() {
+            return;
+        }
+        // Such a vote was granted by other rules than it would be signed by.
+        self.cancel(Pending::VOTE_RESPONSE);
+        if self.asks_for_seat() { self.new_recovery_request(now, false) } else { self.ask_for_seat(now) }
+    }
+
+    /// Asks for a seat with a new nonce.
+    pub(super) fn ask_for_seat(&mut self, now: Instant) {
+        self.state.recovering.nonce = nonce::for_seat((self.state.random.draw() ^ now.0) as u32);
+    }
+
+    /// Handles the leader's response that gives the seat of this generation to this board.
+    pub(super) fn take_seat(&mut self, now: Instant, generation: u8) {
+        let has_entry = self.state.generations.index() <= self.durable_match() && !self.is_installing();
+        let is_newest = self.generation_of(self.config.id) == generation;
+        if !self.asks_for_seat() || !(has_entry && is_newest || self.has_fault(Planted::TakeSeatWithoutEntry)) {
+            return;
+        }
+        self.cancel(Pending::VOTE_RESPONSE);
+        // The old board may have voted in this term.
+        self.spend_vote();
+        if !self.has_fault(Planted::VoteAtOnceWithSeat) {
+            self.lock_votes(now + self.promise());
+        }
+        self.state.envelope.instance = instance::of_known(self.state.random.last());
+        self.end_recovery();
+    }
+
+    /// Gives up the seat if the log is about to name this generation for this board's id, and it is
+    /// another one. The vote record that says so precedes all later records.
+    pub(super) fn prepare_for_generation(&mut self, now: Instant, generation: u8) {
+        let is_replaced = generation != self.generation_of(self.config.id) && !self.has_fault(Planted::KeepSeat);
+        if is_replaced && self.state.hard.is_voter {
+            self.report(Event::Replaced);
+            self.begin_recovery(now);
+            self.write_hard_state();
+        }
+    }
+
+    /// Does the same for a record of the leader.
+    pub(super) fn prepare_for_record(&mut self, now: Instant, record: &Record<'_>) {
+        if let Some(entry) = NewGeneration::of(record).filter(|entry| entry.node == self.config.id) {
+            self.prepare_for_generation(now, entry.generation);
+        }
+    }
+}
+
+// The side of the other nodes.
+impl Raft<'_> {
+    /// Returns what the response to a recovery request says about generations, or `None` if the
+    /// sender does not know them.
+    pub(super) fn recovery_mark(&mut self, to: NodeId) -> Option<Mark> {
+        let is_known = self.peer(to)?.knows_generations();
+        let support = if self.may_give_seat(to) {
+            Support::GivesSeat
+        } else if self.state.generations.is_used() {
+            Support::Uses
+        } else if self.is_ready_for_generations() && !self.speaks_for_lacking_member(to) {
+            Support::Ready
+        } else {
+            Support::Lacks
+        };
+        let generation = if support == Support::GivesSeat { self.generation_of(to) } else { 0 };
+        is_known.then_some(Mark { support, ..Mark::of(generation) })
+    }
+
+    /// Returns whether this leader must tell a learner that a member lacks generations.
+    fn speaks_for_lacking_member(&self, to: NodeId) -> bool {
+        let is_asked_alone = self.state.role == Role::Leader && !self.members().electorate().contains(to);
+        is_asked_alone && !self.all_support(Capabilities::GENERATIONS)
+    }
+
+    /// Returns whether this leader has committed a generation for the board with the peer's nonce.
+    pub(super) fn may_give_seat(&mut self, to: NodeId) -> bool {
+        let is_committed =
+            self.state.generations.index() <= self.committed() || self.has_fault(Planted::GiveSeatUncommitted);
+        let (is_leader, is_any_board) = (self.state.role == Role::Leader, self.has_fault(Planted::GiveSeatAgain));
+        let is_raised = self.peer(to).is_some_and(|peer| peer.seat == SeatRequest::Raised);
+        is_leader && is_committed && (is_raised || is_any_board && self.generation_of(to) > 0)
+    }
+
+    /// Returns the blank members that get no seat, because their firmware does not know generations.
+    pub(super) fn outdated_boards(&self) -> NodeSet {
+        let is_blank = |peer: &Progress| peer.nonce > 0 && peer.matched == LogIndex::ZERO;
+        let outdated = self.nodes_where(|peer| is_blank(peer) && !peer.knows_generations(), false);
+        let members = self.config.without_witness(self.members().all());
+        if self.state.generations.is_used() { members.intersection(outdated) } else { NodeSet::EMPTY }
+    }
+
+    /// Raises the generation of a peer that waits for a seat. If that is not possible now, the peer
+    /// asks again.
+    pub(super) fn raise_generation(&mut self, now: Instant, node: NodeId) {
+        let is_waiting = self.peer(node).is_some_and(|peer| peer.seat == SeatRequest::Waiting);
+        // The new board would not wait for a lease that is longer than those of this leader.
+        let may_outlast = self.promise() > self.config.election_timeout && now < self.state.leading.outputs_from();
+        let may_append = self.may_change() && self.state.leading.successor().is_none() && !may_outlast;
+        if !is_waiting || !may_append || !self.fits_commands(record_size(NewGeneration::SIZE)) {
+            return;
+        }
+        let entry = NewGeneration::after(node, self.generation_of(node));
+        let Ok(id) = self.append_in_term(Kind::Capabilities, &entry.encode()) else { return };
+        self.state.generations.append(id.index, Some(entry));
+        self.report(Event::NewGeneration { node, generation: entry.generation });
+        if let Some(peer) = self.peer(node) {
+            peer.seat = SeatRequest::Raised;
+        }
+    }
+}

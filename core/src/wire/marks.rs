@@ -1,0 +1,105 @@
+//! Where frames have generations. They use bytes that were 0 before there were generations, so a
+//! cluster in which no board was replaced sends the same frames as before. `WIRE.md` lists them.
+
+use quoring_ring::Crc32c;
+
+use super::frame::kind;
+#[cfg(feature = "witness")]
+use super::message::WITNESS_RESPONSE;
+use super::message::{INSTALL_SNAPSHOT, PRE_VOTE_RESPONSE, RECOVER_RESPONSE, VOTE_FOR_LOG};
+
+/// Three bytes that some frames have besides their message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Mark {
+    /// In a vote and from a witness: the sender's generation. In a chunk of a snapshot and with a
+    /// seat: the receiver's.
+    pub(crate) generation: u8,
+    /// In a response to a recovery request.
+    pub(crate) support: Support,
+    /// From a witness: the generation of the node that it voted for.
+    pub(crate) voted_generation: u8,
+}
+
+/// What the sender of a response says about generations.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(crate) enum Support {
+    /// The cluster must not begin to use them.
+    #[default]
+    Lacks = 0,
+    /// The sender could use them.
+    Ready = 1,
+    /// Its log has a generation.
+    Uses = 2,
+    /// The same, and this leader gives the seat to the receiver.
+    GivesSeat = 3,
+}
+
+impl Mark {
+    /// Returns a mark with nothing but this generation.
+    pub(crate) const fn of(generation: u8) -> Self {
+        Self { generation, support: Support::Lacks, voted_generation: 0 }
+    }
+
+    /// Returns the mark of a frame.
+    pub(crate) fn read(frame: &[u8]) -> Self {
+        let bytes = offset(frame).and_then(|offset| frame.get(offset..)?.first_chunk());
+        let Some(&[generation, support, voted_generation]) = bytes else { return Self::default() };
+        let support = match support {
+            1 => Support::Ready,
+            2 => Support::Uses,
+            3 => Support::GivesSeat,
+            _ => Support::Lacks,
+        };
+        Self { generation, support, voted_generation }
+    }
+
+    /// Writes this mark into the first `len` bytes of `buffer`, the fixed part of a frame, and
+    /// renews its checksum. Returns `len`, or `None` if the frame has no place for the mark.
+    pub(crate) fn write(self, buffer: &mut [u8], len: usize, crc: Crc32c) -> Option<usize> {
+        if self != Self::default() {
+            let frame = buffer.get_mut(..len)?;
+            let offset = offset(frame)?;
+            *frame.get_mut(offset..)?.first_chunk_mut()? = [self.generation, self.support as u8, self.voted_generation];
+            let (sum, counted) = frame.split_first_chunk_mut()?;
+            *sum = crc(0, counted).to_le_bytes();
+        }
+        Some(len)
+    }
+}
+
+/// Returns the offset of the mark in a frame of this kind.
+fn offset(frame: &[u8]) -> Option<usize> {
+    match kind(frame) {
+        PRE_VOTE_RESPONSE => Some(21),
+        VOTE_FOR_LOG => Some(29),
+        RECOVER_RESPONSE => Some(41),
+        INSTALL_SNAPSHOT => Some(72),
+        #[cfg(feature = "witness")]
+        WITNESS_RESPONSE => Some(33),
+        _ => None,
+    }
+}
+
+/// Returns the number of a pipeline or a read round as a board of this generation repeats it. These
+/// responses have no free bytes, so the generation is XORed into the highest byte.
+pub(crate) const fn sign(number: u32, generation: u8) -> u32 {
+    number ^ (generation as u32) << 24
+}
+
+/// Returns the generation with which `response` repeats `number`, if it does.
+pub(crate) const fn signature(response: u32, number: u32) -> u8 {
+    ((response ^ number) >> 24) as u8
+}
+
+/// Returns the last index of a candidate's log as it sends it to a witness: with its generation in
+/// the highest byte. A witness without generations repeats that byte, so its vote does not count.
+#[cfg(feature = "witness")]
+pub(crate) const fn sign_index(index: crate::LogIndex, generation: u8) -> crate::LogIndex {
+    crate::LogIndex(index.0 ^ (generation as u64) << 56)
+}
+
+/// Returns the generation in such an index.
+#[cfg(feature = "witness")]
+pub(crate) const fn index_signature(index: crate::LogIndex) -> u8 {
+    (index.0 >> 56) as u8
+}
