@@ -120,14 +120,6 @@ pub enum Planted {
     CountOldConfirmation,
     /// Signs like a board with a seat before it has one.
     CountWithoutSeat,
-    /// Gives a seat before its generation is committed.
-    GiveSeatUncommitted,
-    /// Gives the seat of a generation to every board that asks.
-    GiveSeatAgain,
-    /// Takes a seat without the entry of its generation.
-    TakeSeatWithoutEntry,
-    /// Votes right after it has taken a seat, although the old board may have granted a lease.
-    VoteAtOnceWithSeat,
     /// Keeps its seat although it stores another generation for its id.
     KeepSeat,
     /// The witness takes all boards with one id for the same node.

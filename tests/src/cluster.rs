@@ -116,7 +116,7 @@ impl Cluster {
     pub fn replace(&mut self, id: Id, disk: Disk) -> Disk {
         self.crash(id, 0, 0);
         let old = std::mem::replace(&mut self[id].disk, disk);
-        self.oracle.forget_disk(id);
+        self.oracle.change_disk(id, &self.nodes[&id].disk);
         self.start(id);
         old
     }

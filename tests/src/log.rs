@@ -1,6 +1,6 @@
 //! The logs of test nodes, and the state of their application: a hash of all applied entries.
 
-use quoring_core::{ClientId, EntryId, Generations, LogIndex, Members, RequestId, Snapshot, Term};
+use quoring_core::{ClientId, EntryId, Generations, LogIndex, Members, NewGeneration, RequestId, Snapshot, Term};
 use quoring_ring::{DEFAULT_CRC32C, Kind, Record, extend};
 
 use crate::{BOOTSTRAP_ID, hash};
@@ -64,6 +64,8 @@ pub struct LogEntry {
     pub kind: Kind,
     /// For a configuration: the members.
     pub members: Option<Members>,
+    /// For an entry that gives an id to another board: the new generation.
+    pub generation: Option<NewGeneration>,
     /// For a forwarded command: the client, the number of the command, and a hash of it.
     pub forwarded: Option<(ClientId, u32, u64)>,
 }
@@ -119,7 +121,8 @@ impl Log {
         let request = RequestId::decode(record.payload).filter(|_| kind == Kind::Stream);
         let forwarded = request.map(|(request, command)| (request.client, request.sequence, hash(command)));
         let members = Members::decode(record.payload).filter(|_| kind == Kind::Configuration).map(|found| found.1);
-        self.entries.push(LogEntry { state: self.end().apply(record), kind, members, forwarded });
+        let generation = NewGeneration::decode(kind, record.payload);
+        self.entries.push(LogEntry { state: self.end().apply(record), kind, members, generation, forwarded });
         Some(index)
     }
 

@@ -1,10 +1,10 @@
 //! The oracle: the safety properties of Raft and of Quoring, checked after every step of a test,
 //! whatever the network, the disks and the clocks did. A violation is a panic.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quoring_core::wire::{Append, Message};
-use quoring_core::{ClientId, EntryId, ForwarderStatus, Instant, LogIndex, Members, NodeSet, Role, Status, Term};
+use quoring_core::{ClientId, EntryId, ForwarderStatus, Generations, Instant, LogIndex, Members, NodeSet, Role, Status, Term};
 use quoring_ring::Records;
 use rustc_hash::FxHashMap;
 
@@ -24,6 +24,8 @@ pub struct Oracle {
     chains: FxHashMap<EntryId, u64>,
     /// State machine safety: the entries that were committed on any node.
     committed: Log,
+    /// The generations after these entries.
+    generations: Generations,
     /// Election safety: the leader of each term, with its log when it last led.
     pub leaders: BTreeMap<Term, (Id, Log)>,
     /// The commands that each forwarder sent, by client and number: a hash, and whether the next
@@ -33,6 +35,8 @@ pub struct Oracle {
     seen: BTreeMap<Id, Status>,
     /// The beginning of each node's log, and the last entry that its newest snapshot covers.
     disks: BTreeMap<Id, (LogIndex, LogIndex)>,
+    /// The nodes that run on an old board, until it gives up its seat. Such a board does not count.
+    pub old_boards: BTreeSet<Id>,
 }
 
 impl Oracle {
@@ -47,8 +51,14 @@ impl Oracle {
     }
 
     /// Lets a node start with another disk, whose snapshot may be older.
-    pub fn forget_disk(&mut self, id: Id) {
+    pub fn change_disk(&mut self, id: Id, disk: &Disk) {
         self.disks.remove(&id);
+        let [own, newest] = [disk.generations().newest().of(node(id)), self.generations.of(node(id))];
+        if own != newest {
+            self.old_boards.insert(id);
+        } else {
+            self.old_boards.remove(&id);
+        }
     }
 
     /// Returns the newest committed members.
@@ -60,6 +70,9 @@ impl Oracle {
     pub fn check_node(&mut self, id: Id, nodes: &Nodes) {
         let node @ Node { disk, .. } = &nodes[&id];
         self.check_disk(id, disk);
+        if !disk.hard_state().is_voter {
+            self.old_boards.remove(&id);
+        }
         let Some(running) = &node.running else {
             self.seen.remove(&id);
             return;
@@ -88,7 +101,12 @@ impl Oracle {
         let knows_snapshot = snapshot == covered.index || snapshot < covered.index && node.has_chunk();
         check(knows_snapshot, "the core does not know the newest snapshot on the disk");
         while self.committed() < committed {
-            self.committed.entries.push(*log.get(self.committed().next()).expect("the log lacks a committed entry"));
+            let entry = *log.get(self.committed().next()).expect("the log lacks a committed entry");
+            self.committed.entries.push(entry);
+            if let Some(entry) = entry.generation {
+                self.generations.set(entry);
+                self.old_boards.insert(entry.node.get());
+            }
         }
         let agrees = self.state(log, committed) == self.state(&self.committed, committed);
         check(agrees, "other nodes have committed a different entry (state machine safety)");
@@ -161,7 +179,8 @@ impl Oracle {
     pub fn check_quorum_durability(&self, nodes: &Nodes) {
         let (last, members) = (self.committed(), self.members());
         let lacks = |disk: &Disk| disk.hard_state().is_voter && !self.is_durable(disk, &self.committed, last);
-        let lacking: NodeSet = nodes.values().filter(|each| lacks(&each.disk)).map(|each| node(each.id)).collect();
+        let counted = nodes.values().filter(|each| !self.old_boards.contains(&each.id));
+        let lacking: NodeSet = counted.filter(|each| lacks(&each.disk)).map(|each| node(each.id)).collect();
         let holding = members.electorate().difference(lacking);
         // A leader whose log ends a change of voters no longer asks the outgoing ones.
         let ended = Some(Members { outgoing: NodeSet::EMPTY, ..members });
@@ -273,7 +292,9 @@ impl Oracle {
         let recovers = peer.is_running() && peer.status().is_recovering || seen.is_some_and(|seen| seen.is_recovering);
         let is_in_frame = last > append.prev && append.commit <= last;
         let has_entries = is_in_frame || self.is_durable(&peer.disk, log, append.commit);
-        check(recovers || has_entries, "the peer lacks entries that it is told to commit (L6)");
+        // The leader may also take the board for another one with its id.
+        let is_replaced = nodes[&frame.from].raft().generations().of(node(frame.to)) > 0;
+        check(recovers || is_replaced || has_entries, "the peer lacks entries that it is told to commit (L6)");
     }
 
     /// Whether a node that starts from this disk has the entries of `log` up to `index`.

@@ -183,15 +183,13 @@ impl Raft<'_> {
     pub(super) fn take_seat(&mut self, now: Instant, generation: u8) {
         let has_entry = self.state.generations.index() <= self.durable_match() && !self.is_installing();
         let is_newest = self.generation_of(self.config.id) == generation;
-        if !self.asks_for_seat() || !(has_entry && is_newest || self.has_fault(Planted::TakeSeatWithoutEntry)) {
+        if !self.asks_for_seat() || !has_entry || !is_newest {
             return;
         }
         self.cancel(Pending::VOTE_RESPONSE);
         // The old board may have voted in this term.
         self.spend_vote();
-        if !self.has_fault(Planted::VoteAtOnceWithSeat) {
-            self.lock_votes(now + self.promise());
-        }
+        self.lock_votes(now + self.promise());
         self.state.envelope.instance = instance::of_known(self.state.random.last());
         self.end_recovery();
     }
@@ -242,11 +240,8 @@ impl Raft<'_> {
 
     /// Returns whether this leader has committed a generation for the board with the peer's nonce.
     pub(super) fn may_give_seat(&mut self, to: NodeId) -> bool {
-        let is_committed =
-            self.state.generations.index() <= self.committed() || self.has_fault(Planted::GiveSeatUncommitted);
-        let (is_leader, is_any_board) = (self.state.role == Role::Leader, self.has_fault(Planted::GiveSeatAgain));
         let is_raised = self.peer(to).is_some_and(|peer| peer.seat == SeatRequest::Raised);
-        is_leader && is_committed && (is_raised || is_any_board && self.generation_of(to) > 0)
+        is_raised && self.state.role == Role::Leader && self.state.generations.index() <= self.committed()
     }
 
     /// Returns the blank members that get no seat, because their firmware does not know generations.

@@ -1,9 +1,10 @@
-//! Random schedules in which accidents meet: power cuts, replaced nodes, changes of the voters,
-//! lost and late frames, and slow disks. The oracle checks the safety properties, and at any
-//! instant at most one node may hold the output lease.
+//! Random schedules in which accidents meet: power cuts, replaced nodes, old boards that come back,
+//! changes of the voters, lost and late frames, and slow disks. The oracle checks the safety
+//! properties, and at any instant at most one node may hold the output lease.
 
 use quoring_core::{Duration, Members, NodeSet, Planted};
 use quoring_kit::short_or_full;
+use quoring_tests::disk::Disk;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
 use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node};
 
@@ -16,6 +17,8 @@ const LATE: (u64, u64) = (0, 2 * TIMEOUT);
 enum Accident {
     PowerCut,
     Replacement,
+    /// A board that was replaced takes the place of the present one.
+    Return,
     ChangeOfVoters,
     /// All links of a node are cut or restored.
     Isolation,
@@ -31,16 +34,19 @@ enum Accident {
 #[derive(Default)]
 struct Accidents {
     timed: TimedCluster,
+    /// The boards that were taken out.
+    shelf: Vec<(Id, Disk)>,
     isolated: u32,
     without_confirmations: NodeSet,
 }
 
 /// Lets accidents happen to five nodes, of which two or three vote at first. Repairs everything and
 /// waits until a node holds the lease, several times. Returns what went wrong, with the schedule.
-fn failure(seed: u64, planted: Option<Planted>) -> Option<String> {
+fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option<String> {
     let mut random = Random(seed);
     let voters = NodeSet::first(random.pick(&[2, 3]));
-    let settings = Settings { voters, spares: NodeSet::first(5).difference(voters), seed, planted, ..HASTY };
+    let spares = NodeSet::first(5).difference(voters);
+    let settings = Settings { voters, spares, seed, has_generations, planted, ..HASTY };
     let timed = TimedCluster::new(Cluster::started(settings), random.word(), USUAL);
     let mut accidents = Accidents { timed, ..Accidents::default() };
     // Each schedule has only some of the accidents, which meet more often then.
@@ -48,6 +54,7 @@ fn failure(seed: u64, planted: Option<Planted>) -> Option<String> {
     let weights = [
         (Accident::PowerCut, weight(2)),
         (Accident::Replacement, weight(2)),
+        (Accident::Return, weight(2 * u64::from(has_generations))),
         (Accident::ChangeOfVoters, weight(2)),
         (Accident::Isolation, weight(3)),
         (Accident::LostConfirmations, weight(2)),
@@ -81,8 +88,13 @@ impl Accidents {
         cluster.lines.push(format!("{}: {accident:?} {id}", cluster.now.0));
         match accident {
             Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
-            Accident::Replacement if may_replace(cluster, id) => cluster.play(&format!("replace {id}")),
-            Accident::Replacement => {}
+            Accident::Replacement if may_replace(cluster, id) => self.shelf.push((id, cluster.replace(id, Disk::default()))),
+            Accident::Return if may_replace(cluster, id) => {
+                if let Some((_, disk)) = self.shelf.iter_mut().rev().find(|(own, disk)| *own == id && disk.hard_state().is_voter) {
+                    *disk = cluster.replace(id, std::mem::take(disk));
+                }
+            }
+            Accident::Replacement | Accident::Return => {}
             Accident::ChangeOfVoters => {
                 let target = Members::voters((0..5).map(node).filter(|_| random.below(5) < 3).collect());
                 if let Some(leader) = leader.filter(|_| target.voters.len() > 1) {
@@ -123,12 +135,15 @@ impl Accidents {
 /// recovered. Otherwise committed entries may be lost.
 fn may_replace(cluster: &Cluster, id: Id) -> bool {
     let mut voters = cluster.running().flat_map(|node| ids(node.status().members.electorate()));
-    voters.all(|voter| voter == id || cluster[voter].disk.hard_state().is_voter)
+    voters.all(|voter| voter == id || cluster[voter].disk.hard_state().is_voter && !cluster.oracle.old_boards.contains(&voter))
 }
 
 #[test]
 fn clusters_survive_accidents_that_meet() {
-    (0..short_or_full(100, 10_000)).for_each(|seed| assert_eq!(failure(seed, None), None, "seed {seed}"));
+    for seed in 0..short_or_full(100, 10_000) {
+        assert_eq!(failure(seed, true, None), None, "seed {seed}");
+        assert_eq!(failure(seed, false, None), None, "seed {seed}, without generations");
+    }
 }
 
 /// Proves that the schedules are dense enough for faults of recovery, members and leases. Faults
@@ -138,7 +153,7 @@ fn clusters_survive_accidents_that_meet() {
 fn planted_faults_are_found_among_accidents() {
     use Planted::*;
     for fault in [RecoverByMajority, RecoverBehind, VoteWhileRecovering, SkipJoint, KeepLease, ForgetLease] {
-        let seed = (0..300).find(|&seed| failure(seed, Some(fault)).is_some());
+        let seed = (0..300).find(|&seed| failure(seed, false, Some(fault)).is_some());
         println!("{fault:?} is found with seed {}", seed.unwrap_or_else(|| panic!("{fault:?} is not found")));
     }
 }

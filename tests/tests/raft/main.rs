@@ -11,6 +11,7 @@ mod forged_messages;
 mod formats;
 mod forwarding;
 mod full_log;
+mod generations;
 mod lost_log;
 mod members;
 mod members_recovery;
