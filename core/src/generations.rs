@@ -105,7 +105,9 @@ impl NewGeneration {
     /// Decodes an entry. Returns `None` if it is of another kind.
     pub fn decode(kind: Kind, payload: &[u8]) -> Option<Self> {
         match (kind, payload) {
-            (Kind::Capabilities, &[_, _, _, _, node, generation]) => Some(Self { node: NodeId::new(node)?, generation }),
+            (Kind::Capabilities, &[_, _, _, _, node, generation]) => {
+                Some(Self { node: NodeId::new(node)?, generation })
+            }
             _ => None,
         }
     }

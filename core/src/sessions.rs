@@ -22,7 +22,10 @@ use crate::types::LogIndex;
 
 #[cfg(feature = "versions")]
 pub use self::image::has_log_state;
-pub use self::image::{GENERATIONS_LIMIT, IMAGE_HEADER, SESSION_HEADER, generations_in, generations_len, has_generations, response_len, session_count};
+pub use self::image::{
+    GENERATIONS_LIMIT, IMAGE_HEADER, SESSION_HEADER, generations_in, generations_len, has_generations, response_len,
+    session_count,
+};
 
 /// A session. Its initial value consists of zeros.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -27,7 +27,8 @@ use crate::nonce;
 use crate::planted::Planted;
 use crate::types::{ClusterId, NodeId, Term};
 use crate::wire::{
-    Envelope, FrameError, Mark, Message, Sender, Support, VOTE_FOR_LOG, VoteRequest, VoteResponse, WitnessRequest, WitnessResponse, index_signature, sign_index,
+    Envelope, FrameError, Mark, Message, Sender, Support, VOTE_FOR_LOG, VoteRequest, VoteResponse, WitnessRequest,
+    WitnessResponse, index_signature, sign_index,
 };
 
 /// The state machine of a witness. It understands the messages of the nodes, and has no timers.

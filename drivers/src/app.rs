@@ -17,7 +17,9 @@ mod time;
 use core::fmt;
 use core::sync::atomic::Ordering;
 
-use quoring_core::{EntryId, LogIndex, LogState, Lost, NewGeneration, Planted, RequestId, Response, Snapshot, Term, Timestamp};
+use quoring_core::{
+    EntryId, LogIndex, LogState, Lost, NewGeneration, Planted, RequestId, Response, Snapshot, Term, Timestamp,
+};
 use quoring_ring::{Applier, CopyError, Expected, Kind};
 
 pub use self::application::{Application, ByteState, StateReader, StateWriter, UpdateError};

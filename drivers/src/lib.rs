@@ -29,8 +29,8 @@ pub mod dependencies;
 pub mod event_loop;
 #[cfg(feature = "versions")]
 mod firmware;
-pub mod guide;
 mod generations;
+pub mod guide;
 mod halt;
 pub mod mutex;
 mod node;

@@ -7,9 +7,9 @@ use core::future::{Future, poll_fn};
 use core::sync::atomic::Ordering;
 use core::task::{Context, Poll, ready};
 
-use quoring_core::{Generations, 
-    Duration, EntryId, Event, Instant, Lost, Members, NodeId, PeerStatus, Refusals, Refused, Response, Role, Status,
-    Term,
+use quoring_core::{
+    Duration, EntryId, Event, Generations, Instant, Lost, Members, NodeId, PeerStatus, Refusals, Refused, Response,
+    Role, Status, Term,
 };
 
 pub use self::proposal::Proposal;

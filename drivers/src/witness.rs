@@ -163,12 +163,12 @@ impl<T: Transport, M: Medium> Witness<T, M> {
     }
 
     /// Checks that `page` holds the vote, and that the other page has kept its own.
-    fn read_back(&mut self, page: u32, vote: WitnessVote, had_other: bool) -> Result<(), WitnessError<M::Error>> {
+    fn read_back(&mut self, page: u32, vote: WitnessRecord, had_other: bool) -> Result<(), WitnessError<M::Error>> {
         let Geometry { page: size, erased, .. } = self.medium.geometry();
         let mut bytes = [erased.unwrap_or(0); 32];
         let len = WitnessVote::SIZE.max(self.medium.read_size() as usize);
         self.medium.read(page * size, bytes.get_mut(..len).unwrap_or_default()).map_err(WitnessError::Medium)?;
-        let stored = bytes.first_chunk().and_then(|bytes| WitnessVote::decode(bytes, self.cluster, self.crc));
+        let stored = bytes.first_chunk().and_then(|bytes| WitnessRecord::decode(bytes, self.cluster, self.crc));
         let defect = match stored {
             Some(stored) if stored != vote => Defect::WriteProtected,
             Some(_) if had_other && self.stored(1 - page).is_none() => Defect::PageSize,
@@ -179,7 +179,7 @@ impl<T: Transport, M: Medium> Witness<T, M> {
         Err(WitnessError::Defect(defect))
     }
 
-    fn stored(&mut self, page: u32) -> Option<WitnessVote> {
+    fn stored(&mut self, page: u32) -> Option<WitnessRecord> {
         read(&mut self.medium, page, self.cluster, self.crc)
     }
 }

@@ -117,7 +117,9 @@ impl World {
             slots: (0..slots).map(|_| SharedSlot::default()).collect(),
             subjects: options.subject.clone().map(|source| Subjects::new(source, slots)).into(),
             writes_paused_until: Cell::new(0),
-            checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness).with_generations(!options.holds_generations()).into(),
+            checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness)
+                .with_generations(!options.holds_generations())
+                .into(),
             recent_tasks: RefCell::default(),
             clock_reads: Cell::new(0),
             counts: RefCell::default(),

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quoring_core::{
-    Bootstrap, Capacity, ChunkResult, EntryId, Fingerprint, Generations, HardState, LogGenerations, LogIndex, Members, NodeSet, Recovered, Recovery,
-    Snapshot, Term,
+    Bootstrap, Capacity, ChunkResult, EntryId, Fingerprint, Generations, HardState, LogGenerations, LogIndex, Members,
+    NodeSet, Recovered, Recovery, Snapshot, Term,
 };
 use quoring_ring::{DEFAULT_CRC32C, Kind, Record, Records};
 

@@ -213,7 +213,8 @@ impl Explorer {
     /// Returns an explorer of a cluster whose nodes all have the planted fault.
     pub fn new(bounds: Bounds, planted: Option<Planted>) -> Self {
         let nodes = Settings::of(bounds.voters.into(), bounds.spares.into());
-        let settings = Settings { witness: bounds.witness, planted, frame: 256, forward_buffer: 0, ..nodes.without_generations() };
+        let settings =
+            Settings { witness: bounds.witness, planted, frame: 256, forward_buffer: 0, ..nodes.without_generations() };
         Self { table: Table::new(settings), bounds, inputs: Vec::new() }
     }
 

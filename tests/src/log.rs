@@ -30,7 +30,13 @@ impl AppState {
     }
 
     /// Does the same in a cluster with these generations. They follow the padding.
-    pub fn save_with(self, members: Members, generations: &Generations, length: usize, filler: u8) -> (Snapshot, Vec<u8>) {
+    pub fn save_with(
+        self,
+        members: Members,
+        generations: &Generations,
+        length: usize,
+        filler: u8,
+    ) -> (Snapshot, Vec<u8>) {
         let Self { after: last, chain } = self;
         let mut bytes = [&last.index.0.to_le_bytes()[..], &last.term.0.to_le_bytes(), &chain.to_le_bytes()].concat();
         bytes.resize(length.max(bytes.len()), filler);

@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quoring_core::wire::{Append, Message};
-use quoring_core::{ClientId, EntryId, ForwarderStatus, Generations, Instant, LogIndex, Members, NodeSet, Role, Status, Term};
+use quoring_core::{
+    ClientId, EntryId, ForwarderStatus, Generations, Instant, LogIndex, Members, NodeSet, Role, Status, Term,
+};
 use quoring_ring::Records;
 use rustc_hash::FxHashMap;
 
@@ -35,7 +37,8 @@ pub struct Oracle {
     seen: BTreeMap<Id, Status>,
     /// The beginning of each node's log, and the last entry that its newest snapshot covers.
     disks: BTreeMap<Id, (LogIndex, LogIndex)>,
-    /// The nodes that run on an old board, until it gives up its seat. Such a board does not count.
+    /// The nodes that run on an old board, until it gives up its seat or has caught up.
+    /// Such a board does not count.
     pub old_boards: BTreeSet<Id>,
 }
 
@@ -53,12 +56,16 @@ impl Oracle {
     /// Lets a node start with another disk, whose snapshot may be older.
     pub fn change_disk(&mut self, id: Id, disk: &Disk) {
         self.disks.remove(&id);
-        let [own, newest] = [disk.generations().newest().of(node(id)), self.generations.of(node(id))];
-        if own != newest {
+        // Half of the voters may have committed entries without a board of the present generation.
+        if !self.has_present_generation(id, disk) || self.members().electorate().len().is_multiple_of(2) {
             self.old_boards.insert(id);
         } else {
             self.old_boards.remove(&id);
         }
+    }
+
+    fn has_present_generation(&self, id: Id, disk: &Disk) -> bool {
+        disk.generations().newest().of(node(id)) == self.generations.of(node(id))
     }
 
     /// Returns the newest committed members.
@@ -70,7 +77,9 @@ impl Oracle {
     pub fn check_node(&mut self, id: Id, nodes: &Nodes) {
         let node @ Node { disk, .. } = &nodes[&id];
         self.check_disk(id, disk);
-        if !disk.hard_state().is_voter {
+        let is_current =
+            || self.is_durable(disk, &self.committed, self.committed()) && self.has_present_generation(id, disk);
+        if self.old_boards.contains(&id) && (!disk.hard_state().is_voter || is_current()) {
             self.old_boards.remove(&id);
         }
         let Some(running) = &node.running else {

@@ -163,7 +163,13 @@ impl Raft<'_> {
         }
     }
 
-    pub(super) fn handle_pre_vote_response(&mut self, now: Instant, from: NodeId, response: &VoteResponse, signature: u8) {
+    pub(super) fn handle_pre_vote_response(
+        &mut self,
+        now: Instant,
+        from: NodeId,
+        response: &VoteResponse,
+        signature: u8,
+    ) {
         let signer = self.note_vote_response(now, from, response, signature);
         if self.state.role == Role::PreCandidate
             && response.granted
@@ -178,7 +184,9 @@ impl Raft<'_> {
         if response.granted && response.term == self.state.hard.term {
             match self.state.role {
                 Role::Candidate => self.count_signed_vote(now, from, signer),
-                Role::Leader if self.config.witness() == Some(from) && signer == Signer::Seated => self.count_witness_vote(now, from),
+                Role::Leader if self.config.witness() == Some(from) && signer == Signer::Seated => {
+                    self.count_witness_vote(now, from)
+                }
                 _ => {}
             }
         }

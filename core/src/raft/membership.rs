@@ -158,7 +158,8 @@ impl Raft<'_> {
                 if !self.state.change.is_ending() {
                     self.append_members(now, joint(current.voters, NodeSet::EMPTY, current.learners()));
                 }
-            } else {
+            } else if self.seatless(now).intersection(current.voters).is_empty() {
+                // Otherwise the new voters might elect nobody, and get no seats from anybody.
                 // Retried at the next tick if there is no successor now.
                 let _ = self.transfer(now, None);
             }
@@ -170,7 +171,7 @@ impl Raft<'_> {
             target
         } else if joining.iter().all(|node| self.can_become_voter(node))
             && self.is_witness_ready(now, target.voters)
-            && self.alive(now).is_quorum_of(target.voters)
+            && self.alive(now).difference(self.seatless(now)).is_quorum_of(target.voters)
         {
             let outgoing = if self.has_fault(Planted::SkipJoint) { NodeSet::EMPTY } else { current.voters };
             joint(target.voters, outgoing, target.learners())
@@ -277,6 +278,7 @@ impl Raft<'_> {
         // An entry of this term protects the configuration from being replaced (paper, figure 8).
         let needed = index.max(self.state.leading.first_index());
         let holders = self.nodes_that(|peer| peer.matched >= needed, self.state.durable >= needed);
+        let holders = holders.union(self.nodes_where(|peer| peer.copied() >= needed, false));
         let is_known = holders.is_quorum_of(members.outgoing()) || self.has_fault(Planted::AnnounceEarly);
         if is_known && members.voters.contains(node) { self.last() } else { index.previous() }
     }

@@ -244,6 +244,11 @@ impl Raft<'_> {
         is_raised && self.state.role == Role::Leader && self.state.generations.index() <= self.committed()
     }
 
+    /// Returns the peers that run and wait for a seat.
+    pub(super) fn seatless(&self, now: Instant) -> NodeSet {
+        self.nodes_where(|peer| peer.seat != SeatRequest::None, false).intersection(self.alive(now))
+    }
+
     /// Returns the blank members that get no seat, because their firmware does not know generations.
     pub(super) fn outdated_boards(&self) -> NodeSet {
         let is_blank = |peer: &Progress| peer.nonce > 0 && peer.matched == LogIndex::ZERO;

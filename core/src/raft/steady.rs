@@ -78,7 +78,9 @@ impl Raft<'_> {
         require(state.leading.successor().is_none())?;
         let pipeline = wire::sign(response.pipeline, self.generation_of(from));
         let peer = self.peers.get_mut(self.peer_index(from)?).filter(|peer| peer.instances.last == instance)?;
-        require(peer.mode == ReplicationMode::Replicate && peer.pipeline == pipeline && peer.seat == SeatRequest::None)?;
+        require(
+            peer.mode == ReplicationMode::Replicate && peer.pipeline == pipeline && peer.seat == SeatRequest::None,
+        )?;
         require(response.matched > peer.matched && response.matched == response.received)?;
         require(response.received.0 == peer.next.0.wrapping_sub(1))?;
 

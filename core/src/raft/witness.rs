@@ -224,17 +224,27 @@ impl Raft<'_> {
     }
 
     /// Handles the last vote of the witness.
-    pub(super) fn handle_witness_response(&mut self, now: Instant, from: NodeId, response: &WitnessResponse, mark: Mark) {
+    pub(super) fn handle_witness_response(
+        &mut self,
+        now: Instant,
+        from: NodeId,
+        response: &WitnessResponse,
+        mark: Mark,
+    ) {
         if self.config.witness() != Some(from) {
             return count(&mut self.refusals.invalid);
         }
         if self.state.role == Role::Leader {
             let vote = response.vote.filter(|_| mark.generation == self.generation_of(from));
-            if let Some(peer) = self.peer(from) {
+            let is_seated = |peer: &mut Progress| peer.mode == ReplicationMode::Replicate;
+            let has_taken_seat = self.peer(from).filter(|peer| peer.nonce == response.challenge).is_some_and(is_seated);
+            if let Some(peer) = self.peer(from).filter(|_| vote.is_some() || !has_taken_seat) {
                 peer.record_witness(vote.is_some());
             }
             let own = (self.config.id, self.signature(), self.state.hard.term);
             match vote {
+                // A late response from before the seat was taken.
+                None if has_taken_seat => {}
                 None => {
                     self.start_adoption(now, from, response.challenge);
                     self.seat_witness(now, from, mark.support);

@@ -482,6 +482,9 @@ impl Progress {
     #[cfg(feature = "witness")]
     pub(crate) const fn record_witness(&mut self, has_vote: bool) {
         self.mode = if has_vote { ReplicationMode::Replicate } else { ReplicationMode::Probe };
+        if has_vote {
+            self.seat = SeatRequest::None;
+        }
     }
 
     pub(crate) fn assert_invariants(&self, last: LogIndex) {

@@ -226,8 +226,9 @@ fn a_frame_claims_only_what_is_durable() {
     let mut logs = logs(&[&[1, 1], &[1, 1]]);
     let passes = |logs: &DurableLogs, route, message| {
         send(route, message, |bytes| {
- let frame = check_sender(0, bytes)?;
- messages::check_voter(&frame, 0, logs).and(messages::check_claims(&frame, 0, logs)) })
+            let frame = check_sender(0, bytes)?;
+            messages::check_voter(&frame, 0, logs).and(messages::check_claims(&frame, 0, logs))
+        })
     };
     let request = |term| VoteRequest { term: Term(term), last: LogIndex(2), last_term: Term(1) };
     let acknowledge = |matched| {

@@ -4,9 +4,13 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use quoring_core::recording::{DIGEST, GENERATIONS, INPUT, Input, SNAPSHOT_GENERATIONS, START, Start, Summary, TimedInput};
+use quoring_core::recording::{
+    DIGEST, GENERATIONS, INPUT, Input, SNAPSHOT_GENERATIONS, START, Start, Summary, TimedInput,
+};
 use quoring_core::wire::StateDigest;
-use quoring_core::{EntryId, Generations, Instant, Late, LogGenerations, NodeId, Progress, Raft, Rejection, RequestId, Transmit};
+use quoring_core::{
+    EntryId, Generations, Instant, Late, LogGenerations, NodeId, Progress, Raft, Rejection, RequestId, Transmit,
+};
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
 use super::Parts;
@@ -211,7 +215,9 @@ impl Board {
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
                 RecordedItem::Promise(promise) => core.raft.restore_promise(now, promise),
                 RecordedItem::Generations(generations) => core.raft.use_generations(&generations),
-                RecordedItem::SnapshotGenerations(last, generations) => core.raft.handle_snapshot_generations(last, &generations),
+                RecordedItem::SnapshotGenerations(last, generations) => {
+                    core.raft.handle_snapshot_generations(last, &generations)
+                }
             }
             let events = std::iter::from_fn(|| core.raft.poll_event());
             self.events.extend(events.map(|event| (now.0, note("event", event.to_string()))));
@@ -219,7 +225,10 @@ impl Board {
             use Input::{Progress, Rejected, Request};
             if !matches!(
                 item,
-                RecordedItem::Input(Progress { .. } | Request { .. } | Rejected(..)) | RecordedItem::Promise(_) | RecordedItem::Generations(_) | RecordedItem::SnapshotGenerations(..)
+                RecordedItem::Input(Progress { .. } | Request { .. } | Rejected(..))
+                    | RecordedItem::Promise(_)
+                    | RecordedItem::Generations(_)
+                    | RecordedItem::SnapshotGenerations(..)
             ) {
                 repeated = Summary::of(core.raft);
             }

@@ -88,9 +88,13 @@ impl Accidents {
         cluster.lines.push(format!("{}: {accident:?} {id}", cluster.now.0));
         match accident {
             Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
-            Accident::Replacement if may_replace(cluster, id) => self.shelf.push((id, cluster.replace(id, Disk::default()))),
+            Accident::Replacement if may_replace(cluster, id) => {
+                self.shelf.push((id, cluster.replace(id, Disk::default())))
+            }
             Accident::Return if may_replace(cluster, id) => {
-                if let Some((_, disk)) = self.shelf.iter_mut().rev().find(|(own, disk)| *own == id && disk.hard_state().is_voter) {
+                if let Some((_, disk)) =
+                    self.shelf.iter_mut().rev().find(|(own, disk)| *own == id && disk.hard_state().is_voter)
+                {
                     *disk = cluster.replace(id, std::mem::take(disk));
                 }
             }
@@ -135,7 +139,9 @@ impl Accidents {
 /// recovered. Otherwise committed entries may be lost.
 fn may_replace(cluster: &Cluster, id: Id) -> bool {
     let mut voters = cluster.running().flat_map(|node| ids(node.status().members.electorate()));
-    voters.all(|voter| voter == id || cluster[voter].disk.hard_state().is_voter && !cluster.oracle.old_boards.contains(&voter))
+    voters.all(|voter| {
+        voter == id || cluster[voter].disk.hard_state().is_voter && !cluster.oracle.old_boards.contains(&voter)
+    })
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn the_vote_of_a_board_without_a_seat_does_not_count() {
 /// acknowledged.
 #[test]
 fn an_old_board_gives_up_its_seat_before_it_stores_the_new_generation() {
-    assert_finds(Planted::KeepSeat, "leader completeness", |planted| {
+    assert_finds(Planted::KeepSeat, "lack it", |planted| {
         let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
         let first = replace(&mut cluster, 2);
         let second = cluster.replace(2, first);
@@ -205,7 +205,8 @@ fn a_spare_without_generations_never_counts_in_a_cluster_that_uses_them() {
 /// Returns two nodes and a witness, of which node 0 leads.
 fn pair_with_witness() -> Cluster {
     let mut cluster = Cluster::started(Settings { witness: Some(2), ..THREE });
-    cluster.play("elect 0; run 5000");
+    cluster.play("elect 1; run 5000");
+    assert_eq!(cluster.leader(), Some(0));
     assert!(cluster.witness.as_ref().is_some_and(|witness| witness.vote().is_some()));
     cluster
 }
@@ -214,10 +215,9 @@ fn pair_with_witness() -> Cluster {
 #[test]
 fn the_vote_of_an_old_witness_does_not_count() {
     let mut cluster = pair_with_witness();
-    cluster.play("transfer 0 to 1; run 500; transfer 1 to 0; run 500");
     let old = cluster.witness.clone();
     cluster.replace_witness(7);
-    cluster.play("run 5000; crash 1; run 3000; work; crash 0");
+    cluster.play("run 5000; crash 1; run 8000; work; crash 0");
     cluster.witness = old;
     cluster.play("start 1; run 10000");
     assert_eq!(cluster.leader(), None);

@@ -22,7 +22,7 @@ fn campaign(cluster: &mut Cluster) -> Vec<u8> {
 #[test]
 fn a_vote_for_a_lost_log_does_not_count() {
     assert_finds(Planted::CountForgottenVote, "leader completeness", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
+        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE.without_generations() });
         cluster.play("hold disk 0; cut 1>0; propose 0 x; settle 0 1");
         let first_request = campaign(&mut cluster);
         assert_eq!(cluster[1].status().last.0, 2);
@@ -59,7 +59,7 @@ fn two_nodes_with_one_id_do_not_share_a_vote() {
 #[test]
 fn responses_for_an_earlier_board_do_not_count() {
     assert_finds(Planted::RecoverByOldResponses, "leader completeness", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
+        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE.without_generations() });
         cluster.play("replace 2; run 3000");
         let earlier = cluster.sent.clone();
         cluster.play("cut 1; propose 0 x; run 200");
@@ -76,7 +76,7 @@ fn responses_for_an_earlier_board_do_not_count() {
 #[test]
 fn no_new_cluster_is_founded_beside_a_log() {
     assert_finds(Planted::FoundBesideLog, "entry 2 is committed, but nodes 1 lack it", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(2, 0) });
+        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(2, 0).without_generations() });
         cluster.play("propose 0 x; run 1000; replace 1; run 3000 losing append");
         let log = cluster.replace(0, Disk::default());
         cluster.run(5000);
@@ -94,7 +94,7 @@ fn no_new_cluster_is_founded_beside_a_log() {
 #[test]
 fn a_blank_node_of_a_pair_takes_no_late_entries() {
     assert_finds(Planted::TakeEntriesEarly, "entry 2 is committed, but nodes 1 lack it", |planted| {
-        let mut cluster = Cluster::new(Settings { planted, ..Settings::of(2, 0) });
+        let mut cluster = Cluster::new(Settings { planted, ..Settings::of(2, 0).without_generations() });
         cluster.play("erase-disk; start; run 5000; restart 0");
         // These frames arrive again. A blank node needs the bootstrap id, which is in the first
         // one, before it accepts appends.
@@ -124,7 +124,7 @@ fn a_blank_node_of_a_pair_takes_no_late_entries() {
 #[test]
 fn a_change_of_voters_ends_when_all_entries_are_committed() {
     assert_finds(Planted::EndChangeEarly, "leader completeness", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(1, 2) });
+        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(1, 2).without_generations() });
         cluster.play("run 1000; hold disk 0");
         while !cluster[0].status().members.is_joint() {
             cluster.play("flush 0");
@@ -201,7 +201,7 @@ fn boards_are_replaced_while_a_cluster_is_taken_back_and_updated() {
         }
     };
     for seed in 0..20 {
-        let (mut cluster, mut random) = (Cluster::new(Settings { seed, ..THREE }), Random(seed));
+        let (mut cluster, mut random) = (Cluster::new(Settings { seed, ..THREE.without_generations() }), Random(seed));
         cluster.play("replace");
         run_with_commands(&mut cluster, 20);
         for changed in [0, 1, 2, 0, 1, 2] {
@@ -223,7 +223,7 @@ fn boards_are_replaced_while_a_cluster_is_taken_back_and_updated() {
 #[test]
 fn a_new_board_loses_no_entry_unless_it_has_the_released_firmware() {
     let play = |released| {
-        let mut cluster = Cluster::with_leader(Settings { released, ..THREE });
+        let mut cluster = Cluster::with_leader(Settings { released, ..THREE.without_generations() });
         cluster.play("hold disk 0; cut 0>2; propose 0 x; propose 0 y; settle; heal; replace 1");
         let is_lost = |frame: &InFlight| frame.is("append") || !frame.is("2");
         cluster.run_losing(900, is_lost);
@@ -253,7 +253,7 @@ fn a_recovering_node_takes_entries_but_acknowledges_none() {
 /// all entries before it has applied some.
 #[test]
 fn one_of_two_voters_commits_entries_with_the_leader_while_it_still_recovers() {
-    let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..Settings::of(2, 0) });
+    let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..Settings::of(2, 0).without_generations() });
     cluster.play(&"propose 0 x; settle;".repeat(100));
     cluster.play("restart 0; replace 1");
     while cluster[1].status().last.0 < 90 {
@@ -266,7 +266,7 @@ fn one_of_two_voters_commits_entries_with_the_leader_while_it_still_recovers() {
 /// The beginning of the log names two voters, but the cluster has three now.
 #[test]
 fn a_recovering_node_does_not_acknowledge_entries_as_one_of_two_former_voters() {
-    let mut cluster = Cluster::with_leader(Settings::of(2, 1));
+    let mut cluster = Cluster::with_leader(Settings::of(2, 1).without_generations());
     cluster.play("run 3000; propose 0 100 bytes 20 times; change-to 0 1 2");
     cluster.play("replace 1; run 5000 losing append");
     assert_eq!(cluster[1].status().unanswered, NodeSet::EMPTY);
@@ -285,7 +285,7 @@ fn a_recovering_node_does_not_acknowledge_entries_as_one_of_two_former_voters() 
 /// but it has recovered only when it has committed more of them.
 #[test]
 fn a_recovering_node_that_stops_acknowledging_entries_is_still_told_to_commit_them() {
-    let mut cluster = Cluster::with_leader(THREE);
+    let mut cluster = Cluster::with_leader(THREE.without_generations());
     cluster.play("replace 1; run 5000; propose 0 x; run 500");
     cluster.play("cut 1>0; propose 0 y; run 200; drop *");
     let (term, pipeline) = cluster.pipelines[&(0, 1)];

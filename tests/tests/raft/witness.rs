@@ -11,7 +11,15 @@ use crate::wire::with_byte;
 /// Returns a cluster whose witness has voted for node 1, which has then handed over to node 0.
 /// Plays a script on it.
 fn pair(script: &str) -> Cluster {
-    let mut cluster = Cluster::started(Settings { witness: Some(2), ..THREE });
+    pair_with(THREE, script)
+}
+
+fn pair_without_generations(script: &str) -> Cluster {
+    pair_with(THREE.without_generations(), script)
+}
+
+fn pair_with(settings: Settings, script: &str) -> Cluster {
+    let mut cluster = Cluster::started(Settings { witness: Some(2), ..settings });
     cluster.play("elect 1; run 10000");
     assert!(has_voted(&cluster) && cluster.leader() == Some(0), "{:#?}", cluster.lines);
     cluster.clear_history();
@@ -137,13 +145,17 @@ fn the_witness_does_not_acknowledge_what_the_leader_has_not_stored() {
 /// witness.
 #[test]
 fn the_witness_votes_if_the_other_node_recovers() {
-    assert!(pair("crash 0; cut 1>2; replace 1; run 2000; start 0; run 10000; work")[1].status().is_recovering);
+    assert!(
+        pair_without_generations("crash 0; cut 1>2; replace 1; run 2000; start 0; run 10000; work")[1]
+            .status()
+            .is_recovering
+    );
 }
 
 /// The witness may have voted again since it responded to an earlier start of the node.
 #[test]
 fn an_earlier_response_of_the_witness_does_not_count() {
-    let mut cluster = pair("crash 1; erase-disk 1");
+    let mut cluster = pair_without_generations("crash 1; erase-disk 1");
     let responses = [true, false].map(|is_earlier| {
         let mut response = Vec::new();
         cluster.play("restart 1");
@@ -195,7 +207,7 @@ fn a_leader_whose_receiver_fails_does_not_stop_the_cluster() {
 /// Late requests of its own candidate, and requests to adopt it, must not take its vote back.
 #[test]
 fn the_vote_of_a_witness_never_goes_back() {
-    let mut cluster = pair("");
+    let mut cluster = pair_without_generations("");
     let vote = cluster.witness.as_ref().and_then(Witness::vote).expect("it has voted");
     for (term, response) in [(vote.term.0 - 1, "vote-refused"), (vote.term.0, "vote-granted")] {
         cluster.forge((1, 2), term, &Message::Vote(candidacy(term, 0)));
@@ -229,7 +241,7 @@ fn a_vote_of_the_witness_counts_only_for_the_instance_that_asked() {
 /// The silent node may have been elected with a vote that the old witness has given.
 #[test]
 fn a_blank_witness_is_adopted_only_after_all_voters_have_confirmed_the_leader() {
-    let mut cluster = Cluster::started(Settings { witness: Some(4), ..Settings::of(5, 0) });
+    let mut cluster = Cluster::started(Settings { witness: Some(4), ..Settings::of(5, 0).without_generations() });
     cluster.run(10_000);
     let silent = (cluster.leader().expect("a leader") + 1) % 4;
     cluster.set_cut(silent, true);
