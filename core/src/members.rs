@@ -109,8 +109,8 @@ impl Members {
         nodes.is_quorum_of(self.voters) && (!self.is_joint() || nodes.is_quorum_of(self.outgoing()))
     }
 
-    /// Returns whether `seated` are a quorum for a vote or an entry. Exactly half of a set of voters
-    /// is enough if all others are `seatless`: they have responded without a seat.
+    /// Returns whether `seated` are a quorum for a vote or an entry. Exactly half of a set of
+    /// voters is enough if all others are `seatless`: they have responded without a seat.
     pub(crate) const fn is_quorum_with(&self, seated: NodeSet, seatless: NodeSet) -> bool {
         const fn suffices(voters: NodeSet, seated: NodeSet, seatless: NodeSet) -> bool {
             let others = voters.difference(seated);

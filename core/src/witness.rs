@@ -15,9 +15,9 @@
 //!
 //! "The same node" has the same id and the same generation: see `raft/seat.rs`.
 //!
-//! A blank witness has forgotten its vote. It does not vote until a leader adopts it, and then votes
-//! for this leader. The leader first commits a new generation for it. In a cluster that does not use
-//! generations, all other voters must confirm the leader after the witness has started.
+//! A blank witness has forgotten its vote. It does not vote until a leader adopts it, and then
+//! votes for this leader. The leader first commits a new generation for it. In a cluster that does
+//! not use generations, all other voters must confirm the leader after the witness has started.
 
 use quoring_ring::Crc32c;
 
@@ -309,7 +309,8 @@ impl WitnessRecord {
         bytes
     }
 
-    /// Decodes a stored record. Returns `None` if the bytes are blank, damaged or of another cluster.
+    /// Decodes a stored record. Returns `None` if the bytes are blank, damaged or of another
+    /// cluster.
     pub fn decode(bytes: &[u8; WitnessVote::SIZE], cluster: ClusterId, crc: Crc32c) -> Option<Self> {
         let (words, _) = bytes.as_chunks();
         let [_, bootstrap_id, term, [node, generation, voted_generation, _]] = *words else { return None };

@@ -171,8 +171,8 @@ impl<'a, P: Platform> Node<'a, P> {
     /// If leadership changes meanwhile, ask the new leader for the same members: the change is
     /// completed, or begins again. To remove a node that never came, ask for members without it.
     ///
-    /// Replace or erase no board until the change has succeeded. Otherwise acknowledged commands
-    /// can be lost: see [known limits](crate::guide::limits).
+    /// Replace or erase no board until the change has succeeded. Otherwise the cluster can stop:
+    /// see [known limits](crate::guide::limits).
     ///
     /// # Errors
     /// See [`MembersError`](crate::MembersError).

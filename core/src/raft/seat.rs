@@ -161,7 +161,8 @@ impl Raft<'_> {
     /// Begins or ends to ask for a seat, according to what the other nodes have said.
     pub(super) fn choose_recovery(&mut self, now: Instant) {
         let voters = self.recovery_members().electorate();
-        // A learner must not wait for a dead voter that it is to replace. The leader speaks for all.
+        // A learner must not wait for a dead voter that it is to replace. The leader speaks for
+        // all.
         let asked = self.with_leader(if voters.contains(self.config.id) { voters } else { NodeSet::EMPTY });
         let missing = asked.without(self.config.id).difference(self.state.recovering.support.ready);
         let are_ready = !asked.is_empty() && missing.is_empty() && !self.recovers_by_asking();
@@ -249,7 +250,8 @@ impl Raft<'_> {
         self.nodes_where(|peer| peer.seat != SeatRequest::None, false).intersection(self.alive(now))
     }
 
-    /// Returns the blank members that get no seat, because their firmware does not know generations.
+    /// Returns the blank members that get no seat, because their firmware does not know
+    /// generations.
     pub(super) fn outdated_boards(&self) -> NodeSet {
         let is_blank = |peer: &Progress| peer.nonce > 0 && peer.matched == LogIndex::ZERO;
         let outdated = self.nodes_where(|peer| is_blank(peer) && !peer.knows_generations(), false);
