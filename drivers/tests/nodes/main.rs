@@ -8,6 +8,7 @@ mod detached_save;
 mod device_failures;
 mod digests;
 mod factory;
+mod generations;
 mod in_process;
 mod one_future;
 mod output_lease;

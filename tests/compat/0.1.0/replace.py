@@ -1,6 +1,7 @@
 """replace.py OLD NEW FOLDER PORT: replaces boards while a cluster is updated and taken back.
 
-OLD and NEW are `service`, built with either version.
+After the first new generation, the old version must stop and say why. OLD and NEW are
+`service`, built with either version.
 """
 
 import shutil
@@ -51,8 +52,20 @@ def restart(node: int, program: str, blank: bool = False) -> None:
 cluster.start(old, 0, 1, 2)
 for node in range(3):
     add(node)
-for node, program in [(0, new), (1, new), (2, new), (1, old)]:
+# While one node has the old version, a replacement begins no generation.
+for node, program in [(0, new), (1, new), (0, old), (2, new)]:
     restart(node, program)
     other = (node + 2) % 3
     restart(other, cluster.nodes[other].program, blank=True)
+# Nor does the update of the last node, so it can still be taken back.
+for program in [new, old, new]:
+    restart(0, program)
+restart(1, new, blank=True)
+
+cluster.nodes[0].kill()
+cluster.start(old, 0)
+refusal = cluster.nodes[0].line()
+has_reason = "too old" in refusal or "snapshot" in refusal
+assert refusal.startswith("halted") and has_reason, f"the old version says: {refusal}"
+restart(0, new)
 print(f"{total} commands, none lost")
