@@ -8,7 +8,7 @@ use quoring_ring::{DEFAULT_CRC32C, Flusher, Kind, Origin, Storage};
 
 use super::*;
 use crate::state::WriteState;
-use crate::wire::{APPEND_HEADER, Append, AppendRefusal, AppendResponse, Message, Recover, SnapshotResponse};
+use crate::wire::{APPEND_HEADER, Append, AppendRefusal, AppendResponse, Mark, Message, Recover, SnapshotResponse};
 use crate::{ClusterId, Duration, HardState, RingBatch, StoreBatch, Transmit};
 
 pub(super) const NOW: Instant = Instant(1_000_000_000);
@@ -148,7 +148,7 @@ fn responses_of_another_cluster_do_not_count() {
     let raft = blank();
     for (from, bootstrap_id) in [(2, 5), (0, 7)] {
         let response = Recover { nonce: raft.state.recovering.nonce, ..voter(bootstrap_id, 0) };
-        raft.handle_recover_response(NOW, id(from), &response);
+        raft.handle_recover_response(NOW, id(from), &response, Mark::default());
         assert_eq!(raft.state.recovering.answered, NodeSet::EMPTY.with(id(from)));
     }
 }
@@ -159,7 +159,7 @@ fn a_silent_cluster_is_asked_again_and_then_forgotten() {
     let (nonce, timeout) = (raft.state.recovering.nonce, raft.config.election_timeout);
     raft.note_log(NOW, id(2), &Recover { members: Members::voters(NodeSet::first(4)), ..voter(5, 1) });
     assert!(!raft.has_heard_log() && !raft.forget_silent_cluster(NOW), "that log has unknown members");
-    raft.handle_recover_response(NOW, id(2), &Recover { nonce, ..voter(5, 1) });
+    raft.handle_recover_response(NOW, id(2), &Recover { nonce, ..voter(5, 1) }, Mark::default());
     // The log of another cluster does not keep this one in mind.
     raft.note_log(NOW + timeout, id(0), &voter(7, 1));
     for (timeouts, more, asks, remembers) in
