@@ -218,6 +218,9 @@ impl Checkers {
         }
         self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs));
         self.pipelines.on_send(frame);
+        if let Message::Recover(request) = frame.message {
+            self.election.on_recovery_request(frame.from, request.nonce);
+        }
         self.witness.on_send(node, frame);
         if let Message::Append(Append { prev, prev_fingerprint, records, is_acknowledged, commit, .. }) = frame.message
         {

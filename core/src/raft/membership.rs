@@ -27,8 +27,9 @@ use crate::error::{MembersError, Refused};
 use crate::event::Event;
 use crate::members::{CAN_CHANGE, Members};
 use crate::node_set::NodeSet;
+use crate::nonce;
 use crate::planted::Planted;
-use crate::state::Progress;
+use crate::state::{Progress, SeatRequest};
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
 
 impl Raft<'_> {
@@ -171,7 +172,7 @@ impl Raft<'_> {
             target
         } else if joining.iter().all(|node| self.can_become_voter(node))
             && self.is_witness_ready(now, target.voters)
-            && self.alive(now).difference(self.seatless(now)).is_quorum_of(target.voters)
+            && self.alive(now).difference(self.recovering_peers()).is_quorum_of(target.voters)
         {
             let outgoing = if self.has_fault(Planted::SkipJoint) { NodeSet::EMPTY } else { current.voters };
             joint(target.voters, outgoing, target.learners())
@@ -294,6 +295,13 @@ impl Raft<'_> {
         // A witness has no log to catch up with.
         let is_ready = node == self.config.id || self.config.witness() == Some(node);
         is_ready || is_learner && self.peers.iter().any(|peer| peer.node == node && has_caught_up(peer))
+    }
+
+    /// Returns the peers that have asked to recover, and have acknowledged nothing since. If they
+    /// were most of the new voters, no leader could give them seats.
+    fn recovering_peers(&self) -> NodeSet {
+        let is_blank = |peer: &Progress| peer.matched == LogIndex::ZERO && nonce::knows_generations(peer.nonce);
+        self.config.without_witness(self.nodes_where(|peer| is_blank(peer) || peer.seat != SeatRequest::None, false))
     }
 
     /// Returns this node and the peers that were heard within an election timeout.

@@ -228,7 +228,7 @@ fn an_invalid_image_is_refused() {
     (0..good.len()).for_each(|len| refuses(5, &good[..len], "truncated"));
     let damaged = |at, byte| with_byte(&good, at, byte);
     let second = IMAGE_HEADER + SESSION_HEADER;
-    refuses(5, &damaged(0, 3), "another version");
+    refuses(5, &damaged(0, 5), "another version");
     refuses(5, &damaged(2, 1), "a count that is too large");
     refuses(5, &damaged(second, 1), "two sessions of one client");
     refuses(5, &damaged(IMAGE_HEADER + 16, 0), "used before the log");

@@ -67,8 +67,9 @@ fn a_majority_without_logs_names_the_way_out() {
     let (cluster, [leader, lost @ ..]) = elect();
     leader.commit_numbers(0..5);
     lost.into_iter().for_each(Slot::replace);
+    until(|| cluster.iter().all(|node| node.waits_for() == Some(Wait::LostLogs { recovering: set(&lost) })));
     sleep(LONG);
-    assert_eq!(cluster.each(|node| node.waits_for()), [Some(Wait::LostLogs { recovering: set(&lost) }); 3]);
+    assert_eq!(lost.map(|node| node.waits_for()), [Some(Wait::LostLogs { recovering: set(&lost) }); 2]);
     leader.reboot();
     assert_eq!(lasting_wait(leader), Some(Wait::Leader { silent: NodeSet::EMPTY }));
 }

@@ -17,6 +17,8 @@ pub(crate) struct ElectionChecker {
     /// The votes of boards without a seat: node, term and candidate. Such a board is another voter
     /// than the one before it.
     seatless: HashSet<(usize, u32, usize)>,
+    /// The nodes whose last recovery request asked for a seat. The votes of others count fully.
+    asking: NodeSet,
     /// The terms whose leaders had the votes of a quorum.
     elected: HashSet<u32>,
     /// The term in which each node has recovered. In this term its vote counts as given to itself,
@@ -63,6 +65,7 @@ impl ElectionChecker {
         let what = format_args!("became leader of term {term} with the votes of nodes {voters}");
         let has_responded = |&id: &NodeId| self.seatless.contains(&(id.get().into(), term, node));
         let seatless: NodeSet = members.electorate().iter().filter(has_responded).collect();
+        let voters = voters.union(seatless.difference(self.asking));
         require!(is_quorum_with(&members, voters, seatless), "{what}; the members are: {members}")
     }
 
@@ -70,6 +73,12 @@ impl ElectionChecker {
     /// these votes do not count any more.
     pub(super) fn on_medium_replaced(&mut self, node: usize) {
         self.votes.retain(|(_, term), candidate| *candidate != node || self.leaders.get(term) == Some(&node));
+    }
+
+    /// A node sends a recovery request with this nonce.
+    pub(super) fn on_recovery_request(&mut self, node: NodeId, nonce: u32) {
+        let asks_for_seat = nonce & 0b1110 == 0b1100;
+        self.asking = if asks_for_seat { self.asking.with(node) } else { self.asking.without(node) };
     }
 
     /// The vote of a board without a seat is durable. `flags` are as in `check_vote`.

@@ -250,7 +250,7 @@ impl DurableLogs {
         // With two voters, a node acknowledges entries while it recovers.
         if (before.is_voter || self.is_pair()) && self.lost_log(node).is_none_or(|lost| lost.end() <= before.end()) {
             self.lost_logs[node] = Some(before);
-        } else if self.is_pair() {
+        } else if self.lost_copies[node].as_ref().is_none_or(|lost| lost.end() <= before.end()) || self.is_pair() {
             self.lost_copies[node] = Some(before);
         }
     }

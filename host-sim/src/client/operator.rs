@@ -18,6 +18,9 @@ pub(crate) const OPERATOR: usize = usize::MAX;
 pub(crate) struct Operator {
     pub(crate) plan: MembershipPlan,
     change: Option<MembersRequest>,
+    /// The members that it has asked for since the last change succeeded. A leader may still aim at
+    /// them after the operator has given up.
+    asked: Vec<Members>,
     /// The node that is probably the leader.
     node: usize,
     /// The numbers of requests for members and for leadership transfers so far.
@@ -42,7 +45,7 @@ struct MembersRequest {
 impl Operator {
     pub(crate) fn new(seed: u64, plan: MembershipPlan) -> Self {
         let (is_done, prng) = (!plan.has_changes, Prng::new(seed, "operator"));
-        Self { plan, change: None, node: 0, requests: 0, transfers: 0, timer: 0, is_done, prng }
+        Self { plan, change: None, asked: Vec::new(), node: 0, requests: 0, transfers: 0, timer: 0, is_done, prng }
     }
 
     /// Schedules the next change.
@@ -69,8 +72,9 @@ impl Operator {
         }
     }
 
-    pub(crate) fn target(&self) -> Option<Members> {
-        self.change.map(|change| change.target)
+    /// Returns the members that a leader may be aiming at.
+    pub(crate) fn targets(&self) -> impl Iterator<Item = Members> {
+        self.asked.iter().copied()
     }
 
     /// Handles a timer event: asks again, or for other members, unless the nodes `lost` are
@@ -98,6 +102,7 @@ impl Operator {
         let pause;
         (self.node, pause) = match outcome {
             RequestOutcome::Done => {
+                self.asked.clear();
                 if change.is_change {
                     world.count_action(Action::MemberChanges);
                 }
@@ -119,6 +124,7 @@ impl Operator {
     fn want(&mut self, world: &World, target: Members, until: Micros) {
         let is_change = world.checkers.borrow().commit.configuration().1 != target;
         world.trace(Source::Operator, "members", format_args!("wants {target}"));
+        self.asked.push(target);
         self.change = Some(MembersRequest { target, is_change, until });
     }
 

@@ -24,8 +24,10 @@ impl Simulation {
         // The newest configuration of the leader may not be durable anywhere yet.
         let newest = self.newest_leader().map(|leader| leader.members);
         let newer = nodes.filter_map(|node| checkers.newer_members(node)).chain(newest);
-        // A blank witness can stop voters that lose another log just before they come into force.
-        let wanted = self.operator.target().filter(|_| self.world.witness.is_some());
+        // Voters stop if most of them lose their logs just before they come into force. Only the
+        // rules without generations and without a witness get over that.
+        let may_stop = self.world.witness.is_some() || !self.options.holds_generations();
+        let wanted = self.operator.targets().filter(|_| may_stop);
         let is_minority = |members: Members| !lost.is_quorum_of(members.voters) && !lost.is_quorum_of(members.outgoing);
         newer.chain([self.members()]).chain(wanted).all(is_minority)
     }

@@ -174,7 +174,10 @@ fn one_log_dumped_in_ten_ways_has_the_same_entries_or_names_what_is_missing() {
             let report = check_same(&log, dump, "");
             has(&report, json!({ "state": { "last": last }, "medium": { "offset": offset } }));
         }
-        check_refused(&log[..SIZE / 2], "", "a part of the log is missing: the image ends at byte 4096 of ");
+        // Which part is missing is not certain without the offset, because free pages have no
+        // header.
+        check_refused(&log[..SIZE / 2], "", "a part of the log is missing: ");
+        check_refused(&log[..SIZE / 2], "--offset 0", "a part of the log is missing: the image ends at byte 4096 of ");
     }
 }
 
@@ -363,7 +366,11 @@ fn a_damaged_or_incomplete_file_with_addresses_is_named_as_such() {
     check_refused(&elf(&log)[..60], "", "the ELF file is cut off or damaged");
     check_refused(&blocks[..5000], "", "the UF2 file has only 9 of its 32 blocks");
     check_refused([&blocks[..700], &blocks[701..]].concat(), "", "the block at byte 512 of the UF2 file is damaged");
-    check_refused(intel_hex(&records[..256]), "", "the file has no data from address 0x90010000 to ");
+    check_refused(
+        intel_hex(&records[..256]),
+        "--offset 0x9000f000",
+        "the file has no data from address 0x90010000 to ",
+    );
     let without_one = [&records[..20], &records[21..]].concat();
     check_refused(intel_hex(&without_one), "", "the file has no data from address 0x9000f140 to 0x9000f150");
     check_refused(hex + &intel_hex(&pieces(&flash(30), 16)), "", "two different contents");

@@ -152,10 +152,13 @@ fn the_largest_possible_record_is_read() {
 
 #[test]
 fn a_node_can_start_from_a_log_with_a_torn_tail() {
-    for (operations, tear) in [(0, Tear::Partial), (3, Tear::Partial), (5, Tear::Random), (7, Tear::AllButOneBit)] {
+    for (operations, tear) in [(0, Tear::Partial), (3, Tear::Partial), (5, Tear::Random)] {
         let report = inspect(torn_log(operations, tear).medium().image(), "");
         assert_eq!((defects(&report), &report["state"]["last"]), ([1, 0], &json!(40)), "{report}");
     }
+    // One wrong bit may also have faded after the entry was acknowledged, so the entry is kept.
+    let report = inspect(torn_log(7, Tear::AllButOneBit).medium().image(), "");
+    assert_eq!((defects(&report), &report["state"]["last"]), ([0, 0], &json!(41)), "{report}");
 }
 
 #[test]

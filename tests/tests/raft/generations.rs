@@ -229,7 +229,7 @@ fn the_vote_of_an_old_witness_does_not_count() {
 /// The witness has voted for the new board of node 1. It must not take the old one for the same.
 #[test]
 fn the_witness_tells_the_boards_of_a_node_apart() {
-    assert_finds(Planted::WitnessIgnoresGeneration, "leader completeness", |planted| {
+    assert_finds(Planted::WitnessIgnoresGeneration, "has overwritten an entry", |planted| {
         let mut cluster = pair_with_witness();
         let old = replace(&mut cluster, 1);
         cluster.play("run 3000; crash 0; run 8000; work");
