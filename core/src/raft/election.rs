@@ -202,7 +202,8 @@ impl Raft<'_> {
         match signer {
             Signer::Seated => self.state.votes.insert(from),
             Signer::Seatless => self.state.seatless_votes.insert(from),
-            Signer::Void => return,
+            // The response to a recovery request tells an old board that it was replaced.
+            Signer::Void => return self.schedule(from, Pending::RECOVER_RESPONSE),
         }
         // A candidate must not win before its own vote is durable. It could forget the vote in a
         // crash, and win the same term again with a shorter log.

@@ -42,7 +42,7 @@ use crate::nonce;
 use crate::planted::Planted;
 use crate::state::{PeerSupport, Pending, Progress, SeatRequest};
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
-use crate::wire::{Mark, Support};
+use crate::wire::{Mark, Recover, Support};
 
 /// What the signature of a vote or an acknowledgement says about its sender.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -201,8 +201,21 @@ impl Raft<'_> {
         let is_replaced = generation != self.generation_of(self.config.id) && !self.has_fault(Planted::KeepSeat);
         if is_replaced && self.state.hard.is_voter {
             self.report(Event::Replaced);
+            if self.state.role != Role::Follower {
+                self.become_follower(now, None);
+            }
             self.begin_recovery(now);
             self.write_hard_state();
+        }
+    }
+
+    /// Does the same for the generation that another node names, unless its log is older. Without a
+    /// leader, an old board would never learn that it has no seat, and two nodes would stop.
+    pub(super) fn prepare_for_response(&mut self, now: Instant, response: &Recover, mark: Mark) {
+        let is_own_cluster = response.bootstrap_id == self.state.envelope.bootstrap_id;
+        let is_informed = mark.support >= Support::Uses && !response.last.is_older_than(&self.last_entry());
+        if is_own_cluster && is_informed && self.state.role != Role::Leader {
+            self.prepare_for_generation(now, mark.generation);
         }
     }
 
@@ -219,7 +232,8 @@ impl Raft<'_> {
     /// Returns what the response to a recovery request says about generations, or `None` if the
     /// sender does not know them.
     pub(super) fn recovery_mark(&mut self, to: NodeId) -> Option<Mark> {
-        let is_known = self.peer(to)?.knows_generations();
+        // Without a request, the response is for an old board that has voted.
+        let is_known = self.peer(to).is_some_and(|peer| peer.knows_generations() || peer.nonce == 0);
         let support = if self.may_give_seat(to) {
             Support::GivesSeat
         } else if self.state.generations.is_used() {
@@ -229,8 +243,7 @@ impl Raft<'_> {
         } else {
             Support::Lacks
         };
-        let generation = if support == Support::GivesSeat { self.generation_of(to) } else { 0 };
-        is_known.then_some(Mark { support, ..Mark::of(generation) })
+        is_known.then_some(Mark { support, ..Mark::of(self.generation_of(to)) })
     }
 
     /// Returns whether this leader must tell a learner that a member lacks generations.

@@ -11,8 +11,8 @@ use super::message::{INSTALL_SNAPSHOT, PRE_VOTE_RESPONSE, RECOVER_RESPONSE, VOTE
 /// Three bytes that some frames have besides their message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Mark {
-    /// In a vote and from a witness: the sender's generation. In a chunk of a snapshot and with a
-    /// seat: the receiver's.
+    /// In a vote and from a witness: the sender's generation. In a chunk of a snapshot and in the
+    /// response to a recovery request: the receiver's.
     pub(crate) generation: u8,
     /// In a response to a recovery request.
     pub(crate) support: Support,

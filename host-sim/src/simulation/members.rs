@@ -24,12 +24,23 @@ impl Simulation {
         // The newest configuration of the leader may not be durable anywhere yet.
         let newest = self.newest_leader().map(|leader| leader.members);
         let newer = nodes.filter_map(|node| checkers.newer_members(node)).chain(newest);
-        // Voters stop if most of them lose their logs just before they come into force. Only the
-        // rules without generations and without a witness get over that.
-        let may_stop = self.world.witness.is_some() || !self.options.holds_generations();
-        let wanted = self.operator.targets().filter(|_| may_stop);
-        let is_minority = |members: Members| !lost.is_quorum_of(members.voters) && !lost.is_quorum_of(members.outgoing);
-        newer.chain([self.members()]).chain(wanted).all(is_minority)
+        let wanted = self.operator.targets().filter(|_| self.must_spare_new_voters());
+        let goes_on = |members: Members| !self.stops(lost, members.voters) && !self.stops(lost, members.outgoing);
+        newer.chain([self.members()]).chain(wanted).all(goes_on)
+    }
+
+    /// Whether these voters stop if the nodes `lost` have no logs. A blank witness does not respond
+    /// without a seat, and another one may refuse its vote, so with it half of them are enough.
+    fn stops(&self, lost: NodeSet, voters: NodeSet) -> bool {
+        let has_witness = self.world.witness.is_some_and(|witness| voters.contains(id_of(witness)));
+        let is_half = !voters.difference(lost).is_quorum_of(voters);
+        lost.is_quorum_of(voters) || has_witness && is_half && !self.options.holds_generations()
+    }
+
+    /// Whether voters stop that lose most of their logs just before they come into force. Only a
+    /// cluster without generations and without a witness gets over that.
+    fn must_spare_new_voters(&self) -> bool {
+        self.world.witness.is_some() || !self.options.holds_generations()
     }
 
     /// Returns the nodes without a full log or with bit rot, and these `others`. The witness is
@@ -59,7 +70,10 @@ impl Simulation {
 
     pub(super) fn on_operator_timer(&mut self, timer: u32) {
         let leader = self.newest_leader().map(|leader| leader.id.get().into());
-        let lost = self.world.witness.map_or(NodeSet::EMPTY, |_| self.lost_logs(NodeSet::EMPTY));
+        let lost = if self.must_spare_new_voters() { self.lost_logs(NodeSet::EMPTY) } else { NodeSet::EMPTY };
+        // With a witness, half of the voters may be enough to stop them, so it counts as lost, too.
+        let witness = self.world.witness.filter(|_| !lost.is_empty() && !self.options.holds_generations());
+        let lost = witness.map_or(lost, |witness| lost.with(id_of(witness)));
         self.operator.act(&self.world, timer, leader, lost);
     }
 

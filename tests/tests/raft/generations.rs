@@ -135,6 +135,17 @@ fn half_of_the_voters_goes_on_if_all_others_are_blank() {
     }
 }
 
+/// There is no leader from which the old board could get the entry.
+#[test]
+fn two_nodes_go_on_with_an_old_board() {
+    let mut cluster = Cluster::with_leader(Settings::of(2, 0));
+    let old = replace(&mut cluster, 1);
+    cluster.play("restart 0");
+    cluster.replace(1, old);
+    cluster.play("run 10000; work");
+    assert_eq!(generations(&cluster, 1), [0, 2]);
+}
+
 #[test]
 fn five_nodes_that_use_generations_replace_a_board_while_another_one_is_dead() {
     let mut cluster = Cluster::with_leader(Settings::of(5, 0));
