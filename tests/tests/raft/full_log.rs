@@ -47,7 +47,7 @@ fn longest_log(cluster: &Cluster) -> u64 {
 /// Lets the applications go on, and checks that they can free the log, and that all works then.
 fn assert_way_out(cluster: &mut Cluster) {
     let ids = running(cluster);
-    ids.iter().for_each(|id| _ = cluster.play(&format!("release application {id}")));
+    ids.iter().for_each(|id| cluster.play(&format!("release application {id}")));
     cluster.run(20_000);
     for &id in &ids {
         assert!(cluster[id].status().applied.0 >= 11, "the commands are not applied:{cluster}");
@@ -162,7 +162,7 @@ fn provisional_no_ops_lose_nothing_in_random_schedules() {
                 6 if settings.witness.is_none() => {
                     cluster.play(&format!("{} disk {id}", random.pick(&["hold", "release", "release"])));
                 }
-                7 => _ = cluster.play(&format!("save {id}; purge {id}")),
+                7 => cluster.play(&format!("save {id}; purge {id}")),
                 _ => (0..random.below(20)).for_each(|_| cluster.step()),
             }
             let after = cluster[id].status();
