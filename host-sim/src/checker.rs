@@ -218,8 +218,15 @@ impl Checkers {
         }
         self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs));
         self.pipelines.on_send(frame);
-        if let Message::Recover(request) = frame.message {
-            self.election.on_recovery_request(frame.from, request.nonce);
+        match frame.message {
+            Message::Recover(request) => self.election.on_recovery_request(frame.from, request.nonce),
+            // A second board with the id of a node responds in its name.
+            Message::VoteResponse(vote)
+                if vote.granted && self.has_generations && node != usize::from(frame.from.get()) =>
+            {
+                self.election.on_seatless_vote(frame.from.get().into(), vote.term.0, vote_for(frame.to));
+            }
+            _ => {}
         }
         self.witness.on_send(node, frame);
         if let Message::Append(Append { prev, prev_fingerprint, records, is_acknowledged, commit, .. }) = frame.message

@@ -124,7 +124,10 @@ impl Raft<'_> {
         }
         let last = EntryId { term: request.last_term, index: request.last };
         let is_better = from < self.config.id || self.last_entry().is_older_than(&last);
-        let gives_way = is_better && !self.state.timers.failed_elections().is_multiple_of(2);
+        let failed = self.state.timers.failed_elections();
+        // The witness may vote for the other node only.
+        let may_be_refused = self.config.witness().is_some() && failed > 2;
+        let gives_way = (is_better || may_be_refused) && !failed.is_multiple_of(2);
         if gives_way {
             self.set_role(Role::Follower);
             self.cancel(Pending::VOTE_REQUEST);

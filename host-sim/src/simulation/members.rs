@@ -29,12 +29,13 @@ impl Simulation {
         newer.chain([self.members()]).chain(wanted).all(goes_on)
     }
 
-    /// Whether these voters stop if the nodes `lost` have no logs. A blank witness does not respond
-    /// without a seat, and another one may refuse its vote, so with it half of them are enough.
+    /// Whether these voters stop if the nodes `lost` have no logs. A witness may refuse its vote,
+    /// so an even number of voters must have a majority with seats besides it.
     fn stops(&self, lost: NodeSet, voters: NodeSet) -> bool {
-        let has_witness = self.world.witness.is_some_and(|witness| voters.contains(id_of(witness)));
-        let is_half = !voters.difference(lost).is_quorum_of(voters);
-        lost.is_quorum_of(voters) || has_witness && is_half && !self.options.holds_generations()
+        let with_log = self.with_log(voters);
+        let needs_witness = with_log != voters && !with_log.difference(lost).is_quorum_of(voters);
+        let is_even = voters.len().is_multiple_of(2);
+        lost.is_quorum_of(voters) || needs_witness && is_even && !self.options.holds_generations()
     }
 
     /// Whether voters stop that lose most of their logs just before they come into force. Only a

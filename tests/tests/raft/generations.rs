@@ -222,6 +222,16 @@ fn pair_with_witness() -> Cluster {
     cluster
 }
 
+/// Only node 1 can get the vote of the witness, and node 0 must let it go first.
+#[test]
+fn two_of_four_nodes_and_the_witness_give_seats_to_the_other_two() {
+    let mut cluster = Cluster::started(Settings { witness: Some(4), ..Settings::of(5, 0) });
+    cluster.play("elect 0; run 5000");
+    assert_eq!(cluster.leader(), Some(1));
+    cluster.play("crash 2 3; run 3000; work; restart 0 1; replace 2 3; run 60000; work");
+    assert!(cluster.running().all(|node| !node.status().is_recovering), "{cluster}");
+}
+
 /// The new witness has stood in for node 1. The old one would vote for it.
 #[test]
 fn the_vote_of_an_old_witness_does_not_count() {
