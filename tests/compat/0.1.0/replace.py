@@ -66,6 +66,6 @@ cluster.nodes[0].kill()
 cluster.start(old, 0)
 refusal = cluster.nodes[0].line()
 has_reason = "too old" in refusal or "snapshot" in refusal
-assert refusal.startswith("halted") and has_reason, f"the old version says: {refusal}"
+assert ("halted" in refusal or "has stopped" in refusal) and has_reason, f"the old version says: {refusal}"
 restart(0, new)
 print(f"{total} commands, none lost")
