@@ -370,7 +370,7 @@ impl Simulation {
         self.phase = Phase::Healing(deadline);
         self.clear_faults();
         // Every node must get the whole text.
-        self.operator.finish(&world, matches!(self.options.workload, Workload::Lines(_)));
+        self.operator.finish(&world, matches!(self.options.workload, Workload::Lines(_)), self.unfit_voters());
         for (node, slot) in self.slots.iter().enumerate().take(self.options.nodes) {
             if slot.running.is_none() {
                 world.schedule(now + self.prng.octaves(1, 200_000), SimEvent::NodeStart(node));

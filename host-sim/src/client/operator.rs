@@ -63,10 +63,11 @@ impl Operator {
     }
 
     /// The faults have ended: begins the last change. `all` says whether all nodes must vote after
-    /// it.
-    pub(crate) fn finish(&mut self, world: &World, all: bool) {
+    /// it. They also do if the nodes `lost` would be a majority.
+    pub(crate) fn finish(&mut self, world: &World, all: bool, lost: NodeSet) {
         if !self.is_done {
             let target = self.plan.last_members(all);
+            let target = if lost.is_quorum_of(target.voters) { self.plan.last_members(true) } else { target };
             self.want(world, target, Micros::MAX);
             self.ask(world);
         }

@@ -30,12 +30,11 @@ impl Simulation {
     }
 
     /// Whether these voters stop if the nodes `lost` have no logs. A witness may refuse its vote,
-    /// so an even number of voters must have a majority with seats besides it.
+    /// so more than three voters must have a majority with seats besides it.
     fn stops(&self, lost: NodeSet, voters: NodeSet) -> bool {
         let with_log = self.with_log(voters);
         let needs_witness = with_log != voters && !with_log.difference(lost).is_quorum_of(voters);
-        let is_even = voters.len().is_multiple_of(2);
-        lost.is_quorum_of(voters) || needs_witness && is_even && !self.options.holds_generations()
+        lost.is_quorum_of(voters) || needs_witness && voters.len() > 3 && !self.options.holds_generations()
     }
 
     /// Whether voters stop that lose most of their logs just before they come into force. Only a
@@ -69,13 +68,17 @@ impl Simulation {
         !missing.is_empty()
     }
 
-    pub(super) fn on_operator_timer(&mut self, timer: u32) {
-        let leader = self.newest_leader().map(|leader| leader.id.get().into());
+    /// Returns the nodes that must not be most of the voters that the operator asks for.
+    pub(super) fn unfit_voters(&self) -> NodeSet {
         let lost = if self.must_spare_new_voters() { self.lost_logs(NodeSet::EMPTY) } else { NodeSet::EMPTY };
         // With a witness, half of the voters may be enough to stop them, so it counts as lost, too.
         let witness = self.world.witness.filter(|_| !lost.is_empty() && !self.options.holds_generations());
-        let lost = witness.map_or(lost, |witness| lost.with(id_of(witness)));
-        self.operator.act(&self.world, timer, leader, lost);
+        witness.map_or(lost, |witness| lost.with(id_of(witness)))
+    }
+
+    pub(super) fn on_operator_timer(&mut self, timer: u32) {
+        let leader = self.newest_leader().map(|leader| leader.id.get().into());
+        self.operator.act(&self.world, timer, leader, self.unfit_voters());
     }
 
     /// Handles a response to the operator. After the last change, clients use the members only:
