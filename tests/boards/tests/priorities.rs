@@ -73,9 +73,9 @@ fn an_interrupt_at_any_instruction_sees_a_consistent_ring() -> Result<()> {
     assert!(wait < 500, "a woken task ran {wait} instructions later");
     // The time from the end of a flash write until the application has responded: one step of the
     // core that advances `flushed` and `committed`, and up to three entries, one of each client; or
-    // a snapshot before them, with an erased page.
+    // a snapshot before them, with an erased page. Both are read back.
     let apply = instructions(report.get("quiet", "longest_apply")?);
-    assert!(apply < 16_000, "a durable entry was applied {apply} instructions later");
+    assert!(apply < 26_000, "a durable entry was applied {apply} instructions later");
     Ok(())
 }
 
