@@ -98,7 +98,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/guide/c.md", "and # kB of stack", kb("deepest stack of `quoring_start`")),
         ("drivers/guide/clients.md", "about # kB of flash", first("`session-guard`")),
         ("drivers/guide/control.md", "takes # instructions", first("`OutputLease::holds`")),
-        ("drivers/guide/flash.md", "about # instructions", first("`wear`")),
+        ("drivers/guide/flash.md", "about # instructions", first("reading back")),
         ("drivers/guide/members.md", "feature takes about # kB of flash", members - flash),
         ("drivers/guide/members.md", "program takes about # kB of flash", witness),
         ("drivers/guide/members.md", "and # kB of RAM", witness_ram),
