@@ -46,10 +46,10 @@ structure Half (witness : Node → Prop) (lost : Board Node → Nat → Prop) (v
     (Q : Answers Node) : Prop where
   /-- Exactly half of the voters have answered with a seat. -/
   isHalf : voters.length = 2 * voters.countP fun n => Seated Q n
-  /-- All others have answered without one. -/
-  othersAnswered : ∀ n ∈ voters, Seated Q n ∨ ∃ b, Q b none ∧ b.id = n
-  /-- This is an **assumption**, which no node can check: the half does not consist of replaced
-      boards that have returned. `TwoHalves.lean` shows what happens otherwise. -/
+  /-- All others have answered without one. A witness need not answer. -/
+  othersAnswered : ∀ n ∈ voters, Seated Q n ∨ witness n ∨ ∃ b, Q b none ∧ b.id = n
+  /-- This is an **assumption**, which no node can check: the half does not consist of witnesses
+      and replaced boards that have returned. `TwoHalves.lean` shows what happens otherwise. -/
   notAllLost : ∃ b g, Q b (some g) ∧ b.id ∈ voters ∧ ¬ witness b.id ∧ ¬ lost b g
 
 /-- The answers are enough for the voters, and in a joint configuration also for the old ones. -/

@@ -49,6 +49,9 @@ structure Run (Voter : Type) where
   wait : Nat → Nat
   /-- `vote t n v`: voter `n` voted for the leader of term `t` at time `v`. -/
   vote : Nat → Voter → Nat → Prop
+  /-- `sponsor t n v`: at time `v`, voter `n` voted for a candidate of term `t`, and a witness
+      followed that vote. The candidate need not have won. -/
+  sponsor : Nat → Voter → Nat → Prop
   /-- `confirm t s n c`: at time `c`, voter `n` confirmed the round that the leader of term `t` had
       started at time `s`. -/
   confirm : Nat → Nat → Voter → Nat → Prop
@@ -69,7 +72,8 @@ def HasWaited (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
 /-- The rules, and the assumptions about clocks. -/
 structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness : Nat → Prop) (c : Setup)
     (r : Run Voter) : Prop where
-  /-- A majority and a quorum of the same voters have an id in common. -/
+  /-- A majority and a quorum of the same voters have an id in common. For a half, see
+      `majority_meets_half` in `Theorems.lean`. -/
   meet : ∀ i A B, majority i A → quorum i B → ∃ n m, A n ∧ B m ∧ r.id n = r.id m
   /-- A clock never goes back. It is neither too slow nor too fast, except for the tick that it is
       in. -/
@@ -92,6 +96,8 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
   after : ∀ t s n d, r.confirm t s n d → s ≤ d
   /-- A node that has voted in a later term does not confirm a leader any more. -/
   newest : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → d ≤ v
+  /-- The same holds for a sponsor. -/
+  sponsorNewest : ∀ t s n d t' v, r.confirm t s n d → r.sponsor t' n v → t < t' → d ≤ v
   /-- A node that has confirmed a leader grants no vote for that leader's election timeout, except
       to a successor. After a restart, it waits as long. -/
   waits : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → ¬ r.successor t' →
@@ -122,11 +128,14 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
       successor. -/
   newBoardWaits : ∀ t n a t' v, r.seated t n a → r.vote t' n v → t < t' → ¬ r.successor t' →
     r.clock n a + c.timeout t ≤ r.clock n v
-  /-- A witness votes for another node only if that has an entry of a later term than the last vote.
-      The leader of that term was elected before. A new witness begins with a vote for a leader. -/
+  /-- A witness that stood for a leader elects another node only after it has left that leader. It
+      leaves for a node with an entry of a later term, whose leader was elected before. Or it leaves
+      for a candidate that the leader has sponsored, which may lose and sponsor the next one. A new
+      witness begins with a vote for a leader. -/
   witnessVotes : ∀ t t' n m v v', witness (r.id n) → r.id n = r.id m → r.vote t n v →
-    r.vote t' m v' → t < t' → r.leader t ≠ r.leader t' →
-    ∃ u, t < u ∧ u < t' ∧ r.leader u ≠ none ∧ r.elected u ≤ r.elected t'
+    r.vote t' m v' → v' ≤ r.elected t' → t < t' → r.leader t ≠ r.leader t' →
+    (∃ u, t < u ∧ u < t' ∧ r.leader u ≠ none ∧ r.elected u ≤ r.elected t') ∨
+    ∃ u who a, t < u ∧ r.leader t = some who ∧ r.sponsor u who a ∧ a ≤ r.elected t'
   /-- Voters that granted a lease are needed to elect each later leader, until a leader has appended
       a final configuration without them. This follows from the other rules of Raft. -/
   changes : ∀ t s t', r.lease t s → t < t' → r.leader t' ≠ none →

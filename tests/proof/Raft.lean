@@ -184,6 +184,22 @@ inductive Step (first : Configuration Node) (witness : Node → Prop) :
         supports := fun m s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)
         lastVote := update w.lastVote b t }
 
+  /-- The witness `b` also votes for the candidate `a` if the node `n` that it stands for has done
+      so, with the seat of the same generation. That node is the *sponsor* of the candidate, and has
+      compared the logs. Only a witness with a seat stands for a node, and that node has a log. -/
+  | witnessFollowsSponsor (w) (b a sponsor : Board Node) (t c n) (l : Entries Node Command) (g)
+      (isAsked : w.candidate a t = some c)
+      (laterTerm : w.lastVote b < t)
+      (isSupported : w.supports b (w.lastVote b) n l)
+      (sameNode : sponsor.id = n)
+      (sameGeneration : g = generation l n)
+      (hasVoted : w.voted sponsor (some g) t a.id c) :
+      Step first witness w { w with
+        voted := fun m x s n l => w.voted m x s n l ∨
+          (m = b ∧ x = w.seat b ∧ s = t ∧ n = a.id ∧ l = c)
+        supports := fun m s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)
+        lastVote := update w.lastVote b t }
+
   /-- A witness votes for a leader that was elected without it. -/
   | witnessJoins (w b who t)
       (isWitness : witness b.id)

@@ -63,6 +63,17 @@ theorem no_half {lost : Board Node → Nat → Prop} {voters : List Node} {Q : A
     voters.length % 2 = 1 → ¬ Half witness lost voters Q :=
   fun _ half => by have := half.isHalf; omega
 
+/-- A majority has a node that has answered with a seat in a half, whether a witness answers or not.
+    So `Lease.lean` covers the leaders that a half elects. -/
+theorem majority_meets_half {lost : Board Node → Nat → Prop} {voters : List Node} {A : Node → Prop}
+    {Q : Answers Node} :
+    Majority voters A → Half witness lost voters Q → ∃ n, A n ∧ Seated Q n := by
+  refine fun majority half => Classical.byContradiction fun apart => ?_
+  have := disjoint_counts voters A (Seated Q) fun n x y => apart ⟨n, x, y⟩
+  have := half.isHalf
+  unfold Majority at majority
+  omega
+
 /-! ## With nodes that lose their logs, in a cluster without generations -/
 
 namespace Recovery

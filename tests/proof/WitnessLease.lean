@@ -46,6 +46,7 @@ def run : Run Five where
   successor := fun t => t = 2
   isCareful := fun t => t = 2
   vote := fun t n v => n ∈ voters t ∧ v = t
+  sponsor := fun _ _ _ => False
   confirm := fun t s n x => (t = 1 ∨ t = 3) ∧ n ∈ voters t ∧ n ≠ witness ∧ s = t ∧ x = t
   lease := fun t s => (t = 1 ∨ t = 3) ∧ s = t
   grantedBy := fun _ _ i => i = 0
@@ -99,6 +100,7 @@ theorem two_holders :
         · exact Or.inl ⟨s, ht, hn, w, rfl, rfl⟩
     · rintro t s n x ⟨_, _, _, rfl, rfl⟩; exact Nat.le_refl _
     · rintro t s n x t' v ⟨_, _, _, rfl, rfl⟩ ⟨_, rfl⟩ h; exact Nat.le_of_lt h
+    · exact fun _ _ _ _ _ _ _ h => h.elim
     · rintro t s n x t' v ⟨ht, hn, hw, rfl, rfl⟩ ⟨hv, rfl⟩ h su _
       exact (free _ _ _ ht hn hw hv h su).elim
     · rintro t s n x t' v ⟨ht, hn, hw, rfl, rfl⟩ ⟨hv, rfl⟩ h su _
@@ -108,13 +110,13 @@ theorem two_holders :
     · exact fun _ _ _ _ _ _ _ _ _ _ x y => (y (same _ _ x)).elim
     · exact fun _ _ _ h => h.elim
     · exact fun _ _ _ _ _ h => h.elim
-    · rintro t t' n m _ _ isWitness sameId ⟨hn, rfl⟩ ⟨hn', rfl⟩ h _
+    · rintro t t' n m _ _ isWitness sameId ⟨hn, rfl⟩ ⟨hn', rfl⟩ _ h _
       obtain rfl := same _ _ sameId
       obtain rfl := same n witness isWitness
       rcases terms _ _ hn with rfl | rfl | rfl <;> rcases terms _ _ hn' with rfl | rfl | rfl <;>
         first
         | omega
-        | exact ⟨2, by decide, by decide, by simp [run, leader], by decide⟩
+        | exact Or.inl ⟨2, by decide, by decide, by simp [run, leader], by decide⟩
         | simp [voters] at hn hn'
     · exact fun t s t' _ _ _ => Or.inl ⟨0, rfl, rfl⟩
     · exact fun _ _ _ _ h => h.elim

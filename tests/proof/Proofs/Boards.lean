@@ -31,8 +31,9 @@ theorem halves_meet {before lost : Board Node → Nat → Prop} {voters : List N
   · have := y.isHalf; omega
   · have := x.isHalf; omega
   · obtain ⟨b, g, answer, votes, hasLog, kept⟩ := y.notAllLost
-    rcases x.othersAnswered _ votes with seated | ⟨blank, a, same⟩
+    rcases x.othersAnswered _ votes with seated | isWitness | ⟨blank, a, same⟩
     · exact Or.inl ⟨_, seated, b, g, answer, rfl⟩
+    · exact (hasLog isWitness).elim
     · exact Or.inr ⟨b, g, blank, answer, hasLog, kept, a, same⟩
 
 /-- The same holds for configurations of which one follows the other. -/

@@ -84,8 +84,12 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
       rcases confirmed n hn with ⟨d, hd⟩ | ⟨wn, v, hv⟩
       · exact (node n d m hd hm sameId).imp id (Or.inr ∘ ·)
       · obtain ⟨v', ve, hv'⟩ := votes m hm
-        obtain ⟨u, tu, ut, leadU, eu⟩ := h.witnessVotes t t' n m v v' wn sameId hv hv' lt same
-        exact ⟨Nat.le_trans (ih u ut tu leadU).1 eu, fun _ => Or.inl ((w t' m v' (sameId ▸ wn) hv' ve).imp id (· t lt))⟩
+        refine ⟨?_, fun _ => Or.inl ((w t' m v' (sameId ▸ wn) hv' ve).imp id (· t lt))⟩
+        rcases h.witnessVotes t t' n m v v' wn sameId hv hv' ve lt same with ⟨u, tu, ut, leadU, eu⟩ | ⟨u, _, a, tu, led, sponsored, ae⟩
+        · exact Nat.le_trans (ih u ut tu leadU).1 eu
+        · rw [lead] at led; cases led
+          obtain ⟨d, hd⟩ := own
+          have := h.after t s who d hd; have := h.sponsorNewest t s who d u a hd sponsored tu; omega
     intro n d m v hd hv sameId
     by_cases same : n = m
     · subst same

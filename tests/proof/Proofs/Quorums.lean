@@ -19,9 +19,11 @@ def Promised (w : Cluster Node Command) (b : Board Node) (t : Nat) (p : Entries 
   (∃ x, w.acknowledged b x t p) ∨ ∃ c, w.candidate b (t + 1) = some c ∧ p <+: c
 
 /-- The vote of a witness in term `t` was allowed after the one before it. -/
-def Linked (supports : Nat → Node → Entries Node Command → Prop) (t : Nat) (who : Node) (c : Entries Node Command) : Prop :=
+def Linked (voted : Board Node → Seat → Nat → Node → Entries Node Command → Prop)
+    (supports : Nat → Node → Entries Node Command → Prop) (t : Nat) (who : Node) (c : Entries Node Command) : Prop :=
   ∀ s₀ n₀ l₀, supports s₀ n₀ l₀ → s₀ < t → ∃ s n l, supports s n l ∧ s < t ∧ (s₀ < s ∨ s = s₀ ∧ n = n₀ ∧ l = l₀) ∧
-    (s < lastTerm c ∨ n = who ∧ generation l who = generation c who)
+    (s < lastTerm c ∨ n = who ∧ generation l who = generation c who ∨
+      ∃ v : Board Node, v.id = n ∧ voted v (some (generation l n)) t who c)
 
 /-- What is true of each board. `L` is what the leaders did. -/
 structure Boards (first : Configuration Node) (witness : Node → Prop) (L : Leaders Node (Action Node Command))
@@ -41,7 +43,7 @@ structure Boards (first : Configuration Node) (witness : Node → Prop) (L : Lea
   candidateKept : ∀ b t c s p, w.candidate b t = some c → s < t → Promised w b s p → p <+: c ∨ Lacked L s p t
   votes : ∀ b g t who c, ¬ witness b.id → w.voted b (some g) t who c → t ≤ w.currentTerm b ∧
     ∃ l, FromLeaders first L l ∧ UpToDate l c ∧ (∃ s r, Entitled L.committed b g s r ∧ s < t ∧ r <+: l) ∧
-      ∀ x s p, s < t → w.acknowledged b x s p → p <+: l ∨ Lacked L s p t
+      ∀ s p, s < t → Promised w b s p → p <+: l ∨ Lacked L s p t
   oneVote : ∀ b x y t n m c d, w.voted b x t n c → w.voted b y t m d → n = m
   /-- A witness has stood for the leader that gave it its seat, and for nobody before. -/
   witnessSeats : ∀ b g, witness b.id → w.seat b = some g → ∃ s r, Entitled L.committed b g s r ∧ s ≤ w.lastVote b ∧
@@ -49,8 +51,9 @@ structure Boards (first : Configuration Node) (witness : Node → Prop) (L : Lea
     (∀ t n c, w.supports b t n c → s ≤ t) ∧ ∀ x t n c, w.voted b x t n c → s < t
   supported : ∀ b t who c, w.supports b t who c → witness b.id ∧ w.seat b ≠ none ∧ t ≤ w.lastVote b ∧
     (∃ n l, w.supports b (w.lastVote b) n l) ∧ (∃ a : Board Node, a.id = who ∧ w.candidate a t = some c) ∧
-    (L.leader t ≠ none ∧ c = L.electedLog t ∨ Linked (w.supports b) t who c)
-  witnessVotes : ∀ b x t who c, witness b.id → w.voted b x t who c → w.seat b = x ∧ w.supports b t who c ∧ Linked (w.supports b) t who c
+    (L.leader t ≠ none ∧ c = L.electedLog t ∨ Linked w.voted (w.supports b) t who c)
+  oneSupport : ∀ b t n m c d, w.supports b t n c → w.supports b t m d → n = m ∧ c = d
+  witnessVotes : ∀ b x t who c, witness b.id → w.voted b x t who c → w.seat b = x ∧ w.supports b t who c ∧ Linked w.voted (w.supports b) t who c
   witnessAcks : ∀ b x t p, witness b.id → w.acknowledged b x t p → ∃ g a y, x = some g ∧ w.seat b = some g ∧
     generation (L.electedLog t) b.id ≤ g ∧ L.leader t = some a.id ∧ w.candidate a t = some (L.electedLog t) ∧
     w.supports b t a.id (L.electedLog t) ∧ w.acknowledged a y t p
@@ -141,15 +144,15 @@ theorem Between.has (x : Between w T p u a c) {l : Entries Node Command} {s t : 
     (after : T ≤ s) (before : t ≤ u) : p <+: l :=
   h.resolve_right fun ⟨v, h1, h2, h3, h4⟩ => h4 (x.leaders v (by omega) (by omega) h3)
 
-/-- A voter with a log has acknowledged `p`, or has a later seat. Then the candidate has `p`. -/
+/-- A voter with a log has promised `p`, or has a later seat. Then the candidate has `p`. -/
 theorem Between.voter (x : Between w T p u a c) (h : Invariant first witness w) {b : Board Node} {g : Nat} (hasLog : ¬ witness b.id)
-    (vote : w.voted b (some g) u a.id c) (knows : generation p b.id < g ∨ ∃ y, w.acknowledged b y T p) : p <+: c := by
+    (vote : w.voted b (some g) u a.id c) (knows : generation p b.id < g ∨ ∃ s, T ≤ s ∧ s < u ∧ Promised w b s p) : p <+: c := by
   obtain ⟨_, l, gl, up, ⟨s, r, entitled, su, rl⟩, kept⟩ := h.boards.votes _ _ _ _ _ hasLog vote
   obtain ⟨_, _, gc, tc, _⟩ := h.boards.candidates _ _ _ x.isCandidate
   have has : p <+: l := by
-    rcases knows with newer | ⟨y, ack⟩
+    rcases knows with newer | ⟨s, after, before, promised⟩
     · exact (entitled.after h.complete h.orderly x.hasLeader x.inLog newer (x.leaders s su)).trans rl
-    · exact x.has (kept y T p x.later ack) (Nat.le_refl _) (Nat.le_refl _)
+    · exact x.has (kept s p before promised) after (Nat.le_refl _)
   obtain ⟨q, e, rfl, he⟩ := x.ownTerm
   exact carried first w.toLeaders T u q l c e he gl gc tc up has x.leaders
 
@@ -158,25 +161,35 @@ theorem Between.voter (x : Between w T p u a c) (h : Invariant first witness w) 
 theorem Between.stoodFor (x : Between w T p u a c) (h : Invariant first witness w) {b leader : Board Node} {y : Seat} {s₀ : Nat} {who : Node}
     (isLeader : w.leader T = some leader.id) (led : w.candidate leader T = some (w.electedLog T)) (ack : w.acknowledged leader y T p)
     (after : T ≤ s₀) (isLeader₀ : w.leader s₀ = some who) (stood : w.supports b s₀ who (w.electedLog s₀)) :
-    ∀ t (m : Board Node) d, t ≤ u → s₀ < t → w.candidate m t = some d → Linked (w.supports b) t m.id d → p <+: d := by
+    ∀ t (m : Board Node) d, t ≤ u → s₀ < t → w.candidate m t = some d → Linked w.voted (w.supports b) t m.id d → p <+: d := by
   intro t
   induction t using Nat.strongRecOn with
   | _ t ih =>
   intro m d tu st isCandidate linked
-  obtain ⟨s, n, l, last, before, order, newer | ⟨rfl, named⟩⟩ := linked _ _ _ stood st
+  obtain ⟨s, n, l, last, before, order, newer | link⟩ := linked _ _ _ stood st
   · obtain ⟨_, _, gd, td, _⟩ := h.boards.candidates _ _ _ isCandidate
     obtain ⟨r, f, rfl, lf⟩ := last_of d (by rintro rfl; simp [lastTerm] at newer)
     obtain ⟨g1, _, g3, _⟩ := gd r f List.prefix_rfl
     have := td f (by simp)
     exact ((x.leaders f.term (by omega) (by omega) g1).trans g3).trans (List.prefix_append _ _)
-  obtain ⟨_, _, _, _, ⟨m', same, was⟩, kind⟩ := h.boards.supported _ _ _ _ last
-  obtain rfl := h.sameCandidate was isCandidate same named
+  obtain ⟨_, _, _, _, ⟨m', rfl, was⟩, kind⟩ := h.boards.supported _ _ _ _ last
+  -- The board that the witness stood for has promised `p`. It is the candidate or its sponsor.
+  suffices promised : ∃ s, T ≤ s ∧ s < t ∧ Promised w m' s p by
+    rcases link with ⟨same, named⟩ | ⟨v, same, vote⟩
+    · obtain rfl := h.sameCandidate was isCandidate same named
+      obtain ⟨s, after, before, promised⟩ := promised
+      exact x.has (h.boards.candidateKept _ _ _ _ _ isCandidate before promised) after tu
+    · obtain ⟨_, hasLog, _, _, _, _, i, _⟩ := h.boards.candidates _ _ _ was
+      obtain ⟨_, _, j, _⟩ := h.voteEntitled vote
+      obtain rfl := j.unique h.complete h.orderly i same
+      exact Between.voter ⟨x.hasLeader, x.inLog, x.ownTerm, by omega, fun s _ => x.leaders s (by omega), isCandidate⟩
+        h hasLog vote (Or.inr promised)
   by_cases first : s = T
   · obtain ⟨_, rfl, rfl⟩ := order.resolve_left (by omega)
     obtain rfl : s₀ = T := by omega
     subst first
     obtain rfl := h.sameCandidate led was (by rw [isLeader] at isLeader₀; exact Option.some.inj isLeader₀) rfl
-    exact x.has (h.boards.candidateKept _ _ _ _ _ isCandidate before (Or.inl ⟨y, ack⟩)) (Nat.le_refl _) tu
+    exact ⟨_, Nat.le_refl _, before, Or.inl ⟨y, ack⟩⟩
   have had : p <+: l := by
     rcases order with lt | ⟨rfl, _, rfl⟩
     · rcases kind with ⟨ls, rfl⟩ | linked
@@ -184,7 +197,7 @@ theorem Between.stoodFor (x : Between w T p u a c) (h : Invariant first witness 
       · exact ih s before m' l (by omega) lt was linked
     · exact x.leaders s (by omega) (by omega) (by simp [isLeader₀])
   obtain ⟨s, rfl⟩ : ∃ v, s = v + 1 := ⟨s - 1, by omega⟩
-  exact x.has (h.boards.candidateKept _ _ _ s _ isCandidate (by omega) (Or.inr ⟨l, was, had⟩)) (by omega) tu
+  exact ⟨s, by omega, by omega, Or.inr ⟨l, was, had⟩⟩
 
 /-- One board has acknowledged `p`, and the same or a later one with its id has voted. Then the candidate has `p`. -/
 theorem Between.common (x : Between w T p u a c) (h : Invariant first witness w) {b v : Board Node} {g g' : Nat}
@@ -208,7 +221,7 @@ theorem Between.common (x : Between w T p u a c) (h : Invariant first witness w)
   · refine x.voter h isWitness vote ?_
     rcases Nat.lt_or_eq_of_le notOlder with newer | eq
     · exact Or.inl (Nat.lt_of_le_of_lt (same ▸ ((h.boards.acks _ _ _ _ (same ▸ isWitness) ack).2.2.2 g rfl).1) newer)
-    · exact Or.inr ⟨_, one eq ▸ ack⟩
+    · exact Or.inr ⟨T, Nat.le_refl _, x.later, Or.inl ⟨_, one eq ▸ ack⟩⟩
 
 /-- A candidate that wins has everything that was committed in earlier terms. By induction on the order of commits. -/
 theorem Invariant.winnerHas (h : Invariant first witness w) (wins : Wins first witness w a u c) :
@@ -240,7 +253,7 @@ theorem Invariant.winnerHas (h : Invariant first witness w) (wins : Wins first w
     exact generation_mono (entitled.within fun _ _ y => ih _ _ _ y (by omega)) _
   · refine x.voter h hasLog (votes _ _ vote) ?_
     by_cases e : blank = v
-    · exact Or.inr ⟨_, e ▸ acks _ _ ack⟩
+    · exact Or.inr ⟨T, Nat.le_refl _, later, Or.inl ⟨_, e ▸ acks _ _ ack⟩⟩
     · exact Or.inl (Nat.lt_of_not_le fun le => kept (marks _ _ _ ack same e le))
 
 /-- What a quorum has acknowledged is in the logs of the later leaders that were elected before it is committed. `L` is

@@ -28,7 +28,7 @@ theorem Boards.mono {L L' : Leaders Node (Action Node Command)} {w : Cluster Nod
     exact ⟨a, (x.1 t l).1 ▸ l, k.trans (x.1 t l).2.2, fun g e => let ⟨n, s, r, e, d⟩ := m g e; ⟨n, s, r, e.mono x.2, d⟩⟩
   · intro b g t who c i j
     obtain ⟨a, l, f, u, ⟨s, r, e, d⟩, k⟩ := h.votes b g t who c i j
-    exact ⟨a, l, f.mono x, u, ⟨s, r, e.mono x.2, d⟩, fun y s p m n => lacked (k y s p m n)⟩
+    exact ⟨a, l, f.mono x, u, ⟨s, r, e.mono x.2, d⟩, fun s p m n => lacked (k s p m n)⟩
   · intro b g i j
     obtain ⟨s, r, e, a, k, d⟩ := h.witnessSeats b g i j
     exact ⟨s, r, e.mono x.2, a, k.imp id fun ⟨who, l, m⟩ => ⟨who, (same l).1, (same l).2 ▸ m⟩, d⟩
@@ -55,10 +55,12 @@ theorem Invariant.board {w w' : Cluster Node Command} (h : Invariant first witne
 
 /-- A witness stands for a node in a later term than before. This changes nothing about the earlier ones. -/
 theorem Linked.more {before after : Nat → Node → Entries Node Command → Prop} {t : Nat} {who : Node} {c : Entries Node Command}
-    (h : Linked before t who c) (same : ∀ s n l, s < t → (after s n l ↔ before s n l)) : Linked after t who c := by
+    {voted voted' : Board Node → Seat → Nat → Node → Entries Node Command → Prop} (h : Linked voted before t who c)
+    (votes : ∀ v x, voted v x t who c → voted' v x t who c) (same : ∀ s n l, s < t → (after s n l ↔ before s n l)) :
+    Linked voted' after t who c := by
   intro s₀ n₀ l₀ x y
-  obtain ⟨s, n, l, a, b⟩ := h s₀ n₀ l₀ ((same _ _ _ y).1 x) y
-  exact ⟨s, n, l, (same _ _ _ b.1).2 a, b⟩
+  obtain ⟨s, n, l, a, b, order, link⟩ := h s₀ n₀ l₀ ((same _ _ _ y).1 x) y
+  exact ⟨s, n, l, (same _ _ _ b).2 a, b, order, link.imp id (.imp id (.imp fun _ => .imp id (votes _ _)))⟩
 
 /-- The witness `b` stands for the candidate `a` in term `t`, with the seat `g`. If it `votes`, that counts in the
     election. Otherwise the candidate is the leader already. -/
@@ -67,7 +69,7 @@ theorem Boards.support {w : Cluster Node Command} (h : Boards first witness w.to
     (votes : Prop) (isWitness : witness b.id) (isCandidate : w.candidate a t = some c)
     (hasSeat : seat b = some g) (others : ∀ m, m ≠ b → seat m = w.seat m)
     (hasVoted : ∀ m x s n l, voted m x s n l ↔ w.voted m x s n l ∨ votes ∧ m = b ∧ x = some g ∧ s = t ∧ n = a.id ∧ l = c)
-    (linked : votes → Linked (w.supports b) t a.id c) (leads : ¬ votes → w.leader t = some a.id ∧ c = w.electedLog t)
+    (linked : votes → Linked w.voted (w.supports b) t a.id c) (leads : ¬ votes → w.leader t = some a.id ∧ c = w.electedLog t)
     (entitled : w.seat b = some g ∧ w.lastVote b < t ∨ w.seat b = none ∧ ¬ votes ∧ ∃ r, Entitled w.committed b g t r) :
     Boards first witness w.toLeaders { w with
       seat, voted, lastVote := update w.lastVote b t
@@ -75,11 +77,13 @@ theorem Boards.support {w : Cluster Node Command} (h : Boards first witness w.to
   have earlier : ∀ s n l, w.supports b s n l → s < t ∧ w.seat b = some g := by
     intro s n l x; have := h.supported b s n l x; grind
   have stays : ∀ m s n l, w.supports m s n l → seat m = w.seat m := by grind
-  have still : ∀ {m s n l}, w.supports m s n l → Linked (w.supports m) s n l →
-      Linked (fun s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)) s n l := fun x y => y.more (by grind)
-  have new : votes → Linked (fun s n l => w.supports b s n l ∨ (b = b ∧ s = t ∧ n = a.id ∧ l = c)) t a.id c := fun v => (linked v).more (by grind)
+  have still : ∀ {m s n l}, w.supports m s n l → Linked w.voted (w.supports m) s n l →
+      Linked voted (fun s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)) s n l :=
+    fun x y => y.more (fun _ _ v => (hasVoted ..).2 (Or.inl v)) (by grind)
+  have new : votes → Linked voted (fun s n l => w.supports b s n l ∨ (b = b ∧ s = t ∧ n = a.id ∧ l = c)) t a.id c :=
+    fun v => (linked v).more (fun _ _ v => (hasVoted ..).2 (Or.inl v)) (by grind)
   have old := fun x s n l v => (earlier _ _ _ (h.witnessVotes b x s n l isWitness v).2.1).1
-  refine { h with seats := ?_, votes := ?_, oneVote := ?_, witnessSeats := ?_, supported := ?_, witnessVotes := ?_, witnessAcks := ?_ }
+  refine { h with seats := ?_, votes := ?_, oneVote := ?_, witnessSeats := ?_, supported := ?_, oneSupport := ?_, witnessVotes := ?_, witnessAcks := ?_ }
   · exact fun m x i j => h.seats m x i ((others m (by grind)).symm.trans j)
   · exact fun m x s n l i j => h.votes m x s n l i (((hasVoted ..).1 j).resolve_right (by grind))
   · intro m x y s n n' l l' i j
@@ -109,6 +113,11 @@ theorem Boards.support {w : Cluster Node Command} (h : Boards first witness w.to
       by_cases v : votes
       · exact Or.inr (new v)
       · exact Or.inl ⟨by simp [(leads v).1], (leads v).2⟩
+  · rintro m s n n' l l' (i | ⟨rfl, rfl, rfl, rfl⟩) (j | ⟨e, f, rfl, rfl⟩)
+    · exact h.oneSupport _ _ _ _ _ _ i j
+    · have := (earlier _ _ _ (e ▸ i)).1; omega
+    · have := (earlier _ _ _ j).1; omega
+    · exact ⟨rfl, rfl⟩
   · intro m x s n l i j
     rcases (hasVoted ..).1 j with j | ⟨v, rfl, rfl, rfl, rfl, rfl⟩
     · obtain ⟨d, e, f⟩ := h.witnessVotes m x s n l i j
@@ -153,7 +162,7 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
       intro m s c; unfold update2; split <;> simp_all
     have E := B.enter (Nat.le_of_lt newTerm)
     have before := B.followed b
-    refine h.board (candidates := keep) { E with candidates := ?_, kept := ?_, candidateKept := ?_, supported := ?_, witnessAcks := ?_ }
+    refine h.board (candidates := keep) { E with candidates := ?_, kept := ?_, candidateKept := ?_, votes := ?_, supported := ?_, witnessAcks := ?_ }
     · intro m s c i
       rcases split i with i | ⟨rfl, rfl, rfl⟩
       · exact E.candidates m s c i
@@ -175,6 +184,11 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
       · have := (B.candidates _ _ _ i).1; subst e; omega
       · exact (B.kept m s p hasLog j).imp id fun k => k.mono (Grows.refl _) (by omega)
       · exact Or.inl k
+    · intro m g u n c i j
+      obtain ⟨le, l, d, e, f, k⟩ := E.votes m g u n c i j
+      have := (B.votes m g u n c i j).1
+      exact ⟨le, l, d, e, f, fun s p lt promised => k s p lt (promised.imp id fun ⟨c, x, y⟩ =>
+        ⟨c, (split x).resolve_right (by rintro ⟨rfl, _, _⟩; omega), y⟩)⟩
     · intro m s n c i
       obtain ⟨d, e, f, g, ⟨a, j, k⟩, l⟩ := B.supported m s n c i
       exact ⟨d, e, f, g, ⟨a, j, keep _ _ _ k⟩, l⟩
@@ -184,13 +198,13 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
   | vote b who t c hasLog oneVote noLeader noOldTerm upToDate =>
     have E := B.enter noOldTerm
     have old : ∀ {m : Board Node} {A C : Prop}, witness m.id → A ∨ m = b ∧ C → A := fun v x => x.resolve_right fun y => hasLog (y.1 ▸ v)
-    refine h.board { E with votes := ?_, oneVote := ?_, witnessSeats := ?_, witnessVotes := fun m x s n l i j => B.witnessVotes m x s n l i (old i j) }
+    refine h.board { E with votes := ?_, oneVote := ?_, witnessSeats := ?_, supported := ?_, witnessVotes := ?_ }
     · rintro m g s n l i (j | ⟨rfl, seat, rfl, rfl, rfl⟩)
       · exact E.votes m g s n l i j
       have seated : w.seat m ≠ none := by simp [← seat]
       obtain ⟨_, v, r, e, le, has⟩ := B.seats m g i seat.symm
       exact ⟨by simp [update], _, B.logs m, upToDate seated, ⟨v, r, e, Nat.lt_of_le_of_lt le (noLeader seated), has⟩,
-        fun x u p _ ack => (B.kept m u p i (Or.inl ⟨x, ack⟩)).imp id fun k => k.mono (Grows.refl _) (noLeader seated)⟩
+        fun u p _ promised => (B.kept m u p i promised).imp id fun k => k.mono (Grows.refl _) (noLeader seated)⟩
     · rintro m x y s n n' l l' (i | ⟨rfl, _, rfl, rfl, _⟩) (j | ⟨e, _, f, rfl, _⟩)
       · exact B.oneVote _ _ _ _ _ _ _ _ i j
       · exact oneVote _ _ _ (e ▸ f ▸ i)
@@ -199,6 +213,12 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
     · intro m g i j
       obtain ⟨s, r, d, e, f, k, l⟩ := B.witnessSeats m g i j
       exact ⟨s, r, d, e, f, k, fun x u n c v => l x u n c (old i v)⟩
+    · intro m s n l i
+      obtain ⟨d, e, f, g, j, k⟩ := B.supported m s n l i
+      exact ⟨d, e, f, g, j, k.imp id (·.more (fun _ _ => Or.inl) fun _ _ _ _ => Iff.rfl)⟩
+    · intro m x s n l i j
+      obtain ⟨d, e, k⟩ := B.witnessVotes m x s n l i (old i j)
+      exact ⟨d, e, k.more (fun _ _ => Or.inl) fun _ _ _ _ => Iff.rfl⟩
   | elect b t c Q isFirst isCandidate isQuorum votes sameGeneration =>
     have has := h.winnerHas ⟨Q, isCandidate, isQuorum, votes, sameGeneration⟩
     have ne : ∀ s, w.leader s ≠ none → s ≠ t := by rintro s l rfl; exact l isFirst
@@ -289,7 +309,8 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
       · exact B.candidateKept m u c s q i lt (Or.inr j)
     · intro m g u n c i j
       obtain ⟨le, l, d, e, f, k⟩ := B.votes m g u n c i j
-      exact ⟨le, l, d, e, f, fun x s q lt ack => k x s q lt (ack.resolve_right (by rintro ⟨rfl, _, rfl, _⟩; omega))⟩
+      exact ⟨le, l, d, e, f, fun s q lt promised =>
+        k s q lt (promised.imp (.imp fun _ ack => ack.resolve_right (by rintro ⟨rfl, _, rfl, _⟩; omega)) id)⟩
     · intro m x s q i j
       obtain ⟨g, a, y, d, e, f, k, l, n, o⟩ := B.witnessAcks m x s q i (j.resolve_right fun y => hasLog (y.1 ▸ i))
       exact ⟨g, a, y, d, e, f, k, l, n, Or.inl o⟩
@@ -338,8 +359,14 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
       fun n l y => (upToDate n l y).elim Or.inl fun e => (sameGeneration l (e ▸ y)).imp id fun z => ⟨e, z⟩
     obtain ⟨_, _, le, ⟨n', l', last⟩, _⟩ := B.supported _ _ _ _ x
     rcases Nat.lt_or_eq_of_le le with lt | rfl
-    · exact ⟨_, n', l', last, laterTerm, Or.inl lt, allowed _ _ last⟩
-    · exact ⟨_, n, l, x, laterTerm, Or.inr ⟨rfl, rfl, rfl⟩, allowed _ _ x⟩
+    · exact ⟨_, n', l', last, laterTerm, Or.inl lt, (allowed _ _ last).imp id Or.inl⟩
+    · exact ⟨_, n, l, x, laterTerm, Or.inr ⟨rfl, rfl, rfl⟩, (allowed _ _ x).imp id Or.inl⟩
+  | witnessFollowsSponsor b a sponsor t c n l g isAsked laterTerm isSupported sameNode sameGeneration hasVoted =>
+    obtain ⟨isWitness, hasSeat, _⟩ := B.supported _ _ _ _ isSupported
+    obtain ⟨_, seat⟩ := Option.ne_none_iff_exists'.mp hasSeat
+    refine h.board (B.support True isWitness isAsked seat (fun _ _ => rfl) (by simp [seat]) (fun _ s _ _ x _ => ?_) (absurd trivial) (Or.inl ⟨seat, laterTerm⟩))
+    refine ⟨_, n, l, isSupported, laterTerm, ?_, Or.inr (Or.inr ⟨sponsor, sameNode, sameGeneration ▸ hasVoted⟩)⟩
+    exact (Nat.lt_or_eq_of_le (B.supported _ _ _ _ x).2.2.1).imp id fun (e : s = _) => ⟨e.symm, B.oneSupport _ _ _ _ _ _ isSupported (e ▸ x)⟩
   | witnessJoins b who t isWitness hasSeat isLeader laterTerm =>
     obtain ⟨g, seat⟩ := Option.ne_none_iff_exists'.mp hasSeat
     obtain ⟨a, _, _, rfl, isCandidate, _⟩ := h.won t who isLeader
@@ -357,7 +384,7 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
                             candidateKept := fun m u c s q i lt j => B.candidateKept m u c s q i lt (j.imp (.imp fun _ => old (B.candidates _ _ _ i).2.1) id) }
     · intro m g u n c i j
       obtain ⟨le, l, d, e, f, k⟩ := B.votes m g u n c i j
-      exact ⟨le, l, d, e, f, fun x s q lt ack => k x s q lt (old i ack)⟩
+      exact ⟨le, l, d, e, f, fun s q lt promised => k s q lt (promised.imp (.imp fun _ => old i) id)⟩
     · rintro m x s q i (j | ⟨rfl, rfl, rfl, rfl⟩)
       · obtain ⟨g, a, y, d, e, f, k, l, n, o⟩ := B.witnessAcks m x s q i j
         exact ⟨g, a, y, d, e, f, k, l, n, Or.inl o⟩
