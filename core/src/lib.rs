@@ -44,8 +44,9 @@
 //! | thesis 6.2 | forwarding of commands: follower's side | `raft/forward.rs` |
 //! | thesis 6.2 | forwarding of commands: leader's side | `raft/receive_forwarded.rs` |
 //! | | a board that replaces another one: generations | `raft/seat.rs`, [`Generations`] |
-//! | VR Revisited 4.3 | requests of a node that lost its log | `raft/recover.rs` |
+//! | | requests of a node that lost its log | `raft/recover.rs` |
 //! | | the same for a spare with the records of the factory | `raft/factory.rs` |
+//! | VR Revisited 4.3 | new clusters, and recovery without generations | `raft/ask_all.rs` |
 //! | | capabilities of the whole cluster, for updates node by node | `raft/capabilities.rs` |
 //! | | time stamps | `raft/time.rs` |
 //! | | a witness: a voter without a log | `witness.rs`, `raft/witness.rs` |

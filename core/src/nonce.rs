@@ -9,11 +9,27 @@
 //! ```
 //! `first` is 0 in the second request of a start, and `seat` is 1 in a request for a seat. `legacy`
 //! is 1 if the sender does not know generations; bits 2 and 3 are then random, too.
+//!
+//! A leader asks its witness with a number that no other request has:
+//!
+//! ```text
+//!   bit   31 .. 24     23 .. 16     15 .. 5   4      3 .. 0
+//!        +------------+------------+---------+------+------+
+//!        | generation | generation | round   | used | 1100 |
+//!        | of witness | of leader  |         |      |      |
+//!        +------------+------------+---------+------+------+
+//! ```
+//! `used` is 1 if any id has left generation 0.
+
+#[cfg(feature = "witness")]
+use crate::{Generations, NodeId};
 
 const FIRST: u32 = 0b0001;
 const LEGACY: u32 = 0b0010;
 const SEAT: u32 = 0b0100;
 const ALWAYS: u32 = 0b1000;
+#[cfg(feature = "witness")]
+const USED: u32 = 0b1_0000;
 
 /// Returns the number of a request from a node that does not know generations.
 pub(crate) const fn legacy(random: u32, is_second: bool) -> u32 {
@@ -46,16 +62,18 @@ pub(crate) const fn founds_cluster(nonce: u32, bootstrap_id: u32) -> bool {
     knows_generations(nonce) && nonce & FIRST == 0 && bootstrap_id == 0
 }
 
-/// Returns the number with which a leader asks its witness. It has the generations of both in place
-/// of random bits.
+/// Returns the number with which a leader asks its witness in this round.
 #[cfg(feature = "witness")]
-pub(crate) const fn of_leader(witness: u8, leader: u8) -> u32 {
-    for_seat(u32::from_be_bytes([witness, leader, 0, 0]))
+pub(crate) fn of_leader(generations: &Generations, witness: NodeId, leader: NodeId, round: u32) -> u32 {
+    let used = if generations.as_bytes().is_empty() { 0 } else { USED };
+    let [.., high, low] = (round << 5 | used | ALWAYS | SEAT).to_be_bytes();
+    u32::from_be_bytes([generations.of(witness), generations.of(leader), high, low])
 }
 
-/// Returns the generations of the witness and of the leader in that number.
+/// Returns the generations of the witness and of the leader in that number, if their cluster uses
+/// generations.
 #[cfg(feature = "witness")]
-pub(crate) const fn generations_in(nonce: u32) -> (u8, u8) {
+pub(crate) const fn generations_in(nonce: u32) -> Option<(u8, u8)> {
     let [witness, leader, ..] = nonce.to_be_bytes();
-    if asks_for_seat(nonce) { (witness, leader) } else { (0, 0) }
+    if asks_for_seat(nonce) && nonce & (USED | FIRST) == USED { Some((witness, leader)) } else { None }
 }

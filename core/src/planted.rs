@@ -124,6 +124,8 @@ pub enum Planted {
     KeepSeat,
     /// The witness takes all boards with one id for the same node.
     WitnessIgnoresGeneration,
+    /// The witness votes for each candidate that names a sponsor.
+    WitnessFollowsAnySponsor,
     /// Uses new commands before members with old firmware have been updated.
     AgreeEarly,
     /// Accepts sealed frames that have arrived before.

@@ -9,6 +9,8 @@ mod frame;
 mod marks;
 mod message;
 mod recover;
+#[cfg(feature = "witness")]
+mod signed_index;
 mod snapshot;
 #[cfg(feature = "digests")]
 mod state_digest;
@@ -23,14 +25,14 @@ pub use frame::{Envelope, Frame, FrameError, HEADER};
 pub(crate) use frame::{Sender, has_bootstrap_id, instance, kind, member_that_sent};
 pub(crate) use marks::{Mark, Support, sign, signature};
 #[cfg(feature = "witness")]
-pub(crate) use marks::{index_signature, sign_index};
-#[cfg(feature = "witness")]
 pub(crate) use message::VOTE_FOR_LOG;
 pub(crate) use message::{APPEND, APPEND_RESPONSE, is_vote_for};
 pub use message::{
     APPEND_HEADER, Append, AppendRefusal, AppendResponse, CHUNK_HEADER, Message, VoteRequest, VoteResponse,
 };
 pub use recover::Recover;
+#[cfg(feature = "witness")]
+pub(crate) use signed_index::SignedIndex;
 pub use snapshot::{InstallSnapshot, SnapshotResponse};
 #[cfg(feature = "digests")]
 pub(crate) use state_digest::STATE_DIGEST;

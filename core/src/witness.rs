@@ -9,6 +9,7 @@
 //! |---|---|
 //! | the node it voted for last, in the same term or a later one | that node has this log |
 //! | a node whose last entry is of a later term than that vote | it has all earlier entries |
+//! | a candidate of a later term for which that node, its *sponsor*, has voted | the sponsor has compared the logs |
 //!
 //! A candidate's last entry is older than its term, so a witness never votes for two candidates in
 //! one term.
@@ -27,8 +28,8 @@ use crate::nonce;
 use crate::planted::Planted;
 use crate::types::{ClusterId, NodeId, Term};
 use crate::wire::{
-    Envelope, FrameError, Mark, Message, Sender, Support, VOTE_FOR_LOG, VoteRequest, VoteResponse, WitnessRequest,
-    WitnessResponse, index_signature, sign_index,
+    Envelope, FrameError, Mark, Message, Sender, SignedIndex, Support, VOTE_FOR_LOG, VoteRequest, VoteResponse,
+    WitnessRequest, WitnessResponse,
 };
 
 /// The state machine of a witness. It understands the messages of the nodes, and has no timers.
@@ -178,12 +179,12 @@ impl Witness {
             }
             Message::Vote(request) | Message::TransferVote(request) => {
                 let granted = self.can_vote(from, &request);
-                let generation = self.generation_in(&request);
+                let SignedIndex { index, generation, .. } = self.signed_index(&request);
                 if granted {
                     self.vote_for(from, generation, request.term, self.envelope.bootstrap_id);
                 }
                 if granted && understands_named_votes(instance) {
-                    VoteRequest { last: sign_index(request.last, generation), ..request }.vote(instance)
+                    VoteRequest { last: index, ..request }.vote(instance)
                 } else {
                     Message::VoteResponse(VoteResponse { term: request.term, granted })
                 }
@@ -214,27 +215,29 @@ impl Witness {
     /// Returns whether the log of this candidate or leader has every entry that the witness
     /// acknowledged.
     fn can_vote(&self, from: NodeId, request: &VoteRequest) -> bool {
-        let is_same_board =
-            self.generation_in(request) == self.voted_generation || self.has_fault(Planted::WitnessIgnoresGeneration);
-        self.vote.is_some_and(|vote| {
-            request.last_term > vote.term
-                || vote.node == from && is_same_board && request.term >= vote.term
-                || self.has_fault(Planted::WitnessVotesForEqualTerm) && request.last_term == vote.term
-        })
+        let Some(vote) = self.vote else { return false };
+        let SignedIndex { generation, sponsor, .. } = self.signed_index(request);
+        let has_got_vote = |(node, generation): (NodeId, u8)| {
+            let is_same_board =
+                generation == self.voted_generation || self.has_fault(Planted::WitnessIgnoresGeneration);
+            node == vote.node && is_same_board
+        };
+        request.last_term > vote.term
+            || has_got_vote((from, generation)) && request.term >= vote.term
+            || sponsor.is_some_and(has_got_vote) && request.term > vote.term
+            || self.has_fault(Planted::WitnessFollowsAnySponsor) && sponsor.is_some()
+            || self.has_fault(Planted::WitnessVotesForEqualTerm) && request.last_term == vote.term
     }
 
-    /// Returns the generation of the sender of a request.
-    const fn generation_in(&self, request: &VoteRequest) -> u8 {
-        if self.stores_generations { index_signature(request.last) } else { 0 }
+    /// Returns what the index in a request says to this witness.
+    fn signed_index(&self, request: &VoteRequest) -> SignedIndex {
+        let unsigned = SignedIndex { index: request.last, generation: 0, sponsor: None };
+        if self.stores_generations { SignedIndex::decode(request.last) } else { unsigned }
     }
 
     /// Returns what this witness says about generations. A founder needs no new one.
     const fn support(&self) -> Support {
-        match self.stores_generations {
-            true if self.is_held && self.generation == 0 && self.voted_generation == 0 => Support::Lacks,
-            true if !self.is_founder => Support::Ready,
-            _ => Support::Lacks,
-        }
+        if self.stores_generations && !self.is_held && !self.is_founder { Support::Ready } else { Support::Lacks }
     }
 
     fn vote_for(&mut self, node: NodeId, generation: u8, term: Term, bootstrap_id: u32) {
@@ -247,9 +250,14 @@ impl Witness {
         let WitnessRequest { nonce, bootstrap_id, adopted } = *request;
         // In another cluster, a witness with an old vote is as good as a blank one.
         let in_cluster = |vote: &WitnessVote| bootstrap_id == 0 || vote.bootstrap_id == bootstrap_id;
-        let (own, leaders) = nonce::generations_in(nonce);
-        // A cluster that has begun to use generations adopts no witness without a new one.
-        self.is_founder = nonce::founds_cluster(nonce, bootstrap_id) || self.is_founder && own | leaders == 0;
+        let generations = nonce::generations_in(nonce);
+        let (own, leaders) = generations.unwrap_or_default();
+        self.is_founder |= nonce::founds_cluster(nonce, bootstrap_id);
+        if generations.is_some() {
+            // A cluster that has begun to use generations adopts no witness without a new one.
+            self.is_founder = false;
+            self.is_held = false;
+        }
         if adopted == self.challenge && (self.vote.filter(in_cluster).is_none() || own != self.generation) {
             (self.generation, self.is_founder) = (own, false);
             self.vote_for(from, leaders, term, bootstrap_id);

@@ -92,6 +92,8 @@ impl Raft<'_> {
     /// Sends the request again to the peers that have not granted their vote.
     pub(super) fn retry_vote_requests(&mut self, now: Instant) {
         let missing = self.asked_again(now).difference(self.state.votes);
+        #[cfg(feature = "witness")]
+        self.state.witness.next_sponsor(self.sponsors());
         self.schedule_all(missing, Pending::VOTE_REQUEST);
     }
 
@@ -214,7 +216,7 @@ impl Raft<'_> {
         let is_quorum = if self.has_fault(Planted::ElectByNewVoters) {
             self.state.votes.is_quorum_of(self.members().voters)
         } else {
-            self.members().is_quorum_with(self.state.votes, self.state.seatless_votes)
+            self.is_quorum_with(self.state.votes, self.state.seatless_votes)
         };
         if has_own_vote && is_quorum {
             match self.state.role {

@@ -16,6 +16,9 @@
 //! that, every leader completes the change. A leader that is leaving hands over to a new voter,
 //! which appends the final configuration. So a leader always votes in its own configuration.
 //!
+//! The joint configuration waits until most new voters have responded with their seats, after the
+//! change was asked for. Otherwise they could elect no leader, and only a leader gives seats.
+//!
 //! Until a configuration is committed, only nodes that vote in it receive it: see `last_for`.
 
 use quoring_ring::{AppendError, Kind, Records, record_size};
@@ -27,7 +30,6 @@ use crate::error::{MembersError, Refused};
 use crate::event::Event;
 use crate::members::{CAN_CHANGE, Members};
 use crate::node_set::NodeSet;
-use crate::nonce;
 use crate::planted::Planted;
 use crate::state::{Progress, SeatRequest};
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
@@ -110,6 +112,10 @@ impl Raft<'_> {
             return Err(MembersError::NoQuorum);
         }
         self.check_support(now, Capabilities::MEMBERS).map_err(MembersError::Refused)?;
+        if self.state.change.target() != Some(target) && target.voters != self.members().voters {
+            // A board that has just been replaced would still seem to follow.
+            self.probe_all(now);
+        }
         self.begin_change(now, target);
         Ok(())
     }
@@ -172,7 +178,7 @@ impl Raft<'_> {
             target
         } else if joining.iter().all(|node| self.can_become_voter(node))
             && self.is_witness_ready(now, target.voters)
-            && self.alive(now).difference(self.recovering_peers()).is_quorum_of(target.voters)
+            && self.ready_voters(now).is_quorum_of(target.voters)
         {
             let outgoing = if self.has_fault(Planted::SkipJoint) { NodeSet::EMPTY } else { current.voters };
             joint(target.voters, outgoing, target.learners())
@@ -297,11 +303,10 @@ impl Raft<'_> {
         is_ready || is_learner && self.peers.iter().any(|peer| peer.node == node && has_caught_up(peer))
     }
 
-    /// Returns the peers that have asked to recover, and have acknowledged nothing since. If they
-    /// were most of the new voters, no leader could give them seats.
-    fn recovering_peers(&self) -> NodeSet {
-        let is_blank = |peer: &Progress| peer.matched == LogIndex::ZERO && nonce::knows_generations(peer.nonce);
-        self.config.without_witness(self.nodes_where(|peer| is_blank(peer) || peer.seat != SeatRequest::None, false))
+    /// Returns this node and the peers that run and acknowledge its entries with a seat.
+    fn ready_voters(&self, now: Instant) -> NodeSet {
+        let has_seat = |peer: &Progress| peer.follows() && peer.seat == SeatRequest::None;
+        self.nodes_that(has_seat, true).intersection(self.alive(now))
     }
 
     /// Returns this node and the peers that were heard within an election timeout.

@@ -21,14 +21,15 @@
 //!    grants no vote for an election timeout, because the old board may have granted a lease.
 //! 5. A board gives up its seat, durably, before it stores another generation for its id.
 //! 6. Exactly half of the voters is a quorum for votes and entries, if all the others respond
-//!    without a seat. Otherwise two nodes would stop after each replacement.
+//!    without a seat. Otherwise two nodes would stop after each replacement. A witness need not
+//!    respond, because the other half always has a node with a log, too.
 //!
 //! `raft/witness.rs` has the same for a witness, and `tests/proof` the proofs.
 //!
 //! # The first new generation
 //! Firmware from before generations stops at that entry. So a board asks for a seat only if the
 //! cluster has such an entry already, or all other voters have said that they are ready for it. If
-//! a member says that it is not, the board recovers by the rules of `recover.rs`.
+//! a member says that it is not, the board recovers by the rules of `ask_all.rs`.
 
 use quoring_ring::{Kind, Record, record_size};
 
@@ -122,6 +123,13 @@ impl Raft<'_> {
             _ if signature == self.generation_of(from) || self.has_fault(Planted::CountOldVote) => Signer::Seated,
             _ => Signer::Void,
         }
+    }
+
+    /// Returns whether `seated` are a quorum for a vote or an entry, if `seatless` have responded
+    /// without a seat.
+    pub(super) fn is_quorum_with(&self, seated: NodeSet, seatless: NodeSet) -> bool {
+        let excused = self.config.witness().map_or(seatless, |witness| seatless.with(witness));
+        self.members().is_quorum_with(seated, excused)
     }
 
     /// Returns whether the newest change of the members or of a generation is committed, and an

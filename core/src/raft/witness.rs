@@ -14,6 +14,12 @@
 //!
 //! The last step matters. While the vote counts, entries may exist on this leader only, and if it
 //! fails, no other node can lead. In the next term the nodes with logs are a quorum by themselves.
+//!
+//! # Sponsors
+//! After a power cut, a follower may have more entries than the leader that sent them. It then
+//! refuses its vote to that node, and the witness would vote for no other one. If all other boards
+//! are blank, nobody could win. So a candidate names a node that has voted for it, and the witness
+//! votes like that *sponsor* if it stands for it.
 
 use super::Raft;
 use super::seat::Signer;
@@ -35,7 +41,7 @@ use crate::state::{Progress, ReplicationMode};
 use crate::types::LogIndex;
 use crate::types::{Instant, NodeId};
 #[cfg(feature = "witness")]
-use crate::wire::{Mark, Support, WitnessRequest, WitnessResponse, sign_index};
+use crate::wire::{Mark, SignedIndex, Support, WitnessRequest, WitnessResponse};
 use crate::wire::{VoteRequest, VoteResponse};
 
 impl Raft<'_> {
@@ -85,8 +91,10 @@ impl Raft<'_> {
         if is_needed { voters } else { self.config.without_witness(voters) }
     }
 
-    /// Returns who has signed a response to a vote request, and records that it has responded. If
-    /// too few voters with a seat do, a candidate asks the witness. Refusals are not signed.
+    /// Returns what the signature of a vote says about its sender.
+    ///
+    /// Also records the response, because a candidate asks the witness if too few voters respond. A
+    /// vote without a seat is no such response. A refusal has no signature, so it always is one.
     pub(super) fn note_vote_response(
         &mut self,
         now: Instant,
@@ -109,7 +117,10 @@ impl Raft<'_> {
     pub(super) fn signed_for(&self, to: NodeId, request: VoteRequest) -> VoteRequest {
         #[cfg(feature = "witness")]
         if self.config.witness() == Some(to) {
-            return VoteRequest { last: sign_index(request.last, self.signature()), ..request };
+            let sponsor = self.state.witness.sponsor().filter(|&node| self.sponsors().contains(node));
+            let sponsor = sponsor.map(|node| (node, self.generation_of(node)));
+            let last = SignedIndex { index: request.last, generation: self.signature(), sponsor };
+            return VoteRequest { last: last.encode(), ..request };
         }
         request
     }
@@ -153,6 +164,14 @@ impl Raft<'_> {
     pub(super) fn reset_witness_use(&mut self) {
         self.state.witness.hand_over_after(self.state.witness.handover_index().min(self.last()));
         self.state.witness.forget_confirmations();
+    }
+
+    /// Returns the nodes that this candidate may name as its sponsor. It names none before it knows
+    /// that the witness has generations, because an earlier one would not understand it.
+    pub(super) fn sponsors(&self) -> NodeSet {
+        let is_understood = self.state.generations.is_used() || !self.state.seatless_votes.is_empty();
+        let has_use = self.config.witness().is_some() && self.state.role != Role::Leader;
+        if is_understood && has_use { self.state.votes.without(self.config.id) } else { NodeSet::EMPTY }
     }
 
     /// Records that a peer follows this leader, for the adoption of a blank witness.
@@ -210,17 +229,20 @@ impl Raft<'_> {
         let has_no_request = self.peer(witness).is_some_and(|peer| peer.seat == SeatRequest::None);
         let is_confirmed =
             self.may_give_seat(witness) || is_confirmed && has_no_request && !self.state.generations.is_used();
-        let nonce = match self.state.role {
-            Role::Leader if self.state.support.is_known => {
-                nonce::of_leader(self.generation_of(witness), self.signature())
-            }
-            _ => self.state.recovering.nonce,
-        };
         WitnessRequest {
-            nonce,
+            nonce: self.nonce_for_witness(witness),
             bootstrap_id: self.state.envelope.bootstrap_id,
             adopted: self.peer(witness).filter(|_| is_confirmed).map_or(0, |peer| peer.nonce),
         }
+    }
+
+    /// Returns the number of that request. A leader has another one for each pipeline.
+    fn nonce_for_witness(&mut self, witness: NodeId) -> u32 {
+        if self.state.role != Role::Leader || !self.state.support.is_known {
+            return self.state.recovering.nonce;
+        }
+        let round = self.peer(witness).map_or(0, |peer| peer.pipeline);
+        nonce::of_leader(self.generations(), witness, self.config.id, round)
     }
 
     /// Handles the last vote of the witness.
@@ -236,15 +258,14 @@ impl Raft<'_> {
         }
         if self.state.role == Role::Leader {
             let vote = response.vote.filter(|_| mark.generation == self.generation_of(from));
-            let is_seated = |peer: &mut Progress| peer.mode == ReplicationMode::Replicate;
-            let has_taken_seat = self.peer(from).filter(|peer| peer.nonce == response.challenge).is_some_and(is_seated);
-            if let Some(peer) = self.peer(from).filter(|_| vote.is_some() || !has_taken_seat) {
+            let is_late = response.nonce != self.nonce_for_witness(from);
+            if let Some(peer) = self.peer(from).filter(|_| !is_late) {
                 peer.record_witness(vote.is_some());
             }
             let own = (self.config.id, self.signature(), self.state.hard.term);
             match vote {
-                // A late response from before the seat was taken.
-                None if has_taken_seat => {}
+                // The witness may have got its seat since. A new generation would take it away.
+                None if is_late => count(&mut self.refusals.stale_response),
                 None => {
                     self.start_adoption(now, from, response.challenge);
                     self.seat_witness(now, from, mark.support);
@@ -288,8 +309,6 @@ impl Raft<'_> {
         peer.record_nonce(challenge, false);
         peer.record_seat(false);
         self.state.witness.forget_confirmations();
-        for peer in self.peers.iter_mut().filter(|peer| peer.mode != ReplicationMode::Snapshot) {
-            peer.start_probe(peer.next, now);
-        }
+        self.probe_all(now);
     }
 }

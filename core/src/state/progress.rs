@@ -250,6 +250,7 @@ impl Progress {
     /// Records the last durable entry of a peer without a seat.
     pub(crate) fn record_copy(&mut self, durable: LogIndex) {
         if durable > self.commit_limit {
+            self.record_progress();
             self.lengthen_frames();
         }
         self.commit_limit = durable;
@@ -421,11 +422,13 @@ impl Progress {
     }
 
     /// Records whether a witness has a vote or is blank. It gets no entries, so its mode says this.
+    /// A new seat begins a new pipeline, so that late responses do not show it as blank again.
     #[cfg(feature = "witness")]
     pub(crate) const fn record_witness(&mut self, has_vote: bool) {
         self.mode = if has_vote { ReplicationMode::Replicate } else { ReplicationMode::Probe };
-        if has_vote {
+        if has_vote && !matches!(self.seat, SeatRequest::None) {
             self.seat = SeatRequest::None;
+            self.pipeline = self.pipeline.wrapping_add(1);
         }
     }
 

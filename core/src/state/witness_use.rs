@@ -1,13 +1,14 @@
-//! A leader's state about its witness. `raft/witness.rs` writes it.
+//! The state of a leader or a candidate about its witness. `raft/witness.rs` writes it.
 
 use crate::node_set::NodeSet;
 use crate::types::{LogIndex, NodeId};
 
-/// A leader's state about its witness.
+/// The state of a leader or a candidate about its witness.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct WitnessUse {
     handover_index: LogIndex,
     confirmed: NodeSet,
+    sponsor: Option<NodeId>,
 }
 
 impl WitnessUse {
@@ -21,6 +22,16 @@ impl WitnessUse {
 
     pub(crate) const fn forget_confirmations(&mut self) {
         self.confirmed = NodeSet::EMPTY;
+    }
+
+    /// Names each of these voters as the sponsor in turn, and then none.
+    pub(crate) fn next_sponsor(&mut self, voters: NodeSet) {
+        self.sponsor = voters.iter().find(|&voter| Some(voter) > self.sponsor);
+    }
+
+    /// Returns the node that the next vote request names as its sponsor, if that node has voted.
+    pub(crate) const fn sponsor(&self) -> Option<NodeId> {
+        self.sponsor
     }
 
     /// Returns the entry that a peer must acknowledge before a leader with the vote of the witness

@@ -90,16 +90,3 @@ pub(crate) const fn sign(number: u32, generation: u8) -> u32 {
 pub(crate) const fn signature(response: u32, number: u32) -> u8 {
     ((response ^ number) >> 24) as u8
 }
-
-/// Returns the last index of a candidate's log as it sends it to a witness: with its generation in
-/// the highest byte. A witness without generations repeats that byte, so its vote does not count.
-#[cfg(feature = "witness")]
-pub(crate) const fn sign_index(index: crate::LogIndex, generation: u8) -> crate::LogIndex {
-    crate::LogIndex(index.0 ^ (generation as u64) << 56)
-}
-
-/// Returns the generation in such an index.
-#[cfg(feature = "witness")]
-pub(crate) const fn index_signature(index: crate::LogIndex) -> u8 {
-    (index.0 >> 56) as u8
-}

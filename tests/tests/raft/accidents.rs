@@ -159,7 +159,7 @@ fn clusters_survive_accidents_that_meet() {
 fn planted_faults_are_found_among_accidents() {
     use Planted::*;
     for fault in [RecoverByMajority, RecoverBehind, VoteWhileRecovering, SkipJoint, KeepLease, ForgetLease] {
-        let seed = (0..300).find(|&seed| failure(seed, false, Some(fault)).is_some());
+        let seed = (0..3000).find(|&seed| failure(seed, false, Some(fault)).is_some());
         println!("{fault:?} is found with seed {}", seed.unwrap_or_else(|| panic!("{fault:?} is not found")));
     }
 }

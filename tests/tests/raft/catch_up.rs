@@ -1,7 +1,7 @@
 //! A follower on a slow link catches up under load, and one that cannot does not stop the clients.
 //! See `core/src/raft/catch_up.rs`.
 
-use quoring_core::Wait;
+use quoring_core::{Event, Wait};
 use quoring_tests::{Cluster, InFlight, Settings, THREE, ms};
 
 use crate::capacity_limits::set_space;
@@ -16,6 +16,8 @@ const ROUND: u64 = 50;
 struct Load {
     cluster: Cluster,
     state_size: usize,
+    /// The link to node 2 may carry frames only in every so many rounds.
+    rounds_per_frame: u64,
     /// The number of commands that the leader has taken, and the most rounds without one.
     commands: u32,
     pause: u32,
@@ -26,7 +28,7 @@ impl Load {
     /// Node 2 has been away, and needs a snapshot.
     fn new(state_size: usize) -> Self {
         let cluster = Cluster::with_leader(Settings { frame: 256, ring: (256, 64), max_in_flight: 1, ..THREE });
-        let mut load = Self { cluster, state_size, commands: 0, pause: 0, longest_pause: 0 };
+        let mut load = Self { cluster, state_size, rounds_per_frame: 1, commands: 0, pause: 0, longest_pause: 0 };
         (0..30).for_each(|_| load.round(|_| true));
         assert!(load.cluster[0].status().start.0 > 1);
         load
@@ -47,7 +49,9 @@ impl Load {
             }
         }
         cluster.network.frames.retain(|frame| !is_lost(frame));
-        cluster.frames("0>2").iter().for_each(|frame| cluster.deliver(frame.number));
+        if (cluster.now.0 / ms(ROUND).0).is_multiple_of(self.rounds_per_frame) {
+            cluster.frames("*>2").iter().for_each(|frame| cluster.deliver(frame.number));
+        }
         cluster.now = cluster.now + ms(ROUND);
         cluster.call(0, |raft, now| raft.handle_timeout(now));
         self.pause = if self.commands > before { 0 } else { self.pause + 1 };
@@ -76,6 +80,22 @@ fn clients_are_slowed_down_until_a_follower_has_caught_up() {
         // The snapshot alone takes more than 100 rounds.
         assert!(load.longest_pause <= 12, "the clients waited for {} rounds", load.longest_pause);
     }
+}
+
+/// The entries after the snapshot alone take longer than the leader waits without progress.
+#[test]
+fn the_entries_that_a_board_without_a_seat_stores_count_as_progress() {
+    let mut load = Load::new(2_000);
+    load.cluster.play("replace 2");
+    load.rounds_per_frame = 4;
+    let has_seat = (0..2_000).any(|_| {
+        load.round(|_| false);
+        load.cluster.call(2, |raft, now| raft.handle_timeout(now));
+        !load.cluster[2].status().is_recovering
+    });
+    assert!(has_seat, "{}", load.cluster);
+    let installed = load.cluster.events.iter().filter(|event| matches!(event, Event::SnapshotInstalled { .. }));
+    assert_eq!(installed.count(), 1);
 }
 
 #[test]

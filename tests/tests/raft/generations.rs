@@ -167,6 +167,15 @@ fn a_cluster_stops_if_most_new_voters_are_replaced_while_a_change_ends() {
     assert_eq!(cluster.leader(), None);
 }
 
+/// The leader has heard nothing of the blank boards when it is asked for the change.
+#[test]
+fn a_change_of_voters_waits_until_most_new_voters_have_seats() {
+    let mut cluster = Cluster::with_leader(Settings::of(5, 0));
+    cluster.play("change-to 0 1 2 3 4; read 0; settle; replace 3 4; ask-for 0 3 4; settle");
+    assert!(!cluster[0].status().members.is_joint());
+    cluster.play("restart 0; run 10000; change-to 0 3 4; work");
+}
+
 #[test]
 fn generations_outlast_snapshots_and_restarts() {
     let mut cluster = Cluster::with_leader(THREE);
@@ -222,14 +231,68 @@ fn pair_with_witness() -> Cluster {
     cluster
 }
 
+/// Returns this many nodes and a witness, of which node 1 leads.
+fn nodes_with_witness(nodes: Id) -> Cluster {
+    let mut cluster = Cluster::started(Settings { witness: Some(nodes), ..Settings::of(u32::from(nodes) + 1, 0) });
+    cluster.play("elect 0; run 5000");
+    assert_eq!(cluster.leader(), Some(1));
+    cluster
+}
+
 /// Only node 1 can get the vote of the witness, and node 0 must let it go first.
 #[test]
 fn two_of_four_nodes_and_the_witness_give_seats_to_the_other_two() {
-    let mut cluster = Cluster::started(Settings { witness: Some(4), ..Settings::of(5, 0) });
-    cluster.play("elect 0; run 5000");
-    assert_eq!(cluster.leader(), Some(1));
+    let mut cluster = nodes_with_witness(4);
     cluster.play("crash 2 3; run 3000; work; restart 0 1; replace 2 3; run 60000; work");
     assert!(cluster.running().all(|node| !node.status().is_recovering), "{cluster}");
+}
+
+/// The witness stands for node 1, which loses an entry that it has sent to node 0.
+#[test]
+fn the_witness_votes_like_the_node_that_it_stands_for() {
+    let mut cluster = nodes_with_witness(4);
+    cluster.play("crash 2 3; run 3000; work; hold disk 1; propose 1 y; settle; restart 1; release disk 1");
+    assert!(cluster[1].status().last < cluster[0].status().last);
+    cluster.play("replace 2 3; run 60000; work");
+    assert!(cluster.running().all(|node| !node.status().is_recovering), "{cluster}");
+}
+
+/// Nodes 0 and 1 commit with the witness. Nodes 2 and 3 lack that entry, and vote for each other.
+#[test]
+fn the_witness_follows_no_other_sponsor() {
+    assert_finds(Planted::WitnessFollowsAnySponsor, "leader completeness", |planted| {
+        let mut cluster = nodes_with_witness(4);
+        replace(&mut cluster, 3);
+        cluster.witness.as_mut().expect("a witness").plant(planted);
+        cluster.play("crash 2 3; run 3000; work; crash 0 1; start 2 3; run 20000");
+        assert_eq!(cluster.leader(), None);
+    });
+}
+
+#[test]
+fn two_of_three_nodes_give_seats_to_the_third_one_and_to_the_witness() {
+    let mut cluster = nodes_with_witness(3);
+    cluster.replace_witness(7);
+    cluster.play("replace 2; restart 0 1; run 60000; work");
+    let leader = cluster.leader().expect("a leader");
+    assert!(cluster[leader].raft().tolerates_failure(cluster.now), "{cluster}");
+}
+
+/// A new generation would take the seat from the witness while the leader may need its vote.
+#[test]
+fn a_late_response_of_a_blank_witness_begins_no_generation() {
+    let mut cluster = pair_with_witness();
+    let mut responses = Vec::new();
+    cluster.replace_witness(7);
+    cluster.run_losing(5000, |frame| {
+        responses.extend(frame.is("2>0 witness-response").then(|| frame.bytes.clone()));
+        false
+    });
+    cluster.play("transfer 1 to 0; run 50");
+    assert_eq!(cluster.leader(), Some(0));
+    let before = generations(&cluster, 0).to_vec();
+    responses.iter().for_each(|response| cluster.receive(0, response));
+    assert_eq!(generations(&cluster, 0), before);
 }
 
 /// The new witness has stood in for node 1. The old one would vote for it.

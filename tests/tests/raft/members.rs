@@ -15,13 +15,19 @@ pub(crate) fn played(voters: u32, spares: u32, script: &str) -> Cluster {
 /// Returns the voters 0, 1 and 2 with learner 3. The leader has just appended the joint
 /// configuration in which node 3 replaces node 2. The cut links have lost it.
 fn joint(cut: &str) -> Cluster {
-    let cluster = played(
-        3,
-        1,
-        &format!("change-to 0 1 2 learners 3; run 500; ask-for 0 1 2 learners 3; cut {cut}; ask-for 0 1 3"),
-    );
-    assert!(members_of(&cluster, 0).is_joint());
+    let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 500; ask-for 0 1 3");
+    step_until_joint(&mut cluster);
+    cluster.play(&format!("cut {cut}"));
+    let network = &mut cluster.network;
+    network.frames.retain(|frame| !network.cut.contains(&(frame.from, frame.to)));
     cluster
+}
+
+/// Delivers the responses of the new voters, until node 0 appends the joint configuration.
+fn step_until_joint(cluster: &mut Cluster) {
+    while !members_of(cluster, 0).is_joint() {
+        cluster.play("deliver first");
+    }
 }
 
 /// Returns the members that a node has in its log.
@@ -79,7 +85,7 @@ fn neither_half_of_a_joint_configuration_decides_alone() {
     for (first, others) in [(0, "3 4 5"), (3, "0 1 2")] {
         let learners = "0 1 2 learners 3 4 5";
         let mut cluster = played(3, 3, &format!("change-to {learners}; run 500; ask-for {learners}; ask-for 3 4 5"));
-        assert!(members_of(&cluster, 0).is_joint());
+        step_until_joint(&mut cluster);
         let committed = cluster.oracle.committed();
         cluster.play(&format!("cut {others}; run 10000"));
         // Entries of a leader that was elected by both halves would show here.
