@@ -2,6 +2,8 @@
 //! node works inside. [`Checkers`] receives all events; each submodule checks one property and says
 //! which section of the Raft paper it comes from.
 
+mod boards;
+mod catch_up;
 mod commit;
 mod election;
 mod linearizability;
@@ -20,9 +22,11 @@ mod witness;
 use std::fmt;
 
 use quoring_core::wire::{Append, Frame, Message};
-use quoring_core::{EntryId, Members, RequestId, Snapshot, Status};
+use quoring_core::{EntryId, Members, RequestId, Role, Snapshot, Status};
 use quoring_ring::{Kind, Records};
 
+pub(crate) use self::boards::RemovedBoard;
+use self::catch_up::CatchUpChecker;
 use self::commit::CommitChecker;
 use self::election::ElectionChecker;
 use self::linearizability::LinearizabilityChecker;
@@ -142,6 +146,7 @@ pub(crate) struct Checkers {
     /// Whether blank boards get new generations. They then vote and acknowledge without a seat.
     has_generations: bool,
     pipelines: messages::Pipelines,
+    catch_up: CatchUpChecker,
     /// The nodes that accept forbidden commands, one bit each.
     lax_nodes: u32,
 }
@@ -158,6 +163,10 @@ pub(crate) struct WatchedNode {
     pub(crate) is_damaged: bool,
     /// The newest leader with its term, and the last entry that it knows to be acknowledged.
     pub(crate) acknowledged: ((usize, u32), u64),
+    /// The number of boards that have got the seat of this id.
+    seats: u32,
+    /// That number when an old board last returned.
+    returned_at: Option<u32>,
 }
 
 impl Checkers {
@@ -171,7 +180,9 @@ impl Checkers {
         Self { logs, state_machine, witness, nodes, lax_nodes, ..Self::default() }
     }
 
-    pub(crate) fn with_generations(self, has_generations: bool) -> Self {
+    pub(crate) fn with_generations(mut self, has_generations: bool) -> Self {
+        self.election.excused = self.witness.node.map(id_of).into_iter().collect();
+        self.logs.excused = self.election.excused;
         Self { has_generations, ..self }
     }
 
@@ -182,6 +193,7 @@ impl Checkers {
         // The node has lost the entries that were not durable.
         self.nodes[node].completeness.unchecked = None;
         self.state_machine.restart(node);
+        self.catch_up.on_start(status.id);
         self.report.check(Checker::Recovery, status::check_start(status, &self.logs[node]));
     }
 
@@ -201,11 +213,14 @@ impl Checkers {
         report.check(Checker::Watermarks, status::check_watermarks(before, status, log));
         report.check(Checker::Snapshots, snapshot::check_status(log, status));
         let witness_vote = witness.voter_for(node, status.term.0);
-        report.check(Checker::ElectionSafety, election.check_status(node, status, witness_vote));
+        let generations = || log.generations(commit);
+        report.check(Checker::ElectionSafety, election.check_status(node, status, witness_vote, generations));
         report.check(Checker::Membership, status::check_members(status, log));
         // The witness acknowledges what the leader that it voted for commits in that term. The
         // leader may have learned of a later term in the same step.
-        let term = log.get(status.committed.0).map_or(status.term.0, |entry| entry.term);
+        let as_leader = [Some(*status), before].into_iter().flatten().find(|status| status.role == Role::Leader);
+        let of_entry = log.get(status.committed.0).map_or(status.term.0, |entry| entry.term);
+        let term = as_leader.map_or(of_entry, |status| status.term.0);
         logs.witness = election.leader(term).and_then(|leader| Some((witness.voter_for(leader, term)?, id_of(leader))));
         report.check(Checker::Commit, commit.check_status(node, status, logs));
         self.sessions.follow(commit);
@@ -217,6 +232,7 @@ impl Checkers {
             self.report.check(Checker::SentIsDurable, messages::check_voter(frame, node, &self.logs));
         }
         self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs));
+        self.report.check(Checker::Liveness, self.catch_up.check_frame(frame, self.report.now));
         self.pipelines.on_send(frame);
         match frame.message {
             Message::Recover(request) => self.election.on_recovery_request(frame.from, request.nonce),
@@ -224,7 +240,7 @@ impl Checkers {
             Message::VoteResponse(vote)
                 if vote.granted && self.has_generations && node != usize::from(frame.from.get()) =>
             {
-                self.election.on_seatless_vote(frame.from.get().into(), vote.term.0, vote_for(frame.to));
+                self.election.on_seatless_response(frame.from.get().into(), vote.term.0, frame.to.get().into());
             }
             _ => {}
         }
@@ -242,21 +258,24 @@ impl Checkers {
     // The medium of a node.
 
     pub(crate) fn on_durable(&mut self, node: usize, record: DurableRecord<'_>) {
-        let Self { report, logs, election, commit, has_generations, .. } = self;
+        let Self { report, logs, election, commit, nodes, has_generations, .. } = self;
         match record {
             DurableRecord::Vote { term, flags, incarnation } => {
                 let (vote, ends_recovery) = (flags & !VOTER, logs.ends_recovery(node, flags));
                 if ends_recovery {
                     report.check(Checker::Recovery, recovery::check_rejoin(logs, node, (term, vote), commit));
+                    logs.each[node].generation = logs[node].generations(commit).of(id_of(node));
+                    nodes[node].seats += 1;
                 }
                 // A node that recovers may have voted in this term before.
                 if ends_recovery || flags == vote_for(id_of(node)) {
                     election.recovered_in.insert(node, term);
                 }
+                let voter = (node, logs[node].generation);
                 if *has_generations && flags & VOTER == 0 {
                     election.on_seatless_vote(node, term, vote);
                 }
-                report.check(Checker::ElectionSafety, election.check_vote(node, term, vote));
+                report.check(Checker::ElectionSafety, election.check_vote(voter, term, vote));
                 logs.append_vote(node, term, flags, incarnation);
             }
             DurableRecord::Reset { index, term } => {
@@ -389,10 +408,14 @@ impl Checkers {
 
     /// Whether the node has everything that it ever acknowledged. A witness has its last vote.
     pub(crate) fn has_full_log(&self, node: usize) -> bool {
-        if self.witness.is(node) {
-            return self.witness.last.is_some();
-        }
-        self.logs[node].is_voter && self.logs.lost_log(node).is_none() && !self.nodes[node].is_damaged
+        let has_log = self.logs[node].is_voter && self.logs.lost_log(node).is_none() && !self.nodes[node].is_damaged;
+        let has_seat = if self.witness.is(node) { self.witness.last.is_some() } else { has_log };
+        has_seat && !self.is_outdated(node, self.generation(node))
+    }
+
+    /// Whether the node believes that it has a seat.
+    pub(crate) fn claims_seat(&self, node: usize) -> bool {
+        if self.witness.is(node) { self.witness.last.is_some() } else { self.logs[node].is_voter }
     }
 
     /// Whether the witness may count for the log of this node, which then may be the only one with

@@ -12,12 +12,14 @@
 
 mod boards;
 mod counts;
+mod dead_ends;
 mod injection;
 mod membership;
 mod second_leader;
 
 pub(crate) use self::boards::{BoardFaults, FirmwarePlan, NEW};
-pub use self::counts::{Action, Counts, Fault};
+pub use self::counts::{Action, Counts, Fault, FurtherFault};
+use self::dead_ends::DeadEnds;
 pub(crate) use self::injection::Injection;
 pub(crate) use self::membership::MembershipPlan;
 pub(crate) use self::second_leader::LeaseAttacks;
@@ -53,6 +55,7 @@ pub(crate) struct FaultPlan {
     /// Attempts to break a lease, if the leader uses leases.
     lease_attacks: Option<LeaseAttacks>,
     pub(crate) boards: BoardFaults,
+    dead_ends: DeadEnds,
     pub(crate) firmware: FirmwarePlan,
     prng: Prng,
 }
@@ -89,7 +92,8 @@ pub(crate) struct Epoch {
     pub(crate) pauses_writes: bool,
 }
 
-/// The number of kinds of injections that are drawn here. [`BoardFaults`] has rates for others.
+/// The number of kinds of injections that are drawn here. [`BoardFaults`] and [`DeadEnds`] have
+/// rates for others.
 const KINDS: usize = 12;
 /// The kind that stops a clock.
 const STOP_CLOCK: usize = 8;
@@ -153,6 +157,7 @@ impl FaultPlan {
             store_latency,
             lease_attacks: (all && nodes > 2 && lease_drift.is_some()).then(|| LeaseAttacks::new(seed, nodes)),
             boards,
+            dead_ends: DeadEnds::new(seed, set, nodes),
             firmware: FirmwarePlan::new(seed, set, nodes),
             prng,
         }
@@ -218,6 +223,7 @@ impl FaultPlan {
             injections.extend(self.draw_injection(leader).map(|(node, injection)| (at, node, injection)));
         }
         self.boards.add_injections(length, &mut injections);
+        self.dead_ends.add_injections(length, &mut injections);
         Epoch { length, links, blocked: self.blocked.clone(), injections, pauses_writes: false }
     }
 
@@ -327,11 +333,11 @@ mod tests {
             let injections = epochs(seed, set, 5).flat_map(|epoch| epoch.injections);
             injections.map(|(.., injection)| std::mem::discriminant(&injection)).collect()
         };
-        // Three more are those of boards.
+        // Three more are those of boards, and three those of dead ends.
         let sets = [FaultSet::None, FaultSet::Net, FaultSet::Crash, FaultSet::All];
         let count = |set| (0..20).flat_map(|seed| kinds(seed, set)).collect::<HashSet<_>>().len();
-        assert_eq!(sets.map(count), [0, 0, 3, KINDS + 3]);
-        assert!((0..20).filter(|&seed| kinds(seed, FaultSet::All).len() < KINDS + 3).count() > 10);
+        assert_eq!(sets.map(count), [0, 0, 3, KINDS + 6]);
+        assert!((0..20).filter(|&seed| kinds(seed, FaultSet::All).len() < KINDS + 6).count() > 10);
         assert!((0..20).any(|seed| BoardFaults::new(seed, FaultSet::All, 5).is_provisioned));
     }
 

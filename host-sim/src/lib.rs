@@ -50,7 +50,7 @@ mod world;
 pub use check::{check, check_update, check_with};
 pub use checker::{Checker, Violation};
 pub use client::Workload;
-pub use faults::{Action, Counts, Fault};
+pub use faults::{Action, Counts, Fault, FurtherFault};
 pub use node::Subject;
 pub use options::{FaultSet, Options, PlantedFault, RingSize, WitnessRuns};
 pub use pictures::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};

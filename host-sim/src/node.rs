@@ -237,6 +237,10 @@ async fn apply(spec: &NodeSpec, entry: Entry<'_, '_, Sim<'_>>, previous: &mut [u
         300 if world.has_planted(PlantedFault::SkipEntry) => return,
         _ => {}
     }
+    if world.faulting.get().is_some_and(|(first, until)| index >= first && world.now() < until) {
+        world.slots[id].has_faulted.set(true);
+        return std::future::pending().await;
+    }
     if prng.chance(world.rates.slow_apply) {
         world.count_fault(Fault::SlowApply);
         world.sleep_until(world.now() + prng.octaves(10, 20_000)).await;

@@ -9,7 +9,9 @@ mod boards;
 mod end;
 mod id_conflict;
 mod members;
+mod old_boards;
 mod power;
+mod resets;
 
 use std::rc::Rc;
 use std::task::{Context, Waker};
@@ -19,11 +21,13 @@ use quoring::{NodeSet, Role, Status};
 use self::boards::{Backup, Rollback};
 use self::end::Failover;
 pub(crate) use self::id_conflict::IdConflict;
+use self::old_boards::OldBoard;
+use self::resets::ResetLoop;
 use crate::client::{Client, Clients, HistoryWriter, OPERATOR, Operator};
 use crate::faults::{FaultPlan, Injection, MembershipPlan, choose_witness};
 use crate::node::{Chip, NodeFuture, ReadySet};
 use crate::prng::Prng;
-use crate::world::{Micros, SimEvent, Source, Trace, World};
+use crate::world::{Micros, SimEvent, SlowLink, Source, Trace, World};
 use crate::{Fault, FaultSet, Options, Workload};
 
 /// The duration of the faults, for each command and within these bounds.
@@ -76,6 +80,8 @@ struct NodeSlot {
     /// Whether the store has failed and the node will be restarted.
     is_repair_planned: bool,
     backup: Option<Backup>,
+    old_boards: Vec<OldBoard>,
+    reset_loop: Option<ResetLoop>,
     is_misconfigured: bool,
     /// Whether a pause has begun and not yet delayed anything.
     is_pause_uncounted: bool,
@@ -260,6 +266,7 @@ impl Simulation {
         if let Some(outage) = count_down(&mut slot.crash) {
             self.crash(node, outage);
         }
+        self.watch_application(node);
         self.watch_failover();
         self.watch_rollback();
         self.watch_second_board();
@@ -351,6 +358,7 @@ impl Simulation {
                 world.schedule(now + span, SimEvent::PauseEnd);
             }
             Injection::ReplaceBoard { outage, again, moves } => self.replace_board(node, outage, again, moves),
+            Injection::ReturnBoard { outage } => self.return_board(node, outage),
             Injection::BackUpMedium { outage, age } => self.back_up_medium(node, outage, age),
             Injection::RollBackMedium { tries } => self.roll_back_medium(node, tries),
             Injection::ChangeVoters { outage } => {
@@ -359,6 +367,15 @@ impl Simulation {
             }
             Injection::AddDuplicateId { tries } => self.add_second_board(node, tries),
             Injection::TransferLeadership { to } => self.operator.transfer(&world, node, to),
+            Injection::FaultingCommand { span } => self.begin_faulting_command(span),
+            Injection::ResetLoop { uptime, span, all } => self.begin_reset_loop((!all).then_some(node), uptime, span),
+            Injection::SlowLink { frame_time, span } => {
+                // The node has something to catch up with then.
+                self.crash(node, span / 4);
+                let nanos_per_byte = 1_000 * frame_time / world.size.frame as u64;
+                let link = SlowLink { node, nanos_per_byte, free_at: now, until: now + span };
+                world.network.borrow_mut().slow_link = Some(link);
+            }
         }
     }
 
@@ -382,10 +399,13 @@ impl Simulation {
     fn clear_faults(&mut self) {
         let (world, now) = (&self.world, self.world.now());
         self.power_loss = None;
+        world.faulting.set(None);
         world.network.borrow_mut().profile = self.plan.fair_links();
+        world.network.borrow_mut().slow_link = None;
         world.set_blocked(vec![0; self.slots.len()]);
         for (slot, chip) in self.slots.iter_mut().zip(&world.chips) {
             (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, now);
+            slot.reset_loop = None;
             let chip = &mut *chip.borrow_mut();
             (chip.slowness, chip.stalled_until, chip.fails_next) = (1, now, false);
         }

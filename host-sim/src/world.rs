@@ -22,14 +22,14 @@ use quoring::{Bootstrap, ClusterId, Halt, Instant, NodeSet, Status, Term};
 
 pub(crate) use self::attacker::{Attacker, SimLink, unsealed};
 pub(crate) use self::hardware::{Hardware, LOG_PAGES};
-pub(crate) use self::network::{Delivery, LinkError, LinkProfile, Network, SimTransport};
+pub(crate) use self::network::{Delivery, LinkError, LinkProfile, Network, SimTransport, SlowLink};
 pub(crate) use self::timeline::{Micros, SimEvent, Timeline};
 pub(crate) use self::trace::{Source, Trace, decode_frame};
 use crate::checker::{CheckResult, Checkers};
 use crate::faults::{FaultPlan, FaultRates, choose_witness};
 use crate::node::{Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects, Variant};
 use crate::simulation::IdConflict;
-use crate::{Action, Checker, Counts, Fault, Options, PlantedFault, Workload};
+use crate::{Action, Checker, Counts, Fault, FurtherFault, Options, PlantedFault, Workload};
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(0x5155_4F52);
 
@@ -56,6 +56,8 @@ pub(crate) struct World {
     pub(crate) subjects: RefCell<Option<Subjects>>,
     /// Clients send only reads before this time.
     pub(crate) writes_paused_until: Cell<Micros>,
+    /// The first entry whose command resets a node, and the time when the firmware is corrected.
+    pub(crate) faulting: Cell<Option<(u64, Micros)>>,
     pub(crate) checkers: RefCell<Checkers>,
     /// The tasks that were polled last, the newest last.
     recent_tasks: RefCell<[&'static str; 8]>,
@@ -83,6 +85,8 @@ pub(crate) struct SharedSlot {
     pub(crate) application: RefCell<Application>,
     /// The last entry covered by the snapshot that its application saved last.
     pub(crate) saving_up_to: Cell<Option<u64>>,
+    /// Whether a command has made its application fault, so that it must reset.
+    pub(crate) has_faulted: Cell<bool>,
     /// The reason why it has stopped.
     pub(crate) halt: Cell<Option<Halt>>,
 }
@@ -117,6 +121,7 @@ impl World {
             slots: (0..slots).map(|_| SharedSlot::default()).collect(),
             subjects: options.subject.clone().map(|source| Subjects::new(source, slots)).into(),
             writes_paused_until: Cell::new(0),
+            faulting: Cell::new(None),
             checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness)
                 .with_generations(!options.holds_generations())
                 .into(),
@@ -142,6 +147,10 @@ impl World {
 
     pub(crate) fn count_fault(&self, fault: Fault) {
         self.counts.borrow_mut().faults[fault as usize] += 1;
+    }
+
+    pub(crate) fn count_further(&self, fault: FurtherFault) {
+        self.counts.borrow_mut().further[fault as usize] += 1;
     }
 
     pub(crate) fn count_action(&self, action: Action) {

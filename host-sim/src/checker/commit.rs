@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use quoring_core::{Members, NodeSet, Role, Status};
+use quoring_core::{Generations, Members, NodeSet, Role, Status};
 use quoring_ring::Kind;
 
 use super::{CheckResult, DurableLog, DurableLogs, EntryDigest};
@@ -19,6 +19,8 @@ pub(crate) struct CommitChecker {
     pub(crate) with_witness: u64,
     /// The committed configurations, and the indices of their entries.
     configurations: Vec<(u64, Members)>,
+    /// The same for the generations.
+    generations: Vec<(u64, Generations)>,
     /// For each node, the last entry whose durable copy was compared with the committed one.
     pub(super) compared: HashMap<usize, u64>,
 }
@@ -38,6 +40,11 @@ impl CommitChecker {
         self.configurations.iter().rfind(|(from, _)| *from <= index).map(|(_, members)| *members)
     }
 
+    /// Returns the generations as of the committed entry `index`.
+    pub(super) fn generations_at(&self, index: u64) -> Generations {
+        self.generations.iter().rfind(|(from, _)| *from <= index).map_or(Generations::FIRST, |(_, all)| *all)
+    }
+
     /// Returns the index of the newest committed configuration, and its members. Without a cluster,
     /// there are none.
     pub(crate) fn configuration(&self) -> (u64, Members) {
@@ -53,7 +60,7 @@ impl CommitChecker {
     /// Checks the commit index of a node, and compares its durable entries with the committed ones.
     pub(super) fn check_status(&mut self, node: usize, status: &Status, logs: &DurableLogs) -> CheckResult {
         if self.last() < status.committed.0 {
-            self.advance(node, status, logs)?;
+            self.advance(status, logs)?;
         }
         let compared = self.compared.get(&node).copied().unwrap_or(0);
         for index in compared + 1..=status.committed.min(status.durable).0 {
@@ -65,7 +72,7 @@ impl CommitChecker {
     }
 
     /// Adds the entries that a node is the first to commit.
-    fn advance(&mut self, node: usize, status: &Status, logs: &DurableLogs) -> CheckResult {
+    fn advance(&mut self, status: &Status, logs: &DurableLogs) -> CheckResult {
         let (committed, term) = (status.committed.0, status.term.0);
         let (log, needs_witness) = find_on_quorum(committed, &status.members, logs)?;
         self.with_witness += if needs_witness { committed - self.last() } else { 0 };
@@ -75,18 +82,19 @@ impl CommitChecker {
                 self.last_command = index;
             }
             self.configurations.extend(entry.members.map(|members| (index, members)));
+            if let Some(entry) = entry.generation {
+                let mut generations = self.generations_at(index);
+                generations.set(entry);
+                self.generations.push((index, generations));
+            }
             self.entries.push((*entry, term));
         }
-        // A leader must commit earlier entries through one of its own term (Raft figure 8). With
-        // two voters, it is enough that it has such an entry.
-        let (end, own) = (self.get(committed).map_or(0, |entry| entry.term), &logs[node]);
-        let has_own_entry = own.get(own.last()).is_some_and(|entry| entry.term == term);
+        // A leader must commit earlier entries through one of its own term (Raft figure 8).
+        let end = self.get(committed).map_or(0, |entry| entry.term);
         // A provisional no-op on a quorum commits only the entries before it.
         let next =
-            find_on_quorum(committed + 1, &status.members, logs).ok().and_then(|(log, _)| log.get(committed + 1));
-        let is_safe = end == term
-            || next.is_some_and(|next| (next.term, next.kind) == (term, Kind::NoOp))
-            || status.members.electorate().len() <= 2 && has_own_entry;
+            || find_on_quorum(committed + 1, &status.members, logs).ok().and_then(|(log, _)| log.get(committed + 1));
+        let is_safe = end == term || next().is_some_and(|next| (next.term, next.kind) == (term, Kind::NoOp));
         let what = format_args!("committed entry {committed} of the earlier term {end} by counting replicas");
         require!(status.role != Role::Leader || is_safe, "the leader of term {term} {what}")
     }
@@ -136,7 +144,7 @@ fn find_on_quorum<'l>(index: u64, newest: &Members, logs: &'l DurableLogs) -> Re
         // With two voters, a recovering node acknowledges what it got since it lost its log.
         let is_pair = members(log).iter().any(|members| members.electorate().len() <= 2);
         let (holders, copies) = (logs.holders(index, entry), logs.copies(index, entry));
-        let has_half = members(log).iter().any(|members| is_quorum_with(members, holders, copies));
+        let has_half = members(log).iter().any(|members| is_quorum_with(members, holders, copies.union(logs.excused)));
         if is_pair || has_half { holders.union(copies) } else { holders }
     };
     let counted = || logs.counted().map(|(_, log)| (log, holders(log)));

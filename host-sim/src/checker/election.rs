@@ -1,22 +1,30 @@
 //! Election safety (Raft section 5.2): a term has at most one leader, a quorum has voted for it,
-//! and a node votes at most once in a term. This holds over restarts, and even if the node loses
-//! its medium.
+//! and a voter votes at most once in a term. This holds over restarts, and even if the node loses
+//! its medium. Only a new generation is another voter.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use quoring_core::{Duration, NodeId, NodeSet, Role, Status, Term};
+use quoring_core::{Duration, Generations, NodeId, NodeSet, Role, Status, Term};
 
 use super::CheckResult;
 use super::commit::is_quorum_with;
 
+/// A node, and the generation for which it got its seat.
+pub(super) type Voter = (usize, u8);
+
 #[derive(Default)]
 pub(crate) struct ElectionChecker {
     leaders: BTreeMap<u32, usize>,
-    /// The candidate that each node has voted for in each term.
-    votes: HashMap<(usize, u32), usize>,
+    /// The candidate that each voter has voted for in each term.
+    votes: HashMap<(Voter, u32), usize>,
     /// The votes of boards without a seat: node, term and candidate. Such a board is another voter
     /// than the one before it.
     seatless: HashSet<(usize, u32, usize)>,
+    /// The last of them that the present board of each node has stored: term and candidate. It
+    /// stays in the board's records when that gets its seat.
+    stored_seatless: HashMap<usize, (u32, usize)>,
+    /// The witness, whose response a half of the voters does not need.
+    pub(super) excused: NodeSet,
     /// The nodes whose last recovery request asked for a seat. The votes of others count fully.
     asking: NodeSet,
     /// The terms whose leaders had the votes of a quorum.
@@ -50,8 +58,15 @@ impl ElectionChecker {
     }
 
     /// Checks the role of a node. If it has become leader, a quorum of its members must have voted
-    /// for it. `witness` is the witness, if it voted for this node in this term.
-    pub(super) fn check_status(&mut self, node: usize, status: &Status, witness: Option<NodeId>) -> CheckResult {
+    /// for it, with the `generations` that its log names. `witness` is the witness, if it voted for
+    /// this node in this term.
+    pub(super) fn check_status(
+        &mut self,
+        node: usize,
+        status: &Status,
+        witness: Option<NodeId>,
+        generations: impl FnOnce() -> Generations,
+    ) -> CheckResult {
         let (term, members) = (status.term.0, status.members);
         if status.role != Role::Leader {
             return Ok(());
@@ -60,18 +75,21 @@ impl ElectionChecker {
         if !self.elected.insert(term) {
             return Ok(());
         }
-        let has_voted = |&id: &NodeId| self.votes.get(&(id.get().into(), term)) == Some(&node) || Some(id) == witness;
+        let generations = generations();
+        let vote_of = |id: NodeId| self.votes.get(&((id.get().into(), generations.of(id)), term));
+        let has_voted = |&id: &NodeId| vote_of(id) == Some(&node) || Some(id) == witness;
         let voters: NodeSet = members.electorate().iter().filter(has_voted).collect();
         let what = format_args!("became leader of term {term} with the votes of nodes {voters}");
         let has_responded = |&id: &NodeId| self.seatless.contains(&(id.get().into(), term, node));
         let seatless: NodeSet = members.electorate().iter().filter(has_responded).collect();
         let voters = voters.union(seatless.difference(self.asking));
-        require!(is_quorum_with(&members, voters, seatless), "{what}; the members are: {members}")
+        require!(is_quorum_with(&members, voters, seatless.union(self.excused)), "{what}; the members are: {members}")
     }
 
     /// The node has another medium. It cannot win the elections that it has asked votes for, so
     /// these votes do not count any more.
     pub(super) fn on_medium_replaced(&mut self, node: usize) {
+        self.stored_seatless.remove(&node);
         self.votes.retain(|(_, term), candidate| *candidate != node || self.leaders.get(term) == Some(&node));
     }
 
@@ -84,18 +102,23 @@ impl ElectionChecker {
     /// The vote of a board without a seat is durable. `flags` are as in `check_vote`.
     pub(super) fn on_seatless_vote(&mut self, node: usize, term: u32, flags: u8) {
         let vote = usize::from(flags & 31);
-        // A board that gives up its seat repeats the vote that it has cast with it.
-        if flags & 0x80 != 0 && self.votes.get(&(node, term)) != Some(&vote) {
-            self.seatless.insert((node, term, vote));
+        if flags & 0x80 != 0 {
+            self.stored_seatless.insert(node, (term, vote));
+            self.on_seatless_response(node, term, vote);
         }
     }
 
+    /// A board without a seat grants its vote in the name of `node`.
+    pub(super) fn on_seatless_response(&mut self, node: usize, term: u32, candidate: usize) {
+        self.seatless.insert((node, term, candidate));
+    }
+
     /// A vote is durable. `flags` name the candidate; 0 means no vote.
-    pub(super) fn check_vote(&mut self, node: usize, term: u32, flags: u8) -> CheckResult {
-        let vote = usize::from(flags & 31);
-        let is_seatless = self.seatless.contains(&(node, term, vote));
+    pub(super) fn check_vote(&mut self, voter: Voter, term: u32, flags: u8) -> CheckResult {
+        let ((node, _), vote) = (voter, usize::from(flags & 31));
+        let is_seatless = self.stored_seatless.get(&node) == Some(&(term, vote));
         if flags != 0 && !is_seatless && (vote != node || self.recovered_in.get(&node) != Some(&term)) {
-            let first = *self.votes.entry((node, term)).or_insert(vote);
+            let first = *self.votes.entry((voter, term)).or_insert(vote);
             require!(first == vote, "voted for node {vote} in term {term}, although it had voted for node {first}")?;
         }
         Ok(())

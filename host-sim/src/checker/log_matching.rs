@@ -4,10 +4,12 @@
 use std::collections::HashMap;
 use std::ops::Index;
 
-use quoring_core::{EntryId, LogIndex, Members, NodeId, NodeSet, RequestId, Snapshot, Term};
+use quoring_core::{
+    EntryId, Generations, LogIndex, Members, NewGeneration, NodeId, NodeSet, RequestId, Snapshot, Term,
+};
 use quoring_ring::{Kind, Record, Records, extend};
 
-use super::CheckResult;
+use super::{CheckResult, CommitChecker};
 use crate::node::{DurableRecord, digest, id_of};
 
 /// The flag of a vote record that says that the node may vote.
@@ -26,6 +28,7 @@ pub(crate) struct EntryDigest {
     /// The request id, if the entry is a command of a session.
     pub(super) request: Option<RequestId>,
     pub(super) members: Option<Members>,
+    pub(super) generation: Option<NewGeneration>,
     digest: u64,
 }
 
@@ -33,7 +36,8 @@ impl EntryDigest {
     pub(crate) fn new(term: u32, kind: Kind, payload: &[u8]) -> Self {
         let request = RequestId::decode(payload).filter(|_| kind == Kind::Session).map(|(request, _)| request);
         let members = Members::decode(payload).filter(|_| kind == Kind::Configuration).map(|(_, members)| members);
-        Self { term, kind, request, members, digest: digest(kind as u64, payload) }
+        let generation = NewGeneration::decode(kind, payload);
+        Self { term, kind, request, members, generation, digest: digest(kind as u64, payload) }
     }
 
     /// Returns the digest of the log up to this entry. `before` is the digest of the log before it.
@@ -57,6 +61,8 @@ pub(crate) struct DurableLog {
     vote: u8,
     /// Whether the newest vote record allows the node to vote. Otherwise it must recover first.
     pub(crate) is_voter: bool,
+    /// The generation for which the board last got a seat.
+    pub(super) generation: u8,
     /// The highest incarnation of all vote records.
     pub(crate) incarnation: u32,
     /// The entries up to this index were purged from the medium.
@@ -93,6 +99,14 @@ impl DurableLog {
     /// Returns the newest configuration up to entry `index`, and the index of its entry.
     pub(crate) fn configuration_at(&self, index: u64) -> Option<(u64, Members)> {
         self.configurations.iter().rfind(|(from, _)| *from <= index).copied()
+    }
+
+    /// Returns the generations at the end of this log.
+    pub(super) fn generations(&self, commit: &CommitChecker) -> Generations {
+        let mut generations = commit.generations_at(self.covered().max(self.base.index.0));
+        let later = (self.covered() + 1..=self.last_after_restart()).filter_map(|index| self.get(index));
+        later.filter_map(|entry| entry.generation).for_each(|entry| generations.set(entry));
+        generations
     }
 
     /// Whether this entry is durable here, in the log or in the snapshot.
@@ -185,9 +199,11 @@ pub(crate) struct DurableLogs {
     nodes: usize,
     /// For each node whose medium was replaced: its log at that time, until it has recovered.
     lost_logs: Vec<Option<DurableLog>>,
-    /// For each node, another log that it lost while it was recovering. With two voters, it may
-    /// have acknowledged entries that the first one lacks.
-    lost_copies: Vec<Option<DurableLog>>,
+    /// For each node, the logs that it lost while it was recovering. It may have reported entries of
+    /// them, which half of the voters can commit.
+    lost_copies: Vec<Vec<DurableLog>>,
+    /// The witness, whose response a half of the voters does not need.
+    pub(super) excused: NodeSet,
     /// The witness, and the node whose log it acknowledges.
     pub(super) witness: Option<(NodeId, NodeId)>,
     /// The digest of the log up to the entry with this index and term.
@@ -207,7 +223,7 @@ impl Index<usize> for DurableLogs {
 impl DurableLogs {
     /// Returns `count` empty logs, of which the first `nodes` belong to nodes.
     pub(super) fn new(count: usize, nodes: usize) -> Self {
-        let (lost_logs, lost_copies) = (vec![None; count], vec![None; count]);
+        let (lost_logs, lost_copies) = (vec![None; count], vec![Vec::new(); count]);
         Self { each: vec![DurableLog::default(); count], nodes, lost_logs, lost_copies, ..Self::default() }
     }
 
@@ -235,7 +251,7 @@ impl DurableLogs {
     /// replaced.
     pub(super) fn copies(&self, index: u64, entry: &EntryDigest) -> NodeSet {
         let has = |log: &DurableLog| log.get(index) == Some(entry);
-        let has_copy = |&node: &usize| has(&self[node]) || self.lost_copies[node].as_ref().is_some_and(has);
+        let has_copy = |&node: &usize| has(&self[node]) || self.lost_copies[node].iter().any(has);
         (0..self.nodes).filter(has_copy).map(id_of).collect()
     }
 
@@ -247,12 +263,21 @@ impl DurableLogs {
 
     pub(super) fn on_medium_replaced(&mut self, node: usize, log: DurableLog) {
         let before = std::mem::replace(&mut self.each[node], log);
+        if before.is_voter && self.lost_log(node).is_some_and(|lost| before.generation < lost.generation) {
+            // It is the log of an old board, which has never counted since its return.
+            return;
+        }
         // With two voters, a node acknowledges entries while it recovers.
         if (before.is_voter || self.is_pair()) && self.lost_log(node).is_none_or(|lost| lost.end() <= before.end()) {
             self.lost_logs[node] = Some(before);
-        } else if self.lost_copies[node].as_ref().is_none_or(|lost| lost.end() <= before.end()) || self.is_pair() {
-            self.lost_copies[node] = Some(before);
+        } else {
+            self.lost_copies[node].push(before);
         }
+    }
+
+    /// The board with the lost log is back, and still has its seat.
+    pub(super) fn forget_lost_log(&mut self, node: usize) {
+        self.lost_copies[node].extend(self.lost_logs[node].take());
     }
 
     /// Whether a vote record with these flags ends the node's recovery.
@@ -262,7 +287,8 @@ impl DurableLogs {
 
     pub(super) fn append_vote(&mut self, node: usize, term: u32, flags: u8, incarnation: u32) {
         if self.ends_recovery(node, flags) {
-            (self.lost_logs[node], self.lost_copies[node]) = (None, None);
+            self.lost_logs[node] = None;
+            self.lost_copies[node].clear();
         }
         self.each[node].append(DurableRecord::Vote { term, flags, incarnation });
     }

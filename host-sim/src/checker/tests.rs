@@ -1,7 +1,7 @@
 //! Tests of the checkers of Raft: each passes what is right, and finds what is wrong.
 
 use quoring_core::wire::{AppendResponse, Envelope, VoteRequest, VoteResponse, WitnessRequest};
-use quoring_core::{Fingerprint, LogIndex, NodeSet, Role, Term, WitnessVote};
+use quoring_core::{Fingerprint, Generations, LogIndex, NodeSet, Role, Term, WitnessVote};
 use quoring_ring::{DEFAULT_CRC32C, Position};
 
 use super::*;
@@ -79,9 +79,10 @@ fn vote_response(term: u32, granted: bool) -> Message<'static> {
 fn a_term_has_one_leader_with_the_votes_of_a_quorum() {
     let mut election = ElectionChecker::default();
     for (voter, term) in [(0, 1), (1, 1), (0, 2), (4, 2), (0, 3)] {
-        election.check_vote(voter, term, 0x80).unwrap();
+        election.check_vote((voter, 0), term, 0x80).unwrap();
     }
-    let mut leads = |node, term, witness| election.check_status(node, &leader(term, [0; 4]), witness).is_ok();
+    let mut leads =
+        |node, term, witness| election.check_status(node, &leader(term, [0; 4]), witness, Generations::default).is_ok();
     assert!(leads(0, 1, None) && leads(0, 1, None) && leads(0, 3, Some(id_of(2))));
     assert!(!leads(0, 2, None), "node 4 is no voter");
     assert!(!leads(1, 1, None), "another leader");
@@ -92,16 +93,27 @@ fn a_term_has_one_leader_with_the_votes_of_a_quorum() {
 fn a_node_votes_once_in_a_term_unless_the_candidate_has_lost_its_medium() {
     let mut election = ElectionChecker::default();
     for (node, term, flags) in [(0, 1, 0), (0, 1, 0x81), (0, 1, 0x81), (0, 2, 0x80), (1, 5, 0x82), (1, 6, 0x82)] {
-        election.check_vote(node, term, flags).unwrap();
+        election.check_vote((node, 0), term, flags).unwrap();
     }
-    assert!(election.check_vote(0, 2, 0x81).is_err());
+    assert!(election.check_vote((0, 0), 2, 0x81).is_err());
     election.check_leader(2, 5).unwrap();
     election.on_medium_replaced(2);
-    assert!(election.check_vote(1, 5, 0x80).is_err() && election.check_vote(1, 6, 0x80).is_ok());
+    assert!(election.check_vote((1, 0), 5, 0x80).is_err() && election.check_vote((1, 0), 6, 0x80).is_ok());
     // A node that recovers gives its vote to itself. That does not count, and it has no other.
-    election.check_vote(2, 7, 0x81).unwrap();
+    election.check_vote((2, 0), 7, 0x81).unwrap();
     election.recovered_in.insert(2, 7);
-    assert!(election.check_vote(2, 7, 0x82).is_ok() && election.check_vote(2, 7, 0x80).is_err());
+    assert!(election.check_vote((2, 0), 7, 0x82).is_ok() && election.check_vote((2, 0), 7, 0x80).is_err());
+}
+
+#[test]
+fn only_the_votes_of_the_generations_in_the_leaders_log_count() {
+    let mut election = ElectionChecker::default();
+    for (voter, term) in [((0, 0), 1), ((1, 0), 1), ((0, 0), 2), ((1, 1), 2)] {
+        election.check_vote(voter, term, 0x80).unwrap();
+    }
+    let generations = || Generations::from_bytes(&[0, 1]).unwrap();
+    assert!(election.check_status(0, &leader(1, [0; 4]), None, generations).is_err());
+    assert!(election.check_status(0, &leader(2, [0; 4]), None, generations).is_ok());
 }
 
 #[test]

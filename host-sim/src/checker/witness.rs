@@ -4,18 +4,22 @@
 use std::collections::{HashMap, HashSet};
 
 use quoring_core::wire::{Frame, Message, VoteResponse, WitnessResponse};
-use quoring_core::{NodeId, Term, WitnessVote};
+use quoring_core::{NodeId, Term, WitnessRecord, WitnessVote};
 
 use super::CheckResult;
 use crate::node::id_of;
 
 #[derive(Default)]
 pub(crate) struct WitnessChecker {
-    node: Option<usize>,
+    pub(super) node: Option<usize>,
     /// All votes that it has ever sent: the term, and the node that got the vote.
     votes: HashSet<(Term, NodeId)>,
     /// The newest of them since it got its medium.
-    pub(super) last: Option<(Term, NodeId)>,
+    pub(crate) last: Option<(Term, NodeId)>,
+    /// Its generation when it sent that vote.
+    pub(super) generation: u8,
+    /// The number of witnesses that have got the seat.
+    pub(super) seats: u32,
     /// The newest term in which each node has asked for the vote.
     asked: HashMap<usize, Term>,
 }
@@ -30,7 +34,7 @@ impl WitnessChecker {
     }
 
     /// Returns the witness if it voted for this node in this term.
-    pub(crate) fn voter_for(&self, node: usize, term: u32) -> Option<NodeId> {
+    pub(super) fn voter_for(&self, node: usize, term: u32) -> Option<NodeId> {
         self.node.filter(|_| self.votes.contains(&(Term(term), id_of(node)))).map(id_of)
     }
 
@@ -64,15 +68,20 @@ impl WitnessChecker {
     }
 
     /// Checks a frame of the witness. `stored` is what its medium holds.
-    pub(crate) fn check_frame(&mut self, frame: &Frame<'_>, stored: [Option<WitnessVote>; 2]) -> CheckResult {
+    pub(crate) fn check_frame(&mut self, frame: &Frame<'_>, stored: [Option<WitnessRecord>; 2]) -> CheckResult {
         let (term, node) = match frame.message {
             Message::VoteResponse(VoteResponse { term, granted: true }) => (term, frame.to),
             Message::WitnessResponse(WitnessResponse { term, vote: Some(node), .. }) => (term, node),
             _ => return Ok(()),
         };
-        let is_durable = stored.iter().all(|vote| vote.is_some_and(|vote| (vote.term, vote.node) == (term, node)));
+        let is_durable = stored.iter().all(|it| it.is_some_and(|it| (it.vote.term, it.vote.node) == (term, node)));
         require!(is_durable, "voted for node {node} in term {term}, but its medium holds {stored:?}")?;
         self.votes.insert((term, node));
+        let generation = stored[0].map_or(0, |record| record.generation);
+        if self.last.is_none() || generation != self.generation {
+            // With a new seat, it is another voter.
+            (self.last, self.generation, self.seats) = (None, generation, self.seats + 1);
+        }
         let (last, before) = self.last.replace((term, node)).unwrap_or((term, node));
         let is_newest = last < term || (last, before) == (term, node);
         require!(is_newest, "voted for node {node} in term {term}, after it had voted for node {before} in term {last}")

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::{Action, Fault, FaultSet, NodeRole, NodeState, Options, Outcome, Violation};
+use crate::{Action, Fault, FaultSet, FurtherFault, NodeRole, NodeState, Options, Outcome, Violation};
 
 fn replay_command(options: &Options) -> String {
     format!("quoring replay {options} --trace")
@@ -55,7 +55,8 @@ fn counts_text(result: &Value) -> String {
         let items: Vec<_> = names.iter().map(|name| format!("{name} {}", result[group][name])).collect();
         format!("{group:<10}{}\n", items.chunks(6).map(|line| line.join(", ")).collect::<Vec<_>>().join("\n          "))
     };
-    list("clients", &Action::ALL.map(Action::name)) + &list("faults", &Fault::ALL.map(Fault::name))
+    let faults = Fault::ALL.map(Fault::name).into_iter().chain(FurtherFault::all().map(FurtherFault::name));
+    list("clients", &Action::ALL.map(Action::name)) + &list("faults", &Vec::from_iter(faults))
 }
 
 pub(crate) fn run_json(outcome: &Outcome) -> Value {
@@ -63,6 +64,7 @@ pub(crate) fn run_json(outcome: &Outcome) -> Value {
     let (mut clients, mut faults) = (json!({}), json!({}));
     Action::ALL.iter().for_each(|&action| clients[action.name()] = counts.action(action).into());
     Fault::ALL.iter().for_each(|&fault| faults[fault.name()] = counts.fault(fault).into());
+    FurtherFault::all().for_each(|fault| faults[fault.name()] = counts.further(fault).into());
     json!({
         "seed": options.seed, "nodes": options.nodes, "entries": options.workload.entries(),
         "fault_set": options.faults.name(), "ring": options.ring.name(), "replay_command": replay_command(options),

@@ -1,5 +1,6 @@
-//! Faults of boards: blank replacements, media that are rolled back to an earlier state, wrong
-//! configurations and duplicate ids. And updates of their firmware, which knows new commands.
+//! Faults of boards: blank replacements, old boards that return, media that are rolled back to an
+//! earlier state, wrong configurations and duplicate ids. And updates of their firmware, which
+//! knows new commands.
 
 use super::{Injection, MILLISECOND, SECOND};
 use crate::FaultSet;
@@ -12,6 +13,8 @@ pub(crate) struct BoardFaults {
     /// The epochs, per million, in which a board is replaced by a blank one; a medium is copied, to
     /// be rolled back later; and a node restarts with wrong voters.
     rates: [u32; 3],
+    /// Whether boards that were replaced are put back later.
+    pub(crate) has_returns: bool,
     /// Whether all starts of a node look alike, as on a chip without random numbers: its clock
     /// begins at 0.
     pub(crate) start_alike: bool,
@@ -37,7 +40,7 @@ impl BoardFaults {
             1.. if all => prng.octaves(most / 16, most) as u32,
             _ => 0,
         };
-        let (rates, long_delay_rate) = ([600_000, 300_000, 100_000].map(&mut share), share(20_000));
+        let (mut rates, long_delay_rate) = ([600_000, 300_000, 100_000].map(&mut share), share(20_000));
         let in_ram = all && nodes > 1 && prng.below(6) == 0;
         let is_provisioned = all && prng.below(4) == 0;
         let disturbs_bootstrap = all && nodes > 2 && prng.below(2) == 0;
@@ -46,9 +49,14 @@ impl BoardFaults {
         let duplicate_id = (all && (2..32).contains(&nodes) && prng.below(2) == 0)
             .then(|| (prng.below(nodes as u64) as usize, prng.octaves(SECOND, 10 * SECOND)));
         let start_alike = Prng::new(seed, "starts").below(2) == 0;
+        let has_returns = all && !in_ram && Prng::new(seed, "old boards").below(2) == 0;
+        if has_returns {
+            rates[0] = rates[0].max(300_000);
+        }
         Self {
             nodes,
             rates,
+            has_returns,
             start_alike,
             in_ram,
             is_provisioned,

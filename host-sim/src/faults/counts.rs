@@ -89,6 +89,33 @@ named_enum! {
 }
 
 named_enum! {
+    /// A further kind of fault. [`Fault`] is exhaustive, so new kinds are added here.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[repr(usize)]
+    #[non_exhaustive]
+    pub enum FurtherFault {
+        /// A board that had been replaced was put back with its old flash.
+        OldBoards = "old_boards",
+        /// A witness that had been replaced was put back with its old flash.
+        OldWitnesses = "old_witnesses",
+        /// A command made a node reset.
+        FaultingCommands = "faulting_commands",
+        /// A node in a reset loop started, to be reset soon.
+        LoopResets = "loop_resets",
+        /// A frame waited for a slow link, or was lost in its queue.
+        SlowFrames = "slow_frames",
+    }
+    const ALL: [Self; 5];
+}
+
+impl FurtherFault {
+    /// Returns all kinds, in the order of reports.
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter()
+    }
+}
+
+named_enum! {
     /// Something that clients, operators or nodes did. It is not a fault; the counts show that the
     /// run has tested it.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -143,12 +170,13 @@ named_enum! {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Counts {
     pub(crate) faults: [u64; Fault::ALL.len()],
+    pub(crate) further: [u64; FurtherFault::ALL.len()],
     pub(crate) actions: [u64; Action::ALL.len()],
 }
 
 impl Default for Counts {
     fn default() -> Self {
-        Self { faults: [0; Fault::ALL.len()], actions: [0; Action::ALL.len()] }
+        Self { faults: [0; Fault::ALL.len()], further: [0; FurtherFault::ALL.len()], actions: [0; Action::ALL.len()] }
     }
 }
 
@@ -158,6 +186,11 @@ impl Counts {
         self.faults[fault as usize]
     }
 
+    /// Returns how often a further kind of fault took effect.
+    pub const fn further(&self, fault: FurtherFault) -> u64 {
+        self.further[fault as usize]
+    }
+
     /// Returns how often an action happened.
     pub const fn action(&self, action: Action) -> u64 {
         self.actions[action as usize]
@@ -165,6 +198,6 @@ impl Counts {
 
     /// Returns the number of all faults. Of the frames that a partition stopped, one counts.
     pub fn total(&self) -> u64 {
-        self.faults.iter().sum::<u64>() - self.fault(Fault::PartitionDrops)
+        self.faults.iter().chain(&self.further).sum::<u64>() - self.fault(Fault::PartitionDrops)
     }
 }

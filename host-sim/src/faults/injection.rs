@@ -37,6 +37,8 @@ pub(crate) enum Injection {
     /// The board is replaced by a blank one with the same id, and a second time after `again`. If
     /// it `moves`, the new board is on the other side of the partition.
     ReplaceBoard { outage: Micros, again: Option<Micros>, moves: bool },
+    /// A board that the node had before takes the place of its present one.
+    ReturnBoard { outage: Micros },
     /// The node loses power, and its medium is copied. The medium is rolled back when the copy is
     /// this old.
     BackUpMedium { outage: Micros, age: Micros },
@@ -48,6 +50,12 @@ pub(crate) enum Injection {
     /// A second board starts with the id of the node, as soon as the node has a leader. The
     /// simulator tries this many times.
     AddDuplicateId { tries: u32 },
+    /// The next command resets every node that applies it, until the firmware is corrected.
+    FaultingCommand { span: Micros },
+    /// For a while, the node or `all` nodes reset within `uptime` after each start.
+    ResetLoop { uptime: Micros, span: Micros, all: bool },
+    /// The node is down for a while. Then the longest frame takes `frame_time` to reach it.
+    SlowLink { frame_time: Micros, span: Micros },
 }
 
 impl Injection {
@@ -83,10 +91,15 @@ impl fmt::Display for Injection {
             Self::TransferLeadership { to: Some(to) } => format!("request to transfer leadership to node {to}"),
             Self::TransferLeadership { to: None } => "request to transfer leadership".into(),
             Self::ReplaceBoard { outage, .. } => format!("the board is replaced by a blank one in {}", time(outage)),
+            Self::ReturnBoard { outage } => format!("an old board is put back in {}", time(outage)),
             Self::BackUpMedium { outage, .. } => loss(outage, ", and a copy of the medium"),
             Self::RollBackMedium { .. } => "the medium is rolled back to its copy".into(),
             Self::ChangeVoters { outage } => loss(outage, ", then other voters in the configuration"),
             Self::AddDuplicateId { .. } => "a second board starts with the same id".into(),
+            Self::FaultingCommand { span } => format!("the next command resets all nodes for {}", time(span)),
+            Self::ResetLoop { span, all: true, .. } => format!("all nodes reset again and again for {}", time(span)),
+            Self::ResetLoop { span, all: false, .. } => format!("the node resets again and again for {}", time(span)),
+            Self::SlowLink { span, .. } => format!("power loss, then a slow link for {}", time(span)),
         })
     }
 }

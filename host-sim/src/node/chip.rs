@@ -70,6 +70,12 @@ pub(crate) enum ChipError {
     Flash(mock::Error),
 }
 
+/// A copy of what a chip holds, to be put back later.
+pub(crate) struct ChipContents {
+    flash: MockFlash,
+    last_batches: Vec<Range<u32>>,
+}
+
 impl Chip {
     pub(crate) fn new(seed: u64, node: usize, geometry: Geometry, latency: Micros) -> Self {
         let mut prng = Prng::new(seed ^ (node as u64) << 56, "chip");
@@ -94,12 +100,19 @@ impl Chip {
     }
 
     /// Replaces the flash memory by this one, or by a blank one.
-    pub(crate) fn replace(&mut self, flash: Option<MockFlash>) {
+    pub(crate) fn replace(&mut self, contents: Option<ChipContents>) {
+        let (flash, last_batches) = contents.map(|it| (it.flash, it.last_batches)).unzip();
         let (version, seed) = (self.version(), self.prng.next());
         self.flash = flash.unwrap_or_else(|| MockFlash::new(self.flash.geometry()).with_seed(seed).with_weak_bits());
         self.outside_changes = version + 1 - self.changes();
-        (self.operations, self.last_batches, self.reads) = (Vec::new(), Vec::new(), 0);
+        self.operations.clear();
+        self.last_batches = last_batches.unwrap_or_default();
+        self.reads = 0;
         (self.is_writing, self.has_failed, self.has_bit_rot) = (false, false, false);
+    }
+
+    pub(crate) fn contents(&self) -> ChipContents {
+        ChipContents { flash: self.flash.clone(), last_batches: self.last_batches.clone() }
     }
 
     pub(crate) fn is_blank(&self) -> bool {

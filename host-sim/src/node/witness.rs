@@ -54,14 +54,14 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
 }
 
 impl World {
-    /// Returns the votes on the medium of a witness. It keeps two copies.
-    pub(crate) fn stored_votes(&self, node: usize) -> [Option<WitnessVote>; 2] {
+    /// Returns the records on the medium of a witness. It keeps two copies.
+    pub(crate) fn stored_votes(&self, node: usize) -> [Option<WitnessRecord>; 2] {
         let flash = &self.chips[node].borrow().flash;
         [0, flash.geometry().page].map(|offset| {
             // A torn word may still hold its old bytes.
             let stored = flash.image()[offset as usize..].first_chunk()?;
             let is_readable = flash.is_readable(offset, stored.len());
-            WitnessRecord::decode(stored, CLUSTER, DEFAULT_CRC32C).filter(|_| is_readable).map(|record| record.vote)
+            WitnessRecord::decode(stored, CLUSTER, DEFAULT_CRC32C).filter(|_| is_readable)
         })
     }
 

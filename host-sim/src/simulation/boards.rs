@@ -9,18 +9,17 @@
 
 use std::rc::Rc;
 
-use quoring::store::mock::MockFlash;
 use quoring::{NodeSet, Role, Status};
 
 use super::{Phase, RETRY, Simulation};
 use crate::Fault;
 use crate::checker::DurableLog;
 use crate::faults::Injection;
-use crate::node::{ELECTION_TIMEOUT, id_of};
+use crate::node::{ChipContents, ELECTION_TIMEOUT, id_of};
 use crate::world::{Micros, SimEvent, Source};
 
 /// A copy of a medium, and the log that was durable on it.
-pub(super) type Backup = (MockFlash, DurableLog);
+pub(super) type Backup = (ChipContents, DurableLog);
 
 /// A medium that was rolled back, and whose node has not noticed it yet.
 #[derive(Clone, Copy)]
@@ -44,6 +43,7 @@ impl Simulation {
         if self.world.checkers.borrow().logs.lost_log(node).is_some() {
             self.world.count_fault(Fault::ReplacedAgain);
         }
+        self.remove_board(node);
         self.restart_blank(node, outage);
         if moves && let Some(cut) = self.plan.change_sides(node) {
             self.world.set_blocked(cut);
@@ -85,13 +85,17 @@ impl Simulation {
 
     /// Inserts another medium, the backup or a blank one, while the node has no power.
     pub(super) fn insert_medium(&mut self, node: usize, backup: Option<Backup>) {
-        let world = &self.world;
-        let what = if backup.is_some() { "restored from a backup" } else { "replaced by a blank one" };
-        world.trace(node, "medium", what);
+        let what = if backup.is_some() { "its backup" } else { "a blank one" };
         let (flash, log) = backup.unzip();
-        world.chips[node].borrow_mut().replace(flash);
-        world.slots[node].pending_write.take();
-        world.checkers.borrow_mut().on_medium_replaced(node, log.unwrap_or_default());
+        self.exchange_flash(node, flash, what);
+        self.world.checkers.borrow_mut().on_medium_replaced(node, log.unwrap_or_default());
+    }
+
+    /// Gives the node this flash, or a blank one. `what` describes it in the trace.
+    pub(super) fn exchange_flash(&mut self, node: usize, flash: Option<ChipContents>, what: &str) {
+        self.world.trace(node, "medium", format_args!("replaced by {what}"));
+        self.world.chips[node].borrow_mut().replace(flash);
+        self.world.slots[node].pending_write.take();
         self.slots[node].backup = None;
     }
 
@@ -103,7 +107,7 @@ impl Simulation {
         self.crash(node, outage);
         let world = &self.world;
         if world.checkers.borrow().has_full_log(node) && !world.chips[node].borrow().has_bit_rot {
-            let flash = world.chips[node].borrow().flash.clone();
+            let flash = world.chips[node].borrow().contents();
             self.slots[node].backup = Some((flash, world.checkers.borrow().logs[node].clone()));
             world.schedule_after(outage + age, SimEvent::Injection(node, Injection::RollBackMedium { tries: 40 }));
         }

@@ -25,16 +25,8 @@ impl Simulation {
         let newest = self.newest_leader().map(|leader| leader.members);
         let newer = nodes.filter_map(|node| checkers.newer_members(node)).chain(newest);
         let wanted = self.operator.targets().filter(|_| self.must_spare_new_voters());
-        let goes_on = |members: Members| !self.stops(lost, members.voters) && !self.stops(lost, members.outgoing);
+        let goes_on = |members: Members| !lost.is_quorum_of(members.voters) && !lost.is_quorum_of(members.outgoing);
         newer.chain([self.members()]).chain(wanted).all(goes_on)
-    }
-
-    /// Whether these voters stop if the nodes `lost` have no logs. A witness may refuse its vote,
-    /// so more than three voters must have a majority with seats besides it.
-    fn stops(&self, lost: NodeSet, voters: NodeSet) -> bool {
-        let with_log = self.with_log(voters);
-        let needs_witness = with_log != voters && !with_log.difference(lost).is_quorum_of(voters);
-        lost.is_quorum_of(voters) || needs_witness && voters.len() > 3 && !self.options.holds_generations()
     }
 
     /// Whether voters stop that lose most of their logs just before they come into force. Only a
@@ -50,7 +42,8 @@ impl Simulation {
         // A board with only the records of the factory may take itself for a spare, and recover.
         let is_unused = |node: usize| self.world.bootstrap.is_some() && checkers.logs[node].end() == 1;
         let has_bit_rot = |node: usize| self.world.chips[node].borrow().has_bit_rot;
-        let is_lost = |&node: &usize| !checkers.has_full_log(node) || is_unused(node) || has_bit_rot(node);
+        let may_lose_seat = |node: usize| is_unused(node) || has_bit_rot(node) || checkers.has_old_board(node);
+        let is_lost = |&node: &usize| !checkers.has_full_log(node) || may_lose_seat(node);
         let lost = others.union((0..self.options.nodes).filter(is_lost).map(id_of).collect());
         let has_only_log = lost.iter().any(|node| checkers.may_have_only_log(node.get().into()));
         self.world.witness.filter(|_| has_only_log).map_or(lost, |witness| lost.with(id_of(witness)))
@@ -68,12 +61,13 @@ impl Simulation {
         !missing.is_empty()
     }
 
-    /// Returns the nodes that must not be most of the voters that the operator asks for.
+    /// Returns the nodes that must not be most of the voters that the operator asks for. The leader
+    /// itself waits for blank boards, but it cannot know of a loss that a node has yet to notice.
     pub(super) fn unfit_voters(&self) -> NodeSet {
         let lost = if self.must_spare_new_voters() { self.lost_logs(NodeSet::EMPTY) } else { NodeSet::EMPTY };
-        // With a witness, half of the voters may be enough to stop them, so it counts as lost, too.
-        let witness = self.world.witness.filter(|_| !lost.is_empty() && !self.options.holds_generations());
-        witness.map_or(lost, |witness| lost.with(id_of(witness)))
+        let checkers = self.world.checkers.borrow();
+        let is_hidden = lost.iter().any(|node| checkers.claims_seat(node.get().into()));
+        if is_hidden { lost } else { NodeSet::EMPTY }
     }
 
     pub(super) fn on_operator_timer(&mut self, timer: u32) {
@@ -110,7 +104,7 @@ impl Simulation {
     pub(super) fn is_witness_ready(&self) -> bool {
         let Some(witness) = self.world.witness else { return true };
         let checkers = self.world.checkers.borrow();
-        let needs_vote = |leader: Status| checkers.witness.voter_for(leader.id.get().into(), leader.term.0).is_some();
+        let needs_vote = |leader: Status| checkers.witness.last == Some((leader.term, leader.id));
         let is_needed = self.newest_leader().is_none_or(needs_vote);
         !self.members().electorate().contains(id_of(witness)) || checkers.has_full_log(witness) && !is_needed
     }

@@ -49,6 +49,7 @@ impl Simulation {
         let ready = spec.ready.clone();
         let future = if is_witness { Box::pin(run_witness(spec)) } else { (self.world.size.run)(spec) };
         self.slots[node].running = Some((future, ready, waker));
+        self.schedule_reset(node);
     }
 
     /// Cuts the power of a node. A log in RAM is lost.
@@ -57,12 +58,19 @@ impl Simulation {
             self.world.count_fault(Fault::RamLogsLost);
             return self.restart_blank(node, outage);
         }
-        if self.cut_power(node) {
-            if self.world.witness != Some(node) && !self.world.settle_power_loss(node) {
-                self.world.checkers.borrow_mut().nodes[node].is_damaged = true;
-            }
+        if self.switch_off(node) {
             self.world.schedule_after(outage, SimEvent::NodeStart(node));
         }
+    }
+
+    /// Stops the node, and tells the checkers what its medium holds. Returns whether it was
+    /// running.
+    pub(super) fn switch_off(&mut self, node: usize) -> bool {
+        let was_running = self.cut_power(node);
+        if was_running && self.world.witness != Some(node) && !self.world.settle_power_loss(node) {
+            self.world.checkers.borrow_mut().nodes[node].is_damaged = true;
+        }
+        was_running
     }
 
     /// Stops the node at once. Returns whether it was running.
@@ -105,7 +113,7 @@ impl Simulation {
             // It has a second copy of its vote, unless a loss of power has damaged that one before.
             let stored = world.stored_votes(node);
             world.trace(node, "bit rot", format_args!("at {offset:#x}: {stored:?}"));
-            let newest = stored.into_iter().flatten().max_by_key(|vote| vote.term);
+            let newest = stored.into_iter().flatten().map(|record| record.vote).max_by_key(|vote| vote.term);
             if world.checkers.borrow().witness.check_start(newest).is_err() {
                 self.restart_blank(node, 1_000);
             }

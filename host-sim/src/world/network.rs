@@ -12,10 +12,12 @@ use quoring_core::wire::{Envelope, InstallSnapshot, Message};
 use super::{CLUSTER, Micros, SimEvent, Source, World, decode_frame, uncounted, unsealed};
 use crate::checker::check_sender;
 use crate::prng::Prng;
-use crate::{Checker, Fault, Happening, SentFrame};
+use crate::{Checker, Fault, FurtherFault, Happening, SentFrame};
 
 /// The number of frames that can wait for a node. More are lost, as in the buffer of a socket.
 const BACKLOG: usize = 64;
+/// The longest time for which a frame waits for a slow link. Later ones are lost, as in a gateway.
+const SLOW_QUEUE: Micros = 150_000;
 
 /// The delays and faults of all links. Rates are per million frames.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -36,6 +38,16 @@ pub(crate) struct LinkProfile {
     pub(crate) long_delays: u32,
 }
 
+/// A link that carries the frames to one node slowly, one after the other.
+#[derive(Clone, Copy)]
+pub(crate) struct SlowLink {
+    pub(crate) node: usize,
+    pub(crate) nanos_per_byte: u64,
+    /// When it has carried the frames so far.
+    pub(crate) free_at: Micros,
+    pub(crate) until: Micros,
+}
+
 /// A frame in flight.
 pub(crate) struct Delivery {
     pub(crate) from: usize,
@@ -49,6 +61,7 @@ pub(crate) struct Network {
     pub(crate) profile: LinkProfile,
     /// Longer frames are always lost.
     pub(crate) longest_frame: usize,
+    pub(crate) slow_link: Option<SlowLink>,
     /// Bit `to` of `blocked[from]` is set if that link loses all frames.
     blocked: Vec<u32>,
     /// Whether the current partition has stopped a frame, and so is counted.
@@ -84,7 +97,17 @@ impl Network {
     pub(crate) fn new(nodes: usize, seed: u64, profile: LinkProfile, longest_frame: usize) -> Self {
         let (blocked, links) = (vec![0; nodes], vec![Link::default(); nodes * nodes]);
         let (ports, prng) = ((0..nodes).map(|_| Port::default()).collect(), Prng::new(seed, "network"));
-        Self { profile, longest_frame, blocked, is_partition_counted: false, links, ports, prng, faults: Vec::new() }
+        Self {
+            profile,
+            longest_frame,
+            slow_link: None,
+            blocked,
+            is_partition_counted: false,
+            links,
+            ports,
+            prng,
+            faults: Vec::new(),
+        }
     }
 
     /// Lets the node receive, or stop receiving. Frames that wait for it are lost.
@@ -252,7 +275,8 @@ impl World {
         // Two boards with one id receive the same frames, as on a bus.
         let second = self.conflict.get().filter(|conflict| conflict.node == to).map(|_| self.nodes());
         for to in [Some(to), second].into_iter().flatten() {
-            let copies = self.network.borrow_mut().send(self.now(), (from, to), frame);
+            let Some(departure) = self.pass_slow_link(to, frame.len()) else { continue };
+            let copies = self.network.borrow_mut().send(departure, (from, to), frame);
             let faults = std::mem::take(&mut self.network.borrow_mut().faults);
             for &fault in &faults {
                 self.count_fault(fault);
@@ -265,6 +289,20 @@ impl World {
             }
             copies.into_iter().for_each(|(at, delivery)| self.schedule(at, SimEvent::FrameArrival(delivery)));
         }
+    }
+
+    /// Returns when a frame of this length has passed the slow link to a node, if there is one.
+    /// Returns `None` if the frame is lost in its queue.
+    fn pass_slow_link(&self, to: usize, len: usize) -> Option<Micros> {
+        let (network, now) = (&mut *self.network.borrow_mut(), self.now());
+        let Some(link) = network.slow_link.as_mut().filter(|link| link.node == to && now < link.until) else {
+            return Some(now);
+        };
+        self.count_further(FurtherFault::SlowFrames);
+        (link.free_at <= now + SLOW_QUEUE).then(|| {
+            link.free_at = link.free_at.max(now) + len as u64 * link.nanos_per_byte / 1_000;
+            link.free_at
+        })
     }
 
     /// Shows a frame of the core to the checkers. Returns what the trace records of it.

@@ -3,7 +3,9 @@
 //! Any change of the nodes changes what happens in a run. So no test relies on a certain seed, and
 //! a failure that a seed has shown becomes a schedule in `tests/tests/raft` or `drivers/tests`.
 
-use quoring_sim::{Action, Fault, FaultSet, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run};
+use quoring_sim::{
+    Action, Fault, FaultSet, FurtherFault, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run,
+};
 
 fn options(nodes: usize, entries: u32) -> Options {
     Options::new(1, nodes, Workload::Registers(entries))
@@ -40,6 +42,14 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
     let actions = Action::ALL.into_iter().filter(|&action| runs.iter().all(|run| run.counts.action(action) == 0));
     let missed: Vec<&str> = faults.map(Fault::name).chain(actions.map(Action::name)).collect();
     assert!(missed.is_empty(), "{missed:?} did not occur");
+}
+
+#[test]
+fn old_boards_and_lasting_faults_do_not_stop_the_cluster() {
+    let runs = clean(1..=60, Options { witness: WitnessRuns::All, ..small_ring(3, 300) });
+    for fault in FurtherFault::all() {
+        assert!(runs.iter().any(|run| run.counts.further(fault) > 0), "{fault:?} did not occur");
+    }
 }
 
 #[test]

@@ -1,0 +1,67 @@
+//! The boards that have had one node id. Each generation is another voter, and only the board of
+//! the newest one has a log that counts.
+
+use quoring_core::{NodeId, Term};
+
+use super::{Checkers, DurableLog};
+use crate::node::id_of;
+
+/// A board or a witness that was removed while it had a seat.
+pub(crate) struct RemovedBoard {
+    log: DurableLog,
+    /// The last vote that a witness has sent.
+    vote: Option<(Term, NodeId)>,
+    generation: u8,
+    /// The number of boards that had got the seat of its id until then.
+    seats: u32,
+}
+
+impl Checkers {
+    /// Returns the generation for which the node has got its seat.
+    pub(super) fn generation(&self, node: usize) -> u8 {
+        if self.witness.is(node) { self.witness.generation } else { self.logs[node].generation }
+    }
+
+    /// Returns the number of boards that have got the seat of this id.
+    fn seats(&self, node: usize) -> u32 {
+        if self.witness.is(node) { self.witness.seats } else { self.nodes[node].seats }
+    }
+
+    /// Returns the present board of the node if it has a seat, or believes so.
+    pub(crate) fn seated_board(&self, node: usize) -> Option<RemovedBoard> {
+        let vote = self.witness.last.filter(|_| self.witness.is(node));
+        // A medium that was rolled back is a copy, not a board.
+        let is_original = self.logs.lost_log(node).is_none_or(|lost| lost.generation > self.generation(node));
+        let is_seated = vote.is_some() || self.logs[node].is_voter && is_original && !self.nodes[node].is_damaged;
+        let (generation, seats) = (self.generation(node), self.seats(node));
+        is_seated.then(|| RemovedBoard { log: self.logs[node].clone(), vote, generation, seats })
+    }
+
+    /// Whether the cluster is safe if this board returns: it has lost its seat, or no other board
+    /// has had it. A cluster without a first entry or without generations promises nothing.
+    pub(crate) fn may_return(&self, node: usize, board: &RemovedBoard) -> bool {
+        let is_last_holder = self.has_generations && self.commit.last() > 0 && board.seats == self.seats(node);
+        self.is_outdated(node, board.generation) || is_last_holder
+    }
+
+    pub(super) fn is_outdated(&self, node: usize, generation: u8) -> bool {
+        generation < self.commit.generations_at(u64::MAX).of(id_of(node))
+    }
+
+    pub(crate) fn on_board_returned(&mut self, node: usize, board: RemovedBoard) {
+        let is_outdated = self.is_outdated(node, board.generation);
+        self.on_medium_replaced(node, board.log);
+        if self.witness.is(node) {
+            (self.witness.last, self.witness.generation) = (board.vote, board.generation);
+        } else if !is_outdated {
+            self.logs.forget_lost_log(node);
+        }
+        self.nodes[node].returned_at = Some(self.seats(node));
+    }
+
+    /// Whether the node has an old board that has got no seat since its return. It may lose the one
+    /// that it has at any time, because the board before it has asked for a new generation.
+    pub(crate) fn has_old_board(&self, node: usize) -> bool {
+        self.nodes[node].returned_at == Some(self.seats(node))
+    }
+}

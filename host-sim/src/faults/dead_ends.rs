@@ -1,0 +1,44 @@
+//! Faults that last for seconds, and may lead a cluster into a state without a way out: boards that
+//! reset again and again, a command that makes each of them reset, and a slow link.
+
+use super::{Injection, MILLISECOND, SECOND};
+use crate::FaultSet;
+use crate::prng::Prng;
+use crate::world::Micros;
+
+/// The lasting faults of one run.
+pub(crate) struct DeadEnds {
+    nodes: usize,
+    /// The epochs, per million, in which a command faults, a reset loop begins, and a link becomes
+    /// slow.
+    rates: [u32; 3],
+    prng: Prng,
+}
+
+impl DeadEnds {
+    pub(crate) fn new(seed: u64, set: FaultSet, nodes: usize) -> Self {
+        let mut prng = Prng::new(seed, "dead ends");
+        let rates = [100_000, 100_000, 200_000].map(|most| match prng.below(4) {
+            0 if set == FaultSet::All => prng.octaves(most / 4, most) as u32,
+            _ => 0,
+        });
+        Self { nodes, rates, prng }
+    }
+
+    pub(super) fn add_injections(&mut self, length: Micros, injections: &mut Vec<(Micros, usize, Injection)>) {
+        let prng = &mut self.prng;
+        for (kind, rate) in self.rates.into_iter().enumerate() {
+            if !prng.chance(rate) {
+                continue;
+            }
+            let (at, node) = (prng.below(length), prng.below(self.nodes as u64) as usize);
+            let span = prng.octaves(SECOND, 8 * SECOND);
+            let injection = match kind {
+                0 => Injection::FaultingCommand { span },
+                1 => Injection::ResetLoop { uptime: prng.octaves(MILLISECOND, SECOND), span, all: prng.below(2) == 0 },
+                _ => Injection::SlowLink { frame_time: prng.between(5 * MILLISECOND, 50 * MILLISECOND), span },
+            };
+            injections.push((at, node, injection));
+        }
+    }
+}
