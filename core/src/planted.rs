@@ -126,6 +126,10 @@ pub enum Planted {
     WitnessIgnoresGeneration,
     /// The witness votes for each candidate that names a sponsor.
     WitnessFollowsAnySponsor,
+    /// Appends an ordinary no-op in each term, until the log is full for good.
+    FillLogWithNoOps,
+    /// Saves the next snapshot although a follower is still taking the last one.
+    AbandonSnapshot,
     /// Uses new commands before members with old firmware have been updated.
     AgreeEarly,
     /// Accepts sealed frames that have arrived before.

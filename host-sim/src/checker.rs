@@ -167,6 +167,8 @@ pub(crate) struct WatchedNode {
     seats: u32,
     /// That number when an old board last returned.
     returned_at: Option<u32>,
+    /// The term and the last index with which the node has given up its seat, since it started.
+    seat_end: Option<(u32, u64)>,
 }
 
 impl Checkers {
@@ -193,6 +195,7 @@ impl Checkers {
         // The node has lost the entries that were not durable.
         self.nodes[node].completeness.unchecked = None;
         self.state_machine.restart(node);
+        self.nodes[node].seat_end = None;
         self.catch_up.on_start(status.id);
         self.report.check(Checker::Recovery, status::check_start(status, &self.logs[node]));
     }
@@ -228,7 +231,8 @@ impl Checkers {
     }
 
     pub(crate) fn on_send(&mut self, node: usize, frame: &Frame<'_>) {
-        if !self.pipelines.is_seatless(frame) {
+        let had_seat = self.nodes[node].seat_end.is_some_and(|end| messages::may_precede(frame, end));
+        if !had_seat && !self.pipelines.is_seatless(frame) {
             self.report.check(Checker::SentIsDurable, messages::check_voter(frame, node, &self.logs));
         }
         self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs));
@@ -266,6 +270,8 @@ impl Checkers {
                     report.check(Checker::Recovery, recovery::check_rejoin(logs, node, (term, vote), commit));
                     logs.each[node].generation = logs[node].generations(commit).of(id_of(node));
                     nodes[node].seats += 1;
+                } else if logs[node].is_voter && flags & VOTER == 0 {
+                    nodes[node].seat_end = Some((term, logs[node].end()));
                 }
                 // A node that recovers may have voted in this term before.
                 if ends_recovery || flags == vote_for(id_of(node)) {

@@ -18,6 +18,7 @@
 use super::Raft;
 use crate::division::divide;
 use crate::event::Role;
+use crate::planted::Planted;
 use crate::state::{Fill, Progress, ReplicationMode};
 
 /// The number of election timeouts without progress after which the leader stops waiting.
@@ -38,7 +39,9 @@ impl Progress {
 impl Raft<'_> {
     /// Returns whether this node leads, and saves no snapshot because a follower is catching up.
     pub(super) fn waits_for_follower(&self) -> bool {
-        self.state.role == Role::Leader && self.peers.iter().any(Progress::is_catching_up)
+        self.state.role == Role::Leader
+            && self.peers.iter().any(Progress::is_catching_up)
+            && !self.has_fault(Planted::AbandonSnapshot)
     }
 
     /// Handles the heartbeat tick of a leader.

@@ -30,6 +30,7 @@ use quoring_ring::{AppendError, HEADER, Kind};
 
 use super::Raft;
 use crate::event::Role;
+use crate::planted::Planted;
 use crate::state::{Fill, PROVISIONAL};
 use crate::types::{EntryId, LogIndex};
 
@@ -51,7 +52,8 @@ impl Raft<'_> {
     pub(super) fn append_first_no_op(&mut self) -> Result<EntryId, AppendError> {
         let id = EntryId { term: self.state.hard.term, index: self.state.leading.first_index() };
         let grows_in_vain = self.state.store.is_limited() && self.state.terms.has_terms_after(self.committed(), TERMS);
-        if id.index > self.last() && self.fits_commands(HEADER) && !grows_in_vain {
+        let may_grow = id.index > self.last() && self.fits_commands(HEADER) && !grows_in_vain;
+        if may_grow || self.has_fault(Planted::FillLogWithNoOps) {
             return self.append_in_term(Kind::NoOp, &[]);
         }
         self.append_alone(Kind::NoOp, id, &PROVISIONAL)?;

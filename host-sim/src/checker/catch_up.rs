@@ -20,6 +20,7 @@ pub(super) struct CatchUpChecker(HashMap<(NodeId, Term), Transfer>);
 struct Transfer {
     last: LogIndex,
     offset: u64,
+    pipeline: u32,
     /// When the leader last went on to a later chunk; `None` before that, and after the last one.
     advanced_at: Option<u64>,
     /// The number of transfers in a row before this one that the leader gave up as they advanced.
@@ -33,14 +34,17 @@ impl CatchUpChecker {
     }
 
     pub(super) fn check_frame(&mut self, frame: &Frame<'_>, now: u64) -> CheckResult {
-        let Message::InstallSnapshot(InstallSnapshot { snapshot, offset, data, .. }) = frame.message else {
+        let Message::InstallSnapshot(InstallSnapshot { snapshot, offset, data, pipeline }) = frame.message else {
             return Ok(());
         };
-        let (transfer, last) = (self.0.entry((frame.to, frame.term)).or_default(), snapshot.last.index);
-        if transfer.last != last {
+        let transfer = self.0.entry((frame.to, frame.term)).or_default();
+        let last = snapshot.last.index;
+        if transfer.pipeline != pipeline {
+            // After a recovery request, even a late one, the leader probes the log again first.
+            let is_replaced = transfer.last != last && pipeline == transfer.pipeline.wrapping_add(1);
             let has_advanced = transfer.advanced_at.is_some_and(|at| now - at < ELECTION_TIMEOUT.0);
-            let abandoned = if has_advanced { transfer.abandoned + 1 } else { 0 };
-            *transfer = Transfer { last, offset, advanced_at: None, abandoned };
+            let abandoned = if is_replaced && has_advanced { transfer.abandoned + 1 } else { 0 };
+            *transfer = Transfer { last, offset, pipeline, advanced_at: None, abandoned };
         } else if transfer.offset != offset {
             let is_last_chunk = offset + data.len() as u64 == snapshot.length;
             transfer.advanced_at = (transfer.offset < offset && !is_last_chunk).then_some(now);

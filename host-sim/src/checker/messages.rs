@@ -46,6 +46,13 @@ impl Pipelines {
     }
 }
 
+/// Returns whether the frame may be from before its sender had more than this term and last index.
+/// A finished frame can wait for its link while the node goes on.
+pub(super) const fn may_precede(frame: &Frame<'_>, (term, last): (u32, u64)) -> bool {
+    let claims_more = matches!(frame.message, Message::AppendResponse(response) if response.matched.0 > last);
+    frame.term.0 <= term && !claims_more
+}
+
 /// Checks that the sender of a frame, `node`, may count in a quorum if the frame does.
 pub(super) fn check_voter(frame: &Frame<'_>, node: usize, logs: &DurableLogs) -> CheckResult {
     let counts_in_quorum = match frame.message {

@@ -34,6 +34,8 @@ impl DeadEnds {
             let (at, node) = (prng.below(length), prng.below(self.nodes as u64) as usize);
             let span = prng.octaves(SECOND, 8 * SECOND);
             let injection = match kind {
+                // Only hundreds of elections could fill a log.
+                0 if prng.below(8) == 0 => Injection::FaultingCommand { span: 16 * span },
                 0 => Injection::FaultingCommand { span },
                 1 => Injection::ResetLoop { uptime: prng.octaves(MILLISECOND, SECOND), span, all: prng.below(2) == 0 },
                 _ => Injection::SlowLink { frame_time: prng.between(5 * MILLISECOND, 50 * MILLISECOND), span },
