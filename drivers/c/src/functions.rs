@@ -4,7 +4,7 @@ use core::ffi::c_char;
 use core::fmt::{self, Write as _};
 
 use embassy_futures::block_on;
-use quoring::{Bootstrap, DEFAULT_CRC32C, Instant, LogTag, NodeId, NodeSet, Repair};
+use quoring::{Bootstrap, Config, DEFAULT_CRC32C, Instant, LogTag, NodeId, NodeSet, Repair};
 
 use crate::arena::Arena;
 use crate::border::{Given, Handle, In, Out};
@@ -35,9 +35,31 @@ pub fn command_limit(config: In<RawConfig>) -> usize {
 }
 
 pub fn start(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
+    start_with(node, memory, size, config, |_| {})
+}
+
+pub fn start_holding_generations(
+    node: Out<Handle>,
+    memory: Given,
+    size: usize,
+    config: In<RawConfig>,
+) -> Result<(), Code> {
+    start_with(node, memory, size, config, Config::hold_generations)
+}
+
+/// Starts a node with settings for which `quoring_config_t` has no field.
+fn start_with(
+    node: Out<Handle>,
+    memory: Given,
+    size: usize,
+    config: In<RawConfig>,
+    adjust: fn(&mut Config),
+) -> Result<(), Code> {
     // From now on, interrupts do not see an earlier node in this memory.
     node.write(Handle::NONE)?;
-    let started = start::start(&Settings::new(config.get()?)?, &mut Arena::new(memory.bytes(size)?))?;
+    let mut settings = Settings::new(config.get()?)?;
+    adjust(&mut settings.config);
+    let started = start::start(&settings, &mut Arena::new(memory.bytes(size)?))?;
     node.write(Handle::new(started))
 }
 
@@ -171,7 +193,7 @@ pub fn status(node: Handle, status: Out<RawStatus>) -> Result<(), Code> {
 
 pub fn peer(node: Handle, id: u8, peer: Out<RawPeer>) -> Result<(), Code> {
     let id = NodeId::new(id).ok_or(Code::E_ARGUMENT)?;
-    node.get()?.enter(|node| peer.write(node.raft.peer_status(id).ok_or(Code::E_ARGUMENT)?.into()))
+    node.get()?.enter(|node| peer.write(RawPeer::of(node, id).ok_or(Code::E_ARGUMENT)?))
 }
 
 pub fn waits_for(node: Handle, text: Out<u8>, size: usize) -> Result<(), Code> {

@@ -2,7 +2,7 @@
 
 use core::ffi::CStr;
 
-use quoring::{Event, NodeId, NodeSet, PeerStatus, Role, Wait};
+use quoring::{Event, Generations, NodeId, NodeSet, Role, Wait};
 
 use crate::code::Code;
 use crate::node::CNode;
@@ -28,13 +28,16 @@ pub struct RawStatus {
     pub is_recovering: bool,
     pub is_restoring: bool,
     pub tolerates_failure: bool,
-    pub reserved: [u8; 21],
+    pub uses_generations: bool,
+    pub generation: u8,
+    pub reserved: [u8; 19],
 }
 
 impl From<&CNode> for RawStatus {
     fn from(node: &CNode) -> Self {
         let (status, runs) = (node.raft.status(), node.check_running().is_ok());
         let [voters, _, learners] = status.members.bits();
+        let generations = node.raft.generations();
         Self {
             last: status.last.0,
             committed: status.committed.0,
@@ -57,6 +60,8 @@ impl From<&CNode> for RawStatus {
             is_recovering: status.is_recovering,
             is_restoring: node.is_restoring.get(),
             tolerates_failure: runs && node.raft.tolerates_failure(),
+            uses_generations: generations != Generations::FIRST,
+            generation: generations.of(status.id),
             reserved: [0; _],
         }
     }
@@ -69,18 +74,22 @@ pub struct RawPeer {
     pub matched: u64,
     pub send_failures: u32,
     pub is_recovering: bool,
-    pub reserved: [u8; 11],
+    pub generation: u8,
+    pub reserved: [u8; 10],
 }
 
-impl From<PeerStatus> for RawPeer {
-    fn from(peer: PeerStatus) -> Self {
-        Self {
+impl RawPeer {
+    /// Returns what the node knows about another one, or `None` if no peer has this id.
+    pub fn of(node: &CNode, id: NodeId) -> Option<Self> {
+        let peer = node.raft.peer_status(id)?;
+        Some(Self {
             silence_us: peer.silence.map_or(u64::MAX, |silence| silence.0),
             matched: peer.matched.0,
             send_failures: peer.send_failures,
             is_recovering: peer.is_recovering,
+            generation: node.raft.generations().of(id),
             reserved: [0; _],
-        }
+        })
     }
 }
 
@@ -91,11 +100,16 @@ pub struct RawEvent {
     pub nodes: u32,
     pub kind: u8,
     pub node: u8,
-    pub reserved: [u8; 2],
+    pub exact_kind: u8,
+    pub reserved: [u8; 1],
 }
 
+/// The highest type of event in the header of version 0.1.1. Its programs may index a table with
+/// the type, so later ones are `QUORING_EVENT_OTHER` there.
+const LAST_RELEASED_KIND: u8 = 15;
+
 /// The text of each type of event, in the order of the header.
-pub const EVENT_TEXTS: [&CStr; 16] = [
+pub const EVENT_TEXTS: [&CStr; 18] = [
     c"other",
     c"follower",
     c"pre-vote",
@@ -112,12 +126,14 @@ pub const EVENT_TEXTS: [&CStr; 16] = [
     c"duplicate id",
     c"after loss",
     c"halted",
+    c"new generation",
+    c"replaced",
 ];
 
 impl From<Event> for RawEvent {
     fn from(event: Event) -> Self {
         let none = NodeSet::EMPTY;
-        let (kind, number, node, nodes) = match event {
+        let (exact_kind, number, node, nodes) = match event {
             Event::BecameFollower { term, leader } => (1, term.0.into(), leader, none),
             Event::PreVoteStarted { term } => (2, term.0.into(), None, none),
             Event::ElectionStarted { term } => (3, term.0.into(), None, none),
@@ -133,9 +149,19 @@ impl From<Event> for RawEvent {
             Event::DuplicateId { node } => (13, 0, Some(node), none),
             Event::ContinuesAfterLoss => (14, 0, None, none),
             Event::Halted => (15, 0, None, none),
+            Event::NewGeneration { node, generation } => (16, generation.into(), Some(node), none),
+            Event::Replaced => (17, 0, None, none),
             _ => (0, 0, None, none),
         };
-        Self { number, nodes: nodes.bits(), kind, node: node.map_or(NO_NODE, NodeId::get), reserved: [0; _] }
+        let kind = if exact_kind <= LAST_RELEASED_KIND { exact_kind } else { 0 };
+        Self {
+            number,
+            nodes: nodes.bits(),
+            kind,
+            node: node.map_or(NO_NODE, NodeId::get),
+            exact_kind,
+            reserved: [0; _],
+        }
     }
 }
 

@@ -154,7 +154,7 @@ static void log_changes(void)
 {
     static uint8_t logged;
     quoring_event_t event;
-    while (quoring_event(node, &event) == QUORING_OK) board_log(quoring_event_text(event.type));
+    while (quoring_event(node, &event) == QUORING_OK) board_log(quoring_event_text(event.exact_type));
     if (state.relays != logged) {
         char line[] = "relays ....";
         for (int relay = 0; relay < BOARD_RELAYS; relay++) {
