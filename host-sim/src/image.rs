@@ -24,7 +24,7 @@ use quoring::store::paged::PageHeader;
 
 pub(crate) use self::contents::*;
 pub(crate) use self::headers::*;
-use self::no_log::{other_version, outcome_without_pages};
+use self::no_log::{FoundVote, contents_without_pages, other_version};
 pub(crate) use self::output::*;
 pub(crate) use self::placement::*;
 use crate::dump::{Dump, DumpFormat, FILE_LIMIT, SIZE_ADVICE, describe_packed, read_file};
@@ -96,7 +96,7 @@ impl LogImage {
         }
         let (mut contents, log) = match self.place(bytes)? {
             Ok(log) => (self.contents(&log)?, Some(log)),
-            Err(outcome) => (Contents::without_log(outcome), None),
+            Err(contents) => (contents, None),
         };
         // With an offset, the user has chosen a part of the file.
         if let Some(error) = refusal.filter(|_| self.offset.is_none() || self.path.is_dir()) {
@@ -106,29 +106,33 @@ impl LogImage {
     }
 
     /// Finds the log in the bytes of a file. Returns `Ok(Err(..))` if that is not possible.
-    fn place(&self, bytes: Vec<u8>) -> Result<Result<PlacedLog, StartOutcome>> {
+    fn place(&self, bytes: Vec<u8>) -> Result<Result<PlacedLog, Contents>> {
+        let no_log = |outcome| Ok(Err(Contents::without_log(outcome)));
         let is_place_given = self.offset.is_some() || !self.sectors.is_empty();
         // An archive can contain the pages unchanged, with bytes of its own between them.
         if let Some(packed) = describe_packed(&bytes).filter(|_| !is_place_given) {
             let other_way = "or give --offset if it is a dump of a flash that begins with such a file";
-            return Ok(Err(StartOutcome::NoLog(format!("{packed}, {other_way}"))));
+            return no_log(StartOutcome::NoLog(format!("{packed}, {other_way}")));
         }
         let dump = match Dump::decode(bytes) {
             Ok(dump) => dump,
-            Err(error) => return Ok(Err(StartOutcome::Unreadable(error.to_string()))),
+            Err(error) => return no_log(StartOutcome::Unreadable(error.to_string())),
         };
         let (offset, sectors) = self.addresses(&dump)?;
         let headers = Headers::find(&dump);
         if let Some((address, version)) = headers.other_version.filter(|_| !is_place_given || headers.logs.is_empty()) {
-            return Ok(Err(other_version(&format!("its page at {}", dump.format.place(address)), version.into())));
+            return no_log(other_version(&format!("its page at {}", dump.format.place(address)), version.into()));
         }
         if headers.logs.is_empty() {
             return Ok(Err(match dump.bytes().split_at_checked(FILE_HEADER as usize) {
-                Some((header, pages)) if header.starts_with(FILE_MAGIC) => file_without_pages(pages),
-                _ => outcome_without_pages(&dump, &headers, offset.unwrap_or(dump.span().start)),
+                Some((header, pages)) if header.starts_with(FILE_MAGIC) => {
+                    Contents::without_log(file_without_pages(pages))
+                }
+                _ => contents_without_pages(&dump, &headers, offset.unwrap_or(dump.span().start)),
             }));
         }
         let placement = LogSearch { dump: &dump, headers: &headers, arguments: self }.place(offset, &sectors);
+        let placement = placement.map_err(Contents::without_log);
         Ok(placement.map(|placement| PlacedLog { gaps: Gaps::find(&dump, &placement), dump, placement }))
     }
 

@@ -10,23 +10,37 @@ use quoring::store::LogStore;
 use quoring::store::file::LARGEST;
 use quoring::store::medium::{Geometry, Medium};
 use quoring::store::paged::{Error, Finding, Layout, LayoutError, Origin, Owner, PageHeader, SnapshotHeader};
-use quoring_core::{Recovered, Recovery, RequestId};
+use quoring_core::sessions::generations_in;
+use quoring_core::{Generations, NewGeneration, Recovered, Recovery, RequestId};
 use quoring_ring::{DEFAULT_CRC32C, HEADER, Header, Kind, extend};
 
-use super::{FILE_HEADER, other_version};
+use super::{FILE_HEADER, FoundVote, other_version};
 use crate::dump::DumpFormat;
 use crate::log_memory::{FlashLog, LogMemory};
 
 /// The number of bytes that are shown of a command.
 const PREVIEW: usize = 24;
+/// The size in bytes of the header of a snapshot, unless a word is larger.
+const SNAPSHOT_HEADER: usize = 64;
 
 pub(crate) struct Contents {
     pub(crate) location: Option<LogLocation>,
     pub(crate) pages: Vec<Page>,
-    /// The finished snapshots, each with the number of its slot.
-    pub(super) snapshots: Vec<(u8, SnapshotHeader)>,
+    pub(super) snapshots: Vec<FoundSnapshot>,
+    /// The generations at the end of the log, if they can be read.
+    pub(super) generations: Option<Generations>,
+    /// What the image holds in place of a log, if it is that of a witness.
+    pub(super) witness: Option<FoundVote>,
     pub(crate) outcome: StartOutcome,
     pub(crate) notes: Vec<String>,
+}
+
+/// A finished snapshot.
+pub(super) struct FoundSnapshot {
+    pub(super) slot: u8,
+    pub(super) header: SnapshotHeader,
+    /// The generations after its last entry, unless they are invalid.
+    pub(super) generations: Option<Generations>,
 }
 
 /// What a node would do if it started from the image.
@@ -84,6 +98,7 @@ pub(crate) struct FoundRecord {
     pub(super) index: Option<u64>,
     /// The first bytes of the command, if the record contains one.
     pub(super) preview: Option<Vec<u8>>,
+    pub(super) new_generation: Option<NewGeneration>,
     /// Whether a node still needs it: `live`; `covered` by a snapshot; or `dead`, because a later
     /// record has replaced it or its page does not count.
     pub(super) usage: &'static str,
@@ -91,7 +106,15 @@ pub(crate) struct FoundRecord {
 
 impl Contents {
     pub(super) const fn without_log(outcome: StartOutcome) -> Self {
-        Self { location: None, pages: Vec::new(), snapshots: Vec::new(), outcome, notes: Vec::new() }
+        Self {
+            location: None,
+            pages: Vec::new(),
+            snapshots: Vec::new(),
+            generations: None,
+            witness: None,
+            outcome,
+            notes: Vec::new(),
+        }
     }
 
     /// Reads the log whose pages are these bytes.
@@ -101,8 +124,13 @@ impl Contents {
         let mut log = location.open(&mut image, &memory)?;
         let mut contents = Self { location: Some(location), ..Self::without_log(StartOutcome::NoLog(String::new())) };
         log.inspect(|finding| contents.add(finding))?;
+        for snapshot in &mut contents.snapshots {
+            snapshot.generations = snapshot.content(bytes, &location).and_then(generations_in);
+        }
         let mut recovery = Recovery::new(location.owner.cluster, DEFAULT_CRC32C);
-        contents.outcome = match block_on(log.recover(&mut recovery)).map(|()| recovery.finish()) {
+        let result = block_on(log.recover(&mut recovery));
+        contents.generations = contents.generations_after(&recovery);
+        contents.outcome = match result.map(|()| recovery.finish()) {
             Ok(Ok(recovered)) => StartOutcome::Continues(Box::new(recovered)),
             Ok(Err(error)) => StartOutcome::Refuses(error.to_string()),
             Err(Error::TooLarge(size)) => bail!("a record of {size} bytes is too large for pages of this size"),
@@ -121,7 +149,7 @@ impl Contents {
             if page.state == PageState::Free && geometry.erased.is_some_and(is_written) {
                 page.state = PageState::NotErased;
             }
-            page.records.iter_mut().for_each(|record| record.preview = preview(bytes, record.offset, &record.header));
+            page.records.iter_mut().for_each(|record| record.read_payload(bytes));
         }
         Ok(contents)
     }
@@ -144,15 +172,33 @@ impl Contents {
         self.pages.iter().map(Page::batches).sum()
     }
 
+    /// Returns the generations of the snapshot in use, as the entries after it have changed them.
+    fn generations_after(&self, recovery: &Recovery) -> Option<Generations> {
+        let in_snapshot = match recovery.newest_snapshot() {
+            Some(newest) => self.snapshots.iter().find(|found| found.header.snapshot == *newest)?.generations?,
+            None => Generations::FIRST,
+        };
+        Some(*recovery.generations(&in_snapshot).newest())
+    }
+
     fn add(&mut self, finding: Finding) {
         match (finding, self.pages.last_mut()) {
             (Finding::Page { number, header }, _) => self.pages.push(Page::new(number, PageState::Live, Some(header))),
             (Finding::Free { number }, _) => self.pages.push(Page::new(number, PageState::Free, None)),
             (Finding::Unknown { number }, _) => self.pages.push(Page::new(number, PageState::OtherVersion, None)),
-            (Finding::Snapshot { slot, header }, _) => self.snapshots.push((slot, header)),
+            (Finding::Snapshot { slot, header }, _) => {
+                self.snapshots.push(FoundSnapshot { slot, header, generations: None })
+            }
             (Finding::Record { offset, header }, Some(page)) => {
                 let index = header.kind.is_entry().then(|| extend(page.last_index(), header.index_low));
-                page.records.push(FoundRecord { offset, header, index, preview: None, usage: "dead" });
+                page.records.push(FoundRecord {
+                    offset,
+                    header,
+                    index,
+                    preview: None,
+                    new_generation: None,
+                    usage: "dead",
+                });
             }
             (_, page) => page.into_iter().for_each(|page| page.items.push(finding)),
         }
@@ -254,9 +300,28 @@ impl Page {
     }
 }
 
-fn preview(page: &[u8], offset: u32, header: &Header) -> Option<Vec<u8>> {
-    let payload = page.get(offset as usize + HEADER..)?.get(..header.len.into())?;
-    let command = match header.kind {
+impl FoundSnapshot {
+    /// Returns the bytes of the snapshot, given those of all pages.
+    fn content<'b>(&self, pages: &'b [u8], location: &LogLocation) -> Option<&'b [u8]> {
+        let LogLocation { geometry, layout, .. } = location;
+        let page = usize::from(layout.log_pages) + usize::from(self.slot) * usize::from(layout.snapshot_pages);
+        let start = page * geometry.page as usize + SNAPSHOT_HEADER.max(geometry.word as usize);
+        pages.get(start..)?.get(..self.header.snapshot.length as usize)
+    }
+}
+
+impl FoundRecord {
+    /// Takes what is shown of the payload from the bytes of the record's page.
+    fn read_payload(&mut self, page: &[u8]) {
+        let start = self.offset as usize + HEADER;
+        let Some(payload) = page.get(start..start + usize::from(self.header.len)) else { return };
+        self.preview = preview(self.header.kind, payload);
+        self.new_generation = NewGeneration::decode(self.header.kind, payload);
+    }
+}
+
+fn preview(kind: Kind, payload: &[u8]) -> Option<Vec<u8>> {
+    let command = match kind {
         Kind::Command | Kind::Configuration => payload,
         Kind::Session | Kind::Stream => RequestId::decode(payload)?.1,
         _ => return None,

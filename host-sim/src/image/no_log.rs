@@ -1,19 +1,33 @@
 //! What a dump is, if it contains no page of a log.
 
+use std::fmt;
 use std::ops::Range;
 
 use quoring::store::paged::Owner;
 use quoring_core::{NodeId, WitnessVote, recording};
 
-use super::{Headers, StartOutcome, VERSION};
+use super::{Contents, Headers, StartOutcome, VERSION};
 use crate::dump::{Dump, DumpFormat, describe_file};
 
-/// Returns what a node would do with a dump without pages, from this address on.
-pub(crate) fn outcome_without_pages(dump: &Dump, headers: &Headers, start: i64) -> StartOutcome {
+/// The record of a witness.
+#[derive(Clone, Copy)]
+pub(super) struct FoundVote {
+    pub(super) bootstrap_id: u32,
+    pub(super) term: u32,
+    /// The node that got the vote.
+    pub(super) node: NodeId,
+    /// The generation of that node.
+    pub(super) voted_generation: u8,
+    /// The generation of the witness.
+    pub(super) generation: u8,
+}
+
+/// Returns what a dump without pages holds from this address on, and what a node would do with it.
+pub(crate) fn contents_without_pages(dump: &Dump, headers: &Headers, start: i64) -> Contents {
     let before: usize = dump.within(dump.span().start..start).map(|(_, bytes)| bytes.len()).sum();
     let (bytes, format) = (&dump.bytes()[before..], dump.format);
     let first = bytes.first().copied().unwrap_or_default();
-    if let Some((address, snapshot)) = headers.snapshots.first() {
+    let outcome = if let Some((address, snapshot)) = headers.snapshots.first() {
         let Owner { cluster, node } = snapshot.owner;
         let snapshot =
             format!("a snapshot of node {node} of cluster {:#010x} at {}", cluster.0, format.place(*address));
@@ -27,9 +41,15 @@ pub(crate) fn outcome_without_pages(dump: &Dump, headers: &Headers, start: i64) 
         StartOutcome::BeginsEmpty(format!("all bytes are {first:#04x}; {advice}"))
     } else if has_only_a_mark(bytes, first) {
         StartOutcome::BeginsEmpty(format!("all bytes are {first:#04x}, except for the mark of a started node"))
+    } else if let Some(kind) = describe_file(bytes).filter(|_| format == DumpFormat::Raw) {
+        StartOutcome::NoLog(kind)
+    } else if let Some(vote) = witness_vote(bytes) {
+        let reason = format!("it looks like {vote}; a witness keeps no log, so take that of another node");
+        return Contents { witness: Some(vote), ..Contents::without_log(StartOutcome::NoLog(reason)) };
     } else {
-        StartOutcome::NoLog(describe_data(dump, bytes))
-    }
+        StartOutcome::NoLog(describe_data(dump))
+    };
+    Contents::without_log(outcome)
 }
 
 /// Returns the outcome for a log with this version of the format.
@@ -39,14 +59,8 @@ pub(crate) fn other_version(what: &str, version: u16) -> StartOutcome {
     StartOutcome::Unreadable(format!("{what} has format version {version}, which {release}"))
 }
 
-/// Says what bytes are that are neither a log nor erased.
-fn describe_data(dump: &Dump, bytes: &[u8]) -> String {
-    if let Some(kind) = describe_file(bytes).filter(|_| dump.format == DumpFormat::Raw) {
-        return kind;
-    }
-    if let Some(vote) = witness_vote(bytes) {
-        return format!("it looks like {vote}; a witness keeps no log, so take that of another node");
-    }
+/// Describes a dump that is not erased, and is neither a log, a vote nor a known kind of file.
+fn describe_data(dump: &Dump) -> String {
     if dump.find(&recording::MAGIC).next().is_some() && dump.format != DumpFormat::Elf {
         return "it has the mark of a recording; a dump of the RAM is read by `quoring replay --recording`".into();
     }
@@ -58,26 +72,32 @@ fn describe_data(dump: &Dump, bytes: &[u8]) -> String {
     format!("no page of a log was found{place}; check that the dump includes the partition of the log")
 }
 
-/// Describes the vote of a witness. Its checksum depends on the id of the cluster, which is not
+/// Finds the vote of a witness. Its checksum depends on the id of the cluster, which is not
 /// stored, so only its form tells it: it is alone, or twice with blank bytes between.
-fn witness_vote(bytes: &[u8]) -> Option<String> {
+fn witness_vote(bytes: &[u8]) -> Option<FoundVote> {
     type Block = [u8; WitnessVote::SIZE];
-    let describe = |block: &Block| {
-        let [checksum, bootstrap_id, term, node] = [0, 1, 2, 3].map(|at| u32::from_le_bytes(block.as_chunks().0[at]));
-        let node = NodeId::new(node.try_into().ok()?)?;
+    let decode = |block: &Block| {
+        let [checksum, bootstrap_id, term] = [0, 1, 2].map(|at| u32::from_le_bytes(block.as_chunks().0[at]));
+        let [.., node, generation, voted_generation, 0] = *block else { return None };
+        let node = NodeId::new(node)?;
         let is_text = block[..8].iter().all(|byte| (b' '..=b'~').contains(byte));
-        (checksum != 0 && bootstrap_id != 0 && !is_text)
-            .then(|| format!("the vote of a witness, for node {node} in term {term}"))
+        (checksum != 0 && bootstrap_id != 0 && !is_text).then_some(FoundVote {
+            bootstrap_id,
+            term,
+            node,
+            voted_generation,
+            generation,
+        })
     };
     let is_written = |(_, block): &(usize, &Block)| **block != [0x00; _] && **block != [0xFF; _];
     let written = || bytes.as_chunks().0.iter().enumerate().filter(is_written);
     if written().nth(2).is_none() {
-        return written().map(|(_, block)| describe(block)).collect::<Option<Vec<_>>>()?.into_iter().next();
+        return written().map(|(_, block)| decode(block)).collect::<Option<Vec<_>>>()?.into_iter().next();
     }
     // Beside a program, the two copies are a page of flash apart.
     let is_page = |blocks: usize| blocks.is_power_of_two() && blocks * WitnessVote::SIZE >= 256;
     let mut pairs = written().zip(written().skip(1));
-    pairs.find_map(|((at, first), (next, second))| (first == second && is_page(next - at)).then(|| describe(first))?)
+    pairs.find_map(|((at, first), (next, second))| (first == second && is_page(next - at)).then(|| decode(first))?)
 }
 
 /// Whether only a single word differs from `blank`: the mark of a node that has started.
@@ -86,4 +106,15 @@ fn has_only_a_mark(bytes: &[u8], blank: u8) -> bool {
     let Some((start, _)) = written.next() else { return false };
     let end = written.next_back().map_or(start, |(end, _)| end);
     end - start < 256 && bytes[start..=end].iter().all(|&byte| byte == !blank)
+}
+
+impl fmt::Display for FoundVote {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { term, node, voted_generation, generation, .. } = *self;
+        write!(f, "the vote of a witness, for node {node} in term {term}")?;
+        if generation > 0 || voted_generation > 0 {
+            write!(f, " (generation {generation} of the witness, generation {voted_generation} of node {node})")?;
+        }
+        Ok(())
+    }
 }

@@ -4,11 +4,11 @@ use std::fmt::Write;
 
 use quoring::store::medium::Geometry;
 use quoring::store::paged::{Finding, Origin, PageHeader, SnapshotHeader};
-use quoring_core::{HardState, Members, NodeId, NodeSet, Recovered, RequestId, Term};
+use quoring_core::{Generations, HardState, Members, NodeId, NodeSet, Recovered, RequestId, Term};
 use quoring_ring::Kind;
 use serde_json::{Value, json};
 
-use super::{Contents, FoundRecord, LogLocation, Page, PageState, StartOutcome};
+use super::{Contents, FoundRecord, FoundSnapshot, FoundVote, LogLocation, Page, PageState, StartOutcome};
 
 /// Returns the contents as text, with all records if `entries` is true.
 pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
@@ -17,6 +17,10 @@ pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
         text += &heading(location);
         if let Some(id) = contents.outcome.recovered().map(|log| log.bootstrap_id).filter(|&id| id > 0) {
             let _ = writeln!(text, "bootstrap id: {id:#010x}, drawn when the cluster began; equal in all its logs");
+        }
+        if let Some(generations) = contents.outcome.recovered().and(contents.generations).and_then(describe_generations)
+        {
+            let _ = writeln!(text, "{generations}; do not go back to Quoring 0.1.0 or 0.1.1");
         }
         if let Some(erases) = contents.erases_per_page() {
             let _ = writeln!(text, "wear: about {} per page", count(erases as usize, "erase", "erases"));
@@ -28,9 +32,11 @@ pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
         let _ = writeln!(text, "{:>4}  {sequence:>8}  {}", page.number, summary(page));
         page.items.iter().for_each(|item| write_item(&mut text, page, item, entries));
     }
-    for (slot, SnapshotHeader { sequence, snapshot, .. }) in &contents.snapshots {
+    for FoundSnapshot { slot, header: SnapshotHeader { sequence, snapshot, .. }, generations } in &contents.snapshots {
         let (bytes, index, term) = (snapshot.length, snapshot.last.index, snapshot.last.term);
-        text += &format!("snapshot {sequence} in slot {slot}: {bytes} bytes, up to entry {index} of term {term}\n");
+        text += &format!("snapshot {sequence} in slot {slot}: {bytes} bytes, up to entry {index} of term {term}");
+        text.extend(generations.and_then(describe_generations).map(|generations| format!("; {generations}")));
+        text.push('\n');
     }
     if !text.is_empty() {
         text.push('\n');
@@ -45,17 +51,20 @@ pub(crate) fn describe_notes(contents: &Contents) -> String {
 /// Returns the contents as a JSON object, with all records if `entries` is true.
 pub(crate) fn contents_json(contents: &Contents, entries: bool) -> Value {
     let pages: Vec<Value> = contents.pages.iter().map(|page| page_value(page, entries)).collect();
-    let snapshots = contents.snapshots.iter().map(|(slot, SnapshotHeader { sequence, snapshot, .. })| {
+    let snapshots = contents.snapshots.iter().map(|found| {
+        let FoundSnapshot { slot, header: SnapshotHeader { sequence, snapshot, .. }, generations } = found;
         json!({
             "slot": slot, "sequence": sequence, "last_index": snapshot.last.index.0, "last_term": snapshot.last.term.0,
             "bytes": snapshot.length, "checksum": snapshot.checksum,
+            "generations": generations.as_ref().map(Generations::as_bytes),
         })
     });
     json!({
         "medium": contents.location.as_ref().map(|location| location_value(location, contents.erases_per_page())),
         "pages": pages, "snapshots": snapshots.collect::<Vec<Value>>(), "notes": contents.notes,
         "can_start": contents.outcome.can_start(), "result": describe_outcome(&contents.outcome),
-        "state": contents.outcome.recovered().map(state_value),
+        "state": contents.outcome.recovered().map(|log| state_value(log, contents.generations.as_ref())),
+        "witness": contents.witness.map(witness_value),
     })
 }
 
@@ -70,6 +79,13 @@ fn heading(location: &LogLocation) -> String {
     let (node, cluster, pages) = (owner.node, owner.cluster.0, layout.log_pages);
     let sizes = format!("{pages} pages of {page} bytes from {start} on, {snapshots}; words of {word} bytes, {erased}");
     format!("log of node {node} of cluster {cluster:#010x}\n{sizes}\n")
+}
+
+/// Lists the ids that have left generation 0, if there are any.
+fn describe_generations(generations: Generations) -> Option<String> {
+    let raised = generations.as_bytes().iter().enumerate().filter(|(_, generation)| **generation > 0);
+    let parts = Vec::from_iter(raised.map(|(node, generation)| format!("generation {generation} of node {node}")));
+    (!parts.is_empty()).then(|| parts.join(", "))
 }
 
 fn summary(page: &Page) -> String {
@@ -133,7 +149,9 @@ fn describe_record(record: &FoundRecord) -> String {
                 let id = if matches!(header.kind, Kind::Session | Kind::Stream) { RequestId::SIZE } else { 0 };
                 format!(": {}", readable(bytes, usize::from(header.len) - id))
             }
-            _ => String::new(),
+            _ => record.new_generation.map_or_else(String::new, |entry| {
+                format!(": begins generation {} of node {}", entry.generation, entry.node)
+            }),
         };
         return format!("  entry {index} of term {}, {name}, {} bytes{content}", header.term, header.len);
     }
@@ -264,16 +282,24 @@ fn item_value(page: &Page, item: &Finding) -> Option<Value> {
 
 fn record_value(record: &FoundRecord) -> Value {
     let (header, hard) = (&record.header, hard_state(record));
+    let new_generation = record.new_generation.map(|it| json!({ "node": it.node.get(), "generation": it.generation }));
     json!({
         "offset": record.offset, "kind": name(header.kind), "term": header.term, "index": record.index, "bytes": header.len,
-        "use": record.usage,
+        "use": record.usage, "new_generation": new_generation,
         "first_bytes": record.preview.as_ref().map(|bytes| hex(bytes, "")),
         "flags": header.flags, "incarnation": hard.map(|hard| hard.incarnation),
         "is_voter": hard.map(|hard| hard.is_voter),
     })
 }
 
-fn state_value(recovered: &Recovered) -> Value {
+fn witness_value(vote: FoundVote) -> Value {
+    json!({
+        "bootstrap_id": vote.bootstrap_id, "term": vote.term, "vote": vote.node.get(),
+        "generation": vote.generation, "voted_generation": vote.voted_generation,
+    })
+}
+
+fn state_value(recovered: &Recovered, generations: Option<&Generations>) -> Value {
     let Recovered { hard, bootstrap_id, start, last, snapshot, needs_reset, terms, .. } = recovered;
     let (members, ids) = (recovered.members(), |nodes: NodeSet| Vec::from_iter(nodes.iter().map(NodeId::get)));
     json!({
@@ -284,5 +310,6 @@ fn state_value(recovered: &Recovered) -> Value {
         "voters": ids(members.voters), "outgoing": ids(members.outgoing), "learners": ids(members.learners),
         "start": start.index.0, "last": last.0, "last_term": terms.last_term().0,
         "snapshot": snapshot.map(|snapshot| snapshot.last.index.0), "needs_reset": needs_reset,
+        "generations": generations.map(Generations::as_bytes),
     })
 }

@@ -2,6 +2,7 @@
 
 mod common;
 mod dumps;
+mod generations;
 mod histories;
 mod logs;
 mod pictures;
