@@ -24,6 +24,8 @@ options of a node:
                             is missing, it is created. If left out: cluster.key beside the folder for the log
   --existing                fail if the folder has no log, for instance because its disk is not mounted
   --timeout MS              the election timeout in milliseconds, the same on all nodes; 1000 if left out
+  --hold-generations        keep the way back to Quoring 0.1.0 and 0.1.1 open. Meanwhile, never start a node from a
+                            folder that was replaced
 
 options of a client:
   --at ID                   the node to connect to first
@@ -57,6 +59,7 @@ impl Arguments {
         let mut words = words.map_err(|word| format!("{} is not valid UTF-8", word.display()))?.into_iter();
         let (mut id, mut addresses, mut folder, mut key) = (None, None, None, None);
         let (mut existing, mut timeout, mut client) = (false, None, false);
+        let mut hold_generations = false;
         let (mut first, mut session, mut command) = (None, None, Vec::new());
         while let Some(option) = words.next() {
             let mut value = || words.next().ok_or_else(|| format!("{option} needs a value"));
@@ -69,6 +72,7 @@ impl Arguments {
                 "--key" => key = Some(PathBuf::from(value()?)),
                 "--existing" => existing = true,
                 "--timeout" => timeout = Some(parse_timeout(&value()?)?),
+                "--hold-generations" => hold_generations = true,
                 "--client" => client = true,
                 "--at" => first = Some(parse_id(&value()?)?),
                 "--session" => session = Some(parse_session(&value()?)?),
@@ -82,8 +86,8 @@ impl Arguments {
             return Err(format!("there is no node {id}: --peers has {} addresses", addresses.len()));
         }
         if client {
-            if id.is_some() || folder.is_some() || key.is_some() || existing || timeout.is_some() {
-                let options = "--id, --dir, --key, --existing and --timeout";
+            if id.is_some() || folder.is_some() || key.is_some() || existing || timeout.is_some() || hold_generations {
+                let options = "--hold-generations, --id, --dir, --key, --existing and --timeout";
                 return Err(format!("{options} are options of a node, not of a client"));
             }
             let first = first.map_or(0, |node| usize::from(node.get()));
@@ -95,7 +99,7 @@ impl Arguments {
         let (id, folder) = (id.ok_or("--id is missing")?, folder.ok_or("--dir is missing")?);
         let key = key.unwrap_or_else(|| NodeOptions::usual_key(&folder));
         let timeout = timeout.unwrap_or(Duration::from_millis(1000));
-        Ok(Self::Node(NodeOptions { id, addresses, folder, key, existing, timeout }))
+        Ok(Self::Node(NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations }))
     }
 }
 

@@ -52,6 +52,10 @@ pub(super) struct Serve {
     /// The election timeout in milliseconds, the same on all nodes.
     #[arg(long, value_name = "MS", default_value = "1000", value_parser = parse_timeout)]
     timeout: Duration,
+    /// Keep the way back to Quoring 0.1.0 and 0.1.1 open. Meanwhile, never start a node from a
+    /// folder that was replaced.
+    #[arg(long)]
+    hold_generations: bool,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -80,7 +84,8 @@ impl Serve {
         let Some(id) = self.id else { return cluster::run(addresses, &self) };
         let folder = self.dir.join(format!("node-{id}"));
         let key = NodeOptions::usual_key(&folder);
-        let options = NodeOptions { id, addresses, folder, key, existing: self.existing, timeout: self.timeout };
+        let Self { existing, timeout, hold_generations, .. } = self;
+        let options = NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations };
         completed(store::node::run(options))
     }
 }

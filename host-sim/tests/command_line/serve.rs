@@ -1,8 +1,11 @@
 //! Tests of `quoring serve` and `quoring client`, called as processes.
 
+use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::UdpSocket;
 use std::process::Stdio;
+
+use serde_json::json;
 
 use super::common::{Expected, addresses, command, path, quoring};
 
@@ -41,4 +44,27 @@ fn a_cluster_in_one_terminal_reads_commands_from_windows_and_gets_a_new_key() {
 
     quoring("serve --new-key data/cluster.key").text(0);
     assert!(path("data/cluster.key.new").exists());
+}
+
+#[test]
+fn a_replaced_node_gets_a_generation_unless_they_are_held() {
+    // Runs the cluster until these nodes have recovered, and a command is done.
+    let run = |options: &str, blank: &[u8]| {
+        let peers = addresses().join(",");
+        let mut cluster = command(&format!("serve --dev --timeout 300 --peers {peers} --dir data {options}"));
+        let mut cluster = cluster.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let lines = BufReader::new(cluster.stdout.as_mut().unwrap()).lines().map_while(Result::ok);
+        let is_awaited = |line: &String| blank.iter().any(|id| *line == format!("node {id} has recovered"));
+        assert_eq!(lines.filter(is_awaited).take(blank.len()).count(), blank.len());
+        for id in 0..3 {
+            quoring(format!("client --peers {peers} --at {id} add visits 1")).text(0);
+        }
+        assert!(cluster.wait_with_output().unwrap().status.success());
+    };
+    run("--hold-generations", &[0, 1, 2]);
+    for (options, generations) in [("--hold-generations", json!([])), ("", json!([0, 1]))] {
+        fs::remove_dir_all(path("data/node-1")).unwrap();
+        run(options, &[1]);
+        assert_eq!(quoring("inspect data/node-1 --json").json(0)["state"]["generations"], generations);
+    }
 }

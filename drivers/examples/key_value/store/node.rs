@@ -63,13 +63,16 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     let (store, size) = open_log(&options, cluster)?;
     let store = store.with_sync_thread(Service::is_busy)?;
     let voters = NodeSet::first(options.addresses.len() as u32);
-    let config = Config {
+    let mut config = Config {
         election_timeout: timeout,
         heartbeat_interval: quoring::Duration(timeout.0 / 10),
         // As rarely as the log allows, because a snapshot takes several syncs.
         snapshot_after: (size.page * u32::from(size.log_pages) / 256).max(400),
         ..Config::new(id, cluster, voters)
     };
+    if options.hold_generations {
+        config.hold_generations();
+    }
     let transport = Sealed::new(UdpLink(udp), event_loop.clock(), &config, SipMac, secret)?;
     transport.set_keys(secret, other.as_ref().map(|(_, secret)| *secret))?;
     let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static

@@ -15,6 +15,7 @@ pub(crate) struct NodeOptions {
     pub(crate) key: PathBuf,
     pub(crate) existing: bool,
     pub(crate) timeout: Duration,
+    pub(crate) hold_generations: bool,
 }
 
 impl NodeOptions {

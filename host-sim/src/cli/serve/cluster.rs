@@ -90,6 +90,7 @@ impl NodeProcess {
         command.args(["serve", &id.to_string(), "--peers", &peers]);
         command.args(["--timeout", &(options.timeout.0 / 1000).to_string(), "--dir"]).arg(&options.dir);
         command.args(options.existing.then_some("--existing"));
+        command.args(options.hold_generations.then_some("--hold-generations"));
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut node = Self(command.spawn().with_context(|| format!("cannot start node {id}"))?);
         let messages = node.0.stderr.take().context("the node has no output")?;
