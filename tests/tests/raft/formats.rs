@@ -6,6 +6,9 @@
 
 use std::fs;
 
+use quoring_core::sessions::{SessionTable, generations_in, has_log_state};
+use quoring_core::{Generations, LogState};
+
 const SAVED: &str = "tests/compat/examples.txt";
 const PAGES: [&str; 4] = ["core/WIRE.md", "drivers/LINKS.md", "drivers/flash-log/STORE.md", "drivers/SNAPSHOT.md"];
 
@@ -55,4 +58,21 @@ fn an_example_stays_as_long_as_its_version() {
 #[test]
 fn the_guide_names_the_version_that_nodes_send() {
     assert!(versions("core/WIRE.md").contains(&quoring_core::wire::VERSION));
+}
+
+#[test]
+fn the_examples_of_snapshots_with_generations_match_the_code() {
+    let generations = Generations::from_bytes(&[0, 2, 1]).unwrap();
+    let examples = examples("drivers/SNAPSHOT.md");
+    let [_, _, _, third, fourth] = &examples[..] else { panic!("an example has no test") };
+    // Capability 4, command version 3, and 1 s.
+    let state = [4, 3, 0, 0, 0x40, 0x42, 0x0F, 0, 0, 0, 0, 0];
+    for (example, log) in [(third, [0; _]), (fourth, state)] {
+        let mut buffer = [0; 128];
+        let image =
+            SessionTable::new(&mut []).write_image_with(&LogState::decode(&log), &generations, &mut 0, &mut buffer);
+        assert_eq!(String::from_iter(image.iter().map(|byte| format!("{byte:02x}"))), *example);
+        assert_eq!(generations_in(image), Some(generations));
+        assert_eq!(has_log_state(*image.first_chunk().unwrap()), log == state);
+    }
 }

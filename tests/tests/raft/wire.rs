@@ -1,19 +1,25 @@
 //! The format of `core/WIRE.md`. The test vectors of that page are encoded and decoded, and damaged
 //! in every way that a link can damage them.
 
+use std::ops::Range;
+
 use quoring_core::wire::*;
 use quoring_core::{
     Capabilities, ClientId, ClusterId, EntryId, Fingerprint, LogIndex, Members, Recovery, Rejection, RequestId,
     Snapshot, Term,
 };
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Kind, Record, Records};
-use quoring_tests::{Id, Random, append_ok, encode, item, members, node, request, set, term_record};
+use quoring_tests::{
+    Cluster, Id, Random, Settings, THREE, append_ok, encode, item, members, node, request, set, term_record,
+};
 
 const PAGE: &str = include_str!("../../../core/WIRE.md");
 const CLUSTER: ClusterId = ClusterId(0xC0_FFEE);
 
 /// The places of the vectors of appends with records.
-const WITH_RECORDS: [usize; 2] = [5, 25];
+const WITH_RECORDS: [usize; 3] = [5, 25, FIRST_WITH_GENERATIONS];
+/// The place of the first vector of the section on generations.
+const FIRST_WITH_GENERATIONS: usize = 27;
 
 fn envelope(id: Id) -> Envelope {
     Envelope { cluster: CLUSTER, bootstrap_id: 0, ..quoring_tests::envelope(id) }
@@ -44,7 +50,7 @@ fn forwarded_commands() -> Vec<u8> {
 }
 
 /// Returns the messages of the vectors, whose titles name sender and term.
-fn messages<'b>(records: [&'b [u8]; 2], items: &'b [u8]) -> Vec<Message<'b>> {
+fn messages<'b>(records: [&'b [u8]; 3], items: &'b [u8]) -> Vec<Message<'b>> {
     let (number, bootstrap_id, challenge) = (0x0A0B_0C0D, 0xB1A7, 0x0102_0305);
     let (last, pipeline, nonce) = (LogIndex(9), number, number);
     let request = VoteRequest { term: Term(7), last, last_term: Term(5) };
@@ -65,6 +71,9 @@ fn messages<'b>(records: [&'b [u8]; 2], items: &'b [u8]) -> Vec<Message<'b>> {
     let state = Recover { nonce, bootstrap_id, members: joint, last: entry, is_recovering: true, may_be_joint: false };
     let refusal = AppendRefusal { pipeline, credit: 4096, refused: last, hint: LogIndex(6), hint_term: Term(4) };
     let witness = WitnessResponse { nonce, bootstrap_id, challenge, term: Term(6), vote: Some(node(1)) };
+    let chunk = InstallSnapshot { snapshot, offset: 0, pipeline, data: b"state of nodes, " };
+    let round = ConfirmLeadership { round: 5, capabilities: Capabilities::from_bits(9), ..confirm };
+    let of_leader = u32::from_le_bytes([0x0D, 1, 1, 2]);
     vec![
         Message::PreVote(request),
         Message::Vote(request),
@@ -74,7 +83,7 @@ fn messages<'b>(records: [&'b [u8]; 2], items: &'b [u8]) -> Vec<Message<'b>> {
         append(records[0]),
         append_ok(pipeline, 9, 11),
         Message::AppendRefusal(refusal),
-        Message::InstallSnapshot(InstallSnapshot { snapshot, offset: 0, pipeline, data: b"state of nodes, " }),
+        Message::InstallSnapshot(chunk),
         Message::SnapshotResponse(SnapshotResponse { pipeline, last, received: 16 }),
         Message::ConfirmLeadership(ConfirmLeadership { promise: 0, ..confirm }),
         Message::ConfirmLeadershipResponse(confirm),
@@ -93,7 +102,63 @@ fn messages<'b>(records: [&'b [u8]; 2], items: &'b [u8]) -> Vec<Message<'b>> {
         Message::WitnessResponse(witness),
         append(records[1]),
         Message::VoteResponse(vote),
+        append(records[2]),
+        Message::RecoverResponse(Recover { is_recovering: false, ..state }),
+        Message::InstallSnapshot(chunk),
+        append_ok(1 << 24 | 5, 9, 11),
+        Message::ConfirmLeadership(round),
+        Message::ConfirmLeadershipResponse(ConfirmLeadership { round: 1 << 24 | 5, ..round }),
+        Message::PreVoteResponse(VoteResponse { term: Term(8), ..vote }),
+        Message::VoteResponse(vote),
+        Message::Forward(Forward { capabilities: Capabilities::from_bits(0x2F), ..opening }),
+        Message::WitnessRequest(WitnessRequest { nonce: of_leader, bootstrap_id, adopted: challenge }),
+        Message::WitnessResponse(WitnessResponse {
+            nonce: of_leader,
+            challenge: challenge + 2,
+            term: Term(7),
+            ..witness
+        }),
+        Message::Vote(VoteRequest { last: LogIndex(1 << 56 | 9), ..request }),
     ]
+}
+
+/// Returns the place of the mark: the bytes about generations that are no part of a [`Message`].
+fn mark(frame: &[u8]) -> Range<usize> {
+    match frame[4] & 31 {
+        3 => 21..24,
+        8 => 72..75,
+        19 => 41..44,
+        22 => 33..36,
+        23 => 29..32,
+        _ => 0..0,
+    }
+}
+
+/// Checks that nodes have sent what is new in these vectors, in the same place of the same kind.
+fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
+    // Whether a signed number repeats the one at this offset of a request of this kind.
+    let repeats = |kind: u8, at: usize, signed: &[u8], signature: u8| {
+        let number = [signed[0], signed[1], signed[2], signed[3] ^ signature];
+        cluster.sent.iter().any(|frame| frame.bytes[4] & 31 == kind && frame.bytes[at..].starts_with(&number))
+    };
+    for (title, bytes) in vectors {
+        let field = match bytes[4] & 31 {
+            2 => 23..24,
+            10 => 24..28,
+            16 => 36..37,
+            21 => 18..20,
+            _ => mark(bytes),
+        };
+        let is_alike = |sent: &[u8]| match bytes[4] & 31 {
+            // The last record, from its length on.
+            5 => sent.ends_with(&bytes[bytes.len() - 20..]),
+            6 => repeats(5, 36, &sent[32..36], bytes[35]),
+            11 => repeats(10, 16, &sent[16..20], bytes[19]),
+            _ => !field.is_empty() && sent[field.clone()] == bytes[field.clone()],
+        };
+        let mut sent = cluster.sent.iter().map(|frame| &frame.bytes);
+        assert!(sent.any(|sent| sent[4] == bytes[4] && sent[6..8] == bytes[6..8] && is_alike(sent)), "{title}");
+    }
 }
 
 /// Returns the length of the frame without the records or the snapshot data.
@@ -135,7 +200,7 @@ fn the_vectors_of_the_page_match_the_code() {
     let (vectors, items) = (vectors(), forwarded_commands());
     let messages = messages(WITH_RECORDS.map(|place| &vectors[place].1[APPEND_HEADER..]), &items);
     assert_eq!(vectors.len(), messages.len());
-    for ((title, bytes), message) in vectors.iter().zip(messages) {
+    for (place, ((title, bytes), message)) in vectors.iter().zip(messages).enumerate() {
         let (from, to) = (bytes[6], bytes[7]);
         let frame = envelope(to).decode(bytes).unwrap_or_else(|error| panic!("{title}: {error}"));
         assert!(title.contains(&format!("from {} to {to} in term {}:", frame.from, frame.term)), "{title}");
@@ -146,13 +211,44 @@ fn the_vectors_of_the_page_match_the_code() {
         };
         let encoded = encode(128).expect("it fits");
         assert!((0..=encoded.len()).all(|len| encode(len).is_some() == (len == encoded.len())), "{title}");
+        // Only a node writes marks, so the next test checks them.
+        let marked = mark(bytes).filter(|_| place >= FIRST_WITH_GENERATIONS);
+        let bytes = marked.fold(bytes.clone(), |bytes, at| with_byte(&bytes, at, 0));
         // A vote of kind 23 repeats the last entry and the instance number of the request.
         let request = &vectors[1].1;
         match bytes[4] & 31 {
             23 => assert_eq!((&bytes[HEADER..28], bytes[28]), (&request[HEADER..28], request[5]), "{title}"),
-            _ => assert_eq!(encoded, bytes[..fixed_length(bytes)], "{title}"),
+            _ => assert_eq!(encoded, bytes[..fixed_length(&bytes)], "{title}"),
         }
     }
+}
+
+#[test]
+fn nodes_send_generations_where_the_vectors_have_them() {
+    let vectors = vectors();
+    let (of_nodes, of_witness) = vectors[FIRST_WITH_GENERATIONS..].split_last_chunk::<3>().unwrap();
+
+    let mut cluster = Cluster::started(Settings { lease_drift: Some(200), ..THREE });
+    cluster.play("wait 2000; elect 1; replace 2; run 5000");
+    cluster.call(2, |raft, now| raft.open_forwarder(now)).unwrap();
+    cluster.play("read 1; run 500; crash 2; propose 1 x; run 500; save 1; purge 1");
+    cluster.play("restart 0 1; start 2; wait 2000; elect 1; run 2000");
+    assert_sent(&cluster, of_nodes);
+
+    let mut cluster = Cluster::started(Settings { witness: Some(2), ..THREE });
+    // The first witness is blank, too, and gets generation 1.
+    cluster.play("elect 1; run 5000; replace 1; run 20000");
+    assert_eq!(cluster.leader(), Some(1), "a node that is back becomes the leader");
+    cluster.replace_witness(0x5678);
+    // The cluster does not record the frames of its witness.
+    let mut responses = Vec::new();
+    cluster.run_losing(10_000, |frame| {
+        responses.extend((frame.from == 2).then(|| frame.clone()));
+        false
+    });
+    cluster.sent.extend(responses);
+    cluster.play("crash 0; run 10000");
+    assert_sent(&cluster, of_witness);
 }
 
 #[test]
@@ -162,6 +258,7 @@ fn an_append_contains_the_records_of_the_log() {
     let expected = [
         [(Kind::NoOp, 10, &b""[..]), (Kind::Command, 11, b"on")],
         [(Kind::Session, 10, &named[0]), (Kind::Stream, 11, &named[1])],
+        [(Kind::NoOp, 10, &[1]), (Kind::Capabilities, 11, &[8, 0, 0, 0, 2, 1])],
     ];
     for (place, expected) in WITH_RECORDS.into_iter().zip(expected) {
         let (bytes, checksum) = (&vectors()[place].1[APPEND_HEADER..], Checksum::new(CLUSTER.0, DEFAULT_CRC32C));
