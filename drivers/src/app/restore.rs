@@ -3,7 +3,7 @@
 use core::fmt;
 
 use quoring_core::sessions::{IMAGE_HEADER, SESSION_HEADER, has_generations, response_len, session_count};
-use quoring_core::{LogIndex, RESPONSE_LIMIT, Snapshot, Term};
+use quoring_core::{LogIndex, NodeId, RESPONSE_LIMIT, Snapshot, Term};
 #[cfg(feature = "versions")]
 use quoring_core::{LogState, sessions::has_log_state};
 use quoring_ring::Expected;
@@ -126,11 +126,10 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
         let count = session_count(head, self.snapshot.length).ok_or_else(|| self.reject_content())?;
         if has_generations(head) {
             // The core has them already.
-            let mut byte = [0];
-            self.fill(&mut byte).await?;
-            for _ in 0..u8::from_le_bytes(byte) {
-                self.fill(&mut byte).await?;
-            }
+            let (mut len, mut skipped) = ([0], [0; NodeId::COUNT]);
+            self.fill(&mut len).await?;
+            let skipped = skipped.get_mut(..u8::from_le_bytes(len).into()).ok_or_else(|| self.reject_content())?;
+            self.fill(skipped).await?;
         }
         #[cfg(feature = "versions")]
         self.read_log_state(head).await?;

@@ -150,11 +150,12 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
         loop {
             // In few pieces, because no entry is applied meanwhile.
             let mut written = self.sessions_written;
-            let Writer { shared, snapshot, .. } = &self.writer;
-            let piece = match shared.with(|state| state.raft.generations_at(snapshot.last.index)) {
-                Some(generations) => sessions.write_image_with(log, &generations, &mut written, buffer),
-                None if written > 0 => sessions.write_image(log, &mut written, buffer),
-                None => return Err(SaveError::Superseded),
+            let piece = if written == 0 {
+                let Writer { shared, snapshot, .. } = &self.writer;
+                let generations = shared.with(|state| state.raft.generations_at(snapshot.last.index));
+                sessions.write_image_with(log, &generations.ok_or(SaveError::Superseded)?, &mut written, buffer)
+            } else {
+                sessions.write_image(log, &mut written, buffer)
             };
             if piece.is_empty() {
                 return Ok(());
