@@ -1,6 +1,6 @@
 //! Boards that are replaced, and come back with their logs.
 
-use quoring::{Config, Generations};
+use quoring::{Config, Event, Generations};
 use quoring_kit::{Member, Setup, ms, node_id, sleep, until};
 
 /// Gives a node a blank medium, and waits until it has recovered. Returns the old medium.
@@ -30,6 +30,7 @@ fn an_old_board_elects_no_node_that_lacks_a_command() {
     behind.reboot();
     sleep(ms(10_000));
     assert!(!behind.leads() && !replaced.leads());
+    assert!(replaced.events().contains(&Event::Replaced));
     leader.reboot();
     until(|| replaced.generations().of(replaced.status().id) == 2 && !replaced.status().is_recovering);
     cluster.agree(301);

@@ -208,8 +208,10 @@ fn opening_a_session_succeeds_although_the_first_one_expired_in_a_snapshot() {
     leader.commit_numbers(20..22);
     let opening = slow.session().start_waiting();
     (0..4).for_each(|_| _ = leader.open_session());
+    let expired_at = leader.status().committed;
     leader.commit_numbers(22..1000);
     sleep(ms(2000));
+    assert!(slow.status().snapshot >= expired_at, "the snapshot covers the end of the session");
     assert!(slow.status().applied < LogIndex(30) && slow.status().snapshot > LogIndex(100) && !opening.is_done());
     slow.application().resume();
     cluster.agree_with(leader);

@@ -69,6 +69,7 @@ fn reads_wait_while_the_application_restores_a_snapshot() {
     sleep(ms(200));
     leader.commit_numbers(21..1000);
     sleep(ms(2000));
+    // Any snapshot of the leader covers what the reads wait for. Which one arrives does not matter.
     assert!(slow.status().applied < LogIndex(30) && slow.status().snapshot > LogIndex(100), "{:?}", slow.status());
     slow.application().finish_step();
     sleep(ms(10));
