@@ -2,7 +2,8 @@
 //!
 //! A search visits every state that a cluster of real cores can reach within [`Bounds`], the
 //! nearest first. A walk follows a random schedule beyond them. Both check the safety properties
-//! of Raft in each state, and that each transition follows the proved rules (`proof.rs`).
+//! of Raft in each state, and that each transition follows the proved rules: `generations.rs`
+//! has those of nodes with generations, and `proof.rs` those of nodes without them.
 //!
 //! These rules keep the number of states small:
 //! - Nodes are deterministic. Each state of a node has a number, and a core runs only when a node
@@ -13,7 +14,8 @@
 //!   of frames are delayed: they are delivered later, repeatedly or never.
 //! - Only one board with each id runs at a time, but frames of a replaced one may still arrive.
 //! - A witness responds at once. The response arrives, or is delayed or lost.
-//! - States that differ only in the ids of the nodes count as one (`symmetry.rs`).
+//! - States that differ only in the ids of the nodes count as one (`symmetry.rs`), unless the
+//!   nodes use generations.
 //!
 //! Snapshots, reads, leases, forwarded commands, pre-votes, flow control, the recovery of learners
 //! and appends with several entries are not explored.
@@ -21,6 +23,8 @@
 //! To add an action, add a variant to [`Input`], pass it to the core in `table.rs`, and offer it in
 //! `steps`. If it contains ids, rename them in `symmetry.rs`.
 
+mod bounds;
+mod generations;
 mod history;
 mod proof;
 mod symmetry;
@@ -32,6 +36,8 @@ use std::hash::BuildHasher;
 use quoring_core::{NodeSet, Planted, Role};
 use rustc_hash::FxBuildHasher;
 
+pub use self::bounds::Bounds;
+use self::generations::{WorldId, Worlds};
 use self::history::History;
 use self::proof::{Change, ProofState};
 use self::table::{Facts, FrameId, StateId, Table};
@@ -47,32 +53,6 @@ const NO_FRAME: FrameId = FrameId::MAX;
 /// The number in place of a replaced board if there is none, or if it cannot return.
 const NO_BOARD: StateId = StateId::MAX;
 
-/// The limits of an exploration. Within them, all schedules are explored.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Bounds {
-    /// The numbers of nodes that vote at first, and of others, which may become voters.
-    pub voters: u8,
-    pub spares: u8,
-    pub witness: Option<Id>,
-    /// Whether node 0 leads term 2 at first, and all nodes have its first entry. Otherwise all
-    /// nodes are followers in term 1.
-    pub has_leader: bool,
-    /// The last term in which a node starts an election. A leader may hand over once more.
-    pub last_term: u32,
-    /// The number of commands in a log.
-    pub commands: u8,
-    /// The number of frames that are delayed; at most two.
-    pub delays: u8,
-    pub crashes: u8,
-    /// The number of nodes that are replaced by blank ones. They must be a minority of the voters,
-    /// otherwise committed entries are lost.
-    pub replacements: u8,
-    /// How often a replaced board is put back, in exchange for the one that runs with its id.
-    pub returns: u8,
-    /// The number of membership changes that a leader is asked for.
-    pub changes: u8,
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct ClusterState {
     nodes: [StateId; IDS],
@@ -82,6 +62,8 @@ pub struct ClusterState {
     history: History,
     /// The state of the proof. It has more to remember than the safety checks.
     proof: ProofState,
+    /// The same if the nodes use generations.
+    world: WorldId,
     /// The number of power cuts that each node still has. The records of a node without any are
     /// durable at once.
     crashes: [u8; IDS],
@@ -119,8 +101,9 @@ pub enum Input {
     Flush,
     /// The power fails and returns. Records that are not durable are lost.
     Crash,
-    /// A node with a blank disk takes its place.
-    Replace,
+    /// A node with a blank disk takes its place. With generations, each such board has another
+    /// number. Without them, all have number 0.
+    Replace(u8),
 }
 
 /// The reason why a node sends a frame.
@@ -138,6 +121,8 @@ pub enum Cause {
     RecoveryRequest,
     /// An outdated request, which the node responds to with its term.
     OutdatedRequest,
+    /// A vote of a replaced board, which the node responds to with the generation in its log.
+    OldVote,
 }
 
 /// What happens to a frame, and to the response if its receiver is the witness.
@@ -151,6 +136,7 @@ pub enum Fate {
 
 pub struct Explorer {
     table: Table,
+    worlds: Worlds,
     bounds: Bounds,
     /// The inputs of the nodes in the last transition.
     inputs: Vec<(Id, Input)>,
@@ -174,14 +160,17 @@ impl Space for Explorer {
             offer(is_leader && facts.commands < bounds.commands, Input::Propose);
             offer(facts.has_pending, Input::Flush);
             offer(state.crashes[usize::from(id)] > 0, Input::Crash);
-            offer(state.replacements > 0, Input::Replace);
+            let may_leave = self.may_leave(state, id);
+            offer(may_leave && state.replacements > 0, self.replacement(state));
             let sets = (1..1 << self.ids().end).map(NodeSet::from_bits);
             for voters in sets.take_while(|_| is_leader && state.changes > 0) {
                 let has_witness = bounds.witness.is_some_and(|witness| voters.contains(node(witness)));
-                let spared = u32::from(bounds.replacements.max(has_witness.into()));
+                let lost = if bounds.has_generations { 0 } else { bounds.replacements };
+                let spared = u32::from(lost.max(has_witness.into()));
                 offer(voters.len() > 2 * spared, Input::ChangeVoters(voters));
             }
-            steps.extend((state.taken_out[usize::from(id)] != NO_BOARD).then_some(Transition::Return(id)));
+            let may_return = may_leave && state.taken_out[usize::from(id)] != NO_BOARD;
+            steps.extend(may_return.then_some(Transition::Return(id)));
             for to in self.ids().filter(|&to| has_log && to != id) {
                 let (delays, responds) = (state.delays > 0, bounds.witness == Some(to));
                 let requests = [(true, Fate::Arrives), (delays, Fate::Delayed)];
@@ -213,9 +202,9 @@ impl Explorer {
     /// Returns an explorer of a cluster whose nodes all have the planted fault.
     pub fn new(bounds: Bounds, planted: Option<Planted>) -> Self {
         let nodes = Settings::of(bounds.voters.into(), bounds.spares.into());
-        let settings =
-            Settings { witness: bounds.witness, planted, frame: 256, forward_buffer: 0, ..nodes.without_generations() };
-        Self { table: Table::new(settings), bounds, inputs: Vec::new() }
+        let nodes = Settings { has_generations: bounds.has_generations, ..nodes };
+        let settings = Settings { witness: bounds.witness, planted, frame: 256, forward_buffer: 0, ..nodes };
+        Self { table: Table::new(settings), worlds: Worlds::default(), bounds, inputs: Vec::new() }
     }
 
     /// Visits all states, or the nearest ones if there are more than `limit`. Fails with a shortest
@@ -223,6 +212,22 @@ impl Explorer {
     pub fn search(&mut self, limit: usize, is_bad: fn(&mut Self, &ClusterState) -> bool) -> Result<Coverage, String> {
         let first = self.first_states();
         search(self, &first, limit, is_bad).map_err(|schedule| self.describe(&schedule))
+    }
+
+    /// Returns how often nodes with generations have taken a step of this kind. The names are those
+    /// of the rules in `Raft.lean`, and of the cases that `generations.rs` lists.
+    pub fn count(&self, step: &str) -> usize {
+        self.worlds.counts.get(step).copied().unwrap_or(0)
+    }
+
+    /// Returns whether the board with this id may be taken out. With generations, any number of
+    /// boards are replaced. But if all were blank, they would found another cluster.
+    fn may_leave(&self, state: &ClusterState, id: Id) -> bool {
+        !self.bounds.has_generations || self.ids().any(|other| other != id && self.facts(state, other).durable_log != 0)
+    }
+
+    fn replacement(&self, state: &ClusterState) -> Input {
+        Input::Replace(if self.bounds.has_generations { state.replacements } else { 0 })
     }
 
     fn ids(&self) -> std::ops::Range<Id> {
@@ -240,11 +245,24 @@ impl Explorer {
         let mut first =
             ClusterState { taken_out, delayed, delays, replacements, returns, changes, ..Default::default() };
         self.ids().for_each(|id| first.nodes[usize::from(id)] = self.table.first(id));
+        let counts = self.worlds.counts.clone();
         let log = self.facts(&first, 0).log;
         (first.history, first.proof) = (History::after(log), ProofState::first(log, witness));
+        let nodes = Vec::from_iter(self.ids().map(|id| *self.facts(&first, id)));
+        first.world = self.worlds.first(&nodes);
         if self.bounds.has_leader {
             first = self.settle_after(first, Transition::Input(0, Input::Campaign));
         }
+        if let Some(id) = self.bounds.replaced {
+            first.replacements += 1;
+            first = self.settle_after(first, Transition::Input(id, self.replacement(&first)));
+            if let Some(witness) = witness.filter(|_| self.facts(&first, id).is_recovering) {
+                first = self.settle_after(first, Transition::Send(0, witness, Cause::Silence, Fate::Arrives));
+            }
+            assert!(!self.facts(&first, id).is_recovering, "the new board of node {id} does not count");
+        }
+        // What has led to the first states is not explored.
+        self.worlds.counts = counts;
         let with_crash = |mut state: ClusterState, id: Id| {
             state.crashes[usize::from(id)] += 1;
             state
@@ -255,7 +273,8 @@ impl Explorer {
     }
 
     /// Returns why a node may send a frame to another one now.
-    fn causes(&self, sender: &Facts, receiver: &Facts, is_witness: bool) -> [(bool, Cause); 7] {
+    fn causes(&self, sender: &Facts, receiver: &Facts, is_witness: bool) -> [(bool, Cause); 8] {
+        let generation = |facts: &Facts| self.table.logs[facts.log].generation(receiver.board.id);
         let (is_leader, is_candidate) = (sender.role == Role::Leader, sender.role == Role::Candidate);
         [
             (!is_leader && !is_witness, Cause::Pending),
@@ -266,11 +285,18 @@ impl Explorer {
             (receiver.role == Role::Candidate && receiver.term == sender.term, Cause::VoteRequest),
             (receiver.is_recovering && !is_witness, Cause::RecoveryRequest),
             (!is_leader && !is_witness && receiver.term < sender.term, Cause::OutdatedRequest),
+            (!is_witness && receiver.has_seat && generation(sender) != generation(receiver), Cause::OldVote),
         ]
     }
 
-    /// Returns the state after a transition. A violation is a panic.
-    fn take(&mut self, mut state: ClusterState, transition: Transition) -> ClusterState {
+    /// Returns the state after a transition. A violation is a panic. A transition that the proof
+    /// assumes not to happen has no effect.
+    fn take(&mut self, state: ClusterState, transition: Transition) -> ClusterState {
+        let after = self.apply(state, transition);
+        if after.world == WorldId::EXCLUDED { state } else { after }
+    }
+
+    fn apply(&mut self, mut state: ClusterState, transition: Transition) -> ClusterState {
         self.inputs.clear();
         let (mut frame, fate) = match transition {
             Transition::Input(id, input) => (self.input(&mut state, id, input), Fate::Arrives),
@@ -337,7 +363,7 @@ impl Explorer {
         let (before, (after, sent)) = (state.nodes[place], self.table.step(state.nodes[place], input));
         match input {
             Input::Crash => state.crashes[place] -= 1,
-            Input::Replace => {
+            Input::Replace(_) => {
                 state.replacements -= 1;
                 self.take_out(state, id);
             }
@@ -345,14 +371,22 @@ impl Explorer {
             Input::Receive(frame) => answer = Some(&self.table.frames[frame as usize]).filter(|sent| sent.is_answer()),
             _ => {}
         }
-        if after != before {
+        let claim = sent.and_then(|frame| self.table.frames[frame as usize].claim);
+        if after != before || self.bounds.has_generations && claim.is_some() {
             state.nodes[place] = after;
             let all = state.nodes.map(|state| *self.table.facts(state));
             let (nodes, before, after) = (&all[..self.ids().len()], self.table.facts(before), &all[place]);
             let answer = answer.map(|sent| (sent.frame.from, self.table.facts(sent.sender)));
             let (witness, history, logs) = (self.bounds.witness, state.history, &self.table.logs);
             let change = Change { id, place, input, before, after, nodes, answer, witness, history, logs };
-            state.proof.follow(&change);
+            if self.bounds.has_generations {
+                state.world = self.worlds.follow(state.world, &change, claim, &self.table);
+            } else {
+                state.proof.follow(&change);
+            }
+            if state.world == WorldId::EXCLUDED {
+                return None;
+            }
             state.history.check(&change);
             if state.crashes[place] == 0 && after.has_pending {
                 self.input(state, id, Input::Flush);

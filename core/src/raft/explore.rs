@@ -41,6 +41,7 @@ impl Raft<'_> {
         self.refusals = Refusals::default();
         self.state.normalize(now, &self.config);
         let HardState { term, vote, is_voter, .. } = *self.state.hard;
+        let generations = if self.is_ready_for_generations() { Capabilities::GENERATIONS } else { Capabilities::NONE };
         for peer in self.peers.iter_mut() {
             let is_current_vote = is_voter && vote == Some(peer.node) && peer.vote_request.term == term;
             // A refusal contains nothing but the term.
@@ -63,7 +64,7 @@ impl Raft<'_> {
             (peer.has_sent, peer.has_probe_in_flight, peer.credit) = (false, false, u32::MAX);
             (peer.received_at, peer.responded_at, peer.retry_at) = (now, now, now);
             (peer.backoff, peer.send_failures, peer.commit_sent) = (heartbeat_interval, 0, LogIndex::ZERO);
-            peer.capabilities = Some(Capabilities::ALL);
+            peer.capabilities = Some(Capabilities::ALL.with(generations));
             // Frames are so short that each contains one entry.
             peer.frame_reduction = u8::MAX;
             if self.config.witness() == Some(peer.node) {
@@ -164,6 +165,11 @@ impl Raft<'_> {
         if self.peer(to).is_some_and(|peer| peer.nonce > 0) {
             self.schedule(to, Pending::RECOVER_RESPONSE);
         }
+    }
+
+    /// Schedules a message that tells `to` its generation, as if it had voted with another one.
+    pub fn tell_generation(&mut self, to: NodeId) {
+        self.schedule(to, Pending::RECOVER_RESPONSE);
     }
 
     /// Schedules a message that tells `to` the term, as if it had sent an outdated request.

@@ -6,6 +6,7 @@ use std::ops::Index;
 use quoring_core::{Members, NodeSet, Role};
 use rustc_hash::FxHashMap;
 
+use super::IDS;
 use super::proof::Change;
 use super::table::Facts;
 use crate::Id;
@@ -66,6 +67,16 @@ pub(super) struct KnownLog {
     /// The latest configuration, without learners, and the log up to it.
     pub(super) members: Members,
     pub(super) up_to_members: LogId,
+    /// The id whose generation the last entry raises.
+    pub(super) raises: Option<Id>,
+    generations: [u8; IDS],
+}
+
+impl KnownLog {
+    /// Returns the number of entries that raise the generation of this id, as in `Boards.lean`.
+    pub(super) fn generation(&self, id: Id) -> u8 {
+        self.generations[usize::from(id)]
+    }
 }
 
 impl Logs {
@@ -83,7 +94,9 @@ impl Logs {
             (self.0.len() as LogId, self[before], (entry.state.after.term.0 as u8, entries.len() as u8));
         let members = entry.members.map_or(old.members, |members| Members { learners: NodeSet::EMPTY, ..members });
         let up_to_members = if members == old.members { old.up_to_members } else { id };
-        self.0.push(KnownLog { last, before, members, up_to_members });
+        let raises = entry.generation.map(|entry| entry.node.get());
+        let generations = std::array::from_fn(|id| old.generations[id] + u8::from(raises == Some(id as Id)));
+        self.0.push(KnownLog { last, before, members, up_to_members, raises, generations });
         self.1.insert(entry.state.chain, id);
         id
     }

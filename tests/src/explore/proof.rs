@@ -1,4 +1,4 @@
-//! Checks that the cores follow the rules that are proved in `tests/proof`.
+//! Checks that cores without generations follow the rules that are proved in `tests/proof`.
 //!
 //! The rules are steps between states of a cluster. `ProofState` is such a state, next to that of
 //! the cores. After each input of a core, it takes zero or more steps until both agree. If a
@@ -31,7 +31,7 @@
 //! # What is not checked
 //! - A vote for a node that cannot win with it any more. It counts as no step.
 //! - `vote: oneVote`. The test disk refuses a second vote in a term before.
-//! - The rules for seats in `Raft.lean`, and all steps after a replaced board has returned.
+//! - All steps after a replaced board has returned. That needs generations: see `generations.rs`.
 //! - The recovery of learners. The proofs have no rule for it.
 //! - Snapshots, reads and leases. The explorer has none.
 
@@ -108,8 +108,26 @@ pub(super) struct Change<'a> {
 }
 
 impl Change<'_> {
-    fn check(&self, rule: &str, condition: &str, holds: bool) {
+    pub(super) fn check(&self, rule: &str, condition: &str, holds: bool) {
         assert!(holds, "node {} breaks the rule `{rule}: {condition}` of tests/proof", self.id);
+    }
+
+    /// Checks `append` for each entry that this leader has after the log `known`.
+    pub(super) fn check_append(&self, known: LogId) {
+        let Self { after: node, logs, .. } = *self;
+        let term = node.term.0 as u8;
+        self.check("append", "keepsLog", logs.has_prefix(node.log, known));
+        let appended = logs.prefixes(node.log).take_while(|&log| log != known);
+        for (longer, shorter) in appended.zip(logs.prefixes(node.log).skip(1)) {
+            self.check("append", "ownTerm", logs[longer].last.0 == term);
+            // `MayFollow`: old voters, joint configuration, new voters.
+            let (old, new) = (logs[shorter].members, logs[longer].members);
+            let may_follow =
+                if old.is_joint() { new == Members::voters(old.voters) } else { new.outgoing == old.voters };
+            let is_committed =
+                logs[node.committed].last.0 == term && logs.has_prefix(node.committed, logs[shorter].up_to_members);
+            self.check("append", "oneChange", old == new || is_committed && may_follow);
+        }
     }
 
     pub(super) fn is_elected(&self) -> bool {
@@ -120,11 +138,12 @@ impl Change<'_> {
     /// recovered.
     fn loses_log(&self) -> bool {
         let (was_recovering, is_recovering) = (self.before.is_recovering, self.after.is_recovering);
-        self.input == Input::Replace || if was_recovering { self.input == Input::Crash } else { is_recovering }
+        matches!(self.input, Input::Replace(_))
+            || if was_recovering { self.input == Input::Crash } else { is_recovering }
     }
 
     /// Returns the node that leads this term now.
-    fn leader(&self, term: u8) -> Option<usize> {
+    pub(super) fn leader(&self, term: u8) -> Option<usize> {
         self.nodes.iter().position(|node| node.role == Role::Leader && node.term.0 == u32::from(term))
     }
 
@@ -379,22 +398,10 @@ impl ProofState {
 
     /// `append`: the leader has new entries.
     fn append(&mut self, change: &Change<'_>) {
-        let (node, term, logs) = (change.after, change.after.term.0 as u8, change.logs);
-        if node.role != Role::Leader {
-            return;
-        }
-        let known = std::mem::replace(&mut self.leader_log[usize::from(term)], node.log);
-        change.check("append", "keepsLog", logs.has_prefix(node.log, known));
-        let appended = logs.prefixes(node.log).take_while(|&log| log != known);
-        for (longer, shorter) in appended.zip(logs.prefixes(node.log).skip(1)) {
-            change.check("append", "ownTerm", logs[longer].last.0 == term);
-            // `MayFollow`: old voters, joint configuration, new voters.
-            let (old, new) = (logs[shorter].members, logs[longer].members);
-            let may_follow =
-                if old.is_joint() { new == Members::voters(old.voters) } else { new.outgoing == old.voters };
-            let is_committed =
-                logs[node.committed].last.0 == term && logs.has_prefix(node.committed, logs[shorter].up_to_members);
-            change.check("append", "oneChange", old == new || is_committed && may_follow);
+        let node = change.after;
+        if node.role == Role::Leader {
+            let known = std::mem::replace(&mut self.leader_log[node.term.0 as usize], node.log);
+            change.check_append(known);
         }
     }
 

@@ -44,6 +44,10 @@ impl Images {
     pub(super) fn new(settings: &Settings) -> Self {
         let mut groups = vec![settings.voters, settings.spares, set(settings.witness.as_slice())];
         groups.extend((settings.nodes().len() as Id..IDS as Id).map(|unused| set(&[unused])));
+        if settings.has_generations {
+            // The entry of a generation names an id, and logs are not renamed.
+            groups.extend(ids(settings.nodes()).map(|id| set(&[id])));
+        }
         let digits =
             |number: usize| Renaming(std::array::from_fn(|place| (number / IDS.pow(place as u32) % IDS) as Id));
         let keeps_groups = |renaming: &Renaming| groups.iter().all(|&group| renaming.set(group) == group);

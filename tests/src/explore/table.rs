@@ -6,10 +6,14 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use quoring_core::{HardState, Instant, LogIndex, NodeId, NodeSet, Role, Term, Witness, WitnessAction, WitnessVote};
+use quoring_core::{
+    Config, HardState, Instant, LogIndex, NodeId, NodeSet, Role, Term, Witness, WitnessAction, WitnessRecord,
+    WitnessVote,
+};
 use quoring_ring::{DEFAULT_CRC32C, Kind, Record};
 use rustc_hash::FxHashMap;
 
+use super::generations::{Board, Claim};
 use super::history::{LogId, Logs};
 use super::symmetry::Images;
 use super::{Cause, Input};
@@ -35,6 +39,11 @@ type Outcome = (StateId, Option<FrameId>);
 /// What the explorer needs to know about a node's state.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Facts {
+    pub(super) board: Board,
+    /// Whether its disk says that it may count.
+    pub(super) has_seat: bool,
+    /// The generation that a witness stores as its own.
+    pub(super) witness_generation: u8,
     pub(super) role: Role,
     pub(super) term: Term,
     /// The term and the vote on its disk.
@@ -64,6 +73,7 @@ pub(super) struct SentFrame {
     pub(super) frame: InFlight,
     pub(super) sender: StateId,
     pub(super) input: Input,
+    pub(super) claim: Option<Claim>,
     term: Term,
     is_from_witness: bool,
 }
@@ -89,8 +99,8 @@ impl SentFrame {
     }
 }
 
-/// A start of a node: its id, how often it has started before, and its disk.
-struct Start(Id, u8, Disk);
+/// A start of a node: its board, how often the node has started before, and its disk.
+struct Start(Board, u8, Disk);
 
 #[derive(Clone, Copy)]
 struct Reached {
@@ -137,14 +147,14 @@ impl Table {
     /// Returns how a state was reached first, or the id of the node if it is its first state.
     pub(super) fn origin(&self, state: StateId) -> Result<(StateId, Input), Id> {
         let Reached { origin, start, .. } = self.states[state as usize];
-        origin.ok_or(self.starts[start].0)
+        origin.ok_or(self.starts[start].0.id)
     }
 
     /// Returns the first state of a node. Its log has one entry, the configuration.
     pub(super) fn first(&mut self, id: Id) -> StateId {
         let mut disk = Disk::from_the_factory(self.settings.voters);
         disk.push(used_board_record());
-        self.start(None, Start(id, 0, disk))
+        self.start(None, Start(Board { id, number: 0 }, 0, disk))
     }
 
     pub(super) fn step(&mut self, state: StateId, input: Input) -> Outcome {
@@ -152,13 +162,14 @@ impl Table {
             return *outcome;
         }
         let ((start, inputs), origin) = (self.history(state), Some((state, input)));
-        let Start(id, restarts, _) = self.starts[start];
-        let outcome = if let Input::Crash | Input::Replace = input {
+        let Start(board, restarts, _) = self.starts[start];
+        let outcome = if let Input::Crash | Input::Replace(_) = input {
             let disk = (input == Input::Crash).then(|| self.play(start, &inputs, |node, _| node.disk.clone()));
-            (self.start(origin, Start(id, restarts + 1, disk.unwrap_or_default())), None)
+            let board = if let Input::Replace(number) = input { Board { number, ..board } } else { board };
+            (self.start(origin, Start(board, restarts + 1, disk.unwrap_or_default())), None)
         } else {
             let seen = self.see(start, &[&inputs[..], &[input]].concat());
-            (self.state_id(origin, start, &seen), seen.sent.map(|bytes| self.frame_id(id, bytes, state, input)))
+            (self.state_id(origin, start, &seen), seen.sent.map(|bytes| self.frame_id(board.id, bytes, state, input)))
         };
         *self.outcomes.entry((state, input)).or_insert(outcome)
     }
@@ -174,7 +185,7 @@ impl Table {
     /// Returns the status of the node, as scripts show it.
     pub(super) fn describe(&self, state: StateId) -> String {
         let ((start, inputs), facts) = (self.history(state), self.facts(state));
-        if self.settings.witness == Some(self.starts[start].0) {
+        if self.settings.witness == Some(self.starts[start].0.id) {
             return format!("the witness voted for {:?} in term {}", facts.vote, facts.term);
         }
         self.play(start, &inputs, |node, _| {
@@ -204,7 +215,7 @@ impl Table {
         *self.frame_ids.entry(bytes).or_insert_with_key(|bytes| {
             let frame = InFlight::new(from, bytes[7], bytes.clone());
             let (term, is_from_witness) = (frame.decode().term, self.settings.witness == Some(from));
-            self.frames.push(SentFrame { frame, sender, input, term, is_from_witness });
+            self.frames.push(SentFrame { claim: Claim::of(&frame), frame, sender, input, term, is_from_witness });
             self.frames.len() as FrameId - 1
         })
     }
@@ -213,17 +224,17 @@ impl Table {
     fn history(&self, state: StateId) -> (usize, Vec<Input>) {
         let origins = std::iter::successors(self.origin(state).ok(), |&(before, _)| self.origin(before).ok());
         let inputs =
-            origins.map(|(_, input)| input).take_while(|input| !matches!(input, Input::Crash | Input::Replace));
+            origins.map(|(_, input)| input).take_while(|input| !matches!(input, Input::Crash | Input::Replace(_)));
         (self.states[state as usize].start, Vec::from_iter(inputs).into_iter().rev().collect())
     }
 
     /// Starts a node and gives it these inputs. `see` gets it, with the frame of the last input.
     fn play<T>(&self, start: usize, inputs: &[Input], see: impl FnOnce(&mut Node<'_>, Option<Vec<u8>>) -> T) -> T {
-        let Start(id, restarts, disk) = &self.starts[start];
+        let Start(board, restarts, disk) = &self.starts[start];
         // With these seeds, all starts of a node have different instance numbers.
-        let settings = Settings { seed: 6 + u64::from(*restarts), ..self.settings };
+        let settings = Settings { seed: 6 + u64::from(*restarts) + 32 * u64::from(board.number), ..self.settings };
         let mut memory = NodeMemory::new(&settings);
-        let (mut node, mut sent) = (Node { id: *id, disk: disk.clone(), ..Node::default() }, None);
+        let (mut node, mut sent) = (Node { id: board.id, disk: disk.clone(), ..Node::default() }, None);
         node.start(&mut memory, &settings, NOW);
         for &input in inputs {
             node.call(|raft| raft.normalize(NOW));
@@ -237,7 +248,7 @@ impl Table {
                 Input::Send(to, cause) => sent = send(&mut node, to, cause, settings.frame),
                 Input::Receive(frame) => node.receive(NOW, &self.frames[frame as usize].frame.bytes),
                 Input::Flush => _ = node.flush(NOW, 1),
-                Input::Crash | Input::Replace => unreachable!("the inputs since the last start"),
+                Input::Crash | Input::Replace(_) => unreachable!("the inputs since the last start"),
             }
         }
         node.call(|raft| raft.normalize(NOW));
@@ -246,15 +257,11 @@ impl Table {
     }
 
     fn see(&self, start: usize, inputs: &[Input]) -> Seen {
-        let Start(id, restarts, _) = self.starts[start];
-        if self.settings.witness != Some(id) {
-            return self.play(start, inputs, Seen::of);
+        let Start(board, restarts, _) = self.starts[start];
+        if self.settings.witness != Some(board.id) {
+            return self.play(start, inputs, |node, sent| Seen::of(board, node, sent));
         }
-        // A vote before the first term, so that the witness is not blank and prefers no node.
-        let vote = WitnessVote { bootstrap_id: BOOTSTRAP_ID, term: Term::ZERO, node: node(id) };
-        let vote = Some(vote).filter(|_| restarts == 0 && self.settings.voters.contains(node(id)));
-        // All starts have different instance numbers.
-        let mut witness = Witness::new(node(id), CLUSTER, DEFAULT_CRC32C, 2 * u64::from(restarts) + 1, vote);
+        let mut witness = self.start_witness(board, restarts);
         witness.plant(self.settings.planted);
         let (mut response, mut sent) = ([0; Witness::FRAME], None);
         for input in inputs {
@@ -266,7 +273,25 @@ impl Table {
         }
         let (term, vote) = witness.vote().map_or((Term::ZERO, None), |vote| (vote.term, Some(vote.node.get())));
         let facts = Facts { term, durable_term: term, vote, is_recovering: vote.is_none(), ..Facts::default() };
-        Seen { hash: hash((id, restarts, witness.vote())), facts, sent, ..Seen::default() }
+        let witness_generation = witness.record().map_or(0, |record| record.generation);
+        let facts = Facts { board, has_seat: vote.is_some(), witness_generation, ..facts };
+        // Its challenge changes with each seat that it takes, and only this text shows it.
+        let memory = self.settings.has_generations.then(|| format!("{witness:?}"));
+        Seen { hash: hash((board, restarts, witness.vote(), memory)), facts, sent, ..Seen::default() }
+    }
+
+    fn start_witness(&self, Board { id, number }: Board, restarts: u8) -> Witness {
+        // A vote before the first term, so that the witness is not blank and prefers no node.
+        let vote = WitnessVote { bootstrap_id: BOOTSTRAP_ID, term: Term::ZERO, node: node(id) };
+        let vote = Some(vote).filter(|_| restarts == 0 && self.settings.voters.contains(node(id)));
+        // All starts have different instance numbers, and all boards different challenges.
+        let seed = 2 * u64::from(restarts) + 1 + (u64::from(number) << 16);
+        if !self.settings.has_generations {
+            return Witness::new(node(id), CLUSTER, DEFAULT_CRC32C, seed, vote);
+        }
+        let stored = vote.map(|vote| vote.encode(CLUSTER, DEFAULT_CRC32C));
+        let record = stored.and_then(|bytes| WitnessRecord::decode(&bytes, CLUSTER, DEFAULT_CRC32C));
+        Witness::from_record(&Config { seed, ..self.settings.config(id) }, record)
     }
 }
 
@@ -283,23 +308,26 @@ fn send(sender: &mut Node<'_>, to: Id, cause: Cause, size: usize) -> Option<Vec<
         Cause::VoteRequest => raft.repeat_vote(node(to)),
         Cause::RecoveryRequest => raft.repeat_recovery(node(to)),
         Cause::OutdatedRequest => raft.tell_term(node(to)),
+        Cause::OldVote => raft.tell_generation(node(to)),
     });
     FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok()
 }
 
 impl Seen {
-    fn of(node: &mut Node<'_>, sent: Option<Vec<u8>>) -> Self {
+    fn of(board: Board, node: &mut Node<'_>, sent: Option<Vec<u8>>) -> Self {
         let (running, status, hard, disk) = (node.running(), node.status(), node.disk.hard_state(), &node.disk.log);
         assert!(status.role != Role::Halted, "a node finds that the leader's log conflicts with a committed entry");
         let (log, mut hasher) = (&running.log.entries, DefaultHasher::new());
         running.raft.hash_state(&mut hasher);
-        (running.log.end().chain, disk.end().chain, hard, &running.pending).hash(&mut hasher);
+        (board, running.log.end().chain, disk.end().chain, hard, &running.pending).hash(&mut hasher);
         let mut pending = running.pending.iter().filter_map(|(bytes, _)| Some(Record::parse(bytes).ok()?.header));
         let pending_vote = pending.rfind(|header| header.kind == Kind::Vote);
         let is_durable = hard.term == status.term && pending_vote.is_none();
         let newest = pending_vote.map(|header| HardState::decode(status.term, header.flags, header.index_low));
         let (answered, asks_again) = running.raft.recovery_answers();
         let facts = Facts {
+            board,
+            has_seat: hard.is_voter,
             role: status.role,
             term: status.term,
             durable_term: hard.term,

@@ -1,8 +1,11 @@
 //! Random schedules, for clusters with too many states to visit all of them.
 
-use super::{ClusterState, Explorer, Fate, Input, Transition};
+use super::{Cause, ClusterState, Explorer, Fate, Input, Transition};
 use crate::search::{Schedule, Space, shrink};
-use crate::{Random, catch};
+use crate::{Id, Random, catch};
+
+/// The longest calm time between two phases. It is about what a new board needs to get its seat.
+const MAX_CALM_STEPS: usize = 50;
 
 impl Explorer {
     /// Follows a random schedule. Each phase of it has its own weights: some transitions are
@@ -12,17 +15,63 @@ impl Explorer {
         let first = random.pick(&self.first_states());
         let (mut state, mut schedule, phase) = (first, Vec::new(), 5 + random.place(20));
         for step in 0..steps {
+            if self.bounds.has_generations && step % phase == 0 {
+                state = self.run_calmly(state, &mut schedule, &mut random, seed);
+            }
             let weigh = |transition| (transition, weight(seed << 8 | (step / phase) as u64, transition));
             let choices = Vec::from_iter(self.steps(&state).into_iter().map(weigh));
             let Some(next) = random.weighted(&choices) else { continue };
-            schedule.push((state, next));
-            state = catch(|| self.take(state, next)).unwrap_or_else(|_| {
-                let needed = shrink(schedule.clone(), |steps| self.violation(first, steps).is_some());
-                let shortest = self.violation(first, &needed).expect("a violation");
-                panic!("{:?}, seed {seed}: {}", { self.bounds }, self.describe(&shortest))
-            });
+            state = self.extend(&mut schedule, state, next, seed);
         }
         schedule
+    }
+
+    /// Delivers frames and completes writes for a while, perhaps with one node cut off. A board
+    /// needs dozens of frames under one leader to get its seat, which random weights rarely allow.
+    fn run_calmly(
+        &mut self,
+        mut state: ClusterState,
+        schedule: &mut Schedule<Self>,
+        random: &mut Random,
+        seed: u64,
+    ) -> ClusterState {
+        let cut = random.place(2 * self.ids().len()) as Id;
+        let asked_witness = self.bounds.witness.filter(|_| random.place(2) == 0);
+        let is_calm = |transition: &Transition| match *transition {
+            Transition::Send(_, to, Cause::Silence, _) if Some(to) != asked_witness => false,
+            Transition::Send(from, to, _, Fate::Arrives) => from != cut && to != cut,
+            transition => matches!(transition, Transition::Input(_, Input::Flush)),
+        };
+        let end = schedule.len() + random.place(MAX_CALM_STEPS);
+        let mut choices = Vec::from_iter(self.steps(&state).into_iter().filter(is_calm));
+        while schedule.len() < end && !choices.is_empty() {
+            let next = choices.swap_remove(random.place(choices.len()));
+            let after = self.extend(schedule, state, next, seed);
+            if after == state {
+                schedule.pop();
+            } else {
+                state = after;
+                choices = Vec::from_iter(self.steps(&state).into_iter().filter(is_calm));
+            }
+        }
+        state
+    }
+
+    /// Adds a transition to the schedule of this seed, and returns the state after it.
+    fn extend(
+        &mut self,
+        schedule: &mut Schedule<Self>,
+        state: ClusterState,
+        next: Transition,
+        seed: u64,
+    ) -> ClusterState {
+        schedule.push((state, next));
+        catch(|| self.take(state, next)).unwrap_or_else(|_| {
+            let first = schedule[0].0;
+            let needed = shrink(schedule.clone(), |steps| self.violation(first, steps).is_some());
+            let shortest = self.violation(first, &needed).expect("a violation");
+            panic!("{:?}, seed {seed}: {}", { self.bounds }, self.describe(&shortest))
+        })
     }
 
     /// Takes those of the transitions that are possible. Returns them up to the first violation.
@@ -53,7 +102,7 @@ impl Explorer {
                 *node = outcome.0;
                 inputs.push(input);
                 match input {
-                    Input::Crash | Input::Replace => (*start, *inputs) = (*node, Vec::new()),
+                    Input::Crash | Input::Replace(_) => (*start, *inputs) = (*node, Vec::new()),
                     _ => assert_eq!(self.table.replay(*start, inputs), Some(outcome), "node {id} after {inputs:?}"),
                 }
             }

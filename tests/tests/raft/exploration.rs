@@ -8,6 +8,8 @@
 //! QUORING_LONG=1 cargo test --profile sim --test raft -- --ignored --nocapture NAME
 //! ```
 
+mod generations;
+
 use quoring_core::Planted::{self, *};
 use quoring_kit::short_or_full;
 use quoring_tests::explore::{Bounds, ClusterState, Explorer};
@@ -18,6 +20,8 @@ const TWO_TERMS: Bounds = Bounds {
     spares: 0,
     witness: None,
     has_leader: true,
+    has_generations: false,
+    replaced: None,
     last_term: 3,
     commands: 0,
     delays: 0,

@@ -1,0 +1,34 @@
+//! The cluster that is explored, and what may happen to it.
+
+use crate::Id;
+
+/// The limits of an exploration. Within them, all schedules are explored.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Bounds {
+    /// The numbers of nodes that vote at first, and of others, which may become voters.
+    pub voters: u8,
+    pub spares: u8,
+    pub witness: Option<Id>,
+    /// Whether node 0 leads term 2 at first, and all nodes have its first entry. Otherwise all
+    /// nodes are followers in term 1.
+    pub has_leader: bool,
+    /// Whether the nodes use generations. If not, blank nodes recover by asking all others.
+    pub has_generations: bool,
+    /// A node whose board is replaced under the first leader before the exploration begins. The new
+    /// board counts already, and the old one may return.
+    pub replaced: Option<Id>,
+    /// The last term in which a node starts an election. A leader may hand over once more.
+    pub last_term: u32,
+    /// The number of commands in a log.
+    pub commands: u8,
+    /// The number of frames that are delayed; at most two.
+    pub delays: u8,
+    pub crashes: u8,
+    /// The number of nodes that are replaced by blank ones. Without generations, they must be a
+    /// minority of the voters, otherwise committed entries are lost.
+    pub replacements: u8,
+    /// How often a replaced board is put back, in exchange for the one that runs with its id.
+    pub returns: u8,
+    /// The number of membership changes that a leader is asked for.
+    pub changes: u8,
+}
