@@ -16,6 +16,7 @@ mod lost_log;
 mod members;
 mod members_recovery;
 mod output_lease;
+mod pair_commit;
 mod random_traces;
 mod reads;
 mod recovery;
