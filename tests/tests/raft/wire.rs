@@ -73,7 +73,7 @@ fn messages<'b>(records: [&'b [u8]; 3], items: &'b [u8]) -> Vec<Message<'b>> {
     let witness = WitnessResponse { nonce, bootstrap_id, challenge, term: Term(6), vote: Some(node(1)) };
     let chunk = InstallSnapshot { snapshot, offset: 0, pipeline, data: b"state of nodes, " };
     let round = ConfirmLeadership { round: 5, capabilities: Capabilities::from_bits(9), ..confirm };
-    let of_leader = u32::from_le_bytes([0x0D, 1, 1, 2]);
+    let of_leader = u32::from_le_bytes([5 << 5 | 0x1C, 0, 1, 2]);
     vec![
         Message::PreVote(request),
         Message::Vote(request),
@@ -119,6 +119,7 @@ fn messages<'b>(records: [&'b [u8]; 3], items: &'b [u8]) -> Vec<Message<'b>> {
             ..witness
         }),
         Message::Vote(VoteRequest { last: LogIndex(1 << 56 | 9), ..request }),
+        Message::Vote(VoteRequest { last: LogIndex(0x01_83_09 << 40 | 9), ..request }),
     ]
 }
 
@@ -226,7 +227,7 @@ fn the_vectors_of_the_page_match_the_code() {
 #[test]
 fn nodes_send_generations_where_the_vectors_have_them() {
     let vectors = vectors();
-    let (of_nodes, of_witness) = vectors[FIRST_WITH_GENERATIONS..].split_last_chunk::<3>().unwrap();
+    let (of_nodes, of_witness) = vectors[FIRST_WITH_GENERATIONS..].split_last_chunk::<4>().unwrap();
 
     let mut cluster = Cluster::started(Settings { lease_drift: Some(200), ..THREE });
     cluster.play("wait 2000; elect 1; replace 2; run 5000");
