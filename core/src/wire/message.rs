@@ -264,6 +264,9 @@ impl<'b> Message<'b> {
             VOTE => Self::Vote(VoteRequest::decode(fixed)),
             TRANSFER_VOTE => Self::TransferVote(VoteRequest::decode(fixed)),
             PRE_VOTE_RESPONSE => Self::PreVoteResponse(VoteResponse::decode(fixed)?),
+            // These two kinds have no mark in the upper bytes of their flags.
+            VOTE_RESPONSE if u32_at::<20, CHUNK_HEADER>(fixed) > 0xFF => return Err(FrameError::Malformed),
+            RECOVER if u32_at::<40, CHUNK_HEADER>(fixed) > 0xFF => return Err(FrameError::Malformed),
             VOTE_RESPONSE => Self::VoteResponse(VoteResponse::decode(fixed)?),
             VOTE_FOR_LOG => {
                 Self::VoteResponse(VoteResponse { term: Term(u32_at::<12, CHUNK_HEADER>(fixed)), granted: true })

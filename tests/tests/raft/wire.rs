@@ -155,6 +155,7 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
             5 => sent.ends_with(&bytes[bytes.len() - 20..]),
             6 => repeats(5, 36, &sent[32..36], bytes[35]),
             11 => repeats(10, 16, &sent[16..20], bytes[19]),
+            21 if sent[16] & 31 != bytes[16] & 31 => false,
             _ => !field.is_empty() && sent[field.clone()] == bytes[field.clone()],
         };
         let mut sent = cluster.sent.iter().map(|frame| &frame.bytes);
@@ -366,7 +367,10 @@ fn unknown_flags_and_outcomes_are_refused_and_reserved_fields_are_ignored() {
     for (vector, at, highest) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (20, 40, 3), (21, 40, 3)] {
         (highest + 1..=u8::MAX).for_each(|flags| assert_refused(&vectors[vector].1, at, flags, FrameError::Malformed));
     }
-    [4, 5].into_iter().for_each(|append| assert_refused(&vectors[append].1, 43, 1, FrameError::Malformed));
+    // The upper bytes of the flags. Only the kinds 3 and 19 have a mark there.
+    for (vector, upper) in [(3, 21..24), (4, 43..44), (5, 43..44), (20, 41..44)] {
+        upper.for_each(|at| assert_refused(&vectors[vector].1, at, 1, FrameError::Malformed));
+    }
     (5..=u8::MAX).for_each(|outcome| assert_refused(&vectors[18].1, 28, outcome, FrameError::Malformed));
     for (vector, at) in [(7, 44), (9, 36), (8, 72), (18, 30), (18, 31), (18, 29), (2, 21), (21, 41)] {
         let (title, bytes) = &vectors[vector];
