@@ -5,7 +5,7 @@ use core::ops::Range;
 use super::buffers::{Aligned, Buffers};
 use super::error::Error;
 use super::format::{BATCH_HEADER, BatchHeader, Format, HEADER, LENGTH_UNIT, PageHeader, TRAILER};
-use super::mend::Correction;
+use super::mend::Corrections;
 use quoring_ports::Medium;
 
 /// A medium with a read buffer and with write buffers for words that are not complete yet.
@@ -16,7 +16,7 @@ pub(super) struct Io<M, const MAX_WORD: usize, B: Buffers> {
     buffer: B::Record,
     /// The range of the medium that `buffer` holds.
     held: Range<u32>,
-    pub(super) correction: Correction,
+    pub(super) corrections: Corrections,
     word: Aligned<MAX_WORD>,
     /// The incomplete word of the snapshot that is being written.
     snapshot_word: Aligned<MAX_WORD>,
@@ -93,7 +93,7 @@ impl BatchChecksums {
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     pub(super) const fn new(medium: M, format: Format, buffer: B::Record) -> Self {
         let (word, snapshot_word) = (Aligned([0; MAX_WORD]), Aligned([0; MAX_WORD]));
-        Self { medium, format, buffer, held: 0..0, correction: Correction::NONE, word, snapshot_word }
+        Self { medium, format, buffer, held: 0..0, corrections: Corrections::NONE, word, snapshot_word }
     }
 
     /// Waits until the medium has done the operation.
@@ -150,7 +150,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
                 Ok(()) => start..start + ahead,
                 Err(_) => fill(end - start).map(|()| start..end)?,
             };
-            self.correction.apply(start, self.buffer.as_mut());
+            self.corrections.apply(start, self.buffer.as_mut());
         }
         let from = at.saturating_sub(self.held.start) as usize;
         Ok(from..from + length as usize)
@@ -340,9 +340,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Erases the page at `base`. On media without erase, it clears the first `head` bytes instead.
     pub(super) fn wipe(&mut self, base: u32, head: u32) -> Result<Operation, M::Error> {
         self.forget();
-        if (base..base + self.format.page()).contains(&self.correction.at) {
-            self.correction = Correction::NONE;
-        }
+        self.corrections.remove_all_in(base..base + self.format.page());
         if self.format.geometry.erased.is_some() {
             return Ok(Operation::Erase(base));
         }

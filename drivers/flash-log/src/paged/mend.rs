@@ -2,6 +2,8 @@
 //! written. It may have been acknowledged: a bit has aged, or an interrupted word read as whole at
 //! an earlier start. It is kept if its records are whole, or if one bit is wrong.
 
+use core::ops::Range;
+
 use quoring_ports::Medium;
 use quoring_ring::{Checksum, HEADER, Header, Kind, Record, extend};
 
@@ -10,22 +12,43 @@ use super::format::{BATCH_HEADER, TRAILER};
 use super::io::Io;
 use super::scan::Batch;
 
-/// The value that one bit of the medium should have. All reads return it until its page is erased.
+/// The wrong bits that all reads correct, each until its page is erased. There can be several,
+/// because a weak bit is not found at a start at which it reads as it should.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Correction {
-    pub(super) at: u32,
+pub(super) struct Corrections([Correction; 3]);
+
+/// The value that one bit of the medium should have.
+#[derive(Clone, Copy, Debug)]
+struct Correction {
+    at: u32,
     /// The bit in that byte; 0 for none.
     mask: u8,
     value: u8,
 }
 
 impl Correction {
-    pub(super) const NONE: Self = Self { at: u32::MAX, mask: 0, value: 0 };
+    const NONE: Self = Self { at: u32::MAX, mask: 0, value: 0 };
+}
+
+impl Corrections {
+    pub(super) const NONE: Self = Self([Correction::NONE; _]);
 
     /// Corrects the bytes that were read from offset `start` on.
-    pub(super) fn apply(self, start: u32, bytes: &mut [u8]) {
-        if let Some(byte) = bytes.get_mut(self.at.wrapping_sub(start) as usize) {
-            *byte = *byte & !self.mask | self.value;
+    pub(super) fn apply(&self, start: u32, bytes: &mut [u8]) {
+        for bit in &self.0 {
+            if let Some(byte) = bytes.get_mut(bit.at.wrapping_sub(start) as usize) {
+                *byte = *byte & !bit.mask | bit.value;
+            }
+        }
+    }
+
+    pub(super) fn has_any_in(&self, offsets: Range<u32>) -> bool {
+        self.0.iter().any(|bit| offsets.contains(&bit.at))
+    }
+
+    pub(super) fn remove_all_in(&mut self, offsets: Range<u32>) {
+        for bit in self.0.iter_mut().filter(|bit| offsets.contains(&bit.at)) {
+            *bit = Correction::NONE;
         }
     }
 }
@@ -48,18 +71,20 @@ pub(super) fn wrong_bit(syndrome: u32, bytes: u32) -> Option<(u32, u8)> {
 
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Corrects the one wrong bit in the `bytes` bytes before `end`. Returns whether there is such
-    /// a bit, and no other one is corrected already.
+    /// a bit, and space to remember it.
     pub(super) fn correct(&mut self, syndrome: u32, end: u32, bytes: u32) -> Result<bool, M::Error> {
-        let Some((back, mask)) = wrong_bit(syndrome, bytes).filter(|_| self.correction.mask == 0) else {
+        let Some((back, mask)) = wrong_bit(syndrome, bytes) else {
             return Ok(false);
         };
         let Some(&[byte]) = self.array(end - back)? else { return Ok(false) };
-        self.set_correction(Correction { at: end - back, mask, value: !byte & mask });
+        let Some(free) = self.corrections.0.iter_mut().find(|bit| bit.mask == 0) else { return Ok(false) };
+        *free = Correction { at: end - back, mask, value: !byte & mask };
+        self.forget();
         Ok(true)
     }
 
-    pub(super) const fn set_correction(&mut self, correction: Correction) {
-        self.correction = correction;
+    pub(super) const fn set_corrections(&mut self, corrections: Corrections) {
+        self.corrections = corrections;
         self.forget();
     }
 

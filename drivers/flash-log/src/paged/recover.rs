@@ -7,7 +7,7 @@ use super::append::entry_index;
 use super::buffers::Buffers;
 use super::error::{Damage, Error};
 use super::format::{Origin, PageHeader};
-use super::mend::Correction;
+use super::mend::Corrections;
 use super::pages::{Page, PageState};
 use super::scan::{FoundRecord, PageScan, RecordCursor, Scanned};
 use super::{PagedLog, Tail};
@@ -48,7 +48,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Reads all page headers into the page table.
     pub(super) fn read_headers(&mut self) -> Result<(), Error<M::Error>> {
-        self.io.set_correction(Correction::NONE);
+        self.io.set_corrections(Corrections::NONE);
         self.pages.clear();
         self.reset_state();
         let mut unreadable = (0, None);
@@ -276,7 +276,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let seed = format.page_seed(page.sequence, page.salt);
         self.tail = Tail { at: format.next_program_boundary(number, end.max(stray) + 2 * format.unit()), seed };
         let base = format.base(number);
-        if scan.has_mended || (base..base + format.page()).contains(&self.io.correction.at) {
+        if scan.has_mended || self.io.corrections.has_any_in(base..base + format.page()) {
             self.pages.set_weak(number);
         }
         // The remains of an interrupted write may read as a batch at the next start. And with one

@@ -9,7 +9,6 @@ use super::buffers::Buffers;
 use super::error::{Damage, Error};
 use super::format::{BATCH_HEADER, BatchHeader, Format, TRAILER};
 use super::io::Io;
-use super::mend::Correction;
 use super::pages::Page;
 use super::recover::corrupt;
 use quoring_ports::Medium;
@@ -173,6 +172,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             return Ok(None);
         };
         let syndrome = (format.crc)(batch_seed, fields) ^ u32::from_le_bytes([a, b, c, d]);
+        let before = self.corrections;
         if !self.correct(syndrome, at + BATCH_HEADER, BATCH_HEADER)? {
             return Ok(None);
         }
@@ -184,7 +184,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             *scan = PageScan { mends: true, has_mended: true, trusted: scan.trusted, ..after };
             return Ok(Some(found));
         }
-        self.set_correction(Correction::NONE);
+        self.set_corrections(before);
         Ok(None)
     }
 

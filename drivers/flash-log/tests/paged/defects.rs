@@ -133,6 +133,32 @@ fn the_last_batch_is_kept_and_written_anew_if_any_one_bit_changes() {
     }
 }
 
+/// A weak bit may read as it should at several starts, so that others join it.
+#[test]
+fn one_bit_each_in_the_last_batches_of_three_starts_is_corrected() {
+    let mut log = fresh(geometry(32, Some(0xFF)));
+    for index in 1..=3 {
+        append(&mut log, &entry(1, index, b""));
+        log = restarted(log.medium());
+        recover(&mut log).unwrap();
+    }
+    let mut batches = Vec::new();
+    log.inspect(|finding| {
+        if let Finding::Batch { offset, .. } = finding {
+            batches.push(offset);
+        }
+    })
+    .unwrap();
+    assert_eq!(batches.len(), 3);
+    for byte in 0..32 {
+        let mut log = restarted(log.medium());
+        batches.iter().for_each(|batch| log.medium_mut().flip_bit(batch + byte, 1));
+        assert_eq!(recover(&mut log).unwrap().last, 3, "byte {byte}");
+        append(&mut log, &entry(1, 4, b""));
+        assert_eq!(after_restart(&log).unwrap().last, 4, "byte {byte}");
+    }
+}
+
 #[test]
 fn the_last_batch_is_kept_if_only_its_checksum_is_damaged() {
     for geometry in [geometry(4, Some(0xFF)), NOR, geometry(32, Some(0xFF)), unordered(16, None)] {
