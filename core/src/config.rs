@@ -184,7 +184,7 @@ impl Config {
     }
 
     /// Keeps the cluster from its first new generation, so that firmware with Quoring 0.1.0 or
-    /// 0.1.1 can be installed again. One member that holds them is enough.
+    /// 0.1.1 can be installed again. Hold them on all boards, because any one may be replaced.
     ///
     /// **Meanwhile, a board that was replaced can lose commands if it comes back with its log.**
     /// The setting is a part of [`capabilities`](Self::capabilities), so call this after you have

@@ -65,7 +65,10 @@ impl Oracle {
     }
 
     fn has_present_generation(&self, id: Id, disk: &Disk) -> bool {
-        disk.generations().newest().of(node(id)) == self.generations.of(node(id))
+        let generation = disk.generations().newest().of(node(id));
+        // Old firmware stores a generation without taking its seat.
+        let has_taken_seat = generation == 0 || disk.hard_state().incarnation >= 0xC000_0000;
+        has_taken_seat && generation == self.generations.of(node(id))
     }
 
     /// Returns the newest committed members.

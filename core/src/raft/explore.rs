@@ -94,6 +94,8 @@ impl Raft<'_> {
             state.recovering = Recovering::default();
         }
         (&state, self.committed()).hash(hasher);
+        #[cfg(feature = "witness")]
+        self.state.witness.sponsor().hash(hasher);
         for peer in self.peers.iter() {
             if state.role == Role::Leader {
                 peer.hash(hasher);

@@ -30,6 +30,9 @@
 //! Firmware from before generations stops at that entry. So a board asks for a seat only if the
 //! cluster has such an entry already, or all other voters have said that they are ready for it. If
 //! a member says that it is not, the board recovers by the rules of `ask_all.rs`.
+//!
+//! An old board with that firmware breaks rule 5: it stores the entry and keeps its seat. It must
+//! not count after an update. So a board marks the seat that it takes by a high incarnation.
 
 use quoring_ring::{Kind, Record, record_size};
 
@@ -44,6 +47,10 @@ use crate::planted::Planted;
 use crate::state::{PeerSupport, Pending, Progress, SeatRequest};
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
 use crate::wire::{Mark, Recover, Support};
+
+/// The lowest incarnation of a board that has taken a seat. Any other board would have to recover
+/// three times on one medium to get there, because each recovery skips at most half of the rest.
+const SEATED_INCARNATION: u32 = 3 << 30;
 
 /// What the signature of a vote or an acknowledgement says about its sender.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -73,12 +80,17 @@ impl Raft<'_> {
     /// [pass in](Self::handle_snapshot_generations) those of a snapshot that it receives. Without
     /// this call, a board that was replaced counts again if it comes back.
     pub fn use_generations(&mut self, generations: &LogGenerations) {
-        (self.state.generations, self.state.support.is_known) = (*generations, true);
+        self.state.generations = *generations;
+        self.state.support.is_known = true;
         if !self.state.support.is_held {
             self.config.capabilities = self.config.capabilities.with(Capabilities::GENERATIONS);
         }
         if self.state.recovering.nonce > 0 {
             self.state.recovering.nonce = nonce::with_generations(self.state.recovering.nonce);
+        }
+        if self.generation_of(self.config.id) > 0 && self.state.hard.incarnation < SEATED_INCARNATION {
+            // The election timeout has begun at the start.
+            self.give_up_seat(self.state.timers.heard_at());
         }
     }
 
@@ -200,20 +212,15 @@ impl Raft<'_> {
         self.spend_vote();
         self.lock_votes(now + self.promise());
         self.state.envelope.instance = instance::of_known(self.state.random.last());
+        self.state.hard.advance_incarnation(SEATED_INCARNATION.saturating_sub(self.state.hard.incarnation));
         self.end_recovery();
     }
 
     /// Gives up the seat if the log is about to name this generation for this board's id, and it is
-    /// another one. The vote record that says so precedes all later records.
+    /// another one.
     pub(super) fn prepare_for_generation(&mut self, now: Instant, generation: u8) {
-        let is_replaced = generation != self.generation_of(self.config.id) && !self.has_fault(Planted::KeepSeat);
-        if is_replaced && self.state.hard.is_voter {
-            self.report(Event::Replaced);
-            if self.state.role != Role::Follower {
-                self.become_follower(now, None);
-            }
-            self.begin_recovery(now);
-            self.write_hard_state();
+        if generation != self.generation_of(self.config.id) {
+            self.give_up_seat(now);
         }
     }
 
@@ -232,6 +239,19 @@ impl Raft<'_> {
         if let Some(entry) = NewGeneration::of(record).filter(|entry| entry.node == self.config.id) {
             self.prepare_for_generation(now, entry.generation);
         }
+    }
+
+    /// Gives up the seat, if this board has one. The vote record precedes all later records.
+    fn give_up_seat(&mut self, now: Instant) {
+        if !self.state.hard.is_voter || self.has_fault(Planted::KeepSeat) {
+            return;
+        }
+        self.report(Event::Replaced);
+        if self.state.role != Role::Follower {
+            self.become_follower(now, None);
+        }
+        self.begin_recovery(now);
+        self.write_hard_state();
     }
 }
 

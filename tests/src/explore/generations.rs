@@ -19,7 +19,6 @@
 //! `old board votes`, `old witness votes`, `old witness takes a seat`, and those named below.
 //!
 //! # What is not proved
-//! - A leader of at most two voters may commit entries of earlier terms (`commit by pair`).
 //! - A board may vote in a term whose leader it has forgotten (`vote after following`). That is no
 //!   step, so `elect: votes` fails if an election needs such a vote.
 //!

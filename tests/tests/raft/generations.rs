@@ -61,6 +61,21 @@ fn an_old_board_gives_up_its_seat_before_it_stores_the_new_generation() {
     });
 }
 
+/// Versions 0.1.0 and 0.1.1 behave like the planted fault.
+#[test]
+fn an_old_board_that_has_stored_the_new_generation_with_old_firmware_has_no_seat_after_its_update() {
+    let mut cluster = Cluster::with_leader(THREE);
+    let first = replace(&mut cluster, 2);
+    cluster.settings.planted = Some(Planted::KeepSeat);
+    let second = cluster.replace(2, first);
+    cluster.settings.planted = None;
+    cluster.play("restart 0 1; elect 0; run 4000");
+    assert_eq!(generations(&cluster, 2), [0, 0, 1]);
+    let first = cluster.replace(2, second);
+    cluster.play("restart 0 1; elect 0; run 4000");
+    lose_both_copies(&mut cluster, first);
+}
+
 #[test]
 fn an_old_board_gives_up_its_seat_before_it_stores_a_snapshot() {
     let mut cluster = Cluster::with_leader(THREE);

@@ -1,5 +1,5 @@
-//! A leader of two voters commits entries of earlier terms. That is safe only if no third node can
-//! be elected.
+//! With generations, the leader of two voters also commits only with an entry of its own term.
+//! `tests/proof/EarlierTerms.lean` has the same schedule.
 
 use quoring_tests::disk::Disk;
 use quoring_tests::{Cluster, THREE};
@@ -11,7 +11,6 @@ const MEET: &str = "run 5000 losing pre-vote-granted; restart 1; wait 5000";
 /// Figure 8 of the Raft paper, while the voters change from 0, 1, 2 to 0, 1. Node 2 does not need
 /// the vote of node 0 if a blank board responds in its place. Nodes 1 and 2 keep their boards.
 #[test]
-#[ignore = "fails: a pair commits entries of earlier terms while an outgoing voter can still win"]
 fn an_outgoing_voter_does_not_overwrite_what_a_pair_has_committed() {
     let mut cluster = Cluster::with_leader(THREE);
     // Only node 0 has the final configuration and a command.

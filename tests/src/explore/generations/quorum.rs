@@ -1,5 +1,5 @@
 //! The quorums of `Boards.lean`: a majority with seats, or half of the voters if all others have
-//! answered without one.
+//! answered without one. A witness need not answer.
 
 use quoring_core::{Members, NodeSet};
 
@@ -29,15 +29,16 @@ pub(super) fn are_enough(members: Members, answers: &[BoardAnswer]) -> bool {
     members.is_quorum(nodes(answers, |_| true))
 }
 
-/// `Quorum`, without the assumption `notAllLost`.
-pub(super) fn is_quorum(members: Members, answers: &[BoardAnswer]) -> bool {
-    without_majority(members, answers).all(|voters| {
-        let is_half = voters.len() == 2 * voters.intersection(seated(answers)).len();
-        is_half && voters.difference(nodes(answers, |_| true)).is_empty()
-    })
-}
-
 impl Steps<'_> {
+    /// `Quorum`, without the assumption `notAllLost`.
+    pub(super) fn is_quorum(&self, members: Members, answers: &[BoardAnswer]) -> bool {
+        without_majority(members, answers).all(|voters| {
+            let is_half = voters.len() == 2 * voters.intersection(seated(answers)).len();
+            let silent = voters.difference(nodes(answers, |_| true));
+            is_half && ids(silent).all(|id| self.change.witness == Some(id))
+        })
+    }
+
     /// Returns the boards without a seat that a quorum needs, one for each id.
     pub(super) fn needed_blanks(&self, members: Members, answers: &[BoardAnswer]) -> Result<Vec<Board>, AllLost> {
         let holders = nodes(answers, |answer| self.keeps_log(answer));

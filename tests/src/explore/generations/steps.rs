@@ -2,7 +2,7 @@
 
 use quoring_core::Role;
 
-use super::quorum::{AllLost, BoardAnswer, Lost, are_enough, is_quorum};
+use super::quorum::{AllLost, BoardAnswer, Lost, are_enough};
 use super::{Board, BoardState, Claim, Leader, Steps, Vote, insert};
 use crate::Id;
 use crate::explore::history::LogId;
@@ -83,9 +83,9 @@ impl Steps<'_> {
         let members = logs[log].members;
         let mut answers = self.votes_for(term, id, log);
         change.check("elect", "votes", are_enough(members, &answers));
-        change.check("elect", "isQuorum", is_quorum(members, &answers));
+        change.check("elect", "isQuorum", self.is_quorum(members, &answers));
         answers.retain(|answer| answer.seat.is_none_or(|seat| seat == logs[log].generation(answer.board.id)));
-        change.check("elect", "sameGeneration", is_quorum(members, &answers));
+        change.check("elect", "sameGeneration", self.is_quorum(members, &answers));
         let blanks = self.needed_blanks(members, &answers)?;
         change.check("elect", "isFirst", !self.world.leaders.contains_key(&term));
         self.count(if blanks.is_empty() { "elect" } else { "elect by half" });
@@ -159,27 +159,21 @@ impl Steps<'_> {
         }
         let leader = self.world.leaders[&term];
         let members = logs[leader.log].members;
-        let is_own = logs[committed].last.0 == term;
-        let is_by_pair = members.electorate().len() <= 2 && logs[after.durable_log].last.0 == term;
         change.check("commit", "inLog", logs.has_prefix(leader.log, committed));
-        change.check("commit", "ownTerm", is_own || is_by_pair);
+        change.check("commit", "ownTerm", logs[committed].last.0 == term);
         let holders = self.world.acknowledged.iter().filter(|&(_, &log)| logs.has_prefix(log, committed));
         let mut answers = Vec::from_iter(holders.filter_map(|(&(when, answer), _)| (when == term).then_some(answer)));
-        if !is_quorum(members, &answers) {
+        if !self.is_quorum(members, &answers) {
             answers.extend(self.witness_acknowledges(term, &answers));
         }
         change.check("commit", "acknowledgements", are_enough(members, &answers));
-        change.check("commit", "isQuorum", is_quorum(members, &answers));
+        change.check("commit", "isQuorum", self.is_quorum(members, &answers));
         let blanks = self.needed_blanks(members, &answers)?;
         self.count(if blanks.is_empty() { "commit" } else { "commit by half" });
         for blank @ Board { id, .. } in blanks {
             insert(&mut self.world.lost, Lost { id, generation: logs[committed].generation(id), except: Some(blank) });
         }
-        if is_own {
-            self.world.leaders.insert(term, Leader { committed, ..leader });
-        } else {
-            self.count("commit by pair");
-        }
+        self.world.leaders.insert(term, Leader { committed, ..leader });
         Ok(())
     }
 

@@ -25,7 +25,7 @@ impl Steps<'_> {
         }
     }
 
-    /// `witnessVote`: it votes for a candidate with this last entry.
+    /// `witnessVote` or `witnessFollowsSponsor`: it votes for a candidate with this last entry.
     fn witness_vote(&mut self, term: u8, who: Id, last: (u8, u8)) {
         let change @ &Change { logs, .. } = self.change;
         let mut candidates = self.world.candidates.iter();
@@ -33,8 +33,13 @@ impl Steps<'_> {
         let (_, &log) = self.require("witnessVote", "isAsked", asker);
         let BoardState { current_term: last_vote, supports, .. } = *self.own();
         if let Some((node, generation)) = supports.filter(|_| last.0 <= last_vote) {
-            change.check("witnessVote", "upToDate", node == who);
-            change.check("witnessVote", "sameGeneration", generation == logs[log].generation(who));
+            let is_sponsor = |answer: &BoardAnswer| (answer.board.id, answer.seat) == (node, Some(generation));
+            if node != who && self.votes_for(term, who, log).iter().any(is_sponsor) {
+                self.count("witnessFollowsSponsor");
+            } else {
+                change.check("witnessVote", "upToDate", node == who);
+                change.check("witnessVote", "sameGeneration", generation == logs[log].generation(who));
+            }
         }
         change.check("witnessVote", "laterTerm", last_vote < term);
         self.support(term, who, log);

@@ -82,6 +82,8 @@ fn random_schedules_with_replaced_boards_follow_the_rules() {
 fn random_schedules_with_replaced_witnesses_follow_the_rules() {
     let pairs = [1, 2].map(|id| Bounds { witness: Some(2), replaced: Some(id), ..EVERYTHING });
     walk(&pairs, &["takeSeat", "witnessVote", "witnessJoins", "witnessTakesSeat", "old witness votes"]);
+    let three_nodes = Bounds { voters: 4, witness: Some(3), replaced: Some(3), ..EVERYTHING };
+    walk(&[three_nodes], &["witnessFollowsSponsor", "elect by half"]);
 }
 
 /// The witness is one of the first voters, or becomes one.
