@@ -55,7 +55,7 @@ pub(crate) struct FaultPlan {
     /// Attempts to break a lease, if the leader uses leases.
     lease_attacks: Option<LeaseAttacks>,
     pub(crate) boards: BoardFaults,
-    dead_ends: DeadEnds,
+    pub(crate) dead_ends: DeadEnds,
     pub(crate) firmware: FirmwarePlan,
     prng: Prng,
 }

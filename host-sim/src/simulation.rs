@@ -382,14 +382,12 @@ impl Simulation {
     /// Ends the faults: repairs links and stores, and starts all nodes that are down.
     fn heal(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
-        // A command goes on faulting until the firmware is corrected.
-        let faulting = world.faulting.get();
-        let healed_at = faulting.map_or(now, |(_, until)| until.max(now));
-        let deadline = healed_at + HEALING_SPAN + self.options.workload.entries() * HEALING_SPAN_PER_ENTRY;
+        let faulting_span = self.plan.dead_ends.last_faulting_span(&world.hardware);
+        let deadline = now + faulting_span + HEALING_SPAN + self.options.workload.entries() * HEALING_SPAN_PER_ENTRY;
         world.trace(Source::Simulator, "faults end", format_args!("everything must be done before {deadline} us"));
         self.phase = Phase::Healing(deadline);
         self.clear_faults();
-        world.faulting.set(faulting);
+        self.begin_faulting_command(faulting_span);
         // Every node must get the whole text.
         self.operator.finish(&world, matches!(self.options.workload, Workload::Lines(_)), self.unfit_voters());
         for (node, slot) in self.slots.iter().enumerate().take(self.options.nodes) {

@@ -60,7 +60,7 @@ impl CommitChecker {
     /// Checks the commit index of a node, and compares its durable entries with the committed ones.
     pub(super) fn check_status(&mut self, node: usize, status: &Status, logs: &DurableLogs) -> CheckResult {
         if self.last() < status.committed.0 {
-            self.advance(status, logs)?;
+            self.advance(node, status, logs)?;
         }
         let compared = self.compared.get(&node).copied().unwrap_or(0);
         for index in compared + 1..=status.committed.min(status.durable).0 {
@@ -72,7 +72,7 @@ impl CommitChecker {
     }
 
     /// Adds the entries that a node is the first to commit.
-    fn advance(&mut self, status: &Status, logs: &DurableLogs) -> CheckResult {
+    fn advance(&mut self, node: usize, status: &Status, logs: &DurableLogs) -> CheckResult {
         let (committed, term) = (status.committed.0, status.term.0);
         let (log, needs_witness) = find_on_quorum(committed, &status.members, logs)?;
         self.with_witness += if needs_witness { committed - self.last() } else { 0 };
@@ -89,12 +89,16 @@ impl CommitChecker {
             }
             self.entries.push((*entry, term));
         }
-        // A leader must commit earlier entries through one of its own term (Raft figure 8).
+        // A leader must commit earlier entries through one of its own term (Raft figure 8). With
+        // two voters, it is enough that it has such an entry.
+        let has_own_entry = logs[node].get(logs[node].last()).is_some_and(|entry| entry.term == term);
         let end = self.get(committed).map_or(0, |entry| entry.term);
         // A provisional no-op on a quorum commits only the entries before it.
         let next =
             || find_on_quorum(committed + 1, &status.members, logs).ok().and_then(|(log, _)| log.get(committed + 1));
-        let is_safe = end == term || next().is_some_and(|next| (next.term, next.kind) == (term, Kind::NoOp));
+        let is_safe = end == term
+            || next().is_some_and(|next| (next.term, next.kind) == (term, Kind::NoOp))
+            || status.members.electorate().len() <= 2 && has_own_entry;
         let what = format_args!("committed entry {committed} of the earlier term {end} by counting replicas");
         require!(status.role != Role::Leader || is_safe, "the leader of term {term} {what}")
     }

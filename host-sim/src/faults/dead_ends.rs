@@ -3,8 +3,9 @@
 
 use super::{Injection, MILLISECOND, SECOND};
 use crate::FaultSet;
+use crate::node::ELECTION_TIMEOUT;
 use crate::prng::Prng;
-use crate::world::Micros;
+use crate::world::{Hardware, Micros};
 
 /// The lasting faults of one run.
 pub(crate) struct DeadEnds {
@@ -25,6 +26,16 @@ impl DeadEnds {
         Self { nodes, rates, prng }
     }
 
+    /// Returns for how long a command faults after all other faults have ended: until the no-ops of
+    /// the elections could fill the log. With a large log that would take too long, and none does.
+    pub(crate) fn last_faulting_span(&self, hardware: &Hardware) -> Micros {
+        const MAX_ELECTIONS: u64 = 512;
+        let bytes = u64::from(hardware.geometry.page) * u64::from(hardware.layout.log_pages);
+        let elections = bytes / quoring_ring::HEADER as u64;
+        let [faulting_rate, ..] = self.rates;
+        if faulting_rate > 0 && elections <= MAX_ELECTIONS { elections * ELECTION_TIMEOUT.0 } else { 0 }
+    }
+
     pub(super) fn add_injections(&mut self, length: Micros, injections: &mut Vec<(Micros, usize, Injection)>) {
         let prng = &mut self.prng;
         for (kind, rate) in self.rates.into_iter().enumerate() {
@@ -34,8 +45,6 @@ impl DeadEnds {
             let (at, node) = (prng.below(length), prng.below(self.nodes as u64) as usize);
             let span = prng.octaves(SECOND, 8 * SECOND);
             let injection = match kind {
-                // Only hundreds of elections could fill a log.
-                0 if prng.below(8) == 0 => Injection::FaultingCommand { span: 16 * span },
                 0 => Injection::FaultingCommand { span },
                 1 => Injection::ResetLoop { uptime: prng.octaves(MILLISECOND, SECOND), span, all: prng.below(2) == 0 },
                 _ => Injection::SlowLink { frame_time: prng.between(5 * MILLISECOND, 50 * MILLISECOND), span },

@@ -51,6 +51,14 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::ConfirmWhileRecovering), &[Checker::SentIsDurable], 1),
     (InCore(Core::RecoverWithDuplicateId), &[Checker::Recovery], 21),
     (InCore(Core::AskOnce), &[Checker::Liveness], 65),
+    // Faults of generations.
+    (InCore(Core::CountOldVote), &[Checker::ElectionSafety], 28),
+    (InCore(Core::CountWithoutSeat), &[Checker::SentIsDurable], 1),
+    (InCore(Core::KeepSeat), &[Checker::ElectionSafety, Checker::Commit], 21),
+    (InCore(Core::WitnessFollowsAnySponsor), &[Checker::LeaderCompleteness], 61),
+    // Dead ends.
+    (InCore(Core::FillLogWithNoOps), &[Checker::Liveness], 20),
+    (InCore(Core::AbandonSnapshot), &[Checker::Liveness], 162),
     // Faults of membership.
     (InCore(Core::SkipJoint), &[Checker::LeaderCompleteness, Checker::Commit, Checker::Liveness], 46),
     (InCore(Core::CommitByNewVoters), &[Checker::Commit], 2),
@@ -102,6 +110,7 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
     let ring = if seed.is_multiple_of(2) { RingSize::Small } else { RingSize::Medium };
     let (nodes, witness) = match planted {
         InCore(core) if Core::OF_WITNESS.contains(&core) => (3, WitnessRuns::All),
+        InCore(Core::WitnessFollowsAnySponsor) => (5, WitnessRuns::All),
         // With more nodes, a third one mostly has the entry that is lost.
         InCore(Core::AskOnce) => (2, WitnessRuns::None),
         _ => (5, WitnessRuns::None),
