@@ -134,6 +134,11 @@ impl LogGenerations {
         self.index
     }
 
+    /// Returns the first entry as of which the generations are known.
+    pub(crate) const fn previous_index(&self) -> LogIndex {
+        self.previous_index
+    }
+
     /// Returns whether any id has left generation 0.
     pub(crate) fn is_used(&self) -> bool {
         !self.newest.as_bytes().is_empty()

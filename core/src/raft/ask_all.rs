@@ -35,9 +35,9 @@
 //!
 //! # Two voters
 //! The other node commits nothing without this one. So after all have responded, this one
-//! acknowledges entries although it is still behind. Before, it takes no entries. A leader without
-//! generations commits entries of any term, so the log must not end with a delayed entry that
-//! seems to be newer than these.
+//! acknowledges entries although it is still behind. Before, it takes no entries. The leader of two
+//! may commit entries of any term, so the log must not end with a delayed entry that seems to be
+//! newer than these.
 //!
 //! # Members
 //! The members may have changed since the node lost its log. It asks all configured nodes, and the

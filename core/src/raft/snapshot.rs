@@ -109,6 +109,18 @@ impl Raft<'_> {
         (since >= every || since >= soon && fill >= Fill::Half) && !self.sends_snapshot()
     }
 
+    /// Returns the first entry at which an almost full log can have a snapshot; 0 for another log.
+    /// The members and generations before it are forgotten.
+    ///
+    /// That entry is committed, because a later change follows it. But a new leader may not know
+    /// so, and could not find out before this node has space for more entries.
+    pub(super) fn needed_for_snapshot(&self) -> LogIndex {
+        match self.state.store.fill() {
+            Fill::AlmostFull => self.state.membership.previous_index().max(self.state.generations.previous_index()),
+            Fill::Low | Fill::Half => LogIndex::ZERO,
+        }
+    }
+
     /// Tells the driver if the application should make a snapshot. Called whenever a reason for one
     /// may be new: after entries were applied, when the log has become fuller, and at each timeout.
     pub(super) fn request_snapshot(&mut self) {

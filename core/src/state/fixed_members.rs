@@ -21,6 +21,10 @@ impl FixedMembers {
         LogIndex::ZERO
     }
 
+    pub(crate) const fn previous_index(&self) -> LogIndex {
+        LogIndex::ZERO
+    }
+
     pub(crate) const fn ends_change(&self) -> bool {
         false
     }

@@ -42,6 +42,11 @@ impl Membership {
         self.newest.index
     }
 
+    /// Returns the index of the configuration before it.
+    pub(crate) const fn previous_index(&self) -> LogIndex {
+        self.previous.index
+    }
+
     /// Returns whether the newest configuration ends a change of voters: the one before it is
     /// joint.
     pub(crate) const fn ends_change(&self) -> bool {

@@ -26,6 +26,7 @@
 //! - Schedules against the assumption `notAllLost` of `Boards.lean`. They end there (`all lost`).
 //! - Two boards with one id that run at once. They take turns, and restart each time.
 //! - Founding, clusters in which some nodes lack generations, snapshots, reads and leases.
+//! - Full logs, with which the leader of two voters may commit entries of earlier terms.
 
 mod claim;
 mod quorum;

@@ -106,6 +106,20 @@ fn elections_do_not_fill_an_almost_full_log_while_no_snapshot_is_saved() {
     assert_way_out(&mut cluster);
 }
 
+/// Node 1 remembers only the last two changes, and has no space for the entries before the no-op.
+#[test]
+fn a_follower_with_a_full_log_can_save_a_snapshot_after_several_changes() {
+    let of_members = "change-to 0 1 2 learners 3; change-to 0 1 2";
+    let of_generations = "replace 2; run 4000; replace 2; run 4000";
+    for changes in [of_members, of_generations] {
+        let mut cluster = with_commands(Settings::of(3, 1), &[]);
+        cluster.play(&format!("save 0; {changes}; crash 1 2; propose 0 y 5 times; restart 0; start 1"));
+        set_space(&mut cluster, 1, TOTAL, LEAST);
+        cluster.run(5000);
+        assert!(cluster[1].raft().wants_snapshot(), "{changes}:{cluster}");
+    }
+}
+
 /// The flags of an entry are its time stamp, also in a cluster that uses none.
 #[test]
 fn a_provisional_no_op_does_not_advance_the_time() {

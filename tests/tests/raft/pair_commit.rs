@@ -1,8 +1,27 @@
-//! With generations, the leader of two voters also commits only with an entry of its own term.
-//! `tests/proof/EarlierTerms.lean` has the same schedule.
+//! A leader of two voters commits entries of earlier terms only if its partner has no space for
+//! more, and no third node can be elected.
 
 use quoring_tests::disk::Disk;
-use quoring_tests::{Cluster, THREE};
+use quoring_tests::{Cluster, Settings, THREE};
+
+use crate::capacity_limits::set_space;
+
+const TOTAL: u64 = 1 << 16;
+
+/// Leaves node 1 with space for votes and a no-op only.
+fn fill_log(cluster: &mut Cluster) {
+    set_space(cluster, 1, TOTAL, 7 * 16);
+}
+
+/// After the restart, neither node knows that the first ten commands are committed.
+#[test]
+fn a_partner_with_a_full_log_gets_to_apply_what_it_has() {
+    let mut cluster = Cluster::with_leader(Settings::of(2, 0));
+    cluster.play("propose 0 x 10 times; settle; crash 1; propose 0 y 5 times; restart 0; start 1");
+    fill_log(&mut cluster);
+    cluster.run(5000);
+    assert_eq!(cluster[1].status().applied.0, 11, "{cluster}");
+}
 
 /// Lets the nodes learn the term and the state of each other, without an election. Node 1 then
 /// votes for the first node that asks.
@@ -25,9 +44,12 @@ fn an_outgoing_voter_does_not_overwrite_what_a_pair_has_committed() {
 
     // The old board leads again. Node 1 stores the command, but no entry of the new term.
     let blank = cluster.replace(0, old);
-    cluster.play(&format!("{MEET}; elect 0; hold disk 1; run 300; flush 1 2; settle; restart 1; release disk 1"));
+    cluster.play(&format!("{MEET}; elect 0; hold disk 1; run 300"));
+    fill_log(&mut cluster);
+    cluster.play("flush 1 2; settle; restart 1; release disk 1");
     assert_eq!(cluster[1].status().last, command);
 
+    set_space(&mut cluster, 1, TOTAL, TOTAL);
     cluster.replace(0, blank);
     cluster.play(&format!("start 2; {MEET}; elect 2"));
     assert!(cluster[2].is_leader());
