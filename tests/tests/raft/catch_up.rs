@@ -87,7 +87,7 @@ fn clients_are_slowed_down_until_a_follower_has_caught_up() {
 fn the_entries_that_a_board_without_a_seat_stores_count_as_progress() {
     let mut load = Load::new(2_000);
     load.cluster.play("replace 2");
-    load.rounds_per_frame = 4;
+    load.rounds_per_frame = 8;
     let has_seat = (0..2_000).any(|_| {
         load.round(|_| false);
         load.cluster.call(2, |raft, now| raft.handle_timeout(now));

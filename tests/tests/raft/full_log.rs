@@ -113,7 +113,7 @@ fn a_follower_with_a_full_log_can_save_a_snapshot_after_several_changes() {
     let of_generations = "replace 2; run 4000; replace 2; run 4000";
     for changes in [of_members, of_generations] {
         let mut cluster = with_commands(Settings::of(3, 1), &[]);
-        cluster.play(&format!("save 0; {changes}; crash 1 2; propose 0 y 5 times; restart 0; start 1"));
+        cluster.play(&format!("save 0; {changes}; crash 1 2; propose 0 y 5 times; drop *; restart 0; start 1"));
         set_space(&mut cluster, 1, TOTAL, LEAST);
         cluster.run(5000);
         assert!(cluster[1].raft().wants_snapshot(), "{changes}:{cluster}");

@@ -17,7 +17,7 @@ fn fill_log(cluster: &mut Cluster) {
 #[test]
 fn a_partner_with_a_full_log_gets_to_apply_what_it_has() {
     let mut cluster = Cluster::with_leader(Settings::of(2, 0));
-    cluster.play("propose 0 x 10 times; settle; crash 1; propose 0 y 5 times; restart 0; start 1");
+    cluster.play("propose 0 x 10 times; settle; crash 1; propose 0 y 5 times; drop *; restart 0; start 1");
     fill_log(&mut cluster);
     cluster.run(5000);
     assert_eq!(cluster[1].status().applied.0, 11, "{cluster}");
