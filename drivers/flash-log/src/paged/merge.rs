@@ -31,8 +31,18 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Returns whether so little space is free that any merge is worth its erase. The node takes
     /// part in no election then, so it would never write enough dead records for a cheaper one.
     pub(super) fn hinders_election(&self) -> bool {
+        self.has_less_free_than(ELECTION)
+    }
+
+    /// Returns whether the node may refuse the next entry of its leader. If dead records fill the
+    /// pages, it could save no snapshot either, and only a merge would free space.
+    pub(super) fn hinders_replication(&self) -> bool {
+        self.pages.droppable() == 0 && self.has_less_free_than(2 * ELECTION + u64::from(self.io.largest_record()))
+    }
+
+    fn has_less_free_than(&self, bytes: u64) -> bool {
         let spare = (self.pages.free() + self.pages.droppable()).saturating_sub(2);
-        (spare as u64) * u64::from(self.page_capacity) < ELECTION && self.capacity().free < ELECTION
+        (spare as u64) * u64::from(self.page_capacity) < bytes && self.capacity().free < bytes
     }
 
     /// Returns the cheapest useful merge: two neighbours that fit on one page, or else the newest

@@ -143,7 +143,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
                 other.is(PageState::Live) && (other.first_rank..=other.last_rank).contains(&page.first_rank)
             };
             let is_needless = page.is(PageState::Live)
-                && self.pages.previous(number).is_some()
+                && (page.first_rank == 0 || self.pages.previous(number).is_some())
                 && (self.pages.next(number).is_none() || self.pages.all().iter().filter(has_rank).count() > 1);
             let is_unfinished = page.is(PageState::Dirty) && page.sequence > 0;
             if is_unfinished || is_needless && self.has_only_first_header(number)? {

@@ -168,6 +168,22 @@ fn the_last_batch_is_kept_if_only_its_checksum_is_damaged() {
     }
 }
 
+/// Only the mark on another page shows that these remains are no foreign data, so it must stay.
+#[test]
+fn a_first_page_with_half_a_header_may_read_differently_later() {
+    let mut log = fresh(geometry(4, Some(0xFF)));
+    while now(log.maintain()).unwrap() {}
+    log.medium_mut().cut_after(64 / 4 - 1, Tear::Whole);
+    assert!(now(log.append(&vote(1, 0))).is_err());
+    let mut log = restarted(log.medium());
+    recover(&mut log).unwrap();
+    // The next write erases a page, and gets no further.
+    log.medium_mut().cut_after(1, Tear::Unchanged);
+    assert!(now(log.append(&vote(1, 0))).is_err());
+    log.medium_mut().flip_bit(63, 0);
+    assert_eq!(after_restart(&log).unwrap().last, 0);
+}
+
 /// Two bits of any interrupted write are missing at one start, and there at the next.
 #[test]
 fn an_interrupted_write_that_reads_as_whole_later_replaces_nothing() {

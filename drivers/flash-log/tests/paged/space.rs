@@ -151,6 +151,20 @@ fn a_full_log_stores_the_votes_of_a_thousand_elections() {
     }
 }
 
+/// A node takes an entry if 12 headers stay free. No snapshot covers the first one.
+#[test]
+fn votes_never_take_the_space_for_the_largest_entry() {
+    let flash = MockFlash::new(Geometry { page: 1024, pages: 10, ..NOR });
+    let mut log = PagedLog::<_, 8, 8, 256>::new(flash, owner(), Layout { log_pages: 8, snapshot_pages: 1 }).unwrap();
+    now(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C))).unwrap();
+    now(log.append(&entry(1, 1, b"a"))).unwrap();
+    for term in 2..1000 {
+        now(log.append(&vote(term, 0x82))).unwrap();
+        while now(log.maintain()).unwrap() {}
+        assert!(log.capacity().free >= 12 * 16 + log.record_limit() as u64, "term {term}");
+    }
+}
+
 /// A node takes commands while 12 headers are free, and stands for election while 7 are. Each
 /// election writes a vote, and replaces the no-op of the last one.
 #[test]
