@@ -2,7 +2,7 @@
 
 use quoring_ring::{Checksum, Crc32c, HEADER, Header, Kind, record_size};
 
-use crate::hard_state::VOTER;
+use crate::hard_state::{SEATED_INCARNATION, VOTER};
 use crate::node_set::NodeSet;
 use crate::recovery::Recovered;
 use crate::types::{ClusterId, EntryId, LogIndex, Term};
@@ -42,7 +42,7 @@ impl Bootstrap {
     /// begins again with an empty state. See "Known limits" in the guide of the crate `quoring`.
     pub fn records(&self, cluster: ClusterId, crc: Crc32c) -> [u8; Self::RECORDS] {
         let first = EntryId { term: Term(1), index: LogIndex(1) };
-        Self { id: self.id | 1, ..*self }.records_at(first, cluster, crc)
+        Self { id: self.id | 1, ..*self }.records_at(first, 0, cluster, crc)
     }
 
     /// Returns records that let the last node of a cluster go on after a majority of its voters was
@@ -58,7 +58,10 @@ impl Bootstrap {
         let next = EntryId { term: log.hard.term.next()?, index: log.last.next() };
         // If a majority of the voters started with blank media, they would never finish recovery.
         let can_continue = log.last > LogIndex::ZERO && !log.needs_reset && (1..=2).contains(&self.voters.len());
-        can_continue.then(|| Self { id: self.id_after(log.bootstrap_id), ..*self }.records_at(next, cluster, crc))
+        // No leader could give a seat to this node, so it has that of the generation in its log.
+        let incarnation = SEATED_INCARNATION + (self.id >> 3);
+        can_continue
+            .then(|| Self { id: self.id_after(log.bootstrap_id), ..*self }.records_at(next, incarnation, cluster, crc))
     }
 
     /// Returns whether `log` contains the [survivor records](Self::survivor_records) with this id.
@@ -87,12 +90,13 @@ impl Bootstrap {
     ///
     /// The entry comes first: if a loss of power separates the records, a node that was recovering
     /// must not vote among the old members.
-    fn records_at(&self, entry: EntryId, cluster: ClusterId, crc: Crc32c) -> [u8; Self::RECORDS] {
+    fn records_at(&self, entry: EntryId, incarnation: u32, cluster: ClusterId, crc: Crc32c) -> [u8; Self::RECORDS] {
         let (checksum, payload) = (Checksum::new(cluster.0, crc), self.encode());
         let sealed = |header: Header, index_high, payload: &[u8]| {
             Header { checksum: checksum.of(&header, index_high, payload), ..header }.encode()
         };
-        let vote = Header { checksum: 0, term: entry.term.0, index_low: 0, len: 0, kind: Kind::Vote, flags: VOTER };
+        let vote =
+            Header { checksum: 0, term: entry.term.0, index_low: incarnation, len: 0, kind: Kind::Vote, flags: VOTER };
         let (index, len) = (entry.index.0, Self::SIZE as u16);
         let first = Header { index_low: index as u32, len, kind: Kind::Configuration, flags: 0, ..vote };
         let (vote, first) = (sealed(vote, 0, &[]), sealed(first, (index >> 32) as u32, &payload));
@@ -165,6 +169,7 @@ mod tests {
         assert_eq!(*recovered.members(), Members::voters(survivor.voters));
         assert!(survivor.is_survivor(&recovered) && !survivor.is_survivor(&recover(&records)));
         let many = Bootstrap { voters: NodeSet::first(3), ..survivor };
+        assert!(recovered.hard.incarnation >= SEATED_INCARNATION);
         assert_eq!(many.survivor_records(&recovered, CLUSTER, CRC), None);
         assert_eq!(survivor.survivor_records(&Recovered { needs_reset: true, ..recovered }, CLUSTER, CRC), None);
     }

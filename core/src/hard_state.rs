@@ -17,6 +17,14 @@ pub(crate) const VOTER: u8 = 0x40;
 const LEASES: u8 = 0x20;
 const CANDIDATE: u8 = 0x1F;
 
+/// The lowest incarnation of a board that has voted or recovered. One from the factory counts only
+/// its starts, and stays below it: see `raft/factory.rs`.
+pub(crate) const USED_INCARNATION: u32 = 1 << 16;
+
+/// The lowest incarnation of a board that has taken a seat: see `raft/seat.rs`. Firmware without
+/// generations gets there only after three recoveries on one medium, its first start included.
+pub(crate) const SEATED_INCARNATION: u32 = 3 << 30;
+
 /// The persistent state of a node: its term, its vote in that term, and its incarnation (Raft
 /// paper, figure 2).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

@@ -10,7 +10,7 @@
 //! `first` is 0 in the second request of a start, and `seat` is 1 in a request for a seat. `legacy`
 //! is 1 if the sender does not know generations; bits 2 and 3 are then random, too.
 //!
-//! A leader asks its witness with a number that no other request has:
+//! A leader asks its witness with a number that no recovering node uses:
 //!
 //! ```text
 //!   bit   31 .. 24     23 .. 16     15 .. 5   4      3 .. 0

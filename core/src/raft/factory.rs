@@ -10,12 +10,9 @@
 //! does at the end of its recovery.
 
 use super::Raft;
+use crate::hard_state::USED_INCARNATION;
 use crate::members::CAN_CHANGE;
 use crate::types::{Instant, LogIndex, NodeId};
-
-/// An unused board counts only its starts, so its incarnation stays below this one. Another board
-/// skips to a random one of 2^31.
-const USED_INCARNATION: u32 = 1 << 16;
 
 impl Raft<'_> {
     /// Handles a sign that the cluster runs.

@@ -130,8 +130,7 @@ impl Raft<'_> {
     /// Continues at a random incarnation in the lower half of the remaining range. The one before a
     /// loss of the log is unknown, and client ids must not repeat.
     pub(super) fn skip_incarnations(&mut self) {
-        let left = u64::from(u32::MAX - self.state.hard.incarnation);
-        self.state.hard.advance_incarnation(((u64::from(self.state.random.draw() as u32) * left) >> 33) as u32);
+        self.state.hard.skip_incarnations(self.state.random.draw() as u32);
         self.state.has_new_incarnation = false;
     }
 

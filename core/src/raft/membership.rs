@@ -31,7 +31,7 @@ use crate::event::Event;
 use crate::members::{CAN_CHANGE, Members};
 use crate::node_set::NodeSet;
 use crate::planted::Planted;
-use crate::state::{Progress, SeatRequest};
+use crate::state::{Pending, Progress, SeatRequest};
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
 
 impl Raft<'_> {
@@ -115,6 +115,9 @@ impl Raft<'_> {
         if self.state.change.target() != Some(target) && target.voters != self.members().voters {
             // A board that has just been replaced would still seem to follow.
             self.probe_all(now);
+            if let Some(witness) = self.config.witness().filter(|witness| self.members().all().contains(*witness)) {
+                self.schedule(witness, Pending::RECOVER);
+            }
         }
         self.begin_change(now, target);
         Ok(())
@@ -304,7 +307,7 @@ impl Raft<'_> {
     }
 
     /// Returns this node and the peers that run and acknowledge its entries with a seat.
-    fn ready_voters(&self, now: Instant) -> NodeSet {
+    pub(super) fn ready_voters(&self, now: Instant) -> NodeSet {
         let has_seat = |peer: &Progress| peer.follows() && peer.seat == SeatRequest::None;
         self.nodes_that(has_seat, true).intersection(self.alive(now))
     }

@@ -276,13 +276,8 @@ impl Raft<'_> {
         let is_comparable = |earlier: &PeerRead| !CAN_CHANGE || !read.is_of_learner() && !earlier.read.is_of_learner();
         if let Some(earlier) = earlier.filter(is_comparable) {
             // Ignore a delayed request of an earlier incarnation or round.
-            let age = |of: &ReadIndexRequest| {
-                (
-                    of.incarnation.wrapping_sub(read.incarnation).cast_signed(),
-                    of.round.wrapping_sub(read.round).cast_signed(),
-                )
-            };
-            if age(&earlier.read) > (0, 0) {
+            let rounds_behind = earlier.read.round.wrapping_sub(read.round).cast_signed();
+            if (earlier.read.incarnation, rounds_behind) > (read.incarnation, 0) {
                 return count(&mut self.refusals.stale_response);
             }
         }

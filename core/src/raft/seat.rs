@@ -40,6 +40,7 @@ use super::Raft;
 use crate::capabilities::Capabilities;
 use crate::event::{Event, Role};
 use crate::generations::{Generations, LogGenerations, NO_SEAT, NewGeneration};
+use crate::hard_state::SEATED_INCARNATION;
 use crate::instance;
 use crate::node_set::NodeSet;
 use crate::nonce;
@@ -47,10 +48,6 @@ use crate::planted::Planted;
 use crate::state::{PeerSupport, Pending, Progress, SeatRequest};
 use crate::types::{EntryId, Instant, LogIndex, NodeId};
 use crate::wire::{Mark, Recover, Support};
-
-/// The lowest incarnation of a board that has taken a seat. Any other board would have to recover
-/// three times on one medium to get there, because each recovery skips at most half of the rest.
-const SEATED_INCARNATION: u32 = 3 << 30;
 
 /// What the signature of a vote or an acknowledgement says about its sender.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

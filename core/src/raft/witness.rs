@@ -18,8 +18,8 @@
 //! # Sponsors
 //! After a power cut, a follower may have more entries than the leader that sent them. It then
 //! refuses its vote to that node, and the witness would vote for no other one. If all other boards
-//! are blank, nobody could win. So a candidate names a node that has voted for it, and the witness
-//! votes like that *sponsor* if it stands for it.
+//! are blank, nobody could win. So a candidate names a *sponsor*: a node that has voted for it. If
+//! the witness last voted for the sponsor, it now votes for the candidate.
 
 use super::Raft;
 use super::seat::Signer;
@@ -133,10 +133,9 @@ impl Raft<'_> {
     pub(super) fn is_witness_ready(&self, now: Instant, voters: NodeSet) -> bool {
         let Some(witness) = self.config.witness().filter(|witness| voters.contains(*witness)) else { return true };
         let is_adopted = |peer: &Progress| peer.node == witness && peer.mode == ReplicationMode::Replicate;
-        let (others, alive) = (voters.without(witness), self.alive(now));
-        let is_available = others.difference(alive).is_empty()
-            && others.difference(self.nodes_that(Progress::follows, true)).is_empty();
-        let has_silent_voter = !self.config.without_witness(self.members().electorate()).difference(alive).is_empty();
+        let is_available = voters.without(witness).difference(self.ready_voters(now)).is_empty();
+        let heard = self.nodes_where(|peer| now - peer.received_at <= self.config.election_timeout, true);
+        let has_silent_voter = !self.members().electorate().difference(heard).is_empty();
         self.peers.iter().any(is_adopted) || is_available && has_silent_voter
     }
 

@@ -2,7 +2,7 @@
 
 use quoring_ring::Position;
 
-use crate::hard_state::HardState;
+use crate::hard_state::{HardState, USED_INCARNATION};
 use crate::types::{NodeId, Term};
 
 /// The hard state, and how far it is written.
@@ -85,6 +85,13 @@ impl Hard {
         self.record.incarnation = self.record.incarnation.saturating_add(by);
     }
 
+    /// Skips up to half of the remaining incarnations, and at least those of an unused board.
+    pub(crate) fn skip_incarnations(&mut self, random: u32) {
+        let left = u64::from(u32::MAX - self.record.incarnation);
+        let share = ((u64::from(random) * left) >> 33) as u32;
+        self.advance_incarnation(share.max(USED_INCARNATION));
+    }
+
     pub(crate) const fn set_vote_write(&mut self, write: WriteState) {
         self.vote_write = write;
     }
@@ -144,5 +151,20 @@ impl core::ops::Deref for Hard {
 
     fn deref(&self) -> &HardState {
         &self.record
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hard_state::SEATED_INCARNATION;
+
+    #[test]
+    fn a_board_that_has_skipped_incarnations_is_neither_unused_nor_seated() {
+        for random in [0, 1000, u32::MAX] {
+            let mut hard = Hard::new(HardState::BLANK);
+            hard.skip_incarnations(random);
+            assert!((USED_INCARNATION..SEATED_INCARNATION).contains(&hard.incarnation), "{random}");
+        }
     }
 }

@@ -293,6 +293,12 @@ fn two_of_three_nodes_give_seats_to_the_third_one_and_to_the_witness() {
     assert!(cluster[leader].raft().tolerates_failure(cluster.now), "{cluster}");
 }
 
+#[test]
+fn the_voters_can_change_while_the_witness_is_dead() {
+    let mut cluster = nodes_with_witness(4);
+    cluster.play("cut 4; change-to 0 1 4; work");
+}
+
 /// A new generation would take the seat from the witness while the leader may need its vote.
 #[test]
 fn a_late_response_of_a_blank_witness_begins_no_generation() {
