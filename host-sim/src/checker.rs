@@ -165,7 +165,9 @@ pub(crate) struct WatchedNode {
     pub(crate) acknowledged: ((usize, u32), u64),
     /// The number of boards that have got the seat of this id.
     seats: u32,
-    /// That number when an old board last returned.
+    /// The highest generation of this id that any log has had, committed or not.
+    newest_generation: u8,
+    /// The number of seats when an old board last returned.
     returned_at: Option<u32>,
     /// The term and the last index with which the node has given up its seat, since it started.
     seat_end: Option<(u32, u64)>,
@@ -291,6 +293,10 @@ impl Checkers {
             }
             DurableRecord::Entry { index, term, kind, payload } => {
                 let entry = EntryDigest::new(term, kind, payload);
+                if let Some(raised) = entry.generation {
+                    let newest = &mut nodes[usize::from(raised.node.get())].newest_generation;
+                    *newest = raised.generation.max(*newest);
+                }
                 report.check(Checker::Commit, commit.check_write(&logs[node], index, &entry));
                 report.check(Checker::LogMatching, logs.append_entry(node, index, entry));
             }

@@ -1,7 +1,7 @@
 //! The boards that have had one node id. Each generation is another voter, and only the board of
 //! the newest one has a log that counts.
 
-use quoring_core::{NodeId, Term};
+use quoring_core::{Members, NodeId, Term};
 
 use super::{Checkers, DurableLog};
 use crate::node::id_of;
@@ -14,6 +14,13 @@ pub(crate) struct RemovedBoard {
     generation: u8,
     /// The number of boards that had got the seat of its id until then.
     seats: u32,
+}
+
+impl RemovedBoard {
+    /// Returns the members in its log; none for a witness.
+    pub(crate) fn members(&self) -> Members {
+        self.log.members_after_restart().unwrap_or_default()
+    }
 }
 
 impl Checkers {
@@ -59,9 +66,20 @@ impl Checkers {
         self.nodes[node].returned_at = Some(self.seats(node));
     }
 
-    /// Whether the node has an old board that has got no seat since its return. It may lose the one
-    /// that it has at any time, because the board before it has asked for a new generation.
-    pub(crate) fn has_old_board(&self, node: usize) -> bool {
+    /// Returns the members in the logs of the old boards that still believe that they have a seat.
+    pub(crate) fn members_of_old_boards(&self) -> impl Iterator<Item = Members> {
+        let old = (0..self.nodes.len()).filter(|&node| self.has_old_board(node) && self.claims_seat(node));
+        old.filter_map(|node| self.logs[node].members_after_restart())
+    }
+
+    /// Whether the node may lose its seat without another fault: the board before it has asked for
+    /// a new generation, or a leader has begun one after a late request.
+    pub(crate) fn may_lose_seat(&self, node: usize) -> bool {
+        self.has_old_board(node) || self.nodes[node].newest_generation > self.generation(node)
+    }
+
+    /// Whether the node has an old board that has got no seat since its return.
+    fn has_old_board(&self, node: usize) -> bool {
         self.nodes[node].returned_at == Some(self.seats(node))
     }
 }

@@ -38,7 +38,8 @@ pub(crate) struct Chip {
     pub(crate) fails_next: bool,
     /// Whether an operation has failed and the node was told.
     pub(crate) has_failed: bool,
-    pub(crate) has_bit_rot: bool,
+    /// The number of flipped bits that the chip may still hold.
+    pub(crate) flipped_bits: u32,
     /// The number of changes that the node did not make: losses of power and bit flips.
     outside_changes: u64,
     pub(crate) operations: Vec<ChipOperation>,
@@ -86,7 +87,7 @@ impl Chip {
             stalled_until: 0,
             fails_next: false,
             has_failed: false,
-            has_bit_rot: false,
+            flipped_bits: 0,
             outside_changes: 0,
             operations: Vec::new(),
             reads: 0,
@@ -108,11 +109,17 @@ impl Chip {
         self.operations.clear();
         self.last_batches = last_batches.unwrap_or_default();
         self.reads = 0;
-        (self.is_writing, self.has_failed, self.has_bit_rot) = (false, false, false);
+        self.is_writing = false;
+        self.has_failed = false;
+        self.flipped_bits = 0;
     }
 
     pub(crate) fn contents(&self) -> ChipContents {
         ChipContents { flash: self.flash.clone(), last_batches: self.last_batches.clone() }
+    }
+
+    pub(crate) const fn has_bit_rot(&self) -> bool {
+        self.flipped_bits > 0
     }
 
     pub(crate) fn is_blank(&self) -> bool {
@@ -174,8 +181,8 @@ impl Chip {
         for _ in 0..self.prng.between(1, 3) {
             let byte = offset / word * word + self.prng.below(word.into()) as u32;
             self.flash.flip_bit(byte, self.prng.below(8) as u8);
+            self.flipped_bits += 1;
         }
-        self.has_bit_rot = true;
         self.outside_changes += 1;
         offset
     }
@@ -358,7 +365,7 @@ mod tests {
             append(&mut chip, &[(64, 16), (80, 40), (120, 8)]);
             assert!(looks_torn(&chip, from..128) && !(0..from).any(|offset| chip.looks_torn(offset)));
             let before = (chip.version(), chip.flash.image().to_vec());
-            assert!((64..128).contains(&chip.flip_bits(true)) && chip.has_bit_rot && !chip.looks_torn(128));
+            assert!((64..128).contains(&chip.flip_bits(true)) && chip.has_bit_rot() && !chip.looks_torn(128));
             assert!(before.0 != chip.version() && before.1 != chip.flash.image());
             // A loss of power may leave nothing of the next batch.
             chip.is_appending = true;

@@ -221,7 +221,7 @@ impl World {
         let pending = self.slots[node].pending_write.take();
         let recovered = self.recovered_state(node);
         self.trace(node, "durable", describe_recovery(&recovered));
-        if recovered.is_err() && self.chips[node].borrow().has_bit_rot {
+        if recovered.is_err() && self.chips[node].borrow().has_bit_rot() {
             return false;
         }
         self.check(Checker::Recovery, node, |all| all.on_power_loss(node, (*recovered).as_ref()?, &pending));

@@ -30,7 +30,7 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
     };
     world.trace_vote(node, "starts", witness.vote());
     // It has written both copies again.
-    world.chips[node].borrow_mut().has_bit_rot = false;
+    world.chips[node].borrow_mut().flipped_bits = 0;
     world.check(Checker::Recovery, node, |checkers| checkers.witness.check_start(witness.vote()));
     world.network.borrow_mut().set_open(node, true);
     let mut steps = pin!(async {

@@ -106,7 +106,7 @@ impl Simulation {
         }
         self.crash(node, outage);
         let world = &self.world;
-        if world.checkers.borrow().has_full_log(node) && !world.chips[node].borrow().has_bit_rot {
+        if world.checkers.borrow().has_full_log(node) && !world.chips[node].borrow().has_bit_rot() {
             let flash = world.chips[node].borrow().contents();
             self.slots[node].backup = Some((flash, world.checkers.borrow().logs[node].clone()));
             world.schedule_after(outage + age, SimEvent::Injection(node, Injection::RollBackMedium { tries: 40 }));

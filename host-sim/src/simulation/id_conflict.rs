@@ -125,6 +125,8 @@ impl Simulation {
         self.world.trace(slot, "halt", halt);
         match halt {
             Halt::DuplicateId => self.world.count_fault(Fault::DuplicateIds),
+            // It has the firmware of a node that was no member when the others were updated.
+            Halt::Firmware { .. } if self.operator.plan.has_changes => self.world.count_fault(Fault::OldFirmware),
             _ => self.world.report_failure(slot, halt),
         }
         self.remove_second_board();

@@ -27,6 +27,15 @@ impl Simulation {
         let wanted = self.operator.targets().filter(|_| self.must_spare_new_voters());
         let goes_on = |members: Members| !lost.is_quorum_of(members.voters) && !lost.is_quorum_of(members.outgoing);
         newer.chain([self.members()]).chain(wanted).all(goes_on)
+            && !checkers.members_of_old_boards().any(|members| self.could_elect_old_board(members, node))
+    }
+
+    /// Whether old boards with these members in their logs could be half of the voters beside blank
+    /// ones, if `node` lost its log. No rule can tell that from a correct replacement.
+    pub(super) fn could_elect_old_board(&self, members: Members, node: usize) -> bool {
+        let lost = self.lost_logs(NodeSet::EMPTY.with(id_of(node)));
+        let is_lost = |voters: NodeSet| voters.len().is_multiple_of(2) && lost.is_quorum_of(voters);
+        is_lost(members.voters) || is_lost(members.outgoing)
     }
 
     /// Whether voters stop that lose most of their logs just before they come into force. Only a
@@ -41,8 +50,8 @@ impl Simulation {
         let checkers = self.world.checkers.borrow();
         // A board with only the records of the factory may take itself for a spare, and recover.
         let is_unused = |node: usize| self.world.bootstrap.is_some() && checkers.logs[node].end() == 1;
-        let has_bit_rot = |node: usize| self.world.chips[node].borrow().has_bit_rot;
-        let may_lose_seat = |node: usize| is_unused(node) || has_bit_rot(node) || checkers.has_old_board(node);
+        let has_bit_rot = |node: usize| self.world.chips[node].borrow().has_bit_rot();
+        let may_lose_seat = |node: usize| is_unused(node) || has_bit_rot(node) || checkers.may_lose_seat(node);
         let is_lost = |&node: &usize| !checkers.has_full_log(node) || may_lose_seat(node);
         let lost = others.union((0..self.options.nodes).filter(is_lost).map(id_of).collect());
         let has_only_log = lost.iter().any(|node| checkers.may_have_only_log(node.get().into()));

@@ -19,7 +19,7 @@ impl Simulation {
     pub(super) fn remove_board(&mut self, node: usize) {
         self.switch_off(node);
         let chip = self.world.chips[node].borrow();
-        let may_return = self.plan.boards.has_returns && !chip.has_bit_rot;
+        let may_return = self.plan.boards.has_returns && !chip.has_bit_rot();
         let Some(board) = self.world.checkers.borrow().seated_board(node).filter(|_| may_return) else { return };
         self.slots[node].old_boards.push((chip.contents(), board));
         let injection = Injection::ReturnBoard { outage: self.prng.octaves(100, 400 * MILLISECOND) };
@@ -37,7 +37,7 @@ impl Simulation {
         self.remove_board(node);
         self.world.schedule_after(outage, SimEvent::NodeStart(node));
         let (flash, board) = self.slots[node].old_boards.swap_remove(place);
-        if !self.world.checkers.borrow().may_return(node, &board) {
+        if !self.world.checkers.borrow().may_return(node, &board) || self.could_elect_old_board(board.members(), node) {
             // The present board starts again.
             self.slots[node].old_boards.clear();
             return;

@@ -122,13 +122,17 @@ impl Simulation {
         let recovered = world.recovered_state(node);
         let corruption = world.checkers.borrow_mut().logs.each[node].on_bit_rot(&recovered);
         world.trace(node, "bit rot", format_args!("at {offset:#x}: {corruption:?}, {}", describe_recovery(&recovered)));
+        let looks_torn = world.chips[node].borrow().looks_torn(offset);
+        let has_several_bits = world.chips[node].borrow().flipped_bits > 1;
         match corruption {
+            // The batch may be lost, while the header of an unfinished page still has its vote.
+            Corruption::Harmless if looks_torn && has_several_bits => self.restart_blank(node, 1_000),
             Corruption::Harmless => return,
             Corruption::FellBack => {}
             Corruption::Detected => world.checkers.borrow_mut().nodes[node].is_damaged = true,
             // The damage looks like a torn write, so no store can detect it. The node could vote a
             // second time: replace its board before it starts.
-            Corruption::Undetected if world.chips[node].borrow().looks_torn(offset) => self.restart_blank(node, 1_000),
+            Corruption::Undetected if looks_torn => self.restart_blank(node, 1_000),
             Corruption::NeedsRecovery => self.restart_blank(node, 1_000),
             Corruption::Undetected => {
                 let what = format!("did not detect a changed word at offset {offset:#x}, and recovered a wrong log");
@@ -160,7 +164,7 @@ impl Simulation {
         } else if self.slots[node].is_repair_planned {
             // Each of its tasks reports the halt.
             return;
-        } else if self.world.chips[node].borrow().has_bit_rot {
+        } else if self.world.chips[node].borrow().has_bit_rot() {
             return self.restart_blank(node, outage);
         } else if *halt == Halt::DuplicateId && has_duplicate_id && self.operator.plan.has_changes {
             // A node that was removed keeps asking both boards for votes. If it started after them,
