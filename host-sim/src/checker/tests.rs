@@ -1,7 +1,7 @@
 //! Tests of the checkers of Raft: each passes what is right, and finds what is wrong.
 
 use quoring_core::wire::{AppendResponse, Envelope, VoteRequest, VoteResponse, WitnessRequest};
-use quoring_core::{Fingerprint, Generations, LogIndex, NodeSet, Role, Term, WitnessVote};
+use quoring_core::{Fingerprint, Generations, LogIndex, NodeSet, Role, Term, WitnessRecord, WitnessVote};
 use quoring_ring::{DEFAULT_CRC32C, Position};
 
 use super::*;
@@ -278,7 +278,9 @@ fn a_frame_claims_only_what_is_durable() {
 #[test]
 fn the_vote_of_a_witness_is_durable_twice_and_counts_for_one_node_in_one_term() {
     let vote = |term, node| Some(WitnessVote { bootstrap_id: 1, term: Term(term), node: id_of(node) });
-    let grants = |witness: &mut WitnessChecker, to, stored| {
+    let grants = |witness: &mut WitnessChecker, to, votes: [Option<WitnessVote>; 2]| {
+        let stored =
+            votes.map(|vote| WitnessRecord::decode(&vote?.encode(CLUSTER, DEFAULT_CRC32C), CLUSTER, DEFAULT_CRC32C));
         send((2, to, 5), vote_response(5, true), |bytes| witness.check_frame(&check_sender(2, bytes)?, stored))
     };
     let witness = &mut WitnessChecker::new(Some(2));
