@@ -199,8 +199,8 @@ pub(crate) struct DurableLogs {
     nodes: usize,
     /// For each node whose medium was replaced: its log at that time, until it has recovered.
     lost_logs: Vec<Option<DurableLog>>,
-    /// For each node, the logs that it lost while it was recovering. It may have reported entries of
-    /// them, which half of the voters can commit.
+    /// For each node, the logs that it lost while it was recovering. It may have reported entries
+    /// of them, which half of the voters can commit.
     lost_copies: Vec<Vec<DurableLog>>,
     /// The witness, whose response a half of the voters does not need.
     pub(super) excused: NodeSet,

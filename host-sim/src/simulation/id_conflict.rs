@@ -93,8 +93,10 @@ impl Simulation {
         let Some(conflict) = self.world.conflict.get() else { return };
         let IdConflict { node, since, last_frame, longest_silence, instances } = conflict;
         let (world, now) = (Rc::clone(&self.world), self.world.now());
-        // Without a leader, nodes send too few frames for a conflict to be noticed.
-        let since = if self.is_in_majority(node) { since } else { now };
+        // Without a leader, nodes send too few frames for a conflict to be noticed. And a blank
+        // board that hears no leader may ask only a node that is off.
+        let are_all_on = self.slots.iter().all(|slot| slot.running.is_some());
+        let since = if are_all_on && self.is_in_majority(node) { since } else { now };
         world.conflict.set(Some(IdConflict { since, ..conflict }));
         // Other members notice the conflict, if any of them run and the node is one.
         let members = self.members().all();
@@ -105,6 +107,9 @@ impl Simulation {
         let (is_voter, is_late) = (world.checkers.borrow().logs[slot].is_voter, now > since + STOP_TIMEOUT);
         // With all responses, a recovering node may already vote.
         let has_responses = world.slots[slot].status.get().is_some_and(|status| status.unanswered.is_empty());
+        // The second board would rightly take the place of a first one that has stopped.
+        let has_halted = self.status(node).is_some_and(|status| status.role == Role::Halted);
+        let has_stopped = has_halted || self.slots[node].running.is_none();
         if instances[0] == instances[1] && (is_voter || is_late) {
             // Both boards have drawn the same instance number. No node can distinguish them before
             // one of them starts again.
@@ -113,7 +118,7 @@ impl Simulation {
         } else if is_voter && !may_be_gone {
             let what = format!("recovered although node {node}, which has the same id, is running");
             world.report(Checker::Recovery, slot, what);
-        } else if is_voter || has_responses && may_be_gone || self.slots[node].running.is_none() || !is_noticeable {
+        } else if is_voter || has_responses && may_be_gone || has_stopped || !is_noticeable {
             self.remove_second_board();
         } else if is_late {
             self.stuck(&format!("two boards keep running as node {node}"));
