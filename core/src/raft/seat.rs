@@ -244,9 +244,6 @@ impl Raft<'_> {
             return;
         }
         self.report(Event::Replaced);
-        if self.state.role != Role::Follower {
-            self.become_follower(now, None);
-        }
         self.begin_recovery(now);
         self.write_hard_state();
     }

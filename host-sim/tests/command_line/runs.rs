@@ -54,7 +54,8 @@ fn run_and_sweep_print_their_reports_as_json() {
     for (counts, keys) in [(&report, sums), (&report["faults"], faults), (&report["clients"], actions)] {
         keys.split(' ').for_each(|key| assert!(counts[key].is_u64(), "{key}"));
     }
-    let sizes = [quoring_sim::Fault::ALL.len() + quoring_sim::FurtherFault::all().count(), quoring_sim::Action::ALL.len()];
+    let sizes =
+        [quoring_sim::Fault::ALL.len() + quoring_sim::FurtherFault::all().count(), quoring_sim::Action::ALL.len()];
     assert_eq!(["faults", "clients"].map(|key| report[key].as_object().unwrap().len()), sizes, "all names differ");
     has(&report, json!({ "seed": 7, "nodes": 5, "entries": 500, "committed": 500, "applied_min": 500 }));
     has(&report, json!({ "allocations": 0, "allocated_bytes": 0, "violations": [] }));

@@ -270,6 +270,18 @@ fn a_board_from_the_factory_grants_nothing_to_a_candidate_with_a_longer_log() {
     }
 }
 
+/// Otherwise it would count its own vote, although it has no seat.
+#[test]
+fn a_board_from_the_factory_ends_its_own_candidacy_when_it_begins_to_recover() {
+    let mut cluster = Cluster::new(THREE);
+    (0..3).for_each(|id| cluster[id].disk = Disk::from_the_factory(THREE.voters));
+    cluster.play("start; timeout 2");
+    cluster.forge((1, 2), 1, &Message::PreVote(candidacy(2, 2)));
+    cluster.settle();
+    assert!(cluster[2].status().is_recovering);
+    assert_eq!(cluster.count("2>0 request-vote"), 0);
+}
+
 #[test]
 fn the_later_of_two_nodes_with_one_id_is_told_to_stop() {
     let mut follower = Follower::new(&[]);
