@@ -161,17 +161,20 @@ impl Simulation {
     }
 
     /// Watches a node whose medium was rolled back. If the leader is gone, or sends a snapshot
-    /// instead of the missing entries, the node may fail to notice. Then it gets a blank medium.
+    /// instead of the missing entries, the node may fail to notice. If there is a candidate, it may
+    /// vote first. Then it gets a blank medium.
     pub(super) fn watch_rollback(&mut self) {
         let Some(Rollback { node, leader: (leader, term), end, until }) = self.rollback else { return };
         let status = self.world.slots[leader].status.get();
         let leads = status.is_some_and(|status| status.role == Role::Leader && status.term.0 == term);
         let has_snapshot = self.world.checkers.borrow().logs[node].covered() > end;
+        let is_candidate = |other: usize| self.status(other).is_some_and(|status| status.role == Role::Candidate);
+        let has_candidate = (0..self.options.nodes).any(is_candidate);
         if !self.world.checkers.borrow().logs[node].is_voter {
             self.world.count_fault(Fault::MediaRolledBack);
             self.rollback = None;
             self.world.slots[node].inbox.borrow_mut().is_open = true;
-        } else if !leads || has_snapshot || self.world.now() > until {
+        } else if !leads || has_snapshot || has_candidate || self.world.now() > until {
             self.rollback = None;
             self.restart_blank(node, 1_000);
         }
