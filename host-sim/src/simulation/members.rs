@@ -20,6 +20,11 @@ impl Simulation {
     /// a minority of the voters in every configuration that may be in force.
     pub(super) fn may_lose_log(&self, node: usize) -> bool {
         let (checkers, nodes) = (self.world.checkers.borrow(), 0..self.options.nodes);
+        let are_others_empty = nodes.clone().all(|other| other == node || checkers.logs[other].end() == 0);
+        if are_others_empty && checkers.logs[node].end() > 1 {
+            // A blank node that has heard of this log begins no new cluster until it restarts.
+            return false;
+        }
         let lost = self.lost_logs(NodeSet::EMPTY.with(id_of(node)));
         // The newest configuration of the leader may not be durable anywhere yet.
         let newest = self.newest_leader().map(|leader| leader.members);
