@@ -1,5 +1,5 @@
 //! The last index in a vote request to a witness. The witness only repeats the index, and no log
-//! reaches its highest bits. So these bits say who asks.
+//! reaches its highest bits. So these bits identify the sender.
 //!
 //! ```text
 //!   bit   63 .. 56     55  54 .. 48  47 .. 40         39 .. 0
