@@ -1,4 +1,4 @@
-//! The four interfaces between a Quoring node and its platform.
+//! The interfaces between a Quoring node and its platform.
 //!
 //! | trait | is | implemented by |
 //! |---|---|---|
@@ -6,6 +6,9 @@
 //! | [`Medium`] | the storage device under `quoring-flash-log` | adapters for flash and files |
 //! | [`Transport`] | the network between nodes | `quoring` |
 //! | [`Clock`] | the time of a node | `quoring` |
+//!
+//! A node without an executor uses its store as a [`PolledStore`], and a [`Link`] in place of a
+//! transport.
 //!
 //! Depend on this crate to write your own implementation. To run a node, depend on `quoring`, which
 //! exports these traits too.
@@ -15,11 +18,15 @@
 #![warn(missing_debug_implementations)]
 
 mod clock;
+mod link;
 mod log_store;
 mod medium;
+mod polled_store;
 mod transport;
 
 pub use clock::Clock;
+pub use link::{Link, Received, Sending};
 pub use log_store::{LogStore, ReadError, SnapshotError};
 pub use medium::{Defect, Geometry, Medium, WithoutReadBack};
+pub use polled_store::{PolledStore, SnapshotPiece, Write, WriteError};
 pub use transport::Transport;

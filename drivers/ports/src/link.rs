@@ -1,0 +1,82 @@
+//! The network for a node without an executor.
+
+use quoring_core::{Instant, NodeId};
+
+#[cfg(doc)]
+use crate::Transport;
+
+/// The network between nodes, as a main loop uses it: no call waits.
+///
+/// Frames may be lost, repeated, damaged, reordered and delayed, but two frames are never joined.
+/// A simple link needs only [`try_send`](Self::try_send) and [`try_receive`](Self::try_receive).
+pub trait Link {
+    /// Takes a copy of `frame` for `peer`. The link must not stay busy forever for a dead peer.
+    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending;
+
+    /// Copies the next frame into `buffer`. A frame that is longer is dropped or cut.
+    ///
+    /// The node calls this again after it has sent frames, so the link can do its own work here.
+    fn try_receive(&mut self, buffer: &mut [u8]) -> Received;
+
+    /// See [`Transport::TRAILER`]. The value never changes.
+    fn trailer(&self) -> usize {
+        0
+    }
+
+    /// See [`Transport::AUTHENTICATES`]. The value never changes.
+    fn authenticates(&self) -> bool {
+        false
+    }
+
+    /// See [`Transport::seal`].
+    fn seal(&mut self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
+        let _ = (peer, buffer);
+        Some(len)
+    }
+
+    /// See [`Transport::needs_incarnation`].
+    fn needs_incarnation(&self) -> bool {
+        false
+    }
+
+    /// See [`Transport::set_incarnation`].
+    fn set_incarnation(&mut self, incarnation: u32) {
+        let _ = incarnation;
+    }
+
+    /// See [`Transport::pipelines`].
+    fn pipelines(&self) -> bool {
+        true
+    }
+
+    /// See [`Transport::take_unlisted_node`].
+    fn take_unlisted_node(&mut self) -> Option<NodeId> {
+        None
+    }
+}
+
+/// The result of [`Link::try_send`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[must_use]
+pub enum Sending {
+    /// The link has taken the frame.
+    Taken,
+    /// There is no space now. The node offers the same frame again later.
+    Busy,
+    /// The frame is lost. The node counts that, and goes on.
+    Failed,
+}
+
+/// The result of [`Link::try_receive`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[must_use]
+pub enum Received {
+    /// The buffer begins with a frame of this length.
+    Frame(usize),
+    /// No frame has arrived.
+    Nothing,
+    /// There is no frame yet, and the link has work of its own at this time, which may have passed.
+    NothingUntil(Instant),
+}
