@@ -34,10 +34,10 @@ pub use self::save::{Save, SaveError};
 #[cfg(feature = "time")]
 pub use self::{local_timer::LocalTimer, time::TimeError};
 
-use crate::client::waiter_table::RequestKey;
 use crate::clock::Clock;
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
+use crate::shared::waiter_table::RequestKey;
 use crate::shared::{Shared, State};
 use crate::store::{LogStore, ReadError};
 use quoring_core::sessions::SessionTable;
@@ -405,7 +405,7 @@ impl<'a, P: Platform> Committed<'a, P> {
     fn check_capabilities(&self) -> Result<(), Halt> {
         self.shared.step(|state| {
             state.raft.handle_log_state(&self.log);
-            crate::firmware::check_own_firmware(state.raft.config(), self.log.capabilities())
+            crate::node::firmware::check_own_firmware(state.raft.config(), self.log.capabilities())
         })
     }
 

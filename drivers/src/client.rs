@@ -1,22 +1,29 @@
-//! The operations of clients: sessions, streams, linearizable reads, leadership transfer, changes
-//! of the members, and watching the node.
+//! The handles of clients: for commands, sessions, streams, linearizable reads, leadership
+//! transfer, changes of the members, and watching the node.
 
 pub(crate) mod members;
+mod node;
+mod output_lease;
+mod proposal;
 pub(crate) mod read;
 pub(crate) mod session;
 #[cfg(feature = "session-guard")]
 pub(crate) mod session_guard;
 pub(crate) mod stream;
 pub(crate) mod transfer;
-pub(crate) mod waiter_list;
-pub(crate) mod waiter_table;
 pub(crate) mod waits;
 pub(crate) mod watch;
+mod watermarks;
 
 pub use members::MembersChange;
+pub use node::{Node, ProposeError};
+pub use output_lease::OutputLease;
+pub use proposal::Proposal;
+pub(crate) use proposal::Waiter;
 pub use read::ReadBarrier;
 pub use session::{ParseSessionIdError, Session, SessionId};
 pub use stream::{SendError, Sent, Stream, StreamWatch};
 pub use transfer::LeadershipTransfer;
 pub use waits::{WaitReport, WaitWatch};
 pub use watch::NodeWatch;
+pub use watermarks::Watermarks;

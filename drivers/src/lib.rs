@@ -25,34 +25,23 @@ mod app;
 mod client;
 pub mod clock;
 pub mod dependencies;
+mod engine;
 #[cfg(feature = "event-loop")]
 pub mod event_loop;
-#[cfg(feature = "versions")]
-mod firmware;
 mod generations;
 pub mod guide;
-mod halt;
 pub mod mutex;
 mod node;
-mod output_lease;
 #[doc(hidden)]
 pub mod parts;
-mod platform;
 #[cfg(feature = "recording")]
 pub mod recording;
-mod repair;
-mod resources;
-mod runner;
 mod shared;
-mod start;
 pub mod store;
-mod store_access;
 mod task;
 #[cfg(feature = "testing")]
 pub mod testing;
 pub mod transport;
-mod wake;
-mod watermarks;
 #[cfg(feature = "witness")]
 mod witness;
 
@@ -65,28 +54,24 @@ pub use app::{DigestWriter, OnDifference};
 #[cfg(feature = "time")]
 pub use app::{LocalTimer, TimeError};
 pub use client::{
-    LeadershipTransfer, MembersChange, NodeWatch, ParseSessionIdError, ReadBarrier, SendError, Sent, Session,
-    SessionId, Stream, StreamWatch, WaitReport, WaitWatch,
+    LeadershipTransfer, MembersChange, Node, NodeWatch, OutputLease, ParseSessionIdError, Proposal, ProposeError,
+    ReadBarrier, SendError, Sent, Session, SessionId, Stream, StreamWatch, WaitReport, WaitWatch, Watermarks,
 };
 pub use clock::Clock;
+pub use engine::Halt;
+pub use node::Platform;
 #[cfg(feature = "versions")]
-pub use firmware::FirmwareError;
-pub use halt::Halt;
-pub use node::{Node, Proposal, ProposeError};
-pub use output_lease::OutputLease;
-pub use platform::Platform;
+pub use node::firmware::FirmwareError;
 #[allow(deprecated)]
-pub use repair::continue_after_loss;
-pub use repair::{Repair, begin_log, continue_log, format_log};
-pub use resources::Resources;
+pub use node::repair::continue_after_loss;
+pub use node::repair::{Repair, begin_log, continue_log, format_log};
+pub use node::resources::Resources;
 #[doc(hidden)]
-pub use resources::size_or;
-pub use runner::{Runner, Tasks};
-pub use start::{StartError, new};
+pub use node::resources::size_or;
+pub use node::start::{StartError, new};
 pub use store::{LogStore, SnapshotError};
-pub use task::{LogWriter, Receiver, Replicator, Ticker};
+pub use task::{LogWriter, Receiver, Replicator, Runner, Tasks, Ticker};
 pub use transport::Transport;
-pub use watermarks::Watermarks;
 #[cfg(feature = "witness")]
 pub use witness::{Witness, WitnessError, WitnessEvent};
 

@@ -13,11 +13,11 @@ use quoring_ring::{ALIGN, BorrowedStorage, HEADER};
 
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionUse;
-use crate::client::waiter_table::WaiterState;
-use crate::resources::{Devices, InitGuard};
+use crate::node::resources::{Devices, InitGuard};
+use crate::node::start::{assemble, finish_recovery, frame_limit};
 use crate::shared::Shared;
-use crate::start::{assemble, finish_recovery, frame_limit};
-use crate::wake::{Doorbell, TaskWaker};
+use crate::shared::waiter_table::WaiterState;
+use crate::shared::wake::{Doorbell, TaskWaker};
 use crate::{Committed, LogStore, LogWriter, Node, Platform, Receiver, Replicator, StartError, Ticker};
 
 /// The sizes of a node. They are the parameters of [`Resources`](crate::Resources).

@@ -2,6 +2,10 @@
 //! platform's devices, and the wakers.
 
 mod effects;
+mod store_access;
+pub(crate) mod waiter_list;
+pub(crate) mod waiter_table;
+pub(crate) mod wake;
 
 use core::cell::RefCell;
 use core::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
@@ -21,14 +25,14 @@ use crate::client::read::ReadTarget;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionGuard;
 use crate::client::stream::StreamState;
-use crate::client::waiter_list::{DeferredWake, WaiterList};
-use crate::client::waiter_table::{RequestKey, WaiterTable, WakeSet};
 use crate::clock::Clock;
-use crate::halt::Halt;
-use crate::platform::Platform;
-use crate::resources::Devices;
+use crate::engine::Halt;
+use crate::node::Platform;
+use crate::node::resources::Devices;
+use crate::shared::waiter_list::{DeferredWake, WaiterList};
+use crate::shared::waiter_table::{RequestKey, WaiterTable, WakeSet};
+use crate::shared::wake::{Doorbell, Idle, TaskWaker, Wake};
 use crate::store::LogStore;
-use crate::wake::{Doorbell, Idle, TaskWaker, Wake};
 
 /// The shared state of a node.
 pub(crate) struct Shared<'a, P: Platform> {

@@ -10,10 +10,12 @@
 mod log_writer;
 mod receiver;
 mod replicator;
+mod runner;
 mod ticker;
 
 pub use log_writer::LogWriter;
 pub use receiver::Receiver;
 pub(crate) use replicator::COMMIT_ROUNDS;
 pub use replicator::Replicator;
+pub use runner::{Runner, Tasks};
 pub use ticker::Ticker;

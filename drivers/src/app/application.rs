@@ -11,8 +11,8 @@ use super::DigestWriter;
 #[cfg(feature = "time")]
 use super::TimeError;
 use super::{CommandContext, Committed, NextStep, Restore, RestoreError, Save, SaveError};
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 
 /// A replicated state machine: the state of an application, and what a command does to it.
 ///

@@ -7,7 +7,7 @@ use quoring_core::Timestamp;
 #[cfg(feature = "time")]
 use super::TimeError;
 use super::{Committed, Entry};
-use crate::platform::Platform;
+use crate::node::Platform;
 
 /// The index, the time and the version of a command. They are the same on all nodes, so the state
 /// may depend on them.

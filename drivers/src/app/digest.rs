@@ -6,8 +6,8 @@ use quoring_ring::Crc32c;
 
 use super::{Application, Committed, SaveError, StateWriter};
 use crate::clock::Clock;
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 
 /// What a node does if its state differs from that of most other nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -6,7 +6,7 @@ use quoring_core::{LogIndex, RequestId, Response, Term};
 use quoring_ring::Expected;
 
 use super::{Committed, Current};
-use crate::platform::Platform;
+use crate::node::Platform;
 
 /// A committed entry that the application must apply. It is valid until the next step.
 ///

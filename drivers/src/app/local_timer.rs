@@ -7,10 +7,10 @@
 use quoring_core::{Instant, Timestamp};
 
 use super::Committed;
+use crate::client::Node;
 use crate::clock::Clock;
-use crate::halt::Halt;
-use crate::node::Node;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 
 /// A deadline of the replicated state on this node's own clock, to switch an output off even if
 /// the cluster stands still. Use one for each output; see [time](crate::guide::time).

@@ -9,8 +9,8 @@ use quoring_core::{LogState, sessions::has_log_state};
 use quoring_ring::Expected;
 
 use super::Committed;
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 use crate::store::{LogStore, SnapshotError};
 
 /// A snapshot that must replace the application's state.

@@ -7,8 +7,8 @@ use quoring_core::sessions::generations_len;
 use quoring_core::{EntryId, LogIndex, LogState, Snapshot, Term};
 
 use super::{Committed, Current};
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 use crate::shared::Shared;
 use crate::store::{LogStore, SnapshotError};
 

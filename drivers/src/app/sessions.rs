@@ -7,11 +7,11 @@ use quoring_core::{Planted, RequestId, Response};
 use quoring_ring::Kind;
 
 use super::{Committed, Outcome};
-use crate::client::waiter_table::RequestKey;
 #[cfg(feature = "session-guard")]
 use crate::clock::Clock;
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
+use crate::shared::waiter_table::RequestKey;
 
 impl<P: Platform> Committed<'_, P> {
     /// Returns what the request in the current entry leads to.

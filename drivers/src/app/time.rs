@@ -6,8 +6,8 @@ use quoring_core::{Capabilities, Instant, LogIndex, Timestamp};
 use quoring_ring::Header;
 
 use super::{Application, Committed, Entry, UpdateError};
-use crate::node::Node;
-use crate::platform::Platform;
+use crate::client::Node;
+use crate::node::Platform;
 
 /// The reason why the cluster has no time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,9 +6,9 @@ use core::task::{Context, Poll};
 
 use quoring_core::{Members, MembersError, Refused};
 
-use crate::client::waiter_list::ListWaiter;
-use crate::platform::Platform;
+use crate::node::Platform;
 use crate::shared::Shared;
+use crate::shared::waiter_list::ListWaiter;
 
 /// A change of the members of the cluster. Await it until the new members are in force.
 ///

@@ -6,8 +6,8 @@ use core::task::{Context, Poll};
 
 use quoring_core::{Instant, LogIndex, ReadRound, Refused};
 
-use crate::client::waiter_list::ListWaiter;
-use crate::platform::Platform;
+use crate::node::Platform;
+use crate::shared::waiter_list::ListWaiter;
 use crate::shared::{Shared, State};
 
 /// A linearizable read that has not been confirmed yet. It is ready when everything that was

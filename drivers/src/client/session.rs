@@ -14,8 +14,8 @@ use quoring_ring::Kind;
 use crate::client::read::ReadBarrier;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::OpenTurn;
-use crate::client::waiter_table::RequestKey;
-use crate::node::{ProposeError, Waiter};
+use crate::client::{ProposeError, Waiter};
+use crate::shared::waiter_table::RequestKey;
 use crate::shared::{Shared, State};
 use crate::{Clock, Platform};
 

@@ -12,7 +12,7 @@ use core::task::Poll;
 use quoring_core::sessions::SessionTable;
 use quoring_core::{ClientId, Duration, Instant, LogIndex, Refused, RequestId};
 
-use crate::client::waiter_list::ListWaiter;
+use crate::shared::waiter_list::ListWaiter;
 use crate::shared::{Shared, State};
 use crate::{Clock, Platform};
 

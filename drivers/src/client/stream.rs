@@ -14,7 +14,7 @@ use self::status::{read_status, status_word};
 
 pub(crate) use self::state::StreamState;
 use self::state::{Route, SendFailure};
-use crate::node::Waiter;
+use crate::client::Waiter;
 use crate::shared::Shared;
 use crate::{Clock, Platform};
 

@@ -6,8 +6,8 @@ use core::task::{Context, Poll};
 
 use quoring_core::{Instant, NodeId, Refused, Role, TransferError};
 
-use crate::client::waiter_list::ListWaiter;
-use crate::platform::Platform;
+use crate::node::Platform;
+use crate::shared::waiter_list::ListWaiter;
 use crate::shared::{Shared, State};
 
 /// A transfer of leadership to another node. Await it for the id of that node; this node is then no

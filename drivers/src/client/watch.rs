@@ -5,8 +5,8 @@ use core::future::poll_fn;
 
 use quoring_core::Status;
 
-use crate::client::waiter_list::ListWaiter;
-use crate::platform::Platform;
+use crate::node::Platform;
+use crate::shared::waiter_list::ListWaiter;
 use crate::shared::{Shared, State};
 
 /// A handle to wait for changes of a node's status. Any number of tasks can have one. It takes no

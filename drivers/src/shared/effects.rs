@@ -4,8 +4,8 @@
 use quoring_core::{Changes, CloseReason, LogIndex, Lost};
 
 use super::State;
-use crate::client::waiter_list::DeferredWake;
-use crate::client::waiter_table::WakeSet;
+use crate::shared::waiter_list::DeferredWake;
+use crate::shared::waiter_table::WakeSet;
 
 /// The clients and tasks that a step of the core affects, other than replicators, log writer and
 /// application.

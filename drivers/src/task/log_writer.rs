@@ -7,8 +7,8 @@ use embassy_futures::yield_now;
 use quoring_core::{Instant, LogIndex};
 use quoring_ring::{Expected, Flusher};
 
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 use crate::shared::Shared;
 use crate::store::LogStore;
 use crate::store::medium::Defect;

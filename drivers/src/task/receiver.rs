@@ -12,8 +12,8 @@ use quoring_ring::Expected;
 
 use super::replicator::{LookupError, read_fingerprint};
 use crate::clock::Clock;
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 use crate::shared::Shared;
 use crate::store::{LogStore, SnapshotError};
 use crate::transport::Transport;

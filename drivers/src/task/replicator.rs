@@ -11,13 +11,13 @@ use quoring_core::{ChunkBatch, Fingerprint, LogIndex, NodeId, RingBatch, StoreBa
 use quoring_ring::{Expected, HEADER, Header};
 
 use crate::clock::Clock;
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
+use crate::node::start::frame_limit;
 use crate::shared::Shared;
-use crate::start::frame_limit;
+use crate::shared::wake::{Doorbell, Wake};
 use crate::store::{LogStore, ReadError, SnapshotError};
 use crate::transport::Transport;
-use crate::wake::{Doorbell, Wake};
 
 /// For how many rounds of the executor a commit index waits for the next entry, which would carry
 /// it. The application must run first, and then its client.

@@ -9,8 +9,8 @@ use quoring_core::wire::{Envelope, Message, TimeoutNow};
 use quoring_core::{ClusterId, Instant, LogIndex, NodeId, Term};
 
 use crate::clock::Clock;
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 use crate::shared::{Shared, State};
 use crate::transport::Transport;
 

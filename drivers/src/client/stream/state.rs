@@ -9,7 +9,7 @@ use quoring_core::{
 use quoring_ring::Kind;
 
 use super::status::{read_status, status_word};
-use crate::client::waiter_table::{RequestKey, WaiterState, WakeSet};
+use crate::shared::waiter_table::{RequestKey, WaiterState, WakeSet};
 use crate::shared::{Shared, State};
 use crate::{Clock, Platform};
 

@@ -17,12 +17,12 @@ use quoring_ring::{ALIGN, Checksum};
 
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionGuard;
-use crate::client::waiter_table::WaiterTable;
 #[cfg(feature = "versions")]
-use crate::firmware::check_own_firmware;
+use crate::node::firmware::check_own_firmware;
+use crate::node::resources::{Devices, InitGuard, Resources};
 use crate::parts::{Assembled, Parts};
-use crate::resources::{Devices, InitGuard, Resources};
 use crate::shared::Shared;
+use crate::shared::waiter_table::WaiterTable;
 use crate::{
     Clock, Committed, Halt, LogStore, LogWriter, Node, Platform, Receiver, Replicator, Runner, Tasks, Ticker, Transport,
 };

@@ -113,7 +113,7 @@ impl fmt::Display for Halt {
                 if *command_version == 0 {
                     return crate::FirmwareError::TimeStamps.fmt(f);
                 }
-                crate::firmware::write_advice(f, *command_version)?;
+                crate::node::firmware::write_advice(f, *command_version)?;
                 if !cfg!(feature = "time") {
                     f.write_str("; if the cluster uses time stamps, build with the feature `time`")?;
                 }

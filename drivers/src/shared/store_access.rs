@@ -6,9 +6,9 @@ use core::sync::atomic::{Ordering, fence};
 use embassy_futures::yield_now;
 use embassy_sync::mutex::MutexGuard;
 
-use crate::platform::Platform;
+use crate::node::Platform;
 use crate::shared::Shared;
-use crate::wake::Wake;
+use crate::shared::wake::Wake;
 
 impl<'a, P: Platform> Shared<'a, P> {
     /// Waits for the store, to append to it. Only for the log writer, which goes before all other

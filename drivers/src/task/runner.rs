@@ -8,8 +8,8 @@ use core::task::{Context, Poll};
 
 use embassy_futures::select::select_array;
 
-use crate::halt::Halt;
-use crate::platform::Platform;
+use crate::engine::Halt;
+use crate::node::Platform;
 use crate::shared::Wakers;
 use crate::task::{COMMIT_ROUNDS, LogWriter, Receiver, Replicator, Ticker};
 

@@ -9,10 +9,10 @@ use quoring_ring::Storage;
 
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionUse;
-use crate::client::waiter_table::WaiterState;
-use crate::platform::Platform;
+use crate::node::Platform;
 use crate::shared::Shared;
-use crate::wake::{Doorbell, TaskWaker};
+use crate::shared::waiter_table::WaiterState;
+use crate::shared::wake::{Doorbell, TaskWaker};
 
 /// The type of a node's [`Resources`], with sizes by name. Only the first two are necessary:
 ///

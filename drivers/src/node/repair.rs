@@ -3,7 +3,7 @@
 
 use quoring_core::{Bootstrap, Config, ConfigError, LogIndex, LogTag, NodeSet, Recovered, Term};
 
-use crate::start::{StartError, recover};
+use crate::node::start::{StartError, recover};
 use crate::store::medium::Medium;
 use crate::store::paged::{Buffers, Error, PagedLog};
 use crate::{LogStore, Node, Platform};

@@ -7,7 +7,7 @@ use core::task::{Context, Poll};
 use quoring_core::{EntryId, LogIndex, Lost, Response, Term};
 use quoring_ring::{Expected, WakerCell};
 
-use crate::platform::Platform;
+use crate::node::Platform;
 use crate::shared::Shared;
 
 /// A command that the leader has accepted into its log. Await it for the application's response.

@@ -16,7 +16,7 @@ use core::task::{Context, Poll, Waker};
 use quoring_core::Instant;
 
 use crate::clock::Clock;
-use crate::platform::Platform;
+use crate::node::Platform;
 use crate::shared::{Shared, State};
 
 /// The node's part of the list.

@@ -1,0 +1,438 @@
+//! The handle for clients of a node.
+
+use core::fmt;
+use core::future::{Future, poll_fn};
+use core::sync::atomic::Ordering;
+use core::task::{Context, Poll, ready};
+
+use quoring_core::{
+    Duration, EntryId, Event, Generations, Instant, Lost, Members, NodeId, PeerStatus, Refusals, Refused, Response,
+    Role, Status, Term,
+};
+
+use crate::client::members::MembersChange;
+use crate::client::output_lease::OutputLease;
+use crate::client::proposal::{Proposal, Waiter};
+use crate::client::read::ReadBarrier;
+use crate::client::session::{Session, SessionId};
+use crate::client::stream::Stream;
+use crate::client::transfer::LeadershipTransfer;
+use crate::client::watch::NodeWatch;
+use crate::client::watermarks::Watermarks;
+use crate::clock::Clock;
+use crate::engine::Halt;
+use crate::node::Platform;
+use crate::shared::waiter_list::ListWaiter;
+use crate::shared::{Shared, State};
+
+/// The handle for clients of a running node. It is `Copy`: give one to every task that needs it.
+pub struct Node<'a, P: Platform> {
+    pub(crate) shared: &'a Shared<'a, P>,
+}
+
+/// The reason why a command has no response.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub enum ProposeError {
+    /// The command was not stored. It has no effect; [`Refused`] says whether to try again.
+    Refused(Refused),
+    /// The command was accepted, but its response cannot be delivered. [`Lost`] says whether the
+    /// command may have taken effect.
+    Lost(Lost),
+}
+
+impl<'a, P: Platform> Node<'a, P> {
+    pub(crate) const fn new(shared: &'a Shared<'a, P>) -> Self {
+        Self { shared }
+    }
+
+    /// Appends `command` to the log without waiting. Works on the leader only. Returns the accepted
+    /// proposal; await it for the application's response.
+    ///
+    /// # Errors
+    /// See [`Refused`]. [`Refused::Busy`]: the log is full; try again later.
+    pub fn try_propose(&self, command: &[u8]) -> Result<Proposal<'a, P>, Refused> {
+        self.try_append(|state, now| state.raft.propose(now, command))
+    }
+
+    /// Appends several commands to the log without waiting: all of them, or none. Works on the
+    /// leader only. Returns the last proposal: when it is applied, so are the others.
+    ///
+    /// # Errors
+    /// See [`Refused`].
+    pub fn try_propose_all(&self, commands: &[&[u8]]) -> Result<Proposal<'a, P>, Refused> {
+        self.try_append(|state, now| state.raft.propose_all(now, commands))
+    }
+
+    /// Appends `command` only if this node still leads in `term`. So a decision that was made from
+    /// the state in that term has no effect after another node has taken over.
+    ///
+    /// # Errors
+    /// [`Refused::TermEnded`], and those of [`try_propose`](Self::try_propose).
+    pub fn try_propose_in_term(&self, term: Term, command: &[u8]) -> Result<Proposal<'a, P>, Refused> {
+        self.try_append(|state, now| match state.raft.leads() {
+            Some(current) if current != term => Err(Refused::TermEnded),
+            _ => state.raft.propose(now, command),
+        })
+    }
+
+    fn try_append(
+        &self,
+        append: impl FnOnce(&mut State<'a>, Instant) -> Result<EntryId, Refused>,
+    ) -> Result<Proposal<'a, P>, Refused> {
+        let now = self.shared.stamp_time();
+        let (slot, entry) = self.shared.step(|state| {
+            let slot = state.free_slot()?;
+            let entry = append(state, now)?;
+            state.waiter_table.wait_for_entry(slot, entry);
+            Ok::<_, Refused>((slot, entry))
+        })?;
+        Ok(Proposal { waiter: Waiter { shared: self.shared, slot }, entry })
+    }
+
+    /// Appends `command` to the log, waits until it is committed and applied on this node, and
+    /// returns the application's response. Works on the leader only. Waits first if the log is
+    /// full.
+    ///
+    /// Dropping the future does not withdraw the command: it may still be committed.
+    ///
+    /// # Errors
+    /// See [`ProposeError`].
+    // The future of an `async fn` would be twice as large, and clients move it around.
+    pub fn propose(&self, command: &[u8]) -> impl Future<Output = Result<Response, ProposeError>> {
+        let (mut unsent, mut waiter) = (Some(command), None);
+        poll_fn(move |cx| {
+            let appended = unsent.map_or(Poll::Ready(Ok(())), |command| self.poll_propose(cx, command, &mut waiter));
+            let (appended, is_new) = (ready!(appended), unsent.take().is_some());
+            let outcome = match appended {
+                Ok(()) => {
+                    let Some(waiter) = &waiter else { return Poll::Pending };
+                    ready!(waiter.poll_outcome(cx, is_new)).map_err(ProposeError::Lost)
+                }
+                Err(refused) => Err(ProposeError::Refused(refused)),
+            };
+            waiter = None;
+            Poll::Ready(outcome)
+        })
+    }
+
+    /// Starts a linearizable read on any node. Await it before you read the state of the
+    /// application: it waits until everything that was committed before this call is applied here.
+    /// Returns the index of the last entry that it waited for.
+    ///
+    /// # Errors
+    /// [`Refused::NoLeader`]: no leader confirmed the read; try again. [`Refused::Halted`]: this
+    /// node has stopped.
+    pub const fn read(&self) -> ReadBarrier<'a, P> {
+        ReadBarrier::new(self.shared)
+    }
+
+    /// Opens a stream of commands to the current leader, from any node. Waits until the leader has
+    /// accepted it, and after failed streams also for a backoff time.
+    ///
+    /// # Errors
+    /// See [`Refused`]. [`Refused::InUse`]: this node has an open stream already.
+    pub async fn stream(&self) -> Result<Stream<'a, P>, Refused> {
+        Stream::open(self.shared).await
+    }
+
+    /// Opens a session, whose commands take effect exactly once, from any node. Waits while there
+    /// is no leader, and while it would end a protected session.
+    ///
+    /// # Errors
+    /// See [`ProposeError`].
+    pub async fn session(&self) -> Result<Session<'a, P>, ProposeError> {
+        Session::open(self.shared).await
+    }
+
+    /// Resumes a session that was opened earlier or on another node. `next` is the number of its
+    /// next command; the first command of a session has number 1.
+    pub const fn resume_session(&self, id: SessionId, next: u32) -> Session<'a, P> {
+        Session::resume(self.shared, id, next)
+    }
+
+    /// Transfers leadership to the peer `to`, or with `None` to the peer whose log is most up to
+    /// date. Call this on a leader before you shut it down. New proposals wait meanwhile. Await it
+    /// for the id of the node that takes over.
+    ///
+    /// # Errors
+    /// See [`TransferError`](crate::TransferError). If this node was the leader, it stays the
+    /// leader.
+    pub const fn transfer(&self, to: Option<NodeId>) -> LeadershipTransfer<'a, P> {
+        LeadershipTransfer::new(self.shared, to)
+    }
+
+    /// Changes the members of the cluster to `members`. Works on the leader only. New voters first
+    /// receive the log as learners.
+    ///
+    /// If leadership changes meanwhile, ask the new leader for the same members: the change is
+    /// completed, or begins again. To remove a node that never came, ask for members without it.
+    ///
+    /// Replace or erase no board until the change has succeeded. Otherwise the cluster can stop:
+    /// see [known limits](crate::guide::limits).
+    ///
+    /// # Errors
+    /// See [`MembersError`](crate::MembersError).
+    pub const fn set_members(&self, members: Members) -> MembersChange<'a, P> {
+        MembersChange::new(self.shared, members)
+    }
+
+    /// Returns the members of the cluster, according to the log of this node.
+    pub fn members(&self) -> Members {
+        self.shared.with(|state| *state.raft.members())
+    }
+
+    /// Returns the highest version of commands that may be proposed: all members know it, and it
+    /// never decreases. See [`Config::command_version`](crate::Config::command_version).
+    #[cfg(feature = "versions")]
+    pub fn command_version(&self) -> u8 {
+        self.shared.with(|state| state.raft.log_state().capabilities().command_version())
+    }
+
+    /// Returns the nodes whose application has another state than most others, as far as this
+    /// leader knows. See [`Committed::compare_states`](crate::Committed::compare_states).
+    #[cfg(feature = "digests")]
+    pub fn different_states(&self) -> crate::NodeSet {
+        self.shared.with(|state| state.raft.different_states())
+    }
+
+    /// Returns the current state of the node: its role, term, leader and indices.
+    pub fn status(&self) -> Status {
+        self.shared.with(|state| state.raft.status())
+    }
+
+    /// Returns the generation of each node id: how often a board has taken the place of another.
+    /// Unless it is [`Generations::FIRST`], firmware with Quoring 0.1.0 or 0.1.1 no longer runs.
+    pub fn generations(&self) -> Generations {
+        self.shared.with(|state| *state.raft.generations())
+    }
+
+    /// Returns how many pages of its medium this node has given up since its start, because they no
+    /// longer hold what is written to them. If it is above 0, replace the medium soon: the node
+    /// stops with [`Halt::WornOut`] when too few pages are left.
+    pub fn worn_pages(&self) -> u16 {
+        self.shared.worn_pages.load(Ordering::Relaxed).into()
+    }
+
+    /// Returns what this node knows about a peer; `None` if it has no such peer.
+    pub fn peer_status(&self, id: NodeId) -> Option<PeerStatus> {
+        let now = self.shared.clock.now();
+        self.shared.with(|state| state.raft.peer_status(now, id))
+    }
+
+    /// Returns the transport of the node. Some transports can be changed while the node runs: UDP
+    /// transports take a new address of a peer with `set_peer`.
+    pub const fn transport(&self) -> &'a P::Transport {
+        self.shared.transport
+    }
+
+    /// Returns a lock-free view of the node's progress. It can be read from interrupts.
+    pub fn watermarks(&self) -> Watermarks<'a> {
+        let status = self.status();
+        Watermarks::new(self.shared.ring, status.committed, status.applied)
+    }
+
+    /// Lets `preferred` lead whenever it can, for instance because it is wired to the outputs. Run
+    /// this in a task of its own on all nodes. Returns when this node has stopped.
+    ///
+    /// If this node leads and `preferred` is up to date, this node hands over to it. If that fails,
+    /// it tries again after ten election timeouts, because no commands are accepted during a
+    /// transfer.
+    pub async fn prefer_leader(&self, preferred: NodeId) {
+        let (id, timeout) = self.shared.with(|state| (state.raft.config().id, state.raft.config().election_timeout));
+        let clock = self.shared.clock;
+        let pause = |timeouts| clock.sleep_until(clock.now() + Duration(timeout.0.saturating_mul(timeouts)));
+        let mut watch = self.watch();
+        loop {
+            let status = watch.changed().await;
+            if status.role == Role::Halted {
+                return;
+            }
+            while id != preferred && self.status().role == Role::Leader {
+                let is_up_to_date = |peer: PeerStatus| {
+                    peer.silence.is_some_and(|silence| silence < timeout) && peer.matched >= self.status().committed
+                };
+                if !self.peer_status(preferred).is_some_and(is_up_to_date) {
+                    pause(1).await;
+                } else if self.transfer(Some(preferred)).await.is_err() {
+                    pause(10).await;
+                }
+            }
+        }
+    }
+
+    /// Tells this node that the leader has probably failed, for instance when the link to it goes
+    /// down or its reset line moves. The node then asks for votes at once, instead of after the
+    /// election timeout. It wins only if enough other nodes have such a hint, too, or hear no
+    /// leader any more. A wrong hint does no harm. With leases it has no effect, because a lease
+    /// lasts as long as the timeout.
+    pub fn suspect_leader(&self) {
+        let now = self.shared.clock.now();
+        self.shared.step(|state| state.raft.suspect_leader(now));
+    }
+
+    /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
+    pub const fn output_lease(&self) -> OutputLease<'a> {
+        OutputLease::new(self.shared.ring)
+    }
+
+    /// Returns how many messages the node has refused, by reason.
+    pub fn refusals(&self) -> Refusals {
+        self.shared.with(|state| *state.raft.refusals())
+    }
+
+    /// Returns the size in bytes of the largest command that [`propose`](Self::propose) takes.
+    pub fn command_limit(&self) -> usize {
+        self.shared.with(|state| state.raft.command_limit())
+    }
+
+    /// Returns a handle to wait for changes of the role, the leader or the members, for the
+    /// beginning and the end of recovery, and for a halt.
+    pub const fn watch(&self) -> NodeWatch<'a, P> {
+        NodeWatch::new(self.shared)
+    }
+
+    /// Waits for the next event, and returns the oldest one. Write it to your log. The node keeps
+    /// only the last eight events. After [`Event::Halted`] there is nothing more to wait for.
+    ///
+    /// Cancel-safe. If several tasks wait, each event goes to one of them. Once the future was
+    /// polled, poll it again whenever it is woken, or drop it: each waiting task wakes the next.
+    pub async fn next_event(&self) -> Event {
+        let mut waiter = ListWaiter::<P, true>::new(self.shared);
+        poll_fn(|cx| waiter.poll(cx, |state, _| state.raft.poll_event())).await
+    }
+
+    /// Writes all events to your log, with the crates `log` or `defmt`. Spawn it as a task of its
+    /// own. It ends when the node has stopped.
+    #[cfg(any(feature = "defmt", feature = "log"))]
+    pub async fn log_events(self) {
+        loop {
+            let event = self.next_event().await;
+            #[cfg(feature = "defmt")]
+            defmt::info!("node {}: {}", self.status().id.get(), event);
+            #[cfg(feature = "log")]
+            log::info!("node {}: {event}", self.status().id.get());
+            if event == Event::Halted {
+                return;
+            }
+        }
+    }
+
+    /// Returns the next event, if there is one. Does not wait, unlike
+    /// [`next_event`](Self::next_event).
+    pub fn poll_event(&self) -> Option<Event> {
+        self.shared.with(|state| state.raft.poll_event())
+    }
+
+    /// Returns the reason why the node has stopped; `None` while it runs.
+    pub fn halted(&self) -> Option<Halt> {
+        self.shared.halted()
+    }
+
+    /// Returns the end of the leader's lease by the clock of this node; `None` if it has no lease.
+    /// Until then no other leader is elected. For tests and simulation.
+    pub fn lease_end(&self) -> Option<Instant> {
+        self.shared.with(|state| state.raft.lease_end())
+    }
+
+    /// Checks the invariants of the Raft core. For tests and simulation.
+    ///
+    /// # Panics
+    /// An invariant does not hold, which is a bug in Quoring.
+    pub fn assert_invariants(&self) {
+        self.shared.with(|state| state.raft.assert_invariants());
+    }
+
+    /// Tries to append the command; pending while the log is full. Puts the client's slot into
+    /// `waiter`.
+    fn poll_propose(
+        &self,
+        cx: &Context<'_>,
+        command: &[u8],
+        waiter: &mut Option<Waiter<'a, P>>,
+    ) -> Poll<Result<(), Refused>> {
+        let now = self.shared.stamp_time();
+        loop {
+            if let Some(waiter) = waiter {
+                // Before the attempt: space that becomes free in between must wake this task.
+                waiter.register(cx);
+            }
+            let slot = waiter.as_ref().map(|waiter| waiter.slot);
+            let (slot, entry) = self.shared.step(|state| state.propose(now, slot, command))?;
+            let has_waited = waiter.is_some();
+            // Only if there is none yet, because dropping a `Waiter` frees its slot.
+            waiter.get_or_insert_with(|| Waiter { shared: self.shared, slot });
+            if entry.is_some() {
+                return Poll::Ready(Ok(()));
+            }
+            if has_waited {
+                return Poll::Pending;
+            }
+        }
+    }
+}
+
+impl State<'_> {
+    /// Appends the command of the client in `slot`, or in a free one. Returns the slot, and the
+    /// entry unless the client must wait for space.
+    fn propose(
+        &mut self,
+        now: Instant,
+        slot: Option<usize>,
+        command: &[u8],
+    ) -> Result<(usize, Option<EntryId>), Refused> {
+        let slot = slot.map_or_else(|| self.free_slot(), Ok)?;
+        let entry = match self.raft.propose(now, command) {
+            Err(Refused::Busy) => None,
+            entry => Some(entry?),
+        };
+        match entry {
+            Some(entry) => self.waiter_table.wait_for_entry(slot, entry),
+            None => self.waiter_table.wait_for_space(slot),
+        }
+        Ok((slot, entry))
+    }
+
+    fn free_slot(&self) -> Result<usize, Refused> {
+        // First: "not the leader" helps a client more than "too many are waiting".
+        self.raft.check_leader()?;
+        self.waiter_table.free_slot().ok_or(Refused::TooManyPending)
+    }
+}
+
+impl<P: Platform> Clone for Node<'_, P> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<P: Platform> Copy for Node<'_, P> {}
+
+impl<P: Platform> fmt::Debug for Node<'_, P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Node").field(&self.status()).finish()
+    }
+}
+
+impl From<Refused> for ProposeError {
+    fn from(refused: Refused) -> Self {
+        Self::Refused(refused)
+    }
+}
+
+impl From<Lost> for ProposeError {
+    fn from(lost: Lost) -> Self {
+        Self::Lost(lost)
+    }
+}
+
+impl fmt::Display for ProposeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(error) => error.fmt(f),
+            Self::Lost(lost) => lost.fmt(f),
+        }
+    }
+}
+
+impl core::error::Error for ProposeError {}
