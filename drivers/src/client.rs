@@ -5,6 +5,7 @@ pub(crate) mod members;
 mod node;
 mod output_lease;
 mod proposal;
+mod propose;
 pub(crate) mod read;
 pub(crate) mod session;
 #[cfg(feature = "session-guard")]
@@ -16,12 +17,12 @@ pub(crate) mod watch;
 mod watermarks;
 
 pub use members::MembersChange;
-pub use node::{Node, ProposeError};
+pub use node::Node;
 pub use output_lease::OutputLease;
 pub use proposal::Proposal;
 pub(crate) use proposal::Waiter;
 pub use read::ReadBarrier;
-pub use session::{ParseSessionIdError, Session, SessionId};
+pub use session::Session;
 pub use stream::{SendError, Sent, Stream, StreamWatch};
 pub use transfer::LeadershipTransfer;
 pub use waits::{WaitReport, WaitWatch};

@@ -9,7 +9,6 @@
 //!
 //! [`OnBoard`] adds a random number and the id of the chip to a clock.
 
-mod check;
 #[cfg(feature = "embassy-time")]
 pub mod embassy;
 mod on_board;

@@ -1,5 +1,24 @@
-//! The rules that do not depend on how a node is scheduled.
+//! The engine: what each task of a node does next, without I/O and without waiting.
+//!
+//! ```text
+//! clients, receiver      log writer            replicators               applier
+//! ------> accepted ----------------> flushed -------------> committed ---------> applied
+//! ```
+//!
+//! Each task is a small state machine. It looks at the ring's pointers, says what it needs, and is
+//! told the outcome. A *front end* does the I/O and decides when a task runs: `plain` in one loop,
+//! and `task` and `app` as futures. The tasks reach the core through [`FrontEnd`].
 
-mod halt;
+pub(crate) mod applier;
+pub(crate) mod clients;
+mod front_end;
+pub(crate) mod halt;
+pub(crate) mod log_writer;
+mod lookup;
+pub(crate) mod receiver;
+pub(crate) mod replicator;
+pub(crate) mod start;
+pub(crate) mod ticker;
 
+pub(crate) use front_end::{Common, Core, Flag, FrontEnd, Outlook};
 pub use halt::Halt;

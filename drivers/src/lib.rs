@@ -12,6 +12,8 @@
 //! - [`Committed`] yields the committed commands in order, and snapshots to save and to restore.
 //! - [`Runner`] runs the tasks of the node: as one future, or one by one.
 //!
+//! A program without an executor uses [`plain::Node`] in place of all three.
+//!
 //! The user's guide is in [`guide`].
 // docs.rs shows which feature an item needs.
 #![cfg_attr(docsrs, feature(doc_cfg))]
@@ -28,12 +30,12 @@ pub mod dependencies;
 mod engine;
 #[cfg(feature = "event-loop")]
 pub mod event_loop;
-mod generations;
 pub mod guide;
 pub mod mutex;
 mod node;
 #[doc(hidden)]
 pub mod parts;
+pub mod plain;
 #[cfg(feature = "recording")]
 pub mod recording;
 mod shared;
@@ -45,20 +47,20 @@ pub mod transport;
 #[cfg(feature = "witness")]
 mod witness;
 
-pub use app::{
-    Application, ByteState, CommandContext, Committed, Entry, Restore, RestoreError, Save, SaveError, StateReader,
-    StateWriter, Step, UpdateError,
-};
-#[cfg(feature = "digests")]
-pub use app::{DigestWriter, OnDifference};
-#[cfg(feature = "time")]
-pub use app::{LocalTimer, TimeError};
+pub use app::{Application, ByteState, Committed, Entry, Restore, Save, StateReader, StateWriter, Step};
 pub use client::{
-    LeadershipTransfer, MembersChange, Node, NodeWatch, OutputLease, ParseSessionIdError, Proposal, ProposeError,
-    ReadBarrier, SendError, Sent, Session, SessionId, Stream, StreamWatch, WaitReport, WaitWatch, Watermarks,
+    LeadershipTransfer, MembersChange, Node, NodeWatch, OutputLease, Proposal, ReadBarrier, SendError, Sent, Session,
+    Stream, StreamWatch, WaitReport, WaitWatch, Watermarks,
 };
 pub use clock::Clock;
 pub use engine::Halt;
+pub use engine::applier::{CommandContext, RestoreError, SaveError, UpdateError};
+#[cfg(feature = "digests")]
+pub use engine::applier::{DigestWriter, OnDifference};
+#[cfg(feature = "time")]
+pub use engine::applier::{LocalTimer, TimeError};
+pub use engine::clients::{ParseSessionIdError, ProposeError, SessionId};
+pub use engine::start::StartError;
 pub use node::Platform;
 #[cfg(feature = "versions")]
 pub use node::firmware::FirmwareError;
@@ -68,7 +70,7 @@ pub use node::repair::{Repair, begin_log, continue_log, format_log};
 pub use node::resources::Resources;
 #[doc(hidden)]
 pub use node::resources::size_or;
-pub use node::start::{StartError, new};
+pub use node::start::new;
 pub use store::{LogStore, SnapshotError};
 pub use task::{LogWriter, Receiver, Replicator, Runner, Tasks, Ticker};
 pub use transport::Transport;

@@ -2,46 +2,37 @@
 //! platform's devices, and the wakers.
 
 mod effects;
+mod front_end;
+pub(crate) mod snapshots;
 mod store_access;
 pub(crate) mod waiter_list;
 pub(crate) mod waiter_table;
 pub(crate) mod wake;
 
 use core::cell::RefCell;
-use core::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::mutex::Mutex as StoreMutex;
-#[cfg(feature = "recording")]
-use quoring_core::recording::RecordedRaft as Core;
-use quoring_core::sessions::SessionTable;
-use quoring_core::{Changes, CloseReason, EntryId, Instant, LogIndex, Lost, NodeId, NodeSet, Response};
-use quoring_ring::{Checksum, Crc32c, Flusher, Position, Reader};
+use quoring_core::{Changes, Instant, Lost, NodeId, NodeSet};
 
-#[cfg(not(feature = "recording"))]
-use self::PlainCore as Core;
 use self::effects::{Effects, SpaceWaiters};
+use self::waiter_list::WaiterList;
+use self::waiter_table::{WaiterTable, WakeSet};
+use self::wake::{Doorbell, Sleeper, TaskWaker, Wake};
 use crate::client::read::ReadTarget;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionGuard;
 use crate::client::stream::StreamState;
 use crate::clock::Clock;
-use crate::engine::Halt;
+use crate::engine::{Common, Core, Halt};
 use crate::node::Platform;
 use crate::node::resources::Devices;
-use crate::shared::waiter_list::{DeferredWake, WaiterList};
-use crate::shared::waiter_table::{RequestKey, WaiterTable, WakeSet};
-use crate::shared::wake::{Doorbell, Idle, TaskWaker, Wake};
-use crate::store::LogStore;
 
 /// The shared state of a node.
 pub(crate) struct Shared<'a, P: Platform> {
     pub(crate) state: Mutex<P::Mutex, RefCell<State<'a>>>,
-    pub(crate) ring: Reader<'a>,
-    pub(crate) checksum: Checksum,
-    pub(crate) crc: Crc32c,
-    /// Size in bytes of the largest snapshot that the store takes.
-    pub(crate) snapshot_limit: u64,
+    pub(crate) common: Common<'a>,
     pub(crate) store: &'a StoreMutex<P::Mutex, P::Store>,
     pub(crate) transport: &'a P::Transport,
     pub(crate) clock: &'a P::Clock,
@@ -53,28 +44,21 @@ pub(crate) struct Shared<'a, P: Platform> {
     pub(crate) stream_status: AtomicU32,
     /// Whether the node has stopped. The reason is in `state`.
     halted: AtomicBool,
-    /// Whether the application must check for a snapshot to save or to restore.
-    pub(crate) snapshot_pending: AtomicBool,
-    /// Whether the log writer must check what may be purged.
-    pub(crate) purge_pending: AtomicBool,
     /// Whether a task waits for the store.
     pub(crate) store_is_awaited: AtomicBool,
     /// Whether the log writer waits for the store. It goes first.
     pub(crate) writer_is_waiting: AtomicBool,
     /// Whether one loop runs all tasks.
     pub(crate) has_one_loop: AtomicBool,
-    pub(crate) writer_idle: Idle,
     /// Whether a replicator in that loop has only a commit index to send.
     pub(crate) awaits_entry: AtomicBool,
-    /// The number of pages that the store has given up, at most 255.
-    pub(crate) worn_pages: AtomicU8,
 }
 
 /// The wakers of the tasks. Each task sleeps until the value changes that it watches.
 pub(crate) struct Wakers<'a, P: Platform> {
     /// The log writer, or the loop that runs all tasks.
-    pub(crate) log_writer: Wake<P::Mutex>,
-    pub(crate) receiver: Wake<P::Mutex>,
+    pub(crate) log_writer: Sleeper<P::Mutex>,
+    pub(crate) receiver: Sleeper<P::Mutex>,
     pub(crate) ticker: Doorbell<P::Mutex>,
     pub(crate) committed: Wake<P::Mutex>,
     /// The task that saves a snapshot.
@@ -87,10 +71,6 @@ pub(crate) struct Wakers<'a, P: Platform> {
     /// The clients in the table of waiters, by slot.
     pub(crate) waiters: &'a [TaskWaker<P::Mutex>],
 }
-
-/// The core of a node, if it is not recorded.
-#[cfg(not(feature = "recording"))]
-type PlainCore<'a> = &'a mut quoring_core::Raft<'a>;
 
 /// The state under the node's lock.
 pub(crate) struct State<'a> {
@@ -122,20 +102,16 @@ pub(crate) struct State<'a> {
 }
 
 impl<'a, P: Platform> Shared<'a, P> {
-    #[allow(clippy::too_many_arguments)] // Called once, by `start::assemble`.
     pub(crate) fn new(
         raft: Core<'a>,
+        common: Common<'a>,
         waiter_table: WaiterTable<'a>,
-        ring: Reader<'a>,
-        checksum: Checksum,
-        snapshot_limit: u64,
         devices: &'a Devices<P>,
         replicators: &'a [Doorbell<P::Mutex>],
         waiters: &'a [TaskWaker<P::Mutex>],
         sessions: u32,
     ) -> Self {
         let peers = raft.config().peers();
-        let (crc, has_snapshot) = (raft.config().crc, raft.snapshot().is_some());
         Self {
             state: Mutex::new(RefCell::new(State {
                 raft,
@@ -155,17 +131,14 @@ impl<'a, P: Platform> Shared<'a, P> {
                 up_to_date_at: None,
                 halt: None,
             })),
-            ring,
-            checksum,
-            crc,
-            snapshot_limit,
+            common,
             store: &devices.store,
             transport: &devices.transport,
             clock: &devices.clock,
             peers,
             wakers: Wakers {
-                log_writer: Wake::new(TaskWaker::new()),
-                receiver: Wake::new(TaskWaker::new()),
+                log_writer: Sleeper::new(),
+                receiver: Sleeper::new(),
                 ticker: Doorbell::new(),
                 committed: Wake::new(TaskWaker::new()),
                 saver: Wake::new(TaskWaker::new()),
@@ -177,14 +150,10 @@ impl<'a, P: Platform> Shared<'a, P> {
             sessions,
             stream_status: AtomicU32::new(0),
             halted: AtomicBool::new(false),
-            snapshot_pending: AtomicBool::new(has_snapshot),
-            purge_pending: AtomicBool::new(true),
             store_is_awaited: AtomicBool::new(false),
             writer_is_waiting: AtomicBool::new(false),
             has_one_loop: AtomicBool::new(false),
-            writer_idle: Idle::new(),
             awaits_entry: AtomicBool::new(false),
-            worn_pages: AtomicU8::new(0),
         }
     }
 
@@ -201,7 +170,8 @@ impl<'a, P: Platform> Shared<'a, P> {
     /// Gives the core one input, then wakes the tasks and clients that it affects.
     pub(crate) fn step<R>(&self, input: impl FnOnce(&mut State<'a>) -> R) -> R {
         // Written in place, because most steps affect nobody: returned values would be copied.
-        let (mut changes, mut effects) = (Changes::default(), None);
+        let mut changes = Changes::default();
+        let mut effects = None;
         let result = self.with(|state| {
             let result = input(state);
             changes = state.take_changes(&mut effects);
@@ -214,87 +184,6 @@ impl<'a, P: Platform> Shared<'a, P> {
     /// Returns the time for the stamp of a command. Without time stamps, the clock is not read.
     pub(crate) fn stamp_time(&self) -> Instant {
         if cfg!(feature = "time") { self.clock.now() } else { Instant(0) }
-    }
-
-    /// Handles that the log writer has used the store. If it has written entries, moves `flushed`
-    /// to their end, so that the core can acknowledge and commit them. Returns the index up to
-    /// which the log may be purged.
-    ///
-    /// Must be called before the store is released: another task could otherwise look there for an
-    /// entry that was purged, and take the store for a damaged one.
-    pub(crate) fn handle_stored(
-        &self,
-        now: Instant,
-        store: &P::Store,
-        written: Option<(&mut Flusher<'_>, Position)>,
-    ) -> LogIndex {
-        let capacity = store.capacity();
-        self.worn_pages.store(u8::try_from(store.worn_pages()).unwrap_or(u8::MAX), Ordering::Relaxed);
-        let (waiters, purgeable, can_apply) = self.step(|state| {
-            // Together: entries that are not flushed yet count against the free space.
-            state.raft.handle_capacity(&capacity);
-            if let Some((flusher, end)) = written {
-                flusher.publish(end);
-            }
-            state.raft.handle_flushed(now);
-            (state.take_space_waiters(), state.raft.purgeable(), state.raft.applied() < state.raft.committed())
-        });
-        // These entries were committed before they were durable here. `step` wakes the application
-        // only when `committed` moves.
-        if can_apply {
-            self.wakers.committed.notify();
-        }
-        self.wake_space_waiters(waiters);
-        purgeable
-    }
-
-    /// Completes `entry`, which the application has applied, for the clients that wait for it or
-    /// for its request.
-    pub(crate) fn handle_applied(&self, entry: EntryId, request: Option<RequestKey>, outcome: Result<&Response, Lost>) {
-        let (mut changes, mut effects) = (Changes::default(), None);
-        // Written in place, as in `step`.
-        let (mut waiters, mut list) = (SpaceWaiters::default(), DeferredWake::default());
-        self.with(|state| {
-            state.raft.handle_applied();
-            changes = state.take_changes(&mut effects);
-            // On most nodes, nobody waits.
-            if state.awaits_application() {
-                let finished = state.waiter_table.complete_entry(entry, request, outcome);
-                waiters = state.take_space_waiters().and(finished);
-                waiters.stream |= state.count_streamed(request);
-                list = state.wake_reads(entry.index);
-            }
-        });
-        // Clients with a response go before the replicators: they have waited longest.
-        list.wake();
-        self.wake_space_waiters(waiters);
-        self.wake(changes, effects);
-    }
-
-    /// Completes the entries up to `index`, which a restored snapshot with these `sessions` covers.
-    pub(crate) fn handle_restored(&self, index: LogIndex, sessions: &SessionTable<'_>) {
-        let (waiters, list, uncounted) = self.step(|state| {
-            state.raft.handle_applied();
-            let finished = state.waiter_table.complete_restored(index, sessions);
-            // The other requests of sessions are submitted again.
-            state.restores = state.restores.wrapping_add(1);
-            let finished = finished.union(state.waiter_table.session_waiters());
-            (state.take_space_waiters().and(finished), state.wake_reads(index), state.uncounted_stream())
-        });
-        list.wake();
-        self.wake_space_waiters(waiters);
-        if let Some(number) = uncounted {
-            self.close_stream(number, CloseReason::LeaderLost);
-        }
-    }
-
-    /// Tells the log writer that a new snapshot is durable, which lets it purge more; and the
-    /// application, which must restore the snapshot if it came from a leader.
-    pub(crate) fn handle_durable_snapshot(&self) {
-        self.purge_pending.store(true, Ordering::Release);
-        self.wakers.log_writer.notify();
-        self.snapshot_pending.store(true, Ordering::Release);
-        self.wakers.committed.notify();
     }
 
     /// Stops the node, and tells all tasks and clients. Returns the first reason why it was
@@ -331,7 +220,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     }
 
     /// Fails if the node has stopped. A task must call this before it writes to the store, because
-    /// the store may have failed for another task meanwhile ([`LogStore`], rule 4).
+    /// the store may have failed for another task meanwhile (rule 4 of `LogStore`).
     pub(crate) fn check_halted(&self) -> Result<(), Halt> {
         self.halted().map_or(Ok(()), Err)
     }
@@ -355,11 +244,7 @@ impl<'a, P: Platform> Shared<'a, P> {
 
     #[inline(never)]
     fn wake_changed(&self, changes: Changes, effects: Option<Effects>) {
-        let snapshot = changes.has(Changes::SNAPSHOT) && self.snapshot_limit > 0;
-        if snapshot {
-            self.snapshot_pending.store(true, Ordering::Release);
-        }
-        if snapshot || changes.has(Changes::COMMITTED) {
+        if self.common.note_changes(changes) {
             self.wakers.committed.notify();
         }
         if !changes.peers.is_empty() {
@@ -367,7 +252,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         }
         // After the replicators: the peers then write at the same time as this node.
         if changes.has(Changes::ACCEPTED) {
-            self.wakers.log_writer.notify();
+            self.wakers.log_writer.wake.notify();
         }
         if let Some(effects) = effects {
             self.wake_affected(effects);
@@ -409,7 +294,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     #[cfg_attr(target_pointer_width = "32", inline(always))]
     fn notify_loop(&self) {
         if self.has_one_loop.load(Ordering::Relaxed) {
-            self.wakers.log_writer.notify();
+            self.wakers.log_writer.wake.notify();
         }
     }
 
@@ -433,7 +318,8 @@ impl<'a, P: Platform> Shared<'a, P> {
 
     pub(crate) fn notify_all(&self) {
         let Wakers { log_writer, receiver, ticker, committed, saver, replicators, .. } = &self.wakers;
-        let replicators = replicators.iter().map(|doorbell| &doorbell.wake);
-        [log_writer, receiver, &ticker.wake, committed, saver].into_iter().chain(replicators).for_each(Wake::notify);
+        let replicators = replicators.iter().map(|doorbell| &doorbell.task.wake);
+        let others = [&log_writer.wake, &receiver.wake, &ticker.task.wake, committed, saver];
+        others.into_iter().chain(replicators).for_each(Wake::notify);
     }
 }

@@ -1,4 +1,5 @@
-//! The tasks of a node. Each one waits for a value to change, does the I/O, and steps the core.
+//! The asynchronous front end. Each task is a short loop: it waits for a value to change, asks the
+//! engine what to do, and awaits the device. The loop of the applier is in `app.rs`.
 //!
 //! | task | waits for | does |
 //! |---|---|---|
@@ -8,14 +9,15 @@
 //! | ticker | the next deadline | tells the core that time has passed |
 
 mod log_writer;
+mod one_loop;
 mod receiver;
 mod replicator;
 mod runner;
+mod schedule;
 mod ticker;
 
 pub use log_writer::LogWriter;
 pub use receiver::Receiver;
-pub(crate) use replicator::COMMIT_ROUNDS;
 pub use replicator::Replicator;
 pub use runner::{Runner, Tasks};
 pub use ticker::Ticker;

@@ -39,7 +39,8 @@ impl Raft<'_> {
 
     /// Returns whether this node has no leader, and the newest log that it knows of does not name
     /// it as a member.
-    fn is_outside(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_outside(&self) -> bool {
         CAN_CHANGE
             && self.state.leader.is_none()
             && (self.knows_entry() || self.state.recovering.is_second && self.unanswered().is_empty())

@@ -1,17 +1,15 @@
 //! Applications as types, which run unchanged on a board, in a test cluster and in the simulator.
 
-use core::fmt;
-
 use quoring_core::Response;
 #[cfg(feature = "time")]
 use quoring_core::Timestamp;
 
+use super::{Committed, NextStep, Restore, Save};
 #[cfg(feature = "digests")]
-use super::DigestWriter;
+use crate::engine::applier::DigestWriter;
 #[cfg(feature = "time")]
-use super::TimeError;
-use super::{CommandContext, Committed, NextStep, Restore, RestoreError, Save, SaveError};
-use crate::engine::Halt;
+use crate::engine::applier::fire_timer;
+use crate::engine::applier::{CommandContext, RestoreError, SaveError, UpdateError};
 use crate::node::Platform;
 
 /// A replicated state machine: the state of an application, and what a command does to it.
@@ -186,26 +184,6 @@ pub trait StateReader {
     }
 }
 
-/// The reason why an application was not updated.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-#[non_exhaustive]
-pub enum UpdateError {
-    /// The node has stopped. The state does not change any more.
-    Halted(Halt),
-    /// The state could not be saved. The node goes on, but its log fills up.
-    Save(SaveError),
-    /// The state could not be restored. The next update tries again.
-    Restore(RestoreError),
-    /// The application has a deadline that cannot come. The next update goes on.
-    #[cfg(feature = "time")]
-    Time(TimeError),
-    /// [`Application::handle_deadline`] has not removed the deadline or moved it to a later time.
-    /// The next update calls it again.
-    #[cfg(feature = "time")]
-    DeadlineKept,
-}
-
 impl<P: Platform> Committed<'_, P> {
     /// Waits for the next step and performs it: applies the commands that are ready to
     /// `application` and responds to each, handles its deadline, saves its state, or replaces it.
@@ -237,23 +215,17 @@ impl<P: Platform> Committed<'_, P> {
     /// See [`UpdateError`].
     pub async fn update(&mut self, application: &mut impl Application) -> Result<(), UpdateError> {
         #[cfg(feature = "time")]
-        self.follow_deadline(application)?;
+        self.applier.follow_deadline(&mut self.shared, application.next_deadline())?;
         match self.find_step().await.map_err(UpdateError::Halted)? {
             NextStep::Apply => loop {
-                let response = application.apply_with_context(self.command(), self.context());
+                let response = application.apply_with_context(self.applier.command(), self.applier.context());
                 self.finish(&response);
                 #[cfg(feature = "digests")]
                 self.compare_state(application).await.map_err(UpdateError::Save)?;
                 #[cfg(feature = "time")]
-                {
-                    self.follow_deadline(application)?;
-                    // Before the time moves on: other nodes may not have the next entry yet.
-                    if self.is_timer_due() {
-                        return Ok(());
-                    }
-                }
+                self.applier.follow_deadline(&mut self.shared, application.next_deadline())?;
                 // Commands that were copied together need no wait between them.
-                if self.copied.is_empty() || !self.next_copied().map_err(UpdateError::Halted)? {
+                if !self.applier.next_command(&mut self.shared).map_err(UpdateError::Halted)? {
                     return Ok(());
                 }
             },
@@ -265,8 +237,8 @@ impl<P: Platform> Committed<'_, P> {
                 }
                 .or_else(SaveError::or_superseded)
             }
-            NextStep::Restore(snapshot, progress) => {
-                let mut restore = Restore::new(self, snapshot, progress);
+            NextStep::Restore(restoring) => {
+                let mut restore = Restore::new(self, restoring);
                 match application.restore(&mut restore).await {
                     Ok(()) => restore.skip_and_finish().await,
                     Err(error) => Err(error),
@@ -274,7 +246,10 @@ impl<P: Platform> Committed<'_, P> {
                 .or_else(RestoreError::or_superseded)
             }
             #[cfg(feature = "time")]
-            NextStep::Timer(now) => Self::fire_timer(application, now),
+            NextStep::Timer(now) => fire_timer(application.next_deadline(), now, || {
+                application.handle_deadline(now);
+                application.next_deadline()
+            }),
         }
     }
 }
@@ -284,28 +259,6 @@ impl<P: Platform> Restore<'_, '_, P> {
     async fn skip_and_finish(mut self) -> Result<(), RestoreError> {
         while self.read(&mut [0; 16]).await? > 0 {}
         self.finish()
-    }
-}
-
-impl SaveError {
-    /// Returns an error for the application, unless a newer snapshot takes care of the state.
-    const fn or_superseded(self) -> Result<(), UpdateError> {
-        match self {
-            Self::Superseded => Ok(()),
-            Self::Halted(halt) => Err(UpdateError::Halted(halt)),
-            error => Err(UpdateError::Save(error)),
-        }
-    }
-}
-
-impl RestoreError {
-    /// Returns an error for the application, unless a newer snapshot takes care of the state.
-    const fn or_superseded(self) -> Result<(), UpdateError> {
-        match self {
-            Self::Superseded => Ok(()),
-            Self::Halted(halt) => Err(UpdateError::Halted(halt)),
-            error => Err(UpdateError::Restore(error)),
-        }
     }
 }
 
@@ -337,19 +290,3 @@ impl StateReader for &[u8] {
         Ok(bytes.len())
     }
 }
-
-impl fmt::Display for UpdateError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Halted(halt) => write!(f, "the node has stopped: {halt}"),
-            Self::Save(error) => write!(f, "the state was not saved: {error}"),
-            Self::Restore(error) => write!(f, "the state was not restored: {error}"),
-            #[cfg(feature = "time")]
-            Self::Time(error) => write!(f, "the application has a deadline, but {error}"),
-            #[cfg(feature = "time")]
-            Self::DeadlineKept => f.write_str("handle_deadline must remove the deadline, or move it to a later time"),
-        }
-    }
-}
-
-impl core::error::Error for UpdateError {}

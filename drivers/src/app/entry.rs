@@ -6,6 +6,7 @@ use quoring_core::{LogIndex, RequestId, Response, Term};
 use quoring_ring::Expected;
 
 use super::{Committed, Current};
+use crate::engine::applier::CommandContext;
 use crate::node::Platform;
 
 /// A committed entry that the application must apply. It is valid until the next step.
@@ -19,30 +20,35 @@ pub struct Entry<'e, 'a, P: Platform> {
 impl<P: Platform> Entry<'_, '_, P> {
     /// Returns the command as it was proposed.
     pub fn command(&self) -> &[u8] {
-        self.committed.command()
+        self.committed.applier.command()
     }
 
     /// Returns the client and the number of the command if it came in a session or a stream. A
     /// session's command is yielded only once, however often the client sent it.
     pub fn request(&self) -> Option<RequestId> {
-        self.committed.request.map(|key| key.request)
+        self.committed.applier.request()
     }
 
     /// Returns the index of the entry in the log.
     pub const fn index(&self) -> LogIndex {
-        self.committed.entry.index
+        self.committed.applier.entry().index
     }
 
     /// Returns the term of the entry.
     pub const fn term(&self) -> Term {
-        self.committed.entry.term
+        self.committed.applier.entry().term
     }
 
     /// Returns the version of commands that the cluster used when the entry was appended. Let a new
     /// meaning of an old command begin with a version, so that all nodes change at the same entry.
     #[cfg(feature = "versions")]
     pub const fn command_version(&self) -> u8 {
-        self.committed.log.capabilities().command_version()
+        self.committed.applier.command_version()
+    }
+
+    /// Returns the index, the time and the version of the command.
+    pub const fn context(&self) -> CommandContext {
+        self.committed.applier.context()
     }
 
     /// Completes the entry, and sends `response` to the client if it waits on this node. A response
@@ -56,6 +62,6 @@ impl<P: Platform> Entry<'_, '_, P> {
 
 impl<P: Platform> fmt::Debug for Entry<'_, '_, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Entry").field("id", &self.committed.entry).field("command", &self.command()).finish()
+        f.debug_struct("Entry").field("id", &self.committed.applier.entry()).field("command", &self.command()).finish()
     }
 }

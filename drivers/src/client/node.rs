@@ -3,24 +3,25 @@
 use core::fmt;
 use core::future::{Future, poll_fn};
 use core::sync::atomic::Ordering;
-use core::task::{Context, Poll, ready};
 
 use quoring_core::{
-    Duration, EntryId, Event, Generations, Instant, Lost, Members, NodeId, PeerStatus, Refusals, Refused, Response,
-    Role, Status, Term,
+    Duration, EntryId, Event, Generations, Instant, Members, NodeId, PeerStatus, Refusals, Refused, Response, Role,
+    Status, Term,
 };
 
 use crate::client::members::MembersChange;
 use crate::client::output_lease::OutputLease;
 use crate::client::proposal::{Proposal, Waiter};
+use crate::client::propose::Propose;
 use crate::client::read::ReadBarrier;
-use crate::client::session::{Session, SessionId};
+use crate::client::session::Session;
 use crate::client::stream::Stream;
 use crate::client::transfer::LeadershipTransfer;
 use crate::client::watch::NodeWatch;
 use crate::client::watermarks::Watermarks;
 use crate::clock::Clock;
 use crate::engine::Halt;
+use crate::engine::clients::{ProposeError, SessionId};
 use crate::node::Platform;
 use crate::shared::waiter_list::ListWaiter;
 use crate::shared::{Shared, State};
@@ -28,17 +29,6 @@ use crate::shared::{Shared, State};
 /// The handle for clients of a running node. It is `Copy`: give one to every task that needs it.
 pub struct Node<'a, P: Platform> {
     pub(crate) shared: &'a Shared<'a, P>,
-}
-
-/// The reason why a command has no response.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-pub enum ProposeError {
-    /// The command was not stored. It has no effect; [`Refused`] says whether to try again.
-    Refused(Refused),
-    /// The command was accepted, but its response cannot be delivered. [`Lost`] says whether the
-    /// command may have taken effect.
-    Lost(Lost),
 }
 
 impl<'a, P: Platform> Node<'a, P> {
@@ -98,22 +88,8 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// # Errors
     /// See [`ProposeError`].
-    // The future of an `async fn` would be twice as large, and clients move it around.
     pub fn propose(&self, command: &[u8]) -> impl Future<Output = Result<Response, ProposeError>> {
-        let (mut unsent, mut waiter) = (Some(command), None);
-        poll_fn(move |cx| {
-            let appended = unsent.map_or(Poll::Ready(Ok(())), |command| self.poll_propose(cx, command, &mut waiter));
-            let (appended, is_new) = (ready!(appended), unsent.take().is_some());
-            let outcome = match appended {
-                Ok(()) => {
-                    let Some(waiter) = &waiter else { return Poll::Pending };
-                    ready!(waiter.poll_outcome(cx, is_new)).map_err(ProposeError::Lost)
-                }
-                Err(refused) => Err(ProposeError::Refused(refused)),
-            };
-            waiter = None;
-            Poll::Ready(outcome)
-        })
+        Propose::new(self.shared, command)
     }
 
     /// Starts a linearizable read on any node. Await it before you read the state of the
@@ -211,7 +187,7 @@ impl<'a, P: Platform> Node<'a, P> {
     /// longer hold what is written to them. If it is above 0, replace the medium soon: the node
     /// stops with [`Halt::WornOut`] when too few pages are left.
     pub fn worn_pages(&self) -> u16 {
-        self.shared.worn_pages.load(Ordering::Relaxed).into()
+        self.shared.common.worn_pages.load(Ordering::Relaxed).into()
     }
 
     /// Returns what this node knows about a peer; `None` if it has no such peer.
@@ -229,7 +205,7 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Returns a lock-free view of the node's progress. It can be read from interrupts.
     pub fn watermarks(&self) -> Watermarks<'a> {
         let status = self.status();
-        Watermarks::new(self.shared.ring, status.committed, status.applied)
+        Watermarks::new(self.shared.common.ring, status.committed, status.applied)
     }
 
     /// Lets `preferred` lead whenever it can, for instance because it is wired to the outputs. Run
@@ -273,7 +249,7 @@ impl<'a, P: Platform> Node<'a, P> {
 
     /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
     pub const fn output_lease(&self) -> OutputLease<'a> {
-        OutputLease::new(self.shared.ring)
+        OutputLease::new(self.shared.common.ring)
     }
 
     /// Returns how many messages the node has refused, by reason.
@@ -342,62 +318,6 @@ impl<'a, P: Platform> Node<'a, P> {
     pub fn assert_invariants(&self) {
         self.shared.with(|state| state.raft.assert_invariants());
     }
-
-    /// Tries to append the command; pending while the log is full. Puts the client's slot into
-    /// `waiter`.
-    fn poll_propose(
-        &self,
-        cx: &Context<'_>,
-        command: &[u8],
-        waiter: &mut Option<Waiter<'a, P>>,
-    ) -> Poll<Result<(), Refused>> {
-        let now = self.shared.stamp_time();
-        loop {
-            if let Some(waiter) = waiter {
-                // Before the attempt: space that becomes free in between must wake this task.
-                waiter.register(cx);
-            }
-            let slot = waiter.as_ref().map(|waiter| waiter.slot);
-            let (slot, entry) = self.shared.step(|state| state.propose(now, slot, command))?;
-            let has_waited = waiter.is_some();
-            // Only if there is none yet, because dropping a `Waiter` frees its slot.
-            waiter.get_or_insert_with(|| Waiter { shared: self.shared, slot });
-            if entry.is_some() {
-                return Poll::Ready(Ok(()));
-            }
-            if has_waited {
-                return Poll::Pending;
-            }
-        }
-    }
-}
-
-impl State<'_> {
-    /// Appends the command of the client in `slot`, or in a free one. Returns the slot, and the
-    /// entry unless the client must wait for space.
-    fn propose(
-        &mut self,
-        now: Instant,
-        slot: Option<usize>,
-        command: &[u8],
-    ) -> Result<(usize, Option<EntryId>), Refused> {
-        let slot = slot.map_or_else(|| self.free_slot(), Ok)?;
-        let entry = match self.raft.propose(now, command) {
-            Err(Refused::Busy) => None,
-            entry => Some(entry?),
-        };
-        match entry {
-            Some(entry) => self.waiter_table.wait_for_entry(slot, entry),
-            None => self.waiter_table.wait_for_space(slot),
-        }
-        Ok((slot, entry))
-    }
-
-    fn free_slot(&self) -> Result<usize, Refused> {
-        // First: "not the leader" helps a client more than "too many are waiting".
-        self.raft.check_leader()?;
-        self.waiter_table.free_slot().ok_or(Refused::TooManyPending)
-    }
 }
 
 impl<P: Platform> Clone for Node<'_, P> {
@@ -413,26 +333,3 @@ impl<P: Platform> fmt::Debug for Node<'_, P> {
         f.debug_tuple("Node").field(&self.status()).finish()
     }
 }
-
-impl From<Refused> for ProposeError {
-    fn from(refused: Refused) -> Self {
-        Self::Refused(refused)
-    }
-}
-
-impl From<Lost> for ProposeError {
-    fn from(lost: Lost) -> Self {
-        Self::Lost(lost)
-    }
-}
-
-impl fmt::Display for ProposeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Refused(error) => error.fmt(f),
-            Self::Lost(lost) => lost.fmt(f),
-        }
-    }
-}
-
-impl core::error::Error for ProposeError {}

@@ -3,7 +3,7 @@
 use core::fmt;
 
 use quoring_core::LogIndex;
-use quoring_ports::Defect;
+use quoring_ports::{Defect, LogStore};
 
 /// The reason why a node has halted. A halted node sends no more messages, and the other nodes
 /// continue without it.
@@ -65,15 +65,19 @@ pub enum Halt {
     /// An erase cleared more or less than one page. Correct the page size, and start the node with
     /// a blank medium.
     PageSize,
+    /// The application of a [plain](crate::plain) node has refused a snapshot, which other firmware
+    /// has probably saved. Install firmware that can read it. The medium is intact.
+    StateRefused,
 }
 
 impl Halt {
     /// Returns the reason that names the defect of the medium, or `self` if none is known.
-    pub(crate) const fn or_defect(self, defect: Option<Defect>) -> Self {
+    pub(crate) fn or_defect(self, store: &impl LogStore, defect: Option<Defect>) -> Self {
         match defect {
             Some(Defect::WriteProtected) => Self::WriteProtected,
             Some(Defect::PageSize) => Self::PageSize,
             Some(Defect::WornOut) => Self::WornOut,
+            _ if store.worn_pages() > 0 => Self::WornOut,
             _ => self,
         }
     }
@@ -106,14 +110,15 @@ impl fmt::Display for Halt {
             Self::WornOut => f.write_str(Defect::WornOut.text()),
             Self::WriteProtected => f.write_str(Defect::WriteProtected.text()),
             Self::PageSize => f.write_str(Defect::PageSize.text()),
+            Self::StateRefused => f.write_str("the application has refused a snapshot: install firmware that reads it"),
             Self::DuplicateId => f.write_str("another node has the same id: give each node an id of its own"),
             #[cfg(feature = "versions")]
             Self::Firmware { command_version } => {
                 f.write_str("this firmware is too old (the log is intact; take no other node back): ")?;
                 if *command_version == 0 {
-                    return crate::FirmwareError::TimeStamps.fmt(f);
+                    return f.write_str(NEEDS_TIME);
                 }
-                crate::node::firmware::write_advice(f, *command_version)?;
+                write_advice(f, *command_version)?;
                 if !cfg!(feature = "time") {
                     f.write_str("; if the cluster uses time stamps, build with the feature `time`")?;
                 }
@@ -138,3 +143,17 @@ impl fmt::Display for Halt {
 }
 
 impl core::error::Error for Halt {}
+
+/// Says what to do with firmware that lacks time stamps.
+#[cfg(feature = "versions")]
+pub(crate) const NEEDS_TIME: &str = "the cluster uses time stamps; build the firmware with the feature `time`";
+
+/// Says what to do with firmware that lacks this version of the commands.
+#[cfg(feature = "versions")]
+pub(crate) fn write_advice(f: &mut fmt::Formatter<'_>, version: u32) -> fmt::Result {
+    write!(
+        f,
+        "the cluster uses version {version} of the commands; install firmware that knows this version, or, only if \
+         no command or snapshot has had its new form or meaning, the old code with Config::command_version = {version}"
+    )
+}

@@ -2,9 +2,10 @@
 
 use core::fmt;
 
-use quoring_core::{Capabilities, Config, Refused};
+use quoring_core::{Capabilities, Refused};
 
-use crate::{Halt, Node, Platform};
+use crate::engine::halt::{NEEDS_TIME, write_advice};
+use crate::{Node, Platform};
 
 /// The reason why firmware must not be installed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,27 +39,11 @@ impl<P: Platform> Node<'_, P> {
     }
 }
 
-/// Fails if this firmware cannot apply entries that need these capabilities.
-pub(crate) fn check_own_firmware(config: &Config, needed: Capabilities) -> Result<(), Halt> {
-    // A node that holds the version knows more than it reports.
-    let own = config.capabilities.with_command_version(config.command_version);
-    if own.has(needed) { Ok(()) } else { Err(Halt::Firmware { command_version: needed.command_version().into() }) }
-}
-
-/// Says what to do with firmware that lacks this version of the commands.
-pub(crate) fn write_advice(f: &mut fmt::Formatter<'_>, version: u32) -> fmt::Result {
-    write!(
-        f,
-        "the cluster uses version {version} of the commands; install firmware that knows this version, or, only if \
-         no command or snapshot has had its new form or meaning, the old code with Config::command_version = {version}"
-    )
-}
-
 impl fmt::Display for FirmwareError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::CommandVersion(version) => write_advice(f, (*version).into()),
-            Self::TimeStamps => f.write_str("the cluster uses time stamps; build the firmware with the feature `time`"),
+            Self::TimeStamps => f.write_str(NEEDS_TIME),
             Self::Refused(refused) => refused.fmt(f),
         }
     }

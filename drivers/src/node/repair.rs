@@ -1,9 +1,9 @@
 //! Changes of a log that must happen once, before the node starts. Each names the state that it
 //! applies to, so it changes nothing when it is repeated.
 
-use quoring_core::{Bootstrap, Config, ConfigError, LogIndex, LogTag, NodeSet, Recovered, Term};
+use quoring_core::{Bootstrap, Config, ConfigError, LogIndex, LogTag, NodeSet, Recovered, Recovery, Term};
 
-use crate::node::start::{StartError, recover};
+use crate::engine::start::{StartError, finish_recovery};
 use crate::store::medium::Medium;
 use crate::store::paged::{Buffers, Error, PagedLog};
 use crate::{LogStore, Node, Platform};
@@ -141,7 +141,9 @@ pub async fn format_log<M: Medium, const PAGES: usize, const WORD: usize, const 
 }
 
 async fn read<S: LogStore>(store: &mut S, config: &Config) -> Result<Recovered, StartError<S::Error>> {
-    Ok(recover(store, config, usize::MAX).await?.recovered)
+    let mut log = Recovery::new(config.cluster, config.crc);
+    store.recover(&mut log).await.map_err(StartError::Store)?;
+    finish_recovery(store, log)
 }
 
 /// Appends the records that continue the log. Returns whether that is possible.

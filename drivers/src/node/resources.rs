@@ -9,6 +9,7 @@ use quoring_ring::Storage;
 
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionUse;
+use crate::engine::start::check_sizes;
 use crate::node::Platform;
 use crate::shared::Shared;
 use crate::shared::waiter_table::WaiterState;
@@ -154,13 +155,9 @@ impl<
 > Resources<'_, P, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS, FORWARD, BATCH>
 {
     const CHECKED: () = {
-        assert!(RING >= 8, "RING must be 8 or more: a vote and a no-op must fit into half of the ring");
-        assert!(ENTRIES >= 4, "ENTRIES must be 4 or more: clients may use three quarters of them");
+        check_sizes(RING, ENTRIES, PEERS, FRAME, SESSIONS);
         assert!(CLIENTS >= 1 && CLIENTS <= 64, "CLIENTS must be 1 to 64: there is one bit of a u64 for each");
-        assert!(SESSIONS <= u16::MAX as usize, "SESSIONS must be below 65,536: a snapshot counts them in 16 bits");
-        assert!(PEERS < quoring_core::NodeId::COUNT, "PEERS must be 31 or less");
         assert!(BATCH >= FRAME, "BATCH must not be smaller than FRAME: the largest entry must fit");
-        assert!(FRAME <= u16::MAX as usize, "FRAME must be below 65,536: lengths on the wire have 16 bits");
     };
 
     /// Creates empty resources.

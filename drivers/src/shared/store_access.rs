@@ -16,7 +16,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     pub(crate) async fn write_store(&self) -> StoreGuard<'_, 'a, P> {
         // Before the wait, so that the others are told also if this future is dropped.
         let notifier = ReleaseNotifier(self);
-        let store = self.wakers.log_writer.until(|| self.try_write()).await;
+        let store = self.wakers.log_writer.wake.until(|| self.try_write()).await;
         self.writer_is_waiting.store(false, Ordering::Relaxed);
         StoreGuard { store, _notifier: notifier }
     }

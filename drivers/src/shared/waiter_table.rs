@@ -5,8 +5,10 @@
 mod tests;
 
 use quoring_core::sessions::SessionTable;
-use quoring_core::{EntryId, LogIndex, Lost, RequestId, Response};
+use quoring_core::{EntryId, LogIndex, Lost, Response};
 use quoring_ring::{Expected, Kind};
+
+use crate::engine::clients::RequestKey;
 
 /// What one client waits for. The initial image is all zero.
 #[derive(Clone, Copy)]
@@ -64,28 +66,6 @@ impl WaiterState {
     /// Returns whether the client waits for the outcome of a command in a log.
     const fn awaits_outcome(&self) -> bool {
         matches!(self, Self::AwaitingEntry(_) | Self::AwaitingRequest(_))
-    }
-}
-
-/// Identifies a request of a session or a stream, in whichever entry it is.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct RequestKey {
-    /// [`Kind::Session`] or [`Kind::Stream`].
-    pub(crate) kind: Kind,
-    pub(crate) request: RequestId,
-}
-
-impl RequestKey {
-    /// Whether an entry with this request is the one that a client with the key `other` waits for.
-    fn matches(&self, other: &Self) -> bool {
-        let opens = self.request.sequence == 0 && other.request.sequence == 0;
-        // `table` counts too: a request that names the wrong session must not complete the wait for
-        // the right one. Only in a request that opens a session may it differ, because the leader
-        // may have lowered the number of sessions there.
-        let of = |key: &Self| {
-            (key.kind, key.request.client, key.request.sequence, if opens { 0 } else { key.request.session })
-        };
-        of(self) == of(other)
     }
 }
 

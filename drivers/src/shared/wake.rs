@@ -1,11 +1,12 @@
 //! Wakers of tasks, for hosts and for bare metal.
 
-use core::future::poll_fn;
-use core::sync::atomic::{AtomicBool, Ordering};
-use core::task::{Poll, Waker};
+use core::sync::atomic::AtomicBool;
+use core::task::Waker;
 
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_ring::WakerCell;
+
+use crate::engine::Flag;
 
 /// The cell in which a task leaves its waker.
 pub(crate) struct TaskWaker<M: RawMutex> {
@@ -26,60 +27,38 @@ pub(crate) type Wake<M> = quoring_ring::Wake<TaskWaker<M>>;
 /// ticker that there is an earlier deadline. The task reads the flag before it sleeps, and needs no
 /// lock for that.
 pub(crate) struct Doorbell<M: RawMutex> {
-    is_set: AtomicBool,
-    pub(crate) idle: Idle,
-    pub(crate) wake: Wake<M>,
+    pub(crate) flag: Flag,
+    pub(crate) task: Sleeper<M>,
 }
 
 impl<M: RawMutex> Doorbell<M> {
     pub(crate) const fn new() -> Self {
-        Self { is_set: AtomicBool::new(false), idle: Idle::new(), wake: Wake::new(TaskWaker::new()) }
+        Self { flag: Flag::new(false), task: Sleeper::new() }
     }
 
-    /// Sets the flag and wakes the task. Call this after a step of the core.
+    /// Raises the flag and wakes the task. Call this after a step of the core.
     #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(crate) fn notify(&self) {
-        // If it is set, the task will clear it before its own next step, which comes after this
+        // If it is raised, the task will lower it before its own next step, which comes after this
         // one.
-        if !self.is_set() {
-            self.is_set.store(true, Ordering::Release);
-            self.wake.notify();
+        if !self.flag.is_raised() {
+            self.flag.raise();
+            self.task.wake.notify();
         }
-    }
-
-    /// Returns whether the task must ask the core.
-    pub(crate) fn is_set(&self) -> bool {
-        self.is_set.load(Ordering::Acquire)
-    }
-
-    /// Clears the flag. The task calls this right before it asks the core.
-    pub(crate) fn clear(&self) {
-        // This may clear a flag that was set just now. Nothing is lost: the step of the core that
-        // set it is over, and the task asks the core after this.
-        self.is_set.store(false, Ordering::Relaxed);
     }
 }
 
-/// Whether a task in the loop of [`Runner::run`](crate::Runner::run) waits for work. Such a task
-/// registers no waker: the loop polls it when it has work.
-pub(crate) struct Idle(AtomicBool);
+/// What a task leaves behind when it waits for work.
+pub(crate) struct Sleeper<M: RawMutex> {
+    /// Its waker, if it is a future of its own.
+    pub(crate) wake: Wake<M>,
+    /// Whether it waits, if one loop runs all tasks.
+    pub(crate) is_idle: AtomicBool,
+}
 
-impl Idle {
+impl<M: RawMutex> Sleeper<M> {
     pub(crate) const fn new() -> Self {
-        Self(AtomicBool::new(false))
-    }
-
-    pub(crate) fn get(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    /// Waits until `has_work`.
-    pub(crate) fn until(&self, mut has_work: impl FnMut() -> bool) -> impl Future<Output = ()> {
-        poll_fn(move |_| {
-            let is_idle = !has_work();
-            self.0.store(is_idle, Ordering::Relaxed);
-            if is_idle { Poll::Pending } else { Poll::Ready(()) }
-        })
+        Self { wake: Wake::new(TaskWaker::new()), is_idle: AtomicBool::new(false) }
     }
 }
 

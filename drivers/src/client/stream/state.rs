@@ -9,7 +9,8 @@ use quoring_core::{
 use quoring_ring::Kind;
 
 use super::status::{read_status, status_word};
-use crate::shared::waiter_table::{RequestKey, WaiterState, WakeSet};
+use crate::engine::clients::{RequestKey, open_forwarder};
+use crate::shared::waiter_table::{WaiterState, WakeSet};
 use crate::shared::{Shared, State};
 use crate::{Clock, Platform};
 
@@ -106,16 +107,7 @@ impl State<'_> {
         if let Some(term) = self.raft.leads() {
             return Ok((Route::Direct(term), self.raft.new_client_id()));
         }
-        self.open_forwarder(now).map(|client| (Route::Forwarded, client))
-    }
-
-    /// Opens the forwarder to the leader, unless it is open or opening. Returns its client id.
-    pub(crate) fn open_forwarder(&mut self, now: Instant) -> Result<ClientId, Refused> {
-        let forwarder = self.raft.forwarder();
-        match forwarder.state {
-            ForwarderState::Open | ForwarderState::Opening => Ok(forwarder.client),
-            ForwarderState::Unused | ForwarderState::Closed(_) => self.raft.open_forwarder(now),
-        }
+        open_forwarder(&mut self.raft, now).map(|client| (Route::Forwarded, client))
     }
 
     /// Returns `Ok` if this node still leads and all peers support streams; `None` until a quorum
@@ -209,7 +201,7 @@ impl State<'_> {
     }
 
     /// Counts an applied command of the open stream. Returns whether the client waits for it.
-    pub(crate) fn count_streamed(&mut self, request: Option<RequestKey>) -> bool {
+    pub(crate) fn count_streamed(&mut self, request: Option<&RequestKey>) -> bool {
         let Some(RequestKey { kind: Kind::Stream, request }) = request else { return false };
         match self.stream.open {
             Some((_, Some((_, client)))) if client == request.client => {

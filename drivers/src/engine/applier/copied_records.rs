@@ -1,9 +1,9 @@
-//! The records that the application's handle has copied and not applied yet.
+//! The records that the applier has copied and not applied yet.
 
 use quoring_ring::{ALIGN, Expected, HEADER, Header};
 
-/// The records in the buffer of [`Committed`](super::Committed): the current one, and later entries
-/// that were copied from the ring with it. They are committed and durable, so they never change.
+/// The records in the buffer of the applier: the current one, and later entries that were copied
+/// from the ring with it. They are committed and durable, so they never change.
 #[derive(Clone, Copy)]
 pub(super) struct CopiedRecords {
     /// Where the current record begins.

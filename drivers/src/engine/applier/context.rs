@@ -4,10 +4,9 @@ use quoring_core::LogIndex;
 #[cfg(feature = "time")]
 use quoring_core::Timestamp;
 
+use super::Applier;
 #[cfg(feature = "time")]
 use super::TimeError;
-use super::{Committed, Entry};
-use crate::node::Platform;
 
 /// The index, the time and the version of a command. They are the same on all nodes, so the state
 /// may depend on them.
@@ -70,22 +69,15 @@ impl CommandContext {
     }
 }
 
-impl<P: Platform> Committed<'_, P> {
+impl Applier<'_> {
     /// Returns the context of the command in the buffer.
-    pub(super) const fn context(&self) -> CommandContext {
+    pub(crate) const fn context(&self) -> CommandContext {
         CommandContext {
             index: self.entry.index,
             #[cfg(feature = "versions")]
-            command_version: self.log.capabilities().command_version(),
+            command_version: self.command_version(),
             #[cfg(feature = "time")]
             time: self.log.time,
         }
-    }
-}
-
-impl<P: Platform> Entry<'_, '_, P> {
-    /// Returns the index, the time and the version of the command.
-    pub const fn context(&self) -> CommandContext {
-        self.committed.context()
     }
 }

@@ -1,0 +1,113 @@
+//! Comparison of the application's state on all nodes.
+
+use quoring_core::LogIndex;
+use quoring_core::wire::StateDigest;
+use quoring_ring::Crc32c;
+
+use super::Applier;
+use crate::engine::{FrontEnd, Halt};
+
+/// What a node does if its state differs from that of most other nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub enum OnDifference {
+    /// It goes on. The leader reports [`Event::StateDiffers`](crate::Event::StateDiffers).
+    #[default]
+    Report,
+    /// It halts with [`Halt::StateDiffers`]. Start it again with a blank medium: it then gets the
+    /// state of the others. If it leads, it hands over first.
+    ///
+    /// A node halts only while the others are a quorum without it, and a leader tells this to at
+    /// most three nodes in its term.
+    Halt,
+}
+
+/// The settings of the comparison, and its progress.
+#[derive(Debug)]
+pub(super) struct Comparison {
+    /// The number of entries between two digests; 0 for none.
+    interval: u32,
+    on_difference: OnDifference,
+    /// The number of complete intervals up to the last applied command.
+    intervals: u64,
+    /// Whether the last command was the first one of an interval. That is the same command on all
+    /// nodes.
+    is_due: bool,
+}
+
+/// The destination of what must be the same on all nodes. It keeps only a checksum.
+#[derive(Debug)]
+pub struct DigestWriter {
+    value: u32,
+    crc: Crc32c,
+}
+
+impl Comparison {
+    pub(super) const NONE: Self =
+        Self { interval: 0, on_difference: OnDifference::Report, intervals: 0, is_due: false };
+
+    /// Handles that a command was applied.
+    pub(super) fn handle_command(&mut self, index: LogIndex) {
+        let before = self.intervals;
+        self.jump_to(index);
+        self.is_due = self.intervals != before;
+    }
+
+    /// Handles that a snapshot up to this entry was restored.
+    pub(super) fn jump_to(&mut self, index: LogIndex) {
+        self.intervals = index.0.checked_div(self.interval.into()).unwrap_or_default();
+    }
+}
+
+impl DigestWriter {
+    pub(crate) const fn new(crc: Crc32c) -> Self {
+        Self { value: 0, crc }
+    }
+
+    /// Adds the next bytes.
+    pub fn add(&mut self, bytes: &[u8]) {
+        self.value = (self.crc)(self.value, bytes);
+    }
+
+    pub(crate) const fn value(&self) -> u32 {
+        self.value
+    }
+}
+
+impl<'a> Applier<'a> {
+    pub(crate) const fn compare_states(&mut self, interval: u32, on_difference: OnDifference) {
+        self.comparison = Comparison { interval, on_difference, ..Comparison::NONE };
+    }
+
+    /// Returns whether the state after the last command must be compared.
+    pub(crate) const fn needs_digest(&self) -> bool {
+        self.comparison.is_due
+    }
+
+    pub(crate) fn report_digest(&mut self, front: &mut impl FrontEnd<'a>, value: u32) {
+        if core::mem::take(&mut self.comparison.is_due) {
+            let digest = StateDigest { index: self.applied.index, value };
+            front.step_core(|raft| raft.handle_digest(digest));
+        }
+    }
+
+    /// Forgets the digest that was not computed in time.
+    pub(crate) const fn skip_digest(&mut self) {
+        self.comparison.is_due = false;
+    }
+
+    /// Stops the node if its state differs from that of most others. A leader hands over first.
+    pub(super) fn check_difference(&self, front: &mut impl FrontEnd<'a>) -> Result<(), Halt> {
+        if self.comparison.on_difference == OnDifference::Report {
+            return Ok(());
+        }
+        let Some(index) = front.with_core(|raft| raft.state_differs()) else { return Ok(()) };
+        if front.with_core(|raft| raft.leads()).is_none() {
+            return Err(front.halt(Halt::StateDiffers(index)));
+        }
+        let now = front.now();
+        // If there is no successor, the next comparison tries again.
+        let _ = front.step_core(|raft| raft.transfer(now, None));
+        Ok(())
+    }
+}

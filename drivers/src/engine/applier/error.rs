@@ -1,0 +1,119 @@
+//! The reasons why the application's state was not updated, saved or restored.
+
+use core::fmt;
+
+#[cfg(feature = "time")]
+use super::TimeError;
+use crate::engine::Halt;
+
+/// The reason why an application was not updated.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum UpdateError {
+    /// The node has stopped. The state does not change any more.
+    Halted(Halt),
+    /// The state could not be saved. The node goes on, but its log fills up.
+    Save(SaveError),
+    /// The state could not be restored. The next update tries again.
+    Restore(RestoreError),
+    /// The application has a deadline that cannot come. The next update goes on.
+    #[cfg(feature = "time")]
+    Time(TimeError),
+    /// [`handle_deadline`](crate::Application::handle_deadline) has not removed the deadline or
+    /// moved it to a later time. The next update calls it again.
+    #[cfg(feature = "time")]
+    DeadlineKept,
+}
+
+/// The reason why a snapshot was not saved.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum SaveError {
+    /// The state is larger than this many bytes, the limit of the store. Give the store more space
+    /// for snapshots: without them the log fills up, and the leader accepts no more commands.
+    TooLarge(u64),
+    /// A snapshot from the leader has replaced it. Drop it and ask for the next step.
+    Superseded,
+    /// The node has stopped.
+    Halted(Halt),
+}
+
+/// The reason why a snapshot was not restored.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum RestoreError {
+    /// A newer snapshot has replaced it. Drop it and ask for the next step.
+    Superseded,
+    /// The snapshot was not read to its end. Continue to read.
+    Incomplete,
+    /// The application expected more bytes than the snapshot holds: another version saved it.
+    TooShort,
+    /// The node has stopped.
+    Halted(Halt),
+}
+
+impl SaveError {
+    /// Returns an error for the application, unless a newer snapshot takes care of the state.
+    pub(crate) const fn or_superseded(self) -> Result<(), UpdateError> {
+        match self {
+            Self::Superseded => Ok(()),
+            Self::Halted(halt) => Err(UpdateError::Halted(halt)),
+            error => Err(UpdateError::Save(error)),
+        }
+    }
+}
+
+impl RestoreError {
+    /// Returns an error for the application, unless a newer snapshot takes care of the state.
+    pub(crate) const fn or_superseded(self) -> Result<(), UpdateError> {
+        match self {
+            Self::Superseded => Ok(()),
+            Self::Halted(halt) => Err(UpdateError::Halted(halt)),
+            error => Err(UpdateError::Restore(error)),
+        }
+    }
+}
+
+impl fmt::Display for UpdateError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Halted(halt) => write!(f, "the node has stopped: {halt}"),
+            Self::Save(error) => write!(f, "the state was not saved: {error}"),
+            Self::Restore(error) => write!(f, "the state was not restored: {error}"),
+            #[cfg(feature = "time")]
+            Self::Time(error) => write!(f, "the application has a deadline, but {error}"),
+            #[cfg(feature = "time")]
+            Self::DeadlineKept => f.write_str("handle_deadline must remove the deadline, or move it to a later time"),
+        }
+    }
+}
+
+impl core::error::Error for UpdateError {}
+
+impl fmt::Display for SaveError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::TooLarge(limit) => write!(f, "the snapshot is larger than the {limit} bytes that the store takes"),
+            Self::Superseded => f.write_str("a snapshot from the leader has replaced this one; ask for the next step"),
+            Self::Halted(halt) => halt.fmt(f),
+        }
+    }
+}
+
+impl core::error::Error for SaveError {}
+
+impl fmt::Display for RestoreError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Superseded => f.write_str("a newer snapshot has replaced this one; ask for the next step"),
+            Self::Incomplete => f.write_str("the snapshot was not read to its end"),
+            Self::TooShort => f.write_str("the snapshot holds less than the application expected"),
+            Self::Halted(halt) => halt.fmt(f),
+        }
+    }
+}
+
+impl core::error::Error for RestoreError {}

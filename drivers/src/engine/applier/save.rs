@@ -1,0 +1,123 @@
+//! Saving a snapshot: first the table of sessions, then the application's state, then the end.
+
+use quoring_core::Snapshot;
+use quoring_core::sessions::generations_len;
+use quoring_ports::{LogStore, SnapshotError, SnapshotPiece, WriteError};
+
+use super::{Applier, SaveError};
+use crate::engine::{FrontEnd, Halt};
+
+/// A snapshot that is being saved.
+#[derive(Clone, Copy)]
+pub(crate) struct Saving {
+    /// The snapshot, with the length and the checksum of the bytes so far.
+    snapshot: Snapshot,
+    /// The size in bytes of the largest state that the store takes.
+    limit: u64,
+    /// How many parts of the table of sessions are written.
+    parts_written: usize,
+    /// How many will be, when the piece in the buffer is.
+    parts_copied: usize,
+}
+
+impl<'a> Applier<'a> {
+    /// Returns the snapshot to save, if the node wants one. It has no bytes yet.
+    pub(super) fn wanted_snapshot(&self, front: &mut impl FrontEnd<'a>) -> Option<Snapshot> {
+        // The timer may have changed the state already for the next entry.
+        #[cfg(feature = "time")]
+        if self.timer.is_ahead_of(self.applied.index) {
+            return None;
+        }
+        if front.common().snapshot_limit == 0 || front.has_detached_save() {
+            return None;
+        }
+        front.with_core(|raft| {
+            // Now, because later the core may not remember the members as of this entry.
+            let members = raft.members_at(self.applied.index).filter(|_| raft.wants_snapshot())?;
+            Some(Snapshot { last: self.applied, length: 0, checksum: 0, bootstrap_id: raft.bootstrap_id(), members })
+        })
+    }
+
+    /// Goes on without having finished the snapshot. The core asks again later.
+    pub(crate) fn decline_snapshot(&self, front: &mut impl FrontEnd<'a>) {
+        let now = front.now();
+        front.with_core(|raft| raft.handle_snapshot_declined(now, self.applied.index));
+    }
+}
+
+impl Saving {
+    pub(crate) fn new<'a>(front: &mut impl FrontEnd<'a>, applier: &Applier<'a>, snapshot: Snapshot) -> Self {
+        let generations = front.with_core(|raft| generations_len(raft.generations()) as u64);
+        let table = applier.sessions.image_len(&applier.log) + generations;
+        let limit = front.common().snapshot_limit.saturating_sub(table);
+        Self { snapshot, limit, parts_written: 0, parts_copied: 0 }
+    }
+
+    /// Copies the next piece of the table of sessions to the beginning of the applier's buffer, and
+    /// returns it. It is empty after the last one.
+    pub(crate) fn copy_table<'a, 'b>(
+        &mut self,
+        front: &mut impl FrontEnd<'a>,
+        applier: &'b mut Applier<'a>,
+    ) -> Result<&'b [u8], SaveError> {
+        let Applier { sessions, log, buffer, .. } = applier;
+        self.parts_copied = self.parts_written;
+        if self.parts_written > 0 {
+            return Ok(sessions.write_image(log, &mut self.parts_copied, buffer));
+        }
+        let generations = front.with_core(|raft| raft.generations_at(self.snapshot.last.index));
+        let generations = generations.ok_or(SaveError::Superseded)?;
+        Ok(sessions.write_image_with(log, &generations, &mut self.parts_copied, buffer))
+    }
+
+    /// Returns what to write for the next bytes. With no bytes, that is the end of the snapshot.
+    /// Call it when you have the store, which a snapshot of the leader may have had before.
+    pub(crate) fn piece<'a, 'p>(
+        &'p self,
+        front: &mut impl FrontEnd<'a>,
+        bytes: &'p [u8],
+    ) -> Result<SnapshotPiece<'p>, SaveError> {
+        let offset = self.snapshot.length;
+        if offset + bytes.len() as u64 > front.common().snapshot_limit {
+            return Err(SaveError::TooLarge(self.limit));
+        }
+        front.check_halted().map_err(SaveError::Halted)?;
+        if front.is_covered(self.snapshot.last.index) {
+            return Err(SaveError::Superseded);
+        }
+        Ok(SnapshotPiece { snapshot: &self.snapshot, offset, bytes, is_last: bytes.is_empty() })
+    }
+
+    /// Takes the outcome of writing that piece. Call it before another task gets the store: core
+    /// and store must always agree on the newest snapshot.
+    pub(crate) fn handle_written<'a>(
+        &mut self,
+        front: &mut impl FrontEnd<'a>,
+        store: &impl LogStore,
+        bytes: &[u8],
+        written: Result<(), WriteError>,
+    ) -> Result<(), SaveError> {
+        written.map_err(|error| match error {
+            SnapshotError::TooLarge => SaveError::TooLarge(self.limit),
+            SnapshotError::Superseded | SnapshotError::Mismatch => SaveError::Superseded,
+            SnapshotError::Store(defect) => SaveError::Halted(front.halt(Halt::Snapshot.or_defect(store, defect))),
+        })?;
+        if bytes.is_empty() {
+            front.step_core(|raft| raft.handle_snapshot_saved(&self.snapshot));
+            front.handle_durable_snapshot();
+        } else {
+            self.parts_written = self.parts_copied;
+            self.snapshot.checksum = (front.common().crc)(self.snapshot.checksum, bytes);
+            self.snapshot.length += bytes.len() as u64;
+        }
+        Ok(())
+    }
+
+    pub(crate) const fn snapshot(&self) -> &Snapshot {
+        &self.snapshot
+    }
+
+    pub(crate) const fn limit(&self) -> u64 {
+        self.limit
+    }
+}

@@ -1,0 +1,186 @@
+//! The time of the cluster for the application, and its timers.
+
+use core::fmt;
+
+use quoring_core::{Capabilities, Instant, LogIndex, Timestamp};
+use quoring_ring::Header;
+
+use super::{Applier, UpdateError};
+use crate::engine::{Core, FrontEnd};
+
+/// The reason why the cluster has no time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum TimeError {
+    /// The time has not begun to run. It begins when
+    /// [`Config::time_stamps`](crate::Config::time_stamps) is set and all members are on.
+    NotRunning,
+    /// The time does not run, and this node would not start it. Set
+    /// [`Config::time_stamps`](crate::Config::time_stamps).
+    SwitchedOff,
+}
+
+/// A deadline of the replicated state on this node's own clock, to switch an output off even if
+/// the cluster stands still. Use one for each output; see [time](crate::guide::time).
+///
+/// If a command sets a deadline two seconds after its time, the local timer ends at most two
+/// seconds after the command was committed. It needs
+/// [`Node::run_local_timers`](crate::Node::run_local_timers).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub struct LocalTimer {
+    deadline: Option<Timestamp>,
+    end: Instant,
+}
+
+/// The time up to which the application has come.
+#[derive(Debug)]
+pub(super) struct Timer {
+    /// When the application wants to be called.
+    at: Option<Timestamp>,
+    /// The entry whose time has come. It is applied after the timer.
+    reached: LogIndex,
+    /// Whether `at` is the deadline of the application, and was not set by `set_timer`.
+    follows_application: bool,
+    /// Whether the time is that of a snapshot which the application has not restored yet.
+    is_restoring: bool,
+    /// The copied entries were committed after this time of the node's clock.
+    committed_after: Option<Instant>,
+}
+
+impl Timer {
+    pub(super) const NONE: Self = Self {
+        at: None,
+        reached: LogIndex::ZERO,
+        follows_application: false,
+        is_restoring: false,
+        committed_after: None,
+    };
+
+    /// Notes the earliest time at which the next entries can have been committed. Call it before
+    /// they are applied, because a read may wait for them.
+    pub(super) const fn note_commit_time(&mut self, up_to_date_at: Option<Instant>) {
+        self.committed_after = up_to_date_at;
+    }
+
+    pub(super) const fn begin_restore(&mut self) {
+        self.is_restoring = true;
+    }
+
+    /// Handles that a snapshot up to this entry was restored.
+    pub(super) const fn jump_to(&mut self, index: LogIndex) {
+        self.reached = index;
+        self.is_restoring = false;
+    }
+
+    /// Returns whether the time is that of an entry after `index`.
+    pub(super) fn is_ahead_of(&self, index: LogIndex) -> bool {
+        self.reached > index
+    }
+}
+
+impl<'a> Applier<'a> {
+    pub(crate) fn set_timer(&mut self, front: &mut impl FrontEnd<'a>, at: Option<Timestamp>) {
+        if at != self.timer.at {
+            self.timer.at = at;
+            front.step_core(|raft| raft.set_timer(at));
+        }
+    }
+
+    /// Sets the timer to the deadline of the application. Fails once for each deadline that cannot
+    /// come.
+    pub(crate) fn follow_deadline(
+        &mut self,
+        front: &mut impl FrontEnd<'a>,
+        deadline: Option<Timestamp>,
+    ) -> Result<(), UpdateError> {
+        if deadline == self.timer.at || deadline.is_none() && !self.timer.follows_application {
+            return Ok(());
+        }
+        self.timer.follows_application = deadline.is_some();
+        self.set_timer(front, deadline);
+        if deadline.is_some() && front.with_core(|raft| check_time(raft)) == Err(TimeError::SwitchedOff) {
+            return Err(UpdateError::Time(TimeError::SwitchedOff));
+        }
+        Ok(())
+    }
+
+    /// Returns the time if the timer is due, and clears the timer.
+    pub(super) fn take_timer(&mut self) -> Option<Timestamp> {
+        let is_due = self.is_timer_due();
+        self.timer.at.take_if(|_| is_due).map(|_| self.log.time)
+    }
+
+    /// Advances the time to that of entry `index`, once.
+    pub(super) fn advance_time(&mut self, front: &mut impl FrontEnd<'a>, index: LogIndex, header: &Header) {
+        let before = self.log.time;
+        if self.timer.reached < index {
+            self.timer.reached = index;
+            self.log.advance_time(header, self.copied.payload(self.buffer));
+        }
+        if self.log.time > before {
+            front.step_core(|raft| raft.handle_log_state(&self.log));
+        }
+    }
+
+    /// Returns whether the timer goes before the next entry.
+    #[inline]
+    pub(super) fn is_timer_due(&self) -> bool {
+        self.timer.at.is_some_and(|at| at <= self.log.time) && !self.timer.is_restoring
+    }
+
+    pub(crate) const fn time(&self) -> Timestamp {
+        self.log.time
+    }
+
+    /// Gives a local timer its current deadline, and returns its end on the node's clock.
+    ///
+    /// A node cannot count from the moment at which it applies a command: after a restart or a
+    /// partition, the command may be hours old. But when a linearizable read has completed, all
+    /// that was committed before its start is applied. So all later commands are younger than that.
+    pub(crate) fn update_local_timer(&self, timer: &mut LocalTimer, deadline: Option<Timestamp>) -> Instant {
+        if deadline != timer.deadline {
+            timer.deadline = deadline;
+            timer.end = match (self.timer.committed_after, deadline) {
+                (Some(start), Some(deadline)) => start + (deadline - self.log.time),
+                _ => Instant(0),
+            };
+        }
+        timer.end
+    }
+}
+
+/// Calls `handle` if the application's `deadline` has come. It returns the next deadline.
+pub(crate) fn fire_timer(
+    deadline: Option<Timestamp>,
+    now: Timestamp,
+    handle: impl FnOnce() -> Option<Timestamp>,
+) -> Result<(), UpdateError> {
+    let Some(deadline) = deadline.filter(|deadline| *deadline <= now) else { return Ok(()) };
+    match handle() {
+        Some(next) if next <= deadline => Err(UpdateError::DeadlineKept),
+        _ => Ok(()),
+    }
+}
+
+/// Checks whether the time of the cluster runs, according to the applied entries.
+pub(crate) fn check_time(raft: &Core<'_>) -> Result<(), TimeError> {
+    if raft.log_state().capabilities().has(Capabilities::TIME) {
+        return Ok(());
+    }
+    Err(if raft.config().time_stamps { TimeError::NotRunning } else { TimeError::SwitchedOff })
+}
+
+impl fmt::Display for TimeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotRunning => {
+                "the time of the cluster does not run yet: set Config::time_stamps, and start all members"
+            }
+            Self::SwitchedOff => "the time of the cluster is switched off: set Config::time_stamps on all nodes",
+        })
+    }
+}
+
+impl core::error::Error for TimeError {}

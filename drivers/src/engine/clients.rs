@@ -1,0 +1,15 @@
+//! The requests of clients. Each is polled with the core until it has its result: again whenever
+//! the core reports a change for clients, a write ends, or `applied` moves.
+
+mod members;
+mod read;
+mod session;
+mod session_id;
+mod transfer;
+
+pub(crate) use members::ChangeOfMembers;
+pub(crate) use read::Read;
+pub use session::ProposeError;
+pub(crate) use session::{RequestKey, Submission, open_forwarder};
+pub use session_id::{ParseSessionIdError, SessionId};
+pub(crate) use transfer::Transfer;

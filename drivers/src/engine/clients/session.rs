@@ -1,0 +1,218 @@
+//! Sessions: a request is sent again and again until it is applied, and takes effect once (Raft
+//! thesis, section 6.3).
+
+use core::fmt;
+
+use quoring_core::{ClientId, CloseReason, CommandStatus, ForwarderState, Instant, Lost, Refused, RequestId, Term};
+use quoring_ring::Kind;
+
+use crate::engine::Core;
+
+/// A request of a session on its way into the log. The applier reports its outcome.
+pub(crate) struct Submission {
+    request: RequestId,
+    attempt: Attempt,
+    /// Whether an earlier attempt may have stored the request.
+    may_be_stored: bool,
+}
+
+/// The last attempt to submit a request.
+#[derive(Clone, Copy, Debug)]
+enum Attempt {
+    /// There is none, or it was lost.
+    None,
+    /// This node leads, and the request waits for space in its log.
+    AwaitingSpace,
+    /// The request waits until this forwarder is open and has space.
+    Opening(ClientId),
+    /// This node appended the request to its log as the leader of this term.
+    Direct(Term),
+    /// This forwarder took the request, under this number.
+    Forwarded(ClientId, u32),
+}
+
+/// Identifies a request of a session or a stream, in whichever entry it is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct RequestKey {
+    /// [`Kind::Session`] or [`Kind::Stream`].
+    pub(crate) kind: Kind,
+    pub(crate) request: RequestId,
+}
+
+/// The reason why a command has no response.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub enum ProposeError {
+    /// The command was not stored. It has no effect; [`Refused`] says whether to try again.
+    Refused(Refused),
+    /// The command was accepted, but its response cannot be delivered. [`Lost`] says whether the
+    /// command may have taken effect.
+    Lost(Lost),
+}
+
+impl Submission {
+    pub(crate) const fn new(request: RequestId) -> Self {
+        Self { request, attempt: Attempt::None, may_be_stored: false }
+    }
+
+    /// Returns the request that opens a session, of which the cluster keeps at most `limit`.
+    ///
+    /// First wait for [`Read::RECOVERED`](super::Read::RECOVERED). A node gets a new incarnation
+    /// when it has recovered, so a client id from before could be one that was used already.
+    pub(crate) fn opening(raft: &mut Core<'_>, limit: u32) -> RequestId {
+        RequestId { client: raft.new_client_id(), sequence: 0, session: limit }
+    }
+
+    /// Submits the request, unless the last attempt can still succeed. Returns `Ok` also if it must
+    /// wait. `command` is the same in each call.
+    pub(crate) fn poll(&mut self, raft: &mut Core<'_>, now: Instant, command: &[u8]) -> Result<(), ProposeError> {
+        self.submit(raft, now, command).map_err(|refused| self.error(refused))
+    }
+
+    pub(crate) const fn key(&self) -> RequestKey {
+        RequestKey { kind: Kind::Session, request: self.request }
+    }
+
+    pub(crate) const fn awaits_space(&self) -> bool {
+        matches!(self.attempt, Attempt::AwaitingSpace)
+    }
+
+    fn submit(&mut self, raft: &mut Core<'_>, now: Instant, command: &[u8]) -> Result<(), Refused> {
+        if self.is_submitted(raft, command)? {
+            return Ok(());
+        }
+        self.attempt = match raft.leads() {
+            Some(term) => match raft.propose_request(now, Kind::Session, &self.request, command) {
+                Ok(_) => Attempt::Direct(term),
+                Err(Refused::Busy) => Attempt::AwaitingSpace,
+                Err(refused) => return Err(refused),
+            },
+            None => self.forward(raft, now, command)?,
+        };
+        Ok(())
+    }
+
+    fn forward(&self, raft: &mut Core<'_>, now: Instant, command: &[u8]) -> Result<Attempt, Refused> {
+        let client = match open_forwarder(raft, now) {
+            Ok(client) => client,
+            // A node that was removed may be added again.
+            Err(Refused::NoLeader | Refused::NotMember) => return Ok(Attempt::None),
+            Err(refused) => return Err(refused),
+        };
+        raft.check_command(command, RequestId::SIZE)?;
+        match raft.forward(now, Kind::Session, core::iter::once((self.request, command))) {
+            Ok(number) => Ok(Attempt::Forwarded(client, number)),
+            Err(refused @ Refused::TooLarge { .. }) => Err(refused),
+            // The forwarder is full or still opening.
+            Err(_) => Ok(Attempt::Opening(client)),
+        }
+    }
+
+    /// Returns whether the last attempt can still succeed.
+    fn is_submitted(&mut self, raft: &Core<'_>, command: &[u8]) -> Result<bool, Refused> {
+        let forwarder = raft.forwarder();
+        let is_submitted = match self.attempt {
+            Attempt::None | Attempt::AwaitingSpace => false,
+            Attempt::Opening(client) => {
+                if forwarder.client == client && forwarder.state == ForwarderState::Closed(CloseReason::Unsupported) {
+                    // The same leader would refuse the next forwarder too.
+                    return Err(Refused::Unsupported);
+                }
+                false
+            }
+            Attempt::Direct(term) => raft.leads() == Some(term),
+            Attempt::Forwarded(client, number) => match forwarder.command_status(client, number) {
+                Some(CommandStatus::Pending) => true,
+                Some(CommandStatus::Refused(CloseReason::Rejected(rejection))) => {
+                    return Err(Refused::Rejected(rejection));
+                }
+                Some(CommandStatus::Refused(CloseReason::TooLarge)) => {
+                    return Err(Refused::TooLarge { limit: command.len().saturating_sub(1) });
+                }
+                Some(CommandStatus::Refused(_)) => return Err(Refused::Unsupported),
+                Some(CommandStatus::NotStored) => {
+                    self.attempt = Attempt::None;
+                    false
+                }
+                Some(CommandStatus::Unknown(_)) | None => false,
+            },
+        };
+        if !is_submitted {
+            self.discard_attempt();
+        }
+        Ok(is_submitted)
+    }
+
+    /// Gives up the last attempt, which may have stored the request. Call this after a snapshot was
+    /// restored: it may cover the entry, which the applier then never sees.
+    pub(crate) fn discard_attempt(&mut self) {
+        self.may_be_stored |= matches!(self.attempt, Attempt::Direct(_) | Attempt::Forwarded(..));
+        self.attempt = Attempt::None;
+    }
+
+    /// Returns the error for a request that is refused now, and may have been stored before.
+    const fn error(&self, refused: Refused) -> ProposeError {
+        match refused {
+            // All nodes refuse the same commands for these reasons, so no attempt stored it.
+            Refused::Rejected(_) | Refused::TooLarge { .. } => ProposeError::Refused(refused),
+            Refused::Halted if self.may_be_stored => ProposeError::Lost(Lost::Halted),
+            _ if self.may_be_stored => ProposeError::Lost(Lost::LeadershipLost),
+            _ => ProposeError::Refused(refused),
+        }
+    }
+}
+
+/// Opens the forwarder to the leader, unless it is open or opening. Returns its client id.
+pub(crate) fn open_forwarder(raft: &mut Core<'_>, now: Instant) -> Result<ClientId, Refused> {
+    let forwarder = raft.forwarder();
+    match forwarder.state {
+        ForwarderState::Open | ForwarderState::Opening => Ok(forwarder.client),
+        ForwarderState::Unused | ForwarderState::Closed(_) => raft.open_forwarder(now),
+    }
+}
+
+impl RequestKey {
+    /// Returns the request in an entry, if it has one.
+    #[inline]
+    pub(crate) fn decode(kind: Kind, payload: &[u8]) -> Option<Self> {
+        if !matches!(kind, Kind::Session | Kind::Stream) {
+            return None;
+        }
+        RequestId::decode(payload).map(|(request, _)| Self { kind, request })
+    }
+
+    /// Returns whether an entry with this request is the one that a client with `other` waits for.
+    #[inline]
+    pub(crate) fn matches(&self, other: &Self) -> bool {
+        // A request that names the wrong session must not complete the wait for the right one. Only
+        // where a session is opened may the field differ: the leader may have lowered the limit.
+        let is_same_session = self.request.sequence == 0 || self.request.session == other.request.session;
+        self.kind == other.kind
+            && self.request.client == other.request.client
+            && self.request.sequence == other.request.sequence
+            && is_same_session
+    }
+}
+
+impl From<Refused> for ProposeError {
+    fn from(refused: Refused) -> Self {
+        Self::Refused(refused)
+    }
+}
+
+impl From<Lost> for ProposeError {
+    fn from(lost: Lost) -> Self {
+        Self::Lost(lost)
+    }
+}
+
+impl fmt::Display for ProposeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(error) => error.fmt(f),
+            Self::Lost(lost) => lost.fmt(f),
+        }
+    }
+}
+
+impl core::error::Error for ProposeError {}

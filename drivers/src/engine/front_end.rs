@@ -1,0 +1,165 @@
+//! What the tasks of the engine ask of the front end that runs them.
+
+use core::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+
+use quoring_core::sessions::SessionTable;
+use quoring_core::{Changes, EntryId, Instant, LogIndex, Lost, Planted, Response, Snapshot};
+use quoring_ring::{Checksum, Crc32c, Reader};
+
+use super::Halt;
+use super::clients::RequestKey;
+
+/// The Raft core of a node.
+#[cfg(not(feature = "recording"))]
+pub(crate) type Core<'a> = &'a mut quoring_core::Raft<'a>;
+/// The Raft core of a node, which records its inputs.
+#[cfg(feature = "recording")]
+pub(crate) type Core<'a> = quoring_core::recording::RecordedRaft<'a>;
+
+/// The owner of the core and of the waiting clients. It may guard them with a lock, so other tasks
+/// may run between two calls.
+pub(crate) trait FrontEnd<'a> {
+    fn common(&self) -> &Common<'a>;
+
+    fn now(&self) -> Instant;
+
+    /// Runs `access`, which must not give another task work.
+    fn with_core<R>(&mut self, access: impl FnOnce(&mut Core<'a>) -> R) -> R;
+
+    /// Gives the core an input, and schedules the tasks and clients that it affects.
+    fn step_core<R>(&mut self, input: impl FnOnce(&mut Core<'a>) -> R) -> R;
+
+    /// Does the same after a write of the log writer. It also schedules the applier, which waits
+    /// for durable entries, and the clients that wait for space.
+    fn step_after_write<R>(&mut self, input: impl FnOnce(&mut Core<'a>) -> R) -> R;
+
+    /// Stops the node. Returns a reason to pass on; the node keeps the first one.
+    fn halt(&mut self, halt: Halt) -> Halt;
+
+    fn is_halted(&self) -> bool;
+
+    /// Fails if the node has stopped.
+    fn check_halted(&self) -> Result<(), Halt>;
+
+    /// Schedules the log writer and the applier, because of a new snapshot.
+    fn schedule_snapshot_users(&mut self);
+
+    fn outlook(&mut self) -> Outlook;
+
+    /// Tells the core that `entry` is applied, and its clients the outcome.
+    fn handle_applied(&mut self, entry: EntryId, request: Option<&RequestKey>, outcome: Result<&Response, Lost>);
+
+    /// Does the same for the entries up to `index`, which a snapshot with these `sessions` covers.
+    fn handle_restored(&mut self, index: LogIndex, sessions: &SessionTable<'_>);
+
+    /// Returns whether a snapshot is being saved while the applier goes on.
+    fn has_detached_save(&self) -> bool {
+        false
+    }
+
+    /// Notes that entry `index` has opened or used the session at `position` in the table.
+    #[cfg(feature = "session-guard")]
+    fn note_session_use(&mut self, index: LogIndex, request: &quoring_core::RequestId, position: usize) {
+        let _ = (index, request, position);
+    }
+
+    // The rest is the same for all front ends.
+
+    /// Tells the log writer that a new snapshot is durable, which lets it purge more; and the
+    /// applier, which must restore the snapshot if it came from a leader.
+    fn handle_durable_snapshot(&mut self) {
+        self.common().purge_pending.raise();
+        self.common().snapshot_pending.raise();
+        self.schedule_snapshot_users();
+    }
+
+    /// Returns whether the newest snapshot covers the entry.
+    fn is_covered(&mut self, index: LogIndex) -> bool {
+        self.with_core(|raft| raft.snapshot().is_some_and(|newest| newest.last.index >= index))
+    }
+
+    /// Returns whether another snapshot is the newest one.
+    fn is_superseded(&mut self, snapshot: &Snapshot) -> bool {
+        self.with_core(|raft| raft.snapshot() != Some(snapshot))
+    }
+
+    /// Returns whether this node has a protocol fault, for a test. Normal builds have none.
+    fn has_fault(&mut self, fault: Planted) -> bool {
+        #[cfg(feature = "planted-faults")]
+        let planted = self.with_core(|raft| raft.config().planted);
+        #[cfg(not(feature = "planted-faults"))]
+        let planted = None;
+        planted == Some(fault)
+    }
+}
+
+/// What the applier must know before it copies committed entries.
+pub(crate) struct Outlook {
+    /// The entry after which the next snapshot is due.
+    pub(crate) next_snapshot: LogIndex,
+    /// Whether a client may wait for one of the entries.
+    pub(crate) is_awaited: bool,
+    /// All entries that were committed before this time of the node's clock are applied.
+    #[cfg(feature = "time")]
+    pub(crate) up_to_date_at: Option<Instant>,
+}
+
+/// What all tasks may read without the core, and so without a lock.
+pub(crate) struct Common<'a> {
+    pub(crate) ring: Reader<'a>,
+    pub(crate) checksum: Checksum,
+    pub(crate) crc: Crc32c,
+    /// The size in bytes of the largest snapshot that the store takes.
+    pub(crate) snapshot_limit: u64,
+    /// The applier must look for a snapshot to save or to restore.
+    pub(crate) snapshot_pending: Flag,
+    /// The log writer must look what may be purged.
+    pub(crate) purge_pending: Flag,
+    /// The number of pages that the store has given up, at most 255.
+    pub(crate) worn_pages: AtomicU8,
+}
+
+impl Common<'_> {
+    /// Notes that the core asks for a snapshot, if it does. Returns whether the applier has work.
+    #[inline]
+    pub(crate) fn note_changes(&self, changes: Changes) -> bool {
+        let wants_snapshot = changes.has(Changes::SNAPSHOT) && self.snapshot_limit > 0;
+        if wants_snapshot {
+            self.snapshot_pending.raise();
+        }
+        wants_snapshot || changes.has(Changes::COMMITTED)
+    }
+
+    /// Returns whether there are records to write, or entries may have become purgeable.
+    #[inline]
+    pub(crate) fn has_work_for_store(&self) -> bool {
+        self.ring.accepted() != self.ring.flushed() || self.purge_pending.is_raised()
+    }
+}
+
+/// A flag that tells one task to ask the core.
+pub(crate) struct Flag(AtomicBool);
+
+impl Flag {
+    pub(crate) const fn new(is_raised: bool) -> Self {
+        Self(AtomicBool::new(is_raised))
+    }
+
+    /// Raises the flag. Call this after the step of the core that gives the task work.
+    #[inline(always)]
+    pub(crate) fn raise(&self) {
+        self.0.store(true, Ordering::Release);
+    }
+
+    /// Lowers the flag. The task calls this before it asks the core, so it sees the effect of each
+    /// step whose flag it has lowered.
+    #[inline(always)]
+    pub(crate) fn lower(&self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+
+    #[inline(always)]
+    pub(crate) fn is_raised(&self) -> bool {
+        self.0.load(Ordering::Acquire)
+    }
+}

@@ -1,0 +1,105 @@
+//! The receiver passes frames to the core, which moves `accepted` on a follower. It also writes the
+//! leader's snapshots to the store.
+
+use quoring_core::{Chunk, ChunkResult, Generations, Handled, Instant, LogIndex};
+use quoring_ports::{LogStore, ReadError, SnapshotError, SnapshotPiece, WriteError};
+use quoring_ring::{Expected, HEADER};
+
+use super::ticker::ClockCheck;
+use super::{Common, FrontEnd, Halt, lookup};
+
+/// How many frames are handled in a row before the other tasks run. Their entries then need only
+/// one write and one response.
+pub(crate) const MAX_BURST: u32 = 16;
+
+pub(crate) struct Receiver<'a> {
+    /// The place for the next frame.
+    pub(crate) buffer: &'a mut [u8],
+    clock: ClockCheck,
+}
+
+/// What a frame needs from the store.
+pub(crate) enum Need {
+    /// Read the header of this entry, call [`handle_header`], and handle the frame again. That ends
+    /// after a while: with each header, the core gets past one entry of the frame.
+    Header(LogIndex),
+    /// Write the [`piece`](Receiver::piece) of this chunk, and call [`handle_written`]. That is all
+    /// for this frame.
+    Write(Chunk),
+}
+
+impl<'a> Receiver<'a> {
+    pub(crate) const fn new(buffer: &'a mut [u8], now: Instant) -> Self {
+        Self { buffer, clock: ClockCheck::since(now) }
+    }
+
+    /// Passes the frame in the first `len` bytes of the buffer to the core.
+    #[inline]
+    pub(crate) fn handle_frame(&mut self, front: &mut impl FrontEnd<'a>, len: usize) -> Result<Option<Need>, Halt> {
+        let frame = self.buffer.get(..len).unwrap_or_default();
+        let now = self.clock.now(front);
+        match front.step_core(|raft| raft.handle_message(now, frame)) {
+            // The core counts invalid frames. They are as good as lost.
+            Ok(Handled::Done) | Err(_) => Ok(None),
+            Ok(Handled::NeedsFingerprint(index)) => Ok(Some(Need::Header(index))),
+            Ok(Handled::Chunk(chunk)) => Ok(Some(Need::Write(chunk))),
+            Ok(Handled::CommittedConflict(index)) => Err(front.halt(Halt::CommittedConflict(index))),
+            Ok(Handled::DuplicateId) => Err(front.halt(Halt::DuplicateId)),
+        }
+    }
+
+    /// Returns what to write for a chunk in the buffer, or the outcome if nothing must be written.
+    pub(crate) fn piece<'p>(&'p self, common: &Common<'_>, chunk: &'p Chunk) -> Result<SnapshotPiece<'p>, WriteError> {
+        if chunk.snapshot.length > common.snapshot_limit {
+            return Err(SnapshotError::TooLarge);
+        }
+        let bytes = self.buffer.get(chunk.at..chunk.at + chunk.len).expected().unwrap_or_default();
+        Ok(SnapshotPiece { snapshot: &chunk.snapshot, offset: chunk.offset, bytes, is_last: chunk.is_last() })
+    }
+}
+
+/// Gives the core the header of an entry that it must compare with the frame.
+pub(crate) fn handle_header<'a, E>(
+    front: &mut impl FrontEnd<'a>,
+    index: LogIndex,
+    read: Result<usize, ReadError<E>>,
+    header: &[u8; HEADER],
+) -> Result<(), Halt> {
+    match lookup::fingerprint(index, read, header) {
+        Ok(fingerprint) => front.with_core(|raft| raft.provide_fingerprint(index, fingerprint)),
+        Err(error) => error.halt_unless_purged(front, index)?,
+    }
+    Ok(())
+}
+
+/// Tells the core what has become of a chunk. If that has completed its snapshot, `generations` are
+/// those that the store returns for it.
+///
+/// Call it before another task gets the store. The applier may be saving a snapshot of its own,
+/// which must not replace this one.
+pub(crate) fn handle_written<'a>(
+    front: &mut impl FrontEnd<'a>,
+    store: &impl LogStore,
+    chunk: &Chunk,
+    written: Result<(), WriteError>,
+    generations: Option<&Generations>,
+) -> Result<(), Halt> {
+    let result = match written {
+        Ok(()) if chunk.is_last() && generations.is_none() => return Err(front.halt(Halt::Snapshot)),
+        Ok(()) => ChunkResult::Stored,
+        Err(SnapshotError::TooLarge) => ChunkResult::TooLarge,
+        Err(SnapshotError::Superseded | SnapshotError::Mismatch) => ChunkResult::Discarded,
+        Err(SnapshotError::Store(defect)) => return Err(front.halt(Halt::Snapshot.or_defect(store, defect))),
+    };
+    let now = front.now();
+    front.step_core(|raft| {
+        if let Some(generations) = generations {
+            raft.handle_snapshot_generations(chunk.snapshot.last, generations);
+        }
+        raft.handle_chunk(now, chunk, result);
+    });
+    if generations.is_some() {
+        front.handle_durable_snapshot();
+    }
+    Ok(())
+}

@@ -1,0 +1,186 @@
+//! A replicator builds the frames for one peer. The entries up to `accepted` come from the ring or,
+//! if they have left it, from the store. The peer's responses move `committed`.
+
+use quoring_core::wire::CHUNK_HEADER;
+use quoring_core::{ChunkBatch, Fingerprint, LogIndex, NodeId, RingBatch, StoreBatch, Term, Transmit};
+use quoring_ports::{ReadError, SnapshotError};
+use quoring_ring::{Expected, HEADER};
+
+use super::lookup::{self, LookupError};
+use super::{FrontEnd, Halt};
+
+/// What to do with a commit index if there is nothing else to send.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LoneCommit {
+    Send,
+    /// Hold it back, because a client may soon append an entry that carries it.
+    Hold,
+}
+
+/// What a replicator needs next.
+pub(crate) enum Need {
+    /// There is no frame.
+    Nothing,
+    /// A commit index is held back. Poll again when the clients have had their turn.
+    Pause,
+    /// Send the frame, which has this length.
+    Send(usize),
+    /// Read these entries with a [`BatchReader`].
+    Entries(StoreBatch),
+    /// Read this part of the snapshot into [`chunk_space`], and call [`finish_chunk`].
+    Chunk(ChunkBatch),
+}
+
+/// Begins the next frame for `peer`. Also returns whether to poll again after that. A need for the
+/// store may be dropped: the next poll repeats it.
+#[inline(always)]
+pub(crate) fn poll<'a>(
+    front: &mut impl FrontEnd<'a>,
+    peer: NodeId,
+    frame: &mut [u8],
+    lone_commit: LoneCommit,
+) -> (Need, bool) {
+    let now = front.now();
+    // Written in place, because it is large.
+    let mut transmit = None;
+    let polled = front.with_core(|raft| {
+        if lone_commit == LoneCommit::Hold && raft.has_only_commit_pending(peer) {
+            return None;
+        }
+        transmit = raft.poll_transmit(now, peer, frame);
+        Some(raft.has_more(peer))
+    });
+    let Some(has_more) = polled else { return (Need::Pause, true) };
+    let need = match &transmit {
+        None => Need::Nothing,
+        Some(Transmit::Frame(len)) => Need::Send(*len),
+        Some(Transmit::FromRing(batch)) => copy_from_ring(front, batch, frame).map_or(Need::Nothing, Need::Send),
+        Some(Transmit::FromStore(batch)) => Need::Entries(*batch),
+        Some(Transmit::FromSnapshot(batch)) => Need::Chunk(*batch),
+    };
+    (need, has_more)
+}
+
+/// Copies entries from the ring into the frame, and returns its length. Returns `None` if they have
+/// left the ring, or if this node no longer leads in their term.
+fn copy_from_ring<'a>(front: &mut impl FrontEnd<'a>, batch: &RingBatch, frame: &mut [u8]) -> Option<usize> {
+    let records = frame.get_mut(batch.offset..batch.len).expected()?;
+    if front.common().ring.copy_span(batch.start, records).is_err() {
+        let now = front.now();
+        front.step_core(|raft| raft.retry_from_store(now, batch));
+        return None;
+    }
+    // After the copy (ring rule 5): if this node no longer leads, the entries may have been
+    // replaced during the copy. The copy takes no lock, so a change of leader never waits.
+    still_leads(front, batch.term).then_some(batch.len)
+}
+
+fn still_leads<'a>(front: &impl FrontEnd<'a>, term: Term) -> bool {
+    front.common().ring.leading() == term.0
+}
+
+/// Reads the entries of a batch from the store into a frame, as many as fit.
+///
+/// Keep the store for all its reads. Otherwise a peer that is behind would receive entries more
+/// slowly than the leader appends new ones, and never catch up.
+pub(crate) struct BatchReader<'r> {
+    batch: &'r StoreBatch,
+    frame: &'r mut [u8],
+    /// The fingerprint of the entry before the batch. If the core lacks it, it is read first.
+    previous: Option<Fingerprint>,
+    /// The entry to read next.
+    next: LogIndex,
+    /// The size of the records so far.
+    bytes: usize,
+    /// Why there are no more reads, if a read has shown that.
+    end: Option<Result<(), LookupError>>,
+}
+
+impl<'r> BatchReader<'r> {
+    pub(crate) fn new(batch: &'r StoreBatch, frame: &'r mut [u8]) -> Self {
+        let previous = batch.prev_fingerprint;
+        let next = if previous.is_some() { batch.first } else { batch.first.previous() };
+        Self { batch, frame, previous, next, bytes: 0, end: None }
+    }
+
+    /// Returns the entry to read next, and the place for it.
+    pub(crate) fn next_read(&mut self) -> Option<(LogIndex, &mut [u8])> {
+        let StoreBatch { offset, limit, last, .. } = *self.batch;
+        let space = match self.previous {
+            _ if self.end.is_some() => return None,
+            // The core writes the header of the frame last, so its place is free.
+            None => 0..HEADER,
+            Some(_) if self.next > last || self.bytes > 0 && self.bytes + HEADER > limit => return None,
+            Some(_) => offset + self.bytes..offset + limit,
+        };
+        Some((self.next, self.frame.get_mut(space).expected()?))
+    }
+
+    pub(crate) fn handle_read<E>(&mut self, read: Result<usize, ReadError<E>>) {
+        self.end = if self.previous.is_none() { self.take_fingerprint(read) } else { self.take_entry(read) };
+        if self.end.is_none() {
+            self.next = self.next.next();
+        }
+    }
+
+    fn take_fingerprint<E>(&mut self, read: Result<usize, ReadError<E>>) -> Option<Result<(), LookupError>> {
+        let found = lookup::fingerprint(self.next, read, self.frame);
+        self.previous = found.ok();
+        found.err().map(Err)
+    }
+
+    fn take_entry<E>(&mut self, read: Result<usize, ReadError<E>>) -> Option<Result<(), LookupError>> {
+        match read {
+            Ok(size) => {
+                self.bytes += size;
+                None
+            }
+            // The rest goes in a later frame.
+            Err(ReadError::TooSmall(_)) => Some(Ok(())),
+            // The entries from here on are not durable yet. They are in the ring.
+            Err(ReadError::Missing) if self.bytes > 0 => Some(Ok(())),
+            Err(ReadError::Missing) => Some(Err(LookupError::Missing)),
+            // A failed read must not look like the end of the log.
+            Err(ReadError::Store(_)) => Some(Err(LookupError::Failed)),
+        }
+    }
+
+    /// Completes the frame, and returns its length if it shall be sent.
+    pub(crate) fn finish<'a>(self, front: &mut impl FrontEnd<'a>) -> Result<Option<usize>, Halt> {
+        let Self { batch, frame, previous, next, bytes, end } = self;
+        match end {
+            // A new leader may have replaced the entries while this task waited for the store.
+            Some(Err(LookupError::Missing)) if !still_leads(front, batch.term) => return Ok(None),
+            // After a purge, the core sends a snapshot instead.
+            Some(Err(error)) => return error.halt_unless_purged(front, next).map(|()| None),
+            Some(Ok(())) | None => {}
+        }
+        let Some(previous) = previous.expected() else { return Ok(None) };
+        let now = front.now();
+        Ok(front.step_core(|raft| raft.finish_append(now, batch, previous, next.previous(), bytes, frame)))
+    }
+}
+
+/// Returns the place for a chunk in the frame.
+pub(crate) fn chunk_space<'f>(batch: &ChunkBatch, frame: &'f mut [u8]) -> &'f mut [u8] {
+    frame.get_mut(CHUNK_HEADER..CHUNK_HEADER + batch.len).expected().unwrap_or_default()
+}
+
+/// Completes the frame around a chunk, and returns its length if it shall be sent.
+pub(crate) fn finish_chunk<'a, E>(
+    front: &mut impl FrontEnd<'a>,
+    batch: &ChunkBatch,
+    read: Result<usize, SnapshotError<E>>,
+    frame: &mut [u8],
+) -> Result<Option<usize>, Halt> {
+    match read {
+        Ok(len) if len == batch.len => {
+            let now = front.now();
+            Ok(front.step_core(|raft| raft.finish_chunk(now, batch, frame)))
+        }
+        Err(SnapshotError::Superseded) if !still_leads(front, batch.term) => Ok(None),
+        // A newer snapshot has replaced it. The core sends that one.
+        Err(SnapshotError::Superseded) if front.is_superseded(&batch.snapshot) => Ok(None),
+        _ => Err(front.halt(Halt::Snapshot)),
+    }
+}

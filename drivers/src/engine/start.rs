@@ -1,0 +1,180 @@
+//! The start of the engine, from the log that a front end has read.
+
+use core::fmt;
+use core::num::NonZeroU32;
+use core::sync::atomic::AtomicU8;
+
+#[cfg(not(feature = "recording"))]
+use quoring_core::Raft;
+#[cfg(feature = "recording")]
+use quoring_core::recording::RecordedRaft as Raft;
+use quoring_core::sessions::{Session, SessionTable};
+use quoring_core::wire::CHUNK_HEADER;
+use quoring_core::{Config, ConfigError, Generations, Late, Progress, Recovered, Recovery, RecoveryError};
+use quoring_ports::{Clock, LogStore};
+use quoring_ring::{ALIGN, BorrowedStorage, Checksum};
+
+use super::applier::Applier;
+use super::log_writer::LogWriter;
+use super::receiver::Receiver;
+use super::{Common, Core, Flag, Halt};
+
+/// The reason why a node did not start. The node has written nothing, except for repairs that the
+/// store made by itself.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum StartError<E> {
+    /// The configuration is invalid, or does not fit the resources or the store. Correct it.
+    Config(ConfigError),
+    /// The store could not read its log. [Operations](crate::guide::operations) says what to do.
+    Store(E),
+    /// The log in the store is inconsistent. [Operations](crate::guide::operations) says what to
+    /// do.
+    Recovery(RecoveryError),
+}
+
+/// The memory of the engine.
+pub(crate) struct Memory<'a> {
+    pub(crate) ring: BorrowedStorage<'a>,
+    pub(crate) raft: &'a mut Late<quoring_core::Raft<'a>>,
+    pub(crate) peers: &'a mut [Progress],
+    pub(crate) sessions: &'a mut [Session],
+    /// One frame.
+    pub(crate) receiver: &'a mut [u8],
+    /// One frame.
+    pub(crate) applier: &'a mut [u8],
+    /// The records of one write.
+    pub(crate) log_writer: &'a mut [u8],
+    /// The commands that this node forwards, until the leader has them.
+    pub(crate) forwarder: &'a mut [u8],
+}
+
+/// What the core must know of the link.
+#[derive(Clone, Copy)]
+pub(crate) struct LinkTraits {
+    /// The size in bytes of the largest frame, without what the link appends.
+    pub(crate) frame_limit: usize,
+    pub(crate) authenticates: bool,
+    pub(crate) pipelines: bool,
+}
+
+/// The core and the tasks of a node that has started.
+pub(crate) struct Engine<'a> {
+    pub(crate) raft: Core<'a>,
+    pub(crate) common: Common<'a>,
+    pub(crate) receiver: Receiver<'a>,
+    pub(crate) log_writer: LogWriter<'a>,
+    pub(crate) applier: Applier<'a>,
+    /// The reason why the node must stop before it votes or applies anything.
+    pub(crate) halt: Option<Halt>,
+}
+
+/// Checks the parameters that all resources have, when the program is compiled.
+pub(crate) const fn check_sizes(ring: usize, entries: usize, peers: usize, frame: usize, sessions: usize) {
+    assert!(ring >= 8, "RING must be 8 or more: a vote and a no-op must fit into half of the ring");
+    assert!(entries >= 4, "ENTRIES must be 4 or more: clients may use three quarters of them");
+    assert!(sessions <= u16::MAX as usize, "SESSIONS must be below 65,536: a snapshot counts them in 16 bits");
+    assert!(peers < quoring_core::NodeId::COUNT, "PEERS must be 31 or less");
+    assert!(frame <= u16::MAX as usize, "FRAME must be below 65,536: lengths on the wire have 16 bits");
+}
+
+/// Checks that a frame has space for a chunk of a snapshot. Call it before the log is read.
+pub(crate) fn check_frame<S: LogStore>(store: &S, frame_limit: usize) -> Result<(), StartError<S::Error>> {
+    if store.snapshot_limit() > 0 && frame_limit < CHUNK_HEADER + ALIGN {
+        return Err(StartError::Config(ConfigError::FrameTooSmall));
+    }
+    Ok(())
+}
+
+/// Checks the log that the store has read, and lets it purge what the newest snapshot covers.
+#[inline(always)]
+pub(crate) fn finish_recovery<S: LogStore>(store: &mut S, log: Recovery) -> Result<Recovered, StartError<S::Error>> {
+    let recovered = log.finish().map_err(StartError::Recovery)?;
+    store.purge(recovered.purgeable());
+    Ok(recovered)
+}
+
+/// Builds the engine in its memory. `in_snapshot` are the generations in the newest snapshot, if
+/// they could be read.
+// Inlined, so that sizes stay constants and large values are not copied.
+#[inline(always)]
+pub(crate) fn start<'a, S: LogStore>(
+    mut config: Config,
+    log: Recovery,
+    in_snapshot: Option<Generations>,
+    store: &mut S,
+    link: LinkTraits,
+    clock: &impl Clock,
+    memory: Memory<'a>,
+) -> Result<Engine<'a>, StartError<S::Error>> {
+    complete(&mut config, memory.sessions.len() as u32, link, clock);
+    #[cfg(feature = "versions")]
+    let needed = log.needed_capabilities();
+    let promise = log.promise();
+    let generations = in_snapshot.map(|in_snapshot| log.generations(&in_snapshot));
+    let recovered = finish_recovery(store, log)?;
+    let halt = generations.is_none().then_some(Halt::Snapshot);
+    #[cfg(feature = "versions")]
+    let halt = halt.or(super::applier::check_firmware(&config, needed).err().filter(|_| !recovered.needs_reset));
+
+    let crc = config.crc;
+    let checksum = Checksum::new(config.cluster.0, crc);
+    let ring = memory.ring.split(recovered.origin(config.origin), checksum);
+    let now = clock.now();
+    #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
+    let mut raft = Raft::new(memory.raft, config, link.frame_limit, recovered, ring.writer, memory.peers, now)
+        .map_err(StartError::Config)?;
+    raft.restore_promise(now, promise);
+    raft.use_generations(&generations.unwrap_or_default());
+    if let Some(board) = NonZeroU32::new(clock.board()) {
+        // A copy of a log would vote and acknowledge in the name of its original.
+        store.claim(board).map_err(StartError::Store)?;
+    }
+    let capacity = store.capacity();
+    raft.check_store(&capacity, store.record_limit()).map_err(StartError::Config)?;
+    raft.handle_capacity(&capacity);
+    raft.set_forward_buffer(memory.forwarder, link.pipelines);
+    Ok(Engine {
+        common: Common {
+            ring: ring.reader,
+            checksum,
+            crc,
+            snapshot_limit: store.snapshot_limit(),
+            snapshot_pending: Flag::new(raft.snapshot().is_some()),
+            purge_pending: Flag::new(true),
+            worn_pages: AtomicU8::new(0),
+        },
+        raft,
+        receiver: Receiver::new(memory.receiver, now),
+        log_writer: LogWriter::new(ring.flusher, memory.log_writer),
+        applier: Applier::new(ring.applier, memory.applier, SessionTable::new(memory.sessions)),
+        halt,
+    })
+}
+
+/// Adds to the configuration what follows from the memory and the devices.
+#[inline(always)]
+fn complete(config: &mut Config, sessions: u32, link: LinkTraits, clock: &impl Clock) {
+    // The peers learn for how many sessions this node has space.
+    let session_limit = match config.capabilities.sessions() {
+        0 => sessions,
+        fewer => fewer.min(sessions),
+    };
+    config.capabilities = config.capabilities.with_sessions(session_limit as u16);
+    // Boards without random numbers at least draw different ones.
+    config.seed ^= clock.seed() ^ u64::from(clock.board());
+    config.has_authentic_frames = link.authenticates;
+}
+
+impl<E: fmt::Display> fmt::Display for StartError<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Config(error) => write!(f, "configuration: {error}"),
+            Self::Store(error) => write!(f, "store: {error}"),
+            Self::Recovery(error) => write!(f, "the log in the store is inconsistent: {error}"),
+        }
+    }
+}
+
+impl<E: fmt::Debug + fmt::Display> core::error::Error for StartError<E> {}

@@ -1,0 +1,38 @@
+//! A node for programs without an executor, such as a main loop or an RTIC task. It has no future,
+//! lock or waker, and works only while you call [`Node::poll`]. The C library is such a node.
+//!
+//! It runs the same engine as an asynchronous node, so a cluster may have both kinds.
+//! [In a main loop](crate::guide::main_loop) has a whole program.
+//!
+//! One round of a poll takes a frame to its result, and a command to the link:
+//!
+//! ```text
+//! receiver --> applier --> ticker --> requests --> replicators --> log writer
+//! ```
+
+mod applier;
+mod clock;
+mod front_end;
+mod log_writer;
+pub(crate) mod memory;
+mod node;
+mod operation;
+mod receiver;
+mod replicator;
+mod requests;
+mod sender;
+mod state_machine;
+mod status;
+mod store;
+#[cfg(feature = "time")]
+mod time;
+
+/// Runs a repair such as [`format_log`](crate::format_log) to its end, before the node starts.
+pub use embassy_futures::block_on;
+pub use quoring_ports::{Link, PolledStore, Received, Sending, SnapshotPiece, Write, WriteError};
+
+pub use self::clock::Uptime;
+pub use self::memory::Resources;
+pub use self::node::Node;
+pub use self::requests::{Request, RequestError};
+pub use self::state_machine::{Entry, PIECE, SnapshotContext, StateMachine, StateRefused};

@@ -1,0 +1,177 @@
+//! The turn of the applier.
+
+use core::task::{Poll, ready};
+
+use quoring_core::Snapshot;
+use quoring_ports::{Clock, Link, PolledStore, Write};
+use quoring_ring::Expected;
+
+use super::store::Task;
+use super::{Entry, Node, PIECE, SnapshotContext, StateMachine};
+#[cfg(feature = "digests")]
+use crate::engine::applier::DigestWriter;
+#[cfg(feature = "time")]
+use crate::engine::applier::fire_timer;
+use crate::engine::applier::{Applier, Need, RestoreError, Restoring, SaveError, Saving, UpdateError};
+use crate::engine::{FrontEnd, Halt};
+
+/// How many steps the applier takes before the other tasks run.
+const MAX_STEPS: u32 = 16;
+
+/// The snapshot that the applier is copying. `offset` counts the bytes of the application's state.
+pub(super) enum Copying {
+    None,
+    /// The first `len` bytes of the applier's buffer are being written.
+    Save {
+        saving: Saving,
+        offset: usize,
+        len: usize,
+    },
+    Restore {
+        restoring: Restoring,
+        offset: usize,
+    },
+}
+
+impl<S: PolledStore, L: Link, C: Clock> Node<'_, S, L, C> {
+    /// Applies commands, and saves and restores snapshots.
+    pub(super) fn apply(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
+        for _ in 0..MAX_STEPS {
+            if !self.front.due.applier {
+                return Ok(());
+            }
+            #[cfg(feature = "time")]
+            self.applier.follow_deadline(&mut self.front, state.next_deadline())?;
+            match self.copying {
+                Copying::None => {
+                    if self.step(state)?.is_pending() {
+                        return Ok(());
+                    }
+                }
+                _ if !self.store.is_free_for(Task::Applier) => return Ok(()),
+                // One write ends the turn.
+                Copying::Save { .. } => return self.save(state),
+                Copying::Restore { .. } => self.restore(state)?,
+            }
+        }
+        self.front.due.round = true;
+        Ok(())
+    }
+
+    /// Does what the engine needs next; pending while that must wait for the store.
+    fn step(&mut self, state: &mut impl StateMachine) -> Poll<Result<(), UpdateError>> {
+        let Self { front, applier, store, .. } = self;
+        match applier.poll(front).map_err(UpdateError::Halted)? {
+            None => front.due.applier = false,
+            Some(Need::Apply) => {
+                let response = state.apply(&Entry::new(applier));
+                applier.finish(front, &response);
+                #[cfg(feature = "digests")]
+                if applier.needs_digest() {
+                    let mut digest = DigestWriter::new(front.common.crc);
+                    state.digest(&mut digest);
+                    applier.report_digest(front, digest.value());
+                }
+            }
+            Some(Need::Entry(_)) if !store.is_free() => return Poll::Pending,
+            Some(Need::Entry(index)) => {
+                let read = store.device.blocking_read(index, applier.buffer);
+                applier.handle_read(front, index, read).map_err(UpdateError::Halted)?;
+            }
+            Some(Need::Save(snapshot)) => {
+                state.begin_save(&context(applier, &snapshot));
+                self.copying = Copying::Save { saving: Saving::new(front, applier, snapshot), offset: 0, len: 0 };
+            }
+            Some(Need::Restore(snapshot)) => {
+                self.copying = Copying::Restore { restoring: Restoring::new(snapshot), offset: 0 };
+            }
+            #[cfg(feature = "time")]
+            Some(Need::Timer(now)) => fire_timer(state.next_deadline(), now, || {
+                state.handle_deadline(now);
+                state.next_deadline()
+            })?,
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn save(&mut self, state: &impl StateMachine) -> Result<(), UpdateError> {
+        let Poll::Ready(saved) = self.save_piece(state) else { return Ok(()) };
+        self.front.due.round = true;
+        saved.or_else(|error| {
+            self.copying = Copying::None;
+            self.applier.decline_snapshot(&mut self.front);
+            error.or_superseded()
+        })
+    }
+
+    fn save_piece(&mut self, state: &impl StateMachine) -> Poll<Result<(), SaveError>> {
+        let Self { front, applier, store, .. } = self;
+        let Copying::Save { saving, offset, len } = &mut self.copying else { return Poll::Ready(Ok(())) };
+        if store.is_free() {
+            *len = saving.copy_table(front, applier)?.len();
+            if *len == 0 {
+                *len = state.save(*offset, piece_space(applier)).min(PIECE);
+                *offset += *len;
+            }
+        }
+        let bytes = applier.buffer.get(..*len).expected().unwrap_or_default();
+        let piece = saving.piece(front, bytes)?;
+        let written = ready!(store.poll_write(Task::Applier, &Write::Snapshot(piece)));
+        saving.handle_written(front, store.device, bytes, written.map(drop))?;
+        if bytes.is_empty() {
+            self.copying = Copying::None;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn restore(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
+        self.restore_piece(state).or_else(|error| {
+            self.copying = Copying::None;
+            error.or_superseded()
+        })
+    }
+
+    fn restore_piece(&mut self, state: &mut impl StateMachine) -> Result<(), RestoreError> {
+        let Self { front, applier, store, .. } = self;
+        let Copying::Restore { restoring, offset } = &mut self.copying else { return Ok(()) };
+        let mut read = |front: &mut _, restoring: &mut Restoring, space: &mut [u8]| {
+            let read = store.device.blocking_read_snapshot(restoring.snapshot(), restoring.offset(), space);
+            restoring.handle_read(front, space, read)
+        };
+        if let Some(space) = restoring.table_space(front, applier).map_err(RestoreError::Halted)? {
+            return read(front, restoring, space).map(drop);
+        }
+        if *offset == 0 {
+            // It stays set if a newer snapshot supersedes this one: the state is half replaced.
+            self.is_restoring = true;
+            state.begin_restore(&context(applier, restoring.snapshot()));
+        }
+        let len = match restoring.limit(piece_space(applier)) {
+            [] => 0,
+            space => read(front, restoring, space)?,
+        };
+        let piece = applier.buffer.get(..len).expected().unwrap_or_default();
+        state.restore(*offset, piece).map_err(|_| RestoreError::Halted(front.halt(Halt::StateRefused)))?;
+        *offset += len;
+        if len == 0 {
+            applier.jump_to(front, restoring.snapshot().last);
+            self.copying = Copying::None;
+            self.is_restoring = false;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the place for a piece of the application's state.
+fn piece_space<'b>(applier: &'b mut Applier<'_>) -> &'b mut [u8] {
+    applier.buffer.get_mut(..PIECE).expected().unwrap_or_default()
+}
+
+#[cfg_attr(not(feature = "versions"), expect(unused_variables))]
+const fn context(applier: &Applier<'_>, snapshot: &Snapshot) -> SnapshotContext {
+    SnapshotContext {
+        last: snapshot.last,
+        #[cfg(feature = "versions")]
+        command_version: applier.command_version(),
+    }
+}

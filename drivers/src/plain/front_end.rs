@@ -1,0 +1,128 @@
+//! The core and the requests as the engine uses them. To schedule a task is to set a flag.
+
+use quoring_core::sessions::SessionTable;
+use quoring_core::{Changes, EntryId, Instant, LogIndex, Lost, NodeSet, Response};
+use quoring_ports::Clock;
+
+use super::requests::Requests;
+use crate::engine::clients::RequestKey;
+use crate::engine::{Common, Core, FrontEnd, Halt, Outlook};
+
+/// What all tasks of a plain node use.
+#[repr(C)] // Short instructions reach only the first fields.
+pub(super) struct Front<'a, C> {
+    pub(super) due: Due,
+    pub(super) raft: Core<'a>,
+    pub(super) halt: Option<Halt>,
+    pub(super) common: Common<'a>,
+    pub(super) requests: Requests<'a>,
+    pub(super) clock: C,
+    #[cfg(feature = "time")]
+    pub(super) local_timers: super::time::LocalTimers,
+}
+
+/// The tasks that may have work.
+pub(super) struct Due {
+    /// Whether a task needs another round at once.
+    pub(super) round: bool,
+    pub(super) applier: bool,
+    pub(super) requests: bool,
+    /// The peers for which the core may have a frame.
+    pub(super) peers: NodeSet,
+}
+
+impl<C: Clock> Front<'_, C> {
+    /// Schedules the tasks that the last inputs of the core affect. The log writer and the ticker
+    /// look for work in each round.
+    #[inline(never)]
+    pub(super) fn take_changes(&mut self) {
+        const FOR_CLIENTS: u16 =
+            Changes::RESIGNED | Changes::LEADER | Changes::CLIENTS | Changes::FORWARDER | Changes::STATUS;
+        let changes = self.raft.take_changes();
+        self.due.applier |= self.common.note_changes(changes);
+        self.due.requests |= changes.has(FOR_CLIENTS);
+        self.due.peers = self.due.peers.union(changes.peers);
+    }
+
+    #[inline(never)]
+    pub(super) fn stop(&mut self, halt: &Halt) {
+        self.raft.halt();
+        self.halt.get_or_insert(*halt);
+        self.requests.fail_all();
+    }
+
+    fn move_applied(&mut self) {
+        self.step_core(|raft| raft.handle_applied());
+        self.due.requests = true;
+    }
+}
+
+impl<'a, C: Clock> FrontEnd<'a> for Front<'a, C> {
+    fn common(&self) -> &Common<'a> {
+        &self.common
+    }
+
+    fn now(&self) -> Instant {
+        self.clock.now()
+    }
+
+    #[inline(always)]
+    fn with_core<R>(&mut self, access: impl FnOnce(&mut Core<'a>) -> R) -> R {
+        access(&mut self.raft)
+    }
+
+    #[inline(always)]
+    fn step_core<R>(&mut self, input: impl FnOnce(&mut Core<'a>) -> R) -> R {
+        let result = input(&mut self.raft);
+        self.take_changes();
+        result
+    }
+
+    fn step_after_write<R>(&mut self, input: impl FnOnce(&mut Core<'a>) -> R) -> R {
+        self.due.applier = true;
+        self.due.requests = true;
+        self.step_core(input)
+    }
+
+    // Inlined: the loop reads the reason from its field, so the result takes no code.
+    #[inline(always)]
+    fn halt(&mut self, halt: Halt) -> Halt {
+        self.stop(&halt);
+        halt
+    }
+
+    #[inline(always)]
+    fn is_halted(&self) -> bool {
+        self.halt.is_some()
+    }
+
+    #[inline(always)]
+    fn check_halted(&self) -> Result<(), Halt> {
+        self.halt.map_or(Ok(()), Err)
+    }
+
+    fn schedule_snapshot_users(&mut self) {
+        self.due.applier = true;
+    }
+
+    fn outlook(&mut self) -> Outlook {
+        Outlook {
+            next_snapshot: self.raft.next_snapshot(),
+            is_awaited: true,
+            #[cfg(feature = "time")]
+            up_to_date_at: self.local_timers.up_to_date_at(),
+        }
+    }
+
+    fn handle_applied(&mut self, _: EntryId, request: Option<&RequestKey>, outcome: Result<&Response, Lost>) {
+        self.move_applied();
+        if let Some(request) = request {
+            self.requests.handle_applied(request, outcome);
+        }
+    }
+
+    fn handle_restored(&mut self, index: LogIndex, sessions: &SessionTable<'_>) {
+        self.move_applied();
+        self.requests.handle_restored(index, sessions);
+    }
+}

@@ -1,0 +1,43 @@
+//! The turn of the log writer.
+
+use core::task::Poll;
+
+use quoring_ports::{Clock, Link, PolledStore};
+
+use super::Node;
+use super::store::Task;
+use crate::engine::{FrontEnd, Halt};
+
+impl<S: PolledStore, L: Link, C: Clock> Node<'_, S, L, C> {
+    /// Begins or continues one write.
+    pub(super) fn write_log(&mut self) -> Result<(), Halt> {
+        let Self { front, store, log_writer, .. } = self;
+        front.check_halted()?;
+        if !store.is_free_for(Task::LogWriter) {
+            return Ok(());
+        }
+        if store.is_free() {
+            if !log_writer.has_work(&front.common) {
+                return Ok(());
+            }
+            log_writer.begin(front, log_writer.next_job(), store.device);
+        }
+        let polled = match log_writer.write() {
+            Some(write) => store.poll_write(Task::LogWriter, &write),
+            None => Poll::Ready(Ok(false)),
+        };
+        let Poll::Ready(written) = polled else { return Ok(()) };
+        front.due.round = true;
+        log_writer.handle_written(front, store.device, written)
+    }
+
+    /// Makes sure that this start has its own incarnation, if the link needs one, and passes it on
+    /// when it is durable.
+    pub(super) fn provide_incarnation(&mut self) {
+        if self.link.needs_incarnation()
+            && let Some(incarnation) = self.front.step_core(|raft| raft.incarnation())
+        {
+            self.link.set_incarnation(incarnation);
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! A plain node: its start, its loop and its requests.
+
+use core::task::Poll;
+
+use quoring_core::{Config, Duration, Instant, Members, NodeId, NodeSet, Recovery, Refused, Response};
+use quoring_ports::{Clock, Link, PolledStore};
+
+use super::applier::Copying;
+use super::front_end::{Due, Front};
+use super::memory::{Parts, Resources};
+use super::operation::Operation;
+use super::receiver::Incoming;
+use super::replicator::Replicators;
+use super::requests::{Request, RequestError, Requests};
+use super::state_machine::StateMachine;
+use super::store::{Store, read_generations};
+use crate::engine::applier::{Applier, UpdateError};
+use crate::engine::log_writer::LogWriter;
+use crate::engine::receiver::Receiver;
+use crate::engine::replicator::LoneCommit;
+use crate::engine::start::{LinkTraits, StartError, check_frame, start};
+use crate::engine::ticker::{ClockCheck, tick};
+use crate::engine::{FrontEnd, Halt};
+
+/// The most rounds in one poll. The program has other work, too.
+const MAX_ROUNDS: u32 = 16;
+
+/// The time after which a busy device is asked again.
+const BUSY_INTERVAL: Duration = Duration(500);
+
+/// A running node with the store `S`, the link `L` and the clock `C`. Dropping it stops the node
+/// like a loss of power.
+#[repr(C)] // Short instructions reach only the first fields.
+pub struct Node<'a, S, L, C> {
+    /// Whether the application's state is half replaced by a snapshot.
+    pub(super) is_restoring: bool,
+    pub(super) store: Store<'a, S>,
+    pub(super) link: &'a mut L,
+    pub(super) front: Front<'a, C>,
+    ticker: ClockCheck,
+    pub(super) replicators: Replicators<'a>,
+    pub(super) receiver: Receiver<'a>,
+    pub(super) log_writer: LogWriter<'a>,
+    pub(super) applier: Applier<'a>,
+    pub(super) incoming: Incoming,
+    pub(super) copying: Copying,
+}
+
+impl<'a, S: PolledStore, L: Link, C: Clock> Node<'a, S, L, C> {
+    /// Starts a node. It blocks while it reads the log. A new cluster begins when all its nodes are
+    /// on.
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    #[inline(always)]
+    pub fn start<
+        const RING: usize,
+        const ENTRIES: usize,
+        const PEERS: usize,
+        const FRAME: usize,
+        const REQUESTS: usize,
+        const SESSIONS: usize,
+        const PARALLEL: usize,
+    >(
+        config: &Config,
+        store: &'a mut S,
+        link: &'a mut L,
+        clock: C,
+        resources: &'a mut Resources<'a, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>,
+    ) -> Result<Self, StartError<S::Error>> {
+        Self::start_in(config, store, link, clock, resources.parts())
+    }
+
+    /// Does the same in the memory of the C library.
+    // Not inlined, so that the log's state leaves the stack before the node runs.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn start_in(
+        config: &Config,
+        store: &'a mut S,
+        link: &'a mut L,
+        clock: C,
+        parts: Parts<'a>,
+    ) -> Result<Self, StartError<S::Error>> {
+        let frame_limit = parts.engine.receiver.len().saturating_sub(link.trailer());
+        check_frame(store, frame_limit)?;
+        let mut log = Recovery::new(config.cluster, config.crc);
+        store.blocking_recover(&mut log).map_err(StartError::Store)?;
+        let in_snapshot = read_generations(store, log.newest_snapshot());
+
+        let traits = LinkTraits { frame_limit, authenticates: link.authenticates(), pipelines: link.pipelines() };
+        let session_limit = parts.engine.sessions.len() as u32;
+        #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
+        let mut engine = start(*config, log, in_snapshot, store, traits, &clock, parts.engine)?;
+        if engine.halt.is_some() {
+            engine.raft.halt();
+        }
+        let mut peers = config.peers().iter();
+        parts.replicators.iter_mut().for_each(|replicator| replicator.peer = peers.next());
+        Ok(Self {
+            is_restoring: false,
+            store: Store::new(store),
+            link,
+            ticker: ClockCheck::since(clock.now()),
+            front: Front {
+                due: Due { round: true, applier: true, requests: true, peers: NodeSet::EMPTY },
+                raft: engine.raft,
+                halt: engine.halt,
+                common: engine.common,
+                requests: Requests::new(parts.slots, parts.senders, session_limit),
+                clock,
+                #[cfg(feature = "time")]
+                local_timers: super::time::LocalTimers::OFF,
+            },
+            replicators: Replicators { each: parts.replicators, frame_limit, first: 0 },
+            receiver: engine.receiver,
+            log_writer: engine.log_writer,
+            applier: engine.applier,
+            incoming: Incoming::default(),
+            copying: Copying::None,
+        })
+    }
+
+    /// Does the work that is due, and returns the time of the next call, which may have passed.
+    /// Call it earlier when a frame has arrived, and after each request.
+    ///
+    /// `state` is the same in each call, and has its initial value in the first one. It then passes
+    /// through old values until the node has caught up.
+    ///
+    /// # Errors
+    /// [`UpdateError::Halted`]: the node has stopped. After any other error it goes on: report the
+    /// error, and call again at once.
+    pub fn poll(&mut self, state: &mut impl StateMachine) -> Result<Instant, UpdateError> {
+        #[cfg(feature = "time")]
+        self.front.local_timers.begin_poll();
+        self.front.requests.has_response = false;
+        let mut updated = Ok(());
+        for _ in 0..MAX_ROUNDS {
+            let next = self.round(state, &mut updated).ok().flatten();
+            self.front.check_halted().map_err(UpdateError::Halted)?;
+            updated?;
+            if let Some(next) = next {
+                return Ok(next);
+            }
+            // The program may send its next command now, which then carries the commit index.
+            if self.front.requests.has_response {
+                break;
+            }
+        }
+        Ok(self.front.now())
+    }
+
+    /// Gives each task its turn. Returns the time of the next round; `None` for at once.
+    ///
+    /// An error of the application goes into `updated`, because the other tasks must still run.
+    fn round(
+        &mut self,
+        state: &mut impl StateMachine,
+        updated: &mut Result<(), UpdateError>,
+    ) -> Result<Option<Instant>, Halt> {
+        self.front.due.round = false;
+        self.provide_incarnation();
+        let link_deadline = self.receive()?;
+        *updated = self.apply(state);
+        let now = self.ticker.now(&mut self.front);
+        if self.front.raft.poll_timeout().is_some_and(|deadline| now >= deadline) {
+            tick(&mut self.front, now, self.link.take_unlisted_node());
+            self.front.due.round = true;
+        }
+        self.advance_requests(now);
+        // Before the log writer, so that the peers write at the same time as this node.
+        let lone_commit = if self.front.requests.has_response { LoneCommit::Hold } else { LoneCommit::Send };
+        let is_link_busy = self.replicate(lone_commit)?;
+        self.write_log()?;
+
+        let Due { round, applier, requests, .. } = self.front.due;
+        if round || requests || applier && self.store.is_free() {
+            return Ok(None);
+        }
+        let retry = (is_link_busy || !self.store.is_free()).then(|| now + BUSY_INTERVAL);
+        let mut next = self.front.raft.poll_timeout().unwrap_or(now);
+        let mut not_after = |deadline: Option<Instant>| next = deadline.map_or(next, |deadline| deadline.min(next));
+        not_after(link_deadline);
+        not_after(retry);
+        not_after(self.front.requests.retry_at);
+        #[cfg(feature = "time")]
+        not_after(self.front.local_timers.deadline());
+        Ok(Some(next).filter(|next| *next > now))
+    }
+
+    fn advance_requests(&mut self, now: Instant) {
+        let front = &mut self.front;
+        #[cfg(feature = "time")]
+        front.advance_local_timers(now);
+        if front.requests.end_pause(now) || front.due.requests {
+            front.due.requests = front.requests.poll(&mut front.raft, now);
+            front.take_changes();
+        }
+    }
+
+    /// Sends a command from any node, again after each change of leader, until it has taken effect.
+    /// It takes effect at most once, and after the earlier commands of this node. Without a
+    /// majority, it waits for as long as that lasts. The command is copied.
+    ///
+    /// # Errors
+    /// [`Refused::TooLarge`], [`Refused::TooManyPending`] and [`Refused::Halted`].
+    pub fn submit(&mut self, command: &[u8]) -> Result<Request, Refused> {
+        let limit = self.command_limit();
+        if command.len() > limit {
+            return Err(Refused::TooLarge { limit });
+        }
+        self.requests()?.add_command(command)
+    }
+
+    /// Brings the state of any node up to date. When the result is there, the state contains each
+    /// command that was done on some node before this call.
+    ///
+    /// # Errors
+    /// [`Refused::TooManyPending`] and [`Refused::Halted`].
+    pub fn read(&mut self) -> Result<Request, Refused> {
+        self.requests()?.add_operation(Operation::read())
+    }
+
+    /// Hands leadership to the peer `to`, or with `None` to the best one. Works on the leader only.
+    ///
+    /// # Errors
+    /// Those of [`read`](Self::read).
+    pub fn transfer(&mut self, to: Option<NodeId>) -> Result<Request, Refused> {
+        self.requests()?.add_operation(Operation::transfer(to))
+    }
+
+    /// Changes the members, as [`crate::Node::set_members`] does. Works on the leader only.
+    ///
+    /// Replace or erase no board until the change has succeeded. Otherwise the cluster can stop:
+    /// see [known limits](crate::guide::limits).
+    ///
+    /// # Errors
+    /// Those of [`read`](Self::read).
+    pub fn set_members(&mut self, members: Members) -> Result<Request, Refused> {
+        self.requests()?.add_operation(Operation::set_members(members))
+    }
+
+    /// Returns the result of a request, which then ends. Only that of a command has bytes.
+    ///
+    /// It is pending while the state [is half replaced](Self::is_restoring). So when you have a
+    /// response, you may use the state until the next poll, unless the node has stopped.
+    ///
+    /// # Errors
+    /// See [`RequestError`].
+    pub fn result(&mut self, request: Request) -> Poll<Result<Response, RequestError>> {
+        self.front.requests.take_result(request, self.is_restoring && self.front.halt.is_none())
+    }
+
+    /// Says that you will not ask for the result. The request goes on, and ends by itself.
+    ///
+    /// # Errors
+    /// [`RequestError::NotFound`].
+    pub fn forget(&mut self, request: Request) -> Result<(), RequestError> {
+        self.front.requests.forget(request)
+    }
+
+    /// See [`crate::Node::suspect_leader`]. Poll afterwards.
+    pub fn suspect_leader(&mut self) {
+        let now = self.front.now();
+        self.front.step_core(|raft| raft.suspect_leader(now));
+    }
+
+    /// See [`Committed::compare_states`](crate::Committed::compare_states). Call it before the
+    /// first poll.
+    #[cfg(feature = "digests")]
+    pub const fn compare_states(&mut self, interval: u32, on_difference: crate::OnDifference) {
+        self.applier.compare_states(interval, on_difference);
+    }
+
+    /// Returns the requests, to add one.
+    fn requests(&mut self) -> Result<&mut Requests<'a>, Refused> {
+        if self.front.is_halted() {
+            return Err(Refused::Halted);
+        }
+        self.front.due.requests = true;
+        Ok(&mut self.front.requests)
+    }
+}

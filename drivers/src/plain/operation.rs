@@ -1,0 +1,97 @@
+//! The requests that are not commands: reads, and changes of the leader and of the members.
+
+use quoring_core::{Instant, Lost, Members, MembersError, NodeId, Refused, TransferError};
+
+use super::requests::{RequestError, is_final};
+use crate::engine::Core;
+use crate::engine::clients::{ChangeOfMembers, Read, Transfer};
+
+/// A request with the function that advances it. Only its constructor names that function, so a
+/// program links the kinds of requests that it makes.
+pub(super) enum Operation {
+    Read(Read, Advance<Read>),
+    Transfer(Transfer, Advance<Transfer>),
+    Members(ChangeOfMembers, Advance<ChangeOfMembers>),
+}
+
+type Advance<T> = fn(&mut T, &mut Core<'_>, Instant) -> Progress;
+
+pub(super) enum Progress {
+    Pending,
+    /// It was refused, and shall be polled again after a pause.
+    TryAgain,
+    Done(Result<(), RequestError>),
+}
+
+impl Operation {
+    pub(super) const fn read() -> Self {
+        Self::Read(Read::Begin, advance_read)
+    }
+
+    pub(super) const fn transfer(to: Option<NodeId>) -> Self {
+        Self::Transfer(Transfer::Wanted(to), advance_transfer)
+    }
+
+    pub(super) const fn set_members(members: Members) -> Self {
+        Self::Members(ChangeOfMembers::new(members), advance_members)
+    }
+
+    pub(super) fn poll(&mut self, raft: &mut Core<'_>, now: Instant) -> Progress {
+        match self {
+            Self::Read(read, advance) => advance(read, raft, now),
+            Self::Transfer(transfer, advance) => advance(transfer, raft, now),
+            Self::Members(change, advance) => advance(change, raft, now),
+        }
+    }
+
+    pub(super) const fn is_change(&self) -> bool {
+        !matches!(self, Self::Read(..))
+    }
+
+    /// Returns whether other nodes may complete it without this one.
+    pub(super) const fn may_take_effect(&self) -> bool {
+        match self {
+            Self::Read(..) => false,
+            Self::Transfer(transfer, _) => matches!(transfer, Transfer::Begun(_)),
+            Self::Members(change, _) => change.has_begun(),
+        }
+    }
+}
+
+fn advance_read(read: &mut Read, raft: &mut Core<'_>, now: Instant) -> Progress {
+    match read.poll(raft, now) {
+        None => Progress::Pending,
+        Some(Ok(_)) => Progress::Done(Ok(())),
+        Some(Err(refused)) if is_final(refused) || raft.is_outside() => refusal(raft, refused),
+        Some(Err(_)) => {
+            *read = Read::Begin;
+            Progress::TryAgain
+        }
+    }
+}
+
+fn advance_transfer(transfer: &mut Transfer, raft: &mut Core<'_>, now: Instant) -> Progress {
+    match transfer.poll(raft, now) {
+        None => Progress::Pending,
+        Some(Err(TransferError::Refused(refused))) => refusal(raft, refused),
+        Some(result) => Progress::Done(result.map(drop).map_err(RequestError::Transfer)),
+    }
+}
+
+fn advance_members(change: &mut ChangeOfMembers, raft: &mut Core<'_>, now: Instant) -> Progress {
+    match change.poll(raft, now) {
+        None => Progress::Pending,
+        // The next leader may complete a change that this one has begun.
+        Some(Err(MembersError::Refused(_))) if change.has_begun() => {
+            Progress::Done(Err(RequestError::Lost(Lost::LeadershipLost)))
+        }
+        Some(Err(MembersError::Refused(refused))) => refusal(raft, refused),
+        Some(result) => Progress::Done(result.map_err(RequestError::Members)),
+    }
+}
+
+/// Ends a request. A node that is no member says so, also if it was not added yet.
+fn refusal(raft: &Core<'_>, refused: Refused) -> Progress {
+    let refused = if raft.is_outside() { Refused::NotMember } else { refused };
+    Progress::Done(Err(RequestError::Refused(refused)))
+}

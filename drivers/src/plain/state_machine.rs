@@ -1,0 +1,171 @@
+//! The application of a plain node.
+
+use core::fmt;
+
+#[cfg(feature = "time")]
+use quoring_core::Timestamp;
+use quoring_core::{EntryId, RequestId, Response, Term};
+
+#[cfg(feature = "digests")]
+use crate::engine::applier::DigestWriter;
+use crate::engine::applier::{Applier, CommandContext};
+use crate::{Application, ByteState};
+
+/// The size in bytes of the pieces in which a state is saved and restored.
+pub const PIECE: usize = 64;
+
+/// The replicated state, and what a command does to it. It is an [`Application`] whose snapshots
+/// are copied without waiting. For a state of a few bytes, take [`ByteState`].
+///
+/// The same commands must lead to the same state and to the same responses on every node. So do not
+/// read clocks, sensors or random numbers here: put such values into the commands.
+pub trait StateMachine {
+    /// Applies a command, and returns the response to its client. After a start, it is called again
+    /// for the commands since the last snapshot.
+    fn apply(&mut self, entry: &Entry<'_>) -> Response;
+
+    /// Copies the state from `offset` on into `piece`, which has [`PIECE`] bytes. Returns the
+    /// number of bytes; 0 at the end. No command is applied between the first piece and the end.
+    fn save(&self, offset: usize, piece: &mut [u8]) -> usize;
+
+    /// Copies `piece` into the state at `offset`. The pieces come in order, and an empty one is the
+    /// end. They may begin again at offset 0 at any time.
+    ///
+    /// # Errors
+    /// This firmware cannot read the snapshot. The node stops.
+    fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused>;
+
+    /// Announces the pieces that are saved next, for a state whose form depends on the version.
+    fn begin_save(&mut self, snapshot: &SnapshotContext) {
+        let _ = snapshot;
+    }
+
+    /// Announces the pieces that are restored next.
+    fn begin_restore(&mut self, snapshot: &SnapshotContext) {
+        let _ = snapshot;
+    }
+
+    /// See [`Application::next_deadline`].
+    #[cfg(feature = "time")]
+    fn next_deadline(&self) -> Option<Timestamp> {
+        None
+    }
+
+    /// See [`Application::handle_deadline`].
+    #[cfg(feature = "time")]
+    fn handle_deadline(&mut self, now: Timestamp) {
+        let _ = now;
+    }
+
+    /// Adds to `digest` what must be the same on all nodes: by default, all that is saved. Only
+    /// [`Node::compare_states`](super::Node::compare_states) needs it.
+    #[cfg(feature = "digests")]
+    fn digest(&self, digest: &mut DigestWriter) {
+        let mut piece = [0; PIECE];
+        let mut offset = 0;
+        while let len @ 1.. = self.save(offset, &mut piece).min(PIECE) {
+            digest.add(&piece[..len]);
+            offset += len;
+        }
+    }
+}
+
+/// A committed command.
+pub struct Entry<'e> {
+    command: &'e [u8],
+    context: CommandContext,
+    term: Term,
+    request: Option<RequestId>,
+}
+
+/// What an application knows about a snapshot, apart from its bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub struct SnapshotContext {
+    /// The last entry that the snapshot covers.
+    pub last: EntryId,
+    /// The version of commands that the cluster used after that entry. All members can read a
+    /// snapshot in the form of this version.
+    #[cfg(feature = "versions")]
+    pub command_version: u8,
+}
+
+/// The error for a snapshot that the application cannot read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub struct StateRefused;
+
+impl<'e> Entry<'e> {
+    #[inline]
+    pub(super) fn new(applier: &'e Applier<'_>) -> Self {
+        Self {
+            command: applier.command(),
+            context: applier.context(),
+            term: applier.entry().term,
+            request: applier.request(),
+        }
+    }
+
+    /// Creates an entry for a unit test.
+    #[must_use]
+    pub const fn for_test(command: &'e [u8], context: CommandContext) -> Self {
+        Self { command, context, term: Term(1), request: None }
+    }
+
+    /// Returns the command as it was submitted.
+    pub const fn command(&self) -> &'e [u8] {
+        self.command
+    }
+
+    /// Returns the index, the time and the version of the command.
+    pub const fn context(&self) -> CommandContext {
+        self.context
+    }
+
+    /// Returns the term of the entry.
+    pub const fn term(&self) -> Term {
+        self.term
+    }
+
+    /// Returns the client and the number of the command if it came in a session or a stream.
+    pub const fn request(&self) -> Option<RequestId> {
+        self.request
+    }
+}
+
+/// As an [`Application`] does, it refuses a shorter state and ignores the rest of a longer one.
+impl<const SIZE: usize> StateMachine for ByteState<SIZE> {
+    fn apply(&mut self, entry: &Entry<'_>) -> Response {
+        Application::apply(self, entry.command)
+    }
+
+    fn save(&self, offset: usize, piece: &mut [u8]) -> usize {
+        copy(self.bytes.get(offset..).unwrap_or_default(), piece)
+    }
+
+    fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
+        copy(piece, self.bytes.get_mut(offset..).unwrap_or_default());
+        if piece.is_empty() && offset < SIZE { Err(StateRefused) } else { Ok(()) }
+    }
+}
+
+/// Copies as many bytes as there are and fit, and returns their number.
+fn copy(from: &[u8], to: &mut [u8]) -> usize {
+    to.iter_mut().zip(from).for_each(|(to, from)| *to = *from);
+    from.len().min(to.len())
+}
+
+impl fmt::Debug for Entry<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Entry").field("context", &self.context).field("command", &self.command).finish()
+    }
+}
+
+impl fmt::Display for StateRefused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        crate::Halt::StateRefused.fmt(f)
+    }
+}
+
+impl core::error::Error for StateRefused {}

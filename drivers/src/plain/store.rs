@@ -1,0 +1,61 @@
+//! The store, at which the tasks take turns.
+
+use core::task::Poll;
+
+use quoring_core::sessions::{GENERATIONS_LIMIT, generations_in};
+use quoring_core::{Generations, Snapshot};
+use quoring_ports::{PolledStore, Write, WriteError};
+
+/// The store of a plain node.
+///
+/// A task keeps it while its write is pending. When the write has ended, so has the task's turn in
+/// that round. So each other task gets the store before this one has it again.
+pub(super) struct Store<'a, S> {
+    pub(super) device: &'a mut S,
+    /// The task whose write is pending.
+    writer: Option<Task>,
+}
+
+/// The tasks that write to the store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Task {
+    Receiver,
+    Applier,
+    LogWriter,
+}
+
+impl<'a, S: PolledStore> Store<'a, S> {
+    pub(super) const fn new(device: &'a mut S) -> Self {
+        Self { device, writer: None }
+    }
+
+    /// Returns whether a task may read, or begin a write.
+    pub(super) const fn is_free(&self) -> bool {
+        self.writer.is_none()
+    }
+
+    /// Returns whether `task` may begin or continue a write.
+    pub(super) fn is_free_for(&self, task: Task) -> bool {
+        self.writer.is_none_or(|writer| writer == task)
+    }
+
+    #[inline(never)]
+    pub(super) fn poll_write(&mut self, task: Task, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
+        let polled = self.device.poll_write(write);
+        self.writer = polled.is_pending().then_some(task);
+        polled
+    }
+}
+
+/// Reads the generations at the beginning of a durable snapshot; those of a new cluster if there is
+/// none. Returns `None` if the store fails or the bytes are invalid.
+pub(super) fn read_generations(store: &mut impl PolledStore, snapshot: Option<&Snapshot>) -> Option<Generations> {
+    let mut head = [0; GENERATIONS_LIMIT];
+    if let Some(snapshot) = snapshot {
+        let len = store.blocking_read_snapshot(snapshot, 0, &mut head).ok()?;
+        if len < head.len() && (len as u64) < snapshot.length {
+            return None;
+        }
+    }
+    generations_in(&head)
+}
