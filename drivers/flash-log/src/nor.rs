@@ -4,6 +4,8 @@ mod guard_stm32;
 mod guarded;
 mod sectors;
 
+use core::task::Poll;
+
 use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashError, NorFlashErrorKind, ReadNorFlash};
 use quoring_core::{ClusterId, NodeId};
 use quoring_ports::{Geometry, Medium};
@@ -254,6 +256,10 @@ impl<F: NorFlash> Nor<F> {
     pub fn into_inner(self) -> F {
         self.flash
     }
+
+    fn erase_page(&mut self, offset: u32) -> Result<(), F::Error> {
+        self.flash.erase(offset, offset + F::ERASE_SIZE as u32)
+    }
 }
 
 impl<F: NorFlash> Medium for Nor<F> {
@@ -282,10 +288,18 @@ impl<F: NorFlash> Medium for Nor<F> {
     }
 
     async fn erase(&mut self, offset: u32) -> Result<(), F::Error> {
-        self.flash.erase(offset, offset + F::ERASE_SIZE as u32)
+        self.erase_page(offset)
     }
 
     async fn sync(&mut self) -> Result<(), F::Error> {
         Ok(())
+    }
+
+    fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), F::Error>> {
+        Poll::Ready(self.erase_page(offset))
+    }
+
+    fn poll_sync(&mut self) -> Poll<Result<(), F::Error>> {
+        Poll::Ready(Ok(()))
     }
 }

@@ -10,13 +10,16 @@ mod inspect;
 mod io;
 mod mend;
 mod merge;
+mod operation;
 mod pages;
+mod polled;
 mod promise;
 mod read_entry;
 mod read_positions;
 mod recover;
 mod scan;
 mod snapshots;
+mod steps;
 mod wear;
 mod worn;
 
@@ -32,10 +35,12 @@ pub use self::buffers::{Arrays, Buffers, Slices};
 pub use self::error::{Damage, Error, LayoutError};
 pub use self::format::{Layout, Origin, Owner, PageHeader, SnapshotHeader};
 pub use self::inspect::{Finding, find_page_header};
-use self::io::{Io, Operation};
+use self::io::Io;
+use self::operation::Operation;
 use self::pages::{PageState, Pages};
 use self::read_positions::ReadPositions;
 use self::snapshots::Snapshots;
+use self::steps::Progress;
 pub use self::wear::WearEstimate;
 
 /// A log and two snapshots on a [`Medium`], in constant memory.
@@ -87,6 +92,7 @@ pub struct PagedLog<
     last_page_capacity: u32,
     snapshots: Snapshots,
     phase: Phase,
+    progress: Progress,
     /// The position of the next batch on the newest page.
     tail: Tail,
     /// The next page is erased in advance when the tail has reached this offset. After a start, the
@@ -228,19 +234,6 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.pages.first_entry().map_or(self.last.index, LogIndex::previous)
     }
 
-    /// Refuses the write unless all earlier ones succeeded. Until the caller sets `Running` again,
-    /// all other writes are refused.
-    const fn begin_write(&mut self) -> Result<(), Error<M::Error>> {
-        match self.phase {
-            Phase::Opened => Err(Error::NotRecovered),
-            Phase::Failed => Err(Error::Halted),
-            Phase::Running => {
-                self.phase = Phase::Failed;
-                Ok(())
-            }
-        }
-    }
-
     /// Checks that `batch` continues the log. Returns its last entry if it consists of entries only
     /// and replaces none.
     fn check(&self, batch: &[u8]) -> Result<Option<EntryId>, Error<M::Error>> {
@@ -321,22 +314,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Writes nothing, except for one word on a blank medium.
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error> {
-        self.phase = Phase::Failed;
-        // A cache may show data that a failed sync never wrote: make it durable before it counts.
-        self.io.finish(Operation::Sync).await?;
-        let mark = self.find_pages(false)?;
-        if let Some(mark) = mark {
-            self.io.finish(mark).await?;
-            self.find_pages(true)?;
+        self.begin_recovery();
+        while let Some(operation) = self.step_recovery(log)? {
+            self.io.finish(operation).await?;
         }
-        self.find_log(log)?;
-        self.erase_from = match self.pages.newest() {
-            Some(_) => EraseFrom::at(self.tail.at + self.io.format.page() / 2),
-            // A new log has its first page erased at once, but only at its very first start.
-            None if mark.is_some() => EraseFrom::at(0),
-            None => EraseFrom::NEVER,
-        };
-        self.phase = Phase::Running;
         Ok(())
     }
 
@@ -344,19 +325,12 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.salt_with_board(board.get())
     }
 
-    async fn append(&mut self, mut batch: &[u8]) -> Result<(), Self::Error> {
+    async fn append(&mut self, batch: &[u8]) -> Result<(), Self::Error> {
         self.begin_write()?;
-        let checked = self.check(batch);
-        if let Ok(last) = checked {
-            while !batch.is_empty() {
-                let (operation, written) = self.write(batch)?;
-                self.io.finish(operation).await?;
-                self.check_new_page()?;
-                batch = self.count_written(batch, written, last)?;
-            }
+        while let Some(operation) = self.step_append(batch)? {
+            self.io.finish(operation).await?;
         }
-        self.phase = Phase::Running;
-        checked.map(drop)
+        Ok(())
     }
 
     async fn read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<Self::Error>> {
@@ -404,13 +378,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     async fn maintain(&mut self) -> Result<bool, Self::Error> {
         self.begin_write()?;
-        let operation = self.begin_maintenance()?;
-        if let Some(operation) = operation {
+        while let Some(operation) = self.step_maintenance()? {
             self.io.finish(operation).await?;
-            self.check_new_page()?;
         }
-        self.phase = Phase::Running;
-        Ok(operation.is_some())
+        Ok(self.progress.has_begun())
     }
 
     fn snapshot_limit(&self) -> u64 {
@@ -419,10 +390,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     async fn begin_snapshot(&mut self, last: EntryId) -> Result<(), Self::Error> {
         self.begin_write()?;
-        if let Some(operation) = self.snapshots.begin(&mut self.io, last)? {
+        while let Some(operation) = self.step_begin_snapshot(last)? {
             self.io.finish(operation).await?;
         }
-        self.phase = Phase::Running;
         Ok(())
     }
 
@@ -433,30 +403,18 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         bytes: &[u8],
     ) -> Result<(), SnapshotError<Self::Error>> {
         self.begin_write()?;
-        loop {
-            let written = self.snapshots.write(&mut self.io, (last, offset), bytes);
-            match self.resume_after_refusal(written)? {
-                Some(operation) => self.io.finish(operation).await?,
-                None => break,
-            }
+        while let Some(operation) = self.step_write_snapshot(last, offset, bytes)? {
+            self.io.finish(operation).await?;
         }
-        self.phase = Phase::Running;
         Ok(())
     }
 
     async fn finish_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), SnapshotError<Self::Error>> {
         self.begin_write()?;
-        let finished = self.snapshots.finish(&mut self.io, snapshot);
-        let operation = self.resume_after_refusal(finished)?;
-        self.io.finish(operation).await?;
-        let is_right = self.snapshots.check(&mut self.io, snapshot)?;
-        self.pages.has_worn_snapshot = !is_right;
-        if !is_right && !self.can_open() {
-            // Without snapshots, nothing can be removed from the full log.
-            return Err(SnapshotError::Store(Error::WornOut));
+        while let Some(operation) = self.step_finish_snapshot(snapshot)? {
+            self.io.finish(operation).await?;
         }
-        self.phase = Phase::Running;
-        if is_right { Ok(()) } else { Err(SnapshotError::Mismatch) }
+        Ok(())
     }
 
     async fn read_snapshot(
@@ -466,21 +424,5 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<Self::Error>> {
         self.snapshots.read(&mut self.io, (snapshot, offset), buffer).map_err(|error| error.map_store(Error::Medium))
-    }
-}
-
-impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
-    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
-{
-    /// Continues after a refused snapshot write, which changed nothing. After a failure of the
-    /// medium the log stays halted.
-    fn resume_after_refusal<T>(
-        &mut self,
-        written: Result<T, SnapshotError<M::Error>>,
-    ) -> Result<T, SnapshotError<Error<M::Error>>> {
-        if matches!(written, Err(SnapshotError::Superseded | SnapshotError::TooLarge | SnapshotError::Mismatch)) {
-            self.phase = Phase::Running;
-        }
-        written.map_err(|error| error.map_store(Error::Medium))
     }
 }

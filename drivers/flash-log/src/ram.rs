@@ -1,6 +1,7 @@
 //! A medium in RAM.
 
 use core::fmt;
+use core::task::Poll;
 
 use quoring_ports::{Geometry, Medium};
 
@@ -63,6 +64,14 @@ impl<const PAGE: usize, const PAGES: usize> Medium for Ram<PAGE, PAGES> {
 
     async fn sync(&mut self) -> Result<(), OutOfBounds> {
         Ok(())
+    }
+
+    fn poll_erase(&mut self, _: u32) -> Poll<Result<(), OutOfBounds>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_sync(&mut self) -> Poll<Result<(), OutOfBounds>> {
+        Poll::Ready(Ok(()))
     }
 }
 

@@ -1,6 +1,8 @@
 //! The storage device under a paged log.
 
 use core::fmt::Debug;
+use core::pin::pin;
+use core::task::{Context, Poll, Waker};
 
 /// A storage device for a log, such as NOR flash, FRAM or a file. It consists of pages, which are
 /// erased as a whole and written word by word. FRAM and files need no erasing.
@@ -58,6 +60,37 @@ pub trait Medium {
     /// # Errors
     /// The medium failed; any data since the last sync may be torn.
     async fn sync(&mut self) -> Result<(), Self::Error>;
+
+    /// Begins or continues an [`erase`](Self::erase) for a node without an executor. The log repeats
+    /// the call until it is ready, and neither reads nor writes in between. The default blocks until
+    /// `erase` is done.
+    ///
+    /// A medium that wraps another one should forward this call and [`poll_sync`](Self::poll_sync).
+    ///
+    /// # Errors
+    /// Those of `erase`.
+    fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), Self::Error>> {
+        Poll::Ready(block_on(self.erase(offset)))
+    }
+
+    /// Begins or continues a [`sync`](Self::sync) in the same way. The default blocks until `sync`
+    /// is done.
+    ///
+    /// # Errors
+    /// Those of `sync`.
+    fn poll_sync(&mut self) -> Poll<Result<(), Self::Error>> {
+        Poll::Ready(block_on(self.sync()))
+    }
+}
+
+/// Polls a future until it is done.
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    let mut future = pin!(future);
+    loop {
+        if let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            return output;
+        }
+    }
 }
 
 /// A borrowed medium.
@@ -90,6 +123,14 @@ impl<M: Medium> Medium for &mut M {
 
     async fn sync(&mut self) -> Result<(), Self::Error> {
         (**self).sync().await
+    }
+
+    fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), Self::Error>> {
+        (**self).poll_erase(offset)
+    }
+
+    fn poll_sync(&mut self) -> Poll<Result<(), Self::Error>> {
+        (**self).poll_sync()
     }
 }
 
@@ -128,6 +169,14 @@ impl<M: Medium> Medium for WithoutReadBack<M> {
 
     fn sync(&mut self) -> impl Future<Output = Result<(), Self::Error>> {
         self.0.sync()
+    }
+
+    fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), Self::Error>> {
+        self.0.poll_erase(offset)
+    }
+
+    fn poll_sync(&mut self) -> Poll<Result<(), Self::Error>> {
+        self.0.poll_sync()
     }
 }
 

@@ -6,7 +6,7 @@ use quoring_ring::{Header, Kind, Record, Records, extend};
 use super::buffers::Buffers;
 use super::error::Error;
 use super::format::{MAX_BATCH_BODY, Origin, PageHeader};
-use super::io::Operation;
+use super::operation::Operation;
 use super::pages::{Page, PageState};
 use super::recover::corrupt;
 use super::scan::{LiveRecords, PageScan, RecordCursor};

@@ -4,7 +4,7 @@ use core::mem;
 
 use super::buffers::Buffers;
 use super::error::Error;
-use super::io::Operation;
+use super::operation::Operation;
 use super::{PagedLog, Phase};
 use quoring_ports::Medium;
 
@@ -22,6 +22,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// The medium failed.
     pub async fn format(&mut self) -> Result<(), Error<M::Error>> {
         self.phase = Phase::Opened;
+        self.progress.pending = None;
         self.io.forget();
         let format = self.io.format;
         let mut newest = (0, 0);

@@ -10,6 +10,7 @@ use super::io::{self, Io};
 use super::pages::{Page, Pages};
 use super::read_positions::ReadPositions;
 use super::snapshots::Snapshots;
+use super::steps::Progress;
 use super::{EraseFrom, Layout, LayoutError, Owner, PagedLog, Phase, Tail};
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
@@ -60,6 +61,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             pages: Pages::new(table, order, usize::from(layout.log_pages)),
             snapshots: Snapshots::NONE,
             phase: Phase::Opened,
+            progress: Progress::NEW,
             tail: Tail { at: 0, seed: 0 },
             erase_from: EraseFrom::NEVER,
             has_new_page: false,

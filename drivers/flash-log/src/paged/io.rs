@@ -3,9 +3,9 @@
 use core::ops::Range;
 
 use super::buffers::{Aligned, Buffers};
-use super::error::Error;
 use super::format::{BATCH_HEADER, BatchHeader, Format, HEADER, LENGTH_UNIT, PageHeader, TRAILER};
 use super::mend::Corrections;
+use super::operation::Operation;
 use quoring_ports::Medium;
 
 /// A medium with a read buffer and with write buffers for words that are not complete yet.
@@ -20,16 +20,6 @@ pub(super) struct Io<M, const MAX_WORD: usize, B: Buffers> {
     word: Aligned<MAX_WORD>,
     /// The incomplete word of the snapshot that is being written.
     snapshot_word: Aligned<MAX_WORD>,
-}
-
-/// An operation of the medium that may take long. The log continues when it is done.
-#[derive(Clone, Copy, Debug)]
-#[must_use]
-pub(super) enum Operation {
-    /// Erases the page that begins at this offset.
-    Erase(u32),
-    /// Makes everything durable that was written.
-    Sync,
 }
 
 /// The position of a sequential write. The first `filled` bytes of the word at `at` are buffered.
@@ -94,18 +84,6 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     pub(super) const fn new(medium: M, format: Format, buffer: B::Record) -> Self {
         let (word, snapshot_word) = (Aligned([0; MAX_WORD]), Aligned([0; MAX_WORD]));
         Self { medium, format, buffer, held: 0..0, corrections: Corrections::NONE, word, snapshot_word }
-    }
-
-    /// Waits until the medium has done the operation.
-    pub(super) async fn finish(&mut self, operation: Operation) -> Result<(), Error<M::Error>> {
-        match operation {
-            Operation::Erase(page) => {
-                let neighbours = self.used_neighbours(page)?;
-                self.medium.erase(page).await?;
-                self.check_erase(page, neighbours)
-            }
-            Operation::Sync => Ok(self.medium.sync().await?),
-        }
     }
 
     /// Returns the size in bytes of the largest record, which is that of the read buffer.
@@ -342,7 +320,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         self.forget();
         self.corrections.remove_all_in(base..base + self.format.page());
         if self.format.geometry.erased.is_some() {
-            return Ok(Operation::Erase(base));
+            return self.prepare_erase(base);
         }
         // Write as much at once as the buffer holds: a write may take as long as that of one word.
         let (mut words, mut left, size) = (WritePosition::at(base), head as usize, self.largest_record() as usize);

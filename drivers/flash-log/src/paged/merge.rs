@@ -3,7 +3,8 @@
 use super::buffers::Buffers;
 use super::error::Error;
 use super::format::{BatchHeader, MAX_BATCH_BODY, Origin, PageHeader};
-use super::io::{BatchChecksums, Operation, WritePosition, padding};
+use super::io::{BatchChecksums, WritePosition, padding};
+use super::operation::Operation;
 use super::pages::{Page, PageState};
 use super::{EraseFrom, PagedLog, Tail};
 use quoring_ports::{LogStore, Medium};

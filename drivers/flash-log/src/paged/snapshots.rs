@@ -5,8 +5,9 @@ use quoring_core::{EntryId, Snapshot};
 use super::buffers::Buffers;
 use super::error::Error;
 use super::format::{HEADER, SnapshotHeader};
-use super::io::{Io, Operation, WritePosition};
+use super::io::{Io, WritePosition};
 use super::mend::wrong_bit;
+use super::operation::Operation;
 use quoring_ports::{Medium, SnapshotError};
 
 /// The state of both slots.
@@ -99,7 +100,7 @@ impl Snapshots {
         if writing.erased < writing.words.end() + bytes.len() as u32 {
             let page = writing.erased;
             writing.erased += io.format.page();
-            return Ok(Some(Operation::Erase(page)));
+            return Ok(Some(io.prepare_erase(page)?));
         }
         io.push_snapshot(&mut writing.words, bytes)?;
         writing.length += bytes.len() as u32;

@@ -1,0 +1,70 @@
+//! The log for a node without an executor.
+
+use core::task::Poll;
+
+use quoring_core::{LogIndex, Recovery, Snapshot};
+use quoring_ports::{Medium, PolledStore, ReadError, SnapshotError, Write, WriteError};
+
+use super::PagedLog;
+use super::buffers::Buffers;
+use super::error::Error;
+
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers> PolledStore
+    for PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
+{
+    fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error> {
+        self.begin_recovery();
+        while let Some(operation) = self.step_recovery(log)? {
+            self.io.blocking_finish(operation)?;
+        }
+        Ok(())
+    }
+
+    fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
+        match self.take_steps(write) {
+            Ok(done) => done.map(|()| Ok(!matches!(write, Write::Maintain) || self.progress.has_begun())),
+            Err(error) => Poll::Ready(Err(error.map_store(|error| error.defect()))),
+        }
+    }
+
+    fn blocking_read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<()>> {
+        self.read_entry(index, buffer).map_err(|error| error.map_store(drop))
+    }
+
+    fn blocking_read_snapshot(
+        &mut self,
+        snapshot: &Snapshot,
+        offset: u64,
+        buffer: &mut [u8],
+    ) -> Result<usize, SnapshotError<()>> {
+        self.snapshots.read(&mut self.io, (snapshot, offset), buffer).map_err(|error| error.map_store(drop))
+    }
+}
+
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
+{
+    /// Takes the steps of a write until it is done or the medium is busy.
+    fn take_steps(&mut self, write: &Write<'_>) -> Result<Poll<()>, SnapshotError<Error<M::Error>>> {
+        let mut next = self.progress.pending.take();
+        if next.is_none() {
+            self.begin_write()?;
+        }
+        loop {
+            if let Some(operation) = next
+                && self.io.poll_finish(operation)?.is_pending()
+            {
+                self.progress.pending = next;
+                return Ok(Poll::Pending);
+            }
+            next = match write {
+                Write::Append(batch) => self.step_append(batch)?,
+                Write::Maintain => self.step_maintenance()?,
+                Write::Snapshot(piece) => self.step_piece(piece)?,
+            };
+            if next.is_none() {
+                return Ok(Poll::Ready(()));
+            }
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! Recovery and all writes, as steps that never wait.
+//!
+//! A step works until the medium has something slow to do, and returns that operation. The caller
+//! awaits or polls it, and then calls the same function again, until that returns `None`.
+
+use quoring_core::{EntryId, Recovery, Snapshot};
+use quoring_ports::{Medium, SnapshotError, SnapshotPiece};
+
+use super::buffers::Buffers;
+use super::error::Error;
+use super::operation::Operation;
+use super::{EraseFrom, PagedLog, Phase};
+
+/// The next operation of the medium, or `None` at the end.
+pub(super) type Step<E> = Result<Option<Operation>, E>;
+
+/// The state of a write or a recovery between two of its steps.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Progress {
+    stage: Stage,
+    /// The operation that a polled write waits for.
+    pub(super) pending: Option<Operation>,
+    /// The bytes of a batch that are durable.
+    durable: usize,
+    /// The bytes after them that the current operation makes durable.
+    written: usize,
+    /// The last entry of a batch whose entries only extend the log.
+    last: Option<EntryId>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Stage {
+    New,
+    Begun,
+    /// The header of a snapshot or the mark of a blank medium was written, and is read back next.
+    Checking,
+}
+
+impl Progress {
+    pub(super) const NEW: Self = Self { stage: Stage::New, pending: None, durable: 0, written: 0, last: None };
+
+    /// Returns whether the last maintenance has found something to do.
+    pub(super) fn has_begun(&self) -> bool {
+        self.stage != Stage::New
+    }
+}
+
+impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
+    PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
+{
+    /// Abandons any write, and prepares the steps of a recovery.
+    pub(super) const fn begin_recovery(&mut self) {
+        self.phase = Phase::Failed;
+        self.progress.stage = Stage::New;
+        self.progress.pending = None;
+    }
+
+    /// Prepares the steps of a write, or refuses it unless all earlier ones succeeded. Until its
+    /// last step, all other writes are refused.
+    pub(super) const fn begin_write(&mut self) -> Result<(), Error<M::Error>> {
+        match self.phase {
+            Phase::Opened => Err(Error::NotRecovered),
+            Phase::Failed => Err(Error::Halted),
+            Phase::Running => {
+                self.phase = Phase::Failed;
+                self.progress.stage = Stage::New;
+                Ok(())
+            }
+        }
+    }
+
+    pub(super) fn step_recovery(&mut self, log: &mut Recovery) -> Step<Error<M::Error>> {
+        if self.progress.stage == Stage::New {
+            // A cache may show data that a failed sync never wrote: make it durable before it counts.
+            return Ok(self.continue_with(Some(Operation::Sync)));
+        }
+        let has_new_mark = self.progress.stage == Stage::Checking;
+        if let Some(mark) = self.find_pages(has_new_mark)? {
+            self.progress.stage = Stage::Checking;
+            return Ok(Some(mark));
+        }
+        self.find_log(log)?;
+        self.erase_from = match self.pages.newest() {
+            Some(_) => EraseFrom::at(self.tail.at + self.io.format.page() / 2),
+            // A new log has its first page erased at once, but only at its very first start.
+            None if has_new_mark => EraseFrom::at(0),
+            None => EraseFrom::NEVER,
+        };
+        Ok(self.continue_with(None))
+    }
+
+    pub(super) fn step_append(&mut self, batch: &[u8]) -> Step<Error<M::Error>> {
+        let rest = if self.progress.stage == Stage::New {
+            self.progress.last = self.check(batch).inspect_err(|_| self.phase = Phase::Running)?;
+            batch
+        } else {
+            self.check_new_page()?;
+            let rest = batch.get(self.progress.durable..).unwrap_or_default();
+            self.count_written(rest, self.progress.written, self.progress.last)?
+        };
+        if rest.is_empty() {
+            return Ok(self.continue_with(None));
+        }
+        let (operation, written) = self.write(rest)?;
+        self.progress.durable = batch.len() - rest.len();
+        self.progress.written = written;
+        Ok(self.continue_with(Some(operation)))
+    }
+
+    pub(super) fn step_maintenance(&mut self) -> Step<Error<M::Error>> {
+        if self.progress.stage == Stage::New {
+            let operation = self.begin_maintenance()?;
+            return Ok(self.continue_with(operation));
+        }
+        self.check_new_page()?;
+        Ok(self.continue_with(None))
+    }
+
+    pub(super) fn step_begin_snapshot(&mut self, last: EntryId) -> Step<Error<M::Error>> {
+        let wipe = if self.progress.stage == Stage::New { self.snapshots.begin(&mut self.io, last)? } else { None };
+        Ok(self.continue_with(wipe))
+    }
+
+    pub(super) fn step_write_snapshot(
+        &mut self,
+        last: EntryId,
+        offset: u64,
+        bytes: &[u8],
+    ) -> Step<SnapshotError<Error<M::Error>>> {
+        let written = self.snapshots.write(&mut self.io, (last, offset), bytes);
+        let erase = self.resume_after_refusal(written)?;
+        Ok(self.continue_with(erase))
+    }
+
+    pub(super) fn step_finish_snapshot(&mut self, snapshot: &Snapshot) -> Step<SnapshotError<Error<M::Error>>> {
+        if self.progress.stage != Stage::Checking {
+            self.progress.stage = Stage::Checking;
+            let finished = self.snapshots.finish(&mut self.io, snapshot);
+            return self.resume_after_refusal(finished).map(Some);
+        }
+        let is_right = self.snapshots.check(&mut self.io, snapshot)?;
+        self.pages.has_worn_snapshot = !is_right;
+        if !is_right && !self.can_open() {
+            // Without snapshots, nothing can be removed from the full log.
+            return Err(SnapshotError::Store(Error::WornOut));
+        }
+        self.phase = Phase::Running;
+        if is_right { Ok(None) } else { Err(SnapshotError::Mismatch) }
+    }
+
+    /// Takes the next step of the up to three writes that a piece stands for.
+    pub(super) fn step_piece(&mut self, piece: &SnapshotPiece<'_>) -> Step<SnapshotError<Error<M::Error>>> {
+        if self.progress.stage != Stage::Checking {
+            if piece.offset == 0
+                && let Some(wipe) = self.step_begin_snapshot(piece.snapshot.last)?
+            {
+                return Ok(Some(wipe));
+            }
+            self.phase = Phase::Failed;
+            let erase = self.step_write_snapshot(piece.snapshot.last, piece.offset, piece.bytes)?;
+            if erase.is_some() || !piece.is_last {
+                return Ok(erase);
+            }
+            self.phase = Phase::Failed;
+        }
+        self.step_finish_snapshot(piece.snapshot)
+    }
+
+    /// Ends a step. Without an operation it was the last one, and the log takes writes again.
+    const fn continue_with(&mut self, operation: Option<Operation>) -> Option<Operation> {
+        match operation {
+            Some(_) => self.progress.stage = Stage::Begun,
+            None => self.phase = Phase::Running,
+        }
+        operation
+    }
+
+    /// Continues after a refused snapshot write, which changed nothing. After a failure of the
+    /// medium the log stays halted.
+    fn resume_after_refusal<T>(
+        &mut self,
+        written: Result<T, SnapshotError<M::Error>>,
+    ) -> Result<T, SnapshotError<Error<M::Error>>> {
+        if matches!(written, Err(SnapshotError::Superseded | SnapshotError::TooLarge | SnapshotError::Mismatch)) {
+            self.phase = Phase::Running;
+        }
+        written.map_err(|error| error.map_store(Error::Medium))
+    }
+}
