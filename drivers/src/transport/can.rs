@@ -23,6 +23,7 @@ mod layout;
 mod link;
 mod outbox;
 mod peer;
+mod plain;
 mod polled;
 mod port;
 mod pump;
@@ -157,7 +158,11 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
         loop {
             let pumped = poll_fn(|cx| {
                 let (tag_of, other): (TagOf<'_>, OtherFrames<'_>) = (&tag_of, &other);
-                match self.with(|pump, now| pump.poll(cx, &mut Delivery { now, buffer, tag_of }, other)) {
+                let result = self.with(|pump, now| {
+                    pump.receiver.register(cx.waker());
+                    pump.poll(cx, &mut Delivery { now, buffer, tag_of }, other)
+                });
+                match result {
                     PumpResult::WaitUntil(next) if next >= deadline => Poll::Pending,
                     result => Poll::Ready(result),
                 }
@@ -182,12 +187,8 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
     /// Puts bytes into the outbox of a peer. Drops them if there is no space within an election
     /// timeout. Cancel-safe.
     async fn push(&self, peer: NodeId, payload: Payload, bytes: &[u8]) -> Result<(), CanError> {
-        let (index, end) = self.with(|Pump { link, .. }, now| {
-            if bytes.len() > link.bytes.longest() {
-                return Err(CanError::TooLarge(bytes.len()));
-            }
-            Ok((link.index(peer.get()).ok_or(CanError::NodeId(peer))?, now + link.election_timeout))
-        })?;
+        let (index, end) = self
+            .with(|Pump { link, .. }, now| link.outbox_for(peer, bytes).map(|index| (index, link.gives_up_at(now))))?;
         let pushed = poll_fn(|cx| self.with(|pump, now| pump.poll_push(cx.waker(), now, index, payload, bytes)));
         if let Either::Second(()) = select(pushed, self.clock.sleep_until(end)).await {
             self.with(|pump, _| count(&mut pump.link.status.unsent));

@@ -8,6 +8,7 @@ use core::task::{Poll, Waker};
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::NodeId;
+use quoring_ports::{Link, Received, Sending};
 
 use super::Transport;
 
@@ -73,12 +74,7 @@ impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Transport for MemoryTr
     type Error = Error;
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
-        if frame.len() > FRAME {
-            return Err(Error::TooLarge(frame.len()));
-        }
-        let mailbox = self.mailboxes.get(usize::from(peer.get())).ok_or(Error::UnknownPeer(peer))?;
-        mailbox.with(|queue| (queue.push(frame), queue.receiver.take()));
-        Ok(())
+        self.post(peer, frame)
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {
@@ -89,6 +85,28 @@ impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Transport for MemoryTr
             })
         })
         .await
+    }
+}
+
+impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Link for MemoryTransport<'_, M, FRAME, DEPTH> {
+    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
+        self.post(peer, frame).map_or(Sending::Failed, |()| Sending::Taken)
+    }
+
+    fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
+        self.own.with(|queue| (queue.pop(buffer), None)).map_or(Received::Nothing, Received::Frame)
+    }
+}
+
+impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> MemoryTransport<'_, M, FRAME, DEPTH> {
+    /// Puts a frame into the mailbox of a peer, and wakes its receiver.
+    fn post(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
+        if frame.len() > FRAME {
+            return Err(Error::TooLarge(frame.len()));
+        }
+        let mailbox = self.mailboxes.get(usize::from(peer.get())).ok_or(Error::UnknownPeer(peer))?;
+        mailbox.with(|queue| (queue.push(frame), queue.receiver.take()));
+        Ok(())
     }
 }
 

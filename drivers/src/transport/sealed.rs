@@ -3,6 +3,7 @@
 
 #[cfg(feature = "ascon")]
 mod ascon;
+mod asynchronous;
 #[cfg(feature = "can")]
 pub(super) mod can;
 mod cipher;
@@ -10,17 +11,15 @@ mod error;
 mod hello;
 mod mixed;
 mod peer;
+mod plain;
 mod siphash;
 mod unlisted;
 
 use core::array;
 use core::cell::RefCell;
 use core::fmt;
-use core::future::{pending, poll_fn};
-use core::pin::pin;
 use core::sync::atomic::{AtomicBool, Ordering};
 
-use embassy_futures::yield_now;
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::wire::{Envelope, Message};
@@ -35,7 +34,6 @@ pub use self::error::SealError;
 use self::hello::{HELLO, Hello, Key};
 pub use self::mixed::Mixed;
 use self::peer::{Context, HelloOutcome, SealedPeer, SealedSession, Window};
-use super::Transport;
 use crate::clock::Clock;
 
 /// Size in bytes of a frame's number.
@@ -50,6 +48,9 @@ pub(crate) const SEAL: usize = NUMBER + TAG;
 /// Each frame gets a trailer of 12 bytes. The nodes of a cluster use the same key and the same
 /// cipher `K`. `PEERS` is that of the node's [`Resources`](crate::Resources), and `C` is the clock
 /// of the node. Use `Sealed` on top of [`Fragments`](super::fragment::Fragments), not below.
+///
+/// It is a [`Transport`](super::Transport) if `T` is one, and a [`Link`](quoring_ports::Link) if
+/// `T` is one.
 ///
 /// `M` guards the state. Use `NoopRawMutex` on one executor, `CriticalSectionRawMutex` between
 /// threads or interrupts.
@@ -181,6 +182,11 @@ impl<M: RawMutex, T, C, const PEERS: usize, K> Sealed<M, T, C, PEERS, K> {
         &self.link
     }
 
+    /// Returns the link below, to change it.
+    pub const fn link_mut(&mut self) -> &mut T {
+        &mut self.link
+    }
+
     /// Returns how many sessions have begun, and how many frames were refused.
     pub fn counts(&self) -> SealCounts {
         self.with(|state| state.counts)
@@ -214,6 +220,14 @@ impl<const PEERS: usize> SealedState<PEERS> {
     }
 }
 
+/// What a buffer holds after sealing.
+enum Outgoing {
+    /// The sealed frame, which has this length.
+    Frame(usize),
+    /// A hello, because there is no session. The frame is lost.
+    Hello,
+}
+
 /// Selects a counter. As an error, it is the reason why a frame was refused.
 type Counter = fn(&mut SealCounts) -> &mut u32;
 
@@ -244,38 +258,40 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
         Some(hello.encode(&self.cipher, self.cluster, &key))
     }
 
-    /// Receives the next frame that opens, or that `passes` lets through as it is.
-    ///
-    /// Cancel-safe, as that of the link. A hello that was not sent yet is sent by the next call.
-    async fn receive_or_pass(&self, buffer: &mut [u8], passes: impl Fn(&[u8]) -> bool) -> Result<usize, T::Error>
-    where
-        T: Transport,
-    {
-        loop {
-            let len = {
-                let (mut receiving, mut sending) = (pin!(self.link.receive(buffer)), pin!(self.send_hellos()));
-                // The node goes on listening while it sends a hello: on a shared line, it must
-                // hear the others.
-                let received = poll_fn(|cx| {
-                    if self.has_hellos.load(Ordering::Relaxed) {
-                        let _ = sending.as_mut().poll(cx);
-                    }
-                    receiving.as_mut().poll(cx)
-                });
-                received.await?
-            };
-            let frame = buffer.get_mut(..len).unwrap_or_default();
-            if passes(frame) {
-                return Ok(len);
-            }
-            match self.open(frame) {
-                Ok(Some(len)) => return Ok(len),
-                Ok(None) => {}
-                Err(counter) => self.count(counter),
-            }
-            // A link that always has another frame must not starve the other tasks.
-            yield_now().await;
+    fn use_incarnation(&self, incarnation: u32) {
+        if !self.has_fault(Planted::IncarnationNotDurable) {
+            self.with(|state| state.incarnation = incarnation);
+            // A node with a blank medium begins with 1. After its recovery it gets a higher one, so
+            // that it takes its sessions back from another blank node with its id.
+            self.has_incarnation.store(incarnation > 1, Ordering::Relaxed);
         }
+    }
+
+    /// Seals the frame in the first `len` bytes of `buffer`. Returns `None` if nothing may leave.
+    fn seal_or_greet(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<Outgoing> {
+        let &[_, _, _, _, _, instance, ..] = &*buffer else { return None };
+        let next = self.with(|state| {
+            state.instance = instance;
+            state.peer(peer)?.next_frame()
+        });
+        let Some((key, number)) = next else {
+            let hello = self.with_peer(peer, |context, state| state.new_hello(context, self.own, peer))??;
+            buffer.first_chunk_mut::<HELLO>().expected()?.copy_from_slice(&self.encode(&hello)?);
+            return Some(Outgoing::Hello);
+        };
+        let end = len + SEAL;
+        let (message, tag) = buffer.get_mut(..end).expected()?.split_last_chunk_mut()?;
+        *message.last_chunk_mut()? = number.to_le_bytes();
+        *tag = self.cipher.seal(&key.0, message);
+        Some(Outgoing::Frame(end))
+    }
+
+    /// Opens a frame for the node in place, and returns its length. Counts a refused frame.
+    fn open_or_count(&self, frame: &mut [u8]) -> Option<usize> {
+        self.open(frame).unwrap_or_else(|counter| {
+            self.count(counter);
+            None
+        })
     }
 
     /// Opens a frame in place and returns its length; `None` if it was for this transport itself.
@@ -380,80 +396,9 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
         hello
     }
 
-    /// Sends all hellos, until the future is dropped.
-    async fn send_hellos(&self)
-    where
-        T: Transport,
-    {
-        loop {
-            let Some(hello) = self.next_hello() else { return pending().await };
-            if let Some(bytes) = self.encode(&hello) {
-                // A lost one is repeated.
-                let _ = self.link.send(hello.to, &bytes).await;
-            }
-            // After it was sent: the future may be dropped before.
-            self.with(|state| {
-                let sent = state.peers.iter_mut().filter(|peer| peer.hello == Some(hello));
-                sent.for_each(|peer| peer.hello = None);
-            });
-        }
-    }
-}
-
-impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transport for Sealed<M, T, C, PEERS, K> {
-    type Error = T::Error;
-
-    const TRAILER: usize = T::TRAILER + SEAL;
-
-    const AUTHENTICATES: bool = true;
-
-    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
-        let &[_, _, _, _, _, instance, ..] = &*buffer else { return None };
-        let next = self.with(|state| {
-            state.instance = instance;
-            state.peer(peer)?.next_frame()
-        });
-        let Some((key, number)) = next else {
-            // The frame is lost, and a hello takes its place.
-            let hello = self.with_peer(peer, |context, state| state.new_hello(context, self.own, peer))??;
-            buffer.first_chunk_mut::<HELLO>().expected()?.copy_from_slice(&self.encode(&hello)?);
-            return Some(HELLO);
-        };
-        let end = len + SEAL;
-        let (message, tag) = buffer.get_mut(..end).expected()?.split_last_chunk_mut()?;
-        *message.last_chunk_mut()? = number.to_le_bytes();
-        *tag = self.cipher.seal(&key.0, message);
-        self.link.seal(peer, buffer, end)
-    }
-
-    fn needs_incarnation(&self) -> bool {
-        !self.has_incarnation.load(Ordering::Relaxed)
-    }
-
-    fn set_incarnation(&self, incarnation: u32) {
-        if !self.has_fault(Planted::IncarnationNotDurable) {
-            self.with(|state| state.incarnation = incarnation);
-            // A node with a blank medium begins with 1. After its recovery it gets a higher one, so
-            // that it takes its sessions back from another blank node with its id.
-            self.has_incarnation.store(incarnation > 1, Ordering::Relaxed);
-        }
-    }
-
-    // Not an `async fn`, which would be one more state machine.
-    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), T::Error>> {
-        self.link.send(peer, frame)
-    }
-
-    fn take_unlisted_node(&self) -> Option<NodeId> {
-        self.with(|state| state.unlisted.take()).or_else(|| self.link.take_unlisted_node())
-    }
-
-    fn pipelines(&self) -> bool {
-        self.link.pipelines()
-    }
-
-    fn receive(&self, buffer: &mut [u8]) -> impl Future<Output = Result<usize, T::Error>> {
-        self.receive_or_pass(buffer, |_| false)
+    /// Removes a hello that was sent, unless another one has taken its place.
+    fn remove_hello(&self, hello: &Hello) {
+        self.with(|state| state.peer(hello.to)?.hello.take_if(|waiting| waiting == hello));
     }
 }
 

@@ -134,6 +134,19 @@ impl<'b> CanLink<'b> {
         self.schedule_hello(u8::MAX, u8::MAX);
     }
 
+    /// Returns the place of the peer in whose outbox these bytes can wait.
+    pub(super) fn outbox_for(&self, peer: NodeId, bytes: &[u8]) -> Result<usize, CanError> {
+        if bytes.len() > self.bytes.longest() {
+            return Err(CanError::TooLarge(bytes.len()));
+        }
+        self.index(peer.get()).ok_or(CanError::NodeId(peer))
+    }
+
+    /// Returns when a message is dropped, if its outbox stays full from `since` on.
+    pub(super) fn gives_up_at(&self, since: Instant) -> Instant {
+        since + self.election_timeout
+    }
+
     /// Takes a message for a peer, or drops it. Returns `None` if its outbox is full.
     pub(super) fn push(&mut self, now: Instant, index: usize, payload: Payload, frame: &[u8]) -> Option<()> {
         let is_message = payload == Payload::Message;

@@ -22,7 +22,7 @@ pub(super) struct Pump<'b, P> {
     pub(super) port: P,
     pub(super) link: CanLink<'b>,
     /// The task that receives, and so sends.
-    receiver: WakerRegistration,
+    pub(super) receiver: WakerRegistration,
     /// Since when the controller has been full.
     full_since: Option<Instant>,
 }
@@ -59,7 +59,6 @@ impl<'b, P: CanPort> Pump<'b, P> {
         if let Some(len) = self.link.take_second(to.buffer) {
             return PumpResult::Message(len);
         }
-        self.receiver.register(cx.waker());
         // First, so that frames leave even if others arrive without a pause.
         let next = self.transmit(cx, to);
         for received in 0..BURST {

@@ -1,15 +1,18 @@
 //! Sealed messages on CAN, with short tags. `LINKS.md` has the argument why they are safe.
 
+use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
 use core::pin::pin;
 use core::sync::atomic::Ordering;
 
 use embassy_futures::yield_now;
+use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::{Config, NodeId};
+use quoring_ports::{Link, Received, Sending};
 
-use super::{Cipher, SEAL, SealError, Sealed, SipMac, SipMac24};
+use super::{Cipher, SEAL, SealError, Sealed, SealedState, SipMac, SipMac24};
 use crate::transport::can::{Can, CanError, CanPort};
 use crate::{Clock, Transport};
 
@@ -50,13 +53,18 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> SealedCa
     pub const fn can(&self) -> &Can<'b, M, P, C> {
         &self.sealed.link
     }
+}
 
-    /// Returns the tag that a message and its number must have in the session with its sender.
-    fn tag_of(&self, message: &mut [u8]) -> Option<[u8; 8]> {
-        let &[.., from, _] = message.first_chunk::<8>()?;
-        let key = self.sealed.with(|state| Some(state.peer(NodeId::new(from)?)?.session.as_ref()?.open_key))?;
-        Some(self.sealed.cipher.seal(&key.0, message))
-    }
+/// Returns the tag that a message and its number must have in the session with its sender.
+fn tag_of<const PEERS: usize>(
+    state: &Mutex<impl RawMutex, RefCell<SealedState<PEERS>>>,
+    mac: &impl Mac,
+    message: &mut [u8],
+) -> Option<[u8; 8]> {
+    let &[.., from, _] = message.first_chunk::<8>()?;
+    let from = NodeId::new(from)?;
+    let key = state.lock(|state| Some(state.borrow_mut().peer(from)?.session.as_ref()?.open_key))?;
+    Some(mac.seal(&key.0, message))
 }
 
 impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport for SealedCan<'_, M, P, C, PEERS, K> {
@@ -75,7 +83,7 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
     }
 
     fn needs_incarnation(&self) -> bool {
-        self.sealed.needs_incarnation()
+        Transport::needs_incarnation(&self.sealed)
     }
 
     fn set_incarnation(&self, incarnation: u32) {
@@ -91,7 +99,8 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
         let sealed = &self.sealed;
         loop {
             let len = {
-                let mut receiving = pin!(sealed.link.receive_sealed(buffer, |message| self.tag_of(message)));
+                let mut receiving =
+                    pin!(sealed.link.receive_sealed(buffer, |message| tag_of(&sealed.state, &sealed.cipher, message)));
                 let mut sending = pin!(sealed.send_hellos());
                 let received = poll_fn(|cx| {
                     if sealed.has_hellos.load(Ordering::Relaxed) {
@@ -102,13 +111,47 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
                 received.await
             };
             // A rebuilt message has its whole seal again, and passes the same checks as any other.
-            match sealed.open(buffer.get_mut(..len).unwrap_or_default()) {
-                Ok(Some(len)) => return Ok(len),
-                Ok(None) => {}
-                Err(counter) => sealed.count(counter),
+            if let Some(len) = sealed.open_or_count(buffer.get_mut(..len).unwrap_or_default()) {
+                return Ok(len);
             }
             yield_now().await;
         }
+    }
+}
+
+impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Link for SealedCan<'_, M, P, C, PEERS, K> {
+    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
+        self.sealed.try_send(peer, frame)
+    }
+
+    fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
+        self.sealed.try_receive_with(buffer, |Sealed { link, state, cipher, .. }, buffer| {
+            link.try_receive_with(buffer, &|message| tag_of(state, cipher, message))
+        })
+    }
+
+    fn trailer(&self) -> usize {
+        SEAL
+    }
+
+    fn authenticates(&self) -> bool {
+        true
+    }
+
+    fn seal(&mut self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
+        Link::seal(&mut self.sealed, peer, buffer, len)
+    }
+
+    fn needs_incarnation(&self) -> bool {
+        Link::needs_incarnation(&self.sealed)
+    }
+
+    fn set_incarnation(&mut self, incarnation: u32) {
+        Link::set_incarnation(&mut self.sealed, incarnation);
+    }
+
+    fn take_unlisted_node(&mut self) -> Option<NodeId> {
+        Link::take_unlisted_node(&mut self.sealed)
     }
 }
 
