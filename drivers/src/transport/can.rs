@@ -10,33 +10,10 @@
 //! receive <-- checksum or tag <------ rebuilt message <------- frames <--'
 //! ```
 
-mod buffers;
-mod changes;
-mod config;
-mod cursor;
-mod duplicate_id;
-mod fault;
-mod fdcan;
-mod format;
-mod history;
-mod layout;
+mod codec;
 mod link;
-mod outbox;
-mod peer;
 mod plain;
-mod polled;
 mod port;
-mod pump;
-mod receive;
-mod records;
-mod segments;
-mod shorten;
-#[cfg(all(feature = "socketcan", target_os = "linux"))]
-mod socket;
-mod status;
-mod tags;
-mod transmit;
-mod twai;
 mod update;
 
 use core::cell::RefCell;
@@ -52,22 +29,22 @@ use embassy_sync::blocking_mutex::raw::RawMutex;
 pub use embedded_can::{ExtendedId, Id, StandardId};
 use quoring_core::{Config, Instant, NodeId};
 
-pub use self::buffers::CanBuffers;
-pub use self::config::CanConfig;
+use self::codec::tags::TagOf;
+use self::link::CanLink;
+pub use self::link::buffers::CanBuffers;
+pub use self::link::config::CanConfig;
 #[cfg(feature = "testing")]
 #[doc(hidden)]
-pub use self::fault::CanFault;
-use self::link::CanLink;
-use self::outbox::Payload;
-pub use self::polled::PolledPort;
-pub use self::port::{BusState, CanFrame, CanPort};
-use self::pump::{OtherFrames, Pump, PumpResult};
-use self::receive::Delivery;
+pub use self::link::fault::CanFault;
+use self::link::outbox::Payload;
+use self::link::pump::{OtherFrames, Pump, PumpResult};
+use self::link::receive::Delivery;
+pub use self::link::status::CanStatus;
+use self::link::status::count;
+pub use self::port::polled::PolledPort;
 #[cfg(all(feature = "socketcan", target_os = "linux"))]
-pub use self::socket::SocketCan;
-pub use self::status::CanStatus;
-use self::status::count;
-use self::tags::TagOf;
+pub use self::port::socket::SocketCan;
+pub use self::port::{BusState, CanFrame, CanPort};
 pub use self::update::CanWithFragments;
 use super::Transport;
 #[cfg(feature = "sealed")]

@@ -1,20 +1,31 @@
 //! The state of a node's link, without I/O: frames and the time go in, frames come out.
 //! `transmit.rs` and `receive.rs` have the two directions.
 
+pub(super) mod buffers;
+pub(super) mod config;
+mod duplicate_id;
+pub(super) mod fault;
+pub(super) mod outbox;
+mod peer;
+pub(super) mod pump;
+pub(super) mod receive;
+pub(super) mod status;
+mod transmit;
+
 use quoring_core::{ClusterId, Config, Duration, Instant, NodeId, NodeSet};
 use quoring_ring::Checksum;
 
-use super::buffers::{CanBuffers, PeerBytes};
-use super::config::{CanConfig, NODES};
-use super::duplicate_id::IdWatch;
-use super::fault::CanFault;
-use super::history::{Checksums, Excerpt};
-use super::layout::{MessageKind, is_commit_only};
-use super::outbox::{Outbox, Payload};
-use super::peer::CanPeer;
-use super::segments::Segmenter;
-use super::status::count;
-use super::tags::{TagLimit, Unsealed};
+use self::buffers::{CanBuffers, PeerBytes};
+use self::config::{CanConfig, NODES};
+use self::duplicate_id::IdWatch;
+use self::fault::CanFault;
+use self::outbox::{Outbox, Payload};
+use self::peer::CanPeer;
+use self::status::count;
+use super::codec::history::{Checksums, Excerpt};
+use super::codec::layout::{MessageKind, is_commit_only};
+use super::codec::segments::Segmenter;
+use super::codec::tags::{TagLimit, Unsealed};
 use super::{BusState, CanError, CanFrame, CanStatus};
 
 /// After how many heartbeat intervals a node with messages for absent peers repeats its hello.
@@ -27,7 +38,7 @@ const SILENCE: u64 = 2;
 const GATHERING_ROUNDS: u8 = 8;
 
 /// The state of one node.
-pub(super) struct CanLink<'b> {
+pub(crate) struct CanLink<'b> {
     pub(super) own: NodeId,
     pub(super) cluster: ClusterId,
     pub(super) config: CanConfig,

@@ -6,11 +6,11 @@ use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::{Instant, NodeId};
 use quoring_ports::{Link, Received, Sending};
 
-use super::outbox::Payload;
-use super::pump::{Pump, PumpResult};
-use super::receive::Delivery;
-use super::status::count;
-use super::tags::TagOf;
+use super::codec::tags::TagOf;
+use super::link::outbox::Payload;
+use super::link::pump::{Pump, PumpResult};
+use super::link::receive::Delivery;
+use super::link::status::count;
 use super::{Can, CanPort};
 use crate::clock::Clock;
 

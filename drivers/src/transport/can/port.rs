@@ -1,5 +1,11 @@
 //! The interface to the driver of a CAN controller.
 
+mod fdcan;
+pub(super) mod polled;
+#[cfg(all(feature = "socketcan", target_os = "linux"))]
+pub(super) mod socket;
+mod twai;
+
 use core::task::{Context, Poll};
 
 use embedded_can::Id;
@@ -89,6 +95,6 @@ impl CanFrame {
 #[cfg(feature = "defmt")]
 impl defmt::Format for CanFrame {
     fn format(&self, f: defmt::Formatter<'_>) {
-        defmt::write!(f, "{=u32:x}: {=[u8]:02x}", super::config::raw(self.id).0, self.data());
+        defmt::write!(f, "{=u32:x}: {=[u8]:02x}", super::link::config::raw(self.id).0, self.data());
     }
 }

@@ -8,9 +8,10 @@ use embedded_can::Id;
 use quoring_core::NodeId;
 
 use super::link::CanLink;
-use super::outbox::Payload;
-use super::receive::Delivery;
-use super::{Can, CanError, CanFrame, CanPort, config};
+use super::link::config;
+use super::link::outbox::Payload;
+use super::link::receive::Delivery;
+use super::{Can, CanError, CanFrame, CanPort};
 use crate::clock::Clock;
 use crate::transport::fragment::{self, Assemblies, Fragments};
 use crate::transport::{Transport, fill};

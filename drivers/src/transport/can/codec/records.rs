@@ -20,25 +20,25 @@ type RequestBytes = [u8; 16];
 
 /// The end of the entries that a follower was sent.
 #[derive(Clone, Copy)]
-pub(super) struct LogEnd {
-    pub(super) index: u64,
-    pub(super) term: u32,
+pub(crate) struct LogEnd {
+    pub(crate) index: u64,
+    pub(crate) term: u32,
     /// The last request of a session or a stream.
     request: RequestBytes,
 }
 
 impl LogEnd {
-    pub(super) const ZERO: Self = Self { index: 0, term: 0, request: [0; 16] };
+    pub(crate) const ZERO: Self = Self { index: 0, term: 0, request: [0; 16] };
 
     /// Moves the end past these records.
-    pub(super) fn advance(&mut self, records: &[u8]) {
+    pub(crate) fn advance(&mut self, records: &[u8]) {
         for record in Records::new(records).flatten() {
             self.add(&record.header, record.payload);
         }
     }
 
     /// Writes the short form of the records that follow this end.
-    pub(super) fn shorten(mut self, records: &[u8], short: &mut Cursor<'_>) -> Option<()> {
+    pub(crate) fn shorten(mut self, records: &[u8], short: &mut Cursor<'_>) -> Option<()> {
         for record in Records::new(records) {
             let (header, payload) = record.ok().map(|record| (record.header, record.payload))?;
             let (kind, [low, high]) = (header.kind as u8, header.len.to_le_bytes());
@@ -56,7 +56,7 @@ impl LogEnd {
     }
 
     /// Writes the records of `term` that follow this end, from their short form.
-    pub(super) fn rebuild(mut self, mut short: &[u8], term: u32, sum: &Checksum, out: &mut Cursor<'_>) -> Option<()> {
+    pub(crate) fn rebuild(mut self, mut short: &[u8], term: u32, sum: &Checksum, out: &mut Cursor<'_>) -> Option<()> {
         while let Some((&first, rest)) = short.split_first() {
             let next = self.next_request();
             let (request, flags, len, rest): (&[u8], _, u16, _) = match (first, rest) {

@@ -2,7 +2,7 @@
 
 use quoring_core::NodeSet;
 
-use super::BusState;
+use crate::transport::can::BusState;
 
 /// The state of the bus as one node sees it, and counters since its start. The counters wrap.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -39,6 +39,6 @@ pub struct CanStatus {
 }
 
 /// Adds one to a counter.
-pub(super) const fn count(counter: &mut u32) {
+pub(crate) const fn count(counter: &mut u32) {
     *counter = counter.wrapping_add(1);
 }

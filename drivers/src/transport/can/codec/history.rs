@@ -11,16 +11,16 @@ use super::tags::Unsealed;
 use crate::transport::fill;
 
 // The number of low bits that the short forms have of each number.
-pub(super) const COMMIT_BITS: u32 = 8;
-pub(super) const INDEX_BITS: u32 = 6;
-pub(super) const ROUND_BITS: u32 = 4;
-pub(super) const NUMBER_BITS: u32 = 4;
-pub(super) const CREDIT_UNIT_BITS: u32 = 10;
-pub(super) const CREDIT_BITS: u32 = 16;
+pub(crate) const COMMIT_BITS: u32 = 8;
+pub(crate) const INDEX_BITS: u32 = 6;
+pub(crate) const ROUND_BITS: u32 = 4;
+pub(crate) const NUMBER_BITS: u32 = 4;
+pub(crate) const CREDIT_UNIT_BITS: u32 = 10;
+pub(crate) const CREDIT_BITS: u32 = 16;
 
 /// What is sent in place of a message. Numbers count with their low bits only.
 #[derive(Clone, Copy)]
-pub(super) enum ShortForm<'m> {
+pub(crate) enum ShortForm<'m> {
     /// An append that continues the last one. The records are in short form.
     Append { flags: u8, commit: u32, records: &'m [u8] },
     /// The response to an append. Its credit is unchanged, or given in units of 16 bytes.
@@ -35,7 +35,7 @@ pub(super) enum ShortForm<'m> {
 
 /// The messages that replace each other in the history.
 #[derive(Clone, Copy)]
-pub(super) enum Group {
+pub(crate) enum Group {
     Replication,
     Confirmation,
     Other,
@@ -43,36 +43,36 @@ pub(super) enum Group {
 
 /// Up to 64 bytes of a message.
 #[derive(Clone, Copy)]
-pub(super) struct Excerpt {
-    pub(super) len: u8,
-    pub(super) bytes: [u8; 64],
+pub(crate) struct Excerpt {
+    pub(crate) len: u8,
+    pub(crate) bytes: [u8; 64],
 }
 
 /// The last messages in one direction.
-pub(super) struct History {
+pub(crate) struct History {
     last: [Excerpt; 3],
     end: LogEnd,
     /// The number of the last sealed message.
-    pub(super) number: u32,
+    pub(crate) number: u32,
 }
 
 /// The checksums of a cluster: that of messages, and that of records.
 #[derive(Clone, Copy)]
-pub(super) struct Checksums {
-    pub(super) crc: Crc32c,
-    pub(super) records: Checksum,
+pub(crate) struct Checksums {
+    pub(crate) crc: Crc32c,
+    pub(crate) records: Checksum,
 }
 
 /// Returns the number near `last` that has the same low `bits` as `low`. A quarter of the possible
 /// results is below `last`.
-pub(super) const fn extend(last: u64, low: u32, bits: u32) -> u64 {
+pub(crate) const fn extend(last: u64, low: u32, bits: u32) -> u64 {
     let lowest = last.wrapping_sub((1_u32 << (bits - 2)) as u64);
     lowest.wrapping_add((low.wrapping_sub(lowest as u32) & ((1 << bits) - 1)) as u64)
 }
 
 impl Group {
     /// Returns the group of a message. Chunks of snapshots have none.
-    pub(super) const fn of(kind: MessageKind) -> Option<Self> {
+    pub(crate) const fn of(kind: MessageKind) -> Option<Self> {
         match kind {
             MessageKind::EmptyAppend | MessageKind::Entries | MessageKind::AppendResponse => Some(Self::Replication),
             MessageKind::Confirm | MessageKind::ConfirmResponse => Some(Self::Confirmation),
@@ -83,24 +83,24 @@ impl Group {
 }
 
 impl Excerpt {
-    pub(super) const EMPTY: Self = Self { len: 0, bytes: [0; 64] };
+    pub(crate) const EMPTY: Self = Self { len: 0, bytes: [0; 64] };
 
-    pub(super) fn of(message: &[u8]) -> Self {
+    pub(crate) fn of(message: &[u8]) -> Self {
         let mut bytes = [0; 64];
         Self { len: fill(&mut bytes, &mut message.iter().copied()) as u8, bytes }
     }
 
-    pub(super) fn get(&self) -> &[u8] {
+    pub(crate) fn get(&self) -> &[u8] {
         self.bytes.get(..self.len.into()).unwrap_or_default()
     }
 }
 
 impl History {
-    pub(super) const EMPTY: Self = Self { last: [Excerpt::EMPTY; 3], end: LogEnd::ZERO, number: 0 };
+    pub(crate) const EMPTY: Self = Self { last: [Excerpt::EMPTY; 3], end: LogEnd::ZERO, number: 0 };
 
     /// Adds a message, unless it is empty.
     #[inline(never)]
-    pub(super) fn add(&mut self, Unsealed { message, number, .. }: Unsealed<'_>) {
+    pub(crate) fn add(&mut self, Unsealed { message, number, .. }: Unsealed<'_>) {
         if message.is_empty() {
             return;
         }
@@ -127,23 +127,23 @@ impl History {
     }
 
     /// Returns the beginning of the last message of a group.
-    pub(super) fn last(&self, group: Group) -> Option<&[u8]> {
+    pub(crate) fn last(&self, group: Group) -> Option<&[u8]> {
         self.last.get(group as usize).map(Excerpt::get).filter(|last| !last.is_empty())
     }
 
     /// Returns the header of the last append.
-    pub(super) fn last_append(&self) -> Option<&[u8]> {
+    pub(crate) fn last_append(&self) -> Option<&[u8]> {
         self.last(Group::Replication).filter(|last| last.len() == APPEND_HEADER)
     }
 
     /// Returns the end of the entries so far.
-    pub(super) const fn end(&self) -> LogEnd {
+    pub(crate) const fn end(&self) -> LogEnd {
         self.end
     }
 
     /// Writes the message that a short form stands for, and returns its length. It is the one that
     /// was sent if the sender has the same history.
-    pub(super) fn rebuild(&self, form: &ShortForm<'_>, sums: &Checksums, buffer: &mut [u8]) -> Option<usize> {
+    pub(crate) fn rebuild(&self, form: &ShortForm<'_>, sums: &Checksums, buffer: &mut [u8]) -> Option<usize> {
         let mut out = Cursor::new(buffer);
         let advance = |message: &mut [u8], field: Field, low, bits| {
             let value = extend(field.get(message), low, bits);

@@ -4,38 +4,38 @@ use core::task::Waker;
 
 use quoring_core::Instant;
 
-use super::history::History;
 use super::outbox::Outbox;
-use super::segments::Reassembly;
+use crate::transport::can::codec::history::History;
+use crate::transport::can::codec::segments::Reassembly;
 
 /// Another node of the cluster. Its initial image is all zero.
-pub(super) struct CanPeer {
-    pub(super) id: u8,
+pub(crate) struct CanPeer {
+    pub(crate) id: u8,
     /// Whether it has sent a hello, and has not been silent since. Only then it gets messages.
-    pub(super) is_present: bool,
+    pub(crate) is_present: bool,
     /// When it counts as absent, unless it sends a frame.
-    pub(super) absent_at: Option<Instant>,
+    pub(crate) absent_at: Option<Instant>,
     /// From when on it accepts short forms.
-    pub(super) short_from: Instant,
+    pub(crate) short_from: Instant,
     /// The term and the pipeline of its last response to an append.
-    pub(super) responded: Option<(u32, u32)>,
+    pub(crate) responded: Option<(u32, u32)>,
     /// Whether it has got its next heartbeat early, together with another follower.
-    pub(super) has_early_heartbeat: bool,
+    pub(crate) has_early_heartbeat: bool,
     /// The number of its short messages in a row that could not be rebuilt.
-    pub(super) not_rebuilt: u8,
-    pub(super) sent: History,
-    pub(super) received: History,
-    pub(super) reassembly: Reassembly,
-    pub(super) outbox: Outbox,
+    pub(crate) not_rebuilt: u8,
+    pub(crate) sent: History,
+    pub(crate) received: History,
+    pub(crate) reassembly: Reassembly,
+    pub(crate) outbox: Outbox,
     /// When the last message entered the outbox.
-    pub(super) queued_at: Instant,
+    pub(crate) queued_at: Instant,
     /// The tasks that wait for space in the outbox: the replicator, and the receiver with a hello
     /// of `transport::sealed`.
     senders: [Option<Waker>; 2],
 }
 
 impl CanPeer {
-    pub(super) const fn new(id: u8) -> Self {
+    pub(crate) const fn new(id: u8) -> Self {
         Self {
             id,
             is_present: false,
@@ -54,29 +54,29 @@ impl CanPeer {
     }
 
     /// Leaves the waker of a task that waits for space. A third task wakes the first one.
-    pub(super) fn register_sender(&mut self, waker: &Waker) {
+    pub(crate) fn register_sender(&mut self, waker: &Waker) {
         if !self.senders.iter().flatten().any(|other| other.will_wake(waker)) {
             let [first, second] = &mut self.senders;
             core::mem::replace(first, second.replace(waker.clone())).into_iter().for_each(Waker::wake);
         }
     }
 
-    pub(super) fn wake_senders(&mut self) {
+    pub(crate) fn wake_senders(&mut self) {
         self.senders.iter_mut().filter_map(Option::take).for_each(Waker::wake);
     }
 
     /// Forgets what was sent, so that the next message of each group is sent in full.
-    pub(super) const fn forget_sent(&mut self) {
+    pub(crate) const fn forget_sent(&mut self) {
         (self.sent, self.responded, self.has_early_heartbeat) = (History::EMPTY, None, false);
     }
 
     /// Returns its bit in a set of nodes.
-    pub(super) const fn bit(&self) -> u8 {
+    pub(crate) const fn bit(&self) -> u8 {
         1 << (self.id % 8)
     }
 
     /// Returns whether it gets messages.
-    pub(super) fn is_present(&self, now: Instant) -> bool {
+    pub(crate) fn is_present(&self, now: Instant) -> bool {
         self.is_present && self.absent_at.is_none_or(|absent_at| now < absent_at)
     }
 }

@@ -2,7 +2,7 @@
 
 use core::ops::Range;
 
-use super::config::Priority;
+use crate::transport::can::link::config::Priority;
 use crate::transport::fill;
 
 /// The bit of the first byte that marks the first segment. The bits above it count the segments.
@@ -12,20 +12,20 @@ const FIRST: u8 = 4;
 const STEP: u8 = 8;
 
 /// The offset of a message in the sender's buffer. Its length goes before it.
-pub(super) const MESSAGE_OFFSET: usize = 2;
+pub(crate) const MESSAGE_OFFSET: usize = 2;
 
 /// The progress of a message that is being sent.
-pub(super) struct Segmenter {
+pub(crate) struct Segmenter {
     /// What is left of the buffer.
     rest: Range<usize>,
     /// The first byte of the next segment.
     head: u8,
-    pub(super) priority: Priority,
+    pub(crate) priority: Priority,
 }
 
 /// The progress of a message that is being received.
 #[derive(Clone, Copy)]
-pub(super) struct Reassembly {
+pub(crate) struct Reassembly {
     /// The number of bytes so far; 0 between messages.
     len: usize,
     /// The first byte of the last segment, plus 1; 0 if there was none.
@@ -34,25 +34,25 @@ pub(super) struct Reassembly {
 
 /// The result of adding a segment.
 #[derive(Default)]
-pub(super) struct SegmentOutcome {
+pub(crate) struct SegmentOutcome {
     /// An incomplete message was dropped.
-    pub(super) is_lost: bool,
+    pub(crate) is_lost: bool,
     /// Where the message is in the buffer, if it is complete.
-    pub(super) message: Option<Range<usize>>,
+    pub(crate) message: Option<Range<usize>>,
 }
 
 impl Segmenter {
-    pub(super) const IDLE: Self = Self { rest: 0..0, head: 0, priority: Priority::Entries };
+    pub(crate) const IDLE: Self = Self { rest: 0..0, head: 0, priority: Priority::Entries };
 
     /// Begins the message of `len` bytes at [`MESSAGE_OFFSET`].
-    pub(super) fn begin(&mut self, buffer: &mut [u8], len: usize, priority: Priority) {
+    pub(crate) fn begin(&mut self, buffer: &mut [u8], len: usize, priority: Priority) {
         fill(buffer, &mut (len as u16 | 0x8000).to_be_bytes().into_iter());
         (self.rest, self.priority) = (usize::from(len < 0x80)..MESSAGE_OFFSET + len, priority);
         self.head |= FIRST;
     }
 
     /// Writes the next segment and returns its length; `None` after the last one.
-    pub(super) fn next(&mut self, buffer: &[u8], segment: &mut [u8]) -> Option<usize> {
+    pub(crate) fn next(&mut self, buffer: &[u8], segment: &mut [u8]) -> Option<usize> {
         let rest = buffer.get(self.rest.clone()).filter(|rest| !rest.is_empty())?;
         let (head, place) = segment.split_first_mut()?;
         let len = fill(place, &mut rest.iter().copied());
@@ -62,16 +62,16 @@ impl Segmenter {
     }
 
     /// Drops the rest of the message.
-    pub(super) const fn cancel(&mut self) {
+    pub(crate) const fn cancel(&mut self) {
         self.rest = 0..0;
     }
 }
 
 impl Reassembly {
-    pub(super) const EMPTY: Self = Self { len: 0, last: 0 };
+    pub(crate) const EMPTY: Self = Self { len: 0, last: 0 };
 
     /// Adds a segment that consists of `head` and `bytes`.
-    pub(super) fn add(&mut self, buffer: &mut [u8], head: u8, bytes: &[u8]) -> SegmentOutcome {
+    pub(crate) fn add(&mut self, buffer: &mut [u8], head: u8, bytes: &[u8]) -> SegmentOutcome {
         let last = core::mem::replace(&mut self.last, head | 1);
         if last == self.last {
             // A controller repeats a frame if only it has seen an error in the last bit.

@@ -3,30 +3,30 @@
 use crate::transport::fill;
 
 /// A buffer, and the number of bytes that were written to it.
-pub(super) struct Cursor<'b> {
+pub(crate) struct Cursor<'b> {
     bytes: &'b mut [u8],
     len: usize,
 }
 
 impl<'b> Cursor<'b> {
-    pub(super) const fn new(bytes: &'b mut [u8]) -> Self {
+    pub(crate) const fn new(bytes: &'b mut [u8]) -> Self {
         Self { bytes, len: 0 }
     }
 
     /// Appends bytes. Returns `None` if they do not fit.
     #[inline(never)]
-    pub(super) fn push(&mut self, bytes: &[u8]) -> Option<()> {
+    pub(crate) fn push(&mut self, bytes: &[u8]) -> Option<()> {
         let place = self.bytes.get_mut(self.len..)?.get_mut(..bytes.len())?;
         self.len += fill(place, &mut bytes.iter().copied());
         Some(())
     }
 
     /// Returns the bytes that were written, from `start` on.
-    pub(super) fn written(&mut self, start: usize) -> &mut [u8] {
+    pub(crate) fn written(&mut self, start: usize) -> &mut [u8] {
         self.bytes.get_mut(start..self.len).unwrap_or_default()
     }
 
-    pub(super) const fn len(&self) -> usize {
+    pub(crate) const fn len(&self) -> usize {
         self.len
     }
 }

@@ -4,7 +4,7 @@ use embedded_can::{ExtendedId, Id, StandardId};
 use quoring_core::Duration;
 
 /// The number of nodes that the identifiers tell apart.
-pub(super) const NODES: u8 = 8;
+pub(crate) const NODES: u8 = 8;
 
 /// The number of identifiers of a cluster.
 const IDENTIFIERS: u32 = 32;
@@ -27,7 +27,7 @@ pub struct CanConfig {
 
 /// The priority of a frame on the bus. The first one wins.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Priority {
+pub(crate) enum Priority {
     Election,
     Heartbeat,
     Entries,
@@ -82,39 +82,39 @@ impl CanConfig {
         self.bit_rate
     }
 
-    pub(super) fn is_valid(&self) -> bool {
+    pub(crate) fn is_valid(&self) -> bool {
         self.first.is_multiple_of(IDENTIFIERS) && id(self.first, self.is_extended).is_some() && self.bit_rate > 0
     }
 
     /// Returns the largest number of bytes in a frame.
-    pub(super) const fn frame_size(&self) -> usize {
+    pub(crate) const fn frame_size(&self) -> usize {
         if self.is_fd { 64 } else { 8 }
     }
 
     /// Returns about the time that a frame takes.
-    pub(super) fn frame_time(&self) -> Duration {
+    pub(crate) fn frame_time(&self) -> Duration {
         Duration((FRAME_BITS * 1_000_000).checked_div(self.bit_rate).unwrap_or(0).max(2).into())
     }
 
     /// Returns the identifier for frames of a node.
-    pub(super) fn id(&self, priority: Priority, sender: u8) -> Option<Id> {
+    pub(crate) fn id(&self, priority: Priority, sender: u8) -> Option<Id> {
         id(self.first | u32::from(priority as u8 * NODES + sender), self.is_extended)
     }
 
     /// Returns the node that sends with this identifier; `None` if it is not one of the cluster.
-    pub(super) fn sender(&self, id: Id) -> Option<u8> {
+    pub(crate) fn sender(&self, id: Id) -> Option<u8> {
         let (raw, is_extended) = raw(id);
         (raw & Self::MASK == self.first && is_extended == self.is_extended).then_some(raw as u8 % NODES)
     }
 }
 
 /// Returns the identifier with this number; `None` if it is too large.
-pub(super) fn id(raw: u32, is_extended: bool) -> Option<Id> {
+pub(crate) fn id(raw: u32, is_extended: bool) -> Option<Id> {
     if is_extended { ExtendedId::new(raw).map(Id::from) } else { StandardId::new(raw.try_into().ok()?).map(Id::from) }
 }
 
 /// Returns the number of an identifier, and whether it has 29 bits.
-pub(super) fn raw(id: Id) -> (u32, bool) {
+pub(crate) fn raw(id: Id) -> (u32, bool) {
     match id {
         Id::Standard(id) => (id.as_raw().into(), false),
         Id::Extended(id) => (id.as_raw(), true),

@@ -11,7 +11,7 @@ const TRAILER: usize = 16;
 /// How much longer than a message its segments are: the length, the first byte, the checksum.
 const OVERHEAD: usize = 8;
 
-/// The memory of a [`Can`](super::Can) for `PEERS` other nodes and messages of `FRAME` bytes, as in
+/// The memory of a [`Can`](crate::transport::can::Can) for `PEERS` other nodes and messages of `FRAME` bytes, as in
 /// the node's [`Resources`](crate::Resources). There is space for a seal, too.
 ///
 /// It takes `2 * FRAME` bytes, and up to `3 * FRAME + 640` for each peer. Its initial image is all
@@ -23,7 +23,7 @@ pub struct CanBuffers<const FRAME: usize, const PEERS: usize> {
 }
 
 /// The bytes of all peers: for each one the message that arrives, then its outbox.
-pub(super) struct PeerBytes<'b> {
+pub(crate) struct PeerBytes<'b> {
     bytes: &'b mut [u8],
     frame: usize,
 }
@@ -41,7 +41,7 @@ impl<const FRAME: usize, const PEERS: usize> CanBuffers<FRAME, PEERS> {
     }
 
     /// Returns the peers, their bytes, and the buffer for the message that leaves.
-    pub(super) fn split(&mut self) -> (&mut [CanPeer], PeerBytes<'_>, &mut [u8]) {
+    pub(crate) fn split(&mut self) -> (&mut [CanPeer], PeerBytes<'_>, &mut [u8]) {
         let bytes = PeerBytes { bytes: self.bytes.as_flattened_mut().as_flattened_mut(), frame: FRAME };
         (&mut self.peers, bytes, self.outgoing.as_flattened_mut())
     }
@@ -49,24 +49,24 @@ impl<const FRAME: usize, const PEERS: usize> CanBuffers<FRAME, PEERS> {
 
 impl PeerBytes<'_> {
     /// Returns the size in bytes of the longest message.
-    pub(super) const fn longest(&self) -> usize {
+    pub(crate) const fn longest(&self) -> usize {
         self.frame + TRAILER
     }
 
-    pub(super) fn incoming(&self, peer: usize) -> &[u8] {
+    pub(crate) fn incoming(&self, peer: usize) -> &[u8] {
         self.bytes.get(self.start(peer)..self.middle(peer)).unwrap_or_default()
     }
 
-    pub(super) fn incoming_mut(&mut self, peer: usize) -> &mut [u8] {
+    pub(crate) fn incoming_mut(&mut self, peer: usize) -> &mut [u8] {
         let range = self.start(peer)..self.middle(peer);
         self.bytes.get_mut(range).unwrap_or_default()
     }
 
-    pub(super) fn outbox(&self, peer: usize) -> &[u8] {
+    pub(crate) fn outbox(&self, peer: usize) -> &[u8] {
         self.bytes.get(self.middle(peer)..self.start(peer + 1)).unwrap_or_default()
     }
 
-    pub(super) fn outbox_mut(&mut self, peer: usize) -> &mut [u8] {
+    pub(crate) fn outbox_mut(&mut self, peer: usize) -> &mut [u8] {
         let range = self.middle(peer)..self.start(peer + 1);
         self.bytes.get_mut(range).unwrap_or_default()
     }

@@ -58,7 +58,7 @@ impl Bits {
 }
 
 /// The content of a CAN frame.
-pub(super) enum Content<'f> {
+pub(crate) enum Content<'f> {
     Hello(Greeting),
     /// The four bytes of a [`Single`], and its checksum or tag.
     Single([u8; 4], u32),
@@ -68,41 +68,41 @@ pub(super) enum Content<'f> {
 
 /// A hello: the sender is on the bus.
 #[derive(Clone, Copy)]
-pub(super) struct Greeting {
+pub(crate) struct Greeting {
     /// Whether short forms have a tag in place of the checksum.
-    pub(super) uses_tags: bool,
+    pub(crate) uses_tags: bool,
     /// Whether the sender accepts no short forms for a while.
-    pub(super) wants_full: bool,
+    pub(crate) wants_full: bool,
     /// The nodes whose last messages the sender does not have.
-    pub(super) forgotten: u8,
+    pub(crate) forgotten: u8,
     /// The nodes that shall send a hello.
-    pub(super) asked: u8,
+    pub(crate) asked: u8,
 }
 
 /// One or two messages in a single frame. The round comes first.
 #[derive(Clone, Copy)]
-pub(super) struct Single {
+pub(crate) struct Single {
     /// One bit for each node. A response has one receiver.
-    pub(super) receivers: u8,
-    pub(super) is_response: bool,
+    pub(crate) receivers: u8,
+    pub(crate) is_response: bool,
     /// The round of a request to confirm the leadership, or of the response.
-    pub(super) round: Option<u32>,
+    pub(crate) round: Option<u32>,
     /// An append without entries, or the response to an append.
-    pub(super) replication: Option<ShortForm<'static>>,
+    pub(crate) replication: Option<ShortForm<'static>>,
     /// The number of the first message, if it is sealed.
-    pub(super) number: u32,
+    pub(crate) number: u32,
 }
 
 /// The first byte of a message in segments.
 #[derive(Clone, Copy)]
-pub(super) enum MessageHead {
+pub(crate) enum MessageHead {
     Full { receiver: u8 },
     Changes { receiver: u8, group: Group },
     Entries { respond: bool },
 }
 
 impl<'f> Content<'f> {
-    pub(super) fn decode(data: &'f [u8]) -> Option<Self> {
+    pub(crate) fn decode(data: &'f [u8]) -> Option<Self> {
         let (&first, rest) = data.split_first()?;
         let word = first.into();
         if !IS_RESPONSE.is_set(word) && !IS_LEADER.is_set(word) {
@@ -122,14 +122,14 @@ impl<'f> Content<'f> {
 }
 
 impl Greeting {
-    pub(super) fn encode(self) -> [u8; 4] {
+    pub(crate) fn encode(self) -> [u8; 4] {
         let flags = USES_TAGS.with(self.uses_tags.into()) | WANTS_FULL.with(self.wants_full.into());
         [HELLO | flags as u8, VERSION, self.forgotten, self.asked]
     }
 }
 
 impl Single {
-    pub(super) fn encode(&self) -> [u8; 4] {
+    pub(crate) fn encode(&self) -> [u8; 4] {
         let response = |form| IS_RESPONSE.with(1) | FORM.with(form) | RECEIVER.with(self.receivers.trailing_zeros());
         let leader = IS_LEADER.with(1) | RECEIVERS.with(self.receivers.into());
         let leader = leader | HAS_ROUND.with(self.round.is_some().into());
@@ -148,7 +148,7 @@ impl Single {
         (word | ROUND.with(self.round.unwrap_or(0)) | NUMBER.with(self.number)).to_le_bytes()
     }
 
-    pub(super) fn decode(bytes: [u8; 4]) -> Self {
+    pub(crate) fn decode(bytes: [u8; 4]) -> Self {
         let word = u32::from_le_bytes(bytes);
         let (round, number, is_response) = (Some(ROUND.get(word)), NUMBER.get(word), IS_RESPONSE.is_set(word));
         if !is_response {
@@ -169,7 +169,7 @@ impl Single {
 }
 
 impl MessageHead {
-    pub(super) fn encode(self) -> u8 {
+    pub(crate) fn encode(self) -> u8 {
         (match self {
             Self::Full { receiver } => MESSAGE_RECEIVER.with(receiver.into()),
             Self::Changes { receiver, group } => {
@@ -179,7 +179,7 @@ impl MessageHead {
         }) as u8
     }
 
-    pub(super) fn decode(byte: u8) -> Option<Self> {
+    pub(crate) fn decode(byte: u8) -> Option<Self> {
         let (word, groups) = (byte.into(), [Group::Replication, Group::Confirmation, Group::Other]);
         let receiver = MESSAGE_RECEIVER.get(word) as u8;
         match MESSAGE_FORM.get(word) {

@@ -3,22 +3,22 @@
 
 use quoring_core::{Duration, Instant};
 
-use super::CanFrame;
+use super::CanLink;
 use super::config::{self, Priority};
-use super::cursor::Cursor;
-use super::format::{Greeting, MessageHead};
-use super::layout::{CommonPart, MessageKind, is_commit_only};
-use super::link::CanLink;
 use super::outbox::Payload;
-use super::segments::MESSAGE_OFFSET;
 use super::status::count;
-use super::tags::Unsealed;
+use crate::transport::can::CanFrame;
+use crate::transport::can::codec::cursor::Cursor;
+use crate::transport::can::codec::format::{Greeting, MessageHead};
+use crate::transport::can::codec::layout::{CommonPart, MessageKind, is_commit_only};
+use crate::transport::can::codec::segments::MESSAGE_OFFSET;
+use crate::transport::can::codec::tags::Unsealed;
 
 /// For how many frame times a new commit index waits for the responses of other followers.
 const COMMIT_DELAY: u64 = 3;
 
 /// The reason why there is no frame to send.
-pub(super) enum NoFrame {
+pub(crate) enum NoFrame {
     Empty,
     /// The other tasks should run first.
     Gathering,
@@ -29,7 +29,7 @@ pub(super) enum NoFrame {
 impl CanLink<'_> {
     /// Returns the frame to send next. It stays the same until [`ready`](Self::ready) is cleared.
     /// `scratch` has space for a message.
-    pub(super) fn next_frame(&mut self, now: Instant, scratch: &mut [u8]) -> Result<&CanFrame, NoFrame> {
+    pub(crate) fn next_frame(&mut self, now: Instant, scratch: &mut [u8]) -> Result<&CanFrame, NoFrame> {
         while self.ready.is_none() {
             let mut segment = [0; 64];
             let segment = segment.get_mut(..self.config.frame_size()).unwrap_or_default();
@@ -112,7 +112,7 @@ impl CanLink<'_> {
 
     /// Moves the first message for a peer from its outbox to its history.
     #[inline(never)]
-    pub(super) fn remove_first(&mut self, index: usize) -> Option<()> {
+    pub(crate) fn remove_first(&mut self, index: usize) -> Option<()> {
         let peer = self.peers.get_mut(index)?;
         if let (Payload::Message, frame) = peer.outbox.get(self.bytes.outbox(index), 0)? {
             let unsealed = Unsealed::of(frame, self.uses_tags);
@@ -129,7 +129,7 @@ impl CanLink<'_> {
     }
 
     /// Begins to send the message of `len` bytes in [`outgoing`](Self::outgoing).
-    pub(super) fn put_message(&mut self, kind: MessageKind, len: usize) {
+    pub(crate) fn put_message(&mut self, kind: MessageKind, len: usize) {
         let priority = match kind {
             MessageKind::Election => Priority::Election,
             MessageKind::Snapshot => Priority::Snapshot,
@@ -139,7 +139,7 @@ impl CanLink<'_> {
     }
 
     #[inline(never)]
-    pub(super) fn put_frame(&mut self, priority: Priority, data: &[u8]) {
+    pub(crate) fn put_frame(&mut self, priority: Priority, data: &[u8]) {
         let priority = if self.uses_priorities { priority } else { Priority::Entries };
         self.ready = self.config.id(priority, self.own.get()).map(|id| CanFrame::new(id, data));
     }

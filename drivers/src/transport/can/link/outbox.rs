@@ -9,7 +9,7 @@ const DEPTH: usize = 3;
 
 /// The lengths of the waiting messages. Their bytes follow each other in a buffer.
 #[derive(Clone, Copy)]
-pub(super) struct Outbox {
+pub(crate) struct Outbox {
     lengths: [u16; DEPTH],
     count: usize,
     /// One bit for each message: it is a whole CAN frame of `transport::fragment`.
@@ -18,17 +18,17 @@ pub(super) struct Outbox {
 
 /// What waits in an outbox.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Payload {
+pub(crate) enum Payload {
     Message,
     /// The identifier and the data of a CAN frame.
     Fragment,
 }
 
 impl Outbox {
-    pub(super) const EMPTY: Self = Self { lengths: [0; DEPTH], count: 0, fragments: 0 };
+    pub(crate) const EMPTY: Self = Self { lengths: [0; DEPTH], count: 0, fragments: 0 };
 
     /// Adds a message at the end. Returns `None` if there is no space.
-    pub(super) fn push(&mut self, buffer: &mut [u8], payload: Payload, message: &[u8]) -> Option<()> {
+    pub(crate) fn push(&mut self, buffer: &mut [u8], payload: Payload, message: &[u8]) -> Option<()> {
         let place = buffer.get_mut(self.offset(self.count)..)?.get_mut(..message.len())?;
         *self.lengths.get_mut(self.count)? = fill(place, &mut message.iter().copied()) as u16;
         self.fragments = self.fragments & !(1 << self.count) | u8::from(payload == Payload::Fragment) << self.count;
@@ -37,7 +37,7 @@ impl Outbox {
     }
 
     /// Removes the first message.
-    pub(super) fn pop_first(&mut self, buffer: &mut [u8]) {
+    pub(crate) fn pop_first(&mut self, buffer: &mut [u8]) {
         let ([first, second, third], end) = (self.lengths, self.offset(self.count));
         // Not `copy_within`, whose code takes 1.5 kB on a Cortex-M.
         let bytes = Cell::from_mut(buffer.get_mut(..end).unwrap_or_default()).as_slice_of_cells();
@@ -47,18 +47,18 @@ impl Outbox {
     }
 
     /// Removes the last message.
-    pub(super) const fn pop_last(&mut self) {
+    pub(crate) const fn pop_last(&mut self) {
         self.count = self.count.saturating_sub(1);
     }
 
     /// Returns the message with `position` others before it.
-    pub(super) fn get<'b>(&self, buffer: &'b [u8], position: usize) -> Option<(Payload, &'b [u8])> {
+    pub(crate) fn get<'b>(&self, buffer: &'b [u8], position: usize) -> Option<(Payload, &'b [u8])> {
         let len = *self.lengths.get(position).filter(|_| position < self.count)?;
         let payload = if self.fragments >> position & 1 == 1 { Payload::Fragment } else { Payload::Message };
         Some((payload, buffer.get(self.offset(position)..)?.get(..len.into())?))
     }
 
-    pub(super) const fn len(&self) -> usize {
+    pub(crate) const fn len(&self) -> usize {
         self.count
     }
 

@@ -15,11 +15,11 @@
 use quoring_core::wire::{Envelope, Message};
 use quoring_core::{Duration, Instant, NodeId, Term};
 
+use super::CanLink;
 use super::fault::CanFault;
-use super::layout;
-use super::link::CanLink;
 use super::status::count;
-use super::tags::is_sealed_hello;
+use crate::transport::can::codec::layout;
+use crate::transport::can::codec::tags::is_sealed_hello;
 
 /// For how many heartbeat intervals a node listens. An idle node sends in every second one.
 const LISTENING: u64 = 3;
@@ -35,14 +35,14 @@ const NEWCOMER: u64 = 2;
 
 /// What a node knows about others with its id.
 #[derive(Default)]
-pub(super) struct IdWatch {
+pub(crate) struct IdWatch {
     phase: Phase,
     /// In how many more heartbeat intervals it must hear the other node.
     missing: u8,
     /// When it last counted one. It starts again after an election timeout without any.
     counted_at: Option<Instant>,
     /// When it found its first peer, after it had none.
-    pub(super) joined_at: Instant,
+    pub(crate) joined_at: Instant,
     /// The instance number in the node's last message.
     instance: Option<u8>,
     is_sealed: bool,
@@ -59,26 +59,26 @@ enum Phase {
 
 impl IdWatch {
     /// Learns from a message of the node. With sealed links, the first one is a hello.
-    pub(super) fn observe(&mut self, frame: &[u8]) {
+    pub(crate) fn observe(&mut self, frame: &[u8]) {
         self.instance = Some(layout::INSTANCE.get(frame) as u8);
         self.is_sealed |= is_sealed_hello(frame);
     }
 
     /// Handles that the controller is off the bus.
-    pub(super) const fn interrupt(&mut self) {
+    pub(crate) const fn interrupt(&mut self) {
         if self.is_listening() {
             self.phase = Phase::Deaf;
         }
     }
 
-    pub(super) const fn is_listening(&self) -> bool {
+    pub(crate) const fn is_listening(&self) -> bool {
         !matches!(self.phase, Phase::Sending)
     }
 }
 
 impl CanLink<'_> {
     /// Returns until when the node listens; `None` if it may send.
-    pub(super) fn listens_until(&mut self, now: Instant) -> Option<Instant> {
+    pub(crate) fn listens_until(&mut self, now: Instant) -> Option<Instant> {
         match self.id_watch.phase {
             Phase::Deaf if !self.has_fault(CanFault::NoListening) => Some(self.listen(now)),
             Phase::ListeningUntil(end) if now < end => Some(end),
@@ -93,7 +93,7 @@ impl CanLink<'_> {
 
     /// Handles a frame with this node's identifier. Returns the length of the message in `buffer`
     /// that tells the node to halt, if it must. Sealed links refuse that message.
-    pub(super) fn handle_own_identifier(&mut self, now: Instant, buffer: &mut [u8]) -> Option<usize> {
+    pub(crate) fn handle_own_identifier(&mut self, now: Instant, buffer: &mut [u8]) -> Option<usize> {
         count(&mut self.status.duplicate_id_frames);
         let is_proven = self.count_interval(now);
         let IdWatch { instance, is_sealed, .. } = self.id_watch;

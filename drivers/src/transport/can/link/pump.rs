@@ -5,30 +5,30 @@ use core::task::{Context, Poll, Waker};
 use embassy_sync::waitqueue::WakerRegistration;
 use quoring_core::{Duration, Instant};
 
-use super::link::CanLink;
+use super::CanLink;
 use super::outbox::Payload;
 use super::receive::Delivery;
 use super::transmit::NoFrame;
-use super::{CanFrame, CanPort};
+use crate::transport::can::{CanFrame, CanPort};
 
 /// How many frames are received, and how many sent, before the other tasks run.
 const BURST: usize = 16;
 
 /// A function that handles a frame with another identifier. It may complete a message.
-pub(super) type OtherFrames<'f> = &'f dyn Fn(&mut CanLink<'_>, &CanFrame, &mut Delivery<'_>) -> Option<usize>;
+pub(crate) type OtherFrames<'f> = &'f dyn Fn(&mut CanLink<'_>, &CanFrame, &mut Delivery<'_>) -> Option<usize>;
 
 /// A controller and the link on it.
-pub(super) struct Pump<'b, P> {
-    pub(super) port: P,
-    pub(super) link: CanLink<'b>,
+pub(crate) struct Pump<'b, P> {
+    pub(crate) port: P,
+    pub(crate) link: CanLink<'b>,
     /// The task that receives, and so sends.
-    pub(super) receiver: WakerRegistration,
+    pub(crate) receiver: WakerRegistration,
     /// Since when the controller has been full.
     full_since: Option<Instant>,
 }
 
 /// What the receiving task does next.
-pub(super) enum PumpResult {
+pub(crate) enum PumpResult {
     /// It returns the message of this length.
     Message(usize),
     /// It lets the other tasks run.
@@ -38,12 +38,12 @@ pub(super) enum PumpResult {
 }
 
 impl<'b, P: CanPort> Pump<'b, P> {
-    pub(super) const fn new(port: P, link: CanLink<'b>) -> Self {
+    pub(crate) const fn new(port: P, link: CanLink<'b>) -> Self {
         Self { port, link, receiver: WakerRegistration::new(), full_since: None }
     }
 
     /// Puts bytes into the outbox of a peer as soon as there is space.
-    pub(super) fn poll_push(&mut self, task: &Waker, now: Instant, to: usize, kind: Payload, bytes: &[u8]) -> Poll<()> {
+    pub(crate) fn poll_push(&mut self, task: &Waker, now: Instant, to: usize, kind: Payload, bytes: &[u8]) -> Poll<()> {
         if self.link.push(now, to, kind, bytes).is_some() {
             self.receiver.wake();
             return Poll::Ready(());
@@ -55,7 +55,7 @@ impl<'b, P: CanPort> Pump<'b, P> {
     }
 
     /// Sends what the controller takes, and receives until a message is complete.
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>, to: &mut Delivery<'_>, other: OtherFrames<'_>) -> PumpResult {
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>, to: &mut Delivery<'_>, other: OtherFrames<'_>) -> PumpResult {
         if let Some(len) = self.link.take_second(to.buffer) {
             return PumpResult::Message(len);
         }

@@ -4,16 +4,16 @@ use core::ops::Range;
 
 use quoring_core::{Instant, NodeId};
 
-use super::CanFrame;
-use super::cursor::Cursor;
+use super::CanLink;
 use super::fault::CanFault;
-use super::format::{Content, Greeting, MessageHead, Single};
-use super::history::{Excerpt, History, NUMBER_BITS, ShortForm, extend};
-use super::layout::{ACKNOWLEDGED, CommonPart, MessageKind, RESPONSE_PIPELINE, TERM, UNSIGNED};
-use super::link::CanLink;
-use super::segments::Reassembly;
 use super::status::count;
-use super::tags::{self, PERIOD, TagOf, Unsealed};
+use crate::transport::can::CanFrame;
+use crate::transport::can::codec::cursor::Cursor;
+use crate::transport::can::codec::format::{Content, Greeting, MessageHead, Single};
+use crate::transport::can::codec::history::{Excerpt, History, NUMBER_BITS, ShortForm, extend};
+use crate::transport::can::codec::layout::{ACKNOWLEDGED, CommonPart, MessageKind, RESPONSE_PIPELINE, TERM, UNSIGNED};
+use crate::transport::can::codec::segments::Reassembly;
+use crate::transport::can::codec::tags::{self, PERIOD, TagOf, Unsealed};
 use crate::transport::fill;
 
 /// A node repeats its hello after so many messages of a peer that it could not rebuild.
@@ -23,10 +23,10 @@ const REPEAT_HELLO: u8 = 4;
 const TRAILER: usize = 5;
 
 /// The time, and where a received message goes.
-pub(super) struct Delivery<'d> {
-    pub(super) now: Instant,
-    pub(super) buffer: &'d mut [u8],
-    pub(super) tag_of: TagOf<'d>,
+pub(crate) struct Delivery<'d> {
+    pub(crate) now: Instant,
+    pub(crate) buffer: &'d mut [u8],
+    pub(crate) tag_of: TagOf<'d>,
 }
 
 /// One or two messages in short form.
@@ -55,7 +55,7 @@ type Rebuilt = Result<(usize, Excerpt), NotRebuilt>;
 
 impl CanLink<'_> {
     /// Handles a frame of the node `sender`. Returns the length of the message that it completes.
-    pub(super) fn handle_frame(&mut self, sender: u8, frame: &CanFrame, to: &mut Delivery<'_>) -> Option<usize> {
+    pub(crate) fn handle_frame(&mut self, sender: u8, frame: &CanFrame, to: &mut Delivery<'_>) -> Option<usize> {
         if sender == self.own.get() {
             return self.handle_own_identifier(to.now, to.buffer);
         }
@@ -89,7 +89,7 @@ impl CanLink<'_> {
     }
 
     /// Returns the second message of the last frame, if the node has not taken it yet.
-    pub(super) fn take_second(&mut self, buffer: &mut [u8]) -> Option<usize> {
+    pub(crate) fn take_second(&mut self, buffer: &mut [u8]) -> Option<usize> {
         let len = Some(fill(buffer, &mut self.second.get().iter().copied())).filter(|len| *len > 0)?;
         self.second = Excerpt::EMPTY;
         Some(len)

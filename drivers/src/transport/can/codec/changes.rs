@@ -6,7 +6,7 @@ use super::layout::MessageKind;
 
 /// Writes the changes from `last` to `message`. Checksums count as equal: the receiver computes
 /// them.
-pub(super) fn write(last: &[u8], message: &[u8], changes: &mut Cursor<'_>) -> Option<()> {
+pub(crate) fn write(last: &[u8], message: &[u8], changes: &mut Cursor<'_>) -> Option<()> {
     let kind = MessageKind::of(message);
     let is_equal = |at| kind.is_checksum(at) || message.get(at).is_none_or(|byte| byte == last.get(at).unwrap_or(&0));
     let mut start = 0;
@@ -23,7 +23,7 @@ pub(super) fn write(last: &[u8], message: &[u8], changes: &mut Cursor<'_>) -> Op
 }
 
 /// Writes the message that differs from `last` by these changes, without its checksums.
-pub(super) fn apply(last: &[u8], mut changes: &[u8], message: &mut Cursor<'_>) -> Option<()> {
+pub(crate) fn apply(last: &[u8], mut changes: &[u8], message: &mut Cursor<'_>) -> Option<()> {
     while let Some((&[equal, other], rest)) = changes.split_first_chunk() {
         for _ in 0..equal {
             message.push(&[*last.get(message.len()).unwrap_or(&0)])?;

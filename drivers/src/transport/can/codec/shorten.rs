@@ -6,16 +6,16 @@ use quoring_core::wire::APPEND_HEADER;
 use quoring_ring::ALIGN;
 
 use super::changes;
-use super::config::Priority;
 use super::cursor::Cursor;
-use super::fault::CanFault;
 use super::format::{MessageHead, Single};
 use super::history::{Group, NUMBER_BITS, ShortForm, extend};
 use super::layout::{self, ACKNOWLEDGED, COMMIT, CREDIT, CommonPart, FLAGS, MessageKind, RESPOND, ROUND};
-use super::link::CanLink;
 use super::segments::MESSAGE_OFFSET;
-use super::status::count;
 use super::tags::Unsealed;
+use crate::transport::can::link::CanLink;
+use crate::transport::can::link::config::Priority;
+use crate::transport::can::link::fault::CanFault;
+use crate::transport::can::link::status::count;
 
 /// The time, and space to rebuild a message.
 struct Trial<'s> {
@@ -34,7 +34,7 @@ enum Share {
 
 impl CanLink<'_> {
     /// Sends the first message for a peer in a short form, with others that can leave with it.
-    pub(super) fn shorten(&mut self, now: Instant, index: usize, scratch: &mut [u8]) -> Option<()> {
+    pub(crate) fn shorten(&mut self, now: Instant, index: usize, scratch: &mut [u8]) -> Option<()> {
         let trial = &mut Trial { now, scratch };
         let first = self.waiting(index, 0)?.message;
         let kind = MessageKind::of(first);

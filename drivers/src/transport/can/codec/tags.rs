@@ -13,7 +13,7 @@ const SEALED_HELLO: usize = 32;
 const WRONG_TAGS: u8 = 16;
 
 /// The time in which wrong tags are counted, and for which a node refuses short tags after that.
-pub(super) const PERIOD: Duration = Duration::from_millis(60_000);
+pub(crate) const PERIOD: Duration = Duration::from_millis(60_000);
 
 /// A function that returns the tag that a message and its number must have; `None` if there is no
 /// session with its sender.
@@ -21,23 +21,23 @@ pub(crate) type TagOf<'f> = &'f dyn Fn(&mut [u8]) -> Option<[u8; 8]>;
 
 /// A message, and what the short forms need of its seal.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Unsealed<'m> {
-    pub(super) message: &'m [u8],
-    pub(super) number: u32,
+pub(crate) struct Unsealed<'m> {
+    pub(crate) message: &'m [u8],
+    pub(crate) number: u32,
     /// The first four bytes of the tag.
-    pub(super) tag: u32,
+    pub(crate) tag: u32,
 }
 
 /// The wrong tags of the current period.
 #[derive(Default)]
-pub(super) struct TagLimit {
+pub(crate) struct TagLimit {
     wrong: u8,
     end: Instant,
 }
 
 impl<'m> Unsealed<'m> {
     /// Splits a frame, if it is sealed. The message of a hello is empty.
-    pub(super) fn of(frame: &'m [u8], is_sealed: bool) -> Self {
+    pub(crate) fn of(frame: &'m [u8], is_sealed: bool) -> Self {
         match frame.split_last_chunk::<SEAL>() {
             _ if !is_sealed => Self { message: frame, number: 0, tag: 0 },
             Some((message, &[a, b, c, d, e, f, g, h, ..])) if frame.len() > SEALED_HELLO => {
@@ -49,13 +49,13 @@ impl<'m> Unsealed<'m> {
 }
 
 /// Returns whether a frame is a hello of `transport::sealed`. No message has its version.
-pub(super) fn is_sealed_hello(frame: &[u8]) -> bool {
+pub(crate) fn is_sealed_hello(frame: &[u8]) -> bool {
     frame.len() == SEALED_HELLO && frame.get(4) == Some(&1)
 }
 
 /// Appends the seal that the message in the first `len` bytes must have with this number. Returns
 /// the new length, and the first four bytes of the tag.
-pub(super) fn seal(buffer: &mut [u8], len: usize, number: u32, tag_of: TagOf<'_>) -> Option<(usize, u32)> {
+pub(crate) fn seal(buffer: &mut [u8], len: usize, number: u32, tag_of: TagOf<'_>) -> Option<(usize, u32)> {
     let (message, tag) = buffer.get_mut(..len + SEAL)?.split_last_chunk_mut()?;
     *message.last_chunk_mut()? = number.to_le_bytes();
     *tag = tag_of(message)?;
@@ -64,7 +64,7 @@ pub(super) fn seal(buffer: &mut [u8], len: usize, number: u32, tag_of: TagOf<'_>
 
 impl TagLimit {
     /// Counts a wrong tag. The first one begins a period, and so does the last one.
-    pub(super) fn add(&mut self, now: Instant) {
+    pub(crate) fn add(&mut self, now: Instant) {
         self.wrong = if now < self.end { self.wrong.saturating_add(1) } else { 1 };
         if self.wrong == 1 || self.wrong == WRONG_TAGS {
             self.end = now + PERIOD;
@@ -72,7 +72,7 @@ impl TagLimit {
     }
 
     /// Returns whether no more short tags may be checked.
-    pub(super) fn is_reached(&self, now: Instant) -> bool {
+    pub(crate) fn is_reached(&self, now: Instant) -> bool {
         self.wrong >= WRONG_TAGS && now < self.end
     }
 }

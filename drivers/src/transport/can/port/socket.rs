@@ -9,7 +9,7 @@ use socketcan::errors::ControllerProblems;
 use socketcan::id::{CAN_EFF_FLAG, CAN_RTR_FLAG, FdFlags};
 use socketcan::{CanAnyFrame, CanDataFrame, CanFdFrame, CanFdSocket, EmbeddedFrame, Socket, SocketOptions};
 
-use super::{BusState, CanConfig, CanFrame, CanPort};
+use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort};
 
 /// The classes of error frames that tell the state of a controller, as in `linux/can/error.h`:
 /// `CAN_ERR_CRTL`, `CAN_ERR_BUSOFF` and `CAN_ERR_RESTARTED`.
