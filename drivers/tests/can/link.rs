@@ -6,7 +6,7 @@ use quoring::transport::sealed::{Sealed, SipMac};
 
 use crate::*;
 
-const KEY: [u8; 16] = *b"a key for tests!";
+pub const KEY: [u8; 16] = *b"a key for tests!";
 
 /// All messages that nodes have sent, without their seals.
 pub type Sent = &'static RefCell<HashSet<Vec<u8>>>;

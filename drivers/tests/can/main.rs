@@ -19,6 +19,7 @@ mod link;
 mod losses;
 mod numbers;
 mod pair;
+mod plain;
 mod ports;
 mod rules;
 mod same_id;

@@ -14,8 +14,8 @@ pub const PAIR: Setup = Setup { nodes: 2, ..CLASSIC };
 /// A controller that a test operates.
 #[derive(Default)]
 pub struct Controls {
-    sent: Vec<CanFrame>,
-    received: VecDeque<CanFrame>,
+    pub sent: Vec<CanFrame>,
+    pub received: VecDeque<CanFrame>,
     pub state: BusState,
     /// How many more frames it takes, if not all.
     pub space: Option<usize>,
@@ -24,6 +24,12 @@ pub struct Controls {
 /// Its port.
 #[derive(Clone, Default)]
 pub struct Queues(Rc<RefCell<Controls>>);
+
+impl Queues {
+    pub fn controls(&self) -> RefMut<'_, Controls> {
+        self.0.borrow_mut()
+    }
+}
 
 impl CanPort for Queues {
     fn poll_send(&mut self, _: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
@@ -92,7 +98,7 @@ impl End {
     }
 
     pub fn controls(&self) -> RefMut<'_, Controls> {
-        self.queues.0.borrow_mut()
+        self.queues.controls()
     }
 
     pub fn status(&self) -> CanStatus {

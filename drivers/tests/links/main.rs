@@ -6,6 +6,7 @@ mod embassy_udp;
 mod ethernet;
 mod fragments;
 mod half_duplex;
+mod plain;
 mod radio;
 mod sealed;
 mod sealed_sessions;
