@@ -13,6 +13,9 @@
 //! | `serial` | `serial` | byte streams of `embedded-io-async`: UART, RS-485, USB CDC |
 //! | `udp` | `std` | UDP sockets of a host |
 //!
+//! `can`, `memory` and `sealed` also implement [`Link`](quoring_ports::Link), for a node without an
+//! executor.
+//!
 //! With the feature `event-loop`, hosts also have `event_loop::LoopUdp`.
 //!
 //! The [guide](crate::guide::links) says which link needs what, and
@@ -60,4 +63,16 @@ fn fill(place: &mut [u8], bytes: &mut impl Iterator<Item = u8>) -> usize {
         len += 1;
     }
     len
+}
+
+/// Copies as many bytes into `place` as fit. Returns their number.
+#[cfg(any(feature = "can", feature = "sealed"))]
+fn copy(place: &mut [u8], bytes: &[u8]) -> usize {
+    fill(place, &mut bytes.iter().copied())
+}
+
+/// Returns the time after some intervals. It adds, because small chips cannot multiply 64 bits.
+#[cfg(any(feature = "can", feature = "sealed"))]
+fn after(start: crate::Instant, intervals: u8, interval: crate::Duration) -> crate::Instant {
+    (0..intervals).fold(start, |end, _| end + interval)
 }

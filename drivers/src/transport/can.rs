@@ -111,7 +111,7 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
     /// Makes short forms carry the tags of sealed messages.
     #[cfg(feature = "sealed")]
     pub(super) fn use_tags(&self) {
-        self.with(|pump, _| pump.link.uses_tags = true);
+        self.with(|pump, _| pump.link.use_tags());
     }
 
     /// Receives the next sealed message. Cancel-safe.

@@ -216,7 +216,7 @@ impl<const PEERS: usize> SealedState<PEERS> {
     }
 
     fn find_key(&self, id: u32) -> Option<Key> {
-        [Some(self.key), self.other_key].into_iter().flatten().find(|key| key.id == id)
+        if self.key.id == id { Some(self.key) } else { self.other_key.filter(|key| key.id == id) }
     }
 }
 
@@ -234,7 +234,14 @@ type Counter = fn(&mut SealCounts) -> &mut u32;
 impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PEERS, K> {
     /// Runs `access` on the state of a peer. Returns `None` if this node is no peer, or if nothing
     /// may leave yet.
-    fn with_peer<R>(&self, id: NodeId, access: impl FnOnce(&Context, &mut SealedPeer) -> R) -> Option<R> {
+    fn with_peer<R>(&self, id: NodeId, access: impl Fn(&Context, &mut SealedPeer) -> R) -> Option<R> {
+        let mut result = None;
+        self.visit_peer(id, &mut |context, peer| result = Some(access(context, peer)));
+        result
+    }
+
+    /// Does the same without a result. It is not generic, so a program has its code only once.
+    fn visit_peer(&self, id: NodeId, access: &mut dyn FnMut(&Context, &mut SealedPeer)) {
         let now = self.clock.now();
         self.with(|state| {
             let context = Context {
@@ -244,13 +251,14 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
                 key: state.key.id,
                 planted: self.planted,
             };
-            let peer = state.peer(id)?;
-            let result = (context.incarnation > 0).then(|| access(&context, peer));
+            let Some(peer) = state.peer(id) else { return };
+            if context.incarnation > 0 {
+                access(&context, peer);
+            }
             if peer.hello.is_some() {
                 self.has_hellos.store(true, Ordering::Relaxed);
             }
-            result
-        })
+        });
     }
 
     fn encode(&self, hello: &Hello) -> Option<[u8; HELLO]> {
@@ -319,21 +327,21 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
             return Ok(Some(len));
         }
         let Some((key, is_new)) = accepted else {
-            self.with_peer(from, |context, peer| peer.schedule_hello(context, self.own, from));
+            self.visit_peer(from, &mut |context, peer| peer.schedule_hello(context, self.own, from));
             return Err(|counts| &mut counts.no_session);
         };
         if !is_new && !self.has_fault(Planted::NoWindow) {
             return Err(|counts| &mut counts.replayed);
         }
         if !self.cipher.open(&key.0, message, tag) {
-            self.with_peer(from, |context, peer| {
+            self.visit_peer(from, &mut |context, peer| {
                 peer.reject(key);
                 peer.handle_closed_frame(context, self.own, from);
             });
             return Err(|counts| &mut counts.forged);
         }
         if is_outdated {
-            self.with_peer(from, |context, peer| peer.schedule_hello(context, self.own, from));
+            self.visit_peer(from, &mut |context, peer| peer.schedule_hello(context, self.own, from));
         }
         Ok(Some(len))
     }
@@ -347,7 +355,7 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
         }
         self.check_listed(hello.from)?;
         let Some(key) = self.with(|state| state.find_key(hello.key)) else {
-            self.with_peer(hello.from, |context, peer| peer.handle_unknown_key(context, self.own, hello.from));
+            self.visit_peer(hello.from, &mut |context, peer| peer.handle_unknown_key(context, self.own, hello.from));
             return Err(|counts| &mut counts.unknown_key);
         };
         if !Hello::is_authentic(bytes, &self.cipher, self.cluster, &key) {
@@ -356,7 +364,7 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
         match self.with_peer(hello.from, |context, peer| peer.handle_hello(context, &hello)) {
             Some(HelloOutcome::Begins(number)) => {
                 let session = self.create_session(&key, (self.own, number), (hello.from, hello.mine));
-                self.with_peer(hello.from, |context, peer| peer.begin(context, &hello, session));
+                self.visit_peer(hello.from, &mut |context, peer| peer.begin(context, &hello, session));
                 self.count(|counts| &mut counts.sessions);
                 Ok(None)
             }

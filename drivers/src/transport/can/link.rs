@@ -27,54 +27,65 @@ use super::codec::layout::{MessageKind, is_commit_only};
 use super::codec::segments::Segmenter;
 use super::codec::tags::{TagLimit, Unsealed};
 use super::{BusState, CanError, CanFrame, CanStatus};
+use crate::transport::after;
 
 /// After how many heartbeat intervals a node with messages for absent peers repeats its hello.
-const HELLO_INTERVAL: u64 = 5;
+const HELLO_INTERVAL: u8 = 5;
 
 /// After how many election timeouts without a response a peer counts as absent.
-const SILENCE: u64 = 2;
+const SILENCE: u8 = 2;
 
 /// How often the other tasks run before a message leaves, so that others can leave with it.
 const GATHERING_ROUNDS: u8 = 8;
 
 /// The state of one node.
+#[repr(C)] // Small fields come first, where the short instructions of a Cortex-M reach them.
 pub(crate) struct CanLink<'b> {
     pub(super) own: NodeId,
-    pub(super) cluster: ClusterId,
-    pub(super) config: CanConfig,
-    pub(super) sums: Checksums,
-    pub(super) heartbeat: Duration,
-    pub(super) election_timeout: Duration,
     /// Whether the controller keeps the order of frames with different identifiers.
-    pub(super) uses_priorities: bool,
-    /// Whether messages are sealed, and short forms have tags.
-    pub(super) uses_tags: bool,
+    uses_priorities: bool,
+    uses_tags: bool,
     pub(super) fault: Option<CanFault>,
-
-    pub(super) peers: &'b mut [CanPeer],
-    pub(super) bytes: PeerBytes<'b>,
-    pub(super) status: CanStatus,
-    pub(super) tag_limit: TagLimit,
-    pub(super) id_watch: IdWatch,
-
-    /// The frame that the controller has not taken yet.
-    pub(super) ready: Option<CanFrame>,
-    /// The message whose segments are being sent.
-    pub(super) outgoing: &'b mut [u8],
-    pub(super) segmenter: Segmenter,
-    /// The peer whose outbox comes first.
-    pub(super) turn: usize,
     /// How often the other tasks still run before the next message leaves.
     pub(super) gathering: u8,
     /// The followers that have got entries since the last commit index.
-    pub(super) await_commit: u8,
-    /// The next hello: the nodes whose messages are forgotten, and those that shall respond.
-    pub(super) hello: Option<(u8, u8)>,
-    pub(super) asked_at: Instant,
+    await_commit: u8,
+    hello: NextHello,
     /// A node that was heard, and that the configuration does not list.
     pub(super) unlisted: Option<NodeId>,
+    config: CanConfig,
+
+    /// The message whose segments are being sent.
+    pub(super) outgoing: &'b mut [u8],
+    segmenter: Segmenter,
+    /// The peer whose outbox comes first.
+    turn: usize,
+    pub(super) peers: &'b mut [CanPeer],
+    pub(super) bytes: PeerBytes<'b>,
+
+    pub(super) sums: Checksums,
+    pub(super) heartbeat: Duration,
+    election_timeout: Duration,
+    pub(super) status: CanStatus,
+    cluster: ClusterId,
+    id_watch: IdWatch,
+    asked_at: Instant,
+    tag_limit: TagLimit,
+
+    /// The frame that the controller has not taken yet.
+    ready: Option<CanFrame>,
     /// The second message of a frame, until the node takes it.
-    pub(super) second: Excerpt,
+    second: Excerpt,
+}
+
+/// The hello that a node sends next.
+#[derive(Default)]
+struct NextHello {
+    is_due: bool,
+    /// The nodes whose messages are forgotten.
+    forgotten: u8,
+    /// The nodes that shall respond.
+    asked: u8,
 }
 
 impl<'b> CanLink<'b> {
@@ -87,12 +98,14 @@ impl<'b> CanLink<'b> {
         if !config.is_valid() {
             return Err(CanError::Config);
         }
-        if let Some(id) = node.peers().iter().chain([node.id]).find(|id| id.get() >= NODES) {
+        let ids = node.peers();
+        let id = ids.iter().find(|id| id.get() >= NODES).unwrap_or(node.id);
+        if id.get() >= NODES {
             return Err(CanError::NodeId(id));
         }
         let (peers, bytes, outgoing) = buffers.split();
-        let peers = peers.get_mut(..node.peers().len() as usize).ok_or(CanError::Peers)?;
-        peers.iter_mut().zip(node.peers().iter()).for_each(|(peer, id)| *peer = CanPeer::new(id.get()));
+        let peers = peers.get_mut(..ids.len() as usize).ok_or(CanError::Peers)?;
+        peers.iter_mut().zip(ids.iter()).for_each(|(peer, id)| peer.reset(id.get()));
         Ok(Self {
             own: node.id,
             cluster: node.cluster,
@@ -114,7 +127,7 @@ impl<'b> CanLink<'b> {
             turn: 0,
             gathering: 0,
             await_commit: 0,
-            hello: None,
+            hello: NextHello::default(),
             asked_at: Instant(0),
             unlisted: None,
             second: Excerpt::EMPTY,
@@ -173,12 +186,11 @@ impl<'b> CanLink<'b> {
             return Some(());
         }
         let is_first = self.peers.iter().all(|peer| peer.outbox.len() == 0);
-        let silence = Duration(self.election_timeout.0.saturating_mul(SILENCE));
         let peer = self.peers.get_mut(index)?;
         peer.outbox.push(self.bytes.outbox_mut(index), payload, frame)?;
         peer.queued_at = now;
         if is_message {
-            peer.absent_at.get_or_insert(now + silence);
+            peer.absent_at.get_or_insert(after(now, SILENCE, self.election_timeout));
             self.gathering = if is_first { GATHERING_ROUNDS } else { self.gathering };
         }
         Some(())
@@ -209,17 +221,18 @@ impl<'b> CanLink<'b> {
     }
 
     /// Asks the absent peers for a hello, if it has not done so for some heartbeat intervals.
-    pub(super) fn ask_absent_peers(&mut self, now: Instant, intervals: u64) {
-        if now >= self.asked_at + self.heartbeats(intervals) {
+    pub(super) fn ask_absent_peers(&mut self, now: Instant, intervals: u8) {
+        if now >= after(self.asked_at, intervals, self.heartbeat) {
             self.asked_at = now;
             let absent = self.peers.iter().filter(|peer| !peer.is_present(now));
-            self.schedule_hello(0, absent.fold(0, |set, peer| set | peer.bit()));
+            self.schedule_hello(0, absent.fold(0, |set, peer| set | peer.bit));
         }
     }
 
     pub(super) fn schedule_hello(&mut self, forgotten: u8, asked: u8) {
-        let before = self.hello.unwrap_or_default();
-        self.hello = Some((before.0 | forgotten, before.1 | asked));
+        self.hello.is_due = true;
+        self.hello.forgotten |= forgotten;
+        self.hello.asked |= asked;
     }
 
     /// Drops all messages that wait. They would be late when the node can send again.
@@ -245,7 +258,7 @@ impl<'b> CanLink<'b> {
     }
 
     pub(super) fn refuses_short_tags(&self, now: Instant) -> bool {
-        self.tag_limit.is_reached(now) && !self.has_fault(CanFault::NoTagLimit)
+        self.uses_tags() && self.tag_limit.is_reached(now) && !self.has_fault(CanFault::NoTagLimit)
     }
 
     /// Returns the place of a node among the peers.
@@ -261,15 +274,23 @@ impl<'b> CanLink<'b> {
     }
 
     pub(super) fn unseal<'m>(&self, frame: &'m [u8]) -> Unsealed<'m> {
-        Unsealed::of(frame, self.uses_tags)
+        Unsealed::of(frame, self.uses_tags())
     }
 
     pub(super) fn has_peers(&self, now: Instant) -> bool {
         self.peers.iter().any(|peer| peer.is_present(now))
     }
 
-    pub(super) const fn heartbeats(&self, intervals: u64) -> Duration {
-        Duration(self.heartbeat.0.saturating_mul(intervals))
+    /// Makes short forms carry the tags of sealed messages.
+    #[cfg(feature = "sealed")]
+    pub(super) const fn use_tags(&mut self) {
+        self.uses_tags = true;
+    }
+
+    /// Returns whether messages are sealed, and short forms have tags. A program without sealed
+    /// links has no code for them.
+    pub(super) const fn uses_tags(&self) -> bool {
+        cfg!(feature = "sealed") && self.uses_tags
     }
 
     /// Returns whether a test has left out this rule. Normal builds have all rules.

@@ -10,7 +10,7 @@ use core::task::{Context, Poll};
 
 use embedded_can::Id;
 
-use crate::transport::fill;
+use crate::transport::copy;
 
 /// The driver of a CAN controller. [The guide](crate::guide::can#drivers) names the ports for
 /// common ones.
@@ -29,6 +29,9 @@ pub trait CanPort {
 
     /// Whether [`poll_receive`](Self::poll_receive) wakes the task when a frame arrives. If not,
     /// the transport calls it twice in the time of a frame.
+    ///
+    /// A node without an executor has no task to wake. There, `true` means that the program polls
+    /// the node when a frame has arrived, for instance after an interrupt.
     const WAKES: bool = true;
 
     /// Takes a frame to send, or returns `Pending` if the controller is full. The port should then
@@ -71,7 +74,7 @@ impl CanFrame {
     #[must_use]
     pub fn new(id: Id, bytes: &[u8]) -> Self {
         let mut data = [0; 64];
-        let len = match fill(&mut data, &mut bytes.iter().copied()) {
+        let len = match copy(&mut data, bytes) {
             len @ ..=8 => len,
             len @ ..=24 => len.next_multiple_of(4),
             len => len.next_multiple_of(16),

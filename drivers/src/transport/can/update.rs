@@ -14,11 +14,11 @@ use super::link::receive::Delivery;
 use super::{Can, CanError, CanFrame, CanPort};
 use crate::clock::Clock;
 use crate::transport::fragment::{self, Assemblies, Fragments};
-use crate::transport::{Transport, fill};
+use crate::transport::{Transport, after, fill};
 
 /// After how many heartbeat intervals a peer that has sent a fragment must respond to a hello.
 /// Otherwise it has the earlier firmware again.
-const HELLO_TIMEOUT: u64 = 2;
+const HELLO_TIMEOUT: u8 = 2;
 
 /// A function that returns the identifier of fragments from one node to another.
 type FragmentId = fn(from: NodeId, to: NodeId) -> Id;
@@ -64,12 +64,13 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock, const FRAGMENT: usize, const FRAME: 
 
     /// Handles a frame that may be a fragment. Returns the length of the message that it completes.
     fn handle(&self, link: &mut CanLink<'_>, frame: &CanFrame, to: &mut Delivery<'_>) -> Option<usize> {
-        let (own, end) = (link.own, to.now + link.heartbeats(HELLO_TIMEOUT));
+        let own = link.own;
+        let end = after(to.now, HELLO_TIMEOUT, link.heartbeat);
         let is_sender = |id| NodeId::new(id).is_some_and(|from| (self.id)(from, own) == frame.id());
         let peer = link.peers.iter_mut().find(|peer| is_sender(peer.id))?;
         if peer.is_present(to.now) && peer.absent_at.is_none_or(|absent_at| absent_at > end) {
             // Not at once: the fragment may be older than the peer's hello.
-            let asked = peer.bit();
+            let asked = peer.bit;
             peer.absent_at = Some(end);
             link.schedule_hello(0, asked);
         }

@@ -3,6 +3,7 @@
 use quoring_core::{ClusterId, NodeId};
 
 use super::cipher::{Cipher, TAG, equal};
+use crate::transport::copy;
 
 /// Size in bytes of a hello. Sealed frames are longer.
 pub(super) const HELLO: usize = 32;
@@ -77,10 +78,7 @@ impl Key {
         sender: (NodeId, u64),
         receiver: (NodeId, u64),
     ) -> SessionKey {
-        let mut context = [0; TAG_AT];
-        let numbers = sender.1.to_le_bytes().into_iter().chain(receiver.1.to_le_bytes());
-        let bytes = numbers.chain([sender.0.get(), receiver.0.get()]);
-        context.iter_mut().zip(bytes).for_each(|(place, byte)| *place = byte);
+        let context = join(&[&sender.1.to_le_bytes(), &receiver.1.to_le_bytes(), &[sender.0.get(), receiver.0.get()]]);
         SessionKey(derive(cipher, &self.secret, cluster, Purpose::Session, &context))
     }
 
@@ -97,10 +95,17 @@ fn derive(
     purpose: Purpose,
     bytes: &[u8; TAG_AT],
 ) -> [u8; 16] {
-    let mut context = [0; 32];
-    let all = bytes.iter().copied().chain(cluster.0.to_le_bytes()).chain([purpose as u8]);
-    context.iter_mut().zip(all).for_each(|(place, byte)| *place = byte);
-    cipher.derive(secret, &context)
+    cipher.derive(secret, &join(&[bytes, &cluster.0.to_le_bytes(), &[purpose as u8]]))
+}
+
+/// Returns these parts in a row, and zeros after them.
+fn join<const SIZE: usize>(parts: &[&[u8]]) -> [u8; SIZE] {
+    let mut bytes = [0; SIZE];
+    let mut len = 0;
+    for part in parts {
+        len += copy(bytes.get_mut(len..).unwrap_or_default(), part);
+    }
+    bytes
 }
 
 impl Hello {
@@ -111,15 +116,9 @@ impl Hello {
 
     /// Encodes the hello with a tag under `key`.
     pub(super) fn encode(&self, cipher: &impl Cipher, cluster: ClusterId, key: &Key) -> [u8; HELLO] {
-        let mut bytes = [0; TAG_AT];
-        let fields =
-            key.id.to_le_bytes().into_iter().chain([VERSION, self.stage as u8, self.from.get(), self.to.get()]);
-        let numbers = self.mine.to_le_bytes().into_iter().chain(self.yours.to_le_bytes());
-        bytes.iter_mut().zip(fields.chain(numbers)).for_each(|(place, byte)| *place = byte);
-        let mut hello = [0; HELLO];
-        let tag = key.tag(cipher, cluster, &bytes);
-        hello.iter_mut().zip(bytes.into_iter().chain(tag)).for_each(|(place, byte)| *place = byte);
-        hello
+        let fields = [VERSION, self.stage as u8, self.from.get(), self.to.get()];
+        let bytes = join(&[&key.id.to_le_bytes(), &fields, &self.mine.to_le_bytes(), &self.yours.to_le_bytes()]);
+        join(&[&bytes, &key.tag(cipher, cluster, &bytes)])
     }
 
     /// Decodes a hello without a check of its tag. Returns `None` if it is none.

@@ -21,6 +21,7 @@
 use quoring_core::{Duration, Instant, NodeId, Planted};
 
 use super::hello::{Hello, SessionKey, SessionStage};
+use crate::transport::after;
 
 /// The largest number of a frame. Then a new session begins.
 pub(super) const LAST_FRAME: u32 = 1 << 31;
@@ -30,7 +31,7 @@ const NO_PEER: u8 = u8::MAX;
 
 /// How many heartbeat intervals a peer must be silent before its hellos count. An idle node sends a
 /// frame in every second one, and its clock may be slower.
-const SILENCE: u64 = 3;
+const SILENCE: u8 = 3;
 
 /// The number of responses that prove that another node has this id.
 const PROOF: u8 = 16;
@@ -200,8 +201,7 @@ impl SealedPeer {
         if core::mem::take(&mut self.has_opened) {
             self.silent_since = Some(context.now);
         }
-        self.silent_since
-            .is_none_or(|since| context.now >= since + Duration(context.heartbeat.0.saturating_mul(SILENCE)))
+        self.silent_since.is_none_or(|since| context.now >= after(since, SILENCE, context.heartbeat))
     }
 }
 

@@ -1,6 +1,6 @@
 //! A buffer that is filled from its beginning.
 
-use crate::transport::fill;
+use crate::transport::copy;
 
 /// A buffer, and the number of bytes that were written to it.
 pub(crate) struct Cursor<'b> {
@@ -17,7 +17,7 @@ impl<'b> Cursor<'b> {
     #[inline(never)]
     pub(crate) fn push(&mut self, bytes: &[u8]) -> Option<()> {
         let place = self.bytes.get_mut(self.len..)?.get_mut(..bytes.len())?;
-        self.len += fill(place, &mut bytes.iter().copied());
+        self.len += copy(place, bytes);
         Some(())
     }
 

@@ -129,6 +129,15 @@ impl Greeting {
 }
 
 impl Single {
+    /// Returns the form of the message that has `position` others before it.
+    pub(crate) const fn form(&self, position: usize) -> Option<ShortForm<'static>> {
+        match (self.round, position) {
+            (Some(round), 0) => Some(ShortForm::Round(round)),
+            (Some(_), 1) | (None, 0) => self.replication,
+            _ => None,
+        }
+    }
+
     pub(crate) fn encode(&self) -> [u8; 4] {
         let response = |form| IS_RESPONSE.with(1) | FORM.with(form) | RECEIVER.with(self.receivers.trailing_zeros());
         let leader = IS_LEADER.with(1) | RECEIVERS.with(self.receivers.into());

@@ -5,10 +5,10 @@ use quoring_ring::{ALIGN, Checksum, Crc32c};
 
 use super::changes;
 use super::cursor::Cursor;
-use super::layout::{self, COMMIT, CREDIT, Field, MATCHED, MessageKind, PIPELINE, RECEIVED, ROUND, TERM};
+use super::layout::{self, COMMIT, CREDIT, Field, IndexField, MATCHED, MessageKind, PIPELINE, RECEIVED, ROUND, TERM};
 use super::records::LogEnd;
 use super::tags::Unsealed;
-use crate::transport::fill;
+use crate::transport::copy;
 
 // The number of low bits that the short forms have of each number.
 pub(crate) const COMMIT_BITS: u32 = 8;
@@ -85,9 +85,8 @@ impl Group {
 impl Excerpt {
     pub(crate) const EMPTY: Self = Self { len: 0, bytes: [0; 64] };
 
-    pub(crate) fn of(message: &[u8]) -> Self {
-        let mut bytes = [0; 64];
-        Self { len: fill(&mut bytes, &mut message.iter().copied()) as u8, bytes }
+    fn set(&mut self, message: &[u8]) {
+        self.len = copy(&mut self.bytes, message) as u8;
     }
 
     pub(crate) fn get(&self) -> &[u8] {
@@ -112,7 +111,7 @@ impl History {
                 // It was overtaken. No checksum of a short form would reveal its pipeline.
                 return;
             }
-            (self.end.index, self.end.term) = (layout::PREV.get(header), layout::PREV_TERM.get(header) as u32);
+            (self.end.index, self.end.term) = (layout::PREV.get(header), layout::PREV_TERM.get(header));
             self.end.advance(records);
             excerpt = header;
         }
@@ -122,7 +121,7 @@ impl History {
             replication.len = 0;
         }
         if let Some(last) = Group::of(kind).and_then(|group| self.last.get_mut(group as usize)) {
-            *last = Excerpt::of(excerpt);
+            last.set(excerpt);
         }
     }
 
@@ -145,50 +144,60 @@ impl History {
     /// was sent if the sender has the same history.
     pub(crate) fn rebuild(&self, form: &ShortForm<'_>, sums: &Checksums, buffer: &mut [u8]) -> Option<usize> {
         let mut out = Cursor::new(buffer);
-        let advance = |message: &mut [u8], field: Field, low, bits| {
-            let value = extend(field.get(message), low, bits);
-            field.set(message, value);
-            value
-        };
         match *form {
-            ShortForm::Append { flags, commit, records } => {
+            ShortForm::Append { records, .. } => {
                 let last = self.last_append()?;
                 out.push(last)?;
-                self.end.rebuild(records, TERM.get(last) as u32, &sums.records, &mut out)?;
-                let message = out.written(0);
-                advance(message, COMMIT, commit, COMMIT_BITS);
+                self.end.rebuild(records, TERM.get(last), &sums.records, &mut out)
+            }
+            ShortForm::Response { .. } | ShortForm::Durable { .. } => out.push(self.last(Group::Replication)?),
+            ShortForm::Round(_) => out.push(self.last(Group::Confirmation)?),
+            ShortForm::Changes { group, changes } => changes::apply(self.last(group)?, changes, &mut out),
+        }?;
+        let message = out.written(0);
+        self.update_fields(form, message);
+        layout::finish(sums.crc, message);
+        Some(message.len())
+    }
+
+    /// Writes the numbers of a short form into a copy of the last message.
+    fn update_fields(&self, form: &ShortForm<'_>, message: &mut [u8]) {
+        match *form {
+            ShortForm::Append { flags, commit, .. } => {
+                advance_index(COMMIT, message, commit, COMMIT_BITS);
                 layout::PREV.set(message, self.end.index);
-                layout::PREV_TERM.set(message, self.end.term.into());
+                layout::PREV_TERM.set(message, self.end.term);
                 layout::PREV_CHECKSUM.set(message, 0);
                 layout::FLAGS.set(message, flags.into());
-                layout::RECORD_BYTES.set(message, message.len().wrapping_sub(APPEND_HEADER) as u64);
+                layout::RECORD_BYTES.set(message, message.len().wrapping_sub(APPEND_HEADER) as u32);
             }
             ShortForm::Response { matched, received, credit_units } => {
-                out.push(self.last(Group::Replication)?)?;
-                let message = out.written(0);
-                advance(message, MATCHED, matched, INDEX_BITS);
-                advance(message, RECEIVED, received, INDEX_BITS);
+                advance_index(MATCHED, message, matched, INDEX_BITS);
+                advance_index(RECEIVED, message, received, INDEX_BITS);
                 if let Some(units) = credit_units {
-                    let low = units << ALIGN.ilog2() | (CREDIT.get(message) as u32 % ALIGN as u32);
-                    advance(message, CREDIT, low, CREDIT_UNIT_BITS + ALIGN.ilog2());
+                    let low = units << ALIGN.ilog2() | (CREDIT.get(message) % ALIGN as u32);
+                    advance(CREDIT, message, low, CREDIT_UNIT_BITS + ALIGN.ilog2());
                 }
             }
             ShortForm::Durable { matched, credit } => {
-                out.push(self.last(Group::Replication)?)?;
-                let message = out.written(0);
-                let matched = advance(message, MATCHED, matched, INDEX_BITS);
-                RECEIVED.set(message, matched);
-                advance(message, CREDIT, credit, CREDIT_BITS);
+                advance_index(MATCHED, message, matched, INDEX_BITS);
+                RECEIVED.set(message, MATCHED.get(message));
+                advance(CREDIT, message, credit, CREDIT_BITS);
             }
-            ShortForm::Round(round) => {
-                out.push(self.last(Group::Confirmation)?)?;
-                advance(out.written(0), ROUND, round, ROUND_BITS);
-            }
-            ShortForm::Changes { group, changes } => changes::apply(self.last(group)?, changes, &mut out)?,
+            ShortForm::Round(round) => advance(ROUND, message, round, ROUND_BITS),
+            ShortForm::Changes { .. } => {}
         }
-        layout::finish(sums.crc, out.written(0));
-        Some(out.len())
     }
+}
+
+/// Changes a field to the number near its value that has these low bits.
+fn advance(field: Field, message: &mut [u8], low: u32, bits: u32) {
+    field.set(message, extend(field.get(message).into(), low, bits) as u32);
+}
+
+/// Does the same for an index.
+fn advance_index(field: IndexField, message: &mut [u8], low: u32, bits: u32) {
+    field.set(message, extend(field.get(message), low, bits));
 }
 
 /// Returns whether an append is of an earlier pipeline than `last`, in the same term.

@@ -1,60 +1,94 @@
 //! The fields of the nodes' messages that the short forms depend on. `WIRE.md` draws them.
 
+use core::ops::Range;
+
 use quoring_core::wire::{APPEND_HEADER, FORWARD_HEADER, HEADER, VERSION};
 use quoring_ring::Crc32c;
 
-/// A little-endian integer in a message: its offset and size in bytes.
-#[derive(Clone, Copy)]
-pub(crate) struct Field(usize, usize);
+use crate::transport::copy;
 
-const CHECKSUM: Field = Field(0, 4);
-const KIND: Field = Field(4, 1);
-pub(crate) const INSTANCE: Field = Field(5, 1);
-const RECEIVER: Field = Field(7, 1);
-pub(crate) const TERM: Field = Field(12, 4);
+/// A little-endian integer of up to four bytes in a message. Offset and size share a byte, so that
+/// a field and its value are passed in registers.
+#[derive(Clone, Copy)]
+pub(crate) struct Field(u8);
+
+/// A log index in a message: the offset of its eight bytes.
+#[derive(Clone, Copy)]
+pub(crate) struct IndexField(u8);
+
+const CHECKSUM: Field = Field::new(0, 4);
+const KIND: Field = Field::new(4, 1);
+pub(crate) const INSTANCE: Field = Field::new(5, 1);
+const RECEIVER: Field = Field::new(7, 1);
+pub(crate) const TERM: Field = Field::new(12, 4);
 
 // An append.
-pub(crate) const PREV: Field = Field(16, 8);
-pub(crate) const COMMIT: Field = Field(24, 8);
-pub(crate) const PREV_TERM: Field = Field(32, 4);
-pub(crate) const PIPELINE: Field = Field(36, 4);
-pub(crate) const RECORD_BYTES: Field = Field(40, 2);
-pub(crate) const FLAGS: Field = Field(42, 2);
-pub(crate) const PREV_CHECKSUM: Field = Field(44, 4);
+pub(crate) const PREV: IndexField = IndexField(16);
+pub(crate) const COMMIT: IndexField = IndexField(24);
+pub(crate) const PREV_TERM: Field = Field::new(32, 4);
+pub(crate) const PIPELINE: Field = Field::new(36, 4);
+pub(crate) const RECORD_BYTES: Field = Field::new(40, 2);
+pub(crate) const FLAGS: Field = Field::new(42, 2);
+pub(crate) const PREV_CHECKSUM: Field = Field::new(44, 4);
 pub(crate) const RESPOND: u8 = 1;
 pub(crate) const ACKNOWLEDGED: u8 = 2;
 
 // The response to an append.
-pub(crate) const MATCHED: Field = Field(16, 8);
-pub(crate) const RECEIVED: Field = Field(24, 8);
-pub(crate) const RESPONSE_PIPELINE: Field = Field(32, 4);
+pub(crate) const MATCHED: IndexField = IndexField(16);
+pub(crate) const RECEIVED: IndexField = IndexField(24);
+pub(crate) const RESPONSE_PIPELINE: Field = Field::new(32, 4);
 /// The bits of the pipeline that a response repeats. The others depend on its sender's generation.
 pub(crate) const UNSIGNED: u32 = 0x00FF_FFFF;
-pub(crate) const CREDIT: Field = Field(36, 4);
+pub(crate) const CREDIT: Field = Field::new(36, 4);
 
 // A request to confirm the leadership, and its response.
-pub(crate) const ROUND: Field = Field(16, 4);
+pub(crate) const ROUND: Field = Field::new(16, 4);
 
 // Forwarded commands.
-const ITEMS_CHECKSUM: Field = Field(32, 4);
+const ITEMS_CHECKSUM: Field = Field::new(32, 4);
 
 impl Field {
-    /// Returns the value. Bytes after the end of the message count as 0.
+    const fn new(offset: u8, size: u8) -> Self {
+        Self(offset * 4 + (size - 1))
+    }
+
+    /// Returns the value; 0 if the message is too short.
     #[inline(never)]
-    pub(crate) fn get(self, message: &[u8]) -> u64 {
-        let bytes = message.get(self.0..self.0 + self.1).unwrap_or_default();
-        bytes.iter().rev().fold(0, |value, byte| value << 8 | u64::from(*byte))
+    pub(crate) fn get(self, message: &[u8]) -> u32 {
+        let bytes = message.get(self.place()).unwrap_or_default();
+        bytes.iter().rev().fold(0, |value, byte| value << 8 | u32::from(*byte))
     }
 
     /// Writes the low bytes of `value`.
     #[inline(never)]
-    pub(crate) fn set(self, message: &mut [u8], value: u64) {
-        let bytes = message.get_mut(self.0..self.0 + self.1).unwrap_or_default();
-        bytes.iter_mut().zip(value.to_le_bytes()).for_each(|(place, byte)| *place = byte);
+    pub(crate) fn set(self, message: &mut [u8], value: u32) {
+        copy(message.get_mut(self.place()).unwrap_or_default(), &value.to_le_bytes());
     }
 
-    const fn contains(self, offset: usize) -> bool {
-        offset.wrapping_sub(self.0) < self.1
+    const fn place(self) -> Range<usize> {
+        let offset = self.0 as usize / 4;
+        let size = self.0 as usize % 4 + 1;
+        offset..offset + size
+    }
+}
+
+impl IndexField {
+    pub(crate) fn get(self, message: &[u8]) -> u64 {
+        u64::from(self.high().get(message)) << 32 | u64::from(self.low().get(message))
+    }
+
+    pub(crate) fn set(self, message: &mut [u8], index: u64) {
+        self.low().set(message, index as u32);
+        self.high().set(message, (index >> 32) as u32);
+    }
+
+    /// Returns the field of the low 32 bits.
+    pub(crate) const fn low(self) -> Field {
+        Field::new(self.0, 4)
+    }
+
+    const fn high(self) -> Field {
+        Field::new(self.0 + 4, 4)
     }
 }
 
@@ -97,7 +131,7 @@ impl MessageKind {
 
     /// Returns whether the byte at this offset is part of a checksum that [`finish`] writes.
     pub(crate) fn is_checksum(self, offset: usize) -> bool {
-        CHECKSUM.contains(offset) || self == Self::Forward && ITEMS_CHECKSUM.contains(offset)
+        CHECKSUM.place().contains(&offset) || self == Self::Forward && ITEMS_CHECKSUM.place().contains(&offset)
     }
 }
 
@@ -112,13 +146,13 @@ pub(crate) fn finish(crc: Crc32c, message: &mut [u8]) {
         MessageKind::Entries => APPEND_HEADER,
         MessageKind::Forward => {
             let sum = crc(0, message.get(FORWARD_HEADER..).unwrap_or_default());
-            ITEMS_CHECKSUM.set(message, sum.into());
+            ITEMS_CHECKSUM.set(message, sum);
             FORWARD_HEADER
         }
         _ => message.len(),
     };
-    let sum = crc(0, message.get(CHECKSUM.1..end).unwrap_or_default());
-    CHECKSUM.set(message, sum.into());
+    let sum = crc(0, message.get(CHECKSUM.place().end..end).unwrap_or_default());
+    CHECKSUM.set(message, sum);
 }
 
 /// A message without what differs between the followers that get it: the checksum of the header,
@@ -134,14 +168,14 @@ impl<'m> CommonPart<'m> {
     #[inline(never)]
     pub(crate) fn of(message: &'m [u8]) -> Self {
         let (mut head, kind) = ([0; APPEND_HEADER], MessageKind::of(message));
-        let len = crate::transport::fill(&mut head, &mut message.iter().copied());
+        let len = copy(&mut head, message);
         CHECKSUM.set(&mut head, 0);
         RECEIVER.set(&mut head, 0);
         if kind.is_append() {
             PIPELINE.set(&mut head, 0);
         }
         if kind == MessageKind::Entries {
-            FLAGS.set(&mut head, FLAGS.get(message) & !u64::from(ACKNOWLEDGED));
+            FLAGS.set(&mut head, FLAGS.get(message) & !u32::from(ACKNOWLEDGED));
         }
         Self { head, len, rest: message.get(len..).unwrap_or_default() }
     }

@@ -71,7 +71,9 @@ impl LogEnd {
             let kind = if first < ANY { Kind::Command } else { Kind::from_byte(first & 0xF)? };
             let (command, rest) = rest.split_at_checked(len.into())?;
             let start = out.len();
-            [&[0; HEADER], request, command].into_iter().try_for_each(|bytes| out.push(bytes))?;
+            out.push(&[0; HEADER])?;
+            out.push(request)?;
+            out.push(command)?;
             let (place, payload) = out.written(start).split_first_chunk_mut()?;
             let (index, len) = (self.index.wrapping_add(1), payload.len().try_into().ok()?);
             let mut header = Header { checksum: 0, term, index_low: index as u32, len, kind, flags };

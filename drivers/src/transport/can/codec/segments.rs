@@ -3,7 +3,7 @@
 use core::ops::Range;
 
 use crate::transport::can::link::config::Priority;
-use crate::transport::fill;
+use crate::transport::copy;
 
 /// The bit of the first byte that marks the first segment. The bits above it count the segments.
 const FIRST: u8 = 4;
@@ -46,7 +46,7 @@ impl Segmenter {
 
     /// Begins the message of `len` bytes at [`MESSAGE_OFFSET`].
     pub(crate) fn begin(&mut self, buffer: &mut [u8], len: usize, priority: Priority) {
-        fill(buffer, &mut (len as u16 | 0x8000).to_be_bytes().into_iter());
+        copy(buffer, &(len as u16 | 0x8000).to_be_bytes());
         (self.rest, self.priority) = (usize::from(len < 0x80)..MESSAGE_OFFSET + len, priority);
         self.head |= FIRST;
     }
@@ -55,7 +55,7 @@ impl Segmenter {
     pub(crate) fn next(&mut self, buffer: &[u8], segment: &mut [u8]) -> Option<usize> {
         let rest = buffer.get(self.rest.clone()).filter(|rest| !rest.is_empty())?;
         let (head, place) = segment.split_first_mut()?;
-        let len = fill(place, &mut rest.iter().copied());
+        let len = copy(place, rest);
         self.rest.start += len;
         (*head, self.head) = (self.head, (self.head & !FIRST).wrapping_add(STEP));
         Some(1 + len)
@@ -85,7 +85,7 @@ impl Reassembly {
                 return SegmentOutcome { is_lost, message: None };
             }
         }
-        self.len += fill(buffer.get_mut(self.len..).unwrap_or_default(), &mut bytes.iter().copied());
+        self.len += copy(buffer.get_mut(self.len..).unwrap_or_default(), bytes);
         let message = match *buffer.get(..self.len).unwrap_or_default() {
             [len @ ..0x80, ..] => 1..1 + usize::from(len),
             [high, low, ..] => 2..2 + usize::from(u16::from_be_bytes([high & 0x7F, low])),

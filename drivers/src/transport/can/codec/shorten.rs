@@ -26,10 +26,10 @@ struct Trial<'s> {
 /// How a peer takes part in a single frame.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Share {
-    /// It gets so many messages of its outbox.
-    Waiting(usize),
-    /// After those, it gets its last heartbeat again, in place of the next one.
-    Repeated(usize),
+    /// It gets the first messages of its outbox.
+    Waiting,
+    /// In place of the last of them, it gets its last heartbeat again.
+    Repeated,
 }
 
 impl CanLink<'_> {
@@ -38,24 +38,24 @@ impl CanLink<'_> {
         let trial = &mut Trial { now, scratch };
         let first = self.waiting(index, 0)?.message;
         let kind = MessageKind::of(first);
-        let round = Some(ROUND.get(first) as u32);
+        let round = Some(ROUND.get(first));
         let sent = match kind {
             MessageKind::Snapshot => return None,
-            MessageKind::Entries => return self.send_entries(trial, index),
+            MessageKind::Entries => return self.send_written(trial, index, Self::write_entries),
             MessageKind::EmptyAppend => return self.send_single(trial, index, None, Some(append_form(first)?)),
             MessageKind::Confirm => {
                 // The heartbeat may wait only for another follower.
                 let leads = |other: &usize| self.is_common(*other, first) && self.second_form(*other).is_some();
-                let index = [index].into_iter().chain(0..self.peers.len()).find(leads).unwrap_or(index);
+                let index = if leads(&index) { index } else { (0..self.peers.len()).find(leads).unwrap_or(index) };
                 self.send_round(trial, index, round)
             }
             MessageKind::ConfirmResponse => self.send_round(trial, index, round),
             MessageKind::AppendResponse => {
-                response_forms(first).into_iter().find_map(|form| self.send_single(trial, index, None, Some(form)))
+                response_forms(first).iter().find_map(|form| self.send_single(trial, index, None, Some(*form)))
             }
             MessageKind::Election | MessageKind::Forward | MessageKind::Other => None,
         };
-        sent.or_else(|| self.send_changes(trial, index))
+        sent.or_else(|| self.send_written(trial, index, Self::write_changes))
     }
 
     /// Sends a round, if possible together with the message after it.
@@ -75,7 +75,7 @@ impl CanLink<'_> {
             }
             _ => None,
         };
-        form.filter(|_| !self.uses_tags || second.number == first.number.wrapping_add(1))
+        form.filter(|_| !self.uses_tags() || second.number == first.number.wrapping_add(1))
     }
 
     /// Sends one frame with the first one or two messages for a peer. Without tags, the frame of a
@@ -91,25 +91,31 @@ impl CanLink<'_> {
         let is_response =
             matches!(MessageKind::of(first.message), MessageKind::AppendResponse | MessageKind::ConfirmResponse);
         let mut single = Single { receivers: 0, is_response, round, replication, number: first.number };
-        let own @ Share::Waiting(messages) = self.share(trial, index, index, &single)? else { return None };
-        let mut shares = [None; 7];
-        for (other, (share, peer)) in shares.iter_mut().zip(&*self.peers).enumerate() {
-            if other == index {
-                *share = Some(own);
-            } else if !is_response && !self.uses_tags {
-                *share = self.share(trial, other, index, &single);
-            }
-            single.receivers |= if share.is_some() { peer.bit() } else { 0 };
+        if self.share(trial, index, index, &single)? != Share::Waiting {
+            return None;
         }
+        let is_for_all = !is_response && !self.uses_tags();
+        let mut repeated = 0;
+        for (other, peer) in self.peers.iter().enumerate() {
+            if other == index {
+                single.receivers |= peer.bit;
+            } else if is_for_all && let Some(share) = self.share(trial, other, index, &single) {
+                single.receivers |= peer.bit;
+                repeated |= if share == Share::Repeated { peer.bit } else { 0 };
+            }
+        }
+        let messages = usize::from(round.is_some()) + usize::from(replication.is_some());
         let head = single.encode();
         let check = self.check(index, messages, &head).to_le_bytes();
         self.put_frame(Priority::Heartbeat, [head, check].as_flattened());
-        for (other, share) in shares.into_iter().enumerate() {
-            let Some(Share::Waiting(messages) | Share::Repeated(messages)) = share else { continue };
-            (0..messages).for_each(|_| self.remove_shortened(other));
-            if let (Some(peer), Some(Share::Repeated(_))) = (self.peers.get_mut(other), share) {
-                peer.has_early_heartbeat = true;
-            }
+        if round.is_some() {
+            self.remove_shortened(single.receivers);
+        }
+        if replication.is_some() {
+            self.remove_shortened(single.receivers & !repeated);
+        }
+        for peer in self.peers.iter_mut() {
+            peer.has_early_heartbeat |= repeated & peer.bit != 0;
         }
         Some(())
     }
@@ -120,7 +126,7 @@ impl CanLink<'_> {
     /// was the same heartbeat then gets that one again, which any link may do.
     fn share(&self, trial: &mut Trial<'_>, index: usize, model: usize, single: &Single) -> Option<Share> {
         let mut position = 0;
-        for form in [single.round.map(ShortForm::Round), single.replication].iter().flatten() {
+        while let Some(form) = &single.form(position) {
             let waiting = self.waiting(index, position);
             let is_heartbeat = matches!(form, ShortForm::Append { flags, .. } if flags & RESPOND != 0);
             let last = self.peers.get(index)?.sent.last_append().filter(|_| is_heartbeat);
@@ -130,77 +136,74 @@ impl CanLink<'_> {
                 return None;
             }
             if waiting.is_none() {
-                return Some(Share::Repeated(position));
+                return Some(Share::Repeated);
             }
             position += 1;
         }
-        Some(Share::Waiting(position))
+        Some(Share::Waiting)
     }
 
-    /// Sends the first message for a peer, which has entries, to all followers that get the same.
-    fn send_entries(&mut self, trial: &mut Trial<'_>, index: usize) -> Option<()> {
+    /// Writes the first message for a peer, which has entries, for all followers that get the same.
+    fn write_entries(&self, trial: &mut Trial<'_>, index: usize, out: &mut Cursor<'_>) -> Option<u8> {
         /// The head, the receivers, those that have acknowledged, and the commit index.
         const RECORDS: usize = 4;
-        self.send_written(|link, out| {
-            let first = link.waiting(index, 0)?.message;
-            out.push(&[0; RECORDS])?;
-            link.peers.get(index)?.sent.end().shorten(first.get(APPEND_HEADER..)?, out)?;
-            let (end, commit, respond) = (out.len(), COMMIT.get(first) as u8, FLAGS.get(first) as u8 & RESPOND);
-            let (mut receivers, mut acknowledged) = (0, 0);
-            for (other, peer) in link.peers.iter().enumerate().filter(|(other, _)| link.is_common(*other, first)) {
-                let own = link.waiting(other, 0)?;
-                let flags = FLAGS.get(own.message) as u8 & ACKNOWLEDGED | respond;
-                let form =
-                    ShortForm::Append { flags, commit: commit.into(), records: out.written(0).get(RECORDS..end)? };
-                if link.arrives(trial, other, &form, own) {
-                    receivers |= peer.bit();
-                    acknowledged |= if flags & ACKNOWLEDGED != 0 { peer.bit() } else { 0 };
-                    link.push_tag(own, out)?;
-                } else if other == index {
-                    return None;
-                }
-            }
-            let head = [MessageHead::Entries { respond: respond != 0 }.encode(), receivers, acknowledged, commit];
-            *out.written(0).first_chunk_mut()? = head;
-            link.push_checksum(index, &head, out)?;
-            Some((MessageKind::Entries, receivers))
-        })
-    }
-
-    /// Sends the changes from the last message of the same group, if they are shorter.
-    fn send_changes(&mut self, trial: &mut Trial<'_>, index: usize) -> Option<()> {
-        self.send_written(|link, out| {
-            let (peer, own) = (link.peers.get(index)?, link.waiting(index, 0)?);
-            let kind = MessageKind::of(own.message);
-            let group = Group::of(kind)?;
-            let head = [MessageHead::Changes { receiver: peer.id, group }.encode()];
-            out.push(&head)?;
-            changes::write(peer.sent.last(group)?, own.message, out)?;
-            let form = ShortForm::Changes { group, changes: out.written(head.len()) };
-            if !link.arrives(trial, index, &form, own) || out.len() > own.message.len() {
+        let first = self.waiting(index, 0)?.message;
+        out.push(&[0; RECORDS])?;
+        self.peers.get(index)?.sent.end().shorten(first.get(APPEND_HEADER..)?, out)?;
+        let (end, commit, respond) = (out.len(), COMMIT.low().get(first) as u8, FLAGS.get(first) as u8 & RESPOND);
+        let (mut receivers, mut acknowledged) = (0, 0);
+        for (other, peer) in self.peers.iter().enumerate().filter(|(other, _)| self.is_common(*other, first)) {
+            let own = self.waiting(other, 0)?;
+            let flags = FLAGS.get(own.message) as u8 & ACKNOWLEDGED | respond;
+            let form = ShortForm::Append { flags, commit: commit.into(), records: out.written(0).get(RECORDS..end)? };
+            if self.arrives(trial, other, &form, own) {
+                receivers |= peer.bit;
+                acknowledged |= if flags & ACKNOWLEDGED != 0 { peer.bit } else { 0 };
+                self.push_tag(own, out)?;
+            } else if other == index {
                 return None;
             }
-            link.push_tag(own, out)?;
-            link.push_checksum(index, &head, out)?;
-            Some((kind, peer.bit()))
-        })
+        }
+        let head = [MessageHead::Entries { respond: respond != 0 }.encode(), receivers, acknowledged, commit];
+        *out.written(0).first_chunk_mut()? = head;
+        self.push_checksum(index, &head, out)?;
+        Some(receivers)
     }
 
-    /// Sends the message in segments that `write` writes. That returns its kind and its receivers.
-    fn send_written(&mut self, write: impl FnOnce(&Self, &mut Cursor<'_>) -> Option<(MessageKind, u8)>) -> Option<()> {
+    /// Writes the changes from the last message of the same group, if they are shorter.
+    fn write_changes(&self, trial: &mut Trial<'_>, index: usize, out: &mut Cursor<'_>) -> Option<u8> {
+        let (peer, own) = (self.peers.get(index)?, self.waiting(index, 0)?);
+        let group = Group::of(MessageKind::of(own.message))?;
+        let head = [MessageHead::Changes { receiver: peer.id, group }.encode()];
+        out.push(&head)?;
+        changes::write(peer.sent.last(group)?, own.message, out)?;
+        let form = ShortForm::Changes { group, changes: out.written(head.len()) };
+        if !self.arrives(trial, index, &form, own) || out.len() > own.message.len() {
+            return None;
+        }
+        self.push_tag(own, out)?;
+        self.push_checksum(index, &head, out)?;
+        Some(peer.bit)
+    }
+
+    /// Sends the first message for a peer in segments. `write` returns all its receivers.
+    fn send_written(
+        &mut self,
+        trial: &mut Trial<'_>,
+        index: usize,
+        write: fn(&Self, &mut Trial<'_>, usize, &mut Cursor<'_>) -> Option<u8>,
+    ) -> Option<()> {
+        let kind = MessageKind::of(self.waiting(index, 0)?.message);
         let outgoing = core::mem::take(&mut self.outgoing);
         // No more than the receivers have space for.
         let space = MESSAGE_OFFSET..MESSAGE_OFFSET + self.bytes.longest();
         let mut out = Cursor::new(outgoing.get_mut(space).unwrap_or_default());
-        let (written, len) = (write(self, &mut out), out.len());
+        let written = write(self, trial, index, &mut out);
+        let len = out.len();
         self.outgoing = outgoing;
-        let (kind, receivers) = written?;
+        let receivers = written?;
         self.put_message(kind, len);
-        for index in 0..self.peers.len() {
-            if self.peers.get(index).is_some_and(|peer| receivers & peer.bit() != 0) {
-                self.remove_shortened(index);
-            }
-        }
+        self.remove_shortened(receivers);
         Some(())
     }
 
@@ -210,13 +213,13 @@ impl CanLink<'_> {
         let Some(peer) = self.peers.get(index).filter(|peer| peer.is_present(trial.now)) else { return false };
         let Unsealed { message, number, .. } = own;
         // The checksum leaves out the pipeline. A follower that has responded in one knows it.
-        let pipeline = (layout::TERM.get(message) as u32, layout::PIPELINE.get(message) as u32 & layout::UNSIGNED);
+        let pipeline = (layout::TERM.get(message), layout::PIPELINE.get(message) & layout::UNSIGNED);
         let knows_pipeline = !matches!(form, ShortForm::Append { .. })
             || peer.responded == Some(pipeline)
             || self.has_fault(CanFault::AnyPipeline);
         let last = peer.sent.number;
         let knows_number =
-            !self.uses_tags || number > last && extend(last.into(), number, NUMBER_BITS) == number.into();
+            !self.uses_tags() || number > last && extend(last.into(), number, NUMBER_BITS) == number.into();
         let is_possible = trial.now >= peer.short_from && knows_pipeline && knows_number;
         let rebuilt = if is_possible { peer.sent.rebuild(form, &self.sums, trial.scratch) } else { None };
         rebuilt.is_some_and(|len| trial.scratch.get(..len) == Some(message) || self.has_fault(CanFault::NoComparison))
@@ -225,7 +228,7 @@ impl CanLink<'_> {
     /// Returns the checksum or the tag of the first `messages` for a peer, which follow `head`.
     fn check(&self, index: usize, messages: usize, head: &[u8]) -> u32 {
         let messages = (0..messages).filter_map(|position| self.waiting(index, position));
-        if self.uses_tags {
+        if self.uses_tags() {
             let counted = if self.has_fault(CanFault::FirstTagOnly) { 1 } else { 2 };
             return messages.take(counted).fold(0, |tag, own| tag ^ own.tag);
         }
@@ -235,11 +238,11 @@ impl CanLink<'_> {
 
     fn push_tag(&self, own: Unsealed<'_>, out: &mut Cursor<'_>) -> Option<()> {
         let [a, b, c, d] = own.tag.to_le_bytes();
-        if self.uses_tags { out.push(&[own.number as u8 % (1 << NUMBER_BITS), a, b, c, d]) } else { Some(()) }
+        if self.uses_tags() { out.push(&[own.number as u8 % (1 << NUMBER_BITS), a, b, c, d]) } else { Some(()) }
     }
 
     fn push_checksum(&self, index: usize, head: &[u8], out: &mut Cursor<'_>) -> Option<()> {
-        if self.uses_tags { Some(()) } else { out.push(&self.check(index, 1, head).to_le_bytes()) }
+        if self.uses_tags() { Some(()) } else { out.push(&self.check(index, 1, head).to_le_bytes()) }
     }
 
     /// Returns whether the first message for a peer is the same as `message`, except for what
@@ -248,23 +251,28 @@ impl CanLink<'_> {
         self.waiting(index, 0).is_some_and(|own| CommonPart::of(own.message) == CommonPart::of(message))
     }
 
-    fn remove_shortened(&mut self, index: usize) {
-        count(&mut self.status.sent_short);
-        self.remove_first(index);
+    /// Removes the first message for each of these peers, which has left in a short form.
+    fn remove_shortened(&mut self, receivers: u8) {
+        for index in 0..self.peers.len() {
+            if self.peers.get(index).is_some_and(|peer| receivers & peer.bit != 0) {
+                count(&mut self.status.sent_short);
+                self.remove_first(index);
+            }
+        }
     }
 }
 
 fn append_form(append: &[u8]) -> Option<ShortForm<'static>> {
     let flags = u8::try_from(FLAGS.get(append)).ok().filter(|flags| *flags <= RESPOND | ACKNOWLEDGED)?;
-    Some(ShortForm::Append { flags, commit: COMMIT.get(append) as u32, records: &[] })
+    Some(ShortForm::Append { flags, commit: COMMIT.low().get(append), records: &[] })
 }
 
 fn response_indexes(response: &[u8]) -> (u32, u32) {
-    (layout::MATCHED.get(response) as u32, layout::RECEIVED.get(response) as u32)
+    (layout::MATCHED.low().get(response), layout::RECEIVED.low().get(response))
 }
 
 fn response_forms(response: &[u8]) -> [ShortForm<'static>; 2] {
-    let ((matched, received), credit) = (response_indexes(response), CREDIT.get(response) as u32);
+    let ((matched, received), credit) = (response_indexes(response), CREDIT.get(response));
     let credit_units = Some(credit / ALIGN as u32);
     [ShortForm::Response { matched, received, credit_units }, ShortForm::Durable { matched, credit }]
 }

@@ -37,7 +37,7 @@ impl<const FRAME: usize, const PEERS: usize> CanBuffers<FRAME, PEERS> {
             assert!(PEERS < NODES as usize, "PEERS must be 7 or less");
             assert!(size_of::<CanPeer>() <= 640, "the size is as documented");
         };
-        Self { peers: [const { CanPeer::new(0) }; PEERS], bytes: [[[0; FRAME]; 3]; PEERS], outgoing: [[0; FRAME]; 2] }
+        Self { peers: [const { CanPeer::new() }; PEERS], bytes: [[[0; FRAME]; 3]; PEERS], outgoing: [[0; FRAME]; 2] }
     }
 
     /// Returns the peers, their bytes, and the buffer for the message that leaves.

@@ -13,16 +13,17 @@
 //! after (3). Its peers then tell it whether it must halt.
 
 use quoring_core::wire::{Envelope, Message};
-use quoring_core::{Duration, Instant, NodeId, Term};
+use quoring_core::{Instant, NodeId, Term};
 
 use super::CanLink;
 use super::fault::CanFault;
 use super::status::count;
+use crate::transport::after;
 use crate::transport::can::codec::layout;
 use crate::transport::can::codec::tags::is_sealed_hello;
 
 /// For how many heartbeat intervals a node listens. An idle node sends in every second one.
-const LISTENING: u64 = 3;
+const LISTENING: u8 = 3;
 
 /// In how many heartbeat intervals a node must hear another one for (2) and (3).
 const PROOF: u8 = 16;
@@ -31,7 +32,7 @@ const PROOF: u8 = 16;
 const PROOF_FOR_NEWCOMER: u8 = 4;
 
 /// For how many election timeouts a node counts as having just joined.
-const NEWCOMER: u64 = 2;
+const NEWCOMER: u8 = 2;
 
 /// What a node knows about others with its id.
 #[derive(Default)]
@@ -117,7 +118,7 @@ impl CanLink<'_> {
 
     /// Counts this heartbeat interval, once. Returns whether there were enough.
     fn count_interval(&mut self, now: Instant) -> bool {
-        let settled_at = self.id_watch.joined_at + Duration(self.election_timeout.0.saturating_mul(NEWCOMER));
+        let settled_at = after(self.id_watch.joined_at, NEWCOMER, self.election_timeout);
         let is_newcomer = now < settled_at || !self.has_peers(now);
         let watch = &mut self.id_watch;
         match watch.counted_at {
@@ -130,7 +131,7 @@ impl CanLink<'_> {
     }
 
     fn listen(&mut self, now: Instant) -> Instant {
-        let end = now + self.heartbeats(LISTENING);
+        let end = after(now, LISTENING, self.heartbeat);
         self.id_watch.phase = Phase::ListeningUntil(end);
         end
     }

@@ -2,7 +2,7 @@
 
 use core::cell::Cell;
 
-use crate::transport::fill;
+use crate::transport::copy;
 
 /// How many messages may wait. While the node waits for space, it gathers entries for the next one.
 const DEPTH: usize = 3;
@@ -30,7 +30,7 @@ impl Outbox {
     /// Adds a message at the end. Returns `None` if there is no space.
     pub(crate) fn push(&mut self, buffer: &mut [u8], payload: Payload, message: &[u8]) -> Option<()> {
         let place = buffer.get_mut(self.offset(self.count)..)?.get_mut(..message.len())?;
-        *self.lengths.get_mut(self.count)? = fill(place, &mut message.iter().copied()) as u16;
+        *self.lengths.get_mut(self.count)? = copy(place, message) as u16;
         self.fragments = self.fragments & !(1 << self.count) | u8::from(payload == Payload::Fragment) << self.count;
         self.count += 1;
         Some(())

@@ -6,38 +6,44 @@ use quoring_core::Instant;
 
 use super::outbox::Outbox;
 use crate::transport::can::codec::history::History;
+use crate::transport::can::codec::layout::{MessageKind, RESPONSE_PIPELINE, TERM, UNSIGNED};
 use crate::transport::can::codec::segments::Reassembly;
+use crate::transport::can::codec::tags::Unsealed;
 
 /// Another node of the cluster. Its initial image is all zero.
+#[repr(C)] // As for `CanLink`.
 pub(crate) struct CanPeer {
     pub(crate) id: u8,
+    /// Its bit in a set of nodes.
+    pub(crate) bit: u8,
     /// Whether it has sent a hello, and has not been silent since. Only then it gets messages.
     pub(crate) is_present: bool,
+    /// Whether it has got its next heartbeat early, together with another follower.
+    pub(crate) has_early_heartbeat: bool,
+    /// The number of its short messages in a row that could not be rebuilt.
+    pub(crate) not_rebuilt: u8,
+    pub(crate) reassembly: Reassembly,
+    pub(crate) outbox: Outbox,
     /// When it counts as absent, unless it sends a frame.
     pub(crate) absent_at: Option<Instant>,
     /// From when on it accepts short forms.
     pub(crate) short_from: Instant,
     /// The term and the pipeline of its last response to an append.
     pub(crate) responded: Option<(u32, u32)>,
-    /// Whether it has got its next heartbeat early, together with another follower.
-    pub(crate) has_early_heartbeat: bool,
-    /// The number of its short messages in a row that could not be rebuilt.
-    pub(crate) not_rebuilt: u8,
-    pub(crate) sent: History,
-    pub(crate) received: History,
-    pub(crate) reassembly: Reassembly,
-    pub(crate) outbox: Outbox,
     /// When the last message entered the outbox.
     pub(crate) queued_at: Instant,
     /// The tasks that wait for space in the outbox: the replicator, and the receiver with a hello
     /// of `transport::sealed`.
     senders: [Option<Waker>; 2],
+    pub(crate) sent: History,
+    pub(crate) received: History,
 }
 
 impl CanPeer {
-    pub(crate) const fn new(id: u8) -> Self {
+    pub(crate) const fn new() -> Self {
         Self {
-            id,
+            id: 0,
+            bit: 0,
             is_present: false,
             absent_at: None,
             short_from: Instant(0),
@@ -53,6 +59,13 @@ impl CanPeer {
         }
     }
 
+    /// Makes this the node `id`, of which nothing is known yet.
+    pub(crate) fn reset(&mut self, id: u8) {
+        *self = const { Self::new() };
+        self.id = id;
+        self.bit = 1 << (id % 8);
+    }
+
     /// Leaves the waker of a task that waits for space. A third task wakes the first one.
     pub(crate) fn register_sender(&mut self, waker: &Waker) {
         if !self.senders.iter().flatten().any(|other| other.will_wake(waker)) {
@@ -65,14 +78,19 @@ impl CanPeer {
         self.senders.iter_mut().filter_map(Option::take).for_each(Waker::wake);
     }
 
-    /// Forgets what was sent, so that the next message of each group is sent in full.
-    pub(crate) const fn forget_sent(&mut self) {
-        (self.sent, self.responded, self.has_early_heartbeat) = (History::EMPTY, None, false);
+    /// Adds one of its messages to the history.
+    pub(crate) fn add_received(&mut self, unsealed @ Unsealed { message, .. }: Unsealed<'_>) {
+        self.received.add(unsealed);
+        if MessageKind::of(message) == MessageKind::AppendResponse {
+            self.responded = Some((TERM.get(message), RESPONSE_PIPELINE.get(message) & UNSIGNED));
+        }
     }
 
-    /// Returns its bit in a set of nodes.
-    pub(crate) const fn bit(&self) -> u8 {
-        1 << (self.id % 8)
+    /// Forgets what was sent, so that the next message of each group is sent in full.
+    pub(crate) const fn forget_sent(&mut self) {
+        self.sent = History::EMPTY;
+        self.responded = None;
+        self.has_early_heartbeat = false;
     }
 
     /// Returns whether it gets messages.

@@ -18,9 +18,10 @@ const BURST: usize = 16;
 pub(crate) type OtherFrames<'f> = &'f dyn Fn(&mut CanLink<'_>, &CanFrame, &mut Delivery<'_>) -> Option<usize>;
 
 /// A controller and the link on it.
+#[repr(C)] // The link comes first, so that its fields keep their small offsets.
 pub(crate) struct Pump<'b, P> {
-    pub(crate) port: P,
     pub(crate) link: CanLink<'b>,
+    pub(crate) port: P,
     /// The task that receives, and so sends.
     pub(crate) receiver: WakerRegistration,
     /// Since when the controller has been full.
@@ -39,7 +40,7 @@ pub(crate) enum PumpResult {
 
 impl<'b, P: CanPort> Pump<'b, P> {
     pub(crate) const fn new(port: P, link: CanLink<'b>) -> Self {
-        Self { port, link, receiver: WakerRegistration::new(), full_since: None }
+        Self { link, port, receiver: WakerRegistration::new(), full_since: None }
     }
 
     /// Puts bytes into the outbox of a peer as soon as there is space.

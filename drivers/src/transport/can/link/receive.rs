@@ -11,10 +11,10 @@ use crate::transport::can::CanFrame;
 use crate::transport::can::codec::cursor::Cursor;
 use crate::transport::can::codec::format::{Content, Greeting, MessageHead, Single};
 use crate::transport::can::codec::history::{Excerpt, History, NUMBER_BITS, ShortForm, extend};
-use crate::transport::can::codec::layout::{ACKNOWLEDGED, CommonPart, MessageKind, RESPONSE_PIPELINE, TERM, UNSIGNED};
+use crate::transport::can::codec::layout::{ACKNOWLEDGED, CommonPart};
 use crate::transport::can::codec::segments::Reassembly;
 use crate::transport::can::codec::tags::{self, PERIOD, TagOf, Unsealed};
-use crate::transport::fill;
+use crate::transport::copy;
 
 /// A node repeats its hello after so many messages of a peer that it could not rebuild.
 const REPEAT_HELLO: u8 = 4;
@@ -69,34 +69,35 @@ impl CanLink<'_> {
         if !peer.is_present && !matches!(content, Content::Hello(_)) {
             self.ask_absent_peers(to.now, 1);
         }
-        match content {
-            Content::Hello(hello) => self.handle_hello(to.now, index, hello).and(None),
+        let rebuilt = match content {
+            Content::Hello(hello) => return self.handle_hello(to.now, index, hello).and(None),
             Content::Single(head, check) => {
-                let Single { receivers, round, replication, number, .. } = Single::decode(head);
-                let mut forms = [round.map(ShortForm::Round), replication].into_iter().flatten();
-                let first = forms.next().filter(|_| receivers & self.bit() != 0)?;
-                let short = Shortened { first, second: forms.next(), head: &head, number, check };
-                self.deliver(index, self.rebuild(index, &short, to), to)
+                let single = Single::decode(head);
+                let first = single.form(0).filter(|_| single.receivers & self.bit() != 0)?;
+                let short = Shortened { first, second: single.form(1), head: &head, number: single.number, check };
+                self.rebuild(index, &short, to)
             }
             Content::Segment(head, bytes) => {
                 let progress = self.peers.get_mut(index)?.reassembly.add(self.bytes.incoming_mut(index), head, bytes);
                 if progress.is_lost {
                     count(&mut self.status.incomplete);
                 }
-                self.handle_message(index, progress.message?, to)
+                self.handle_message(index, progress.message?, to)?
             }
-        }
+        };
+        self.deliver(index, rebuilt, to)
     }
 
     /// Returns the second message of the last frame, if the node has not taken it yet.
     pub(crate) fn take_second(&mut self, buffer: &mut [u8]) -> Option<usize> {
-        let len = Some(fill(buffer, &mut self.second.get().iter().copied())).filter(|len| *len > 0)?;
-        self.second = Excerpt::EMPTY;
+        let len = Some(copy(buffer, self.second.get())).filter(|len| *len > 0)?;
+        self.second.len = 0;
         Some(len)
     }
 
     fn handle_hello(&mut self, now: Instant, index: usize, hello: Greeting) -> Option<()> {
         let own = self.bit();
+        let uses_tags = self.uses_tags();
         if !self.has_peers(now) {
             self.id_watch.joined_at = now;
         }
@@ -105,7 +106,7 @@ impl CanLink<'_> {
         // The sender may count its segments from 0 again. It sends no hello within a message.
         peer.reassembly = Reassembly::EMPTY;
         peer.short_from = match hello {
-            Greeting { uses_tags, .. } if uses_tags != self.uses_tags => Instant(u64::MAX),
+            _ if hello.uses_tags != uses_tags => Instant(u64::MAX),
             Greeting { wants_full: true, .. } => now + PERIOD,
             _ => now,
         };
@@ -118,10 +119,10 @@ impl CanLink<'_> {
         Some(())
     }
 
-    /// Handles the message whose segments have all arrived.
-    fn handle_message(&mut self, index: usize, place: Range<usize>, to: &mut Delivery<'_>) -> Option<usize> {
+    /// Handles the message whose segments have all arrived. Returns `None` if it is dropped.
+    fn handle_message(&mut self, index: usize, place: Range<usize>, to: &mut Delivery<'_>) -> Option<Rebuilt> {
         let message = self.bytes.incoming(index).get(place)?;
-        let rebuilt = match MessageHead::decode(*message.first()?)? {
+        let short = match MessageHead::decode(*message.first()?)? {
             MessageHead::Full { receiver } | MessageHead::Changes { receiver, .. } if receiver != self.own.get() => {
                 return None;
             }
@@ -133,23 +134,23 @@ impl CanLink<'_> {
                 }
                 let mut out = Cursor::new(to.buffer);
                 out.push(counted.get(1..)?)?;
-                Ok((out.len(), Excerpt::EMPTY))
+                return Some(Ok((out.len(), Excerpt::EMPTY)));
             }
             MessageHead::Changes { group, .. } => {
                 let (head, rest) = message.split_first_chunk::<1>()?;
                 let (changes, number, check) = self.split_check(rest, self.bit())?;
                 let first = ShortForm::Changes { group, changes };
-                self.rebuild(index, &Shortened { first, second: None, head, number, check }, to)
+                Shortened { first, second: None, head, number, check }
             }
             MessageHead::Entries { respond } => {
                 let (head @ &[_, receivers, acknowledged, commit], rest) = message.split_first_chunk()?;
                 let (records, number, check) = self.split_check(rest, receivers)?;
                 let flags = u8::from(respond) | if acknowledged & self.bit() != 0 { ACKNOWLEDGED } else { 0 };
                 let first = ShortForm::Append { flags, commit: commit.into(), records };
-                self.rebuild(index, &Shortened { first, second: None, head, number, check }, to)
+                Shortened { first, second: None, head, number, check }
             }
         };
-        self.deliver(index, rebuilt, to)
+        Some(self.rebuild(index, &short, to))
     }
 
     /// Splits bytes that end with a checksum, or with a number and a tag for each receiver. Returns
@@ -158,13 +159,13 @@ impl CanLink<'_> {
         if receivers & self.bit() == 0 {
             return None;
         }
-        if !self.uses_tags {
+        if !self.uses_tags() {
             return bytes.split_last_chunk().map(|(content, sum)| (content, 0, u32::from_le_bytes(*sum)));
         }
         let (content, trailers) =
             bytes.split_at_checked(bytes.len().checked_sub(TRAILER * receivers.count_ones() as usize)?)?;
         let before = (receivers & (self.bit() - 1)).count_ones() as usize;
-        let &[number, a, b, c, d] = trailers.as_chunks::<TRAILER>().0.get(before)?;
+        let &[number, a, b, c, d] = trailers.get(TRAILER * before..)?.first_chunk()?;
         Some((content, number.into(), u32::from_le_bytes([a, b, c, d])))
     }
 
@@ -172,16 +173,16 @@ impl CanLink<'_> {
     fn rebuild(&self, index: usize, short: &Shortened<'_>, to: &mut Delivery<'_>) -> Rebuilt {
         let history = &self.peers.get(index).ok_or(NotRebuilt::Unknown)?.received;
         let number = extend(history.number.into(), short.number, NUMBER_BITS) as u32;
-        if self.uses_tags && self.refuses_short_tags(to.now) {
+        if self.refuses_short_tags(to.now) {
             return Err(NotRebuilt::Unknown);
         }
-        if self.uses_tags && number <= history.number && !self.has_fault(CanFault::OldNumbers) {
+        if self.uses_tags() && number <= history.number && !self.has_fault(CanFault::OldNumbers) {
             return Err(NotRebuilt::Repeated);
         }
-        let (mut check, tag_of) = (if self.uses_tags { 0 } else { (self.sums.crc)(0, short.head) }, to.tag_of);
+        let (mut check, tag_of) = (if self.uses_tags() { 0 } else { (self.sums.crc)(0, short.head) }, to.tag_of);
         let rebuild = |form, number: u32, buffer: &mut [u8], check: &mut u32| {
             let len = history.rebuild(form, &self.sums, buffer)?;
-            if !self.uses_tags {
+            if !self.uses_tags() {
                 *check = CommonPart::of(buffer.get(..len)?).checksum(self.sums.crc, *check);
                 return Some(len);
             }
@@ -198,7 +199,7 @@ impl CanLink<'_> {
         let check = if self.has_fault(CanFault::FirstTagOnly) { first_check } else { check };
         match check == short.check || self.has_fault(CanFault::NoCheck) {
             true => Ok((len, second)),
-            false if self.uses_tags => Err(NotRebuilt::WrongTag),
+            false if self.uses_tags() => Err(NotRebuilt::WrongTag),
             false => Err(NotRebuilt::Unknown),
         }
     }
@@ -206,17 +207,18 @@ impl CanLink<'_> {
     /// Adds messages to the history, and returns the length of the first. If they could not be
     /// rebuilt, asks the peer for messages in full.
     fn deliver(&mut self, index: usize, rebuilt: Rebuilt, to: &Delivery<'_>) -> Option<usize> {
+        let uses_tags = self.uses_tags();
         let peer = self.peers.get_mut(index)?;
         let (len, second) = match rebuilt {
             Ok(messages) => messages,
             Err(NotRebuilt::Repeated) => return None,
             Err(reason) => {
                 count(&mut self.status.not_rebuilt);
-                if matches!(reason, NotRebuilt::WrongTag) {
+                if uses_tags && matches!(reason, NotRebuilt::WrongTag) {
                     count(&mut self.status.wrong_tags);
                     self.tag_limit.add(to.now);
                 }
-                let (asks, bit) = (peer.not_rebuilt.is_multiple_of(REPEAT_HELLO), peer.bit());
+                let (asks, bit) = (peer.not_rebuilt.is_multiple_of(REPEAT_HELLO), peer.bit);
                 (peer.received, peer.not_rebuilt) = (History::EMPTY, peer.not_rebuilt.wrapping_add(1));
                 if asks {
                     self.schedule_hello(bit, 0);
@@ -224,14 +226,10 @@ impl CanLink<'_> {
                 return None;
             }
         };
-        (peer.not_rebuilt, self.second) = (0, second);
-        for frame in [to.buffer.get(..len)?, second.get()] {
-            let unsealed @ Unsealed { message, .. } = Unsealed::of(frame, self.uses_tags);
-            peer.received.add(unsealed);
-            if MessageKind::of(message) == MessageKind::AppendResponse {
-                peer.responded = Some((TERM.get(message) as u32, RESPONSE_PIPELINE.get(message) as u32 & UNSIGNED));
-            }
-        }
+        peer.not_rebuilt = 0;
+        self.second = second;
+        peer.add_received(Unsealed::of(to.buffer.get(..len)?, uses_tags));
+        peer.add_received(Unsealed::of(self.second.get(), uses_tags));
         Some(len)
     }
 

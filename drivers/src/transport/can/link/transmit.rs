@@ -1,12 +1,13 @@
-//! Transmission: which message leaves next, and the frames that it becomes. `shorten.rs` chooses
-//! its form.
+//! Transmission: which message leaves next, and the frames that it becomes. `codec/shorten.rs`
+//! chooses its form.
 
-use quoring_core::{Duration, Instant};
+use quoring_core::Instant;
 
-use super::CanLink;
 use super::config::{self, Priority};
 use super::outbox::Payload;
 use super::status::count;
+use super::{CanLink, NextHello};
+use crate::transport::after;
 use crate::transport::can::CanFrame;
 use crate::transport::can::codec::cursor::Cursor;
 use crate::transport::can::codec::format::{Greeting, MessageHead};
@@ -15,7 +16,7 @@ use crate::transport::can::codec::segments::MESSAGE_OFFSET;
 use crate::transport::can::codec::tags::Unsealed;
 
 /// For how many frame times a new commit index waits for the responses of other followers.
-const COMMIT_DELAY: u64 = 3;
+const COMMIT_DELAY: u8 = 3;
 
 /// The reason why there is no frame to send.
 pub(crate) enum NoFrame {
@@ -35,8 +36,9 @@ impl CanLink<'_> {
             let segment = segment.get_mut(..self.config.frame_size()).unwrap_or_default();
             if let Some(len) = self.segmenter.next(self.outgoing, segment) {
                 self.put_frame(self.segmenter.priority, segment.get(..len).unwrap_or_default());
-            } else if let Some((forgotten, asked)) = self.hello.take() {
-                let (uses_tags, wants_full) = (self.uses_tags, self.refuses_short_tags(now));
+            } else if self.hello.is_due {
+                let NextHello { forgotten, asked, .. } = core::mem::take(&mut self.hello);
+                let (uses_tags, wants_full) = (self.uses_tags(), self.refuses_short_tags(now));
                 self.put_frame(Priority::Election, &Greeting { uses_tags, wants_full, forgotten, asked }.encode());
             } else {
                 let index = self.next_peer(now)?;
@@ -70,8 +72,8 @@ impl CanLink<'_> {
     /// follower will get the same one after its response.
     fn delayed_until(&self, index: usize) -> Option<Instant> {
         let peer = self.peers.get(index).filter(|peer| peer.outbox.len() == 1)?;
-        let is_awaited = self.peers.iter().any(|other| self.await_commit & other.bit() != 0 && other.outbox.len() == 0);
-        let end = peer.queued_at + Duration(COMMIT_DELAY * self.config.frame_time().0);
+        let is_awaited = self.peers.iter().any(|other| self.await_commit & other.bit != 0 && other.outbox.len() == 0);
+        let end = after(peer.queued_at, COMMIT_DELAY, self.config.frame_time());
         (is_awaited && is_commit_only(self.waiting(index, 0)?.message)).then_some(end)
     }
 
@@ -113,13 +115,14 @@ impl CanLink<'_> {
     /// Moves the first message for a peer from its outbox to its history.
     #[inline(never)]
     pub(crate) fn remove_first(&mut self, index: usize) -> Option<()> {
+        let uses_tags = self.uses_tags();
         let peer = self.peers.get_mut(index)?;
         if let (Payload::Message, frame) = peer.outbox.get(self.bytes.outbox(index), 0)? {
-            let unsealed = Unsealed::of(frame, self.uses_tags);
+            let unsealed = Unsealed::of(frame, uses_tags);
             peer.sent.add(unsealed);
             match MessageKind::of(unsealed.message) {
-                MessageKind::Entries => self.await_commit |= peer.bit(),
-                MessageKind::EmptyAppend => self.await_commit &= !peer.bit(),
+                MessageKind::Entries => self.await_commit |= peer.bit,
+                MessageKind::EmptyAppend => self.await_commit &= !peer.bit,
                 _ => {}
             }
         }
