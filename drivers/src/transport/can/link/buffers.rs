@@ -11,8 +11,8 @@ const TRAILER: usize = 16;
 /// How much longer than a message its segments are: the length, the first byte, the checksum.
 const OVERHEAD: usize = 8;
 
-/// The memory of a [`Can`](crate::transport::can::Can) for `PEERS` other nodes and messages of `FRAME` bytes, as in
-/// the node's [`Resources`](crate::Resources). There is space for a seal, too.
+/// The memory of a [`Can`](crate::transport::can::Can) for `PEERS` other nodes and messages of
+/// `FRAME` bytes, as in the node's [`Resources`](crate::Resources). There is space for a seal, too.
 ///
 /// It takes `2 * FRAME` bytes, and up to `3 * FRAME + 640` for each peer. Its initial image is all
 /// zero.
