@@ -53,7 +53,7 @@ static void a_wrong_configuration_is_named(void)
     REFUSES(flash.log_pages = 2, QUORING_E_LOG_SPACE);
     REFUSES(flash.snapshot_pages = 0, QUORING_E_SNAPSHOT_SPACE);
     REFUSES(app.state_size = 2000, QUORING_E_SNAPSHOT_SPACE);
-    REFUSES(frame = 512, QUORING_E_MEMORY);
+    REFUSES(frame = 1024, QUORING_E_MEMORY);
     EXPECT(quoring_start(&started, (char *)more + 4, sizeof more - 4, &boards[0].config), QUORING_E_MEMORY);
     EXPECT(quoring_start(&started, more, quoring_memory(&boards[0].config) - 8, &boards[0].config), QUORING_E_MEMORY);
     boards[0].config.key = blank_key;

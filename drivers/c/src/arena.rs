@@ -1,11 +1,8 @@
-//! The caller's memory, handed out piece by piece, and the wakers that point into it.
+//! The caller's memory, handed out piece by piece.
 
 use core::mem::MaybeUninit;
-use core::task::{RawWaker, RawWakerVTable, Waker};
 
 use quoring::parts::Memory;
-
-use crate::scheduler::Signal;
 
 /// The alignment of the memory in bytes.
 pub const ALIGN: usize = 8;
@@ -38,8 +35,13 @@ impl Arena {
         (piece.as_ptr().addr() & (align - 1) == 0).then_some(piece)
     }
 
+    /// Takes space for one value without filling it.
+    pub fn reserve_one<T>(&mut self) -> Option<&'static mut MaybeUninit<T>> {
+        self.reserve(1)?.first_mut()
+    }
+
     /// Takes space for `count` values without filling it.
-    pub fn reserve<T>(&mut self, count: usize) -> Option<&'static mut [MaybeUninit<T>]> {
+    fn reserve<T>(&mut self, count: usize) -> Option<&'static mut [MaybeUninit<T>]> {
         const { assert!(align_of::<T>() <= ALIGN) };
         let bytes = self.split_off(size_of::<T>().checked_mul(count)?, align_of::<T>())?;
         // SAFETY: the bytes are aligned for `T`, suffice for `count` values, and are borrowed for
@@ -57,17 +59,4 @@ impl Memory<'static> for Arena {
         // SAFETY: all values were written.
         Some(unsafe { &mut *(core::ptr::from_mut(values) as *mut [T]) })
     }
-}
-
-/// Returns a waker that raises `signal`.
-pub fn waker(signal: &'static Signal) -> Waker {
-    static TABLE: RawWakerVTable = RawWakerVTable::new(|signal| RawWaker::new(signal, &TABLE), wake, wake, |_| {});
-
-    fn wake(signal: *const ()) {
-        // SAFETY: only `waker` uses `TABLE`, so this is a `&'static Signal`.
-        unsafe { &*signal.cast::<Signal>() }.raise();
-    }
-
-    // SAFETY: the waker owns nothing, and a `Signal` may be used from any thread.
-    unsafe { Waker::new(core::ptr::from_ref(signal).cast(), &TABLE) }
 }

@@ -35,6 +35,10 @@ export! {
     quoring_start_abi1 = start(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Code;
     quoring_start_holding_generations_abi1 =
         start_holding_generations(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Code;
+    quoring_start_without_key_abi1 =
+        start_without_key(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Code;
+    quoring_start_holding_without_key_abi1 =
+        start_holding_without_key(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Code;
     quoring_poll = poll(node: Handle) -> u64;
     quoring_format = format(memory: Given, size: usize, config: In<RawConfig>) -> Code;
     quoring_log_tag = log_tag(node: Handle) -> u32;

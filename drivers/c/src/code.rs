@@ -1,14 +1,31 @@
 //! The results of `quoring.h`, their texts, and the errors of `quoring` that they stand for.
 
 use core::ffi::CStr;
+use core::task::Poll;
 
+use quoring::plain::{Request, RequestError};
 use quoring::store::paged::{Error as LogError, LayoutError};
-use quoring::{ConfigError, Halt, MembersError, Refused, StartError, TransferError};
+use quoring::{ConfigError, Halt, MembersError, Refused, StartError};
 
 /// A result of a function or of a callback, or the number of a request.
 #[repr(transparent)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Code(pub i32);
+
+/// Puts a C string into a static of its own. Literals share one section, which the linker keeps as
+/// a whole, also for a program that prints nothing.
+macro_rules! text {
+    ($text:literal) => {{
+        static BYTES: [u8; $text.count_bytes() + 1] = *$text.to_bytes_with_nul().first_chunk().unwrap();
+        const {
+            match CStr::from_bytes_with_nul(&BYTES) {
+                Ok(text) => text,
+                Err(_) => unreachable!(),
+            }
+        }
+    }};
+}
+pub(crate) use text;
 
 /// Defines each result with its name in the header, its number and its text.
 macro_rules! codes {
@@ -23,8 +40,8 @@ macro_rules! codes {
             /// Returns the cause and the way out.
             pub const fn text(self) -> &'static CStr {
                 match self {
-                    $(Self::$name => $text,)*
-                    _ => c"this is not a result of Quoring",
+                    $(Self::$name => text!($text),)*
+                    _ => text!(c"this is not a result of Quoring"),
                 }
             }
         }
@@ -60,7 +77,7 @@ codes! {
     E_TIMEOUTS = -28:
         c"`election_timeout_us` must be above 5000 microseconds, `heartbeat_us` at most a third of it, and \
           `lease_drift_ppm` below 100000",
-    E_KEY = -29: c"`key` must be 16 random bytes, and needs a library with the option QUORING_KEY",
+    E_KEY = -29: c"`key` must be 16 random bytes, and needs the option QUORING_KEY and no macro QUORING_NO_KEY",
     E_WORD = -30: c"`word_size` must be 1, 2, 4, 8, 16 or 32",
     E_PAGE = -31: c"`page_size` must be a multiple of 16 and of `word_size`, from about three frames to 1 MiB",
     E_LOG_SPACE = -32: c"`log_pages` must be 3 or more, hold several frames, and end below 4 GiB",
@@ -96,6 +113,11 @@ impl Code {
     pub const fn check(self) -> Result<(), Self> {
         if self.0 == 0 { Ok(()) } else { Err(self) }
     }
+
+    /// Returns the outcome of a callback that may be busy.
+    pub fn unless_busy(self) -> Poll<Result<(), Self>> {
+        if self == Self::BUSY { Poll::Pending } else { Poll::Ready(self.check()) }
+    }
 }
 
 impl From<Result<(), Self>> for Code {
@@ -105,9 +127,9 @@ impl From<Result<(), Self>> for Code {
 }
 
 /// The number of a request, or an error.
-impl From<Result<i32, Self>> for Code {
-    fn from(result: Result<i32, Self>) -> Self {
-        result.map_or_else(|error| error, Self)
+impl From<Result<Request, Self>> for Code {
+    fn from(result: Result<Request, Self>) -> Self {
+        result.map_or_else(|error| error, |request| Self(request.0.cast_signed()))
     }
 }
 
@@ -117,7 +139,8 @@ impl From<Refused> for Code {
             Refused::NotLeader { .. } | Refused::NoLeader | Refused::TermEnded | Refused::Recovering => {
                 Self::E_NOT_LEADER
             }
-            Refused::NoResponse | Refused::Busy | Refused::TooManyPending => Self::E_TRY_AGAIN,
+            Refused::NoResponse | Refused::Busy => Self::E_TRY_AGAIN,
+            Refused::TooManyPending => Self::E_FULL,
             Refused::TooLarge { .. } => Self::E_TOO_LARGE,
             Refused::NotMember => Self::E_NOT_MEMBER,
             Refused::Halted => Self::E_HALTED,
@@ -126,18 +149,14 @@ impl From<Refused> for Code {
     }
 }
 
-impl From<TransferError> for Code {
-    fn from(error: TransferError) -> Self {
-        if let TransferError::Refused(refused) = error { refused.into() } else { Self::E_TRY_AGAIN }
-    }
-}
-
-impl From<MembersError> for Code {
-    fn from(error: MembersError) -> Self {
+impl From<RequestError> for Code {
+    fn from(error: RequestError) -> Self {
         match error {
-            MembersError::Refused(refused) => refused.into(),
-            MembersError::UnknownNodes(_) | MembersError::NoVoters => Self::E_REFUSED,
-            _ => Self::E_TRY_AGAIN,
+            RequestError::Refused(refused) => refused.into(),
+            RequestError::Members(MembersError::UnknownNodes(_) | MembersError::NoVoters) => Self::E_REFUSED,
+            RequestError::Members(_) | RequestError::Transfer(_) => Self::E_TRY_AGAIN,
+            RequestError::NotFound => Self::E_REQUEST,
+            _ => Self::E_UNKNOWN,
         }
     }
 }
@@ -153,6 +172,7 @@ impl From<Halt> for Code {
             Halt::PageSize => Self::E_ERASE_SIZE,
             Halt::DuplicateId => Self::E_DUPLICATE_ID,
             Halt::Sessions { .. } => Self::E_SESSIONS,
+            Halt::StateRefused => Self::E_RESTORE,
             Halt::Clock => Self::E_CLOCK,
             _ => Self::E_FLASH,
         }

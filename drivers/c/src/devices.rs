@@ -1,59 +1,53 @@
 //! The caller's flash and clock, as `quoring` uses them.
 
+use core::future::poll_fn;
+use core::task::Poll;
+
 use quoring::clock::OnBoard;
-use quoring::mutex::NoopRawMutex;
 use quoring::store::medium::{Geometry, Medium};
 use quoring::store::paged::{Layout, Owner, PagedLog, Slices};
-use quoring::{Clock, Instant, Platform};
+use quoring::{Clock, Instant};
 
 use crate::code::Code;
-use crate::config::{NO_READ_BACK, RawFlash};
-use crate::link::Link;
-use crate::scheduler::Scheduler;
+use crate::config::{NO_READ_BACK, RawClock, RawFlash};
 use crate::settings::{MAX_WORD, Settings};
-
-/// The platform of all nodes in C.
-pub struct Board;
-
-impl Platform for Board {
-    type Mutex = NoopRawMutex;
-    type Store = Store;
-    type Transport = Link;
-    type Clock = OnBoard<Timer>;
-}
 
 pub type Store = PagedLog<Flash, 0, MAX_WORD, 0, Slices<'static>>;
 
-/// The caller's clock.
-#[derive(Clone, Copy)]
-pub struct Timer(pub &'static Scheduler);
+pub type BoardClock = OnBoard<RawClock>;
 
-impl Clock for Timer {
+/// Returns the caller's clock, with the id of its chip and its random number.
+pub fn clock(settings: &Settings<'_>) -> Result<BoardClock, Code> {
+    let raw = settings.raw;
+    Ok(OnBoard::new(raw.clock, raw.chip_id.bytes(raw.chip_id_size)?, raw.random))
+}
+
+impl Clock for RawClock {
     fn now(&self) -> Instant {
-        self.0.now()
+        Instant(Self::now(self))
     }
 
-    fn sleep_until(&self, deadline: Instant) -> impl Future<Output = ()> {
-        self.0.sleep_until(deadline)
+    /// A plain node never sleeps.
+    async fn sleep_until(&self, deadline: Instant) {
+        while Clock::now(self) < deadline {}
     }
 }
 
 /// The caller's flash.
 pub struct Flash {
     raw: RawFlash,
-    scheduler: &'static Scheduler,
 }
 
 /// Returns the log on the caller's flash. It is not recovered yet.
-pub fn store(settings: &Settings<'_>, scheduler: &'static Scheduler, buffers: Slices<'static>) -> Result<Store, Code> {
-    let (raw, config) = (settings.raw.flash, &settings.config);
+pub fn store(settings: &Settings<'_>, buffers: Slices<'static>) -> Result<Store, Code> {
+    let raw = settings.raw.flash;
     // Without snapshots, the log would fill up for good.
     if raw.snapshot_pages == 0 {
         return Err(Code::E_SNAPSHOT_SPACE);
     }
-    let owner = Owner { cluster: config.cluster, node: config.id };
+    let owner = Owner { cluster: settings.config.cluster, node: settings.config.id };
     let layout = Layout { log_pages: raw.log_pages, snapshot_pages: raw.snapshot_pages };
-    let log = buffers.into_log(Flash { raw, scheduler }, owner, layout)?;
+    let log = buffers.into_log(Flash { raw }, owner, layout)?;
     let is_file = raw.overwrites != 0 && raw.writes_in_order == 0;
     Ok(log.with_salt(if is_file { settings.raw.random as u32 } else { 0 }))
 }
@@ -84,12 +78,21 @@ impl Medium for Flash {
         self.raw.write(offset, bytes).check()
     }
 
+    fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), Code>> {
+        self.raw.erase(offset).unless_busy()
+    }
+
+    fn poll_sync(&mut self) -> Poll<Result<(), Code>> {
+        self.raw.sync().unless_busy()
+    }
+
+    // Only repairs use these two. They poll until they are done, so nothing needs to wake them.
+
     fn erase(&mut self, offset: u32) -> impl Future<Output = Result<(), Code>> {
-        let raw = &self.raw;
-        self.scheduler.until_done(move || raw.erase(offset))
+        poll_fn(move |_| self.poll_erase(offset))
     }
 
     fn sync(&mut self) -> impl Future<Output = Result<(), Code>> {
-        self.scheduler.until_done(|| self.raw.sync())
+        poll_fn(|_| self.poll_sync())
     }
 }

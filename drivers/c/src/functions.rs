@@ -2,17 +2,18 @@
 
 use core::ffi::c_char;
 use core::fmt::{self, Write as _};
+use core::task::Poll;
 
-use embassy_futures::block_on;
-use quoring::{Bootstrap, Config, DEFAULT_CRC32C, Instant, LogTag, NodeId, NodeSet, Repair};
+use quoring::plain::{Request, block_on};
+use quoring::{Bootstrap, Config, DEFAULT_CRC32C, Instant, LogTag, Members, NodeId, NodeSet, Repair, UpdateError};
 
 use crate::arena::Arena;
 use crate::border::{Given, Handle, In, Out};
 use crate::code::Code;
 use crate::config::RawConfig;
+use crate::link::{self, NewLink};
 use crate::reports::{EVENT_TEXTS, NO_NODE, RawCounter, RawEvent, RawPeer, RawStatus, likely_cause};
-use crate::requests::Request;
-use crate::settings::Settings;
+use crate::settings::{MAX_NODES, Settings};
 use crate::start::{self, open_store};
 
 /// `QUORING_VERSION`
@@ -23,19 +24,15 @@ pub const fn text(result: Code) -> *const c_char {
 }
 
 pub fn memory(config: In<RawConfig>) -> usize {
-    config.get().and_then(Settings::new).map_or(0, |settings| {
-        let mut arena = Arena::new(&mut []);
-        let _ = start::start(&settings, &mut arena);
-        arena.needed()
-    })
+    config.get().and_then(Settings::new).map_or(0, |settings| start::needed_memory(&settings))
 }
 
 pub fn command_limit(config: In<RawConfig>) -> usize {
-    config.get().and_then(Settings::new).map_or(0, |settings| settings.command_limit())
+    config.get().and_then(Settings::new).map_or(0, |settings| settings.sizes.command_limit())
 }
 
 pub fn start(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
-    start_with(node, memory, size, config, |_| {})
+    start_with(node, memory, size, config, |_| {}, link::with_any_key)
 }
 
 pub fn start_holding_generations(
@@ -44,7 +41,20 @@ pub fn start_holding_generations(
     size: usize,
     config: In<RawConfig>,
 ) -> Result<(), Code> {
-    start_with(node, memory, size, config, Config::hold_generations)
+    start_with(node, memory, size, config, Config::hold_generations, link::with_any_key)
+}
+
+pub fn start_without_key(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
+    start_with(node, memory, size, config, |_| {}, link::without_key)
+}
+
+pub fn start_holding_without_key(
+    node: Out<Handle>,
+    memory: Given,
+    size: usize,
+    config: In<RawConfig>,
+) -> Result<(), Code> {
+    start_with(node, memory, size, config, Config::hold_generations, link::without_key)
 }
 
 /// Starts a node with settings for which `quoring_config_t` has no field.
@@ -54,21 +64,27 @@ fn start_with(
     size: usize,
     config: In<RawConfig>,
     adjust: fn(&mut Config),
+    new_link: NewLink,
 ) -> Result<(), Code> {
     // From now on, interrupts do not see an earlier node in this memory.
     node.write(Handle::NONE)?;
     let mut settings = Settings::new(config.get()?)?;
     adjust(&mut settings.config);
-    let started = start::start(&settings, &mut Arena::new(memory.bytes(size)?))?;
+    let started = start::start(&settings, &mut Arena::new(memory.bytes(size)?), new_link)?;
     node.write(Handle::new(started))
 }
 
 pub fn poll(node: Handle) -> u64 {
-    match node.get().and_then(|node| node.enter(|node| node.poll())) {
-        Ok(next) => next,
-        Err(Code::E_CONTEXT) => 0,
-        Err(_) => u64::MAX,
-    }
+    /// The result for a node that has stopped.
+    const NEVER: u64 = u64::MAX;
+    let Ok(handle) = node.get() else { return NEVER };
+    let next = handle.enter(|node| match node.poll(&mut &handle.app) {
+        Ok(next) => Ok(next.0.min(NEVER - 1)),
+        Err(UpdateError::Halted(_)) => Ok(NEVER),
+        // The node goes on until its log is full. `quoring_waits_for` then names the cause.
+        Err(_) => Ok(0),
+    });
+    next.unwrap_or(0)
 }
 
 pub fn format(memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
@@ -105,7 +121,7 @@ fn new_voters(settings: &Settings<'_>, voters: u32) -> Result<NodeSet, Code> {
 }
 
 pub fn log_tag(node: Handle) -> u32 {
-    node.get().and_then(|node| node.enter(|node| Ok(node.raft.log_tag().0))).unwrap_or(0)
+    node.get().and_then(|node| node.enter(|node| Ok(node.log_tag().0))).unwrap_or(0)
 }
 
 #[allow(deprecated)]
@@ -126,28 +142,30 @@ pub fn continue_after_loss(
     if continues { Ok(()) } else { Err(Code::E_NO_LOG) }
 }
 
-pub fn submit(node: Handle, command: In<u8>, size: usize) -> Result<i32, Code> {
+pub fn submit(node: Handle, command: In<u8>, size: usize) -> Result<Request, Code> {
     node.get()?.enter(|node| {
         // Before the bytes are looked at: the size may be nonsense.
-        if size > node.command_limit {
+        if size > node.command_limit() {
             return Err(Code::E_TOO_LARGE);
         }
-        node.request(Request::Command, command.bytes(size)?)
+        Ok(node.submit(command.bytes(size)?)?)
     })
 }
 
-pub fn read(node: Handle) -> Result<i32, Code> {
-    node.get()?.enter(|node| node.request(Request::Read, &[]))
+pub fn read(node: Handle) -> Result<Request, Code> {
+    node.get()?.enter(|node| Ok(node.read()?))
 }
 
-pub fn transfer(node: Handle, to: u8) -> Result<i32, Code> {
+pub fn transfer(node: Handle, to: u8) -> Result<Request, Code> {
     let to = if to == NO_NODE { None } else { Some(NodeId::new(to).ok_or(Code::E_ARGUMENT)?) };
-    node.get()?.enter(|node| node.request(Request::Transfer(to), &[]))
+    node.get()?.enter(|node| Ok(node.transfer(to)?))
 }
 
-pub fn set_members(node: Handle, voters: u32, learners: u32) -> Result<i32, Code> {
-    let (Ok(voters), Ok(learners)) = (voters.try_into(), learners.try_into()) else { return Err(Code::E_ARGUMENT) };
-    node.get()?.enter(|node| node.request(Request::Members(voters, learners), &[]))
+pub fn set_members(node: Handle, voters: u32, learners: u32) -> Result<Request, Code> {
+    if (voters | learners) >> MAX_NODES != 0 {
+        return Err(Code::E_ARGUMENT);
+    }
+    node.get()?.enter(|node| Ok(node.set_members(Members::from_bits([voters, 0, learners]))?))
 }
 
 pub fn result(node: Handle, request: i32, response: Out<u8>, size: Out<usize>) -> Result<(), Code> {
@@ -158,13 +176,12 @@ pub fn result(node: Handle, request: i32, response: Out<u8>, size: Out<usize>) -
         return Err(Code(request));
     }
     node.get()?.enter(|node| {
-        let slot = node.requests.find(request)?;
-        // The caller looks at the state when a request is done.
-        if node.is_restoring.get() && node.check_running().is_ok() {
-            return Err(Code::BUSY);
-        }
+        let Poll::Ready(result) = node.result(Request(request.cast_unsigned())) else { return Err(Code::BUSY) };
+        let bytes = result?;
         // Both pointers may be null.
-        slot.take_result(|bytes| _ = (response.write_at(0, bytes), size.write(bytes.len()))).check()
+        let _ = response.write_at(0, &bytes);
+        let _ = size.write(bytes.len());
+        Ok(())
     })
 }
 
@@ -172,7 +189,7 @@ pub fn forget(node: Handle, request: i32) -> Result<(), Code> {
     if request < 0 {
         return Err(Code(request));
     }
-    node.get()?.enter(|node| node.requests.find(request).map(|slot| slot.forget()))
+    node.get()?.enter(|node| Ok(node.forget(Request(request.cast_unsigned()))?))
 }
 
 pub fn may_drive(node: Handle, now: u64) -> bool {
@@ -188,7 +205,7 @@ pub fn drive_token(node: Handle, now: u64) -> u32 {
 }
 
 pub fn status(node: Handle, status: Out<RawStatus>) -> Result<(), Code> {
-    node.get()?.enter(|node| status.write(node.into()))
+    node.get()?.enter(|node| status.write(RawStatus::from(&*node)))
 }
 
 pub fn peer(node: Handle, id: u8, peer: Out<RawPeer>) -> Result<(), Code> {
@@ -200,11 +217,11 @@ pub fn waits_for(node: Handle, text: Out<u8>, size: usize) -> Result<(), Code> {
     let mut text = Text { limit: size.checked_sub(1).ok_or(Code::E_ARGUMENT)?, bytes: text, len: 0 };
     text.append(b"")?;
     node.get()?.enter(|node| {
-        if node.check_running().is_err() {
+        if let Some(halt) = node.halted() {
             text.append(b"has stopped: ")?;
-            return text.append(node.halt.get().text().to_bytes());
+            return text.append(Code::from(halt).text().to_bytes());
         }
-        let Some(wait) = node.raft.waits_for() else { return Ok(()) };
+        let Some(wait) = node.waits_for() else { return Ok(()) };
         write!(text, "{wait}{}", likely_cause(node, wait)).map_err(|_| Code::E_ARGUMENT)
     })
 }
@@ -212,7 +229,7 @@ pub fn waits_for(node: Handle, text: Out<u8>, size: usize) -> Result<(), Code> {
 pub fn event(node: Handle, event: Out<RawEvent>) -> Result<(), Code> {
     // First, so that no event is lost.
     event.check()?;
-    node.get()?.enter(|node| event.write(node.raft.poll_event().ok_or(Code::BUSY)?.into()))
+    node.get()?.enter(|node| event.write(node.poll_event().ok_or(Code::BUSY)?.into()))
 }
 
 pub fn event_text(kind: u8) -> *const c_char {
@@ -224,7 +241,13 @@ pub fn counter(node: Handle, number: u32, counter: Out<RawCounter>) -> Result<()
 }
 
 pub fn suspect_leader(node: Handle) -> Result<(), Code> {
-    node.get()?.enter(|node| node.check_running().map(|()| node.raft.suspect_leader()))
+    node.get()?.enter(|node| {
+        if node.halted().is_some() {
+            return Err(Code::E_HALTED);
+        }
+        node.suspect_leader();
+        Ok(())
+    })
 }
 
 pub const fn version() -> u32 {

@@ -1,9 +1,9 @@
 //! Quoring for C and C++. `include/quoring.h` describes the interface.
 //!
 //! ```text
-//! C program --> border --> functions --> node --> scheduler --> tasks of `quoring`, clients
-//!     ^            |                                                     |
-//!     '- callbacks '<----------------- devices, application <-----------'
+//! C program --> border --> functions --> `quoring::plain::Node`
+//!     ^            |                                      |
+//!     '- callbacks '<---- devices, link, application <----'
 //! ```
 //!
 //! All `unsafe` is in `arena`, which hands out the caller's memory, and in `border`, which uses the
@@ -15,7 +15,6 @@ mod application;
 mod arena;
 #[allow(unsafe_code)]
 mod border;
-mod clients;
 mod code;
 mod config;
 mod devices;
@@ -23,7 +22,5 @@ mod functions;
 mod link;
 mod node;
 mod reports;
-mod requests;
-mod scheduler;
 mod settings;
 mod start;

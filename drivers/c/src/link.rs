@@ -1,125 +1,112 @@
 //! The caller's link, authenticated if there is a key.
 
-use core::future::poll_fn;
-use core::mem::MaybeUninit;
-use core::task::Poll;
-
-use quoring::clock::OnBoard;
+use quoring::NodeId;
+use quoring::plain::{Link, Received, Sending};
 #[cfg(feature = "key")]
-use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{NodeId, Transport};
+use quoring::transport::sealed::{SealCounts, Sealed, SipMac};
 
+use crate::arena::Arena;
 use crate::code::Code;
 use crate::config::RawLink;
-use crate::devices::Timer;
-use crate::scheduler::Scheduler;
 use crate::settings::Settings;
 
-/// The caller's link as it is.
-#[derive(Clone, Copy)]
-pub struct PlainLink {
-    raw: RawLink,
-    scheduler: &'static Scheduler,
-}
-
-impl Transport for PlainLink {
-    type Error = Code;
-
-    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), Code>> {
-        self.scheduler.until_done(move || self.raw.send(peer.get(), frame))
-    }
-
-    fn receive(&self, buffer: &mut [u8]) -> impl Future<Output = Result<usize, Code>> {
-        poll_fn(move |_| match self.raw.receive(buffer) {
-            0 => self.scheduler.wait_for_frame(),
-            len => Poll::Ready(Ok(len.min(buffer.len()))),
-        })
-    }
-}
-
-/// The link with a key.
+/// The bytes that a link with a key appends to each frame.
 #[cfg(feature = "key")]
-pub type SealedLink =
-    Sealed<quoring::mutex::NoopRawMutex, PlainLink, OnBoard<Timer>, { crate::settings::MAX_NODES - 1 }, SipMac>;
-/// Without the feature, no node has one.
+pub const SEAL: usize = quoring::transport::sealed::SEAL;
 #[cfg(not(feature = "key"))]
-pub use PlainLink as SealedLink;
+pub const SEAL: usize = 0;
 
-/// The transport of a node.
-pub struct Link {
-    plain: PlainLink,
-    sealed: Option<&'static SealedLink>,
+/// The link of a node, with or without a key.
+pub trait AnyLink: Link {
+    /// Returns the counters of an authenticated link.
+    #[cfg(feature = "key")]
+    fn counts(&self) -> Option<SealCounts> {
+        None
+    }
+}
+
+/// A function that creates the link in the arena. Each entry point names one, so only a program
+/// that may have a key links the code for it.
+pub type NewLink = fn(&Settings<'_>, &mut Arena) -> Result<&'static mut dyn AnyLink, Code>;
+
+/// The caller's link as it is.
+struct OpenLink {
+    raw: RawLink,
     pipelines: bool,
 }
 
-impl Link {
-    /// Creates the transport. `place` is for its keys, and is there if the node has a key.
-    // Not inlined, so that the keys are not on the stack during the whole start.
-    #[inline(never)]
-    pub fn new(
-        settings: &Settings<'_>,
-        scheduler: &'static Scheduler,
-        clock: OnBoard<Timer>,
-        place: Option<&'static mut MaybeUninit<SealedLink>>,
-    ) -> Result<Self, Code> {
-        let plain = PlainLink { raw: settings.raw.link, scheduler };
-        let sealed = match place {
-            #[cfg(feature = "key")]
-            Some(place) => {
-                let key = settings.raw.key.bytes(16)?.try_into().map_err(|_| Code::E_KEY)?;
-                Some(&*place.write(Sealed::new(plain, clock, &settings.config, SipMac, key).map_err(|_| Code::E_KEY)?))
-            }
-            _ => {
-                let _ = clock;
-                None
-            }
-        };
-        Ok(Self { plain, sealed, pipelines: settings.config.max_in_flight > 1 })
-    }
+#[cfg(feature = "key")]
+type SealedLink = Sealed<
+    quoring::mutex::NoopRawMutex,
+    OpenLink,
+    crate::devices::BoardClock,
+    { crate::settings::MAX_NODES - 1 },
+    SipMac,
+>;
 
-    /// Returns the counters of the authenticated link, if there is one.
+pub fn without_key(settings: &Settings<'_>, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+    if settings.has_key() {
+        return Err(Code::E_KEY);
+    }
+    Ok(arena.reserve_one().ok_or(Code::E_MEMORY)?.write(OpenLink::new(settings)))
+}
+
+// Not inlined, so that the keys are not on the stack during the whole start.
+#[inline(never)]
+pub fn with_any_key(settings: &Settings<'_>, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
     #[cfg(feature = "key")]
-    pub fn counts(&self) -> Option<quoring::transport::sealed::SealCounts> {
-        self.sealed.map(Sealed::counts)
+    if settings.has_key() {
+        let place = arena.reserve_one::<SealedLink>().ok_or(Code::E_MEMORY)?;
+        let key = settings.raw.key.bytes(16)?.try_into().map_err(|_| Code::E_KEY)?;
+        let clock = crate::devices::clock(settings)?;
+        let sealed = Sealed::new(OpenLink::new(settings), clock, &settings.config, SipMac, key);
+        return Ok(place.write(sealed.map_err(|_| Code::E_KEY)?));
+    }
+    without_key(settings, arena)
+}
+
+/// Takes as much from the arena as the link does.
+pub fn count(settings: &Settings<'_>, arena: &mut Arena) {
+    if settings.has_key() {
+        #[cfg(feature = "key")]
+        arena.reserve_one::<SealedLink>();
+    } else {
+        arena.reserve_one::<OpenLink>();
     }
 }
 
-impl Transport for Link {
-    type Error = Code;
-
-    const TRAILER: usize = SealedLink::TRAILER;
-
-    fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
-        self.sealed.map_or(Some(len), |sealed| sealed.seal(peer, buffer, len))
+impl OpenLink {
+    const fn new(settings: &Settings<'_>) -> Self {
+        Self { raw: settings.raw.link, pipelines: settings.config.max_in_flight > 1 }
     }
+}
 
-    fn needs_incarnation(&self) -> bool {
-        self.sealed.is_some_and(Transport::needs_incarnation)
-    }
-
-    fn set_incarnation(&self, incarnation: u32) {
-        if let Some(sealed) = self.sealed {
-            sealed.set_incarnation(incarnation);
+impl Link for OpenLink {
+    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
+        match self.raw.send(peer.get(), frame) {
+            Code::OK => Sending::Taken,
+            Code::BUSY => Sending::Busy,
+            _ => Sending::Failed,
         }
     }
 
-    /// The frame is sealed already.
-    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), Code>> {
-        self.plain.send(peer, frame)
-    }
-
-    fn take_unlisted_node(&self) -> Option<NodeId> {
-        self.sealed?.take_unlisted_node()
+    fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
+        match self.raw.receive(buffer) {
+            0 => Received::Nothing,
+            len => Received::Frame(len.min(buffer.len())),
+        }
     }
 
     fn pipelines(&self) -> bool {
         self.pipelines
     }
+}
 
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Code> {
-        match self.sealed {
-            Some(sealed) => sealed.receive(buffer).await,
-            None => self.plain.receive(buffer).await,
-        }
+impl AnyLink for OpenLink {}
+
+#[cfg(feature = "key")]
+impl AnyLink for SealedLink {
+    fn counts(&self) -> Option<SealCounts> {
+        Some(Sealed::counts(self))
     }
 }

@@ -4,8 +4,8 @@ use core::ffi::CStr;
 
 use quoring::{Event, Generations, NodeId, NodeSet, Role, Wait};
 
-use crate::code::Code;
-use crate::node::CNode;
+use crate::code::{Code, text};
+use crate::node::Node;
 
 /// `QUORING_NO_NODE`
 pub const NO_NODE: u8 = 255;
@@ -33,11 +33,11 @@ pub struct RawStatus {
     pub reserved: [u8; 19],
 }
 
-impl From<&CNode> for RawStatus {
-    fn from(node: &CNode) -> Self {
-        let (status, runs) = (node.raft.status(), node.check_running().is_ok());
+impl From<&Node> for RawStatus {
+    fn from(node: &Node) -> Self {
+        let status = node.status();
         let [voters, _, learners] = status.members.bits();
-        let generations = node.raft.generations();
+        let generations = node.generations();
         Self {
             last: status.last.0,
             committed: status.committed.0,
@@ -47,19 +47,19 @@ impl From<&CNode> for RawStatus {
             voters,
             learners,
             unanswered: status.unanswered.bits(),
-            halt: node.halt.get(),
-            worn_pages: node.raft.worn_pages(),
-            role: match if runs { status.role } else { Role::Halted } {
+            halt: node.halted().map_or(Code::OK, Code::from),
+            worn_pages: node.worn_pages(),
+            role: match status.role {
                 Role::Follower => 0,
                 Role::PreCandidate => 1,
                 Role::Candidate => 2,
                 Role::Leader => 3,
                 Role::Halted => 4,
             },
-            leader: status.leader.filter(|_| runs).map_or(NO_NODE, NodeId::get),
+            leader: status.leader.filter(|_| status.role != Role::Halted).map_or(NO_NODE, NodeId::get),
             is_recovering: status.is_recovering,
-            is_restoring: node.is_restoring.get(),
-            tolerates_failure: runs && node.raft.tolerates_failure(),
+            is_restoring: node.is_restoring(),
+            tolerates_failure: node.tolerates_failure(),
             uses_generations: generations != Generations::FIRST,
             generation: generations.of(status.id),
             reserved: [0; _],
@@ -80,14 +80,14 @@ pub struct RawPeer {
 
 impl RawPeer {
     /// Returns what the node knows about another one, or `None` if no peer has this id.
-    pub fn of(node: &CNode, id: NodeId) -> Option<Self> {
-        let peer = node.raft.peer_status(id)?;
+    pub fn of(node: &Node, id: NodeId) -> Option<Self> {
+        let peer = node.peer_status(id)?;
         Some(Self {
             silence_us: peer.silence.map_or(u64::MAX, |silence| silence.0),
             matched: peer.matched.0,
             send_failures: peer.send_failures,
             is_recovering: peer.is_recovering,
-            generation: node.raft.generations().of(id),
+            generation: node.generations().of(id),
             reserved: [0; _],
         })
     }
@@ -110,24 +110,24 @@ const LAST_RELEASED_KIND: u8 = 15;
 
 /// The text of each type of event, in the order of the header.
 pub const EVENT_TEXTS: [&CStr; 18] = [
-    c"other",
-    c"follower",
-    c"pre-vote",
-    c"election",
-    c"voted",
-    c"leader",
-    c"stepped down",
-    c"truncated",
-    c"saved",
-    c"installed",
-    c"members",
-    c"recovering",
-    c"recovered",
-    c"duplicate id",
-    c"after loss",
-    c"halted",
-    c"new generation",
-    c"replaced",
+    text!(c"other"),
+    text!(c"follower"),
+    text!(c"pre-vote"),
+    text!(c"election"),
+    text!(c"voted"),
+    text!(c"leader"),
+    text!(c"stepped down"),
+    text!(c"truncated"),
+    text!(c"saved"),
+    text!(c"installed"),
+    text!(c"members"),
+    text!(c"recovering"),
+    text!(c"recovered"),
+    text!(c"duplicate id"),
+    text!(c"after loss"),
+    text!(c"halted"),
+    text!(c"new generation"),
+    text!(c"replaced"),
 ];
 
 impl From<Event> for RawEvent {
@@ -174,11 +174,11 @@ pub struct RawCounter {
 
 impl RawCounter {
     /// Returns a counter of the node, or after those one of its authenticated link.
-    pub fn of(node: &CNode, number: usize) -> Option<Self> {
-        let refusals = node.raft.refusals();
+    pub fn of(node: &Node, number: usize) -> Option<Self> {
+        let refusals = node.refusals();
         let counters = refusals.iter().map(|counter| ("", counter));
         #[cfg(feature = "key")]
-        let seals = node.raft.transport().counts();
+        let seals = node.link().counts();
         #[cfg(feature = "key")]
         let counters = counters.chain(seals.iter().flat_map(|seals| seals.iter()).map(|counter| ("key_", counter)));
         let (prefix, (name, count)) = { counters }.nth(number)?;
@@ -191,7 +191,7 @@ impl RawCounter {
 }
 
 /// Returns the end of the sentence about a wait: the setting that probably differs between nodes.
-pub fn likely_cause(node: &CNode, wait: Wait) -> &'static str {
+pub fn likely_cause(node: &Node, wait: Wait) -> &'static str {
     match wait {
         // A node drops frames that are longer than its own, and so never gets a large command.
         Wait::Followers { .. } => return "; if this lasts, check that all nodes have the same `frame`",
@@ -199,10 +199,10 @@ pub fn likely_cause(node: &CNode, wait: Wait) -> &'static str {
         _ => return "",
     }
     #[cfg(feature = "key")]
-    if node.raft.transport().counts().is_some_and(|counts| counts.unknown_key > 0 || counts.unsealed > 0) {
+    if node.link().counts().is_some_and(|counts| counts.unknown_key > 0 || counts.unsealed > 0) {
         return "; it has refused frames with another key or with none";
     }
-    match node.raft.refusals() {
+    match node.refusals() {
         refusals if refusals.voters > 0 => "; it has refused frames with other `nodes` or `first_voters`",
         refusals if refusals.cluster > 0 => "; it has refused frames of another `cluster`",
         _ => "",

@@ -1,16 +1,15 @@
 //! The caller's configuration, checked and with its defaults.
 
 use quoring::parts::Sizes;
-use quoring::{ClusterId, Config, Duration, NodeId, NodeSet, Transport};
+use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
 
 use crate::code::Code;
 use crate::config::RawConfig;
-use crate::devices::Board;
-use crate::link::Link;
+use crate::link::SEAL;
 
 /// The most nodes of a cluster.
 pub const MAX_NODES: usize = 8;
-/// The most commands on their way. Each takes a task.
+/// The most commands on their way.
 pub const MAX_PARALLEL: usize = 8;
 /// The size in bytes of the largest word of a flash.
 pub const MAX_WORD: usize = 32;
@@ -20,9 +19,6 @@ pub struct Settings<'c> {
     pub raw: &'c RawConfig,
     pub config: Config,
     pub sizes: Sizes,
-    /// The size in bytes of the largest frame on the link.
-    pub frame: usize,
-    pub requests: usize,
 }
 
 impl<'c> Settings<'c> {
@@ -32,25 +28,24 @@ impl<'c> Settings<'c> {
         require(raw.app.has_state(), Code::E_STATE)?;
         require(raw.key.is_null() || cfg!(feature = "key"), Code::E_KEY)?;
         let config = config(raw)?;
-        let (frame, sessions) = (or(raw.frame, 256), or(raw.sessions, 8));
-        let (requests, parallel, peers) = (or(raw.requests, 4), or(raw.parallel, 1), usize::from(raw.nodes) - 1);
+        let frame = or(raw.frame, 256);
+        let sessions = or(raw.sessions, 8);
+        let requests = or(raw.requests, 4);
+        let parallel = or(raw.parallel, 1);
+        let peers = usize::from(raw.nodes) - 1;
         require((128..=4096).contains(&frame) && frame.is_multiple_of(16), Code::E_FRAME)?;
         require(requests <= 32 && parallel <= requests.min(MAX_PARALLEL), Code::E_PARALLEL)?;
         // With fewer sessions, the nodes would end each other's sessions all the time.
         require((peers + parallel..=1000).contains(&sessions), Code::E_SESSIONS)?;
-        // The node leaves space for a seal in each frame. Without a key, it gets this space on top,
-        // so that its frames and commands are as large as those of a node in Rust.
-        let unused_seal = if raw.key.is_null() { Link::TRAILER } else { 0 };
+        let trailer = if raw.key.is_null() { 0 } else { SEAL };
         // Four frames or more, in units of 8 bytes. Slow followers get older entries from flash.
         let ring = frame.next_power_of_two() / 2;
-        let (entries, with_seal, clients) = (ring / 8, frame + unused_seal, parallel);
-        let sizes = Sizes { ring, entries, peers, frame: with_seal, clients, sessions, forward: frame, batch: frame };
-        Ok(Self { raw, config, sizes, frame, requests })
+        let sizes = Sizes { ring, entries: ring / 8, peers, frame, trailer, requests, sessions, parallel };
+        Ok(Self { raw, config, sizes })
     }
 
-    /// Returns the size in bytes of the largest command.
-    pub const fn command_limit(&self) -> usize {
-        self.sizes.command_limit::<Board>()
+    pub const fn has_key(&self) -> bool {
+        !self.raw.key.is_null()
     }
 }
 

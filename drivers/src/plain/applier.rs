@@ -33,7 +33,7 @@ pub(super) enum Copying {
     },
 }
 
-impl<S: PolledStore, L: Link, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
     /// Applies commands, and saves and restores snapshots.
     pub(super) fn apply(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
         for _ in 0..MAX_STEPS {
@@ -49,9 +49,9 @@ impl<S: PolledStore, L: Link, C: Clock> Node<'_, S, L, C> {
                     }
                 }
                 _ if !self.store.is_free_for(Task::Applier) => return Ok(()),
-                // One write ends the turn.
+                // One piece ends the turn.
                 Copying::Save { .. } => return self.save(state),
-                Copying::Restore { .. } => self.restore(state)?,
+                Copying::Restore { .. } => return self.restore(state),
             }
         }
         self.front.due.round = true;

@@ -8,7 +8,7 @@ use super::Node;
 use super::store::Task;
 use crate::engine::{FrontEnd, Halt};
 
-impl<S: PolledStore, L: Link, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
     /// Begins or continues one write.
     pub(super) fn write_log(&mut self) -> Result<(), Halt> {
         let Self { front, store, log_writer, .. } = self;

@@ -31,7 +31,7 @@ const BUSY_INTERVAL: Duration = Duration(500);
 /// A running node with the store `S`, the link `L` and the clock `C`. Dropping it stops the node
 /// like a loss of power.
 #[repr(C)] // Short instructions reach only the first fields.
-pub struct Node<'a, S, L, C> {
+pub struct Node<'a, S, L: ?Sized, C> {
     /// Whether the application's state is half replaced by a snapshot.
     pub(super) is_restoring: bool,
     pub(super) store: Store<'a, S>,
@@ -46,7 +46,7 @@ pub struct Node<'a, S, L, C> {
     pub(super) copying: Copying,
 }
 
-impl<'a, S: PolledStore, L: Link, C: Clock> Node<'a, S, L, C> {
+impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> Node<'a, S, L, C> {
     /// Starts a node. It blocks while it reads the log. A new cluster begins when all its nodes are
     /// on.
     ///
@@ -95,8 +95,6 @@ impl<'a, S: PolledStore, L: Link, C: Clock> Node<'a, S, L, C> {
         if engine.halt.is_some() {
             engine.raft.halt();
         }
-        let mut peers = config.peers().iter();
-        parts.replicators.iter_mut().for_each(|replicator| replicator.peer = peers.next());
         Ok(Self {
             is_restoring: false,
             store: Store::new(store),
@@ -112,7 +110,7 @@ impl<'a, S: PolledStore, L: Link, C: Clock> Node<'a, S, L, C> {
                 #[cfg(feature = "time")]
                 local_timers: super::time::LocalTimers::OFF,
             },
-            replicators: Replicators { each: parts.replicators, frame_limit, first: 0 },
+            replicators: Replicators::new(parts.replicators, config.peers(), frame_limit),
             receiver: engine.receiver,
             log_writer: engine.log_writer,
             applier: engine.applier,
@@ -170,14 +168,14 @@ impl<'a, S: PolledStore, L: Link, C: Clock> Node<'a, S, L, C> {
         self.advance_requests(now);
         // Before the log writer, so that the peers write at the same time as this node.
         let lone_commit = if self.front.requests.has_response { LoneCommit::Hold } else { LoneCommit::Send };
-        let is_link_busy = self.replicate(lone_commit)?;
+        self.replicate(lone_commit)?;
         self.write_log()?;
 
         let Due { round, applier, requests, .. } = self.front.due;
         if round || requests || applier && self.store.is_free() {
             return Ok(None);
         }
-        let retry = (is_link_busy || !self.store.is_free()).then(|| now + BUSY_INTERVAL);
+        let retry = (self.replicators.wait_for_link() || !self.store.is_free()).then(|| now + BUSY_INTERVAL);
         let mut next = self.front.raft.poll_timeout().unwrap_or(now);
         let mut not_after = |deadline: Option<Instant>| next = deadline.map_or(next, |deadline| deadline.min(next));
         not_after(link_deadline);

@@ -82,7 +82,7 @@ fn advance_members(change: &mut ChangeOfMembers, raft: &mut Core<'_>, now: Insta
     match change.poll(raft, now) {
         None => Progress::Pending,
         // The next leader may complete a change that this one has begun.
-        Some(Err(MembersError::Refused(_))) if change.has_begun() => {
+        Some(Err(MembersError::Refused(_))) if change.has_begun() && raft.leads().is_none() => {
             Progress::Done(Err(RequestError::Lost(Lost::LeadershipLost)))
         }
         Some(Err(MembersError::Refused(refused))) => refusal(raft, refused),

@@ -19,7 +19,7 @@ pub(super) struct Incoming {
     need: Option<Need>,
 }
 
-impl<S: PolledStore, L: Link, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
     /// Handles the frames that have arrived. Returns when the link has work of its own.
     pub(super) fn receive(&mut self) -> Result<Option<Instant>, Halt> {
         for _ in 0..MAX_BURST {

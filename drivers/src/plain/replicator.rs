@@ -1,6 +1,6 @@
 //! The turn of the replicators.
 
-use quoring_core::NodeId;
+use quoring_core::{NodeId, NodeSet};
 use quoring_ports::{Clock, Link, PolledStore, Sending};
 use quoring_ring::Expected;
 
@@ -10,60 +10,90 @@ use super::store::Store;
 use crate::engine::replicator::{self, BatchReader, LoneCommit, Need};
 use crate::engine::{FrontEnd, Halt};
 
+/// How many frames a replicator sends before the other tasks run.
+const MAX_FRAMES: usize = 4;
+
 /// The frames for all peers.
 pub(super) struct Replicators<'a> {
-    pub(super) each: &'a mut [Replicator<'a>],
+    each: &'a mut [Replicator<'a>],
     /// The size in bytes of the largest frame, without what the link appends.
-    pub(super) frame_limit: usize,
+    frame_limit: usize,
     /// The one that goes first. They take turns, so that none keeps the others from a busy link.
-    pub(super) first: usize,
+    first: usize,
+    /// The peers whose frames the link has not taken yet.
+    waiting: NodeSet,
 }
 
 /// The frame for one peer.
 pub(super) struct Replicator<'a> {
-    pub(super) peer: Option<NodeId>,
+    peer: Option<NodeId>,
     frame: &'a mut [u8],
-    /// The length of the frame, while the link has not taken it.
-    unsent: Option<usize>,
+    len: usize,
 }
 
-impl<S: PolledStore, L: Link, C: Clock> Node<'_, S, L, C> {
-    /// Lets each replicator send one frame. Returns whether one of them waits for the link.
-    pub(super) fn replicate(&mut self, lone_commit: LoneCommit) -> Result<bool, Halt> {
-        let Self { front, store, link, replicators, .. } = self;
-        front.check_halted()?;
-        let count = replicators.each.len();
-        let mut is_link_busy = false;
-        let mut next = replicators.first;
-        for _ in 0..count {
-            let Some(Replicator { peer, frame, unsent }) = replicators.each.get_mut(next).expected() else { break };
-            next = if next + 1 < count { next + 1 } else { 0 };
-            let Some(peer) = *peer else { continue };
-            if unsent.is_none() && front.due.peers.contains(peer) {
-                let space = frame.get_mut(..replicators.frame_limit).expected().unwrap_or_default();
-                let len = next_frame(front, store, peer, space, lone_commit)?;
-                *unsent = len.and_then(|len| link.seal(peer, frame, len));
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
+    /// Lets the replicators send one frame after the other. They do so before the link gets its
+    /// next turn, because a bus can put several messages into one of its frames.
+    pub(super) fn replicate(&mut self, lone_commit: LoneCommit) -> Result<(), Halt> {
+        self.front.check_halted()?;
+        let count = self.replicators.each.len();
+        let mut number = self.replicators.first;
+        // How many in a row have sent nothing.
+        let mut idle = 0;
+        for _ in 0..count * MAX_FRAMES {
+            if idle == count || self.front.due.peers.union(self.replicators.waiting).is_empty() {
+                break;
             }
-            let Some(frame) = unsent.and_then(|len| frame.get(..len)) else { continue };
-            match link.try_send(peer, frame) {
-                Sending::Taken => {}
-                Sending::Failed => front.raft.handle_send_failure(peer),
-                Sending::Busy => {
-                    is_link_busy = true;
-                    continue;
-                }
+            let has_sent = self.send(number, lone_commit)?;
+            number = if number + 1 < count { number + 1 } else { 0 };
+            idle = if has_sent { 0 } else { idle + 1 };
+            if has_sent {
+                self.replicators.first = number;
+                self.front.due.round = true;
             }
-            *unsent = None;
-            replicators.first = next;
-            front.due.round = true;
         }
-        Ok(is_link_busy)
+        Ok(())
+    }
+
+    /// Offers the next frame of a replicator to the link. Returns whether the link is done with it.
+    fn send(&mut self, number: usize, lone_commit: LoneCommit) -> Result<bool, Halt> {
+        let Self { front, store, link, replicators, .. } = self;
+        let Some(&mut Replicator { peer: Some(peer), ref mut frame, ref mut len }) = replicators.each.get_mut(number)
+        else {
+            return Ok(false);
+        };
+        if !replicators.waiting.contains(peer) {
+            let space = frame.get_mut(..replicators.frame_limit).expected().unwrap_or_default();
+            let next = next_frame(front, store, peer, space, lone_commit)?;
+            let Some(sealed) = next.and_then(|len| link.seal(peer, frame, len)) else { return Ok(false) };
+            *len = sealed;
+            replicators.waiting.insert(peer);
+        }
+        match link.try_send(peer, frame.get(..*len).expected().unwrap_or_default()) {
+            Sending::Busy => return Ok(false),
+            Sending::Taken => {}
+            Sending::Failed => front.raft.handle_send_failure(peer),
+        }
+        replicators.waiting.remove(peer);
+        Ok(true)
+    }
+}
+
+impl<'a> Replicators<'a> {
+    pub(super) fn new(each: &'a mut [Replicator<'a>], peers: NodeSet, frame_limit: usize) -> Self {
+        let mut peers = peers.iter();
+        each.iter_mut().for_each(|replicator| replicator.peer = peers.next());
+        Self { each, frame_limit, first: 0, waiting: NodeSet::EMPTY }
+    }
+
+    pub(super) const fn wait_for_link(&self) -> bool {
+        !self.waiting.is_empty()
     }
 }
 
 impl<'a> Replicator<'a> {
     pub(super) const fn new(frame: &'a mut [u8]) -> Self {
-        Self { peer: None, frame, unsent: None }
+        Self { peer: None, frame, len: 0 }
     }
 }
 
@@ -75,6 +105,9 @@ fn next_frame(
     frame: &mut [u8],
     lone_commit: LoneCommit,
 ) -> Result<Option<usize>, Halt> {
+    if !front.due.peers.contains(peer) {
+        return Ok(None);
+    }
     front.due.peers.remove(peer);
     let (need, has_more) = replicator::poll(front, peer, frame, lone_commit);
     if has_more {
@@ -98,7 +131,7 @@ fn next_frame(
             replicator::finish_chunk(front, batch, read, frame)?
         }
     };
-    // There may be more, and a link that cannot seal a frame has work of its own.
-    front.due.round = true;
+    // Also if the link cannot seal the frame: it then has work of its own.
+    front.due.round |= has_more || len.is_some();
     Ok(len)
 }

@@ -55,7 +55,7 @@ impl<C: Clock> Front<'_, C> {
     }
 }
 
-impl<S: PolledStore, L: Link, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
     /// See [`crate::Node::check_time`].
     ///
     /// # Errors

@@ -40,7 +40,7 @@ use crate::clock::Clock;
 const NUMBER: usize = 4;
 
 /// The number of bytes that a sealed frame is longer.
-pub(crate) const SEAL: usize = NUMBER + TAG;
+pub const SEAL: usize = NUMBER + TAG;
 
 /// A transport that authenticates the frames of the transport `T`. The node accepts each frame only
 /// once, and only if a holder of the key has sent it since the node started.

@@ -29,7 +29,7 @@ def run(*command: str | Path) -> str:
 def read_declarations() -> list[tuple[str, str, list[str]]]:
     """Returns the functions of the header: symbol, type of the result, and parameters."""
     header = (CRATE / "include/quoring.h").read_text()
-    symbols = dict(re.findall(r"^#define (quoring_\w+) (\w+)", header, re.MULTILINE))
+    symbols = dict(re.findall(r"^#define (quoring_\w+) (\w+_abi\d+)", header, re.MULTILINE))
     return [
         (symbols.get(name, name), result, [part.strip() for part in parameters.split(",") if part != "void"])
         for result, name, parameters in re.findall(r"^([a-z][\w ]* \*?)(quoring_\w+)\(([^)]*)\);", header, re.MULTILINE)
