@@ -52,9 +52,14 @@ impl WaiterList {
     /// Adds a task to the list, unless it is in it already.
     pub(crate) fn join(&mut self, registration: &mut Registration, waker: &Waker) -> DeferredWake {
         if registration.generation == self.generation
-            && registration.own.as_ref().is_some_and(|own| own.will_wake(waker))
+            && let Some(own) = &registration.own
         {
-            return DeferredWake::default();
+            if own.will_wake(waker) {
+                return DeferredWake::default();
+            }
+            // The future has moved to another task. It leaves its place, and cuts off those after
+            // it.
+            self.generation = self.generation.wrapping_add(1);
         }
         registration.generation = self.generation;
         let drop = registration.own.replace(waker.clone());
@@ -195,6 +200,17 @@ mod tests {
         assert_eq!(tasks.run_woken(Tasks::leave), []);
         tasks.list.wake_all().wake();
         assert_eq!(tasks.run_woken(Tasks::leave).len(), 1000);
+    }
+
+    #[test]
+    fn a_future_that_moves_to_another_task_does_not_cut_off_the_others() {
+        let mut tasks = Tasks::new(3);
+        tasks.tasks[1].0 = Arc::default();
+        tasks.join(1);
+        tasks.run_woken(Tasks::join);
+        tasks.list.wake_all().wake();
+        let woken = tasks.run_woken(Tasks::leave);
+        assert!(woken.contains(&0), "{woken:?}");
     }
 
     #[test]

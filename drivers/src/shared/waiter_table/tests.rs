@@ -1,7 +1,7 @@
 //! Which client gets which outcome, and when.
 
 use quoring_core::sessions::Session;
-use quoring_core::{ClientId, Term};
+use quoring_core::{ClientId, RequestId, Term};
 
 use super::*;
 
