@@ -236,7 +236,9 @@ impl Chip {
     fn perform(&mut self, operation: &ChipOperation) -> Result<(), mock::Error> {
         match operation {
             ChipOperation::Write { offset, bytes } => {
-                if self.is_appending {
+                // Zeros at the beginning of a page take the place of an erase. They are no batch.
+                let is_wipe = offset % self.flash.geometry().page == 0 && bytes.iter().all(|byte| *byte == 0);
+                if self.is_appending && !is_wipe {
                     self.note_write(*offset, bytes.len() as u32);
                 }
                 self.flash.write(*offset, bytes)

@@ -111,10 +111,9 @@ impl Simulation {
         let has_halted = self.status(node).is_some_and(|status| status.role == Role::Halted);
         let has_stopped = has_halted || self.slots[node].running.is_none();
         if instances[0] == instances[1] && (is_voter || is_late) {
-            // Both boards have drawn the same instance number. No node can distinguish them before
-            // one of them starts again.
-            self.cut_power(slot);
-            self.start_second_board(node);
+            // Both boards have drawn the same instance number, so no node can tell them apart. A
+            // board without random numbers would draw it again at each start.
+            self.remove_second_board();
         } else if is_voter && !may_be_gone {
             let what = format!("recovered although node {node}, which has the same id, is running");
             world.report(Checker::Recovery, slot, what);
