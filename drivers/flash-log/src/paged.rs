@@ -1,46 +1,55 @@
 //! The log on pages of NOR flash, FRAM, MRAM or of a file.
 
 mod append;
+mod batch;
 mod blank;
 mod buffers;
 mod create;
 mod error;
+mod failure;
 mod format;
+mod headers;
 mod inspect;
 mod io;
 mod mend;
 mod merge;
 mod operation;
+mod page;
 mod pages;
 mod polled;
 mod promise;
 mod read_entry;
 mod read_positions;
+mod records;
 mod recover;
 mod scan;
 mod snapshots;
 mod steps;
 mod wear;
 mod worn;
+mod writer;
 
 use core::num::NonZeroU32;
 
-use quoring_core::{Capacity, EntryId, HardState, LogIndex, RecoveredRecord, Recovery, RecoveryError, Snapshot, Term};
+use quoring_core::{Capacity, EntryId, HardState, LogIndex, Recovery, RecoveryError, Snapshot, Term};
 use quoring_ports::{Defect, LogStore, Medium, ReadError, SnapshotError};
-use quoring_ring::{Crc32c, Record};
+use quoring_ring::{Crc32c, Kind, Record};
 
-use self::append::{classify, next_entry};
+use self::append::{entry_index, next_entry};
 #[doc(hidden)]
 pub use self::buffers::{Arrays, Buffers, Slices};
 pub use self::error::{Damage, Error, LayoutError};
-pub use self::format::{Layout, Origin, Owner, PageHeader, SnapshotHeader};
+use self::failure::Failure;
+pub use self::format::{Layout, Owner};
+pub use self::headers::{Origin, PageHeader, SnapshotHeader};
 pub use self::inspect::{Finding, find_page_header};
 use self::io::Io;
 use self::operation::Operation;
-use self::pages::{PageState, Pages};
+use self::page::PageState;
+use self::pages::Pages;
 use self::read_positions::ReadPositions;
 use self::snapshots::Snapshots;
-use self::steps::Progress;
+use self::steps::{Progress, Step};
 pub use self::wear::WearEstimate;
 
 /// A log and two snapshots on a [`Medium`], in constant memory.
@@ -73,10 +82,15 @@ pub use self::wear::WearEstimate;
 /// Erased flash is an empty log. Pages with other content are refused with [`Error::NotBlank`] and
 /// left as they are; [`format`](Self::format) erases them.
 ///
+/// # Without an executor
+/// The log is also a [`PolledStore`](quoring_ports::PolledStore). Both traits do the same to the
+/// medium.
+///
 /// # Cancellation
 /// [`read`](LogStore::read) may be cancelled at any time. If a future that writes fails or is
 /// dropped, the log refuses further writes until it is recovered.
 #[derive(Debug)]
+#[repr(C)] // Small cores reach the first bytes with shorter instructions.
 pub struct PagedLog<
     M,
     const MAX_PAGES: usize,
@@ -84,33 +98,31 @@ pub struct PagedLog<
     const MAX_RECORD: usize,
     B: Buffers = Arrays<MAX_PAGES, MAX_RECORD>,
 > {
-    io: Io<M, MAX_WORD, B>,
-    pages: Pages<B>,
-    /// Bytes of records that are guaranteed to fit on an empty page.
-    page_capacity: u32,
-    /// The same for the last page, which keeps space for votes.
-    last_page_capacity: u32,
-    snapshots: Snapshots,
     phase: Phase,
-    progress: Progress,
-    /// The position of the next batch on the newest page.
-    tail: Tail,
+    /// A page was begun and not read back yet.
+    has_new_page: bool,
     /// The next page is erased in advance when the tail has reached this offset. After a start, the
     /// log first writes half a page: otherwise, a board that restarts again and again would erase
     /// one and the same page each time.
     erase_from: EraseFrom,
-    /// A page was begun and not read back yet.
-    has_new_page: bool,
+    /// The offset of the next batch in the newest page.
+    tail: u32,
+    progress: Progress,
+    last: EntryId,
+    hard_state: HardState,
+    /// The payload of the newest vote record that has one; 0 for none.
+    promise: u32,
     /// The sequence number of the newest page.
     sequence: u32,
     salt: u32,
-    last: EntryId,
-    hard_state: HardState,
-    /// The payload of the newest vote record that has one; zeros for none.
-    promise: [u8; 4],
-    /// The sequence number of the page whose header the vote came from, during recovery.
-    vote_sequence: u32,
+    /// Bytes of records that are guaranteed to fit on an empty page.
+    page_capacity: u32,
+    /// The same for the last page, which keeps space for votes.
+    last_page_capacity: u32,
+    io: Io<M, MAX_WORD, B>,
+    pages: Pages<B>,
     read_positions: ReadPositions,
+    snapshots: Snapshots,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -135,14 +147,6 @@ impl EraseFrom {
     fn is_reached(self, offset: u32) -> bool {
         offset / 64 >= u32::from(self.0)
     }
-}
-
-/// The position of the next batch. Offsets count from the beginning of the page.
-#[derive(Clone, Copy, Debug)]
-struct Tail {
-    at: u32,
-    /// The seed of the checksums of this page's batches.
-    seed: u32,
 }
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
@@ -199,23 +203,16 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     #[doc(hidden)]
     pub fn assert_invariants(&self) {
         self.pages.assert_invariants();
-        if let Some(head) = self.pages.newest().filter(|_| self.phase == Phase::Running) {
-            let page = self.pages.get(head);
-            assert_eq!(
-                self.tail.seed,
-                self.io.format.page_seed(page.sequence, page.salt),
-                "the seed of the newest page"
-            );
-        }
         let numbers = || self.pages.in_order().map(|number| self.pages.get(number));
         for (before, next) in numbers().zip(numbers().skip(1)) {
             assert_eq!(before.last_rank.checked_add(1), Some(next.first_rank), "ranks have no gaps");
         }
         for page in numbers() {
             assert!(page.sequence <= self.sequence && !page.needs_recount);
+            assert_eq!(page.seed, self.io.format.page_seed(page.sequence, page.salt), "the seed of a page");
         }
         // The page that was kept for it may have worn out.
-        let available = self.pages.free() + self.pages.droppable() + usize::from(self.pages.has(PageState::Worn));
+        let available = self.pages.available() + usize::from(self.pages.has(PageState::Worn));
         assert!(
             self.phase != Phase::Running || self.pages.newest().is_none() || available > 0,
             "one page stays free for a merge"
@@ -223,9 +220,12 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Resets everything that recovery reads from the medium.
-    const fn reset_state(&mut self) {
-        (self.sequence, self.vote_sequence, self.has_new_page) = (0, 0, false);
-        (self.last, self.hard_state, self.promise) = (EntryId::ZERO, HardState::BLANK, [0; 4]);
+    fn reset_state(&mut self) {
+        self.sequence = 0;
+        self.has_new_page = false;
+        self.last = EntryId::ZERO;
+        self.hard_state = HardState::BLANK;
+        self.promise = 0;
         self.read_positions.forget();
     }
 
@@ -234,39 +234,62 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.pages.first_entry().map_or(self.last.index, LogIndex::previous)
     }
 
-    /// Checks that `batch` continues the log. Returns its last entry if it consists of entries only
-    /// and replaces none.
-    fn check(&self, batch: &[u8]) -> Result<Option<EntryId>, Error<M::Error>> {
-        let (mut last, mut rest, mut rises) = (self.last, batch, true);
-        while !rest.is_empty() {
-            if let Some((id, size)) = next_entry(rest, last).filter(|(_, size)| *size <= self.record_limit()) {
-                (last, rest) = (id, rest.get(size..).unwrap_or_default());
-                continue;
-            }
-            let record = Record::parse(rest).map_err(|error| Error::Record(RecoveryError::Record(error)))?;
-            let size = record.bytes.len();
-            if size > self.record_limit() {
-                return Err(Error::TooLarge(size as u32));
-            }
-            match classify(&record, last.index).ok_or(Error::Record(RecoveryError::InvalidRecord))? {
-                RecoveredRecord::Entry(index) => {
-                    if index == LogIndex::ZERO || index > last.index.next() {
-                        return Err(Error::Record(RecoveryError::Gap));
-                    }
-                    let term = Term(record.header.term);
-                    rises &= index > last.index && term >= last.term;
-                    last = EntryId { term, index };
-                }
-                RecoveredRecord::Reset(before) => (last, rises) = (before, false),
-                RecoveredRecord::Vote => rises = false,
-            }
-            rest = rest.get(size..).unwrap_or_default();
+    /// Takes the steps of a write, and awaits the medium between them.
+    async fn await_write<E: From<Failure<M::Error>>>(&mut self, step: impl Fn(&mut Self) -> Step<E>) -> Result<(), E> {
+        self.begin_write()?;
+        loop {
+            // With `while let`, the future would keep space for an error.
+            let Some(operation) = step(self)? else { return Ok(()) };
+            self.io.finish(operation).await?;
         }
-        Ok(rises.then_some(last))
+    }
+
+    /// Checks that `batch` continues the log, and notes its last entry.
+    fn check(&mut self, mut batch: &[u8]) -> Result<(), Failure<M::Error>> {
+        self.progress.last = self.last;
+        self.progress.only_extends = true;
+        while !batch.is_empty() {
+            let size = match next_entry(batch, self.progress.last) {
+                Some((id, size)) if size <= self.record_limit() => {
+                    self.progress.last = id;
+                    size
+                }
+                _ => self.check_record(batch)?,
+            };
+            batch = batch.get(size..).unwrap_or_default();
+        }
+        Ok(())
+    }
+
+    /// Checks the first of `records`, which does not simply continue the log. Returns its size.
+    fn check_record(&mut self, records: &[u8]) -> Result<usize, Failure<M::Error>> {
+        let parsed = Record::parse(records);
+        let record = parsed.as_ref().map_err(|error| self.io.fail(Error::Record(RecoveryError::Record(*error))))?;
+        let size = record.bytes.len();
+        if size > self.record_limit() {
+            return Err(self.io.fail(Error::TooLarge(size as u32)));
+        }
+        self.progress.only_extends = false;
+        let last = self.progress.last.index;
+        let index = match record.header.kind {
+            Kind::Vote => return Ok(size),
+            kind if kind.is_entry() => {
+                let index = entry_index(&record.header, last);
+                if index == LogIndex::ZERO || index > last.next() {
+                    return Err(self.io.fail(Error::Record(RecoveryError::Gap)));
+                }
+                index
+            }
+            _ => {
+                LogIndex(record.reset_index().ok_or_else(|| self.io.fail(Error::Record(RecoveryError::InvalidRecord)))?)
+            }
+        };
+        self.progress.last = EntryId { term: Term(record.header.term), index };
+        Ok(size)
     }
 
     /// Begins one piece of maintenance.
-    fn begin_maintenance(&mut self) -> Result<Option<Operation>, Error<M::Error>> {
+    fn begin_maintenance(&mut self) -> Result<Option<Operation>, Failure<M::Error>> {
         if !self.needs_maintenance() {
             return Ok(None);
         }
@@ -284,25 +307,28 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Returns whether the next page should be erased in advance.
     fn needs_erased_page(&self) -> bool {
-        self.erase_from.is_reached(self.tail.at) && !self.pages.has(PageState::Clean)
+        self.erase_from.is_reached(self.tail) && !self.pages.has(PageState::Clean)
     }
 
     /// Returns the bytes that become free when the newest page is rewritten without dead records.
     fn merge_gains(&self) -> u32 {
         let live = self.pages.newest().map_or(0, |head| self.pages.get(head).live);
-        self.tail.at.saturating_sub(self.io.format.data() + self.io.format.extent(live))
+        self.tail.saturating_sub(self.io.format.data() + self.io.format.extent(live))
+    }
+
+    /// Returns the bytes of records that are guaranteed to fit now.
+    fn free_bytes(&self) -> u32 {
+        let rest = if self.pages.has(PageState::Live) { self.io.format.page().saturating_sub(self.tail) } else { 0 };
+        self.guaranteed(self.pages.available().saturating_sub(1), rest)
     }
 
     /// Returns the bytes of records that are guaranteed to fit into `rest` bytes of the newest page
     /// and `pages` empty ones. The last page keeps space for votes.
-    fn guaranteed(&self, pages: usize, rest: u32) -> u64 {
+    fn guaranteed(&self, pages: usize, rest: u32) -> u32 {
         let (format, largest) = (&self.io.format, self.io.largest_record());
         match pages.checked_sub(1) {
-            Some(full) => {
-                full as u64 * self.page_capacity as u64
-                    + (self.last_page_capacity + format.guaranteed(rest, largest)) as u64
-            }
-            None => format.guaranteed(rest.saturating_sub(format.vote_reserve()), largest) as u64,
+            Some(full) => full as u32 * self.page_capacity + self.last_page_capacity + format.guaranteed(rest, largest),
+            None => format.guaranteed(rest.saturating_sub(format.vote_reserve()), largest),
         }
     }
 }
@@ -315,10 +341,12 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Writes nothing, except for one word on a blank medium.
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error> {
         self.begin_recovery();
-        while let Some(operation) = self.step_recovery(log)? {
-            self.io.finish(operation).await?;
+        loop {
+            let Some(operation) = self.step_recovery(log).map_err(|failure| self.io.explain(failure))? else {
+                return Ok(());
+            };
+            self.io.finish(operation).await.map_err(|failure| self.io.explain(failure))?;
         }
-        Ok(())
     }
 
     fn claim(&mut self, board: NonZeroU32) -> Result<(), Self::Error> {
@@ -326,15 +354,12 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Self::Error> {
-        self.begin_write()?;
-        while let Some(operation) = self.step_append(batch)? {
-            self.io.finish(operation).await?;
-        }
-        Ok(())
+        let result = self.await_write(|log| log.step_append(batch)).await;
+        result.map_err(|failure| self.io.explain(failure))
     }
 
     async fn read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<Self::Error>> {
-        self.read_entry(index, buffer)
+        self.read_entry(index, buffer).map_err(|error| error.map_store(|failure| self.io.explain(failure)))
     }
 
     fn record_limit(&self) -> usize {
@@ -350,12 +375,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     fn capacity(&self) -> Capacity {
-        let all = self.pages.usable();
-        let pages = (self.pages.free() + self.pages.droppable()).saturating_sub(1);
-        let rest = self.pages.newest().map_or(0, |_| self.io.format.page().saturating_sub(self.tail.at));
         Capacity {
-            total: self.guaranteed(all.saturating_sub(1), 0),
-            free: self.guaranteed(pages, rest),
+            total: self.guaranteed(self.pages.usable().saturating_sub(1), 0).into(),
+            free: self.free_bytes().into(),
             start: self.start(),
         }
     }
@@ -371,17 +393,13 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.pages.has(PageState::Stale)
             || self.needs_erased_page()
             || !self.can_open()
-            || self.hinders_election()
-            || self.hinders_replication()
+            || self.hinders_node()
             || self.pages.weak().is_some()
     }
 
     async fn maintain(&mut self) -> Result<bool, Self::Error> {
-        self.begin_write()?;
-        while let Some(operation) = self.step_maintenance()? {
-            self.io.finish(operation).await?;
-        }
-        Ok(self.progress.has_begun())
+        let result = self.await_write(Self::step_maintenance).await;
+        result.map(|()| self.progress.has_begun()).map_err(|failure| self.io.explain(failure))
     }
 
     fn snapshot_limit(&self) -> u64 {
@@ -389,11 +407,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     async fn begin_snapshot(&mut self, last: EntryId) -> Result<(), Self::Error> {
-        self.begin_write()?;
-        while let Some(operation) = self.step_begin_snapshot(last)? {
-            self.io.finish(operation).await?;
-        }
-        Ok(())
+        let result = self.await_write(|log| log.step_begin_snapshot(last)).await;
+        result.map_err(|failure| self.io.explain(failure))
     }
 
     async fn write_snapshot(
@@ -402,19 +417,13 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         offset: u64,
         bytes: &[u8],
     ) -> Result<(), SnapshotError<Self::Error>> {
-        self.begin_write()?;
-        while let Some(operation) = self.step_write_snapshot(last, offset, bytes)? {
-            self.io.finish(operation).await?;
-        }
-        Ok(())
+        let result = self.await_write(|log| log.step_write_snapshot(last, offset, bytes)).await;
+        result.map_err(|error| error.map_store(|failure| self.io.explain(failure)))
     }
 
     async fn finish_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), SnapshotError<Self::Error>> {
-        self.begin_write()?;
-        while let Some(operation) = self.step_finish_snapshot(snapshot)? {
-            self.io.finish(operation).await?;
-        }
-        Ok(())
+        let result = self.await_write(|log| log.step_finish_snapshot(snapshot)).await;
+        result.map_err(|error| error.map_store(|failure| self.io.explain(failure)))
     }
 
     async fn read_snapshot(

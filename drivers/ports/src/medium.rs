@@ -61,11 +61,11 @@ pub trait Medium {
     /// The medium failed; any data since the last sync may be torn.
     async fn sync(&mut self) -> Result<(), Self::Error>;
 
-    /// Begins or continues an [`erase`](Self::erase) for a node without an executor. The log repeats
-    /// the call until it is ready, and neither reads nor writes in between. The default blocks until
-    /// `erase` is done.
+    /// Begins or continues an [`erase`](Self::erase) for a node without an executor. The log
+    /// repeats the call until it is ready, and neither reads nor writes in between. The default
+    /// blocks until `erase` is done.
     ///
-    /// A medium that wraps another one should forward this call and [`poll_sync`](Self::poll_sync).
+    /// A medium that wraps another one should forward this and [`poll_sync`](Self::poll_sync).
     ///
     /// # Errors
     /// Those of `erase`.

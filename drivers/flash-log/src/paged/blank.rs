@@ -4,7 +4,8 @@ use core::mem;
 
 use super::buffers::Buffers;
 use super::error::Error;
-use super::operation::Operation;
+use super::failure::Failure;
+use super::steps::Step;
 use super::{PagedLog, Phase};
 use quoring_ports::Medium;
 
@@ -21,39 +22,61 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// # Errors
     /// The medium failed.
     pub async fn format(&mut self) -> Result<(), Error<M::Error>> {
+        let mut state = self.begin_format()?;
+        loop {
+            let Some(operation) = self.step_format(&mut state)? else { return Ok(()) };
+            self.io.finish(operation).await.map_err(|failure| self.io.explain(failure))?;
+        }
+    }
+
+    /// Does the same as [`format`](Self::format), and blocks until it is done.
+    ///
+    /// # Errors
+    /// The medium failed.
+    pub fn blocking_format(&mut self) -> Result<(), Error<M::Error>> {
+        let mut state = self.begin_format()?;
+        while let Some(operation) = self.step_format(&mut state)? {
+            self.io.blocking_finish(operation).map_err(|failure| self.io.explain(failure))?;
+        }
+        Ok(())
+    }
+
+    fn begin_format(&mut self) -> Result<Formatting, M::Error> {
         self.phase = Phase::Opened;
         self.progress.pending = None;
         self.io.forget();
-        let format = self.io.format;
-        let mut newest = (0, 0);
-        for number in 0..usize::from(format.layout.log_pages) {
-            if let Some(Ok(header)) = self.io.header(number)? {
-                newest = newest.max((header.sequence, number));
+        let (mut newest, mut sequence) = (0, 0);
+        for number in 0..self.pages.len() {
+            if let Some(Ok(header)) = self.io.header(number)?
+                && header.sequence >= sequence
+            {
+                (newest, sequence) = (number, header.sequence);
             }
         }
-        // Erase the newest page last. If power fails before that, the others must not look like an
-        // older state of the log.
-        let others = (0..format.pages()).filter(|number| *number != newest.1);
-        let (mut blank, mut is_worn) = (None, false);
-        for number in others.chain([newest.1]) {
-            let base = format.base(number);
+        Ok(Formatting { newest, done: 0, is_wiped: false, blank: None, is_worn: false })
+    }
+
+    fn step_format(&mut self, state: &mut Formatting) -> Step<M::Error> {
+        let pages = self.io.format.pages();
+        while state.done < pages {
+            // Erase the newest page last. If power fails before that, the others must not look like
+            // an older state of the log.
+            let other = state.done + usize::from(state.done >= state.newest);
+            let number = if other < pages { other } else { state.newest };
             // The log erases each page before it uses it, so what only looks erased does no harm.
-            if !self.io.is_blank(base, base + format.page())? {
-                let operation = self.io.wipe(base, format.page())?;
-                self.io.finish(operation).await?;
+            if !mem::take(&mut state.is_wiped) && !self.io.is_blank_page(number)? {
+                state.is_wiped = true;
+                return self.io.wipe(self.io.format.base(number), self.io.format.page()).map(Some);
             }
-            if self.io.is_blank(base, base + format.page())? {
-                blank = Some(number);
+            if self.io.is_blank_page(number)? {
+                state.blank = Some(number);
             } else {
-                is_worn = true;
+                state.is_worn = true;
             }
+            state.done += 1;
         }
         // What a worn page still holds must not look like other data.
-        if let Some(number) = blank.filter(|_| is_worn) {
-            let mark = self.io.write_mark(number)?;
-            self.io.finish(mark).await?;
-        }
-        Ok(())
+        state.blank.take().filter(|_| state.is_worn).map(|number| self.io.write_mark(number)).transpose()
     }
 
     /// Reads the page headers until two passes agree. A chip may read as erased while its supply
@@ -62,7 +85,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// On a blank medium, it programs a mark and returns `Some`. When the mark is durable, call it
     /// again with `is_doubtful`: the mark proves that the medium answers. It stays until the log
     /// has its first page, and shows that the remains of an interrupted write belong to the log.
-    pub(super) fn find_pages(&mut self, mut is_doubtful: bool) -> Result<Option<Operation>, Error<M::Error>> {
+    pub(super) fn find_pages(&mut self, mut is_doubtful: bool) -> Step<Failure<M::Error>> {
         let mut before = None;
         loop {
             self.read_headers()?;
@@ -71,7 +94,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
                 return Ok(None);
             }
             if before.is_some() && mem::replace(&mut is_doubtful, true) {
-                return Err(Error::Unreliable);
+                return Err(self.io.fail(Error::Unreliable));
             }
             before = free;
             if self.pages.oldest().is_some() {
@@ -79,8 +102,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             }
             match self.survey()? {
                 Survey::Marked => continue,
-                Survey::Foreign(page) if is_doubtful => return Err(Error::NotBlank(page)),
-                Survey::Blank if is_doubtful => return Err(Error::Unreliable),
+                Survey::Foreign(page) if is_doubtful => return Err(self.io.fail(Error::NotBlank(page))),
+                Survey::Blank if is_doubtful => return Err(self.io.fail(Error::Unreliable)),
                 Survey::Foreign(_) => {}
                 // Not on page 0, which is used first. Page 1 is erased soon after.
                 Survey::Blank => return Ok(Some(self.io.write_mark(1)?)),
@@ -91,21 +114,35 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Determines the content of a medium without page headers.
     fn survey(&mut self) -> Result<Survey, M::Error> {
-        let format = self.io.format;
         let mut found = Survey::Blank;
-        for number in (0..format.pages()).rev() {
-            let (base, mut written) = (format.base(number), 0);
-            for (at, end) in [(0, format.mark()), (format.mark(), format.data()), (format.data(), format.page())] {
-                written = written << 1 | u8::from(!self.io.is_blank(base + at, base + end)?);
-            }
-            match written {
-                0b000 => {}
-                0b010 => return Ok(Survey::Marked),
-                _ => found = Survey::Foreign(number as u32),
+        for number in (0..self.io.format.pages()).rev() {
+            let base = self.io.format.base(number);
+            let (mark, data) = (base + self.io.format.mark(), base + self.io.format.data());
+            let has_header = !self.io.is_blank(base, mark)?;
+            let has_mark = !self.io.is_blank(mark, data)?;
+            let has_data = !self.io.is_blank(data, base + self.io.format.page())?;
+            if has_header || has_data {
+                found = Survey::Foreign(number as u32);
+            } else if has_mark {
+                return Ok(Survey::Marked);
             }
         }
         Ok(found)
     }
+}
+
+/// The state of a formatting between two of its steps.
+struct Formatting {
+    /// The page with the highest sequence number.
+    newest: usize,
+    /// The number of pages that are done.
+    done: usize,
+    /// The next page was wiped, and must only be read back.
+    is_wiped: bool,
+    /// The last page that is blank now.
+    blank: Option<usize>,
+    /// Some page has not become blank.
+    is_worn: bool,
 }
 
 /// The content of a medium without page headers.

@@ -5,7 +5,7 @@ use core::fmt::Debug;
 use quoring_ports::Medium;
 use quoring_ring::Memory;
 
-use super::pages::Page;
+use super::page::Page;
 use super::{Layout, LayoutError, Owner, PagedLog};
 
 /// The types of the buffers of a [`PagedLog`]. It is not a part of the interface for users.
@@ -49,7 +49,7 @@ impl<'a> Slices<'a> {
     /// Takes the buffers for `pages` log pages and records of `record` bytes from `memory`.
     pub fn take(pages: usize, record: usize, memory: &mut impl Memory<'a>) -> Option<Self> {
         let record = memory.take_bytes(record);
-        let (table, order) = (memory.take(pages, || Page::NONE), memory.take(pages, || 0));
+        let (table, order) = (memory.take(pages, || Page::ZERO), memory.take(pages, || 0));
         Some(Self { table: table?, order: order?, record: record? })
     }
 

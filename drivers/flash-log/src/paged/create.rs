@@ -7,11 +7,12 @@ use quoring_ring::DEFAULT_CRC32C;
 use super::buffers::{Aligned, Buffers};
 use super::format::Format;
 use super::io::{self, Io};
-use super::pages::{Page, Pages};
+use super::page::Page;
+use super::pages::Pages;
 use super::read_positions::ReadPositions;
 use super::snapshots::Snapshots;
 use super::steps::Progress;
-use super::{EraseFrom, Layout, LayoutError, Owner, PagedLog, Phase, Tail};
+use super::{EraseFrom, Layout, LayoutError, Owner, PagedLog, Phase};
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD>
@@ -22,7 +23,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// # Errors
     /// See [`LayoutError`].
     pub fn new(medium: M, owner: Owner, layout: Layout) -> Result<Self, LayoutError> {
-        let buffers = || ([Page::NONE; MAX_PAGES], [0; MAX_PAGES], Aligned([0; MAX_RECORD]));
+        let buffers = || (const { [Page::ZERO; MAX_PAGES] }, [0; MAX_PAGES], Aligned([0; MAX_RECORD]));
         Self::with_buffers(medium, owner, layout, (MAX_PAGES, MAX_RECORD), buffers)
     }
 }
@@ -58,19 +59,18 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             page_capacity: format.guaranteed(format.usable(), largest),
             last_page_capacity: format.guaranteed(format.usable().saturating_sub(format.vote_reserve()), largest),
             io: Io::new(medium, format, buffer),
-            pages: Pages::new(table, order, usize::from(layout.log_pages)),
+            pages: Pages::new(table, order, layout.log_pages),
             snapshots: Snapshots::NONE,
             phase: Phase::Opened,
             progress: Progress::NEW,
-            tail: Tail { at: 0, seed: 0 },
+            tail: 0,
             erase_from: EraseFrom::NEVER,
             has_new_page: false,
             sequence: 0,
             salt: 0,
             last: EntryId::ZERO,
             hard_state: HardState::BLANK,
-            promise: [0; 4],
-            vote_sequence: 0,
+            promise: 0,
             read_positions: ReadPositions::NONE,
         })
     }

@@ -5,8 +5,10 @@ use quoring_ring::{Crc32c, Header};
 use super::PagedLog;
 use super::buffers::{Aligned, Buffers};
 use super::error::{Damage, Error};
-use super::format::{HEADER, PageHeader, SnapshotHeader};
-use super::scan::{PageScan, RecordCursor, Scanned};
+use super::format::HEADER;
+use super::headers::{PageHeader, SnapshotHeader};
+use super::records::RecordCursor;
+use super::scan::{PageScan, Scanned};
 use quoring_ports::Medium;
 
 /// An item on a medium. Offsets count bytes from the beginning of the page.
@@ -130,7 +132,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             }
         }
         for slot in 0..2_u8 {
-            if let Some(header) = self.io.snapshot_header(usize::from(slot))? {
+            let mut found = None;
+            self.io.read_slot(usize::from(slot), &mut found)?;
+            if let Some((sequence, snapshot)) = found {
+                let header = SnapshotHeader { owner: self.io.format.owner, sequence, snapshot };
                 visit(Finding::Snapshot { slot, header });
             }
         }
@@ -143,28 +148,29 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         header: &PageHeader,
         visit: &mut impl FnMut(Finding),
     ) -> Result<(), Error<M::Error>> {
-        let format = self.io.format;
-        let base = format.base(number);
-        let mut scan = PageScan::new(&format, number, format.page_seed(header.sequence, header.salt));
+        let seed = self.io.format.page_seed(header.sequence, header.salt);
+        let mut cursor = RecordCursor::new(PageScan::new(&self.io.format, number, seed), 0);
         loop {
-            match self.io.next_batch(&mut scan)? {
-                Scanned::Batch(batch) => {
-                    visit(Finding::Batch { offset: batch.at, number: batch.number, bytes: batch.body });
-                    let mut cursor = RecordCursor::of(scan, &batch);
-                    while let Some(found) = self.io.next_record(&mut cursor).or_else(|error| match error {
+            let found = self.io.next_batch(&mut cursor.scan)?;
+            let PageScan { found_at: offset, header, .. } = cursor.scan;
+            match found {
+                Scanned::Batch => {
+                    visit(Finding::Batch { offset, number: header.number, bytes: header.body });
+                    cursor.enter_batch();
+                    while self.io.next_record(&mut cursor).or_else(|failure| match self.io.explain(failure) {
                         Error::Corrupt { offset, damage, .. } => {
                             visit(Finding::Corrupt { offset, damage });
-                            Ok(None)
+                            Ok(false)
                         }
                         error => Err(error),
                     })? {
-                        visit(Finding::Record { offset: found.at - base, header: found.header });
+                        visit(Finding::Record { offset: cursor.offset(), header: cursor.header });
                     }
                 }
-                Scanned::Torn(batch) => visit(Finding::Torn { offset: batch.at, bytes: batch.body }),
-                Scanned::Stray(offset) => visit(Finding::Stray { offset }),
-                Scanned::Corrupt(offset, damage) => {
-                    visit(Finding::Corrupt { offset, damage });
+                Scanned::Torn => visit(Finding::Torn { offset, bytes: header.body }),
+                Scanned::Stray => visit(Finding::Stray { offset }),
+                Scanned::Corrupt(flaw) => {
+                    visit(Finding::Corrupt { offset, damage: flaw.damage() });
                     return Ok(());
                 }
                 Scanned::End => return Ok(()),

@@ -1,89 +1,53 @@
 //! Buffered access to a medium.
 
+use core::convert::Infallible;
 use core::ops::Range;
 
+use super::batch::NewBatch;
 use super::buffers::{Aligned, Buffers};
-use super::format::{BATCH_HEADER, BatchHeader, Format, HEADER, LENGTH_UNIT, PageHeader, TRAILER};
+use super::error::Error;
+use super::format::{Format, HEADER};
+use super::headers::PageHeader;
 use super::mend::Corrections;
-use super::operation::Operation;
+use super::operation::{Erase, Operation};
+use super::writer::{Writer, copy_bytes};
 use quoring_ports::Medium;
 
 /// A medium with a read buffer and with write buffers for words that are not complete yet.
 #[derive(Clone, Debug)]
+#[repr(C)] // Small cores reach the first bytes with shorter instructions, so the buffers come last.
 pub(super) struct Io<M, const MAX_WORD: usize, B: Buffers> {
-    pub(super) medium: M,
     pub(super) format: Format,
-    buffer: B::Record,
     /// The range of the medium that `buffer` holds.
     held: Range<u32>,
+    /// The last error that was not one of the medium.
+    pub(super) noted: Error<Infallible>,
+    /// The page that [`Operation::Erase`] erases.
+    pub(super) erase: Erase,
     pub(super) corrections: Corrections,
-    word: Aligned<MAX_WORD>,
-    /// The incomplete word of the snapshot that is being written.
-    snapshot_word: Aligned<MAX_WORD>,
+    pub(super) writer: Writer<MAX_WORD>,
+    /// The bytes of a snapshot have their own writer, because appends come between them.
+    pub(super) snapshot_writer: Writer<MAX_WORD>,
+    buffer: B::Record,
+    pub(super) medium: M,
 }
 
-/// The position of a sequential write. The first `filled` bytes of the word at `at` are buffered.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct WritePosition {
-    at: u32,
-    filled: u32,
-}
-
-impl WritePosition {
-    pub(super) const fn at(at: u32) -> Self {
-        Self { at, filled: 0 }
-    }
-
-    /// Returns the offset of the next byte.
-    pub(super) const fn end(&self) -> u32 {
-        self.at + self.filled
-    }
-}
-
-/// The running checksums of a batch.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct BatchChecksums {
-    sum: u32,
-    prefix: u32,
-    /// Bytes before the last word.
-    left: u32,
-}
-
-impl BatchChecksums {
-    pub(super) const fn new(format: &Format, batch_seed: u32, body: u32) -> Self {
-        let extent = format.extent(body);
-        let left = extent.saturating_sub(format.tail()).saturating_sub(BATCH_HEADER);
-        Self { sum: batch_seed, prefix: batch_seed, left }
-    }
-
-    pub(super) fn add(&mut self, format: &Format, bytes: &[u8]) {
-        let (first, rest) = bytes.split_at_checked(self.left as usize).unwrap_or((bytes, &[]));
-        if !first.is_empty() {
-            self.prefix = (format.crc)(self.prefix, first);
-            self.sum = self.prefix;
-            self.left -= first.len() as u32;
-        }
-        self.sum = (format.crc)(self.sum, rest);
-    }
-
-    /// Adds `count` zeros.
-    pub(super) fn pad(&mut self, format: &Format, count: u32) {
-        (0..count).for_each(|_| self.add(format, &[0]));
-    }
-
-    pub(super) const fn prefix(&self) -> u32 {
-        self.prefix
-    }
-
-    pub(super) const fn sum(&self) -> u32 {
-        self.sum
-    }
-}
+/// A page header as it was read: `None` if it is invalid, and `Err` with an unsupported version.
+pub(super) type ReadHeader = Option<Result<PageHeader, u8>>;
 
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     pub(super) const fn new(medium: M, format: Format, buffer: B::Record) -> Self {
-        let (word, snapshot_word) = (Aligned([0; MAX_WORD]), Aligned([0; MAX_WORD]));
-        Self { medium, format, buffer, held: 0..0, corrections: Corrections::NONE, word, snapshot_word }
+        Self {
+            format,
+            held: 0..0,
+            noted: Error::NotRecovered,
+            erase: Erase::NONE,
+            corrections: Corrections::NONE,
+            writer: Writer::new(format.geometry.word),
+            snapshot_writer: Writer::new(format.geometry.word),
+            medium,
+            buffer,
+        }
     }
 
     /// Returns the size in bytes of the largest record, which is that of the read buffer.
@@ -93,7 +57,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     /// Discards the read buffer.
     pub(super) const fn forget(&mut self) {
-        self.held = 0..0;
+        self.held.end = 0;
     }
 
     /// Returns the number of bytes that one read can return.
@@ -103,8 +67,19 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     /// Reads `length` bytes, at most as many as [one read](Self::max_read) can return.
     pub(super) fn get(&mut self, at: u32, length: u32) -> Result<&[u8], M::Error> {
-        let range = self.load(at, length)?;
-        Ok(self.buffer.as_ref().get(range).unwrap_or_default())
+        self.load(at, length)?;
+        Ok(self.loaded(at, length))
+    }
+
+    /// Returns a range of the medium that was loaded last.
+    fn loaded(&self, at: u32, length: u32) -> &[u8] {
+        self.buffer.as_ref().get(self.place(at, length)).unwrap_or_default()
+    }
+
+    /// Returns the position of such a range in the buffer.
+    const fn place(&self, at: u32, length: u32) -> Range<usize> {
+        let from = (at - self.held.start) as usize;
+        from..from + length as usize
     }
 
     /// Extends a range to the medium's read alignment.
@@ -113,8 +88,8 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         (at & !below)..((at + length + below) & !below)
     }
 
-    /// Loads a range of the medium and returns its position in the buffer.
-    fn load(&mut self, at: u32, length: u32) -> Result<Range<usize>, M::Error> {
+    /// Loads a range of the medium into the buffer.
+    fn load(&mut self, at: u32, length: u32) -> Result<(), M::Error> {
         if at < self.held.start || at + length > self.held.end {
             let page = self.format.page();
             let Range { start, end } = self.around(at, length);
@@ -130,8 +105,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             };
             self.corrections.apply(start, self.buffer.as_mut());
         }
-        let from = at.saturating_sub(self.held.start) as usize;
-        Ok(from..from + length as usize)
+        Ok(())
     }
 
     /// Fills `bytes` from any offset.
@@ -140,26 +114,31 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         let edges = if (at as usize | bytes.len()).is_multiple_of(4) { 0 } else { 8 };
         for piece in bytes.chunks_mut((self.max_read() as usize - edges).max(1)) {
             let length = piece.len() as u32;
-            piece.iter_mut().zip(self.get(at, length)?).for_each(|(to, &byte)| *to = byte);
+            copy_bytes(piece, self.get(at, length)?);
             at += length;
         }
         Ok(())
     }
 
-    /// Converts a read error on erasable media into `None`: it means a torn word, not a failed
-    /// medium.
-    pub(super) fn torn<T>(&self, read: Result<T, M::Error>) -> Result<Option<T>, M::Error> {
-        match read {
-            Ok(value) => Ok(Some(value)),
-            Err(_) if self.format.geometry.erased.is_some() => Ok(None),
+    /// Does the same as [`get`](Self::get), but returns no bytes after a read error on erasable
+    /// media: it means a torn word, not a failed medium.
+    pub(super) fn readable(&mut self, at: u32, length: u32) -> Result<&[u8], M::Error> {
+        match self.load(at, length) {
+            Ok(()) => Ok(self.loaded(at, length)),
+            Err(_) if self.format.geometry.erased.is_some() => Ok(&[]),
             Err(error) => Err(error),
         }
     }
 
     /// Reads an array; `None` if it is unreadable.
+    #[inline(always)] // Otherwise there would be one function for each size.
     pub(super) fn array<const N: usize>(&mut self, at: u32) -> Result<Option<&[u8; N]>, M::Error> {
-        let loaded = self.load(at, N as u32);
-        Ok(self.torn(loaded)?.and_then(|range| self.buffer.as_ref().get(range)?.first_chunk()))
+        Ok(self.readable(at, N as u32)?.first_chunk())
+    }
+
+    /// Reads a field of 4 bytes; `None` if it is unreadable.
+    pub(super) fn field(&mut self, at: u32) -> Result<Option<u32>, M::Error> {
+        Ok(self.array(at)?.map(|bytes| u32::from_le_bytes(*bytes)))
     }
 
     /// Continues the checksum `sum` over a range; `None` if the range is unreadable.
@@ -167,9 +146,11 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         let crc = self.format.crc;
         while at < end {
             let length = (end - at).min(self.max_read());
-            let read = self.get(at, length).map(|bytes| crc(sum, bytes));
-            let Some(next) = self.torn(read)? else { return Ok(None) };
-            sum = next;
+            let bytes = self.readable(at, length)?;
+            if bytes.is_empty() {
+                return Ok(None);
+            }
+            sum = crc(sum, bytes);
             at += length;
         }
         Ok(Some(sum))
@@ -177,11 +158,11 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     /// Returns whether a range is [blank](Format::blank).
     pub(super) fn is_blank(&mut self, mut at: u32, end: u32) -> Result<bool, M::Error> {
-        let format = self.format;
+        let blank = self.format.blank();
         while at < end {
             let length = (end - at).min(self.max_read());
-            let read = self.get(at, length).map(|bytes| format.is_blank(bytes));
-            if self.torn(read)? != Some(true) {
+            let bytes = self.readable(at, length)?;
+            if bytes.is_empty() || !consists_of(bytes, blank) {
                 return Ok(false);
             }
             at += length;
@@ -189,129 +170,128 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(true)
     }
 
-    /// Reads the header of a page from the first copy that is valid. `Err` holds an unsupported
-    /// version.
-    pub(super) fn header(&mut self, number: usize) -> Result<Option<Result<PageHeader, u8>>, M::Error> {
-        self.header_at(self.format.base(number))
+    /// Returns whether all of page `number` is blank.
+    pub(super) fn is_blank_page(&mut self, number: usize) -> Result<bool, M::Error> {
+        let base = self.format.base(number);
+        self.is_blank(base, base + self.format.page())
     }
 
-    /// Does the same for the page that begins at `base`.
-    pub(super) fn header_at(&mut self, base: u32) -> Result<Option<Result<PageHeader, u8>>, M::Error> {
-        let crc = self.format.crc;
-        for at in [base, base + self.format.header()] {
-            if let Some(bytes) = self.array::<HEADER>(at)?
-                && let Some(header) = PageHeader::decode(bytes, crc)
-            {
-                return Ok(Some(header));
-            }
+    /// Reads the header of a page from the first copy that is valid.
+    pub(super) fn header(&mut self, number: usize) -> Result<ReadHeader, M::Error> {
+        let base = self.format.base(number);
+        match self.header_copy(base) {
+            Ok(None) => self.header_copy(base + self.format.header()),
+            first => first,
         }
-        Ok(None)
     }
 
     /// Returns whether both copies of a page header are valid.
     pub(super) fn has_both_headers(&mut self, number: usize) -> Result<bool, M::Error> {
-        let (base, crc) = (self.format.base(number), self.format.crc);
-        for at in [base, base + self.format.header()] {
-            let bytes = self.array::<HEADER>(at)?;
-            if !bytes.is_some_and(|bytes| matches!(PageHeader::decode(bytes, crc), Some(Ok(_)))) {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        let base = self.format.base(number);
+        Ok(self.has_header_copy(base)? && self.has_header_copy(base + self.format.header())?)
     }
 
-    /// Appends bytes to a sequential write.
-    pub(super) fn push<const N: usize>(&mut self, words: &mut WritePosition, bytes: [u8; N]) -> Result<(), M::Error> {
-        push(&mut self.medium, &mut self.word.0, self.format.geometry.word, words, &Aligned(bytes).0)
+    fn has_header_copy(&mut self, at: u32) -> Result<bool, M::Error> {
+        Ok(matches!(self.header_copy(at)?, Some(Ok(_))))
+    }
+
+    fn header_copy(&mut self, at: u32) -> Result<ReadHeader, M::Error> {
+        let crc = self.format.crc;
+        Ok(self.array(at)?.and_then(|bytes| PageHeader::decode(bytes, crc)))
+    }
+
+    /// Begins a sequential write at `at`.
+    pub(super) const fn begin(&mut self, at: u32) {
+        self.forget();
+        self.writer.begin(at);
+    }
+
+    /// Appends bytes to the sequential write.
+    pub(super) fn push<const N: usize>(&mut self, bytes: &Aligned<N>) -> Result<(), M::Error> {
+        self.writer.push(&mut self.medium, &bytes.0)
+    }
+
+    /// Appends a field of 4 bytes.
+    pub(super) fn push_field(&mut self, field: u32) -> Result<(), M::Error> {
+        self.push(&Aligned(field.to_le_bytes()))
+    }
+
+    /// Appends a byte `count` times.
+    pub(super) fn push_repeated(&mut self, byte: u8, count: u32) -> Result<(), M::Error> {
+        for _ in 0..count {
+            self.push(&Aligned([byte]))?;
+        }
+        Ok(())
+    }
+
+    /// Appends the header of a page or of a snapshot, and its padding.
+    pub(super) fn push_header(&mut self, header: &Aligned<HEADER>) -> Result<(), M::Error> {
+        self.push(header)?;
+        self.push_repeated(0, self.format.header() - HEADER as u32)
     }
 
     /// Appends bytes to the snapshot.
-    pub(super) fn push_snapshot(&mut self, words: &mut WritePosition, bytes: &[u8]) -> Result<(), M::Error> {
+    pub(super) fn push_snapshot(&mut self, bytes: &[u8]) -> Result<(), M::Error> {
         self.forget();
-        let word = self.format.geometry.word;
-        push_copy(&mut self.medium, self.buffer.as_mut(), &mut self.snapshot_word.0, word, words, bytes)
+        self.snapshot_writer.push_copy(&mut self.medium, self.buffer.as_mut(), bytes)
     }
 
-    /// Pads and writes the last word of a snapshot.
-    pub(super) fn end_snapshot(&mut self, words: &mut WritePosition) -> Result<(), M::Error> {
-        while words.filled > 0 {
-            self.push_snapshot(words, &[0])?;
-        }
-        Ok(())
-    }
-
-    /// Appends `count` zeros.
-    pub(super) fn push_zeros(&mut self, words: &mut WritePosition, count: u32) -> Result<(), M::Error> {
-        for _ in 0..count {
-            self.push(words, [0])?;
-        }
-        Ok(())
-    }
-
-    /// Appends bytes from another batch_seed of the medium, at most as many as [one
+    /// Appends bytes from another place of the medium, at most as many as [one
     /// read](Self::max_read) can return.
-    pub(super) fn copy(&mut self, words: &mut WritePosition, at: u32, length: u32) -> Result<(), M::Error> {
-        let range = self.load(at, length)?;
-        let bytes = self.buffer.as_ref().get(range).unwrap_or_default();
-        push(&mut self.medium, &mut self.word.0, self.format.geometry.word, words, bytes)
+    pub(super) fn copy(&mut self, at: u32, length: u32) -> Result<(), M::Error> {
+        self.load(at, length)?;
+        let bytes = self.buffer.as_ref().get(self.place(at, length)).unwrap_or_default();
+        self.writer.push(&mut self.medium, bytes)
+    }
+
+    /// Adds such bytes to the checksums of a batch.
+    pub(super) fn add_to(&mut self, batch: &mut NewBatch, at: u32, length: u32) -> Result<(), M::Error> {
+        self.load(at, length)?;
+        batch.add(&self.format, self.loaded(at, length));
+        Ok(())
     }
 
     /// Writes a batch, in one operation if it fits the buffer.
     pub(super) fn write_batch(&mut self, at: u32, number: u16, batch_seed: u32, body: &[u8]) -> Result<(), M::Error> {
-        let length = body.len() as u32;
-        let (format, word) = (&self.format, self.format.geometry.word);
-        if let Some(batch) = self.buffer.as_mut().get_mut(..format.extent(length) as usize) {
-            self.held = 0..0;
-            format.encode_batch(batch, number, batch_seed, body);
-            return self.medium.write(at, batch);
+        let mut batch = NewBatch::new(&self.format, number, batch_seed, body.len() as u32);
+        batch.add(&self.format, body);
+        let header = batch.seal(&self.format);
+        self.begin(at);
+        if let Some(whole) = self.buffer.as_mut().get_mut(..self.format.extent(body.len() as u32) as usize)
+            && let Some((first, rest)) = whole.split_first_chunk_mut()
+            && let Some((rest, sum)) = rest.split_last_chunk_mut()
+            && let Some((records, padding)) = rest.split_at_mut_checked(body.len())
+        {
+            *first = header.0;
+            records.copy_from_slice(body);
+            padding.fill(0);
+            *sum = batch.sum.to_le_bytes();
+            return self.medium.write(at, whole);
         }
-        let mut sums = BatchChecksums::new(format, batch_seed, length);
-        sums.add(format, body);
-        sums.pad(format, padding(format, length));
-        let header = BatchHeader { number, length: (length / LENGTH_UNIT) as u16, prefix: sums.prefix() };
-        let mut words = WritePosition::at(at);
-        self.begin_batch(&mut words, &header, batch_seed)?;
-        push_copy(&mut self.medium, self.buffer.as_mut(), &mut self.word.0, word, &mut words, body)?;
-        self.end_batch(&mut words, length, sums.sum())
-    }
-
-    /// Writes the header of a batch. [`push`](Self::push) writes its records.
-    pub(super) fn begin_batch(
-        &mut self,
-        words: &mut WritePosition,
-        header: &BatchHeader,
-        batch_seed: u32,
-    ) -> Result<(), M::Error> {
-        self.forget();
-        self.push(words, header.encode(&self.format, batch_seed))
+        self.push(&header)?;
+        self.writer.push_copy(&mut self.medium, self.buffer.as_mut(), body)?;
+        self.end_batch(&batch)
     }
 
     /// Writes the padding and the checksum at the end of a batch.
-    pub(super) fn end_batch(&mut self, words: &mut WritePosition, body: u32, sum: u32) -> Result<(), M::Error> {
-        self.push_zeros(words, padding(&self.format, body))?;
-        self.push(words, sum.to_le_bytes())
+    pub(super) fn end_batch(&mut self, batch: &NewBatch) -> Result<(), M::Error> {
+        self.push_repeated(0, batch.padding)?;
+        self.push_field(batch.sum)
     }
 
     /// Writes both copies of a page header.
     pub(super) fn write_header(&mut self, number: usize, header: &PageHeader) -> Result<(), M::Error> {
-        self.forget();
         let bytes = header.encode(self.format.crc);
-        let mut words = WritePosition::at(self.format.base(number));
-        for _ in 0..2 {
-            self.push(&mut words, bytes)?;
-            self.push_zeros(&mut words, self.format.header() - HEADER as u32)?;
-        }
-        Ok(())
+        self.begin(self.format.base(number));
+        self.push_header(&bytes)?;
+        self.push_header(&bytes)
     }
 
     /// Programs the mark of page `number`: one word of bytes that are not blank. Programming it
     /// again changes no bit.
     pub(super) fn write_mark(&mut self, number: usize) -> Result<Operation, M::Error> {
-        self.forget();
-        let mut words = WritePosition::at(self.format.base(number) + self.format.mark());
-        for _ in 0..self.format.geometry.word {
-            self.push(&mut words, [!self.format.blank()])?;
-        }
+        self.begin(self.format.base(number) + self.format.mark());
+        self.push_repeated(!self.format.blank(), self.format.geometry.word)?;
         Ok(Operation::Sync)
     }
 
@@ -323,12 +303,14 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             return self.prepare_erase(base);
         }
         // Write as much at once as the buffer holds: a write may take as long as that of one word.
-        let (mut words, mut left, size) = (WritePosition::at(base), head as usize, self.largest_record() as usize);
+        let mut left = head as usize;
+        self.writer.begin(base);
         self.buffer.as_mut().iter_mut().take(left).for_each(|byte| *byte = 0);
+        let buffer = self.buffer.as_ref();
         while left > 0 {
-            let zeros = self.buffer.as_ref().get(..left.min(size)).unwrap_or_default();
-            push(&mut self.medium, &mut self.word.0, self.format.geometry.word, &mut words, zeros)?;
-            left = left.saturating_sub(size.max(1));
+            let zeros = buffer.get(..left).unwrap_or(buffer);
+            self.writer.push(&mut self.medium, zeros)?;
+            left -= zeros.len();
         }
         Ok(Operation::Sync)
     }
@@ -341,59 +323,9 @@ pub(super) fn max_read<M: Medium>(medium: &M, size: usize) -> u32 {
     (size as u32).saturating_sub(if read > 4 { 2 * read } else { 0 })
 }
 
-/// Returns the number of zeros between the records of a batch and its checksum.
-pub(super) const fn padding(format: &Format, body: u32) -> u32 {
-    format.extent(body) - BATCH_HEADER - body - TRAILER
-}
-
-/// Appends bytes through `buffer`, so that the medium gets an aligned one.
-fn push_copy<M: Medium>(
-    medium: &mut M,
-    buffer: &mut [u8],
-    word_buffer: &mut [u8],
-    word: u32,
-    words: &mut WritePosition,
-    mut bytes: &[u8],
-) -> Result<(), M::Error> {
-    while !bytes.is_empty() {
-        // What remains when the buffered word is complete begins at a multiple of 4 again.
-        let copy = buffer.get_mut(words.filled as usize % 4..).unwrap_or_default();
-        let (now, rest) = bytes.split_at_checked(copy.len()).unwrap_or((bytes, &[]));
-        copy.iter_mut().zip(now).for_each(|(to, &byte)| *to = byte);
-        push(medium, word_buffer, word, words, copy.get(..now.len()).unwrap_or_default())?;
-        bytes = rest;
-    }
-    Ok(())
-}
-
-/// Completes the buffered word, writes whole words directly, and buffers the rest.
-fn push<M: Medium>(
-    medium: &mut M,
-    buffer: &mut [u8],
-    word: u32,
-    words: &mut WritePosition,
-    mut bytes: &[u8],
-) -> Result<(), M::Error> {
-    let buffer = buffer.get_mut(..word as usize).unwrap_or_default();
-    while !bytes.is_empty() {
-        if words.filled == 0 && bytes.len() >= word as usize {
-            // A mask works because words are powers of two.
-            let whole = bytes.len() & (word as usize).wrapping_neg();
-            let (now, rest) = bytes.split_at_checked(whole).unwrap_or((bytes, &[]));
-            medium.write(words.at, now)?;
-            words.at += whole as u32;
-            bytes = rest;
-            continue;
-        }
-        let room = buffer.get_mut(words.filled as usize..).unwrap_or_default();
-        let (now, rest) = bytes.split_at_checked(room.len()).unwrap_or((bytes, &[]));
-        room.iter_mut().zip(now).for_each(|(to, &byte)| *to = byte);
-        words.filled += now.len() as u32;
-        bytes = rest;
-        if words.filled == word {
-            medium.write(words.at, buffer)?;
-            *words = WritePosition::at(words.at + word);
-        }
-    }
-    Ok(())
+/// Returns whether all bytes have this value. It compares four of them at once.
+fn consists_of(bytes: &[u8], value: u8) -> bool {
+    let (words, rest) = bytes.as_chunks();
+    let word = u32::from(value) * 0x0101_0101;
+    words.iter().all(|bytes| u32::from_ne_bytes(*bytes) == word) && rest.iter().all(|byte| *byte == value)
 }

@@ -5,12 +5,12 @@
 use core::ops::Range;
 
 use quoring_ports::Medium;
-use quoring_ring::{Checksum, HEADER, Header, Kind, Record, extend};
+use quoring_ring::{Checksum, HEADER, Kind, Record, extend};
 
 use super::buffers::Buffers;
-use super::format::{BATCH_HEADER, TRAILER};
+use super::format::TRAILER;
 use super::io::Io;
-use super::scan::Batch;
+use super::scan::{BatchParts, PageScan};
 
 /// The wrong bits that all reads correct, each until its page is erased. There can be several,
 /// because a weak bit is not found at a start at which it reads as it should.
@@ -88,21 +88,20 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         self.forget();
     }
 
-    /// Returns whether a batch with a wrong checksum can be kept. `prefix` is the checksum in its
-    /// header, and `found` the one that was computed in its place.
-    pub(super) fn mend(&mut self, base: u32, batch: &Batch, prefix: u32, found: u32) -> Result<bool, M::Error> {
-        let format = self.format;
-        let (start, end) = (base + batch.at + BATCH_HEADER, base + batch.end(&format));
-        let tail = (end - format.tail()).max(start);
+    /// Returns whether the last batch of a scan can be kept despite a wrong checksum. `found` was
+    /// computed in the place of the checksum in its header.
+    pub(super) fn mend(&mut self, scan: &PageScan, parts: &BatchParts, found: u32) -> Result<bool, M::Error> {
+        let BatchParts { start, tail, end } = *parts;
+        let prefix = scan.header.prefix;
         if self.is_blank(tail, end)? {
             // It has never read as whole, and the word before the tail may be a weak one.
             return Ok(false);
         }
-        let sum = self.array(end - TRAILER)?.copied().map(u32::from_le_bytes);
+        let sum = self.field(end - TRAILER)?;
         let expected = self.sum(prefix, tail, end - TRAILER)?;
         let syndrome = expected.zip(sum).map(|(expected, sum)| expected ^ sum);
         // A file loses whole blocks, and old records show in their place.
-        let is_file = format.geometry.erased.is_none() && !format.geometry.ordered;
+        let is_file = self.format.geometry.erased.is_none() && !self.format.geometry.ordered;
         if found != prefix {
             // If the tail agrees with the header, the write has got to its end.
             let (is_complete, syndrome) = (syndrome == Some(0) && !is_file, found ^ prefix);
@@ -111,26 +110,24 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
                 && !syndrome.is_power_of_two()
                 && self.correct(syndrome, tail + TRAILER, tail + TRAILER - start)?);
         }
-        if tail >= start + batch.body {
+        if tail >= start + scan.header.body {
             return Ok(true);
         }
         if self.correct(syndrome.unwrap_or(0), end, end - tail)? {
             return Ok(true);
         }
-        Ok((!is_file || format.tail() <= HEADER as u32) && self.has_whole_records(base, batch)?)
+        Ok((!is_file || self.format.tail() <= HEADER as u32) && self.has_whole_records(scan)?)
     }
 
-    /// Returns whether each record of a batch has the right checksum of its own.
-    fn has_whole_records(&mut self, base: u32, batch: &Batch) -> Result<bool, M::Error> {
-        let format = self.format;
-        let Some(Ok(page)) = self.header_at(base)? else { return Ok(false) };
-        let checksum = Checksum::new(format.owner.cluster.0, format.crc);
-        let mut at = base + batch.at + BATCH_HEADER;
-        let end = at + batch.body;
+    /// Returns whether each record of that batch has the right checksum of its own.
+    fn has_whole_records(&mut self, scan: &PageScan) -> Result<bool, M::Error> {
+        let Some(Ok(page)) = self.header(scan.page())? else { return Ok(false) };
+        let checksum = Checksum::new(self.format.owner.cluster.0, self.format.crc);
+        let mut at = scan.first_record();
+        let end = at + scan.header.body;
         while at < end {
-            let header = self.array::<HEADER>(at)?.and_then(|bytes| Header::decode(bytes).ok());
             let limit = (end - at).min(self.max_read());
-            let Some(header) = header.filter(|header| header.size() as u32 <= limit) else { return Ok(false) };
+            let Some(header) = self.record_header(at, limit)? else { return Ok(false) };
             let has_index = !matches!(header.kind, Kind::Vote | Kind::Reset);
             let high = if has_index { extend(page.before.index.0, header.index_low) >> 32 } else { 0 };
             let record = self.get(at, header.size() as u32).ok().and_then(|bytes| Record::parse(bytes).ok());

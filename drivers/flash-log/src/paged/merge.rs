@@ -1,13 +1,18 @@
 //! Merging pages, so that dead records never fill the log.
 
+use core::ops::ControlFlow::{Break, Continue};
+
+use super::PagedLog;
+use super::append::NewPage;
+use super::batch::NewBatch;
 use super::buffers::Buffers;
-use super::error::Error;
-use super::format::{BatchHeader, MAX_BATCH_BODY, Origin, PageHeader};
-use super::io::{BatchChecksums, WritePosition, padding};
+use super::failure::Failure;
+use super::format::MAX_BATCH_BODY;
+use super::headers::Origin;
 use super::operation::Operation;
-use super::pages::{Page, PageState};
-use super::{EraseFrom, PagedLog, Tail};
-use quoring_ports::{LogStore, Medium};
+use super::page::{Page, PageState};
+use super::records::Checksums;
+use quoring_ports::Medium;
 
 /// Two neighbouring pages, or one page twice.
 pub(super) type Run = (usize, usize);
@@ -16,7 +21,7 @@ pub(super) type Run = (usize, usize);
 const STAY: u32 = 8;
 
 /// The free bytes that a node needs for an election: its vote, a no-op, and a reserve for votes.
-const ELECTION: u64 = 8 * quoring_ring::HEADER as u64;
+const ELECTION: u32 = 8 * quoring_ring::HEADER as u32;
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
@@ -35,15 +40,17 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.has_less_free_than(ELECTION)
     }
 
-    /// Returns whether the node may refuse the next entry of its leader. If dead records fill the
-    /// pages, it could save no snapshot either, and only a merge would free space.
-    pub(super) fn hinders_replication(&self) -> bool {
-        self.pages.droppable() == 0 && self.has_less_free_than(2 * ELECTION + u64::from(self.io.largest_record()))
+    /// Returns whether the lack of space hinders an election, or may make the node refuse the next
+    /// entry of its leader. If dead records fill the pages, it could save no snapshot either, and
+    /// only a merge would free space.
+    pub(super) fn hinders_node(&self) -> bool {
+        let for_entry = if self.pages.droppable() == 0 { ELECTION + self.io.largest_record() } else { 0 };
+        self.has_less_free_than(ELECTION + for_entry)
     }
 
-    fn has_less_free_than(&self, bytes: u64) -> bool {
-        let spare = (self.pages.free() + self.pages.droppable()).saturating_sub(2);
-        (spare as u64) * u64::from(self.page_capacity) < bytes && self.capacity().free < bytes
+    fn has_less_free_than(&self, bytes: u32) -> bool {
+        let spare = self.pages.available().saturating_sub(2) as u32;
+        spare * self.page_capacity < bytes && self.free_bytes() < bytes
     }
 
     /// Returns the cheapest useful merge: two neighbours that fit on one page, or else the newest
@@ -62,7 +69,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         }
         pair.or_else(|| {
             let merged = format.extent(self.pages.get(head).live);
-            let gains = format.data() + merged < self.tail.at;
+            let gains = format.data() + merged < self.tail;
             (gains && merged + need <= format.usable()).then_some((head, head))
         })
     }
@@ -70,85 +77,66 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Copies the live records of a run to an erased page, as one batch; or first erases a page for
     /// them. The new page replaces the run when it is durable. The run is then erased before
     /// anything else is written.
-    pub(super) fn merge(&mut self, (first, last): Run) -> Result<Operation, Error<M::Error>> {
-        // `clean_one` may erase the oldest page, even if it belongs to the run.
-        let Some(number) = self.pages.find(PageState::Clean) else { return self.clean_one()?.ok_or(self.full()) };
-        if !self.is_erased(number)? {
-            self.give_up(number, PageState::Worn)?;
-            return Ok(Operation::Sync);
-        }
-        let format = self.io.format;
+    pub(super) fn merge(&mut self, (first, last): Run) -> Result<Operation, Failure<M::Error>> {
+        // This may erase the oldest page, even if it belongs to the run.
+        let number = match self.find_erased()? {
+            Continue(number) => number,
+            Break(operation) => return Ok(operation),
+        };
+        let pair = [first, last];
+        let sources = if first == last { core::slice::from_ref(&first) } else { &pair };
         let mut body = 0;
-        for page in self.run((first, last)) {
-            self.pages.update(page, |page| page.needs_recount = true);
-            self.recount_live()?;
-            body += self.pages.get(page).live;
+        for &source in sources {
+            self.recount(source)?;
+            body += self.pages.get(source).live;
         }
-        let restated = self.header(first)?.before;
-        let before = self.pages.previous(first).map(|page| self.pages.get(page));
-        let ranks = (self.pages.get(first).first_rank, self.pages.get(last).last_rank);
-        let header = PageHeader { before: restated, ..self.page_header(Origin::Merged, ranks, before)? };
-        let seed = format.page_seed(header.sequence, header.salt);
-        let batch_seed = format.batch_seed(seed, format.data());
-        let sums = self.sum_run((first, last), BatchChecksums::new(&format, batch_seed, body))?;
-
-        let is_newest = Some(last) == self.pages.newest();
-        self.write_promise(number)?;
-        self.io.write_header(number, &header)?;
-        self.sequence = header.sequence;
-        let head = BatchHeader { number: 0, length: (body / 16) as u16, prefix: sums.prefix() };
-        let mut words = WritePosition::at(format.base(number) + format.data());
-        self.io.begin_batch(&mut words, &head, batch_seed)?;
-        self.copy_run((first, last), &mut words)?;
-        self.io.end_batch(&mut words, body, sums.sum())?;
-        self.has_new_page = true;
-
-        let mut merged = Page { batches: 1, live: body, ..Page::begun(&header) };
-        for page in self.run((first, last)) {
-            let old = *self.pages.get(page);
-            if !old.is_empty() {
-                merged.begin = if merged.is_empty() { old.begin } else { merged.begin };
-                merged.end = old.end;
-            }
-            merged.has_reset |= old.has_reset;
-            self.pages.set_state(page, PageState::Stale);
+        let page = NewPage {
+            origin: Origin::Merged,
+            before: self.links(first)?.before,
+            sequence: self.next_sequence()?,
+            first_rank: self.pages.get(first).first_rank,
+            last_rank: self.pages.get(last).last_rank,
+            previous: self.pages.previous(first),
+        };
+        self.write_merged(number, &page, sources, body)?;
+        if Some(last) == self.pages.newest() {
+            self.continue_at(self.io.writer.end() - self.io.format.base(number));
         }
-        self.pages.set(number, merged);
-        if is_newest {
-            self.tail = Tail { at: words.end() - format.base(number), seed };
-            self.erase_from = EraseFrom::at(format.page() / 2);
+        for &source in sources {
+            let old = *self.pages.get(source);
+            self.pages.update(number, |merged| merged.absorb(&old));
+            self.pages.set_state(source, PageState::Stale);
         }
+        self.pages.set_state(number, PageState::Live);
         Ok(Operation::Sync)
     }
 
-    /// Returns the pages of a run.
-    fn run(&self, (first, last): Run) -> impl Iterator<Item = usize> + use<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B> {
-        core::iter::successors(Some(first), move |page| (*page != last).then_some(last))
-    }
-
-    fn sum_run(&mut self, run: Run, mut sums: BatchChecksums) -> Result<BatchChecksums, Error<M::Error>> {
-        let (format, mut body) = (self.io.format, 0);
-        for page in self.run(run) {
-            let mut live = self.live_records(page, self.begin_scan(page))?;
-            while let Some((found, _)) = self.io.next_live(&mut live)? {
-                let size = found.header.size() as u32;
-                let bytes = self.io.get(found.at, size)?;
-                sums.add(&format, bytes);
-                body += size;
+    /// Writes a page with one batch: the live records of `sources`, which have `body` bytes.
+    fn write_merged(
+        &mut self,
+        number: usize,
+        page: &NewPage,
+        sources: &[usize],
+        body: u32,
+    ) -> Result<(), Failure<M::Error>> {
+        let format = &self.io.format;
+        let batch_seed = format.batch_seed(format.page_seed(page.sequence, self.salt), format.data());
+        let mut batch = NewBatch::new(format, 0, batch_seed, body);
+        for &source in sources {
+            let mut live = self.live_records(source, Checksums::Verify);
+            while self.io.next_live(&mut live)? {
+                self.io.add_to(&mut batch, live.cursor.found_at, live.cursor.size())?;
             }
         }
-        sums.pad(&format, padding(&format, body));
-        Ok(sums)
-    }
-
-    fn copy_run(&mut self, run: Run, words: &mut WritePosition) -> Result<(), Error<M::Error>> {
-        for page in self.run(run) {
-            let mut live = self.live_records(page, self.begin_trusted_scan(page))?;
-            while let Some((found, _)) = self.io.next_live(&mut live)? {
-                let size = found.header.size() as u32;
-                self.io.copy(words, found.at, size)?;
+        self.begin_page(number, page)?;
+        self.io.begin(self.io.format.base(number) + self.io.format.data());
+        self.io.push(&batch.seal(&self.io.format))?;
+        for &source in sources {
+            let mut live = self.live_records(source, Checksums::Trust);
+            while self.io.next_live(&mut live)? {
+                self.io.copy(live.cursor.found_at, live.cursor.size())?;
             }
         }
-        Ok(())
+        Ok(self.io.end_batch(&batch)?)
     }
 }

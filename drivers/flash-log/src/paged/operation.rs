@@ -5,49 +5,62 @@ use core::task::{Poll, ready};
 use quoring_ports::Medium;
 
 use super::buffers::Buffers;
-use super::error::Error;
+use super::failure::Failure;
 use super::io::Io;
 
 /// An operation of the medium that may take long. The log continues when it is done.
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 pub(super) enum Operation {
-    /// Erases the page that begins at `base`. Its used `neighbours` must survive that.
-    Erase { base: u32, neighbours: u8 },
+    /// Erases the page that was [prepared](Io::prepare_erase) for it.
+    Erase,
     /// Makes everything durable that was written.
     Sync,
+}
+
+/// A page that is being erased.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Erase {
+    base: u32,
+    /// Its [used neighbours](Io::used_neighbours), which must survive the erase.
+    neighbours: u8,
+}
+
+impl Erase {
+    pub(super) const NONE: Self = Self { base: 0, neighbours: 0 };
 }
 
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Returns the operation that erases the page at `base`.
     pub(super) fn prepare_erase(&mut self, base: u32) -> Result<Operation, M::Error> {
-        Ok(Operation::Erase { base, neighbours: self.used_neighbours(base)? })
+        self.erase = Erase { base, neighbours: self.used_neighbours(base)? };
+        Ok(Operation::Erase)
     }
 
     /// Waits until the medium has done the operation.
-    pub(super) async fn finish(&mut self, operation: Operation) -> Result<(), Error<M::Error>> {
+    pub(super) async fn finish(&mut self, operation: Operation) -> Result<(), Failure<M::Error>> {
         match operation {
-            Operation::Erase { base, neighbours } => {
-                self.medium.erase(base).await?;
-                self.check_erase(base, neighbours)
+            Operation::Erase => {
+                self.medium.erase(self.erase.base).await?;
+                self.check_erase(self.erase.base, self.erase.neighbours)
             }
             Operation::Sync => Ok(self.medium.sync().await?),
         }
     }
 
     /// Begins or continues the operation.
-    pub(super) fn poll_finish(&mut self, operation: Operation) -> Poll<Result<(), Error<M::Error>>> {
+    pub(super) fn poll_finish(&mut self, operation: Operation) -> Poll<Result<(), Failure<M::Error>>> {
         Poll::Ready(match operation {
-            Operation::Erase { base, neighbours } => {
-                ready!(self.medium.poll_erase(base))?;
-                self.check_erase(base, neighbours)
+            Operation::Erase => {
+                ready!(self.medium.poll_erase(self.erase.base))?;
+                self.check_erase(self.erase.base, self.erase.neighbours)
             }
             Operation::Sync => Ok(ready!(self.medium.poll_sync())?),
         })
     }
 
     /// Blocks until the medium has done the operation.
-    pub(super) fn blocking_finish(&mut self, operation: Operation) -> Result<(), Error<M::Error>> {
+    pub(super) fn blocking_finish(&mut self, operation: Operation) -> Result<(), Failure<M::Error>> {
         loop {
             if let Poll::Ready(result) = self.poll_finish(operation) {
                 return result;

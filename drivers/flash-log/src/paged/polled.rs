@@ -7,23 +7,19 @@ use quoring_ports::{Medium, PolledStore, ReadError, SnapshotError, Write, WriteE
 
 use super::PagedLog;
 use super::buffers::Buffers;
-use super::error::Error;
+use super::failure::Failure;
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers> PolledStore
     for PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error> {
-        self.begin_recovery();
-        while let Some(operation) = self.step_recovery(log)? {
-            self.io.blocking_finish(operation)?;
-        }
-        Ok(())
+        self.take_recovery_steps(log).map_err(|failure| self.io.explain(failure))
     }
 
     fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
         match self.take_steps(write) {
             Ok(done) => done.map(|()| Ok(!matches!(write, Write::Maintain) || self.progress.has_begun())),
-            Err(error) => Poll::Ready(Err(error.map_store(|error| error.defect()))),
+            Err(error) => Poll::Ready(Err(error.map_store(|failure| self.io.defect(&failure)))),
         }
     }
 
@@ -44,8 +40,16 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
+    fn take_recovery_steps(&mut self, log: &mut Recovery) -> Result<(), Failure<M::Error>> {
+        self.begin_recovery();
+        while let Some(operation) = self.step_recovery(log)? {
+            self.io.blocking_finish(operation)?;
+        }
+        Ok(())
+    }
+
     /// Takes the steps of a write until it is done or the medium is busy.
-    fn take_steps(&mut self, write: &Write<'_>) -> Result<Poll<()>, SnapshotError<Error<M::Error>>> {
+    fn take_steps(&mut self, write: &Write<'_>) -> Result<Poll<()>, SnapshotError<Failure<M::Error>>> {
         let mut next = self.progress.pending.take();
         if next.is_none() {
             self.begin_write()?;

@@ -6,7 +6,7 @@ use quoring_ports::Medium;
 
 use super::PagedLog;
 use super::buffers::Buffers;
-use super::io::WritePosition;
+use super::format::field;
 
 /// Bytes of the promise and its checksum.
 const SIZE: u32 = 8;
@@ -17,24 +17,22 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Writes the promise, if there is one, to a page that is begun. Call it before the header is
     /// written, so that no page counts without it.
     pub(super) fn write_promise(&mut self, number: usize) -> Result<(), M::Error> {
-        if self.promise == [0; 4] {
+        if self.promise == 0 {
             return Ok(());
         }
-        let format = self.io.format;
-        let mut words = WritePosition::at(format.base(number) + format.mark());
-        self.io.push(&mut words, self.promise)?;
-        self.io.push(&mut words, (format.crc)(1, &self.promise).to_le_bytes())?;
-        self.io.push_zeros(&mut words, format.unit() - SIZE)
+        self.io.writer.begin(self.io.format.base(number) + self.io.format.mark());
+        self.io.push_field(self.promise)?;
+        self.io.push_field(self.io.format.sum_field(1, self.promise))?;
+        self.io.push_repeated(0, self.io.format.unit() - SIZE)
     }
 
     /// Takes the promise with which a page was begun. Call it before its records are scanned.
     pub(super) fn read_promise(&mut self, number: usize) -> Result<(), M::Error> {
-        let format = self.io.format;
-        if let Some(&[a, b, c, d, ref sum @ ..]) =
-            self.io.array::<{ SIZE as usize }>(format.base(number) + format.mark())?
-            && (format.crc)(1, &[a, b, c, d]).to_le_bytes() == *sum
-        {
-            self.promise = [a, b, c, d];
+        let at = self.io.format.base(number) + self.io.format.mark();
+        let Some(bytes) = self.io.array::<{ SIZE as usize }>(at)? else { return Ok(()) };
+        let (promise, sum) = (field(bytes, 0), field(bytes, 4));
+        if self.io.format.sum_field(1, promise) == sum {
+            self.promise = promise;
         }
         Ok(())
     }

@@ -6,8 +6,8 @@ use quoring_ring::Checksum;
 
 use super::PagedLog;
 use super::buffers::Buffers;
-use super::error::Error;
-use super::scan::LiveRecords;
+use super::failure::{Failure, Flaw};
+use super::records::{Checksums, RecordCursor};
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
@@ -17,55 +17,54 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         &mut self,
         index: LogIndex,
         buffer: &mut [u8],
-    ) -> Result<usize, ReadError<Error<M::Error>>> {
+    ) -> Result<usize, ReadError<Failure<M::Error>>> {
         let position = self.read_positions.find(index, &self.pages);
-        let (number, from, mut live) = match &position {
-            Some(position) => {
-                let number = usize::from(position.page);
-                (number, position.next, LiveRecords::resumed(&self.io.format, position, self.pages.get(number)))
-            }
+        let number = match position {
+            Some(position) => usize::from(position.page),
             None => {
-                let holds = |number: &usize| self.pages.get(*number).holds(index);
-                let number = self.pages.in_order().find(holds).ok_or(ReadError::Missing)?;
-                let live = self.live_records(number, self.begin_trusted_scan(number))?;
-                // The reader that continues from the page before.
-                (number, index, live)
+                self.pages.in_order().find(|number| self.pages.get(*number).holds(index)).ok_or(ReadError::Missing)?
             }
         };
-        while let Some((found, here)) = self.io.next_live(&mut live)? {
-            if here == index {
-                let size = found.header.size();
-                let mut next = index.next();
-                if size > buffer.len() {
-                    // The caller will ask for this record again with a larger buffer.
-                    live.step_back(&found);
-                    next = index;
-                }
-                self.read_positions.remember(from, live.position(number, next));
-                return self.copy_record(number, found.at, size, index, buffer);
-            }
+        let mut live = self.live_records(number, Checksums::Trust);
+        // Without a position, this is the reader that continues from the page before.
+        let mut from = index;
+        if let Some(position) = position {
+            live.resume(position);
+            from = position.next;
         }
-        let base = self.io.format.base(number);
-        Err(ReadError::Store(self.entry_damage(number, base)))
+        while self.io.next_live(&mut live)? {
+            if live.found_index() != index {
+                continue;
+            }
+            let size = live.cursor.size() as usize;
+            let mut next = index.next();
+            if size > buffer.len() {
+                // The caller will ask for this record again with a larger buffer.
+                live.step_back();
+                next = index;
+            }
+            self.read_positions.remember(from, live.position(next));
+            return self.copy_record(&live.cursor, size, index, buffer);
+        }
+        Err(ReadError::Store(self.io.corrupt(number, 0, Flaw::Entry)))
     }
 
     /// Copies a record into `buffer`, and verifies its checksum if all of it fits.
     fn copy_record(
         &mut self,
-        number: usize,
-        at: u32,
+        cursor: &RecordCursor,
         size: usize,
         index: LogIndex,
         buffer: &mut [u8],
-    ) -> Result<usize, ReadError<Error<M::Error>>> {
+    ) -> Result<usize, ReadError<Failure<M::Error>>> {
         let count = size.min(buffer.len());
         let bytes = buffer.get_mut(..count).unwrap_or_default();
-        self.io.read(at, bytes).map_err(Error::Medium)?;
+        self.io.read(cursor.found_at, bytes).map_err(Failure::Medium)?;
         if count < size {
             return Err(ReadError::TooSmall(size));
         }
         let checksum = Checksum::new(self.io.format.owner.cluster.0, self.io.format.crc);
-        checksum.entry(bytes, index.0).map_err(|_| ReadError::Store(self.entry_damage(number, at)))?;
+        checksum.entry(bytes, index.0).map_err(|_| self.io.corrupt_record(cursor))?;
         Ok(size)
     }
 }

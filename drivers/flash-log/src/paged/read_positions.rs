@@ -3,8 +3,9 @@
 use quoring_core::LogIndex;
 
 use super::buffers::Buffers;
-use super::pages::{PageState, Pages};
-use super::scan::ReadPosition;
+use super::page::PageState;
+use super::pages::Pages;
+use super::records::ReadPosition;
 
 /// The number of concurrent readers: two followers of a cluster of three, and the application.
 const READERS: usize = 3;
@@ -19,21 +20,23 @@ impl ReadPositions {
     pub(super) const NONE: Self = Self { positions: [ReadPosition::NONE; READERS] };
 
     /// Discards all positions. Necessary after a page is erased or entries are replaced.
-    pub(super) const fn forget(&mut self) {
-        *self = Self::NONE;
+    pub(super) fn forget(&mut self) {
+        for position in &mut self.positions {
+            position.next = ReadPosition::NONE.next;
+        }
     }
 
     /// Returns the nearest position before entry `index` on its page.
-    pub(super) fn find<B: Buffers>(&self, index: LogIndex, pages: &Pages<B>) -> Option<ReadPosition> {
+    pub(super) fn find<B: Buffers>(&self, index: LogIndex, pages: &Pages<B>) -> Option<&ReadPosition> {
         let mut nearest: Option<&ReadPosition> = None;
-        for position in self.positions.iter().filter(|position| position.next <= index) {
+        for position in &self.positions {
             let page = pages.get(usize::from(position.page));
-            let is_usable = page.is(PageState::Live) && page.holds(index);
+            let is_usable = position.next <= index && page.is(PageState::Live) && page.holds(index);
             if is_usable && nearest.is_none_or(|other| position.next > other.next) {
                 nearest = Some(position);
             }
         }
-        nearest.copied()
+        nearest
     }
 
     /// Stores the new position of the reader that expected entry `from` next.

@@ -1,89 +1,109 @@
 //! Recovery of the log from a medium. It writes nothing, except for one word on a blank medium.
 
-use quoring_core::{EntryId, HardState, LogIndex, RecoveredRecord, Recovery, RecoveryError, Term};
+use quoring_core::{EntryId, HardState, LogIndex, Recovery, RecoveryError, Term};
 use quoring_ring::{HEADER, Header, Kind, Record};
 
+use super::PagedLog;
 use super::append::entry_index;
 use super::buffers::Buffers;
 use super::error::{Damage, Error};
-use super::format::{Origin, PageHeader};
+use super::failure::{Failure, Flaw};
+use super::headers::{Origin, PageHeader};
 use super::mend::Corrections;
-use super::pages::{Page, PageState};
-use super::scan::{FoundRecord, PageScan, RecordCursor, Scanned};
-use super::{PagedLog, Tail};
+use super::page::{Page, PageState};
+use super::records::{Checksums, RecordCursor};
+use super::scan::{PageScan, Scanned};
+use super::writer::copy_bytes;
 use quoring_ports::{Geometry, Medium};
 
-/// A page number, an offset in that page, and the damage there.
-type Fault = (usize, u32, Damage);
+/// The fields of a page header that the page table does not keep.
+pub(super) struct PageLinks {
+    origin: Origin,
+    previous: u32,
+    previous_batches: u16,
+    pub(super) before: EntryId,
+}
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Reads the pages that [`find_pages`](Self::find_pages) found, and passes their content to
     /// `log`.
-    pub(super) fn find_log(&mut self, log: &mut Recovery) -> Result<(), Error<M::Error>> {
+    pub(super) fn find_log(&mut self, log: &mut Recovery) -> Result<(), Failure<M::Error>> {
         self.snapshots.find(&mut self.io)?;
         if let Some(snapshot) = self.snapshots.newest() {
-            log.snapshot(&snapshot);
+            log.snapshot(snapshot);
             // The snapshot covers these entries. Keep its last entry: the core compares it
             // with the snapshot, and resets the log if they contradict each other.
             self.pages.set_purge_limit(snapshot.last.index.previous());
         }
-        let covered = self.snapshots.newest().map_or(LogIndex::ZERO, |snapshot| snapshot.last.index);
         self.drop_unfinished()?;
         self.drop_superseded();
         self.check_unfinished()?;
         self.drop_half_begun()?;
         let broken = self.drop_broken_oldest()?;
-        let (first, end) = self.scan_pages()?;
+        if let Some(oldest) = self.pages.oldest() {
+            self.last = self.links(oldest)?.before;
+        }
+        let first = self.last;
+        let end = self.scan_pages()?;
         self.recount_live()?;
         self.replay(first, log)?;
         self.check_end(end)?;
+        let covered = self.snapshots.newest().map_or(LogIndex::ZERO, |snapshot| snapshot.last.index);
         // The damaged pages may be missing only if the snapshot covers them.
         match broken {
-            Some((page, offset, damage)) if self.start() > covered => Err(corrupt(page, offset, damage)),
+            Some(damage) if self.start() > covered => Err(damage),
             _ => Ok(()),
         }
     }
 
     /// Reads all page headers into the page table.
-    pub(super) fn read_headers(&mut self) -> Result<(), Error<M::Error>> {
+    pub(super) fn read_headers(&mut self) -> Result<(), Failure<M::Error>> {
         self.io.set_corrections(Corrections::NONE);
         self.pages.clear();
         self.reset_state();
-        let mut unreadable = (0, None);
-        for number in 0..usize::from(self.io.format.layout.log_pages) {
-            if let Some(header) = self.io.header(number)? {
-                let header = self.check_owner(header.map_err(Error::Version)?)?;
+        let mut unreadable = 0;
+        // The sequence number of the page whose header the vote came from.
+        let mut vote_sequence = 0;
+        for number in 0..self.pages.len() {
+            let read = self.io.header(number);
+            if let Ok(Some(header)) = &read {
+                let header = header.as_ref().map_err(|version| self.io.fail(Error::Version(*version)))?;
+                self.check_owner(header)?;
                 self.sequence = self.sequence.max(header.sequence);
                 // A vote in an older page never replaces a newer one.
                 let found =
                     HardState::decode(header.term, header.vote, header.incarnation.max(self.hard_state.incarnation));
-                if (header.term, header.sequence) >= (self.hard_state.term, self.vote_sequence) {
-                    (self.hard_state, self.vote_sequence) = (found, header.sequence);
+                if (header.term, header.sequence) >= (self.hard_state.term, vote_sequence) {
+                    self.hard_state = found;
+                    vote_sequence = header.sequence;
                 }
                 self.hard_state.incarnation = found.incarnation;
-                self.pages.set(number, Page::begun(&header));
-            } else if let Err(error) = self.io.get(self.io.format.base(number), 1) {
-                unreadable = (unreadable.0 + 1, Some(error));
+                self.pages.update(number, |page| page.take_header(header, &self.io.format));
+                self.pages.set_state(number, PageState::Live);
+            } else if read?.is_none()
+                && let Err(error) = self.io.get(self.io.format.base(number), 1)
+            {
+                unreadable += 1;
+                if unreadable == self.pages.len() {
+                    // A medium that cannot be read is not an empty one.
+                    return Err(Failure::Medium(error));
+                }
             }
         }
-        match unreadable {
-            // A medium that cannot be read is not an empty one.
-            (count, Some(error)) if count == self.pages.all().len() => Err(Error::Medium(error)),
-            _ => Ok(()),
-        }
+        Ok(())
     }
 
-    /// Returns the header if it belongs to this log.
-    fn check_owner(&self, header: PageHeader) -> Result<PageHeader, Error<M::Error>> {
+    /// Checks that a header belongs to this log.
+    fn check_owner(&mut self, header: &PageHeader) -> Result<(), Failure<M::Error>> {
         let format = &self.io.format;
         if header.owner != format.owner {
-            return Err(Error::WrongOwner(header.owner));
+            return Err(self.io.fail(Error::WrongOwner(header.owner)));
         }
         let Geometry { word, page, ordered, .. } = format.geometry;
         let same = (header.word, header.page, header.ordered) == (word, page, ordered);
-        if same && header.layout == format.layout { Ok(header) } else { Err(Error::WrongGeometry) }
+        if same && header.layout == format.layout { Ok(()) } else { Err(self.io.fail(Error::WrongGeometry)) }
     }
 
     /// Takes the number of the board as the salt of new pages, unless the newest page has that of
@@ -102,20 +122,12 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Drops merged pages that are not complete. Their sources still hold the records.
-    fn drop_unfinished(&mut self) -> Result<(), Error<M::Error>> {
-        for number in 0..self.pages.all().len() {
-            if !self.pages.get(number).is(PageState::Live) || self.header(number)?.origin == Origin::Opened {
-                continue;
-            }
-            let mut scan = self.begin_scan(number);
-            let finished = loop {
-                match self.io.next_batch(&mut scan)? {
-                    Scanned::Batch(_) => break true,
-                    Scanned::Torn(_) | Scanned::Stray(_) => {}
-                    Scanned::Corrupt(..) | Scanned::End => break false,
-                }
-            };
-            if !finished {
+    fn drop_unfinished(&mut self) -> Result<(), Failure<M::Error>> {
+        for number in 0..self.pages.len() {
+            if self.pages.get(number).is(PageState::Live)
+                && self.links(number)?.origin == Origin::Merged
+                && self.io.find_damage(&mut self.begin_scan(number), 1)?.is_some()
+            {
                 self.pages.set_state(number, PageState::Dirty);
             }
         }
@@ -124,11 +136,11 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Checks that the sources of each incomplete merged page are still there. The sources of a
     /// complete one are erased before anything is added to it.
-    fn check_unfinished(&self) -> Result<(), Error<M::Error>> {
+    fn check_unfinished(&mut self) -> Result<(), Failure<M::Error>> {
         let newest = self.pages.newest().map(|head| self.pages.get(head).last_rank);
-        let lost = |page: &Page| page.is(PageState::Dirty) && page.sequence > 0 && Some(page.last_rank) > newest;
+        let lost = |page: &Page| page.is_unfinished() && Some(page.last_rank) > newest;
         match self.pages.all().iter().position(lost) {
-            Some(number) => Err(corrupt(number, self.io.format.data(), Damage::Missing)),
+            Some(number) => Err(self.io.corrupt(number, self.io.format.data(), Flaw::Missing)),
             None => Ok(()),
         }
     }
@@ -136,17 +148,14 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Marks pages as stale if their beginning was interrupted: merged pages that are not complete,
     /// and a page without its second header that no other one follows. At the next start they may
     /// read differently, so they are erased before anything is written.
-    fn drop_half_begun(&mut self) -> Result<(), Error<M::Error>> {
-        for number in 0..self.pages.all().len() {
-            let page = *self.pages.get(number);
-            let has_rank = |other: &&Page| {
-                other.is(PageState::Live) && (other.first_rank..=other.last_rank).contains(&page.first_rank)
-            };
+    fn drop_half_begun(&mut self) -> Result<(), Failure<M::Error>> {
+        for number in 0..self.pages.len() {
+            let page = self.pages.get(number);
             let is_needless = page.is(PageState::Live)
                 && (page.first_rank == 0 || self.pages.previous(number).is_some())
-                && (self.pages.next(number).is_none() || self.pages.all().iter().filter(has_rank).count() > 1);
-            let is_unfinished = page.is(PageState::Dirty) && page.sequence > 0;
-            if is_unfinished || is_needless && self.has_only_first_header(number)? {
+                && (self.pages.next(number).is_none()
+                    || self.pages.count_with_ranks(page.first_rank, page.first_rank) > 1);
+            if page.is_unfinished() || is_needless && self.has_only_first_header(number)? {
                 self.pages.set_state(number, PageState::Stale);
             }
         }
@@ -154,31 +163,29 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Reads twice, and the header in between: a chip that fails for a moment also reads as blank.
-    fn has_only_first_header(&mut self, number: usize) -> Result<bool, Error<M::Error>> {
-        let (format, base) = (self.io.format, self.io.format.base(number));
+    fn has_only_first_header(&mut self, number: usize) -> Result<bool, Failure<M::Error>> {
+        let base = self.io.format.base(number);
+        let second = base + self.io.format.header();
+        let data = base + self.io.format.data();
         for _ in 0..2 {
             self.io.forget();
-            if !self.io.is_blank(base + format.header(), base + format.mark())?
-                || !self.io.is_blank(base + format.data(), base + format.data() + format.unit())?
+            if !self.io.is_blank(second, second + self.io.format.header())?
+                || !self.io.is_blank(data, data + self.io.format.unit())?
             {
                 return Ok(false);
             }
             self.io.forget();
-            self.header(number)?;
+            self.links(number)?;
         }
         Ok(true)
     }
 
     /// Marks pages as stale if a later merged page replaces them.
     fn drop_superseded(&mut self) {
-        for number in 0..self.pages.all().len() {
-            let page = *self.pages.get(number);
-            let stands = |other: &Page| {
-                other.is(PageState::Live)
-                    && other.sequence > page.sequence
-                    && other.first_rank <= page.first_rank
-                    && page.last_rank <= other.last_rank
-            };
+        for number in 0..self.pages.len() {
+            let page = self.pages.get(number);
+            let stands =
+                |other: &Page| other.is(PageState::Live) && other.sequence > page.sequence && other.covers(page);
             if page.is(PageState::Live) && self.pages.all().iter().any(stands) {
                 self.pages.set_state(number, PageState::Stale);
             }
@@ -187,178 +194,180 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Drops damaged pages at the beginning of the log, whose erasing was interrupted. Returns the
     /// last damage, for the case that the entries are still needed.
-    fn drop_broken_oldest(&mut self) -> Result<Option<Fault>, Error<M::Error>> {
+    fn drop_broken_oldest(&mut self) -> Result<Option<Failure<M::Error>>, Failure<M::Error>> {
         let mut broken = None;
         while let Some(oldest) = self.pages.oldest()
             && let Some(expected) = self.expected(oldest)?
-            && let Some((at, damage)) = self.damage(self.begin_scan(oldest), expected)?
         {
-            broken = Some((oldest, at, damage));
+            let mut scan = self.begin_scan(oldest);
+            let Some(flaw) = self.io.find_damage(&mut scan, expected)? else { break };
+            // The note stays, because any later error ends the recovery.
+            broken = Some(self.io.corrupt(oldest, scan.found_at, flaw));
             self.pages.set_state(oldest, PageState::Stale);
         }
         Ok(broken)
     }
 
-    /// Returns the first damage in the next batches of a page that should have `expected` batches.
-    fn damage(&mut self, mut scan: PageScan, expected: u16) -> Result<Option<(u32, Damage)>, Error<M::Error>> {
-        while scan.batches() < expected {
-            match self.io.next_batch(&mut scan)? {
-                Scanned::Batch(_) | Scanned::Torn(_) | Scanned::Stray(_) => {}
-                Scanned::Corrupt(at, damage) => return Ok(Some((at, damage))),
-                Scanned::End => return Ok(Some((self.io.format.page(), Damage::Missing))),
-            }
-        }
-        Ok(None)
-    }
-
     /// Returns the number of batches of a page according to the next page; `None` for the newest
     /// page.
-    fn expected(&mut self, number: usize) -> Result<Option<u16>, Error<M::Error>> {
+    fn expected(&mut self, number: usize) -> Result<Option<u16>, Failure<M::Error>> {
         let Some(next) = self.pages.next(number) else { return Ok(None) };
-        let header = self.header(next)?;
+        let header = self.links(next)?;
         // A page that was merged after the next page was begun has one batch.
         let known = header.previous == self.pages.get(number).sequence;
         Ok(Some(if known { header.previous_batches } else { 1 }))
     }
 
-    /// Reads all pages. Returns the entry before the oldest page and the end of the newest one.
-    fn scan_pages(&mut self) -> Result<(EntryId, Option<PageScan>), Error<M::Error>> {
-        let Some(oldest) = self.pages.oldest() else { return Ok((EntryId::ZERO, None)) };
-        let first = self.header(oldest)?.before;
-        self.last = first;
-        let (mut next, mut end) = (Some(oldest), None);
+    /// Reads all pages. Returns the offset after the last batch of the newest one.
+    fn scan_pages(&mut self) -> Result<u32, Failure<M::Error>> {
+        let mut next = self.pages.oldest();
+        let mut end = 0;
         while let Some(number) = next {
             self.read_promise(number)?;
-            end = Some(self.scan(number)?);
+            end = self.scan(number)?;
             next = self.pages.next(number);
             self.check_order(number, next)?;
         }
         self.pages.count_oldest();
-        Ok((first, end))
+        Ok(end)
     }
 
     /// Reads again what follows the last batch. A medium that fails for a moment may have shown an
     /// end too early.
-    fn check_end(&mut self, end: Option<PageScan>) -> Result<(), Error<M::Error>> {
-        let Some(end) = end else { return Ok(()) };
+    fn check_end(&mut self, end: u32) -> Result<(), Failure<M::Error>> {
+        let Some(newest) = self.pages.newest() else { return Ok(()) };
+        let batches = self.pages.get(newest).batches;
+        let mut scan = self.begin_scan(newest);
+        scan.seek(end, batches);
         self.io.forget();
-        match self.damage(end, end.batches() + 1)? {
-            Some((_, Damage::Missing)) => Ok(()),
-            _ => Err(Error::Unreliable),
+        match self.io.find_damage(&mut scan, batches + 1)? {
+            Some(Flaw::Missing) => Ok(()),
+            _ => Err(self.io.fail(Error::Unreliable)),
         }
     }
 
-    /// Adds the records of a page to the page table. Returns the position after its last batch.
-    fn scan(&mut self, number: usize) -> Result<PageScan, Error<M::Error>> {
+    /// Adds the records of a page to the page table. Returns the offset after its last batch.
+    fn scan(&mut self, number: usize) -> Result<u32, Failure<M::Error>> {
         let expected = self.expected(number)?;
-        let format = self.io.format;
-        let mut scan = self.begin_scan(number);
-        let mut whole = scan;
-        let (mut end, mut stray, mut torn) = (format.data(), 0, false);
-        while expected != Some(scan.batches()) {
-            match self.io.next_batch(&mut scan)? {
-                Scanned::Batch(batch) => {
-                    (whole, end) = (scan, batch.end(&format));
-                    self.scan_batch(number, RecordCursor::of(scan, &batch))?;
+        let mut cursor = RecordCursor::new(self.begin_scan(number), 0);
+        // The ends of the last whole batch and of the last one of any kind.
+        let (mut whole, mut end) = (cursor.scan.at, cursor.scan.at);
+        let mut stray = 0;
+        let mut torn = false;
+        while expected != Some(cursor.scan.number) {
+            match self.io.next_batch(&mut cursor.scan)? {
+                Scanned::Batch => {
+                    whole = cursor.scan.at;
+                    end = whole;
+                    self.scan_batch(&mut cursor)?;
                 }
-                Scanned::Torn(batch) => (end, torn) = (batch.end(&format), true),
-                Scanned::Stray(at) => (stray, torn) = (at, true),
-                Scanned::Corrupt(at, damage) => return Err(corrupt(number, at, damage)),
-                Scanned::End if expected.is_some() => return Err(corrupt(number, format.page(), Damage::Missing)),
-                Scanned::End => break,
+                Scanned::Torn => {
+                    end = cursor.scan.at;
+                    torn = true;
+                }
+                Scanned::Stray => {
+                    stray = cursor.scan.found_at;
+                    torn = true;
+                }
+                Scanned::Corrupt(flaw) => return Err(self.io.corrupt(number, cursor.scan.found_at, flaw)),
+                Scanned::End if expected.is_none() => break,
+                Scanned::End => return Err(self.io.corrupt(number, cursor.scan.found_at, Flaw::Missing)),
             }
         }
-        self.pages.update(number, |page| (page.batches, page.torn) = (scan.batches(), torn));
+        self.pages.update(number, |page| {
+            page.batches = cursor.scan.number;
+            page.torn = torn;
+        });
         // An interrupted word may read as erased, so nothing is written directly after the end. Two
         // units further on, an erased unit stays before the next batch even if that is torn as
         // well.
-        let page = self.pages.get(number);
-        let seed = format.page_seed(page.sequence, page.salt);
-        self.tail = Tail { at: format.next_program_boundary(number, end.max(stray) + 2 * format.unit()), seed };
-        let base = format.base(number);
-        if scan.has_mended || self.io.corrections.has_any_in(base..base + format.page()) {
+        let format = &self.io.format;
+        self.tail = format.next_program_boundary(number, end.max(stray) + 2 * format.unit());
+        let base = cursor.scan.base;
+        if cursor.scan.has_mended || self.io.corrections.has_any_in(base..base + format.page()) {
             self.pages.set_weak(number);
         }
         // The remains of an interrupted write may read as a batch at the next start. And with one
         // copy of the header left, a single flipped bit would lose the page. Write no more to it.
-        let has_remains = format.geometry.erased.is_some() && end.max(stray + 1) > whole.position();
+        let has_remains = format.geometry.erased.is_some() && end.max(stray + 1) > whole;
         if expected.is_none() && (has_remains || !self.io.has_both_headers(number)?) {
-            self.tail.at = format.page();
+            self.tail = self.io.format.page();
         }
         Ok(whole)
     }
 
-    fn scan_batch(&mut self, number: usize, mut cursor: RecordCursor) -> Result<(), Error<M::Error>> {
-        loop {
-            let Some(found) = self.io.next_record(&mut cursor)? else { return Ok(()) };
-            let taken = match found.header.kind {
-                Kind::Vote if found.header.len < 4 => RecoveredRecord::Vote,
-                Kind::Vote => {
-                    self.promise = self.io.array(found.at + HEADER as u32)?.copied().unwrap_or(self.promise);
-                    RecoveredRecord::Vote
-                }
-                Kind::Reset => {
-                    let index = self.io.array(found.at + HEADER as u32)?;
-                    let index = LogIndex(index.copied().map_or(0, u64::from_le_bytes));
-                    RecoveredRecord::Reset(EntryId { term: Term(found.header.term), index })
-                }
-                kind if kind.is_entry() => RecoveredRecord::Entry(entry_index(&found.header, self.last.index)),
-                _ => return Err(self.entry_damage(number, found.at)),
+    /// Adds the records of the batch that was found last to the page table.
+    fn scan_batch(&mut self, cursor: &mut RecordCursor) -> Result<(), Failure<M::Error>> {
+        cursor.enter_batch();
+        while self.io.next_record(cursor)? {
+            let needed = match cursor.header.kind {
+                Kind::Vote if cursor.header.len < 4 => 0,
+                Kind::Vote => 4,
+                Kind::Reset => 8,
+                kind if kind.is_entry() => 0,
+                _ => return Err(self.io.corrupt_record(cursor)),
             };
-            self.track(number, &found.header, taken);
+            let mut payload = [0; 8];
+            let length = copy_bytes(&mut payload, self.io.readable(cursor.found_at + HEADER as u32, needed)?);
+            self.track(cursor.scan.page(), &cursor.header, payload.get(..length).unwrap_or_default());
         }
+        Ok(())
     }
 
     /// Passes the live records to `log`. Dead ones would not continue the log, because a merge may
     /// have removed the records before them.
-    fn replay(&mut self, first: EntryId, log: &mut Recovery) -> Result<(), Error<M::Error>> {
+    fn replay(&mut self, first: EntryId, log: &mut Recovery) -> Result<(), Failure<M::Error>> {
         let begin = match self.start() {
             index if index == self.last.index => self.last,
             index if index == first.index => first,
             index => EntryId { term: Term::ZERO, index },
         };
         log.start(begin, &self.hard_state);
-        log.removed_promise(self.promise);
+        log.removed_promise(self.promise.to_le_bytes());
         let mut next = self.pages.oldest();
         while let Some(number) = next {
-            let mut live = self.live_records(number, self.begin_trusted_scan(number))?;
-            while let Some((found, _)) = self.io.next_live(&mut live)? {
-                self.replay_record(number, &found, log)?;
+            let mut live = self.live_records(number, Checksums::Trust);
+            while self.io.next_live(&mut live)? {
+                self.replay_record(&live.cursor, log)?;
             }
             next = self.pages.next(number);
         }
         Ok(())
     }
 
-    fn replay_record(&mut self, number: usize, found: &FoundRecord, log: &mut Recovery) -> Result<(), Error<M::Error>> {
-        let at = found.at - self.io.format.base(number);
-        let size = found.header.size() as u32;
+    fn replay_record(&mut self, cursor: &RecordCursor, log: &mut Recovery) -> Result<(), Failure<M::Error>> {
+        let size = cursor.size();
         if size > self.io.max_read() {
-            return Err(Error::TooLarge(size));
+            return Err(self.io.fail(Error::TooLarge(size)));
         }
-        let bytes = self.io.get(found.at, size)?;
-        let record = Record::parse(bytes).map_err(RecoveryError::Record);
-        let found = record.and_then(|record| log.record(&record));
-        found.map(drop).map_err(|error| corrupt(number, at, Damage::Record(error)))
+        let taken = match &Record::parse(self.io.get(cursor.found_at, size)?) {
+            Ok(record) => log.record(record),
+            Err(error) => Err(RecoveryError::Record(*error)),
+        };
+        let Err(error) = taken else { return Ok(()) };
+        let page = cursor.scan.page() as u32;
+        Err(self.io.fail(Error::Corrupt { page, offset: cursor.offset(), damage: Damage::Record(error) }))
     }
 
     /// Checks that the ranks of the live pages have neither gaps nor overlaps.
-    fn check_order(&self, number: usize, next: Option<usize>) -> Result<(), Error<M::Error>> {
+    fn check_order(&mut self, number: usize, next: Option<usize>) -> Result<(), Failure<M::Error>> {
         let page = self.pages.get(number);
-        let twice = self.pages.all().iter().filter(|other| {
-            other.is(PageState::Live) && other.first_rank <= page.last_rank && page.first_rank <= other.last_rank
-        });
+        let is_single = self.pages.count_with_ranks(page.first_rank, page.last_rank) == 1;
         let follows = next.is_none_or(|next| page.last_rank.checked_add(1) == Some(self.pages.get(next).first_rank));
-        if follows && twice.count() == 1 { Ok(()) } else { Err(corrupt(next.unwrap_or(number), 0, Damage::Order)) }
+        if follows && is_single { Ok(()) } else { Err(self.io.corrupt(next.unwrap_or(number), 0, Flaw::Order)) }
     }
 
-    /// Updates the page table for a durable record on page `number`.
-    pub(super) fn track(&mut self, number: usize, header: &Header, taken: RecoveredRecord) {
+    /// Updates the page table for a durable record on page `number`: a vote, a reset record or an
+    /// entry. Only the first 8 bytes of the `payload` count.
+    pub(super) fn track(&mut self, number: usize, header: &Header, payload: &[u8]) {
         let size = header.size() as u32;
         let term = Term(header.term);
         self.hard_state.enter(term);
-        match taken {
-            RecoveredRecord::Vote => {
+        match header.kind {
+            Kind::Vote => {
+                if let Some(promise) = payload.first_chunk() {
+                    self.promise = u32::from_le_bytes(*promise);
+                }
                 let found = HardState::decode(term, header.flags, header.index_low);
                 self.hard_state.incarnation = self.hard_state.incarnation.max(found.incarnation);
                 // Older pages do not decide about the vote: their headers were read before, and a
@@ -367,24 +376,26 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
                     self.hard_state.apply(&found);
                 }
             }
-            RecoveredRecord::Reset(before) => {
+            Kind::Reset => {
+                let index = LogIndex(payload.first_chunk().map_or(0, |index| u64::from_le_bytes(*index)));
                 self.pages.update_live(Page::clear);
                 // The remembered read positions may be among the dead records.
                 self.read_positions.forget();
                 self.pages.update(number, |page| {
-                    page.clear();
-                    (page.begin, page.end, page.live) = (before.index.next(), before.index, size);
+                    (page.begin, page.end) = (index.next(), index);
+                    page.live = size;
                     page.has_reset = true;
                 });
-                self.last = before;
+                self.last = EntryId { term, index };
             }
-            RecoveredRecord::Entry(index) => {
+            _ => {
+                let index = entry_index(header, self.last.index);
                 if index <= self.last.index {
                     self.trim_others(number, index);
                     // The remembered read positions may be after the replaced entry.
                     self.read_positions.forget();
                 }
-                self.pages.update(number, |page| page.add(index, index, size));
+                self.pages.add(number, index, index, size);
                 self.last = EntryId { term, index };
             }
         }
@@ -400,27 +411,16 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Reads the header of a live page.
-    pub(super) fn header(&mut self, number: usize) -> Result<PageHeader, Error<M::Error>> {
+    pub(super) fn links(&mut self, number: usize) -> Result<PageLinks, Failure<M::Error>> {
         match self.io.header(number)? {
-            Some(Ok(header)) => Ok(header),
-            _ => Err(corrupt(number, 0, Damage::Order)),
+            Some(Ok(PageHeader { origin, previous, previous_batches, before, .. })) => {
+                Ok(PageLinks { origin, previous, previous_batches, before })
+            }
+            _ => Err(self.io.corrupt(number, 0, Flaw::Order)),
         }
     }
 
     pub(super) fn begin_scan(&self, number: usize) -> PageScan {
-        let (format, page) = (&self.io.format, self.pages.get(number));
-        PageScan::new(format, number, format.page_seed(page.sequence, page.salt))
+        PageScan::new(&self.io.format, number, self.pages.get(number).seed)
     }
-
-    /// Scans a page that was recovered or written since the start. Its batches need no further
-    /// check.
-    pub(super) fn begin_trusted_scan(&self, number: usize) -> PageScan {
-        let scan = self.begin_scan(number);
-        if self.pages.get(number).torn { scan } else { scan.trusted() }
-    }
-}
-
-/// Returns the error for damage at an offset of a page.
-pub(super) const fn corrupt<E>(page: usize, offset: u32, damage: Damage) -> Error<E> {
-    Error::Corrupt { page: page as u32, offset, damage }
 }

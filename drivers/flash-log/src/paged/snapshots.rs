@@ -4,11 +4,16 @@ use quoring_core::{EntryId, Snapshot};
 
 use super::buffers::Buffers;
 use super::error::Error;
-use super::format::{HEADER, SnapshotHeader};
-use super::io::{Io, WritePosition};
+use super::failure::Failure;
+use super::format::HEADER;
+use super::headers::{SnapshotHeader, syndrome};
+use super::io::Io;
 use super::mend::wrong_bit;
 use super::operation::Operation;
 use quoring_ports::{Medium, SnapshotError};
+
+/// The sequence number and the description of a finished snapshot.
+type Slot = Option<(u32, Snapshot)>;
 
 /// The state of both slots.
 ///
@@ -18,7 +23,7 @@ use quoring_ports::{Medium, SnapshotError};
 /// ```
 #[derive(Clone, Debug)]
 pub(super) struct Snapshots {
-    slots: [Option<(u32, Snapshot)>; 2],
+    slots: [Slot; 2],
     writing: Option<Writing>,
 }
 
@@ -28,7 +33,6 @@ struct Writing {
     last: EntryId,
     length: u32,
     checksum: u32,
-    words: WritePosition,
     /// The end of the last page that was erased for it.
     erased: u32,
 }
@@ -37,8 +41,17 @@ impl Snapshots {
     pub(super) const NONE: Self = Self { slots: [None; 2], writing: None };
 
     /// Returns the newest finished snapshot.
-    pub(super) fn newest(&self) -> Option<Snapshot> {
-        self.slots.iter().flatten().max_by_key(|(sequence, _)| *sequence).map(|(_, snapshot)| *snapshot)
+    pub(super) fn newest(&self) -> Option<&Snapshot> {
+        self.newest_slot().map(|(_, snapshot)| snapshot)
+    }
+
+    fn newest_slot(&self) -> Option<&(u32, Snapshot)> {
+        self.slots.get(1 - self.other())?.as_ref()
+    }
+
+    /// Returns the slot that holds this snapshot.
+    fn slot_of(&self, snapshot: &Snapshot) -> Option<usize> {
+        self.slots.iter().position(|slot| slot.as_ref().is_some_and(|(_, held)| held == snapshot))
     }
 
     /// Returns the slot for the next snapshot.
@@ -52,9 +65,10 @@ impl Snapshots {
 
     /// Finds the finished snapshots whose checksums are right.
     pub(super) fn find<M: Medium, const W: usize, B: Buffers>(&mut self, io: &mut Io<M, W, B>) -> Result<(), M::Error> {
-        *self = Self::NONE;
+        self.slots = [None; 2];
+        self.writing = None;
         for (slot, state) in self.slots.iter_mut().enumerate() {
-            *state = io.snapshot_header(slot)?.map(|header| (header.sequence, header.snapshot));
+            io.read_slot(slot, state)?;
         }
         Ok(())
     }
@@ -74,9 +88,9 @@ impl Snapshots {
             *state = None;
         }
         let base = io.format.slot(slot);
-        let words = WritePosition::at(base + io.format.header());
+        io.snapshot_writer.begin(base + io.format.header());
         let erased = if io.format.geometry.erased.is_some() { base + io.format.page() } else { u32::MAX };
-        self.writing = Some(Writing { last, length: 0, checksum: 0, words, erased });
+        self.writing = Some(Writing { last, length: 0, checksum: 0, erased });
         io.wipe(base, io.format.header()).map(Some)
     }
 
@@ -93,16 +107,16 @@ impl Snapshots {
         if offset != u64::from(writing.length) {
             return Err(SnapshotError::Mismatch);
         }
-        if offset.saturating_add(bytes.len() as u64) > u64::from(io.format.slot_bytes()) {
+        if bytes.len() > (io.format.slot_bytes() - writing.length) as usize {
             return Err(SnapshotError::TooLarge);
         }
         io.forget();
-        if writing.erased < writing.words.end() + bytes.len() as u32 {
+        if writing.erased < io.snapshot_writer.end() + bytes.len() as u32 {
             let page = writing.erased;
             writing.erased += io.format.page();
             return Ok(Some(io.prepare_erase(page)?));
         }
-        io.push_snapshot(&mut writing.words, bytes)?;
+        io.push_snapshot(bytes)?;
         writing.length += bytes.len() as u32;
         writing.checksum = (io.format.crc)(writing.checksum, bytes);
         Ok(None)
@@ -115,16 +129,16 @@ impl Snapshots {
         snapshot: &Snapshot,
     ) -> Result<Operation, SnapshotError<M::Error>> {
         let is_newer = self.newest().is_none_or(|newest| newest.last.index < snapshot.last.index);
-        let writing = self.writing.filter(|writing| is_newer && writing.last == snapshot.last);
-        let mut writing = writing.ok_or(SnapshotError::Superseded)?;
+        let writing = self.writing.as_ref().filter(|writing| is_newer && writing.last == snapshot.last);
+        let writing = writing.ok_or(SnapshotError::Superseded)?;
         if (u64::from(writing.length), writing.checksum) != (snapshot.length, snapshot.checksum) {
             return Err(SnapshotError::Mismatch);
         }
         self.writing = None;
         let slot = self.other();
-        let sequence = self.slots.iter().flatten().map(|(sequence, _)| *sequence).max().unwrap_or(0).saturating_add(1);
+        let sequence = self.newest_slot().map_or(1, |(sequence, _)| sequence.saturating_add(1));
         let header = SnapshotHeader { owner: io.format.owner, sequence, snapshot: *snapshot };
-        io.finish_snapshot(&mut writing.words, slot, &header)?;
+        io.finish_snapshot(slot, &header)?;
         if let Some(state) = self.slots.get_mut(slot) {
             *state = Some((sequence, *snapshot));
         }
@@ -136,16 +150,19 @@ impl Snapshots {
         &mut self,
         io: &mut Io<M, W, B>,
         snapshot: &Snapshot,
-    ) -> Result<bool, Error<M::Error>> {
-        let is_new = |slot: &Option<(u32, Snapshot)>| slot.is_some_and(|(_, new)| new == *snapshot);
-        let Some(slot) = self.slots.iter().position(is_new).filter(|_| io.medium.wears_out()) else { return Ok(true) };
+    ) -> Result<bool, Failure<M::Error>> {
+        let Some(slot) = self.slot_of(snapshot).filter(|_| io.medium.wears_out()) else { return Ok(true) };
         let (base, crc) = (io.format.slot(slot), io.format.crc);
-        let header = io.array::<HEADER>(base)?.and_then(|bytes| SnapshotHeader::decode(bytes, crc));
-        if header.is_some_and(|header| header.snapshot.last != snapshot.last) {
-            return Err(Error::WriteProtected);
+        let last = io.array(base)?.and_then(|bytes| Some(SnapshotHeader::decode(bytes, crc)?.snapshot.last));
+        if last.is_some_and(|last| last != snapshot.last) {
+            return Err(io.fail(Error::WriteProtected));
         }
         io.check_written(base)?;
-        let is_right = header.is_some() && io.snapshot_header(slot)?.is_some();
+        let mut found = None;
+        if last.is_some() {
+            io.read_slot(slot, &mut found)?;
+        }
+        let is_right = found.is_some();
         if let Some(state) = self.slots.get_mut(slot).filter(|_| !is_right) {
             *state = None;
         }
@@ -158,8 +175,7 @@ impl Snapshots {
         (snapshot, offset): (&Snapshot, u64),
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<M::Error>> {
-        let whole = |slot: &Option<(u32, Snapshot)>| slot.is_some_and(|(_, whole)| whole == *snapshot);
-        let slot = self.slots.iter().position(whole).ok_or(SnapshotError::Superseded)?;
+        let slot = self.slot_of(snapshot).ok_or(SnapshotError::Superseded)?;
         let offset = offset.min(snapshot.length);
         let count = buffer.len().min((snapshot.length - offset) as usize);
         let bytes = buffer.get_mut(..count).unwrap_or_default();
@@ -170,42 +186,39 @@ impl Snapshots {
 }
 
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
-    /// Reads the header of a slot; `None` unless it and the checksum of the snapshot are right.
-    pub(super) fn snapshot_header(&mut self, slot: usize) -> Result<Option<SnapshotHeader>, M::Error> {
+    /// Reads a slot into `found` if its header and the checksum of the snapshot are right.
+    pub(super) fn read_slot(&mut self, slot: usize, found: &mut Slot) -> Result<(), M::Error> {
         if self.format.layout.snapshot_pages == 0 {
-            return Ok(None);
+            return Ok(());
         }
         let base = self.format.slot(slot);
         let crc = self.format.crc;
-        let Some(mut bytes) = self.array::<HEADER>(base)?.copied() else { return Ok(None) };
+        let Some(&(mut bytes)) = self.array::<HEADER>(base)? else { return Ok(()) };
         // An interrupted header may have read as whole before, and entries were purged then.
-        let syndrome = bytes.split_last_chunk().map_or(0, |(fields, sum)| crc(0, fields) ^ u32::from_le_bytes(*sum));
-        if let Some((back, mask)) = wrong_bit(syndrome, HEADER as u32)
+        if let Some((back, mask)) = wrong_bit(syndrome(&bytes, crc), HEADER as u32)
             && let Some(byte) = bytes.get_mut(HEADER.wrapping_sub(back as usize))
         {
             *byte ^= mask;
         }
-        let Some(header) = SnapshotHeader::decode(&bytes, crc) else { return Ok(None) };
+        let Some(header) = &SnapshotHeader::decode(&bytes, crc) else { return Ok(()) };
         let length = header.snapshot.length;
         if header.owner != self.format.owner || length > u64::from(self.format.slot_bytes()) {
-            return Ok(None);
+            return Ok(());
         }
         let start = base + self.format.header();
         let sum = self.sum(0, start, start + length as u32)?;
-        Ok((sum == Some(header.snapshot.checksum)).then_some(header))
+        if sum == Some(header.snapshot.checksum) {
+            *found = Some((header.sequence, header.snapshot));
+        }
+        Ok(())
     }
 
     /// Writes the last word of the snapshot, then the header.
-    fn finish_snapshot(
-        &mut self,
-        words: &mut WritePosition,
-        slot: usize,
-        header: &SnapshotHeader,
-    ) -> Result<(), M::Error> {
-        self.forget();
-        self.end_snapshot(words)?;
-        let mut words = WritePosition::at(self.format.slot(slot));
-        self.push(&mut words, header.encode(self.format.crc))?;
-        self.push_zeros(&mut words, self.format.header() - HEADER as u32)
+    fn finish_snapshot(&mut self, slot: usize, header: &SnapshotHeader) -> Result<(), M::Error> {
+        while self.snapshot_writer.has_incomplete_word() {
+            self.push_snapshot(&[0])?;
+        }
+        self.begin(self.format.slot(slot));
+        self.push_header(&header.encode(self.format.crc))
     }
 }

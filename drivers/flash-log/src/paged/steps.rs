@@ -8,6 +8,7 @@ use quoring_ports::{Medium, SnapshotError, SnapshotPiece};
 
 use super::buffers::Buffers;
 use super::error::Error;
+use super::failure::Failure;
 use super::operation::Operation;
 use super::{EraseFrom, PagedLog, Phase};
 
@@ -21,11 +22,13 @@ pub(super) struct Progress {
     /// The operation that a polled write waits for.
     pub(super) pending: Option<Operation>,
     /// The bytes of a batch that are durable.
-    durable: usize,
+    pub(super) durable: usize,
     /// The bytes after them that the current operation makes durable.
-    written: usize,
-    /// The last entry of a batch whose entries only extend the log.
-    last: Option<EntryId>,
+    pub(super) written: usize,
+    /// The last entry of the log after the batch.
+    pub(super) last: EntryId,
+    /// The batch consists of entries that replace none, so they need not be counted one by one.
+    pub(super) only_extends: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,7 +40,8 @@ enum Stage {
 }
 
 impl Progress {
-    pub(super) const NEW: Self = Self { stage: Stage::New, pending: None, durable: 0, written: 0, last: None };
+    pub(super) const NEW: Self =
+        Self { stage: Stage::New, pending: None, durable: 0, written: 0, last: EntryId::ZERO, only_extends: false };
 
     /// Returns whether the last maintenance has found something to do.
     pub(super) fn has_begun(&self) -> bool {
@@ -57,10 +61,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     /// Prepares the steps of a write, or refuses it unless all earlier ones succeeded. Until its
     /// last step, all other writes are refused.
-    pub(super) const fn begin_write(&mut self) -> Result<(), Error<M::Error>> {
+    pub(super) const fn begin_write(&mut self) -> Result<(), Failure<M::Error>> {
         match self.phase {
-            Phase::Opened => Err(Error::NotRecovered),
-            Phase::Failed => Err(Error::Halted),
+            Phase::Opened => Err(self.io.fail(Error::NotRecovered)),
+            Phase::Failed => Err(self.io.fail(Error::Halted)),
             Phase::Running => {
                 self.phase = Phase::Failed;
                 self.progress.stage = Stage::New;
@@ -69,9 +73,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         }
     }
 
-    pub(super) fn step_recovery(&mut self, log: &mut Recovery) -> Step<Error<M::Error>> {
+    pub(super) fn step_recovery(&mut self, log: &mut Recovery) -> Step<Failure<M::Error>> {
         if self.progress.stage == Stage::New {
-            // A cache may show data that a failed sync never wrote: make it durable before it counts.
+            // A cache may show data that a failed sync never wrote: it counts only when durable.
             return Ok(self.continue_with(Some(Operation::Sync)));
         }
         let has_new_mark = self.progress.stage == Stage::Checking;
@@ -81,7 +85,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         }
         self.find_log(log)?;
         self.erase_from = match self.pages.newest() {
-            Some(_) => EraseFrom::at(self.tail.at + self.io.format.page() / 2),
+            Some(_) => EraseFrom::at(self.tail + self.io.format.page() / 2),
             // A new log has its first page erased at once, but only at its very first start.
             None if has_new_mark => EraseFrom::at(0),
             None => EraseFrom::NEVER,
@@ -89,25 +93,21 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Ok(self.continue_with(None))
     }
 
-    pub(super) fn step_append(&mut self, batch: &[u8]) -> Step<Error<M::Error>> {
-        let rest = if self.progress.stage == Stage::New {
-            self.progress.last = self.check(batch).inspect_err(|_| self.phase = Phase::Running)?;
-            batch
+    pub(super) fn step_append(&mut self, batch: &[u8]) -> Step<Failure<M::Error>> {
+        if self.progress.stage == Stage::New {
+            self.progress.durable = 0;
+            // A refused batch has changed nothing.
+            self.check(batch).inspect_err(|_| self.phase = Phase::Running)?;
         } else {
             self.check_new_page()?;
-            let rest = batch.get(self.progress.durable..).unwrap_or_default();
-            self.count_written(rest, self.progress.written, self.progress.last)?
-        };
-        if rest.is_empty() {
-            return Ok(self.continue_with(None));
+            self.count_written(batch)?;
         }
-        let (operation, written) = self.write(rest)?;
-        self.progress.durable = batch.len() - rest.len();
-        self.progress.written = written;
-        Ok(self.continue_with(Some(operation)))
+        let rest = batch.get(self.progress.durable..).unwrap_or_default();
+        let operation = if rest.is_empty() { None } else { Some(self.write(rest)?) };
+        Ok(self.continue_with(operation))
     }
 
-    pub(super) fn step_maintenance(&mut self) -> Step<Error<M::Error>> {
+    pub(super) fn step_maintenance(&mut self) -> Step<Failure<M::Error>> {
         if self.progress.stage == Stage::New {
             let operation = self.begin_maintenance()?;
             return Ok(self.continue_with(operation));
@@ -116,7 +116,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Ok(self.continue_with(None))
     }
 
-    pub(super) fn step_begin_snapshot(&mut self, last: EntryId) -> Step<Error<M::Error>> {
+    pub(super) fn step_begin_snapshot(&mut self, last: EntryId) -> Step<Failure<M::Error>> {
         let wipe = if self.progress.stage == Stage::New { self.snapshots.begin(&mut self.io, last)? } else { None };
         Ok(self.continue_with(wipe))
     }
@@ -126,13 +126,13 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         last: EntryId,
         offset: u64,
         bytes: &[u8],
-    ) -> Step<SnapshotError<Error<M::Error>>> {
+    ) -> Step<SnapshotError<Failure<M::Error>>> {
         let written = self.snapshots.write(&mut self.io, (last, offset), bytes);
         let erase = self.resume_after_refusal(written)?;
         Ok(self.continue_with(erase))
     }
 
-    pub(super) fn step_finish_snapshot(&mut self, snapshot: &Snapshot) -> Step<SnapshotError<Error<M::Error>>> {
+    pub(super) fn step_finish_snapshot(&mut self, snapshot: &Snapshot) -> Step<SnapshotError<Failure<M::Error>>> {
         if self.progress.stage != Stage::Checking {
             self.progress.stage = Stage::Checking;
             let finished = self.snapshots.finish(&mut self.io, snapshot);
@@ -142,20 +142,21 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.pages.has_worn_snapshot = !is_right;
         if !is_right && !self.can_open() {
             // Without snapshots, nothing can be removed from the full log.
-            return Err(SnapshotError::Store(Error::WornOut));
+            return Err(SnapshotError::Store(self.io.fail(Error::WornOut)));
         }
         self.phase = Phase::Running;
         if is_right { Ok(None) } else { Err(SnapshotError::Mismatch) }
     }
 
     /// Takes the next step of the up to three writes that a piece stands for.
-    pub(super) fn step_piece(&mut self, piece: &SnapshotPiece<'_>) -> Step<SnapshotError<Error<M::Error>>> {
+    pub(super) fn step_piece(&mut self, piece: &SnapshotPiece<'_>) -> Step<SnapshotError<Failure<M::Error>>> {
         if self.progress.stage != Stage::Checking {
             if piece.offset == 0
                 && let Some(wipe) = self.step_begin_snapshot(piece.snapshot.last)?
             {
                 return Ok(Some(wipe));
             }
+            // Each of the three ends like a write of its own, but this one goes on.
             self.phase = Phase::Failed;
             let erase = self.step_write_snapshot(piece.snapshot.last, piece.offset, piece.bytes)?;
             if erase.is_some() || !piece.is_last {
@@ -180,10 +181,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     fn resume_after_refusal<T>(
         &mut self,
         written: Result<T, SnapshotError<M::Error>>,
-    ) -> Result<T, SnapshotError<Error<M::Error>>> {
+    ) -> Result<T, SnapshotError<Failure<M::Error>>> {
         if matches!(written, Err(SnapshotError::Superseded | SnapshotError::TooLarge | SnapshotError::Mismatch)) {
             self.phase = Phase::Running;
         }
-        written.map_err(|error| error.map_store(Error::Medium))
+        written.map_err(|error| error.map_store(Failure::Medium))
     }
 }
