@@ -8,6 +8,7 @@ mod defects;
 mod failures;
 mod model;
 mod nor;
+mod polled;
 mod power_cut;
 mod readers;
 mod refusals;
