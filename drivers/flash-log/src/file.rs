@@ -14,9 +14,10 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::Arc;
+use std::task::Poll;
 
 use quoring_core::{Capacity, ClusterId, EntryId, LogIndex, NodeId, Recovery, Snapshot};
-use quoring_ports::{LogStore, Medium, ReadError, SnapshotError};
+use quoring_ports::{LogStore, Medium, PolledStore, ReadError, SnapshotError, Write, WriteError};
 
 pub use self::error::Error;
 use self::folder::Folder;
@@ -231,6 +232,31 @@ impl<const MAX_RECORD: usize> LogStore for FileLog<MAX_RECORD> {
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<Error>> {
         self.log.read_snapshot(snapshot, offset, buffer).await.map_err(|error| error.map_store(in_file(&self.path)))
+    }
+}
+
+/// Each write blocks until it is durable. Use no [sync thread](FileLog::with_sync_thread) here: the
+/// log would wait for it in a busy loop.
+impl<const MAX_RECORD: usize> PolledStore for FileLog<MAX_RECORD> {
+    fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
+        self.log.blocking_recover(log).map_err(in_file(&self.path))
+    }
+
+    fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
+        self.log.poll_write(write)
+    }
+
+    fn blocking_read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<()>> {
+        self.log.blocking_read(index, buffer)
+    }
+
+    fn blocking_read_snapshot(
+        &mut self,
+        snapshot: &Snapshot,
+        offset: u64,
+        buffer: &mut [u8],
+    ) -> Result<usize, SnapshotError<()>> {
+        self.log.blocking_read_snapshot(snapshot, offset, buffer)
     }
 }
 

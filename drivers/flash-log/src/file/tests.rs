@@ -443,3 +443,25 @@ fn writes_of_any_size_reach_the_file_in_their_order() {
     block_on(medium.sync()).unwrap();
     assert!(scratch.bytes()[RESERVED as usize..] == expected);
 }
+
+#[test]
+fn a_polled_log_keeps_its_entries_and_its_snapshot() {
+    let scratch = Scratch::new();
+    let start = || {
+        let mut log = open(&scratch.0).unwrap();
+        log.blocking_recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C)).unwrap();
+        log
+    };
+    let mut content = Content::default();
+    let entry = content.add(b"on");
+    let snapshot = content.save(b"state");
+    let piece = quoring_ports::SnapshotPiece { snapshot: &snapshot, offset: 0, bytes: b"state", is_last: true };
+    for write in [Write::Append(&entry), Write::Snapshot(piece)] {
+        assert_eq!(start().poll_write(&write), Poll::Ready(Ok(true)));
+    }
+    let mut buffer = [0; RECORD];
+    let size = start().blocking_read(LogIndex(1), &mut buffer).unwrap();
+    assert_eq!(buffer[..size], entry);
+    let size = start().blocking_read_snapshot(&snapshot, 0, &mut buffer).unwrap();
+    assert_eq!(buffer[..size], *b"state");
+}
