@@ -4,11 +4,11 @@ use core::fmt;
 
 use quoring_ring::{Crc32c, DEFAULT_CRC32C, Position};
 
-use crate::capabilities::Capabilities;
-use crate::members::{CAN_CHANGE, Members};
-use crate::node_set::NodeSet;
+use crate::base::capabilities::Capabilities;
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{ClusterId, Duration, NodeId, Rejection};
 use crate::state::IN_FLIGHT;
-use crate::types::{ClusterId, Duration, NodeId, Rejection};
 
 /// The application's check of a command before it enters the log. It must depend on the command
 /// alone; checks that depend on the application's state belong where the command is applied.

@@ -75,68 +75,51 @@
 #[cfg(any(test, feature = "std"))]
 extern crate std;
 
-mod bootstrap;
-mod capabilities;
-mod capacity;
-mod changes;
+mod base;
 mod config;
-mod division;
-mod error;
-mod event;
-mod generations;
-mod hard_state;
-mod instance;
-mod late;
-mod log_state;
-mod log_tag;
-mod members;
-mod node_set;
-mod nonce;
-mod output;
+mod log;
 #[cfg_attr(not(feature = "planted-faults"), allow(dead_code, unreachable_pub))]
 mod planted;
 mod raft;
 #[cfg(feature = "recording")]
 pub mod recording;
-mod recovery;
-mod request;
-mod response;
+mod report;
 pub mod sessions;
-mod snapshot;
 mod state;
-mod types;
-mod wait;
 pub mod wire;
 #[cfg(feature = "witness")]
 mod witness;
 
-pub use bootstrap::Bootstrap;
-pub use capabilities::Capabilities;
-pub use capacity::Capacity;
-pub use changes::Changes;
+pub use base::capabilities::Capabilities;
+pub use base::late::Late;
+pub use base::members::Members;
+pub use base::node_set::NodeSet;
+pub use base::request::{ClientId, RequestId};
+pub use base::response::{RESPONSE_LIMIT, Response};
+pub use base::types::{
+    ClusterId, Duration, EntryId, Fingerprint, Instant, LogIndex, NodeId, Rejection, Term, Timestamp,
+};
 pub use config::{Admit, Config, ConfigError};
-pub use error::{Lost, MembersError, Refused, TransferError};
-pub use event::{Event, PeerStatus, Refusals, Role, Status, StepDownReason};
-pub use generations::{Generations, LogGenerations, NewGeneration};
-pub use hard_state::HardState;
-pub use late::Late;
-pub use log_state::LogState;
-pub use log_tag::LogTag;
-pub use members::Members;
-pub use node_set::NodeSet;
-pub use output::{Chunk, ChunkBatch, ChunkResult, Handled, RingBatch, StoreBatch, Transmit};
+pub use log::Membership;
+pub use log::bootstrap::Bootstrap;
+pub use log::capacity::Capacity;
+pub use log::generations::{Generations, LogGenerations, NewGeneration};
+pub use log::hard_state::HardState;
+pub use log::log_state::LogState;
+pub use log::log_tag::LogTag;
+pub use log::replay::{Recovered, RecoveredRecord, Recovery, RecoveryError};
+pub use log::snapshot::Snapshot;
+pub use log::term_cache::{RUNS, TermCache};
 #[cfg_attr(not(feature = "planted-faults"), doc(hidden))]
 pub use planted::Planted;
 pub use raft::Raft;
-pub use recovery::{Recovered, RecoveredRecord, Recovery, RecoveryError};
-pub use request::{ClientId, RequestId};
-pub use response::{RESPONSE_LIMIT, Response};
-pub use snapshot::Snapshot;
+pub use report::changes::Changes;
+pub use report::error::{Lost, MembersError, Refused, TransferError};
+pub use report::event::{Event, PeerStatus, Refusals, Role, Status, StepDownReason};
+pub use report::output::{Chunk, ChunkBatch, ChunkResult, Handled, RingBatch, StoreBatch, Transmit};
+pub use report::wait::Wait;
 pub use state::{
-    CloseReason, CommandStatus, ForwarderState, ForwarderStatus, IN_FLIGHT, Membership, Progress, RUNS, ReadRound,
-    State, TermCache, command_limit,
+    CloseReason, CommandStatus, ForwarderState, ForwarderStatus, IN_FLIGHT, Progress, ReadRound, State, command_limit,
 };
-pub use types::{ClusterId, Duration, EntryId, Fingerprint, Instant, LogIndex, NodeId, Rejection, Term, Timestamp};
-pub use wait::Wait;
 #[cfg(feature = "witness")]
 pub use witness::{Witness, WitnessAction, WitnessRecord, WitnessVote};

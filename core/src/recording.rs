@@ -21,9 +21,9 @@ use quoring_ring::{Kind, Position, Writer};
 use serde::{Deserialize, Serialize};
 
 pub use self::start::Start;
-use crate::capabilities::Capabilities;
-use crate::capacity::Capacity;
-use crate::members::Members;
+use crate::base::capabilities::Capabilities;
+use crate::base::members::Members;
+use crate::log::capacity::Capacity;
 use crate::{
     Chunk, ChunkBatch, ChunkResult, CloseReason, Config, ConfigError, Fingerprint, Instant, Late, LogIndex, LogState,
     NodeId, Progress, Raft, Recovered, Rejection, RequestId, RingBatch, Role, Snapshot, StoreBatch, Timestamp,

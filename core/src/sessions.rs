@@ -15,10 +15,10 @@ use core::cmp::Ordering;
 use quoring_ring::Expected;
 
 use self::index::Links;
-use crate::error::Lost;
-use crate::request::{ClientId, RequestId};
-use crate::response::Response;
-use crate::types::LogIndex;
+use crate::base::request::{ClientId, RequestId};
+use crate::base::response::Response;
+use crate::base::types::LogIndex;
+use crate::report::error::Lost;
 
 #[cfg(feature = "versions")]
 pub use self::image::has_log_state;

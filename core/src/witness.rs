@@ -22,11 +22,11 @@
 
 use quoring_ring::Crc32c;
 
+use crate::base::instance::understands_named_votes;
+use crate::base::nonce;
+use crate::base::types::{ClusterId, NodeId, Term};
 use crate::config::Config;
-use crate::instance::understands_named_votes;
-use crate::nonce;
 use crate::planted::Planted;
-use crate::types::{ClusterId, NodeId, Term};
 use crate::wire::{
     Envelope, FrameError, Mark, Message, Sender, SignedIndex, Support, VOTE_FOR_LOG, VoteRequest, VoteResponse,
     WitnessRequest, WitnessResponse,

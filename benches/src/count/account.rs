@@ -23,7 +23,7 @@ const PARTS: [(&str, &str); 30] = [
     ("core/src/raft/steady.rs", "the steady state: its conditions and effects"),
     ("core/src/raft/follower.rs", "follower: checking and appending entries"),
     ("core/src/raft/", "other rules: store, timers, snapshots"),
-    ("core/src/state/term_cache.rs", "terms of log entries"),
+    ("core/src/log/term_cache.rs", "terms of log entries"),
     ("core/src/raft.rs", "dispatching inputs"),
     ("core/src/", "indices, node sets, quorums"),
     ("heapless", "list of appends in flight"),

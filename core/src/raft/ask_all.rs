@@ -72,12 +72,12 @@
 //! the bootstrap id.
 
 use super::Raft;
-use crate::instance;
-use crate::members::{CAN_CHANGE, Members};
-use crate::node_set::NodeSet;
+use crate::base::instance;
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
 use crate::planted::Planted;
 use crate::state::{Pending, Recovering};
-use crate::types::{EntryId, Instant, LogIndex, NodeId, Term};
 use crate::wire::Recover;
 
 impl Raft<'_> {

@@ -14,16 +14,16 @@
 use quoring_ring::{Kind, record_size};
 
 use super::Raft;
-use crate::capabilities::Capabilities;
-use crate::error::Refused;
-use crate::log_state::LogState;
+use crate::base::capabilities::Capabilities;
+use crate::base::types::Instant;
+#[cfg(feature = "versions")]
+use crate::base::types::NodeId;
+use crate::log::log_state::LogState;
 #[cfg(feature = "versions")]
 use crate::planted::Planted;
+use crate::report::error::Refused;
 #[cfg(feature = "versions")]
 use crate::state::Pending;
-use crate::types::Instant;
-#[cfg(feature = "versions")]
-use crate::types::NodeId;
 
 impl Raft<'_> {
     /// Returns what the log up to the last applied entry says about itself.
@@ -34,7 +34,7 @@ impl Raft<'_> {
     /// Handles a change of what the applied log says about itself.
     pub fn handle_log_state(&mut self, log: &LogState) {
         if self.state.log.capabilities() != log.capabilities() {
-            self.state.changes.add(crate::changes::Changes::STATUS);
+            self.state.changes.add(crate::report::changes::Changes::STATUS);
         }
         self.state.log = *log;
         #[cfg(feature = "time")]

@@ -16,9 +16,9 @@
 //! and one half with the entries after it.
 
 use super::Raft;
-use crate::division::divide;
-use crate::event::Role;
+use crate::base::division::divide;
 use crate::planted::Planted;
+use crate::report::event::Role;
 use crate::state::{Fill, Progress, ReplicationMode};
 
 /// The number of election timeouts without progress after which the leader stops waiting.

@@ -11,12 +11,12 @@
 //! A lost message costs nothing but one comparison. Nodes without this feature ignore them.
 
 use super::Raft;
-use crate::changes::Changes;
-use crate::event::{Event, Role, count};
-use crate::node_set::NodeSet;
-use crate::output::{Handled, Transmit};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::report::changes::Changes;
+use crate::report::event::{Event, Role, count};
+use crate::report::output::{Handled, Transmit};
 use crate::state::Digests;
-use crate::types::{Instant, LogIndex, NodeId};
 use crate::wire::{FrameError, StateDigest};
 
 /// How many times in a term a leader tells nodes that their state differs.
@@ -130,8 +130,8 @@ impl Raft<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::types::Term;
     use crate::raft::tests::{FRAME, NOW, follower, id, leader};
-    use crate::types::Term;
     use crate::wire::Envelope;
 
     fn receive(raft: &mut Raft<'_>, from: u8, term: u32, (index, value): (u64, u32)) {

@@ -1,7 +1,7 @@
 //! Detection of two running nodes with one id, for instance a spare board with a copied
 //! configuration. Two such nodes would vote twice, so two leaders could win one term.
 //!
-//! Every frame carries the instance number of its sender, see `instance.rs`. After a restart, the
+//! Every frame carries the instance number of its sender, see `base/instance.rs`. After a restart, the
 //! peers receive the new number and no longer the old one. If they keep receiving both, two nodes
 //! are running. The peers then report [`Event::DuplicateId`] and tell the node that started later
 //! to stop.
@@ -13,12 +13,12 @@
 //! numbers. They are then detected after one of them restarts with another number.
 
 use super::Raft;
-use crate::division::divide;
-use crate::event::Event;
-use crate::instance::may_have_lost_log;
+use crate::base::division::divide;
+use crate::base::instance::may_have_lost_log;
+use crate::base::types::{Instant, NodeId};
 use crate::planted::Planted;
+use crate::report::event::Event;
 use crate::state::Pending;
-use crate::types::{Instant, NodeId};
 
 impl Raft<'_> {
     /// Handles a frame whose instance number differs from the previous frame of this peer.

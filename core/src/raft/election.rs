@@ -26,11 +26,11 @@ use quoring_ring::Expected;
 
 use super::Raft;
 use super::seat::Signer;
-use crate::event::{Event, Role, count};
-use crate::node_set::NodeSet;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{EntryId, Instant, NodeId};
 use crate::planted::Planted;
+use crate::report::event::{Event, Role, count};
 use crate::state::Pending;
-use crate::types::{EntryId, Instant, NodeId};
 use crate::wire::{VoteRequest, VoteResponse};
 
 impl Raft<'_> {

@@ -9,15 +9,15 @@ use core::hash::{Hash, Hasher};
 use quoring_ring::Kind;
 
 use super::Raft;
-use crate::capabilities::Capabilities;
-use crate::changes::Changes;
+use crate::base::capabilities::Capabilities;
+use crate::base::members::Members;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Instant, LogIndex, NodeId};
 use crate::config::Config;
-use crate::event::{Refusals, Role};
-use crate::hard_state::HardState;
-use crate::members::Members;
-use crate::node_set::NodeSet;
+use crate::log::hard_state::HardState;
+use crate::report::changes::Changes;
+use crate::report::event::{Refusals, Role};
 use crate::state::{Instances, Pending, Progress, Recovering, ReplicationMode};
-use crate::types::{Instant, LogIndex, NodeId};
 use crate::wire::VoteRequest;
 
 /// The messages that a timer or a repeated request schedules again.

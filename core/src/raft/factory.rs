@@ -10,9 +10,9 @@
 //! does at the end of its recovery.
 
 use super::Raft;
-use crate::hard_state::USED_INCARNATION;
-use crate::members::CAN_CHANGE;
-use crate::types::{Instant, LogIndex, NodeId};
+use crate::base::members::CAN_CHANGE;
+use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::log::hard_state::USED_INCARNATION;
 
 impl Raft<'_> {
     /// Handles a sign that the cluster runs.

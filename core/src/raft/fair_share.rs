@@ -16,8 +16,8 @@
 use quoring_ring::UNIT;
 
 use super::Raft;
+use crate::base::types::NodeId;
 use crate::state::{Budget, ClientLimit, FairShare, WaitingBatch};
-use crate::types::NodeId;
 
 /// The number of heartbeat ticks without progress after which a reservation ends. This is at least
 /// two intervals, so a peer that missed the message to send again can ask once more.

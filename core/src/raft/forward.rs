@@ -21,12 +21,12 @@
 use quoring_ring::{Expected, Kind, record_size};
 
 use super::Raft;
-use crate::capabilities::Capabilities;
-use crate::error::Refused;
-use crate::event::{Role, count};
-use crate::request::{ClientId, RequestId};
+use crate::base::capabilities::Capabilities;
+use crate::base::request::{ClientId, RequestId};
+use crate::base::types::{Instant, NodeId};
+use crate::report::error::Refused;
+use crate::report::event::{Role, count};
 use crate::state::{CloseReason, Forwarder, ForwarderState, ForwarderStatus, Pending, whole_batches};
-use crate::types::{Instant, NodeId};
 use crate::wire::{FORWARD_HEADER, Forward, ForwardOutcome, ForwardResponse, Item};
 
 impl<'a> Raft<'a> {

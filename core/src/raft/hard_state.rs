@@ -5,11 +5,11 @@
 //! one. Most restarts therefore write nothing.
 
 use super::Raft;
-use crate::changes::Changes;
-use crate::event::Role;
+use crate::base::types::{Instant, Term};
 use crate::planted::Planted;
+use crate::report::changes::Changes;
+use crate::report::event::Role;
 use crate::state::{Pending, WriteState};
-use crate::types::{Instant, Term};
 
 impl Raft<'_> {
     /// Enters a later term as a follower without a known leader.

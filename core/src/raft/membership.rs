@@ -24,15 +24,15 @@
 use quoring_ring::{AppendError, Kind, Records, record_size};
 
 use super::Raft;
-use crate::capabilities::Capabilities;
-use crate::changes::Changes;
-use crate::error::{MembersError, Refused};
-use crate::event::Event;
-use crate::members::{CAN_CHANGE, Members};
-use crate::node_set::NodeSet;
+use crate::base::capabilities::Capabilities;
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId};
 use crate::planted::Planted;
+use crate::report::changes::Changes;
+use crate::report::error::{MembersError, Refused};
+use crate::report::event::Event;
 use crate::state::{Pending, Progress, SeatRequest};
-use crate::types::{EntryId, Instant, LogIndex, NodeId};
 
 impl Raft<'_> {
     /// Returns the members of the cluster: those of the newest configuration in the log.

@@ -29,10 +29,11 @@
 use quoring_ring::{AppendError, HEADER, Kind};
 
 use super::Raft;
-use crate::event::Role;
+use crate::base::types::{EntryId, LogIndex};
+use crate::log::term_cache::PROVISIONAL;
 use crate::planted::Planted;
-use crate::state::{Fill, PROVISIONAL};
-use crate::types::{EntryId, LogIndex};
+use crate::report::event::Role;
+use crate::state::Fill;
 
 /// No-ops are provisional if the log has entries of this many terms that are not committed.
 const TERMS: usize = 8;

@@ -15,8 +15,8 @@
 //! made a promise, so a node takes that one to be as long as its present timeout.
 
 use super::Raft;
+use crate::base::types::{Duration, Instant, NodeId};
 use crate::planted::Planted;
-use crate::types::{Duration, Instant, NodeId};
 
 impl Raft<'_> {
     /// Passes in [`Recovery::promise`](crate::Recovery::promise). Call it directly after

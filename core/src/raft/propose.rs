@@ -3,14 +3,14 @@
 use quoring_ring::{AppendError, Kind, UNIT, record_size};
 
 use super::Raft;
-use crate::capabilities::Capabilities;
-use crate::changes::Changes;
-use crate::error::Refused;
-use crate::event::{Role, count};
-use crate::members::CAN_CHANGE;
-use crate::request::RequestId;
+use crate::base::capabilities::Capabilities;
+use crate::base::members::CAN_CHANGE;
+use crate::base::request::RequestId;
+use crate::base::types::{EntryId, Instant};
+use crate::report::changes::Changes;
+use crate::report::error::Refused;
+use crate::report::event::{Role, count};
 use crate::state::{Batch, ClientLimit, opens_session};
-use crate::types::{EntryId, Instant};
 
 impl Raft<'_> {
     /// Appends a command to the leader's log. It is not durable or committed yet.

@@ -28,14 +28,14 @@
 use quoring_ring::Expected;
 
 use super::Raft;
-use crate::division::divide;
-use crate::error::Refused;
-use crate::event::{Role, count};
-use crate::members::CAN_CHANGE;
-use crate::node_set::NodeSet;
+use crate::base::division::divide;
+use crate::base::members::CAN_CHANGE;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Duration, Instant, LogIndex, NodeId};
 use crate::planted::Planted;
+use crate::report::error::Refused;
+use crate::report::event::{Role, count};
 use crate::state::{PeerRead, Pending, ReadRound};
-use crate::types::{Duration, Instant, LogIndex, NodeId};
 use crate::wire::{ConfirmLeadership, ReadIndexRequest, ReadIndexResponse, sign, signature};
 
 impl Raft<'_> {

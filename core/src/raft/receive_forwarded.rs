@@ -4,12 +4,12 @@
 use quoring_ring::{Expected, Kind};
 
 use super::Raft;
-use crate::capabilities::Capabilities;
-use crate::event::{Role, count};
+use crate::base::capabilities::Capabilities;
+use crate::base::request::{ClientId, RequestId};
+use crate::base::types::{Instant, NodeId};
 use crate::planted::Planted;
-use crate::request::{ClientId, RequestId};
+use crate::report::event::{Role, count};
 use crate::state::{Batch, Budget, ForwardReceiver, Pending, WaitingBatch};
-use crate::types::{Instant, NodeId};
 use crate::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Items};
 
 impl Raft<'_> {

@@ -6,14 +6,14 @@
 //! has heard of more than a first entry begins no new cluster until it restarts.
 
 use super::Raft;
-use crate::changes::Changes;
-use crate::event::count;
-use crate::generations::LogGenerations;
-use crate::log_tag::LogTag;
-use crate::members::{CAN_CHANGE, Members};
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
+use crate::log::Membership;
+use crate::log::generations::LogGenerations;
+use crate::log::log_tag::LogTag;
 use crate::planted::Planted;
-use crate::state::Membership;
-use crate::types::{EntryId, Instant, LogIndex, NodeId, Term};
+use crate::report::changes::Changes;
+use crate::report::event::count;
 use crate::wire::{self, Recover};
 
 /// The number of election timeouts after which a node gives up a silent cluster. It asks all nodes

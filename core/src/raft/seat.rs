@@ -37,16 +37,16 @@
 use quoring_ring::{Kind, Record, record_size};
 
 use super::Raft;
-use crate::capabilities::Capabilities;
-use crate::event::{Event, Role};
-use crate::generations::{Generations, LogGenerations, NO_SEAT, NewGeneration};
-use crate::hard_state::SEATED_INCARNATION;
-use crate::instance;
-use crate::node_set::NodeSet;
-use crate::nonce;
+use crate::base::capabilities::Capabilities;
+use crate::base::instance;
+use crate::base::node_set::NodeSet;
+use crate::base::nonce;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId};
+use crate::log::generations::{Generations, LogGenerations, NO_SEAT, NewGeneration};
+use crate::log::hard_state::SEATED_INCARNATION;
 use crate::planted::Planted;
+use crate::report::event::{Event, Role};
 use crate::state::{PeerSupport, Pending, Progress, SeatRequest};
-use crate::types::{EntryId, Instant, LogIndex, NodeId};
 use crate::wire::{Mark, Recover, Support};
 
 /// What the signature of a vote or an acknowledgement says about its sender.

@@ -23,14 +23,14 @@ use core::num::NonZeroU32;
 use quoring_ring::{ALIGN, AppendError, Expected};
 
 use super::Raft;
-use crate::changes::Changes;
-use crate::event::{Event, Role, count};
-use crate::members::CAN_CHANGE;
-use crate::output::{Chunk, ChunkBatch, ChunkResult, Handled, Transmit};
+use crate::base::members::CAN_CHANGE;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId};
+use crate::log::snapshot::Snapshot;
 use crate::planted::Planted;
-use crate::snapshot::Snapshot;
+use crate::report::changes::Changes;
+use crate::report::event::{Event, Role, count};
+use crate::report::output::{Chunk, ChunkBatch, ChunkResult, Handled, Transmit};
 use crate::state::{Fill, Progress, ReplicationMode};
-use crate::types::{EntryId, Instant, LogIndex, NodeId};
 use crate::wire::{CHUNK_HEADER, InstallSnapshot, Mark, Message, SnapshotResponse};
 
 impl Raft<'_> {

@@ -3,12 +3,12 @@
 use quoring_ring::Position;
 
 use super::Raft;
+use crate::base::node_set::NodeSet;
+use crate::base::request::RequestId;
+use crate::base::types::{Instant, LogIndex, NodeId, Term};
 use crate::config::Config;
-use crate::event::{PeerStatus, Refusals, Role, Status};
-use crate::node_set::NodeSet;
-use crate::request::RequestId;
+use crate::report::event::{PeerStatus, Refusals, Role, Status};
 use crate::state::State;
-use crate::types::{Instant, LogIndex, NodeId, Term};
 
 impl Raft<'_> {
     /// Returns the writer of the ring.

@@ -14,9 +14,9 @@
 use quoring_ring::Span;
 
 use super::Raft;
-use crate::output::{RingBatch, Transmit};
+use crate::base::types::{Fingerprint, Instant, LogIndex, NodeId};
+use crate::report::output::{RingBatch, Transmit};
 use crate::state::{Fill, Pending, Progress, ReplicationMode, SeatRequest};
-use crate::types::{Fingerprint, Instant, LogIndex, NodeId};
 use crate::wire::{self, APPEND_HEADER, Append, AppendResponse};
 
 impl Raft<'_> {

@@ -3,10 +3,10 @@
 use quoring_ring::{HEADER, Kind, Position, Record, Records, UNIT};
 
 use super::Raft;
-use crate::capacity::Capacity;
+use crate::base::types::EntryId;
 use crate::config::ConfigError;
+use crate::log::capacity::Capacity;
 use crate::state::{ClientLimit, Fill, StoreSpace};
-use crate::types::EntryId;
 
 impl Raft<'_> {
     /// Checks that the store is large enough: half of its log takes the largest entry, and

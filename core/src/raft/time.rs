@@ -10,10 +10,10 @@
 use quoring_ring::{Kind, record_size};
 
 use super::Raft;
-use crate::capabilities::Capabilities;
-use crate::changes::Changes;
-use crate::event::{Event, Role};
-use crate::types::{Duration, Instant, Timestamp};
+use crate::base::capabilities::Capabilities;
+use crate::base::types::{Duration, Instant, Timestamp};
+use crate::report::changes::Changes;
+use crate::report::event::{Event, Role};
 
 impl Raft<'_> {
     /// Sets the time at which the application wants to be called. If no entry comes by then, the
@@ -109,7 +109,7 @@ impl Raft<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log_state::LogState;
+    use crate::log::log_state::LogState;
     use crate::raft::tests::leader;
 
     fn use_time(raft: &mut Raft<'_>) {

@@ -1,12 +1,12 @@
 //! Timeouts. The driver asks for the next deadline, so there are no regular ticks.
 
 use super::Raft;
-use crate::changes::Changes;
-use crate::division::divide;
-use crate::event::{Role, count};
-use crate::members::CAN_CHANGE;
+use crate::base::division::divide;
+use crate::base::members::CAN_CHANGE;
+use crate::base::types::{Duration, Instant};
 use crate::planted::Planted;
-use crate::types::{Duration, Instant};
+use crate::report::changes::Changes;
+use crate::report::event::{Role, count};
 
 impl Raft<'_> {
     /// Returns when to call [`handle_timeout`](Self::handle_timeout). Every input may change it.

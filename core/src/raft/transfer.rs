@@ -7,11 +7,11 @@
 //! is driven again.
 
 use super::Raft;
-use crate::error::TransferError;
-use crate::event::{Role, count};
+use crate::base::types::{Instant, NodeId};
 use crate::planted::Planted;
+use crate::report::error::TransferError;
+use crate::report::event::{Role, count};
 use crate::state::{Pending, Progress};
-use crate::types::{Instant, NodeId};
 use crate::wire::TimeoutNow;
 
 impl Raft<'_> {

@@ -5,13 +5,13 @@
 use quoring_ring::{Expected, Span, record_size};
 
 use super::Raft;
-use crate::event::Role;
-use crate::instance::understands_named_votes;
-use crate::members::CAN_CHANGE;
-use crate::output::{RingBatch, StoreBatch, Transmit};
+use crate::base::instance::understands_named_votes;
+use crate::base::members::CAN_CHANGE;
+use crate::base::types::{Fingerprint, Instant, LogIndex, NodeId, Term};
 use crate::planted::Planted;
+use crate::report::event::Role;
+use crate::report::output::{RingBatch, StoreBatch, Transmit};
 use crate::state::{Pending, Progress, ReplicationMode};
-use crate::types::{Fingerprint, Instant, LogIndex, NodeId, Term};
 use crate::wire::{APPEND_HEADER, Append, Mark, Message, VoteResponse};
 
 impl Progress {

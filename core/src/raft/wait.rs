@@ -2,13 +2,13 @@
 //! code in programs that do not ask.
 
 use super::Raft;
-use crate::error::Refused;
-use crate::event::Role;
-use crate::members::CAN_CHANGE;
-use crate::node_set::NodeSet;
+use crate::base::members::CAN_CHANGE;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Instant, LogIndex};
+use crate::report::error::Refused;
+use crate::report::event::Role;
+use crate::report::wait::Wait;
 use crate::state::{Progress, ReplicationMode};
-use crate::types::{Instant, LogIndex};
-use crate::wait::Wait;
 
 impl Raft<'_> {
     /// Returns what this node waits for, or `None` if there is nothing. Only a leader knows of the

@@ -24,22 +24,22 @@
 use super::Raft;
 use super::seat::Signer;
 #[cfg(feature = "witness")]
-use crate::capabilities::Capabilities;
+use crate::base::capabilities::Capabilities;
+use crate::base::node_set::NodeSet;
+#[cfg(feature = "witness")]
+use crate::base::nonce;
+#[cfg(feature = "witness")]
+use crate::base::types::LogIndex;
+use crate::base::types::{Instant, NodeId};
 #[cfg(feature = "witness")]
 use crate::config::Config;
-use crate::event::Role;
-#[cfg(feature = "witness")]
-use crate::event::{Event, count};
-use crate::node_set::NodeSet;
-#[cfg(feature = "witness")]
-use crate::nonce;
 use crate::planted::Planted;
+use crate::report::event::Role;
+#[cfg(feature = "witness")]
+use crate::report::event::{Event, count};
 #[cfg(feature = "witness")]
 use crate::state::{Pending, SeatRequest};
 use crate::state::{Progress, ReplicationMode};
-#[cfg(feature = "witness")]
-use crate::types::LogIndex;
-use crate::types::{Instant, NodeId};
 #[cfg(feature = "witness")]
 use crate::wire::{Mark, SignedIndex, Support, WitnessRequest, WitnessResponse};
 use crate::wire::{VoteRequest, VoteResponse};

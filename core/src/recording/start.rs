@@ -4,7 +4,7 @@ use quoring_ring::{DEFAULT_CRC32C, Position, Writer};
 use serde::{Deserialize, Serialize};
 
 use super::{START, write};
-use crate::capabilities::Capabilities;
+use crate::base::capabilities::Capabilities;
 use crate::{Admit, ClusterId, Config, Duration, Instant, NodeId, NodeSet, Recovered};
 
 /// The start of a node: everything that its core was created from.

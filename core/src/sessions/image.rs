@@ -4,11 +4,11 @@
 use quoring_ring::Expected;
 
 use super::{Session, SessionTable};
-use crate::generations::Generations;
-use crate::log_state::LogState;
-use crate::request::ClientId;
-use crate::response::{RESPONSE_LIMIT, Response};
-use crate::types::{LogIndex, NodeId};
+use crate::base::request::ClientId;
+use crate::base::response::{RESPONSE_LIMIT, Response};
+use crate::base::types::{LogIndex, NodeId};
+use crate::log::generations::Generations;
+use crate::log::log_state::LogState;
 
 /// The size in bytes of the header: the version and the number of sessions. In version 2, the state
 /// of the log follows.

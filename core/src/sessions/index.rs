@@ -4,8 +4,8 @@
 //! the sessions that would be padding. Chips have few sessions, and search them to save flash.
 
 use super::{Session, SessionTable};
-use crate::request::ClientId;
-use crate::types::LogIndex;
+use crate::base::request::ClientId;
+use crate::base::types::LogIndex;
 
 /// A position in the table plus one; 0 for none.
 type Link = u16;

@@ -6,7 +6,7 @@ use std::{format, vec};
 
 use super::image::PIECE_LIMIT;
 use super::*;
-use crate::log_state::LogState;
+use crate::log::log_state::LogState;
 
 const PAGE: &str = include_str!("../../../drivers/SNAPSHOT.md");
 const EXPIRED: RequestAction = RequestAction::Respond(Err(Lost::SessionExpired));

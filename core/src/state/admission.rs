@@ -2,9 +2,9 @@
 
 use quoring_ring::{HEADER, Kind, Position, UNIT, Writer, record_size};
 
-use crate::capacity::Capacity;
-use crate::request::RequestId;
-use crate::types::{LogIndex, NodeId};
+use crate::base::request::RequestId;
+use crate::base::types::{LogIndex, NodeId};
+use crate::log::capacity::Capacity;
 use crate::wire::APPEND_HEADER;
 
 /// The free space of the store, in bytes of records. Each kind of record leaves space for the kinds

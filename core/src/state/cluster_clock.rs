@@ -1,6 +1,6 @@
 //! The time of the cluster, as this node counts it.
 
-use crate::types::{Instant, Timestamp};
+use crate::base::types::{Instant, Timestamp};
 
 /// The time of the cluster, as this node counts it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

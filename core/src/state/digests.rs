@@ -1,7 +1,7 @@
 //! The digests of the application's state that a leader has received.
 
-use crate::node_set::NodeSet;
-use crate::types::{LogIndex, NodeId};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{LogIndex, NodeId};
 use crate::wire::StateDigest;
 
 /// For how many entries the digests are kept. A slow node reports later than the others.

@@ -1,7 +1,7 @@
 //! The state of a follower in its term. `raft/follower.rs` writes it.
 
-use crate::capabilities::Capabilities;
-use crate::types::{EntryId, LogIndex};
+use crate::base::capabilities::Capabilities;
+use crate::base::types::{EntryId, LogIndex};
 
 /// The state of a follower in its term.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

@@ -1,8 +1,8 @@
 //! The leader's state about the commands that one follower forwards.
 
 use super::admission::Budget;
-use crate::error::Refused;
-use crate::request::ClientId;
+use crate::base::request::ClientId;
+use crate::report::error::Refused;
 use crate::wire::ForwardOutcome;
 
 /// The leader's side of a follower's forwarder.

@@ -4,9 +4,9 @@ use core::fmt;
 
 use quoring_ring::Expected;
 
-use crate::error::Lost;
-use crate::request::ClientId;
-use crate::types::{Instant, Rejection};
+use crate::base::request::ClientId;
+use crate::base::types::{Instant, Rejection};
+use crate::report::error::Lost;
 use crate::wire::Items;
 
 /// The commands that a follower forwards to one leader: their numbers, and how many of them the

@@ -2,8 +2,8 @@
 
 use quoring_ring::Position;
 
-use crate::hard_state::{HardState, USED_INCARNATION};
-use crate::types::{NodeId, Term};
+use crate::base::types::{NodeId, Term};
+use crate::log::hard_state::{HardState, USED_INCARNATION};
 
 /// The hard state, and how far it is written.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -157,7 +157,7 @@ impl core::ops::Deref for Hard {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hard_state::SEATED_INCARNATION;
+    use crate::log::hard_state::SEATED_INCARNATION;
 
     #[test]
     fn a_board_that_has_skipped_incarnations_is_neither_unused_nor_seated() {

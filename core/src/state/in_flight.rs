@@ -5,7 +5,7 @@ use core::hash::{Hash, Hasher};
 use heapless::Vec;
 use quoring_ring::Expected;
 
-use crate::types::LogIndex;
+use crate::base::types::LogIndex;
 
 /// The maximum number of appends with entries in flight to one peer.
 pub const IN_FLIGHT: usize = 16;

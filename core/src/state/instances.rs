@@ -1,6 +1,6 @@
 //! The instance numbers of a peer. Two nodes with one id have two; see `raft/duplicate_id.rs`.
 
-use crate::instance::shows_missing_log;
+use crate::base::instance::shows_missing_log;
 
 /// The last two instance numbers that were received from a peer; 0 for none.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -63,7 +63,7 @@ impl Instances {
 #[cfg(test)]
 mod tests {
     use super::Instances;
-    use crate::instance::{of_known, of_unknown};
+    use crate::base::instance::{of_known, of_unknown};
 
     /// The first board has recovered, and a blank one with its id starts. Then a request from the
     /// recovery of the first board arrives.

@@ -2,8 +2,8 @@
 
 use quoring_ring::Position;
 
-use crate::node_set::NodeSet;
-use crate::types::{Duration, Instant, LogIndex, NodeId};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Duration, Instant, LogIndex, NodeId};
 
 /// The state of a leader in its term.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

@@ -1,8 +1,8 @@
 //! A leader's state about changes of the members. `raft/membership.rs` writes it, after
 //! `become_leader` has reset it.
 
-use crate::members::Members;
-use crate::node_set::NodeSet;
+use crate::base::members::Members;
+use crate::base::node_set::NodeSet;
 
 /// A leader's state about changes of the members.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

@@ -7,8 +7,8 @@ use super::instances::Instances;
 use super::pending::Pending;
 use super::read_rounds::PeerRead;
 use super::seats::SeatRequest;
-use crate::capabilities::Capabilities;
-use crate::types::{Duration, Instant, LogIndex, NodeId};
+use crate::base::capabilities::Capabilities;
+use crate::base::types::{Duration, Instant, LogIndex, NodeId};
 use crate::wire::VoteRequest;
 
 /// The state about one peer, about 450 bytes. Its initial value consists of zeros.
@@ -442,7 +442,7 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::{Pending, Progress, ReplicationMode};
-    use crate::types::{Duration, Instant, LogIndex};
+    use crate::base::types::{Duration, Instant, LogIndex};
 
     /// Bug: a node with a duplicate id asked to recover. Its leader started a new pipeline and
     /// forgot to tell the node to stop.

@@ -1,6 +1,6 @@
 //! The random numbers of a node.
 
-use crate::types::NodeId;
+use crate::base::types::NodeId;
 
 /// The state of an xorshift generator. It is never zero.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]

@@ -1,7 +1,7 @@
 //! The state of linearizable reads (Raft thesis, section 6.4).
 
-use crate::node_set::NodeSet;
-use crate::types::{Duration, Instant, LogIndex};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Duration, Instant, LogIndex};
 use crate::wire::ReadIndexRequest;
 
 /// A round that a read waits for; see [`Raft::begin_read`](crate::Raft::begin_read).

@@ -1,9 +1,9 @@
 //! The state of a node's recovery; see `raft/recover.rs`.
 
 use super::PeerSupport;
-use crate::members::Members;
-use crate::node_set::NodeSet;
-use crate::types::{EntryId, Instant, LogIndex, NodeId, Term};
+use crate::base::members::Members;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
 
 /// The responses that a recovering node has received.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

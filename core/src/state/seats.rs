@@ -1,7 +1,7 @@
 //! The state of the rules for seats; see `raft/seat.rs`.
 
-use crate::node_set::NodeSet;
-use crate::types::NodeId;
+use crate::base::node_set::NodeSet;
+use crate::base::types::NodeId;
 use crate::wire::Support;
 
 /// How far this node supports generations.

@@ -2,8 +2,8 @@
 
 use quoring_ring::Position;
 
-use crate::snapshot::Snapshot;
-use crate::types::{EntryId, Instant, LogIndex};
+use crate::base::types::{EntryId, Instant, LogIndex};
+use crate::log::snapshot::Snapshot;
 
 /// The state of a node's snapshots.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

@@ -1,6 +1,6 @@
 //! The timers of a node. `raft/timers.rs` and `raft/election.rs` write them.
 
-use crate::types::{Duration, Instant, NodeId};
+use crate::base::types::{Duration, Instant, NodeId};
 
 /// The timers of a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]

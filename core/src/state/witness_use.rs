@@ -1,7 +1,7 @@
 //! The state of a leader or a candidate about its witness. `raft/witness.rs` writes it.
 
-use crate::node_set::NodeSet;
-use crate::types::{LogIndex, NodeId};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{LogIndex, NodeId};
 
 /// The state of a leader or a candidate about its witness.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

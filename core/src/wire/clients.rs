@@ -6,9 +6,9 @@ use quoring_ring::{Crc32c, Kind};
 use super::bytes::{put_u32, put_u64, u32_at, u64_at};
 use super::frame::{FixedPart, FrameError, HEADER};
 use super::message::CHUNK_HEADER;
-use crate::capabilities::Capabilities;
-use crate::request::ClientId;
-use crate::types::{LogIndex, Rejection};
+use crate::base::capabilities::Capabilities;
+use crate::base::request::ClientId;
+use crate::base::types::{LogIndex, Rejection};
 
 /// The offset of the commands in the frame of a forward.
 pub const FORWARD_HEADER: usize = HEADER + 24;

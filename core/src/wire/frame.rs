@@ -11,7 +11,7 @@ use super::bytes::{put_u32, u8_at, u32_at};
 use super::message::{
     CHUNK_HEADER, FORWARD, INSTALL_SNAPSHOT, Message, RECOVER, VOTE_FOR_LOG, VoteRequest, fixed_size,
 };
-use crate::types::{ClusterId, NodeId, Term};
+use crate::base::types::{ClusterId, NodeId, Term};
 
 /// The number of bits for the kind. The version takes the rest of the byte.
 const KIND_BITS: u32 = 5;

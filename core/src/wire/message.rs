@@ -13,8 +13,8 @@ use super::recover::{RECOVER_SIZE, Recover};
 use super::snapshot::{InstallSnapshot, SnapshotResponse};
 #[cfg(feature = "witness")]
 use super::witness::{WITNESS_REQUEST_SIZE, WITNESS_RESPONSE_SIZE, WitnessRequest, WitnessResponse};
-use crate::instance;
-use crate::types::{EntryId, Fingerprint, LogIndex, NodeId, Term};
+use crate::base::instance;
+use crate::base::types::{EntryId, Fingerprint, LogIndex, NodeId, Term};
 
 /// The offset of the records in the frame of an append.
 pub const APPEND_HEADER: usize = HEADER + 32;

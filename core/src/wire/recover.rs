@@ -3,8 +3,8 @@
 use super::bytes::{put_u32, put_u64, u8_at, u32_at, u64_at};
 use super::frame::{FixedPart, FrameError, HEADER};
 use super::message::CHUNK_HEADER;
-use crate::members::Members;
-use crate::types::{EntryId, LogIndex, Term};
+use crate::base::members::Members;
+use crate::base::types::{EntryId, LogIndex, Term};
 
 pub(super) const RECOVER_SIZE: usize = HEADER + 32;
 const RECOVERING: u32 = 1;

@@ -14,7 +14,7 @@
 //! generations, which repeats all bits. If the index has more than 40 bits, only the vote for the
 //! next request without a sponsor counts.
 
-use crate::types::{LogIndex, NodeId};
+use crate::base::types::{LogIndex, NodeId};
 
 const SPONSORED: u8 = 0x80;
 

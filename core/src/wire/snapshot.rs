@@ -7,9 +7,9 @@ use quoring_ring::Crc32c;
 use super::bytes::{put_u32, put_u64, u32_at, u64_at};
 use super::frame::{FixedPart, FrameError};
 use super::message::CHUNK_HEADER;
-use crate::members::Members;
-use crate::snapshot::Snapshot;
-use crate::types::{EntryId, LogIndex, Term};
+use crate::base::members::Members;
+use crate::base::types::{EntryId, LogIndex, Term};
+use crate::log::snapshot::Snapshot;
 
 /// A chunk of a snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

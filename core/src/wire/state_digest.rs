@@ -4,7 +4,7 @@ use quoring_ring::Crc32c;
 
 use super::bytes::{put_u32, put_u64, u32_at, u64_at};
 use super::frame::{Envelope, FrameError, HEADER, check, finish};
-use crate::types::{LogIndex, NodeId, Term};
+use crate::base::types::{LogIndex, NodeId, Term};
 
 pub(crate) const STATE_DIGEST: u8 = 24;
 const SIZE: usize = HEADER + 16;
@@ -47,7 +47,7 @@ mod tests {
     use quoring_ring::DEFAULT_CRC32C;
 
     use super::*;
-    use crate::types::ClusterId;
+    use crate::base::types::ClusterId;
 
     fn envelope(node: NodeId) -> Envelope {
         Envelope { cluster: ClusterId(0xC0_FFEE), bootstrap_id: 0, node, instance: 0, crc: DEFAULT_CRC32C }

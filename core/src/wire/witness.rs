@@ -3,7 +3,7 @@
 use super::bytes::{put_u32, u8_at, u32_at};
 use super::frame::{FixedPart, HEADER};
 use super::message::CHUNK_HEADER;
-use crate::types::{NodeId, Term};
+use crate::base::types::{NodeId, Term};
 
 pub(super) const WITNESS_REQUEST_SIZE: usize = HEADER + 12;
 pub(super) const WITNESS_RESPONSE_SIZE: usize = HEADER + 20;

@@ -3,8 +3,9 @@
 use std::format;
 
 use super::*;
+use crate::log::Membership;
 use crate::raft::tests::{Change, FRAME, NOW, append, follower, frame, id, leader, records, response};
-use crate::state::{Following, Membership};
+use crate::state::Following;
 use crate::wire::Message;
 use crate::{EntryId, Members, NodeSet, Term};
 

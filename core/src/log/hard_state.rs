@@ -10,7 +10,7 @@
 //! `voted` distinguishes a vote for node 0 from no vote. When the promise of a node changes, the
 //! record has it as a payload of four bytes, in microseconds: see `raft/promise.rs`.
 
-use crate::types::{NodeId, Term};
+use crate::base::types::{NodeId, Term};
 
 const VOTED: u8 = 0x80;
 pub(crate) const VOTER: u8 = 0x40;

@@ -2,8 +2,8 @@
 
 use quoring_ring::{Kind, Record};
 
-use crate::capabilities::Capabilities;
-use crate::types::{LogIndex, NodeId};
+use crate::base::capabilities::Capabilities;
+use crate::base::types::{LogIndex, NodeId};
 
 /// What a board without a seat sends in place of its generation.
 pub(crate) const NO_SEAT: u8 = u8::MAX;

@@ -2,8 +2,8 @@
 
 use core::fmt;
 
-use crate::node_set::NodeSet;
-use crate::types::NodeId;
+use crate::base::node_set::NodeSet;
+use crate::base::types::NodeId;
 
 /// What a node waits for. Each wait is normal for a few election timeouts. If it lasts longer, an
 /// operator must act: the text of `Display` says how.

@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use crate::types::NodeId;
+use super::types::NodeId;
 
 /// The id of a client: a session or an open stream. No two clients of a cluster have the same id,
 /// because each contains the incarnation of its node.

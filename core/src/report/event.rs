@@ -5,9 +5,9 @@ use core::fmt;
 
 use quoring_ring::Position;
 
-use crate::members::Members;
-use crate::node_set::NodeSet;
-use crate::types::{Duration, LogIndex, NodeId, Term};
+use crate::base::members::Members;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Duration, LogIndex, NodeId, Term};
 use crate::wire::FrameError;
 
 /// The role of a node in its term (Raft paper, figure 4).

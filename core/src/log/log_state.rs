@@ -4,9 +4,9 @@
 #[cfg(feature = "time")]
 use quoring_ring::{Header, Kind};
 
-use crate::capabilities::Capabilities;
+use crate::base::capabilities::Capabilities;
 #[cfg(feature = "time")]
-use crate::types::{Duration, Timestamp};
+use crate::base::types::{Duration, Timestamp};
 
 /// What the log up to a certain entry says about itself. Like the sessions, it is a pure function
 /// of the log, so all nodes agree on it. Without the feature `versions`, it says nothing.

@@ -4,7 +4,7 @@
 use heapless::Vec;
 use quoring_ring::{Expected, Header, Kind};
 
-use crate::types::{EntryId, Fingerprint, LogIndex, Term};
+use crate::base::types::{EntryId, Fingerprint, LogIndex, Term};
 
 /// The maximum number of runs. Older terms are read from the ring or from the store.
 pub const RUNS: usize = 16;

@@ -1,6 +1,6 @@
 //! The changes that an input caused. They tell the driver which tasks have work.
 
-use crate::node_set::NodeSet;
+use crate::base::node_set::NodeSet;
 
 /// The changes since the last call of [`Raft::take_changes`](crate::Raft::take_changes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

@@ -4,9 +4,9 @@ use core::fmt;
 
 use quoring_ring::Crc32c;
 
+use super::replay::Recovered;
+use crate::base::types::{EntryId, NodeId};
 use crate::config::Config;
-use crate::recovery::Recovered;
-use crate::types::{EntryId, NodeId};
 
 /// A number that names the state of one node's log: its cluster, its node and its last entry.
 ///

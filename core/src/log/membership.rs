@@ -1,7 +1,7 @@
 //! The newest configurations of the log.
 
-use crate::members::Members;
-use crate::types::{LogIndex, NodeId};
+use crate::base::members::Members;
+use crate::base::types::{LogIndex, NodeId};
 
 /// A configuration: the members from entry `index` on.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -83,7 +83,7 @@ impl Membership {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node_set::NodeSet;
+    use crate::base::node_set::NodeSet;
 
     fn members(count: u32) -> Members {
         Members::voters(NodeSet::first(count))

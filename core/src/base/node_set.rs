@@ -3,7 +3,7 @@
 use core::fmt;
 use core::num::NonZeroU32;
 
-use crate::types::NodeId;
+use super::types::NodeId;
 
 /// A set of nodes: one bit for each of the 32 ids.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]

@@ -2,8 +2,8 @@
 
 use core::fmt;
 
-use crate::node_set::NodeSet;
-use crate::types::{NodeId, Rejection};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{NodeId, Rejection};
 
 /// The reason why a node refuses a request. Nothing of the request was stored.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]

@@ -1,8 +1,8 @@
 //! The members according to the log, in builds without the feature `membership`. The functions are
 //! those of `membership.rs`.
 
-use crate::members::Members;
-use crate::types::{LogIndex, NodeId};
+use crate::base::members::Members;
+use crate::base::types::{LogIndex, NodeId};
 
 /// The members of the cluster. They never change.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

@@ -2,10 +2,10 @@
 
 use quoring_ring::{Checksum, Crc32c, HEADER, Header, Kind, record_size};
 
-use crate::hard_state::{SEATED_INCARNATION, VOTER};
-use crate::node_set::NodeSet;
-use crate::recovery::Recovered;
-use crate::types::{ClusterId, EntryId, LogIndex, Term};
+use super::hard_state::{SEATED_INCARNATION, VOTER};
+use super::replay::Recovered;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{ClusterId, EntryId, LogIndex, Term};
 
 /// The first entry of every log: the id of the cluster and its voters.
 ///
@@ -129,9 +129,9 @@ mod tests {
     use quoring_ring::{DEFAULT_CRC32C as CRC, Records};
 
     use super::*;
-    use crate::hard_state::HardState;
-    use crate::members::Members;
-    use crate::recovery::Recovery;
+    use crate::base::members::Members;
+    use crate::log::hard_state::HardState;
+    use crate::log::replay::Recovery;
 
     const CLUSTER: ClusterId = ClusterId(1);
     const OLD: Bootstrap = Bootstrap { id: 7, voters: NodeSet::first(3) };

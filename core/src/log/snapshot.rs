@@ -2,9 +2,9 @@
 
 use core::num::NonZeroU32;
 
-use crate::members::Members;
-use crate::state::Membership;
-use crate::types::EntryId;
+use super::Membership;
+use crate::base::members::Members;
+use crate::base::types::EntryId;
 
 /// The description of a snapshot. Its bytes are the session table and the application's state; see
 /// `drivers/SNAPSHOT.md`.

@@ -1,6 +1,6 @@
 //! What a node supports. Nodes tell each other before they use it.
 
-use crate::members::CAN_CHANGE;
+use super::members::CAN_CHANGE;
 
 /// What a node supports: a set of features, one bit each; the highest version of the application's
 /// commands; and the number of sessions that the node can keep. Unknown bits are ignored.

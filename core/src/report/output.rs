@@ -2,8 +2,8 @@
 
 use quoring_ring::Position;
 
-use crate::snapshot::Snapshot;
-use crate::types::{Fingerprint, LogIndex, NodeId, Term};
+use crate::base::types::{Fingerprint, LogIndex, NodeId, Term};
+use crate::log::snapshot::Snapshot;
 
 /// The result of handling a frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -5,14 +5,16 @@ use core::fmt;
 
 use quoring_ring::{Checksum, Crc32c, Header, Kind, Origin, Position, Record, RecordError, extend};
 
+use super::Membership;
+use super::generations::{Generations, LogGenerations, NewGeneration};
+use super::hard_state::HardState;
+use super::snapshot::Snapshot;
+use super::term_cache::TermCache;
 #[cfg(feature = "versions")]
-use crate::capabilities::Capabilities;
-use crate::generations::{Generations, LogGenerations, NewGeneration};
-use crate::hard_state::HardState;
-use crate::members::{CAN_CHANGE, Members};
-use crate::snapshot::Snapshot;
-use crate::state::{Membership, Snapshots, TermCache};
-use crate::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
+use crate::base::capabilities::Capabilities;
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
+use crate::state::Snapshots;
 
 /// The state of a node, built from the records of its log in the order in which they were written.
 ///
@@ -341,8 +343,8 @@ impl core::error::Error for RecoveryError {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node_set::NodeSet;
-    use crate::types::NodeId;
+    use crate::base::node_set::NodeSet;
+    use crate::base::types::NodeId;
 
     /// Returns a snapshot up to this entry.
     fn snapshot(last: EntryId) -> Snapshot {

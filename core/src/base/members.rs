@@ -2,8 +2,8 @@
 
 use core::fmt;
 
-use crate::node_set::NodeSet;
-use crate::types::NodeId;
+use super::node_set::NodeSet;
+use super::types::NodeId;
 
 /// Whether this build can change the members of a cluster. If not, the compiler removes the code
 /// for it.

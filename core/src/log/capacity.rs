@@ -1,6 +1,6 @@
 //! The capacity of a log store.
 
-use crate::types::LogIndex;
+use crate::base::types::LogIndex;
 
 /// The capacity of the log, and where it starts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

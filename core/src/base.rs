@@ -1,0 +1,12 @@
+//! The small types and numbers that all other parts use.
+
+pub(crate) mod capabilities;
+pub(crate) mod division;
+pub(crate) mod instance;
+pub(crate) mod late;
+pub(crate) mod members;
+pub(crate) mod node_set;
+pub(crate) mod nonce;
+pub(crate) mod request;
+pub(crate) mod response;
+pub(crate) mod types;

@@ -1,0 +1,7 @@
+//! What a node tells its driver: outputs, events, errors, and what it waits for.
+
+pub(crate) mod changes;
+pub(crate) mod error;
+pub(crate) mod event;
+pub(crate) mod output;
+pub(crate) mod wait;
