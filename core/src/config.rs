@@ -8,7 +8,7 @@ use crate::base::capabilities::Capabilities;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::node_set::NodeSet;
 use crate::base::types::{ClusterId, Duration, NodeId, Rejection};
-use crate::state::IN_FLIGHT;
+use crate::raft::replication::in_flight::IN_FLIGHT;
 
 /// The application's check of a command before it enters the log. It must depend on the command
 /// alone; checks that depend on the application's state belong where the command is applied.

@@ -23,33 +23,33 @@
 //!
 //! | Section | Rule | File in `core/src` |
 //! |---|---|---|
-//! | paper 5, figure 2 | persistent state: term and vote | `raft/hard_state.rs`, [`HardState`] |
+//! | paper 5, figure 2 | persistent state: term and vote | `raft/election/persist.rs`, [`HardState`] |
 //! | paper 5.1 | terms | `raft/receive.rs`, `check_term` |
-//! | paper 5.2, 5.4.1 | leader election, election restriction | `raft/election.rs` |
-//! | paper 5.2 | random election timeouts | `raft/timers.rs` |
-//! | thesis 9.6 | pre-vote | `raft/election.rs` |
-//! | paper 5.3 | log replication: leader sends entries | `raft/transmit.rs`, `poll_append` |
-//! | paper 5.3 | log replication: follower appends them | `raft/follower.rs`, `handle_append` |
-//! | paper 5.3 | log replication: responses | `raft/leader.rs`, `handle_append_response` |
-//! | paper 5.3 | the same three in the usual case, with fewer checks | `raft/steady.rs` |
-//! | paper 5.4.2 | commit rule | `raft/leader.rs`, `advance_commit` |
-//! | thesis 6.2 | check quorum: a leader steps down | `raft/leader.rs`, `check_quorum` |
-//! | paper 6 | membership changes with joint consensus | `raft/membership.rs` |
-//! | paper 7 | snapshots, InstallSnapshot | `raft/snapshot.rs`, `raft/catch_up.rs` |
-//! | paper 8 | the no-op of a new leader, also with a full log | `raft/no_op.rs` |
-//! | thesis 3.10 | leadership transfer | `raft/transfer.rs` |
+//! | paper 5.2, 5.4.1 | leader election, election restriction | `raft/election/vote.rs` |
+//! | paper 5.2 | random election timeouts | `raft/election/timeouts.rs` |
+//! | thesis 9.6 | pre-vote | `raft/election/vote.rs` |
+//! | paper 5.3 | log replication: leader sends entries | `raft/replication/transmit.rs`, `poll_append` |
+//! | paper 5.3 | log replication: follower appends them | `raft/replication/follower.rs`, `handle_append` |
+//! | paper 5.3 | log replication: responses | `raft/replication/leader.rs`, `handle_append_response` |
+//! | paper 5.3 | the same three in the usual case, with fewer checks | `raft/replication/steady.rs` |
+//! | paper 5.4.2 | commit rule | `raft/replication/leader.rs`, `advance_commit` |
+//! | thesis 6.2 | check quorum: a leader steps down | `raft/replication/leader.rs`, `check_quorum` |
+//! | paper 6 | membership changes with joint consensus | `raft/members/change.rs` |
+//! | paper 7 | snapshots, InstallSnapshot | `raft/snapshots/install.rs`, `raft/snapshots/catch_up.rs` |
+//! | paper 8 | the no-op of a new leader, also with a full log | `raft/replication/no_op.rs` |
+//! | thesis 3.10 | leadership transfer | `raft/replication/transfer.rs` |
 //! | thesis 6.3 | client sessions: each command takes effect once | [`sessions`] |
-//! | thesis 6.4 | linearizable reads with a read index | `raft/read_index.rs` |
-//! | thesis 6.4.1 | leases | `raft/read_index.rs`, `check_confirmations` |
-//! | thesis 6.2 | forwarding of commands: follower's side | `raft/forward.rs` |
-//! | thesis 6.2 | forwarding of commands: leader's side | `raft/receive_forwarded.rs` |
-//! | | a board that replaces another one: generations | `raft/seat.rs`, [`Generations`] |
-//! | | requests of a node that lost its log | `raft/recover.rs` |
-//! | | the same for a spare with the records of the factory | `raft/factory.rs` |
-//! | VR Revisited 4.3 | new clusters, and recovery without generations | `raft/ask_all.rs` |
-//! | | capabilities of the whole cluster, for updates node by node | `raft/capabilities.rs` |
-//! | | time stamps | `raft/time.rs` |
-//! | | a witness: a voter without a log | `witness.rs`, `raft/witness.rs` |
+//! | thesis 6.4 | linearizable reads with a read index | `raft/reads/read_index.rs` |
+//! | thesis 6.4.1 | leases | `raft/reads/read_index.rs`, `check_confirmations` |
+//! | thesis 6.2 | forwarding of commands: follower's side | `raft/clients/forward.rs` |
+//! | thesis 6.2 | forwarding of commands: leader's side | `raft/clients/receive_forwarded.rs` |
+//! | | a board that replaces another one: generations | `raft/rejoin/seat.rs`, [`Generations`] |
+//! | | requests of a node that lost its log | `raft/rejoin/recover.rs` |
+//! | | the same for a spare with the records of the factory | `raft/rejoin/factory.rs` |
+//! | VR Revisited 4.3 | new clusters, and recovery without generations | `raft/rejoin/ask_all.rs` |
+//! | | capabilities of the whole cluster, for updates node by node | `raft/updates/capabilities.rs` |
+//! | | time stamps | `raft/updates/time.rs` |
+//! | | a witness: a voter without a log | `witness.rs`, `raft/members/witness.rs` |
 //! | | state of a node after a restart, read from its log | [`Recovery`] |
 //! | | messages as bytes | [`wire`], `WIRE.md` |
 //!
@@ -85,7 +85,6 @@ mod raft;
 pub mod recording;
 mod report;
 pub mod sessions;
-mod state;
 pub mod wire;
 #[cfg(feature = "witness")]
 mod witness;
@@ -113,13 +112,16 @@ pub use log::term_cache::{RUNS, TermCache};
 #[cfg_attr(not(feature = "planted-faults"), doc(hidden))]
 pub use planted::Planted;
 pub use raft::Raft;
+pub use raft::clients::admission::command_limit;
+pub use raft::clients::forwarder::{CloseReason, CommandStatus, ForwarderState, ForwarderStatus};
+pub use raft::reads::read_rounds::ReadRound;
+pub use raft::replication::in_flight::IN_FLIGHT;
+pub use raft::replication::progress::Progress;
+pub use raft::state::State;
 pub use report::changes::Changes;
 pub use report::error::{Lost, MembersError, Refused, TransferError};
 pub use report::event::{Event, PeerStatus, Refusals, Role, Status, StepDownReason};
 pub use report::output::{Chunk, ChunkBatch, ChunkResult, Handled, RingBatch, StoreBatch, Transmit};
 pub use report::wait::Wait;
-pub use state::{
-    CloseReason, CommandStatus, ForwarderState, ForwarderStatus, IN_FLIGHT, Progress, ReadRound, State, command_limit,
-};
 #[cfg(feature = "witness")]
 pub use witness::{Witness, WitnessAction, WitnessRecord, WitnessVote};

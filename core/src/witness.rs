@@ -3,7 +3,7 @@
 //!
 //! The log of a witness is that of the leader it voted for last, as of that term. So it needs no
 //! entries, and its vote acknowledges every entry of that leader in that term. The vote is all that
-//! it stores. `raft/witness.rs` has the other side: when nodes ask for the vote.
+//! it stores. `raft/members/witness.rs` has the other side: when nodes ask for the vote.
 //!
 //! | a witness votes for | because |
 //! |---|---|
@@ -14,7 +14,7 @@
 //! A candidate's last entry is older than its term, so a witness never votes for two candidates in
 //! one term.
 //!
-//! "The same node" has the same id and the same generation: see `raft/seat.rs`.
+//! "The same node" has the same id and the same generation: see `raft/rejoin/seat.rs`.
 //!
 //! A blank witness has forgotten its vote. It does not vote until a leader adopts it, and then
 //! votes for this leader. The leader first commits a new generation for it. In a cluster that does

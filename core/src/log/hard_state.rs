@@ -8,7 +8,7 @@
 //!        +-------+-------+--------+-----------+
 //! ```
 //! `voted` distinguishes a vote for node 0 from no vote. When the promise of a node changes, the
-//! record has it as a payload of four bytes, in microseconds: see `raft/promise.rs`.
+//! record has it as a payload of four bytes, in microseconds: see `raft/reads/promise.rs`.
 
 use crate::base::types::{NodeId, Term};
 
@@ -18,10 +18,10 @@ const LEASES: u8 = 0x20;
 const CANDIDATE: u8 = 0x1F;
 
 /// The lowest incarnation of a board that has voted or recovered. One from the factory counts only
-/// its starts, and stays below it: see `raft/factory.rs`.
+/// its starts, and stays below it: see `raft/rejoin/factory.rs`.
 pub(crate) const USED_INCARNATION: u32 = 1 << 16;
 
-/// The lowest incarnation of a board that has taken a seat: see `raft/seat.rs`. Firmware without
+/// The lowest incarnation of a board that has taken a seat: see `raft/rejoin/seat.rs`. Firmware without
 /// generations gets there only after three recoveries on one medium, its first start included.
 pub(crate) const SEATED_INCARNATION: u32 = 3 << 30;
 

@@ -1,5 +1,5 @@
 //! Recovery of a node's state from its log store after a restart. A node that lost its log recovers
-//! from the other nodes instead; see `raft/recover.rs`.
+//! from the other nodes instead; see `raft/rejoin/recover.rs`.
 
 use core::fmt;
 
@@ -14,7 +14,7 @@ use super::term_cache::TermCache;
 use crate::base::capabilities::Capabilities;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
-use crate::state::Snapshots;
+use crate::raft::snapshots::stored::Snapshots;
 
 /// The state of a node, built from the records of its log in the order in which they were written.
 ///

@@ -15,9 +15,12 @@ use crate::base::node_set::NodeSet;
 use crate::base::types::{Instant, LogIndex, NodeId};
 use crate::config::Config;
 use crate::log::hard_state::HardState;
+use crate::raft::pending::Pending;
+use crate::raft::rejoin::instances::Instances;
+use crate::raft::rejoin::recovering::Recovering;
+use crate::raft::replication::progress::{Progress, ReplicationMode};
 use crate::report::changes::Changes;
 use crate::report::event::{Refusals, Role};
-use crate::state::{Instances, Pending, Progress, Recovering, ReplicationMode};
 use crate::wire::VoteRequest;
 
 /// The messages that a timer or a repeated request schedules again.

@@ -7,8 +7,8 @@ use crate::base::node_set::NodeSet;
 use crate::base::request::RequestId;
 use crate::base::types::{Instant, LogIndex, NodeId, Term};
 use crate::config::Config;
+use crate::raft::state::State;
 use crate::report::event::{PeerStatus, Refusals, Role, Status};
-use crate::state::State;
 
 impl Raft<'_> {
     /// Returns the writer of the ring.

@@ -7,7 +7,7 @@ use std::vec::Vec;
 use quoring_ring::{DEFAULT_CRC32C, Flusher, Kind, Origin, Storage};
 
 use super::*;
-use crate::state::WriteState;
+use crate::raft::election::hard::WriteState;
 use crate::wire::{APPEND_HEADER, Append, AppendRefusal, AppendResponse, Mark, Message, Recover, SnapshotResponse};
 use crate::{ClusterId, Duration, HardState, RingBatch, StoreBatch, Transmit};
 

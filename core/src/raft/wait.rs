@@ -5,10 +5,10 @@ use super::Raft;
 use crate::base::members::CAN_CHANGE;
 use crate::base::node_set::NodeSet;
 use crate::base::types::{Instant, LogIndex};
+use crate::raft::replication::progress::{Progress, ReplicationMode};
 use crate::report::error::Refused;
 use crate::report::event::Role;
 use crate::report::wait::Wait;
-use crate::state::{Progress, ReplicationMode};
 
 impl Raft<'_> {
     /// Returns what this node waits for, or `None` if there is nothing. Only a leader knows of the

@@ -1,5 +1,5 @@
 //! A follower on a slow link catches up under load, and one that cannot does not stop the clients.
-//! See `core/src/raft/catch_up.rs`.
+//! See `core/src/raft/snapshots/catch_up.rs`.
 
 use quoring_core::{Event, Wait};
 use quoring_tests::{Cluster, InFlight, Settings, THREE, ms};

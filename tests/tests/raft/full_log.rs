@@ -1,5 +1,5 @@
 //! A full log keeps no cluster from electing a leader, committing what it has, and saving a
-//! snapshot. See `core/src/raft/no_op.rs`.
+//! snapshot. See `core/src/raft/replication/no_op.rs`.
 
 use quoring_core::{Members, NodeSet};
 use quoring_tests::{Cluster, Id, Random, Settings, THREE};

@@ -1,5 +1,5 @@
 //! Boards are replaced, and the old ones come back with their logs. The rules are in
-//! `core/src/raft/seat.rs`.
+//! `core/src/raft/rejoin/seat.rs`.
 
 use quoring_core::{Event, Generations, Planted, Wait};
 use quoring_tests::disk::Disk;

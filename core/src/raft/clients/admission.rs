@@ -1,0 +1,155 @@
+//! Admission control: how much of the ring and the store each kind of record may use.
+
+use quoring_ring::{HEADER, Kind, Position, UNIT, Writer, record_size};
+
+use crate::base::request::RequestId;
+use crate::base::types::{LogIndex, NodeId};
+use crate::log::capacity::Capacity;
+use crate::wire::APPEND_HEADER;
+
+/// The free space of the store, in bytes of records. Each kind of record leaves space for the kinds
+/// that are more important:
+///
+/// ```text
+///   0                                                            free
+///   | clients | a leader's entries | no-ops, configurations | votes |
+/// ```
+///
+/// Records that are in the ring but not durable yet count against this space.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct StoreSpace {
+    /// The capacity of an empty log.
+    pub(crate) capacity: u64,
+    pub(crate) fill: Fill,
+    /// The limit for no-op and configuration entries. Without them, no leader could make progress
+    /// with a full log.
+    pub(crate) control: usize,
+    /// The limit for entries from the leader.
+    pub(crate) commands: usize,
+    /// The limit for new proposals of clients.
+    pub(crate) clients: usize,
+    /// The size of the largest possible entry.
+    pub(crate) largest: usize,
+}
+
+/// The fill level of the log.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub(crate) enum Fill {
+    /// Less than half full.
+    Low,
+    /// At least half full.
+    Half,
+    /// At least three quarters full, or too full for the largest entry.
+    AlmostFull,
+}
+
+impl StoreSpace {
+    #[inline(never)]
+    pub(crate) fn new(capacity: &Capacity, ring: usize, largest: usize) -> Self {
+        const VOTES: usize = 4 * HEADER;
+        const NO_OPS: usize = 8 * HEADER;
+        let bytes = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
+        let control = bytes(capacity.free).saturating_sub(VOTES);
+        let commands = control.saturating_sub(NO_OPS);
+        let clients = commands.saturating_sub(bytes(capacity.total / 8).min(ring));
+        let fill = match capacity.free {
+            free if free < capacity.total / 4 || clients < largest => Fill::AlmostFull,
+            free if free < capacity.total / 2 => Fill::Half,
+            _ => Fill::Low,
+        };
+        Self { capacity: capacity.total, fill, control, commands, clients, largest }
+    }
+
+    /// Returns whether the log can fill up.
+    pub(crate) const fn is_limited(&self) -> bool {
+        self.capacity < Capacity::UNLIMITED.total
+    }
+
+    /// Returns the fill level.
+    pub(crate) const fn fill(&self) -> Fill {
+        self.fill
+    }
+
+    /// Returns whether entries of clients with this many bytes fit after half of the log was
+    /// purged.
+    pub(crate) fn fits_half_full_log(&self, bytes: usize, ring: usize) -> bool {
+        let half = Capacity { total: self.capacity, free: self.capacity / 2, start: LogIndex::ZERO };
+        bytes <= Self::new(&half, ring, self.largest).clients
+    }
+
+    /// Returns the space for new proposals of clients, records that are not durable yet included.
+    pub(crate) const fn client_space(&self) -> usize {
+        self.clients
+    }
+}
+
+/// The end of the space for client entries. It only grows while the store does not change, so it is
+/// computed again only when it is used up.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct ClientLimit {
+    pub(crate) end: Position,
+    /// The last index that may be used; 0 if the limit is unknown.
+    pub(crate) last: u64,
+}
+
+impl ClientLimit {
+    /// Returns whether `count` more entries with `size` bytes in all stay within the limit.
+    pub(crate) fn allows(&self, ring: &Writer<'_>, size: usize, count: u64) -> bool {
+        let (left, capacity) = (self.end.since(ring.accepted()) as usize, ring.capacity() / UNIT);
+        // The distance to a position that was already passed is almost 2^32 units. Compare it
+        // before the multiplication, which would overflow on a 32-bit machine.
+        left <= capacity && size <= left * UNIT && ring.last().saturating_add(count) <= self.last
+    }
+}
+
+/// A summary of a batch of requests: the space that it needs, and whether it opens a session.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct Batch {
+    /// The size of their records in bytes.
+    pub(crate) size: usize,
+    pub(crate) count: u32,
+    /// Whether one of them opens a session.
+    pub(crate) opens: bool,
+}
+
+impl Batch {
+    pub(crate) fn add(&mut self, kind: Kind, request: &RequestId, command: &[u8]) {
+        self.size = record_size(RequestId::SIZE + command.len()).saturating_add(self.size);
+        self.count += 1;
+        self.opens |= opens_session(kind, request);
+    }
+}
+
+pub(crate) fn opens_session(kind: Kind, request: &RequestId) -> bool {
+    kind == Kind::Session && request.sequence == 0
+}
+
+/// The reservation for a waiting batch; see `fair_share.rs`.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct FairShare {
+    /// The position at which the reservation started, or before which the next one must not start.
+    pub(crate) not_before: Position,
+    /// The peer that has the reservation, or had the last one.
+    pub(crate) peer: NodeId,
+    /// The remaining heartbeat ticks of the reservation; 0 if there is none.
+    pub(crate) ticks: u8,
+}
+
+/// The space that a waiting batch needs.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct Budget {
+    /// The size of their records in bytes.
+    pub(crate) size: usize,
+    pub(crate) count: u32,
+}
+
+/// Returns the maximum size of a command in bytes, so that every entry fits a ring of `capacity`
+/// bytes and frames of `frame` bytes. `None` if the frame is too small.
+pub const fn command_limit(capacity: usize, frame: usize) -> Option<usize> {
+    let Some(in_frame) = frame.checked_sub(APPEND_HEADER) else { return None };
+    // The frame stores the length of its records in 16 bits.
+    let in_frame = if in_frame > u16::MAX as usize { u16::MAX as usize } else { in_frame };
+    let record = if capacity / 2 < in_frame { capacity / 2 } else { in_frame };
+    // Records are padded to a multiple of the header size.
+    (record / HEADER * HEADER).checked_sub(HEADER)
+}

@@ -1,0 +1,306 @@
+//! Forwarding of commands to the leader: the follower's side. The leader's side is in
+//! `receive_forwarded.rs`.
+//!
+//! ```text
+//!   follower                                              leader
+//!   open_forwarder     Forward(first 0, no items)   -->   makes sure that it still leads
+//!                                                   <--   ForwardResponse(next 0)
+//!   forward(commands)  Forward(first, items)        -->   appends each batch whole or not at all
+//!                                                   <--   ForwardResponse(next)
+//! ```
+//!
+//! A forwarder passes a sequence of commands to one leader in one term. Its buffer holds the
+//! commands that the leader has not appended yet. To retry, the follower sends them again. The
+//! leader appends an item only after all items before it, so a prefix of the forwarded commands is
+//! committed. Each forwarder has its own client id, which identifies late frames of earlier ones.
+//!
+//! The leader opens a forwarder only with a higher id than the last one of that node. Otherwise
+//! late frames could open one again, and its commands would be appended twice. A node that has lost
+//! its log does not know its earlier ids, so it goes on above the one in the leader's response.
+
+use quoring_ring::{Expected, Kind, record_size};
+
+use super::forwarder::{CloseReason, Forwarder, ForwarderState, ForwarderStatus, whole_batches};
+use crate::base::capabilities::Capabilities;
+use crate::base::request::{ClientId, RequestId};
+use crate::base::types::{Instant, NodeId};
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::report::error::Refused;
+use crate::report::event::{Role, count};
+use crate::wire::{FORWARD_HEADER, Forward, ForwardOutcome, ForwardResponse, Item};
+
+impl<'a> Raft<'a> {
+    /// Sets the memory for commands that this node forwards to its leader. If `pipelines` is false,
+    /// the link takes one frame at a time, and the next batch is sent after the response to the
+    /// previous one.
+    pub fn set_forward_buffer(&mut self, buffer: &'a mut [u8], pipelines: bool) {
+        self.state.forwarder = Forwarder { pipelines, ..Forwarder::default() };
+        self.forward_buffer = buffer;
+    }
+
+    /// Returns a client id that no other client has ever had.
+    pub fn new_client_id(&mut self) -> ClientId {
+        self.ensure_new_incarnation();
+        if self.state.forwarder.client_count == ClientId::NUMBERS {
+            self.start_incarnation();
+        }
+        self.state.forwarder.client_count += 1;
+        ClientId::new(self.config.id, self.state.hard.incarnation, self.state.forwarder.client_count)
+    }
+
+    /// Opens a new forwarder to the leader of this term. [`forwarder`](Self::forwarder) tells when
+    /// it is open. After a loss of the log, its client id may change until then.
+    ///
+    /// # Errors
+    /// [`Refused::NoLeader`] if no other node is known to lead; [`Refused::Unsupported`] if the
+    /// leader accepts no forwarded commands, or this node has no memory for them;
+    /// [`Refused::Halted`].
+    pub fn open_forwarder(&mut self, now: Instant) -> Result<ClientId, Refused> {
+        let leader = match (self.state.role, self.state.leader) {
+            (Role::Halted, _) => return Err(Refused::Halted),
+            (Role::Leader, _) => return Err(Refused::NoLeader),
+            (_, None) => return Err(self.refusal(Refused::NoLeader)),
+            // A node that lost its log may have used the same client id before.
+            _ if !self.state.hard.is_voter => return Err(Refused::NoLeader),
+            (_, Some(leader)) => leader,
+        };
+        if self.state.following.leader_lacks(Capabilities::CLIENTS) {
+            return Err(Refused::Unsupported);
+        }
+        if self.forward_buffer.is_empty() {
+            return Err(Refused::Unsupported);
+        }
+        let client = self.new_client_id();
+        self.start_retry_tick(now);
+        let forwarder = &mut self.state.forwarder;
+        (forwarder.state, forwarder.client, forwarder.heard_at) = (ForwarderState::Opening, client, now);
+        (forwarder.start, forwarder.end, forwarder.send_offset) = (0, 0, 0);
+        (forwarder.first, forwarder.next, forwarder.sent, forwarder.send_number) = (0, 0, 0, 0);
+        self.schedule(leader, Pending::FORWARD);
+        Ok(client)
+    }
+
+    /// Forwards commands to the leader: all of them, or none. They enter the leader's log in this
+    /// order. Returns the number of the first command.
+    ///
+    /// # Errors
+    /// [`Refused::Busy`] if the forwarder is full or not open yet; [`Refused::NoLeader`] if it is
+    /// closed; [`Refused::TooLarge`].
+    pub fn forward<'c, I>(&mut self, now: Instant, kind: Kind, requests: I) -> Result<u32, Refused>
+    where
+        I: Iterator<Item = (RequestId, &'c [u8])> + Clone,
+    {
+        let Some(leader) = self.state.leader else { return Err(Refused::NoLeader) };
+        let (longest, limit) = (self.request_limit(), self.batch_limit());
+        let sizes = requests.clone().map(|(_, command)| Item::size(RequestId::SIZE, command.len()));
+        let size = sizes.fold(0, usize::saturating_add);
+        let lengths = requests.clone().map(|(_, command)| command.len());
+        if size > limit || lengths.clone().any(|length| length > longest) || !self.fits_batch(lengths) {
+            return Err(Refused::TooLarge { limit: longest.min(limit) });
+        }
+        let forwarder = &mut self.state.forwarder;
+        match forwarder.state {
+            ForwarderState::Open => {}
+            ForwarderState::Opening => return Err(Refused::Busy),
+            ForwarderState::Unused | ForwarderState::Closed(_) => return Err(Refused::NoLeader),
+        }
+        let is_waiting = !forwarder.pipelines && !forwarder.is_empty();
+        if is_waiting || !forwarder.make_space(self.forward_buffer, size) {
+            return Err(Refused::Busy);
+        }
+        self.start_retry_tick(now);
+        let forwarder = &mut self.state.forwarder;
+        if forwarder.is_empty() {
+            forwarder.heard_at = now;
+        }
+        let first = forwarder.next;
+        let mut left = requests.clone().count();
+        for (request, command) in requests {
+            left -= 1;
+            let rest = self.forward_buffer.get_mut(forwarder.end..).expected().unwrap_or_default();
+            // They fit: their sizes were checked above.
+            let size = Item::encode(kind, left > 0, &request.encode(), command, rest).expected().unwrap_or(0);
+            forwarder.end += size;
+            forwarder.next = forwarder.next.wrapping_add(1);
+        }
+        self.schedule(leader, Pending::FORWARD);
+        Ok(first)
+    }
+
+    /// Returns whether commands of these lengths can be one batch on any node of the cluster. They
+    /// must fit the forwarder, and half of the ring and of the store of a leader like this node.
+    pub fn fits_batch(&self, lengths: impl Iterator<Item = usize>) -> bool {
+        let (mut items, mut records, mut count) = (0_usize, 0_usize, 0);
+        for length in lengths {
+            items = items.saturating_add(Item::size(RequestId::SIZE, length));
+            records = records.saturating_add(record_size(RequestId::SIZE + length));
+            count += 1;
+        }
+        count <= 1
+            || items <= self.batch_limit()
+                && count <= self.ring.slots() / 2
+                && records <= self.ring.capacity() / 2
+                && self.state.store.fits_half_full_log(records, self.ring.capacity())
+    }
+
+    /// Returns the maximum size of a forwarded batch in bytes. It fits a frame.
+    fn batch_limit(&self) -> usize {
+        self.frame_limit.saturating_sub(FORWARD_HEADER).min(self.forward_buffer.len())
+    }
+
+    /// Returns the state of the forwarder.
+    pub fn forwarder(&self) -> ForwarderStatus {
+        let Forwarder { state, client, first, sent, next, pipelines, .. } = self.state.forwarder;
+        ForwarderStatus { state, client, accepted: first, sent, next, pipelines }
+    }
+
+    /// Closes the forwarder. If it is already closed, only [`CloseReason::LeaderLost`] and
+    /// [`CloseReason::Halted`] replace the reason: commands that the leader had appended may then
+    /// be lost, too.
+    #[inline(never)]
+    pub fn close_forwarder(&mut self, reason: CloseReason) {
+        let leader_is_lost = matches!(reason, CloseReason::LeaderLost | CloseReason::Halted);
+        match self.state.forwarder.state {
+            ForwarderState::Open | ForwarderState::Opening => {}
+            ForwarderState::Closed(_) if leader_is_lost => {}
+            ForwarderState::Closed(_) | ForwarderState::Unused => return,
+        }
+        self.state.forwarder.state = ForwarderState::Closed(reason);
+        self.state.forwarder.end = self.state.forwarder.start;
+        self.notify_forwarder();
+    }
+
+    /// Starts the timer that repeats requests to the leader, unless it is running.
+    pub(crate) fn start_retry_tick(&mut self, now: Instant) {
+        if self.state.role == Role::Follower && !self.awaits_leader_response() {
+            self.reset_tick(now);
+        }
+    }
+
+    /// Returns whether a request to the leader has no response yet.
+    pub(crate) fn awaits_leader_response(&self) -> bool {
+        self.awaits_forward_response() || self.state.read_rounds.is_in_progress() || self.needs_recovery_responses()
+    }
+
+    const fn awaits_forward_response(&self) -> bool {
+        match self.state.forwarder.state {
+            ForwarderState::Opening => true,
+            ForwarderState::Open => !self.state.forwarder.is_empty(),
+            ForwarderState::Unused | ForwarderState::Closed(_) => false,
+        }
+    }
+
+    /// Repeats the requests and commands that have no response yet.
+    pub(crate) fn retry_requests_to_leader(&mut self, now: Instant) {
+        self.retry_recovery_requests(now);
+        let Some(leader) = self.state.leader else { return };
+        // The leader may still be alive but unable to receive from this node: give up after two
+        // election timeouts. If the leader is dead, the election timeout ends first.
+        let timeout = self.config.election_timeout.times(2);
+        if self.state.read_rounds.is_in_progress() && self.state.read_rounds.age(now) > timeout {
+            self.cancel_read_rounds();
+        } else if self.state.read_rounds.is_in_progress() {
+            self.schedule(leader, Pending::READ_INDEX);
+        }
+        if self.awaits_forward_response() && now - self.state.forwarder.heard_at > timeout {
+            return self.close_forwarder(CloseReason::NoResponse);
+        }
+        match self.state.forwarder.state {
+            ForwarderState::Opening => self.schedule(leader, Pending::FORWARD),
+            ForwarderState::Open if !self.state.forwarder.is_empty() => {
+                let before =
+                    core::mem::replace(&mut self.state.forwarder.first_at_last_tick, self.state.forwarder.first);
+                if before == self.state.forwarder.first
+                    && let Some(peer) = self.peer(leader)
+                {
+                    // The link may lose long frames.
+                    peer.shorten_frames();
+                }
+                self.resend_forwarded(leader);
+            }
+            _ => {}
+        }
+    }
+
+    fn resend_forwarded(&mut self, leader: NodeId) {
+        let Forwarder { start, first, .. } = self.state.forwarder;
+        (self.state.forwarder.send_offset, self.state.forwarder.send_number) = (start, first);
+        self.schedule(leader, Pending::FORWARD);
+    }
+
+    /// Encodes the next frame with forwarded commands, and returns its length.
+    pub(crate) fn poll_forward(&mut self, to: NodeId, frame: &mut [u8]) -> Option<usize> {
+        let Forwarder { end, send_offset, client, send_number, state, .. } = self.state.forwarder;
+        let items = match state {
+            ForwarderState::Opening => 0..0,
+            ForwarderState::Open if send_offset < end => send_offset..end,
+            _ => return None,
+        };
+        let limit = frame.len().saturating_sub(FORWARD_HEADER);
+        let share = self.peer(to).expected()?.frame_share(limit);
+        // Commands that do not fit one frame are sent in several.
+        let (bytes, count) = whole_batches(self.forward_buffer.get(items).expected().unwrap_or_default(), limit, share);
+        let items = self.forward_buffer.get(send_offset..send_offset + bytes).expected().unwrap_or_default();
+        let capabilities = self.config.capabilities.of_forwarder();
+        let forward = Forward { client, first: send_number, capabilities, items };
+        let len =
+            self.state.envelope.encode(to, self.state.hard.term, &crate::wire::Message::Forward(forward), frame)?;
+        let forwarder = &mut self.state.forwarder;
+        (forwarder.send_offset, forwarder.send_number) = (send_offset + bytes, send_number.wrapping_add(count));
+        if forwarder.send_number.wrapping_sub(forwarder.sent).cast_signed() > 0 {
+            forwarder.sent = forwarder.send_number;
+        }
+        if count > 0 && forwarder.send_offset < forwarder.end {
+            self.schedule(to, Pending::FORWARD);
+        }
+        Some(len)
+    }
+
+    /// Goes on with higher client ids than `known`, which an earlier board with this id has used.
+    fn pass_client_id(&mut self, leader: NodeId, known: ClientId) {
+        // That board may have used some more incarnations.
+        let gap = known.incarnation().saturating_sub(self.state.hard.incarnation);
+        self.state.hard.advance_incarnation(gap.saturating_add(self.state.random.draw() as u32 >> 16));
+        self.start_incarnation();
+        if self.state.forwarder.state == ForwarderState::Opening {
+            self.state.forwarder.client = self.new_client_id();
+            self.schedule(leader, Pending::FORWARD);
+        } else {
+            // A late frame of that board has opened its forwarder in place of this one.
+            self.close_forwarder(CloseReason::NoResponse);
+        }
+    }
+
+    pub(crate) fn handle_forward_response(&mut self, now: Instant, from: NodeId, response: &ForwardResponse) {
+        let forwarder = &mut self.state.forwarder;
+        let is_open = matches!(forwarder.state, ForwarderState::Opening | ForwarderState::Open);
+        let accepted = response.next.wrapping_sub(forwarder.first);
+        let follows = self.state.role == Role::Follower && self.state.leader == Some(from);
+        if follows && is_open && response.client.node() == Some(self.config.id) && response.client > forwarder.client {
+            return self.pass_client_id(from, response.client);
+        }
+        let is_expected = follows && is_open && forwarder.client == response.client;
+        // More commands than were sent cannot be in the leader's log. Fewer than before mean an old
+        // response.
+        if !is_expected || accepted > forwarder.sent.wrapping_sub(forwarder.first) {
+            return count(&mut self.refusals.stale_response);
+        }
+        forwarder.remove_accepted(self.forward_buffer, accepted);
+        (forwarder.state, forwarder.heard_at) = (ForwarderState::Open, now);
+        // A response without progress may answer a short frame after a long one that was lost.
+        if accepted > 0
+            && let Some(peer) = self.peer(from).expected()
+        {
+            peer.lengthen_frames();
+        }
+        match response.state {
+            ForwardOutcome::Open => {}
+            ForwardOutcome::Resume => self.resend_forwarded(from),
+            ForwardOutcome::Unsupported => self.close_forwarder(CloseReason::Unsupported),
+            ForwardOutcome::Rejected(rejection) => self.close_forwarder(CloseReason::Rejected(rejection)),
+            ForwardOutcome::TooLarge => self.close_forwarder(CloseReason::TooLarge),
+        }
+        self.notify_forwarder();
+    }
+}

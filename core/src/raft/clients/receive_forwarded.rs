@@ -1,0 +1,199 @@
+//! Forwarding of commands to the leader: the leader's side. It appends forwarded commands in order,
+//! and each batch as a whole or not at all. The follower's side is in `forward.rs`.
+
+use quoring_ring::{Expected, Kind};
+
+use super::admission::{Batch, Budget};
+use super::forward_receiver::{ForwardReceiver, WaitingBatch};
+use crate::base::capabilities::Capabilities;
+use crate::base::request::{ClientId, RequestId};
+use crate::base::types::{Instant, NodeId};
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::report::event::{Role, count};
+use crate::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Items};
+
+impl Raft<'_> {
+    /// Handles the commands that a follower forwards.
+    pub(crate) fn handle_forward(&mut self, now: Instant, from: NodeId, forward: &Forward<'_>) {
+        if self.state.role != Role::Leader {
+            return count(&mut self.refusals.stale_response);
+        }
+        if forward.client.node() != Some(from) {
+            return count(&mut self.refusals.invalid);
+        }
+        let has_unique_id = self.has_unique_id(now, from);
+        let Some(peer) = self.peer(from).expected() else { return };
+        let (capabilities, raises_ids) = forward.capabilities.split_forwarder();
+        peer.record_capabilities(now, capabilities);
+        let mut receiver = peer.receiver;
+        if forward.client != receiver.client {
+            // The forwarders of a node have increasing client ids, so late frames open none again.
+            // Only a node of version 0.1.0 or 0.1.1 that lost its log may go on with lower ones.
+            let may_go_back = !raises_ids && receiver.has_lost_log && has_unique_id;
+            let is_earlier = forward.client < receiver.client && !may_go_back;
+            if is_earlier && forward.client.incarnation() != receiver.client.incarnation() {
+                // If the node has lost its log, it learns from the response where to go on.
+                self.schedule(from, Pending::FORWARD_RESPONSE);
+            }
+            if is_earlier || forward.first != 0 || !forward.items.is_empty() {
+                return count(&mut self.refusals.stale_response);
+            }
+            let round = self.join_read_round(now);
+            self.expect_reports(round);
+            receiver = ForwardReceiver { client: forward.client, is_opening: true, round, ..ForwardReceiver::NONE };
+        }
+        if !receiver.is_opening && receiver.outcome == ForwardOutcome::Open {
+            self.append_items(now, from, forward, &mut receiver);
+        }
+        let can_respond = !receiver.is_opening || self.state.read_rounds.is_completed(receiver.round);
+        self.update_receiver(from, receiver, can_respond);
+    }
+
+    /// Appends the next items, batch by batch. Items after a refused one are ignored.
+    // Otherwise the compiler would keep the fields of `receiver` one by one in registers and on the
+    // stack.
+    #[inline(never)]
+    fn append_items(&mut self, now: Instant, from: NodeId, forward: &Forward<'_>, receiver: &mut ForwardReceiver) {
+        let mut number = forward.first;
+        let mut items = Items::new(forward.items);
+        loop {
+            let batch = items.clone();
+            let Some(len) = items.by_ref().position(|item| !item.more) else { return };
+            let batch = batch.take(len + 1);
+            let all = len as u32 + 1;
+            let (begin, end) = (number, number.wrapping_add(all));
+            number = end;
+            if end.wrapping_sub(receiver.next).cast_signed() <= 0 {
+                // These items are in the log already.
+                continue;
+            }
+            let has_gap = begin != receiver.next;
+            if has_gap && !self.has_fault(Planted::StreamGap) {
+                return;
+            }
+            let numbers = (0..all).map(|more| begin.wrapping_add(more));
+            if !batch.clone().zip(numbers).all(|(item, number)| is_from(&item, forward.client, number)) {
+                return count(&mut self.refusals.invalid);
+            }
+            let requests = batch.filter_map(|item| Some((item.kind, RequestId::decode(item.payload)?)));
+            let requests = requests.map(|(kind, (request, command))| (kind, request, command));
+            // The peer may use the space that is reserved for it.
+            let ticks = self.suspend_reservation(from);
+            let mut batch = Batch::default();
+            let appended = self.append_requests(now, requests, &mut batch);
+            let budget = Budget { size: batch.size, count: batch.count };
+            if let Err(error) = appended {
+                self.hold_reservation(ticks);
+                return receiver.refuse(error, budget);
+            }
+            if ticks > 0 {
+                // The batch takes half of this. The other half is for other clients before the next
+                // reservation.
+                self.end_reservation(2 * budget.size);
+            }
+            // If a batch was waiting for space, it was this one.
+            (receiver.next, receiver.waiting) = (end, WaitingBatch::None);
+        }
+    }
+
+    fn update_receiver(&mut self, from: NodeId, receiver: ForwardReceiver, can_respond: bool) {
+        if let Some(peer) = self.peer(from).expected() {
+            peer.receiver = receiver;
+        }
+        if receiver.waiting == WaitingBatch::None {
+            self.release_reservation(from);
+        }
+        self.update_waiting_receivers();
+        if self.state.has_waiting_receivers {
+            self.reserve_for_next();
+        }
+        if can_respond {
+            self.schedule(from, Pending::FORWARD_RESPONSE);
+        }
+    }
+
+    /// Handles progress of the application: it has applied more entries.
+    pub fn handle_applied(&mut self) {
+        self.request_snapshot();
+        self.confirm_no_op();
+        self.resume_forwarders();
+    }
+
+    /// Tells waiting followers to continue, after entries became durable or were applied.
+    pub(crate) fn resume_forwarders(&mut self) {
+        if self.state.has_waiting_receivers {
+            self.renew_reservation();
+            self.resume_waiting_peers();
+        }
+    }
+
+    /// Tells followers with a waiting batch to send it again, if it fits now.
+    pub(crate) fn resume_waiting_peers(&mut self) {
+        if !self.state.has_waiting_receivers {
+            return;
+        }
+        self.reserve_for_next();
+        for node in self.config.peers().iter() {
+            let WaitingBatch::Waiting(budget) = self.waiting_batch(node) else { continue };
+            let ticks = self.suspend_reservation(node);
+            let fits = self.fits_client_space(budget.size, budget.count.into());
+            self.hold_reservation(ticks);
+            if let Some(peer) = self.peer(node).expected().filter(|_| fits) {
+                (peer.receiver.waiting, peer.receiver.must_resume) = (WaitingBatch::Resumed(budget), true);
+                self.schedule(node, Pending::FORWARD_RESPONSE);
+            }
+        }
+        self.update_waiting_receivers();
+    }
+
+    fn update_waiting_receivers(&mut self) {
+        self.state.has_waiting_receivers =
+            self.peers.iter().any(|peer| matches!(peer.receiver.waiting, WaitingBatch::Waiting(_)));
+    }
+
+    /// Returns the waiting batch of a peer.
+    pub(crate) fn waiting_batch(&self, node: NodeId) -> WaitingBatch {
+        let peer = self.peer_index(node).and_then(|index| self.peers.get(index));
+        peer.map_or(WaitingBatch::None, |peer| peer.receiver.waiting)
+    }
+
+    /// Forgets the waiting batch of a peer that was told to send it again.
+    pub(crate) fn forget_resumed(&mut self, node: NodeId) {
+        if let Some(peer) = self.peer(node)
+            && let WaitingBatch::Resumed(_) = peer.receiver.waiting
+        {
+            peer.receiver.waiting = WaitingBatch::None;
+        }
+    }
+
+    /// Returns the response for a follower's forwarder.
+    pub(crate) fn forward_response(&mut self, to: NodeId) -> Option<ForwardResponse> {
+        let (rounds, is_supported) = (self.state.read_rounds, self.all_support(Capabilities::CLIENTS));
+        let receiver = &mut self.peer(to).expected()?.receiver;
+        if receiver.is_opening {
+            if !rounds.is_completed(receiver.round) {
+                return None;
+            }
+            receiver.is_opening = false;
+            if !is_supported {
+                receiver.outcome = ForwardOutcome::Unsupported;
+            }
+        }
+        let must_resume =
+            core::mem::replace(&mut receiver.must_resume, false) && receiver.outcome == ForwardOutcome::Open;
+        let state = if must_resume { ForwardOutcome::Resume } else { receiver.outcome };
+        Some(ForwardResponse { client: receiver.client, next: receiver.next, state })
+    }
+}
+
+/// Returns whether the item has a valid client id. In a stream, the id is that of the forwarder,
+/// and the sequence number is the item's number.
+fn is_from(item: &Item<'_>, client: ClientId, number: u32) -> bool {
+    match RequestId::decode(item.payload) {
+        Some((request, _)) if item.kind == Kind::Stream => request.client == client && request.sequence == number,
+        Some((request, _)) => item.kind == Kind::Session && request.client.node().is_some(),
+        None => false,
+    }
+}

@@ -1,0 +1,77 @@
+//! Use of the store's capacity. A vote must always fit, however many entries the log holds.
+
+use quoring_ring::{HEADER, Kind, Position, Record, Records, UNIT};
+
+use super::admission::{ClientLimit, Fill, StoreSpace};
+use crate::base::types::EntryId;
+use crate::config::ConfigError;
+use crate::log::capacity::Capacity;
+use crate::raft::Raft;
+
+impl Raft<'_> {
+    /// Checks that the store is large enough: half of its log takes the largest entry, and
+    /// `record_limit` takes its record.
+    ///
+    /// # Errors
+    /// [`ConfigError::LogTooSmall`], [`ConfigError::RecordTooSmall`].
+    pub fn check_store(&self, capacity: &Capacity, record_limit: usize) -> Result<(), ConfigError> {
+        if record_limit < self.state.store.largest {
+            return Err(ConfigError::RecordTooSmall);
+        }
+        let (ring, largest) = (self.ring.capacity(), self.state.store.largest);
+        let space = StoreSpace::new(capacity, ring, largest);
+        if space.fits_half_full_log(largest, ring) { Ok(()) } else { Err(ConfigError::LogTooSmall) }
+    }
+
+    /// Handles the capacity that the store reports after each write.
+    pub fn handle_capacity(&mut self, capacity: &Capacity) {
+        let ring = self.ring.capacity();
+        self.state.store = StoreSpace::new(capacity, ring, self.state.store.largest);
+        if self.state.store.clients < ring {
+            // A write may take more of the store than the size of its records.
+            self.state.client_limit = ClientLimit::default();
+        }
+        if capacity.start > self.state.start.index {
+            self.state.start =
+                EntryId { term: self.term_of(capacity.start).unwrap_or_default(), index: capacity.start };
+        }
+        if self.state.store.fill() > Fill::Low {
+            self.request_snapshot();
+        }
+    }
+
+    /// Returns how many bytes of entries from a leader the store can take now, but at least one
+    /// no-op if that fits.
+    pub(crate) fn free_in_store(&self) -> usize {
+        if self.state.store.commands / 2 >= self.ring.capacity() {
+            // Normally the store takes more than the ring can hold.
+            return usize::MAX;
+        }
+        let unflushed = self.bytes_since(self.ring.flushed());
+        let control = self.state.store.control.saturating_sub(unflushed);
+        self.state.store.commands.saturating_sub(unflushed).max(control.min(HEADER))
+    }
+
+    /// Returns whether the store takes these entries from a leader.
+    pub(crate) fn fits_in_store(&self, records: &[u8]) -> bool {
+        let is_control = |record: Record<'_>| matches!(record.header.kind, Kind::NoOp | Kind::Configuration);
+        self.fits_commands(records.len())
+            || records.len().saturating_add(self.bytes_since(self.ring.flushed())) <= self.state.store.control
+                && Records::new(records).all(|record| record.is_ok_and(is_control))
+    }
+
+    /// Returns whether the store takes this many bytes of any entries from a leader.
+    pub(crate) fn fits_commands(&self, bytes: usize) -> bool {
+        bytes + self.bytes_since(self.ring.flushed()) <= self.state.store.commands
+    }
+
+    /// Returns whether a vote and a provisional no-op fit.
+    pub(crate) fn fits_no_op(&self) -> bool {
+        self.bytes_since(self.ring.flushed()) + 3 * HEADER <= self.state.store.control
+    }
+
+    /// Returns the number of bytes in the ring from `start` on.
+    pub(crate) fn bytes_since(&self, start: Position) -> usize {
+        self.ring.accepted().since(start) as usize * UNIT
+    }
+}

@@ -1,0 +1,151 @@
+//! Changes of the hard state, and its writing: term, vote and incarnation are one record of the
+//! log. Votes are cast in `election.rs`.
+//!
+//! A node takes a new incarnation only when it assigns a client id or sends a request that needs
+//! one. Most restarts therefore write nothing.
+
+use super::hard::WriteState;
+use crate::base::types::{Instant, Term};
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::report::changes::Changes;
+use crate::report::event::Role;
+
+impl Raft<'_> {
+    /// Enters a later term as a follower without a known leader.
+    pub(crate) fn enter_term(&mut self, now: Instant, term: Term) {
+        self.state.hard.enter_term(term);
+        // Votes of an earlier term must not be sent any more.
+        self.cancel(Pending::VOTE_RESPONSE);
+        self.become_follower(now, None);
+    }
+
+    /// Votes for this node in the current term, if there is one. The node may have voted in it
+    /// before it lost its log, so this prevents a second vote.
+    pub(crate) fn spend_vote(&mut self) {
+        if self.state.hard.term > Term::ZERO && !self.has_fault(Planted::ForgetTerms) {
+            self.state.hard.spend_vote(self.config.id);
+        }
+    }
+
+    /// Stops or resumes voting, at the start or the end of a recovery.
+    pub(crate) const fn set_voter(&mut self, is_voter: bool) {
+        self.state.hard.set_voter(is_voter);
+    }
+
+    /// Records that this node grants leases, if it is configured to for the first time. It grants
+    /// none before this is durable.
+    pub(crate) fn start_granting_leases(&mut self) {
+        if self.config.lease_drift.is_some() && !self.state.hard.grants_leases {
+            self.state.hard.grant_leases(self.asked_promise());
+            if self.state.hard.is_voter {
+                self.write_hard_state();
+            }
+        }
+    }
+
+    /// Handles vote records that became durable, and writes those that waited for space.
+    pub(crate) fn handle_votes_flushed(&mut self, now: Instant) {
+        match self.state.hard.vote_write() {
+            WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_hard_state_durable(now),
+            WriteState::Pending => self.write_hard_state(),
+            _ => {}
+        }
+        match self.state.hard.incarnation_write() {
+            WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_incarnation_durable(),
+            WriteState::Pending => self.write_incarnation(),
+            _ => {}
+        }
+    }
+
+    /// Writes the term and the vote to the ring, or remembers to do it later.
+    pub(crate) fn write_hard_state(&mut self) {
+        let write = self.append_hard_state();
+        self.state.hard.set_vote_write(write);
+    }
+
+    /// Writes a new term. This happens after the message was handled, so that the term and a vote
+    /// in it take one record.
+    pub(crate) fn write_pending_hard_state(&mut self) {
+        if self.state.hard.is_pending() {
+            self.write_hard_state();
+        }
+    }
+
+    /// Appends the vote record, if there is space. Returns the progress of the write.
+    fn append_hard_state(&mut self) -> WriteState {
+        let hard = &self.state.hard;
+        let promise = hard.promise().to_le_bytes();
+        let payload: &[u8] = if hard.has_new_promise() { &promise } else { &[] };
+        match self.ring.append_vote_with(hard.term.0, hard.flags(), hard.incarnation, payload) {
+            Ok(_) => {
+                self.state.hard.accept_promise();
+                self.state.changes.add(Changes::ACCEPTED);
+                WriteState::Accepted(self.ring.accepted())
+            }
+            Err(_) => WriteState::Pending,
+        }
+    }
+
+    /// Handles that the term and the vote are durable: frames that depend on them may leave.
+    fn handle_hard_state_durable(&mut self, now: Instant) {
+        self.state.hard.set_vote_write(WriteState::Durable);
+        self.state.changes.peers = self.config.peers();
+        self.report_recovered();
+        if self.state.role == Role::Candidate {
+            // The own vote counts only when it is durable.
+            self.count_own_vote(now);
+        }
+    }
+
+    /// Returns whether frames that depend on the term and the vote may leave.
+    pub(crate) fn hard_state_is_durable(&self) -> bool {
+        self.state.hard.is_durable() || self.has_fault(Planted::RespondBeforeDurable)
+    }
+
+    /// Returns the incarnation of this start of the node once it is durable. Until then, call this
+    /// again after [`handle_flushed`](Self::handle_flushed).
+    pub fn incarnation(&mut self) -> Option<u32> {
+        self.ensure_new_incarnation();
+        self.state.hard.is_incarnation_durable().then_some(self.state.hard.incarnation)
+    }
+
+    /// Makes sure that this start of the node has its own incarnation. Until it is durable, no
+    /// frame and no entry with it leaves: a leader replicates entries before they are durable on
+    /// its own medium.
+    pub(crate) fn ensure_new_incarnation(&mut self) {
+        if !self.state.has_new_incarnation {
+            self.start_incarnation();
+        }
+    }
+
+    /// Takes the next incarnation, because there is none yet or its client ids are used up.
+    pub(crate) fn start_incarnation(&mut self) {
+        self.state.has_new_incarnation = true;
+        self.state.hard.advance_incarnation(1);
+        self.state.forwarder.client_count = 0;
+        self.write_incarnation();
+    }
+
+    /// Continues at a random incarnation in the lower half of the remaining range. The one before a
+    /// loss of the log is unknown, and client ids must not repeat.
+    pub(crate) fn skip_incarnations(&mut self) {
+        self.state.hard.skip_incarnations(self.state.random.draw() as u32);
+        self.state.has_new_incarnation = false;
+    }
+
+    /// Writes the incarnation to the ring, or remembers to do it later.
+    fn write_incarnation(&mut self) {
+        let write = self.append_hard_state();
+        self.state.hard.set_incarnation_write(write);
+    }
+
+    /// Handles that the incarnation is durable: requests and forwarded commands may leave.
+    fn handle_incarnation_durable(&mut self) {
+        self.state.hard.set_incarnation_write(WriteState::Durable);
+        self.state.changes.peers = self.config.peers();
+        // A change of members may wait for this.
+        self.notify_clients();
+    }
+}

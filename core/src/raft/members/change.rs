@@ -1,0 +1,326 @@
+//! Membership changes with joint consensus (Raft paper, section 6; thesis, chapter 4).
+//!
+//! ```text
+//!   members 0, 1, 2      set_members: voters 0, 1, 3
+//!   voters 0, 1, 2; learners 3                    until node 3 has the log
+//!   voters 0, 1, 3; outgoing 0, 1, 2              joint: needs both majorities
+//!   voters 0, 1, 3                                final: appended when the joint one is committed
+//! ```
+//!
+//! Each step is an entry of the log, and is in force as soon as the log contains it. The next step
+//! is taken only after the entry was committed. So two configurations of which one can outvote the
+//! other are never in use at the same time.
+//!
+//! The target of a change is kept by the leader only. If leadership changes before the joint
+//! configuration is in the log, nothing happened except that a learner may have been added. After
+//! that, every leader completes the change. A leader that is leaving hands over to a new voter,
+//! which appends the final configuration. So a leader always votes in its own configuration.
+//!
+//! The joint configuration waits until most new voters have responded with their seats, after the
+//! change was asked for. Otherwise they could elect no leader, and only a leader gives seats.
+//!
+//! Until a configuration is committed, only nodes that vote in it receive it: see `last_for`.
+
+use quoring_ring::{AppendError, Kind, Records, record_size};
+
+use crate::base::capabilities::Capabilities;
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId};
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::raft::rejoin::support::SeatRequest;
+use crate::raft::replication::progress::Progress;
+use crate::report::changes::Changes;
+use crate::report::error::{MembersError, Refused};
+use crate::report::event::Event;
+
+impl Raft<'_> {
+    /// Returns the members of the cluster: those of the newest configuration in the log.
+    pub const fn members(&self) -> &Members {
+        self.state.membership.members()
+    }
+
+    /// Returns whether there are at most two voters, so that each quorum consists of all of them.
+    pub(crate) fn is_pair(&self) -> bool {
+        self.members().electorate().len() <= 2
+    }
+
+    /// Returns whether these are members of a cluster, and the configuration lists all of them.
+    pub(crate) const fn knows_all(&self, members: &Members) -> bool {
+        !members.voters.is_empty() && self.config.lists(members)
+    }
+
+    /// Returns the peers that pass `test`, and this node if `own` is true. A witness that voted for
+    /// this leader stands for the leader's own log, so it passes together with this node.
+    pub(crate) fn nodes_that(&self, test: impl Fn(&Progress) -> bool, own: bool) -> NodeSet {
+        self.with_counted_witness(self.nodes_where(test, own))
+    }
+
+    /// Returns the peers that pass `test`, and this node if `own` is true.
+    #[cfg_attr(target_pointer_width = "64", inline)]
+    pub(crate) fn nodes_where(&self, test: impl Fn(&Progress) -> bool, own: bool) -> NodeSet {
+        let mut nodes = if own { NodeSet::EMPTY.with(self.config.id) } else { NodeSet::EMPTY };
+        for peer in self.peers.iter().filter(|peer| test(peer)) {
+            nodes = nodes.with(peer.node);
+        }
+        nodes
+    }
+
+    /// Returns these nodes with the witness if its vote counts, which it does only together with
+    /// this node. Otherwise returns them without it.
+    pub(crate) fn with_counted_witness(&self, nodes: NodeSet) -> NodeSet {
+        if nodes.contains(self.config.id) || self.has_fault(Planted::CountWitnessAlone) {
+            self.with_witness_vote(nodes)
+        } else {
+            self.config.without_witness(nodes)
+        }
+    }
+
+    /// Returns these nodes and the leader, if one is known.
+    pub(crate) fn with_leader(&self, nodes: NodeSet) -> NodeSet {
+        self.state.leader.map_or(nodes, |leader| nodes.with(leader))
+    }
+
+    /// Returns the members as of entry `index`, for a snapshot; `None` if they are forgotten.
+    pub fn members_at(&self, index: LogIndex) -> Option<Members> {
+        self.state.membership.at(index)
+    }
+
+    /// Changes the members of the cluster to `target`, whose `outgoing` is empty. Works on the
+    /// leader only. Ask [`poll_members`](Self::poll_members) for the outcome.
+    ///
+    /// Another call replaces the target, unless voters are being exchanged already.
+    ///
+    /// # Errors
+    /// See [`MembersError`]. Nothing was changed.
+    pub fn set_members(&mut self, now: Instant, target: &Members) -> Result<(), MembersError> {
+        self.check_leader().map_err(MembersError::Refused)?;
+        let unknown = target.all().difference(self.config.nodes());
+        if !unknown.is_empty() {
+            return Err(MembersError::UnknownNodes(unknown));
+        }
+        if target.voters.is_empty() || target.is_joint() || !self.config.has_enough_logs(target.voters) {
+            return Err(MembersError::NoVoters);
+        }
+        let target = target.normalized();
+        if self.members().is_joint() && self.members().voters != target.voters {
+            return Err(MembersError::InProgress);
+        }
+        // A node that was removed is silent until it is a member again.
+        let joining = target.voters.difference(self.members().voters);
+        if !self.alive(now).union(joining).is_quorum_of(target.voters) {
+            return Err(MembersError::NoQuorum);
+        }
+        self.check_support(now, Capabilities::MEMBERS).map_err(MembersError::Refused)?;
+        if self.state.change.target() != Some(target) && target.voters != self.members().voters {
+            // A board that has just been replaced would still seem to follow.
+            self.probe_all(now);
+            if let Some(witness) = self.config.witness().filter(|witness| self.members().all().contains(*witness)) {
+                self.schedule(witness, Pending::RECOVER);
+            }
+        }
+        self.begin_change(now, target);
+        Ok(())
+    }
+
+    pub(crate) fn begin_change(&mut self, now: Instant, target: Members) {
+        self.state.change.aim_at(Some(target));
+        // The caller of a change that this one replaces must learn of it, even if no entry follows.
+        self.notify_clients();
+        self.tick_members(now);
+    }
+
+    /// Returns the outcome of a change, or `None` while it is in progress.
+    pub fn poll_members(&self, target: &Members) -> Option<Result<(), MembersError>> {
+        if let Err(refused) = self.check_leader() {
+            return Some(Err(MembersError::Refused(refused)));
+        }
+        let target = target.normalized();
+        if *self.members() == target && self.state.membership.index() <= self.committed() {
+            return Some(Ok(()));
+        }
+        if !self.all_support(Capabilities::MEMBERS) {
+            return Some(Err(MembersError::Refused(Refused::Unsupported)));
+        }
+        (self.state.change.target() != Some(target)).then_some(Err(MembersError::Replaced))
+    }
+
+    /// Takes the next step of a change, if the last one is committed.
+    pub(crate) fn tick_members(&mut self, now: Instant) {
+        if !self.may_change() && !self.has_fault(Planted::ChangeTwice) || self.state.leading.successor().is_some() {
+            return;
+        }
+        let current = *self.members();
+        if current.is_joint() {
+            // The new voters can elect a leader by themselves once they have the final
+            // configuration. So wait for the end of a lease that the outgoing voters alone have
+            // granted: a timer of its leader may drive an output until then.
+            let lease_end = self.state.vote_lockout.max(self.state.leading.outputs_from());
+            if self.config.lease_drift.is_some() && now < lease_end && !self.has_fault(Planted::ForgetOldLease) {
+                return;
+            }
+            if current.voters.contains(self.config.id) {
+                // With the final configuration, the new voters alone commit the entries before it,
+                // too. But a recovering node waits only for those that the outgoing ones have. So
+                // none may be left.
+                let ends_early = self.has_fault(Planted::EndChangeEarly) || self.has_fault(Planted::ChangeTwice);
+                self.state.change.set_ending(self.committed() < self.last() && !ends_early);
+                if !self.state.change.is_ending() {
+                    self.append_members(now, joint(current.voters, NodeSet::EMPTY, current.learners()));
+                }
+            } else if self.seatless(now).intersection(current.voters).is_empty() {
+                // Otherwise the new voters might elect nobody, and get no seats from anybody.
+                // Retried at the next tick if there is no successor now.
+                let _ = self.transfer(now, None);
+            }
+            return;
+        }
+        let Some(target) = self.state.change.target() else { return };
+        let joining = target.voters.difference(current.voters);
+        let next = if target.voters == current.voters {
+            target
+        } else if joining.iter().all(|node| self.can_become_voter(node))
+            && self.is_witness_ready(now, target.voters)
+            && self.ready_voters(now).is_quorum_of(target.voters)
+        {
+            let outgoing = if self.has_fault(Planted::SkipJoint) { NodeSet::EMPTY } else { current.voters };
+            joint(target.voters, outgoing, target.learners())
+        } else {
+            // A new voter must know how to follow changes. It says so when it confirms a round.
+            self.join_read_round(now);
+            joint(current.voters, NodeSet::EMPTY, target.learners().union(joining).difference(current.voters))
+        };
+        if next == current {
+            if next == target {
+                self.state.change.aim_at(None);
+            }
+            return;
+        }
+        self.append_members(now, next);
+    }
+
+    /// Appends a configuration entry and puts it in force.
+    pub(crate) fn append_configuration(&mut self, members: Members) -> Result<EntryId, AppendError> {
+        let mut payload = [0; Members::SIZE];
+        let payload = members.encode(self.state.envelope.bootstrap_id, &mut payload);
+        let entry = self.append_in_term(Kind::Configuration, payload)?;
+        if CAN_CHANGE {
+            self.add_configuration(entry.index, members);
+        }
+        Ok(entry)
+    }
+
+    /// Takes one step of a change. If there is no space in the log, the next tick tries again.
+    fn append_members(&mut self, now: Instant, members: Members) {
+        if !self.fits_commands(record_size(Members::SIZE)) {
+            return;
+        }
+        let Ok(entry) = self.append_configuration(members) else { return };
+        // The lease was granted by the voters of the last configuration.
+        self.end_lease();
+        // Ask the new members for their features.
+        self.forget_reports();
+        let (last, interval) = (entry.index.previous(), self.config.heartbeat_interval);
+        for node in members.all().difference(self.state.change.receivers()).iter() {
+            if let Some(peer) = self.peer(node) {
+                peer.restart_replication(last, now, interval);
+            }
+        }
+        self.state.change.replicate_to(self.state.change.receivers().union(members.all()));
+    }
+
+    /// Stops to send entries to removed nodes that know of their removal or do not respond.
+    pub(crate) fn tick_receivers(&mut self, now: Instant) {
+        let (newest, timeout) = (self.state.membership.index(), self.config.election_timeout);
+        let is_leaving = |peer: &Progress| {
+            self.state.change.receivers().contains(peer.node)
+                && peer.commit_limit < newest
+                && now - peer.responded_at <= timeout
+        };
+        self.state.change.replicate_to(self.members().all().union(self.nodes_that(is_leaving, false)));
+    }
+
+    /// Puts the configuration of an appended entry in force.
+    pub(crate) fn add_configuration(&mut self, index: LogIndex, members: Members) {
+        let is_new = members != *self.members();
+        self.state.membership.append(index, members);
+        if is_new {
+            self.state.changes.add(Changes::STATUS);
+            self.report(Event::MembersChanged { members });
+        }
+    }
+
+    /// Handles an entry that replaced a tail of the log.
+    pub(crate) fn replace_configurations(&mut self, record: &[u8], index: LogIndex) {
+        if !self.has_fault(Planted::KeepTruncatedMembers) {
+            if self.state.membership.index() >= index {
+                self.state.changes.add(Changes::STATUS);
+            }
+            self.state.membership.truncate(index);
+        }
+        self.note_configurations(record, index);
+    }
+
+    /// Handles entries that were appended from `first` on: some may be configurations.
+    pub(crate) fn note_configurations(&mut self, records: &[u8], first: LogIndex) {
+        for (index, record) in (first.0..).zip(Records::new(records).flatten()) {
+            if record.header.kind == Kind::Configuration
+                && let Some((_, members)) = Members::decode(record.payload)
+            {
+                self.add_configuration(LogIndex(index), members);
+            }
+        }
+    }
+
+    /// Returns the last entry that a peer may get now. A configuration that is not committed goes
+    /// only to nodes that vote in it. If another one alone had it after a crash, its log would be
+    /// too long for it to vote for others, and it could not be elected either (thesis, section
+    /// 4.2.2).
+    ///
+    /// A joint configuration goes to the outgoing voters first, until a majority of them has it. So
+    /// they know of a new voter that leads with it. Otherwise, one of them that recovers would not
+    /// wait for the response of that leader, which still counts its old acknowledgements.
+    pub(crate) fn last_for(&self, node: NodeId) -> LogIndex {
+        let (members, index) = (self.members(), self.state.membership.index());
+        if index <= self.committed() || members.decisive().contains(node) {
+            return self.last();
+        }
+        // An entry of this term protects the configuration from being replaced (paper, figure 8).
+        let needed = index.max(self.state.leading.first_index());
+        let holders = self.nodes_that(|peer| peer.matched >= needed, self.state.durable >= needed);
+        let holders = holders.union(self.nodes_where(|peer| peer.copied() >= needed, false));
+        let is_known = holders.is_quorum_of(members.outgoing()) || self.has_fault(Planted::AnnounceEarly);
+        if is_known && members.voters.contains(node) { self.last() } else { index.previous() }
+    }
+
+    /// Returns whether a learner has recovered and holds almost all committed entries. Otherwise
+    /// nothing could be committed until it does.
+    fn can_become_voter(&self, node: NodeId) -> bool {
+        let has_caught_up = |peer: &Progress| {
+            peer.has_caught_up(self.committed())
+                && peer.capabilities.is_some_and(|capabilities| capabilities.has(Capabilities::MEMBERS))
+        };
+        let is_learner = self.members().learners().contains(node);
+        // A witness has no log to catch up with.
+        let is_ready = node == self.config.id || self.config.witness() == Some(node);
+        is_ready || is_learner && self.peers.iter().any(|peer| peer.node == node && has_caught_up(peer))
+    }
+
+    /// Returns this node and the peers that run and acknowledge its entries with a seat.
+    pub(crate) fn ready_voters(&self, now: Instant) -> NodeSet {
+        let has_seat = |peer: &Progress| peer.follows() && peer.seat == SeatRequest::None;
+        self.nodes_that(has_seat, true).intersection(self.alive(now))
+    }
+
+    /// Returns this node and the peers that were heard within an election timeout.
+    pub(crate) fn alive(&self, now: Instant) -> NodeSet {
+        self.nodes_that(|peer| now - peer.received_at <= self.config.election_timeout, true)
+    }
+}
+
+/// Returns a configuration with these sets.
+const fn joint(voters: NodeSet, outgoing: NodeSet, learners: NodeSet) -> Members {
+    Members::from_bits([voters.bits(), outgoing.bits(), learners.bits()])
+}

@@ -1,0 +1,315 @@
+//! Use of a witness, a voter without a log; `core/src/witness.rs` has its rules.
+//!
+//! ```text
+//!   all nodes respond          the witness is not asked; a leader checks that it is there
+//!   one node is silent, or     the leader or a candidate asks for the vote of the witness
+//!   acknowledges nothing
+//!   the witness voted for it   the leader commits without the silent node
+//!   the node is back           the leader hands over to it: the vote counts in its term only
+//! ```
+//!
+//! The vote acknowledges all entries of the leader in its term, present and future ones. So it
+//! counts without any further message, also for reads and leases: without an entry of this term,
+//! the witness votes for no other node.
+//!
+//! The last step matters. While the vote counts, entries may exist on this leader only, and if it
+//! fails, no other node can lead. In the next term the nodes with logs are a quorum by themselves.
+//!
+//! # Sponsors
+//! After a power cut, a follower may have more entries than the leader that sent them. It then
+//! refuses its vote to that node, and the witness would vote for no other one. If all other boards
+//! are blank, nobody could win. So a candidate names a *sponsor*: a node that has voted for it. If
+//! the witness last voted for the sponsor, it now votes for the candidate.
+
+#[cfg(feature = "witness")]
+use crate::base::capabilities::Capabilities;
+use crate::base::node_set::NodeSet;
+#[cfg(feature = "witness")]
+use crate::base::nonce;
+#[cfg(feature = "witness")]
+use crate::base::types::LogIndex;
+use crate::base::types::{Instant, NodeId};
+#[cfg(feature = "witness")]
+use crate::config::Config;
+use crate::planted::Planted;
+use crate::raft::Raft;
+#[cfg(feature = "witness")]
+use crate::raft::pending::Pending;
+use crate::raft::rejoin::seat::Signer;
+#[cfg(feature = "witness")]
+use crate::raft::rejoin::support::SeatRequest;
+use crate::raft::replication::progress::{Progress, ReplicationMode};
+use crate::report::event::Role;
+#[cfg(feature = "witness")]
+use crate::report::event::{Event, count};
+#[cfg(feature = "witness")]
+use crate::wire::{Mark, SignedIndex, Support, WitnessRequest, WitnessResponse};
+use crate::wire::{VoteRequest, VoteResponse};
+
+impl Raft<'_> {
+    /// Returns whether this node leads, and the witness voted for it in this term.
+    pub(crate) fn has_witness_vote(&self) -> bool {
+        let has_voted = self.config.witness().is_some_and(|witness| self.state.votes.contains(witness));
+        self.state.role == Role::Leader && (has_voted || self.has_fault(Planted::CountWitnessWithoutVote))
+    }
+
+    /// Returns whether the witness elected this node. It may have confirmed the lease of an earlier
+    /// leader with its vote for that one.
+    pub(crate) fn is_elected_by_witness(&self) -> bool {
+        let has_voted = self.config.witness().is_some_and(|witness| self.state.votes.contains(witness));
+        has_voted && !self.has_fault(Planted::ForgetWitnessLease)
+    }
+
+    /// Returns these nodes with the witness if it counts for this leader, otherwise without it.
+    pub(crate) fn with_witness_vote(&self, nodes: NodeSet) -> NodeSet {
+        match self.config.witness() {
+            Some(witness) if self.has_witness_vote() => nodes.with(witness),
+            Some(witness) => nodes.without(witness),
+            None => nodes,
+        }
+    }
+
+    /// Returns whether a quorum without the witness passes `test` and has responded lately.
+    fn has_quorum_without_witness(&self, now: Instant, test: impl Fn(&Progress) -> bool) -> bool {
+        let timeout = self.config.election_timeout;
+        let is_available = |peer: &Progress| (now - peer.responded_at).times(2) <= timeout && test(peer);
+        self.members().is_quorum(self.config.without_witness(self.nodes_that(is_available, true)))
+    }
+
+    /// Returns the nodes that a candidate asks first. The witness is one of them only if it was
+    /// needed for the pre-vote.
+    pub(crate) fn first_asked(&self) -> NodeSet {
+        let voters = self.members().electorate();
+        let Some(witness) = self.config.witness() else { return voters };
+        let has_pre_votes = self.state.role == Role::Candidate && !self.state.is_successor;
+        let is_needed = has_pre_votes && self.state.votes.contains(witness);
+        if is_needed { voters } else { voters.without(witness) }
+    }
+
+    /// Returns the nodes that a candidate asks again if they have not voted for it.
+    pub(crate) fn asked_again(&self, now: Instant) -> NodeSet {
+        let voters = self.members().electorate();
+        let is_needed = self.config.witness().is_none() || !self.has_quorum_without_witness(now, |_| true);
+        if is_needed { voters } else { self.config.without_witness(voters) }
+    }
+
+    /// Returns what the signature of a vote says about its sender.
+    ///
+    /// Also records the response, because a candidate asks the witness if too few voters respond. A
+    /// vote without a seat is no such response. A refusal has no signature, so it always is one.
+    pub(crate) fn note_vote_response(
+        &mut self,
+        now: Instant,
+        from: NodeId,
+        response: &VoteResponse,
+        signature: u8,
+    ) -> Signer {
+        let signer = self.signer(now, from, signature);
+        if self.config.witness().is_some()
+            && (!response.granted || signer == Signer::Seated)
+            && let Some(peer) = self.peer(from)
+        {
+            peer.record_response(now);
+        }
+        signer
+    }
+
+    /// Returns a vote request as it is sent to this node. The witness needs the generation.
+    #[cfg_attr(not(feature = "witness"), expect(unused_variables))]
+    pub(crate) fn signed_for(&self, to: NodeId, request: VoteRequest) -> VoteRequest {
+        #[cfg(feature = "witness")]
+        if self.config.witness() == Some(to) {
+            let sponsor = self.state.witness.sponsor().filter(|&node| self.sponsors().contains(node));
+            let sponsor = sponsor.map(|node| (node, self.generation_of(node)));
+            let last = SignedIndex { index: request.last, generation: self.signature(), sponsor };
+            return VoteRequest { last: last.encode(), ..request };
+        }
+        request
+    }
+
+    /// Returns whether the voters may be exchanged for these now. If one of them is a blank
+    /// witness, a leader adopts it first. Until then, the new voters would stop for good if one
+    /// more of them lost its log.
+    ///
+    /// The leader needs all voters for that. If one is silent, the others can do without it.
+    pub(crate) fn is_witness_ready(&self, now: Instant, voters: NodeSet) -> bool {
+        let Some(witness) = self.config.witness().filter(|witness| voters.contains(*witness)) else { return true };
+        let is_adopted = |peer: &Progress| peer.node == witness && peer.mode == ReplicationMode::Replicate;
+        let is_available = voters.without(witness).difference(self.ready_voters(now)).is_empty();
+        let heard = self.nodes_where(|peer| now - peer.received_at <= self.config.election_timeout, true);
+        let has_silent_voter = !self.members().electorate().difference(heard).is_empty();
+        self.peers.iter().any(is_adopted) || is_available && has_silent_voter
+    }
+
+    pub(crate) fn report_witness_vote(&mut self) {
+        #[cfg(feature = "witness")]
+        if self.has_witness_vote() {
+            self.state.witness.hand_over_after(self.last().max(self.state.leading.first_index()));
+            self.report(Event::ReliesOnWitness { term: self.state.hard.term });
+        }
+    }
+
+    /// Counts the vote of the witness for this leader.
+    pub(crate) fn count_witness_vote(&mut self, now: Instant, witness: NodeId) {
+        if !self.has_witness_vote() {
+            self.state.votes.insert(witness);
+            self.report_witness_vote();
+            self.advance_commit(now, self.state.durable);
+        }
+    }
+}
+
+#[cfg(feature = "witness")]
+impl Raft<'_> {
+    /// Begins the term of a leader, which may have led the last one, too.
+    pub(crate) fn reset_witness_use(&mut self) {
+        self.state.witness.hand_over_after(self.state.witness.handover_index().min(self.last()));
+        self.state.witness.forget_confirmations();
+    }
+
+    /// Returns the nodes that this candidate may name as its sponsor. It names none before it knows
+    /// that the witness has generations, because an earlier one would not understand it.
+    pub(crate) fn sponsors(&self) -> NodeSet {
+        let is_understood = self.state.generations.is_used() || !self.state.seatless_votes.is_empty();
+        let has_use = self.config.witness().is_some() && self.state.role != Role::Leader;
+        if is_understood && has_use { self.state.votes.without(self.config.id) } else { NodeSet::EMPTY }
+    }
+
+    /// Records that a peer follows this leader, for the adoption of a blank witness.
+    pub(crate) const fn count_confirmation(&mut self, peer: NodeId) {
+        self.state.witness.confirm(peer);
+    }
+
+    /// Handles the heartbeat tick of a leader: checks that the witness is there, asks for its vote,
+    /// or makes the vote unnecessary.
+    pub(crate) fn tick_witness(&mut self, now: Instant) {
+        let Some(witness) = self.config.witness().filter(|witness| self.members().all().contains(*witness)) else {
+            return;
+        };
+        let Config { election_timeout: timeout, heartbeat_interval: interval, .. } = self.config;
+        let silence = self.peer(witness).map_or(timeout, |peer| now - peer.received_at);
+        if silence.times(2) >= timeout {
+            self.schedule(witness, Pending::RECOVER);
+        }
+        let committed = self.committed();
+        let handover_index = self.state.witness.handover_index();
+        let has_returned = |peer: &Progress| peer.has_caught_up(committed) && peer.matched >= handover_index;
+        if !self.has_witness_vote() {
+            // The other nodes may respond and acknowledge nothing: they recover, they are far
+            // behind, or their stores hang.
+            let is_stuck = interval.times(2 * self.state.leading.ticks_without_commit()) >= timeout;
+            if is_stuck || !self.has_quorum_without_witness(now, |peer| peer.mode != ReplicationMode::Snapshot) {
+                // After this vote, the witness votes for no other node. So a node that hears nobody
+                // does not ask for it: its own receiver may have failed.
+                let is_heard = silence <= interval.times(2);
+                self.schedule(witness, if is_heard { Pending::VOTE_REQUEST } else { Pending::RECOVER });
+            }
+        } else if self.state.leading.successor().is_none()
+            && self.members().voters.contains(witness)
+            && !self.members().is_joint()
+            && self.has_quorum_without_witness(now, has_returned)
+            && self.transfer(now, None).is_ok()
+        {
+            // If it fails, do not stop the clients again before the successor acknowledges more.
+            self.state.witness.hand_over_after(self.last());
+        }
+    }
+
+    /// Returns the request for the last vote of the witness. A leader adopts a blank witness with
+    /// it: after it has committed a new generation, or else if all other voters have confirmed it.
+    pub(crate) fn witness_request(&mut self, witness: NodeId) -> WitnessRequest {
+        let others = self.config.without_witness(self.members().electorate());
+        // A peer with a full log is asked again and again where it matches, so its mode may be
+        // another one now.
+        let confirmed = self.state.witness.confirmed();
+        let confirmed = self.nodes_that(|peer| peer.matched > LogIndex::ZERO && confirmed.contains(peer.node), true);
+        // While the voters change, another node could win with the vote that the witness forgot.
+        let is_settled = self.state.membership.index() <= self.committed();
+        let is_confirmed = self.state.role == Role::Leader
+            && (is_settled && others.difference(confirmed).is_empty() || self.has_fault(Planted::AdoptUnconfirmed));
+        let has_no_request = self.peer(witness).is_some_and(|peer| peer.seat == SeatRequest::None);
+        let is_confirmed =
+            self.may_give_seat(witness) || is_confirmed && has_no_request && !self.state.generations.is_used();
+        WitnessRequest {
+            nonce: self.nonce_for_witness(witness),
+            bootstrap_id: self.state.envelope.bootstrap_id,
+            adopted: self.peer(witness).filter(|_| is_confirmed).map_or(0, |peer| peer.nonce),
+        }
+    }
+
+    /// Returns the number of that request. A leader has another one for each pipeline.
+    fn nonce_for_witness(&mut self, witness: NodeId) -> u32 {
+        if self.state.role != Role::Leader || !self.state.support.is_known {
+            return self.state.recovering.nonce;
+        }
+        let round = self.peer(witness).map_or(0, |peer| peer.pipeline);
+        nonce::of_leader(self.generations(), witness, self.config.id, round)
+    }
+
+    /// Handles the last vote of the witness.
+    pub(crate) fn handle_witness_response(
+        &mut self,
+        now: Instant,
+        from: NodeId,
+        response: &WitnessResponse,
+        mark: Mark,
+    ) {
+        if self.config.witness() != Some(from) {
+            return count(&mut self.refusals.invalid);
+        }
+        if self.state.role == Role::Leader {
+            let vote = response.vote.filter(|_| mark.generation == self.generation_of(from));
+            let is_late = response.nonce != self.nonce_for_witness(from);
+            if let Some(peer) = self.peer(from).filter(|_| !is_late) {
+                peer.record_witness(vote.is_some());
+            }
+            let own = (self.config.id, self.signature(), self.state.hard.term);
+            match vote {
+                // The witness may have got its seat since. A new generation would take it away.
+                None if is_late => count(&mut self.refusals.stale_response),
+                None => {
+                    self.start_adoption(now, from, response.challenge);
+                    self.seat_witness(now, from, mark.support);
+                }
+                Some(node) if (node, mark.voted_generation, response.term) == own => self.count_witness_vote(now, from),
+                Some(_) => {}
+            }
+        } else if self.needs_recovery_responses()
+            && response.nonce == self.state.recovering.nonce
+            && !self.is_vote_locked(now)
+        {
+            self.state.recovering.support.record(from, mark.support);
+            self.state.recovering.record_witness_vote(response.vote, response.term);
+            self.note_recovery_response(now, from, response.vote.is_none());
+        }
+    }
+
+    /// Raises the generation of a witness without a seat, if all members are ready for that.
+    fn seat_witness(&mut self, now: Instant, witness: NodeId, support: Support) {
+        let is_used = self.state.generations.is_used();
+        let is_wanted = support >= Support::Ready && (is_used || self.all_support(Capabilities::GENERATIONS));
+        let Some(peer) = self.peer(witness).filter(|peer| peer.nonce > 0) else { return };
+        peer.record_seat(is_wanted);
+        let reported = self.nodes_where(|peer| peer.capabilities.is_some(), true).with(witness);
+        if is_used || self.members().electorate().difference(reported).is_empty() {
+            self.raise_generation(now, witness);
+        }
+        if !is_used && support >= Support::Ready {
+            // The members report their capabilities when they confirm a round.
+            self.join_read_round(now);
+        }
+    }
+
+    /// Prepares to adopt the blank witness with this challenge. The other nodes must confirm this
+    /// leader after the witness started. Otherwise, a later leader could count the forgotten vote.
+    ///
+    /// Each node confirms it by its first response in a new pipeline.
+    fn start_adoption(&mut self, now: Instant, witness: NodeId, challenge: u32) {
+        let challenge = if self.has_unique_id(now, witness) { challenge } else { 0 };
+        let Some(peer) = self.peer(witness).filter(|peer| peer.nonce != challenge) else { return };
+        peer.record_nonce(challenge, false);
+        peer.record_seat(false);
+        self.state.witness.forget_confirmations();
+        self.probe_all(now);
+    }
+}

@@ -1,0 +1,5 @@
+//! How a leader makes sure that it still leads, for linearizable reads and for its lease.
+
+mod promise;
+mod read_index;
+pub(crate) mod read_rounds;

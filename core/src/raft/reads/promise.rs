@@ -1,0 +1,100 @@
+//! The promise behind a lease: for how long a node elects no other leader after it has confirmed
+//! one. These rules let the nodes have different election timeouts, so that new firmware can change
+//! the timeout node by node.
+//!
+//! 1. A leader names its timeout in each request, and a follower promises at least that. Otherwise
+//!    a leader with a longer timeout than most nodes would have no lease.
+//! 2. A node stores its promise before it gives it, and waits as long after a restart. Otherwise
+//!    firmware with a shorter timeout would vote too early. It shortens the stored promise only
+//!    when the longer one has run out.
+//! 3. A leader that must wait for the end of earlier leases waits as long as its promise.
+//! 4. A leader hands over at once only if the successor is known to wait long enough. Otherwise it
+//!    first waits for the end of all leases itself.
+//!
+//! Versions 0.1.0 and 0.1.1 name no timeout, and promise their own. They store only that they have
+//! made a promise, so a node takes that one to be as long as its present timeout.
+
+use crate::base::types::{Duration, Instant, NodeId};
+use crate::planted::Planted;
+use crate::raft::Raft;
+
+impl Raft<'_> {
+    /// Passes in [`Recovery::promise`](crate::Recovery::promise). Call it directly after
+    /// [`new`](Self::new), with the same time.
+    pub fn restore_promise(&mut self, now: Instant, promise: Duration) {
+        if promise > Duration::ZERO && !self.has_fault(Planted::ForgetPromise) {
+            self.state.hard.restore_promise(micros(promise));
+            if !self.has_fault(Planted::ForgetLease) {
+                self.lock_votes(now + promise);
+            }
+        }
+    }
+
+    /// Returns the longest lease that this node may support or have to outlast.
+    pub(crate) fn promise(&self) -> Duration {
+        Duration(self.state.hard.promise().into()).max(self.config.election_timeout)
+    }
+
+    /// Returns the promise that a leader asks for, in microseconds; 0 without leases.
+    pub(crate) fn asked_promise(&self) -> u32 {
+        self.config.lease_drift.map_or(0, |_| micros(self.config.election_timeout))
+    }
+
+    /// Makes the promise that a leader has asked for.
+    pub(crate) fn give_promise(&mut self, now: Instant, asked: u32) {
+        if self.config.lease_drift.is_none() {
+            return;
+        }
+        let before = self.promise();
+        // A leader that names no timeout may still have the one that this node had earlier.
+        let length = if asked == 0 { before } else { self.config.election_timeout.max(Duration(asked.into())) };
+        self.store_promise(now, length);
+        // A recovering node promises nothing. But the board before it may have done so, for longer
+        // than this one has waited after its start.
+        if self.state.hard.is_voter || length > before {
+            self.lock_votes(now + length);
+        }
+    }
+
+    /// Prepares the promise that a candidate gives itself. It is written with its vote.
+    pub(crate) fn promise_as_candidate(&mut self, now: Instant) {
+        if self.config.lease_drift.is_some() {
+            let length = if self.state.is_successor { self.promise() } else { self.config.election_timeout };
+            self.store_promise(now, length);
+        }
+    }
+
+    /// Changes the stored promise, unless a longer one still runs. Confirmations and vote requests
+    /// leave only when it is durable.
+    fn store_promise(&mut self, now: Instant, length: Duration) {
+        if length >= self.promise() || self.state.vote_lockout <= now + length {
+            self.state.hard.set_promise(micros(length));
+        }
+    }
+
+    /// Grants no vote and asks for none before this time.
+    #[inline(never)]
+    pub(crate) fn lock_votes(&mut self, until: Instant) {
+        self.state.vote_lockout = self.state.vote_lockout.max(until);
+    }
+
+    /// Returns when this leader may tell `successor` to take over: at once, or when all leases that
+    /// it knows of have ended.
+    pub(crate) fn handover_time(&self, successor: NodeId) -> Instant {
+        // The witness could then elect another node, which has promised nothing to this one.
+        let has_more_candidates = self.config.witness().is_some()
+            && self.members().electorate().len() > 3
+            && !self.has_fault(Planted::ForgetWitnessLease);
+        let waits_long_enough = self.state.read_rounds.lease_voters.contains(successor)
+            && self.promise() == self.config.election_timeout
+            && !has_more_candidates;
+        let is_at_once = self.config.lease_drift.is_none() || waits_long_enough;
+        let is_faulty = self.has_fault(Planted::HandOverEarly) || self.has_fault(Planted::KeepLease);
+        if is_at_once || is_faulty { Instant(0) } else { self.state.vote_lockout }
+    }
+}
+
+/// Returns a promise as frames and records contain it. No lease rests on one that does not fit.
+fn micros(length: Duration) -> u32 {
+    u32::try_from(length.0).unwrap_or(u32::MAX)
+}

@@ -1,0 +1,374 @@
+//! Linearizable reads on any node with a read index (Raft thesis, section 6.4).
+//!
+//! ```text
+//!   leader     the round starts: read index = commit index
+//!              ConfirmLeadership to all peers   -->
+//!                                               <--   responses of a quorum: the round is complete
+//!
+//!   follower   ReadIndexRequest to the leader   -->   the leader joins one of its own rounds
+//!                                               <--   ReadIndexResponse(read index)
+//! ```
+//!
+//! Reads that arrive during a round share the next one.
+//!
+//! # Why a read sees all earlier commits
+//! A quorum responds in the leader's term after the round started. So no later leader was elected
+//! before the round started, and the leader knows all entries that were committed until then, once
+//! an entry of its own term is committed. Responses contain the term and the number of the round.
+//! For a follower they also contain its incarnation: responses to requests from before a restart do
+//! not count.
+//!
+//! # Leases (section 6.4.1)
+//! With leases, a node that confirms a leader grants no votes for one election timeout, even after
+//! a restart. The leader counts the same time from the start of the round, minus the clock drift
+//! and one heartbeat interval for the clock's resolution. During this time it serves reads without
+//! a round. A leader that transfers its leadership gives up its lease. `promise.rs` has the rules
+//! for nodes with different timeouts.
+
+use quoring_ring::Expected;
+
+use super::read_rounds::{PeerRead, ReadRound};
+use crate::base::division::divide;
+use crate::base::members::CAN_CHANGE;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Duration, Instant, LogIndex, NodeId};
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::report::error::Refused;
+use crate::report::event::{Role, count};
+use crate::wire::{ConfirmLeadership, ReadIndexRequest, ReadIndexResponse, sign, signature};
+
+impl Raft<'_> {
+    /// Starts a read. Returns the round to wait for with [`poll_read`](Self::poll_read).
+    ///
+    /// # Errors
+    /// [`Refused::NoLeader`], [`Refused::Recovering`], [`Refused::NotMember`], [`Refused::Halted`].
+    pub fn begin_read(&mut self, now: Instant) -> Result<ReadRound, Refused> {
+        match self.state.leader {
+            _ if self.state.role == Role::Halted => Err(Refused::Halted),
+            _ if !self.state.hard.is_voter => Err(self.refusal(Refused::Recovering)),
+            None => Err(self.refusal(Refused::NoLeader)),
+            Some(_) => Ok(ReadRound(self.join_read_round(now))),
+        }
+    }
+
+    /// Returns the read index of a completed round: the client may read when the application has
+    /// applied this entry. Returns `None` while the round is in progress.
+    pub fn poll_read(&self, round: ReadRound) -> Option<Result<LogIndex, Refused>> {
+        let ReadRound(round) = round;
+        if self.state.read_rounds.is_completed(round) {
+            return Some(Ok(self.state.read_rounds.index));
+        }
+        (round <= self.state.read_rounds.canceled).then_some(Err(match self.state.role {
+            Role::Halted => Refused::Halted,
+            _ => Refused::NoLeader,
+        }))
+    }
+
+    /// Returns the round that a new read has to wait for.
+    pub(crate) fn join_read_round(&mut self, now: Instant) -> u64 {
+        if self.has_lease(now) {
+            let round = self.state.read_rounds.started.saturating_add(1);
+            self.state.read_rounds.started = round;
+            self.state.read_rounds.completed = round;
+            self.state.read_rounds.index = self.committed();
+            return round;
+        }
+        // An expired lease must not become valid again if a later call passes an earlier time.
+        self.end_lease();
+        self.state.read_rounds.is_requested = true;
+        if self.start_read_round(now) {
+            self.state.read_rounds.current
+        } else {
+            self.state.read_rounds.started.saturating_add(1)
+        }
+    }
+
+    /// Starts a round if none is in progress and this node can. Returns whether it did.
+    pub(crate) fn start_read_round(&mut self, now: Instant) -> bool {
+        let can_start = match self.state.role {
+            // A leader knows which entries are committed after it has committed one of its own term
+            // (Raft paper, section 8).
+            Role::Leader => self.committed() >= self.state.leading.first_index(),
+            Role::Follower => self.state.leader.is_some(),
+            _ => false,
+        };
+        if !can_start || self.state.read_rounds.in_progress {
+            return false;
+        }
+        self.start_retry_tick(now);
+        let rounds = &mut self.state.read_rounds;
+        rounds.started = rounds.started.saturating_add(1);
+        rounds.current = rounds.started;
+        rounds.wire_number = rounds.wire_number.wrapping_add(1);
+        (rounds.in_progress, rounds.is_requested, rounds.started_at) = (true, false, now);
+        if self.state.role == Role::Leader {
+            self.state.read_rounds.start_index = self.committed();
+            self.state.read_rounds.confirmed = NodeSet::EMPTY.with(self.config.id);
+            self.schedule_confirmations();
+            self.check_confirmations(now);
+        } else if let Some(leader) = self.state.leader {
+            self.ensure_new_incarnation();
+            self.schedule(leader, Pending::READ_INDEX);
+        }
+        true
+    }
+
+    /// Cancels all rounds that have not completed, because the leader changed.
+    pub(crate) fn cancel_read_rounds(&mut self) {
+        let waiting = self.state.read_rounds.started.saturating_add(self.state.read_rounds.is_requested.into());
+        self.state.read_rounds.canceled = waiting;
+        // Do not use the number of a canceled round again.
+        self.state.read_rounds.started = waiting;
+        (self.state.read_rounds.in_progress, self.state.read_rounds.is_requested) = (false, false);
+        if !self.has_fault(Planted::StaleLease) {
+            self.end_lease();
+        }
+        self.notify_clients();
+    }
+
+    fn complete_read_round(&mut self, now: Instant, index: LogIndex) {
+        self.state.read_rounds.in_progress = false;
+        self.state.read_rounds.completed = self.state.read_rounds.completed.max(self.state.read_rounds.current);
+        self.state.read_rounds.index = self.state.read_rounds.index.max(index);
+        self.notify_clients();
+        if self.state.read_rounds.is_requested {
+            self.start_read_round(now);
+        }
+    }
+}
+
+// The leader's side.
+impl Raft<'_> {
+    /// Returns the end of the leader's lease on its own clock, or `None` if it has no lease. No
+    /// other leader is elected before that time.
+    pub fn lease_end(&self) -> Option<Instant> {
+        let end = self.state.read_rounds.lease_end;
+        let is_leased =
+            self.state.role == Role::Leader && end > Instant(0) && self.committed() >= self.state.leading.first_index();
+        is_leased.then_some(end)
+    }
+
+    fn extend_lease(&mut self, now: Instant, end: Instant) {
+        let end = self.state.read_rounds.lease_end.max(end);
+        self.state.read_rounds.lease_end = end;
+        // The application must not drive outputs by the state that an earlier leader has changed,
+        // or while that leader may still do so.
+        if self.applied() >= self.state.leading.first_index() && now >= self.state.leading.outputs_from() {
+            self.ring.set_lease(end.0);
+        }
+    }
+
+    /// Gives up the lease. Call it before anything is sent that lets another node lead.
+    pub(crate) fn end_lease(&mut self) {
+        // A timer of this node may drive an output until then. So it elects no other node, except
+        // for the successor in a transfer, which waits.
+        self.lock_votes(self.state.read_rounds.lease_end);
+        self.state.read_rounds.lease_end = Instant(0);
+        self.ring.set_lease(0);
+    }
+
+    /// Returns whether the lease is valid.
+    fn has_lease(&self, now: Instant) -> bool {
+        if self.has_fault(Planted::StaleLease) && self.state.read_rounds.lease_end > Instant(0) {
+            return true;
+        }
+        self.lease_end().is_some_and(|end| now < end)
+    }
+
+    /// Returns the length of a lease, counted from the start of its round.
+    pub(crate) fn lease(&self) -> Option<Duration> {
+        const MILLION: u32 = 1_000_000;
+        let drift = self.config.lease_drift?;
+        let shortened = self.config.election_timeout.times(MILLION.saturating_sub(drift));
+        let (safe, _) = divide(shortened.0, MILLION.saturating_add(drift).into());
+        if self.has_fault(Planted::LongLease) {
+            return Some(Duration(safe + 1));
+        }
+        Some(Duration(safe.saturating_sub(self.config.heartbeat_interval.0)))
+    }
+
+    /// Handles the heartbeat tick: asks peers again that have not confirmed the round. With leases,
+    /// every tick starts a round.
+    pub(crate) fn tick_read_rounds(&mut self, now: Instant) {
+        if self.state.read_rounds.in_progress {
+            self.schedule_confirmations();
+            // Those who have not confirmed it may be no members any more.
+            self.check_confirmations(now);
+        } else if self.state.read_rounds.is_requested || self.config.lease_drift.is_some() {
+            self.start_read_round(now);
+        }
+    }
+
+    /// Starts the round that reads are waiting for, after an entry of the term was committed.
+    pub(crate) fn start_requested_round(&mut self, now: Instant) {
+        if self.state.read_rounds.is_requested {
+            self.start_read_round(now);
+        }
+    }
+
+    fn schedule_confirmations(&mut self) {
+        let missing = self.config.without_witness(self.members().all()).difference(self.state.read_rounds.confirmed);
+        self.schedule_all(missing, Pending::CONFIRM_REQUEST);
+    }
+
+    pub(crate) fn handle_confirm_response(&mut self, now: Instant, from: NodeId, response: &ConfirmLeadership) {
+        let (is_leader, timeout) = (self.state.role == Role::Leader, self.config.election_timeout);
+        let Some(peer) = self.peer(from).filter(|_| is_leader) else { return count(&mut self.refusals.stale_response) };
+        peer.record_capabilities(now, response.capabilities);
+        #[cfg(feature = "versions")]
+        self.count_report(from);
+        let round = self.state.read_rounds.wire_number;
+        let is_any = self.has_fault(Planted::CountOldConfirmation);
+        let generation = if is_any { signature(response.round, round) } else { self.generation_of(from) };
+        if response.round != sign(round, generation) {
+            return count(&mut self.refusals.stale_response);
+        }
+        // A lease is as long as this leader's election timeout. A shorter promise does not support
+        // it.
+        let voters = &mut self.state.read_rounds.lease_voters;
+        *voters = if Duration(response.promise.into()) >= timeout { voters.with(from) } else { voters.without(from) };
+        // A quorum may have confirmed the round before.
+        if self.state.read_rounds.in_progress {
+            self.state.read_rounds.confirmed.insert(from);
+            self.check_confirmations(now);
+        }
+    }
+
+    fn check_confirmations(&mut self, now: Instant) {
+        if !self.members().is_quorum(self.with_witness_vote(self.state.read_rounds.confirmed)) {
+            return;
+        }
+        // The successor may win an election although voters granted a lease.
+        let has_allowed_election = self.state.leading.has_allowed_election() && !self.has_fault(Planted::KeepLease);
+        let rounds = &self.state.read_rounds;
+        let lease_voters = self.with_witness_vote(rounds.lease_voters.intersection(rounds.confirmed));
+        let is_lease_granted = self.members().is_quorum(lease_voters) && !has_allowed_election;
+        if let Some(lease) = self.lease().filter(|_| is_lease_granted) {
+            self.extend_lease(now, self.state.read_rounds.started_at + lease);
+        }
+        self.complete_read_round(now, self.state.read_rounds.start_index);
+        self.schedule_read_responses();
+    }
+
+    /// Schedules the responses to followers whose rounds are complete.
+    fn schedule_read_responses(&mut self) {
+        let rounds = self.state.read_rounds;
+        for peer in self.peers.iter_mut() {
+            if peer.pending_read.is_some_and(|pending| rounds.is_completed(pending.round)) {
+                peer.pending.set(Pending::READ_INDEX_RESPONSE);
+                self.state.changes.peers.insert(peer.node);
+            }
+            if peer.receiver.is_opening && rounds.is_completed(peer.receiver.round) {
+                peer.pending.set(Pending::FORWARD_RESPONSE);
+                self.state.changes.peers.insert(peer.node);
+            }
+        }
+    }
+
+    /// Handles the ReadIndex request of a follower, which joins a round.
+    pub(crate) fn handle_read_index(&mut self, now: Instant, from: NodeId, read: &ReadIndexRequest) {
+        if self.state.role != Role::Leader {
+            return count(&mut self.refusals.stale_response);
+        }
+        let earlier = self.peer(from).and_then(|peer| peer.pending_read);
+        // The numbers of a learner's question are no incarnation and no round.
+        let is_comparable = |earlier: &PeerRead| !CAN_CHANGE || !read.is_of_learner() && !earlier.read.is_of_learner();
+        if let Some(earlier) = earlier.filter(is_comparable) {
+            // Ignore a delayed request of an earlier incarnation or round.
+            let rounds_behind = earlier.read.round.wrapping_sub(read.round).cast_signed();
+            if (earlier.read.incarnation, rounds_behind) > (read.incarnation, 0) {
+                return count(&mut self.refusals.stale_response);
+            }
+        }
+        let round = match earlier {
+            Some(earlier) if earlier.read == *read && earlier.round != PeerRead::ANSWERED => earlier.round,
+            _ => self.join_read_round(now),
+        };
+        let is_completed = self.state.read_rounds.is_completed(round);
+        let Some(peer) = self.peer(from).expected() else { return };
+        peer.pending_read = Some(PeerRead { read: *read, round });
+        if is_completed {
+            self.schedule(from, Pending::READ_INDEX_RESPONSE);
+        }
+    }
+
+    /// Returns the response to the read request of a peer, if its round is complete.
+    pub(crate) fn read_index_response(&mut self, to: NodeId) -> Option<ReadIndexResponse> {
+        let rounds = self.state.read_rounds;
+        let pending = self.peer(to).expected()?.pending_read.as_mut();
+        let PeerRead { read, round } = pending.filter(|pending| rounds.is_completed(pending.round))?;
+        // If the response is lost, the follower repeats its request and joins a later round.
+        *round = PeerRead::ANSWERED;
+        let read = *read;
+        // If the members have changed since, a learner must ask again.
+        let is_valid = !CAN_CHANGE || !read.is_of_learner() || self.is_learner(to, rounds.index);
+        is_valid.then_some(ReadIndexResponse { read, index: rounds.index })
+    }
+
+    /// Returns the request to confirm the round in progress. A peer that has not reported all
+    /// features is asked also if the round is complete.
+    pub(crate) fn confirm_request(&mut self, to: NodeId) -> Option<ConfirmLeadership> {
+        let capabilities = self.peer(to).expected()?.capabilities;
+        let must_report = self.must_report(capabilities);
+        #[cfg(feature = "versions")]
+        let must_report = must_report || self.must_report_again(to);
+        let (capabilities, promise) = (self.config.capabilities, self.asked_promise());
+        let confirm = ConfirmLeadership { round: self.state.read_rounds.wire_number, capabilities, promise };
+        (self.state.read_rounds.in_progress || must_report).then_some(confirm)
+    }
+}
+
+// The follower's side.
+impl Raft<'_> {
+    /// Handles the leader's request to confirm that it still leads.
+    pub(crate) fn handle_confirm(&mut self, now: Instant, from: NodeId, confirm: &ConfirmLeadership) {
+        if !self.recognize_leader(now, from) {
+            return;
+        }
+        self.give_promise(now, confirm.promise);
+        // A recovering node confirms no leader: it may have forgotten that it voted for a later
+        // one.
+        if self.state.hard.is_voter || self.has_fault(Planted::ConfirmWhileRecovering) {
+            self.schedule_confirm_response(from, confirm);
+        }
+    }
+
+    /// Returns the ReadIndex request of the round in progress.
+    pub(crate) fn read_index_request(&self) -> Option<ReadIndexRequest> {
+        let read =
+            ReadIndexRequest { incarnation: self.state.hard.incarnation, round: self.state.read_rounds.wire_number };
+        self.state.read_rounds.in_progress.then_some(read)
+    }
+
+    pub(crate) fn handle_read_index_response(&mut self, now: Instant, from: NodeId, response: &ReadIndexResponse) {
+        let asked =
+            ReadIndexRequest { incarnation: self.state.hard.incarnation, round: self.state.read_rounds.wire_number };
+        let follows = self.state.role == Role::Follower && self.state.leader == Some(from);
+        if CAN_CHANGE
+            && follows
+            && !self.state.hard.is_voter
+            && response.read == ReadIndexRequest::of_learner(self.state.recovering.nonce)
+        {
+            return self.handle_learner_confirmed(now, response.index);
+        }
+        if !follows || !self.state.read_rounds.in_progress || response.read != asked {
+            return count(&mut self.refusals.stale_response);
+        }
+        self.complete_read_round(now, response.index);
+    }
+
+    /// Returns the response to the leader's request for confirmation.
+    pub(crate) fn confirm_response(&self) -> ConfirmLeadership {
+        let (capabilities, promise) =
+            (self.config.capabilities, self.config.lease_drift.map(|_| self.state.hard.promise()));
+        let round = sign(self.state.following.confirm_round(), self.signature());
+        ConfirmLeadership { round, capabilities, promise: promise.unwrap_or(0) }
+    }
+
+    /// Returns whether a leader may rely on this node not to elect another one.
+    pub(crate) fn is_vote_locked(&self, now: Instant) -> bool {
+        now < self.state.vote_lockout
+    }
+}

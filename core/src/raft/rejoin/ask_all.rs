@@ -1,0 +1,273 @@
+//! Recovery without a new generation (Viewstamped Replication Revisited, section 4.3). It serves a
+//! new cluster, and one that does not use generations yet.
+//!
+//! The node takes over the promises of the board before it. It grants no votes until all other
+//! voters have responded. Until it has recovered, it acknowledges no entries and confirms no
+//! leader, but it receives entries. The response of a node does not count while it still hears
+//! another node with the same id.
+//!
+//! ```text
+//!   recovering node                          each other node
+//!   Recover(nonce), every heartbeat   -->    a leader resets the node's progress
+//!                                     <--    RecoverResponse(nonce, last entry, is recovering)
+//!   all have responded: another nonce
+//!   Recover(nonce), every heartbeat   -->
+//!                                     <--    RecoverResponse(nonce, last entry, is recovering)
+//!   finished when all entries up to the newest last entry are durable
+//! ```
+//!
+//! # Why no committed entry is lost
+//! The other members of a quorum have each entry that was committed with this node's
+//! acknowledgement. All voters respond, and the recovering ones are no quorum. So one of the
+//! responses comes from a node that has the entry, and this node catches up with it before it
+//! counts again. The responses of a majority would not be enough: the node with the entry may be
+//! missing.
+//!
+//! Only the responses to the second request count. When all have responded to the first one, no
+//! leader counts this node's acknowledgements from before the loss any more. Until then, a leader
+//! may commit an entry with one of them after a node without this entry has responded.
+//!
+//! This node may have voted in any term that the others have seen. It enters the highest one and
+//! does not vote in it.
+//!
+//! While it catches up, the others may be no quorum, for instance in a cluster of two. So after all
+//! have responded, it votes for candidates that have all entries it lacks.
+//!
+//! # Two voters
+//! The other node commits nothing without this one. So after all have responded, this one
+//! acknowledges entries although it is still behind. Before, it takes no entries. The leader of two
+//! may commit entries of any term, so the log must not end with a delayed entry that seems to be
+//! newer than these.
+//!
+//! # Members
+//! The members may have changed since the node lost its log. It asks all configured nodes, and the
+//! response with the newest last entry names the voters that must respond. When the node has caught
+//! up, its own log names them. If a quorum of these voters is recovering, it may have committed a
+//! later change of the members that no response shows. Then all configured nodes must respond.
+//!
+//! They must also respond while a change of voters ends. Until the final configuration is
+//! committed, an outgoing voter can win with the joint one, and with a vote that this node forgot.
+//! With two new voters, each election needs the vote of the other one, too, so this cannot happen.
+//!
+//! A node whose id was removed, or never was a voter, does not need all responses. The leader
+//! starts a read round after the request, and then tells the learner the read index. The learner
+//! has recovered when it has committed that entry: no quorum needs what it acknowledged before, and
+//! no later leader needs its earlier votes.
+//!
+//! # A witness
+//! The log of a witness is that of the node it voted for last. This node needs the response of the
+//! witness, and then also the response of that node. If that node is recovering, the entries that
+//! only the two acknowledged are lost, so the witness counts as recovering, too. An entry of a
+//! later term than the vote ends this: its leader had all earlier entries.
+//!
+//! # New clusters
+//! All nodes of a new cluster start with blank media. Its voters may vote after all configured
+//! nodes have responded twice that their logs are empty, without a restart in between. So there was
+//! a time at which all logs were empty. One response of each is not enough: if nodes are replaced
+//! one after the other, each has an empty log at some time, and another one always has the entries.
+//! The instance number of a node shows a restart.
+//!
+//! The voter with the lowest id chooses the cluster's bootstrap id, and the first leader writes it
+//! to entry 1. A voter that restarts before it has that entry remembers its votes and only asks for
+//! the bootstrap id.
+
+use super::recovering::Recovering;
+use crate::base::instance;
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::wire::Recover;
+
+impl Raft<'_> {
+    /// Records the log that a response shows: its members, and whether this node must reach it.
+    pub(crate) fn record_last_entry(&mut self, from: NodeId, response: &Recover) {
+        let Recovering { answered, others, newest, members, may_be_joint, target, .. } = &mut self.state.recovering;
+        // The last entry in the first response is enough. Under load, the logs of the others keep
+        // growing.
+        let is_first_response = !answered.contains(from);
+        let is_relevant = is_first_response || others.contains(from);
+        if is_relevant && newest.is_older_than(&response.last) {
+            let voters = |members: &Members| (members.voters, members.outgoing());
+            if CAN_CHANGE && voters(members) != voters(&response.members) {
+                // The new voters may have responded before they had the entries of the old ones.
+                (*answered, *others, *target) = (NodeSet::EMPTY, NodeSet::EMPTY, EntryId::ZERO);
+            }
+            (*newest, *members, *may_be_joint) = (response.last, response.members, response.may_be_joint);
+        }
+        if response.last == *newest {
+            // This node has the same log, and may know more about it.
+            *may_be_joint &= response.may_be_joint;
+        }
+        // Entries that only other nodes hold are not committed, and these nodes may be unable to
+        // become leader.
+        let is_decisive = !CAN_CHANGE || members.decisive().contains(from);
+        if is_relevant && is_decisive && target.is_older_than(&response.last) {
+            *target = response.last;
+        }
+    }
+
+    /// Returns whether the joint configuration before the newest one may still be in force. An
+    /// outgoing voter may then win an election with votes that this node does not know of.
+    pub(crate) fn may_be_joint(&self) -> bool {
+        CAN_CHANGE && self.state.membership.ends_change() && self.state.membership.index() > self.committed()
+    }
+
+    /// Returns the nodes whose responses are missing: voters, and the leader.
+    pub(crate) fn unanswered(&self) -> NodeSet {
+        if !CAN_CHANGE {
+            return self.config.peers().difference(self.state.recovering.answered);
+        }
+        // While no node has an entry, the cluster seems to be new. But its first voters may also
+        // have been replaced one after the other, so that only others know its log. And if a quorum
+        // of the voters is recovering, it may have changed the members. While a change ends, the
+        // outgoing voters count, too.
+        let (members, lost) = (self.recovery_members(), self.state.recovering.others.with(self.config.id));
+        let may_be_joint =
+            if self.is_behind_responses() { self.state.recovering.may_be_joint } else { self.may_be_joint() };
+        let has_rivals = may_be_joint && members.voters.len() > 2;
+        let knows_members = self.knows_entry() && !lost.is_quorum_of(members.voters) && !has_rivals;
+        let voters = if knows_members { members.electorate() } else { self.config.nodes() };
+        let asked = self.with_leader(voters);
+        let voted_for = self.log_of_witness().filter(|_| !self.has_fault(Planted::RecoverWithoutVotedNode));
+        let asked = voted_for.map_or(asked, |node| asked.with(node));
+        let asked =
+            if self.has_fault(Planted::RecoverWithoutWitness) { self.config.without_witness(asked) } else { asked };
+        asked.difference(self.state.recovering.answered).without(self.config.id)
+    }
+
+    /// Returns the node whose log a witness counts for, if that log may have committed entries that
+    /// no response has shown. After an entry of a later term, in a response or in the log of this
+    /// node, it has none.
+    fn log_of_witness(&self) -> Option<NodeId> {
+        let Recovering { witness_vote, witness_term, target, .. } = self.state.recovering;
+        let newest = target.term.max(self.state.terms.last_term());
+        (witness_term > Term::ZERO && newest <= witness_term).then_some(witness_vote)
+    }
+
+    /// Returns whether committed entries may be lost, because too many voters have lost their logs.
+    /// The log of a witness is lost with that of the node it counts for.
+    pub(crate) fn has_lost_quorum(&self) -> bool {
+        let (members, lost) = (self.recovery_members(), self.state.recovering.others.with(self.config.id));
+        let Some(witness) = self.config.witness() else { return lost.is_quorum_of(members.decisive()) };
+        let is_lost = self.log_of_witness().is_some_and(|node| lost.contains(node));
+        let lost = if is_lost && !self.has_fault(Planted::KeepLostWitness) { lost.with(witness) } else { lost };
+        // New voters can have committed entries that no response shows only with a witness.
+        let is_decisive = members.voters.contains(witness);
+        lost.is_quorum_of(members.decisive()) || is_decisive && lost.is_quorum_of(members.voters)
+    }
+
+    /// Returns whether all nodes have responded whose responses count.
+    fn has_all_responses(&self) -> bool {
+        let unanswered = self.unanswered();
+        let by_majority = || !self.recovery_members().is_quorum(unanswered);
+        unanswered.is_empty() || self.has_fault(Planted::RecoverByMajority) && by_majority()
+    }
+
+    /// Returns whether all have responded to the second request, and no quorum is recovering. If
+    /// one is, committed entries may be lost, unless the cluster is new.
+    pub(crate) fn knows_what_is_lost(&self) -> bool {
+        let is_lost = match self.knows_entry() {
+            true => self.has_lost_quorum() || !self.recovers_by_asking(),
+            false => self.has_heard_log(),
+        };
+        self.asks_again() && self.has_all_responses() && !is_lost
+    }
+
+    /// Returns whether the present request is the second one, whose responses count.
+    fn asks_again(&self) -> bool {
+        self.state.recovering.is_second || self.has_fault(Planted::AskOnce) && self.knows_entry()
+    }
+
+    /// Asks all nodes again when all have responded.
+    fn ask_again(&mut self, now: Instant) {
+        if self.needs_recovery_responses() && !self.asks_again() && !self.asks_for_seat() && self.has_all_responses() {
+            let knows_entry = self.knows_entry();
+            self.new_recovery_request(now, true);
+            if instance::is_unknown(self.state.envelope.instance) {
+                self.state.envelope.instance = instance::of_known(self.state.random.last());
+            }
+            if knows_entry {
+                self.schedule_all(self.config.peers(), Pending::RECOVER);
+            } else {
+                // The cluster seems to be new. Wait for a node with a log that was silent.
+                self.state.vote_lockout = now + self.config.election_timeout;
+            }
+        }
+    }
+
+    /// Returns whether `node` is a learner in a configuration that is committed up to `committed`.
+    pub(crate) fn is_learner(&self, node: NodeId, committed: LogIndex) -> bool {
+        let is_settled = self.state.membership.index() <= committed || self.has_fault(Planted::ConfirmUncommitted);
+        is_settled && self.members().learners().difference(self.members().electorate()).contains(node)
+    }
+
+    /// Handles the commit index that the leader confirmed to this node as a learner.
+    pub(crate) fn handle_learner_confirmed(&mut self, now: Instant, committed: LogIndex) {
+        self.state.recovering.confirmed = committed;
+        self.spend_vote();
+        self.finish_recovery(now);
+    }
+
+    /// Returns whether a recovering node may acknowledge entries: with two voters, the other one
+    /// commits nothing without it. The responses may be from before a change, so the log must not
+    /// name more voters either.
+    pub(crate) fn can_acknowledge_while_recovering(&self) -> bool {
+        let voters = self.recovery_members().electorate();
+        (self.is_pair() || self.last() == LogIndex::ZERO)
+            && voters.len() <= 2
+            && voters.contains(self.config.id)
+            && self.knows_what_is_lost()
+    }
+
+    /// Returns whether a recovering node may take entries. One of two voters first needs the
+    /// response of the other one. Until then it may follow an earlier term, and with a delayed
+    /// entry of that term its log would seem to be newer than the committed entries.
+    pub(crate) fn can_take_entries(&self) -> bool {
+        let voters = self.recovery_members().electorate();
+        voters.len() != 2
+            || self.asks_for_seat()
+            || !voters.contains(self.config.id)
+            || self.knows_what_is_lost()
+            || self.has_fault(Planted::TakeEntriesEarly)
+    }
+
+    /// Returns whether a recovering node may vote for a candidate with this last entry.
+    pub(crate) fn can_vote_while_recovering(&self, last: EntryId) -> bool {
+        let has_all = self.knows_what_is_lost() && !last.is_older_than(&self.state.recovering.target);
+        has_all || self.has_fault(Planted::VoteWhileRecovering)
+    }
+
+    /// Finishes the recovery if all other voters have responded, or a leader has confirmed that
+    /// this node is a learner, and this node has caught up.
+    pub(crate) fn finish_asking(&mut self, now: Instant) {
+        self.ask_again(now);
+        let Recovering { target, confirmed, .. } = self.state.recovering;
+        let is_confirmed = CAN_CHANGE
+            && confirmed > LogIndex::ZERO
+            && self.recovers_by_asking()
+            && confirmed <= self.committed()
+            && confirmed <= self.state.durable;
+        let is_voter = self.members().electorate().contains(self.config.id) && self.knows_what_is_lost();
+        if !is_voter && !is_confirmed {
+            return;
+        }
+        if self.state.envelope.bootstrap_id == 0
+            && self.config.without_witness(self.config.voters).rank(self.config.id) == 0
+        {
+            // This is a new cluster, and this node chooses its bootstrap id.
+            self.state.envelope.bootstrap_id = self.state.random.draw() as u32 | 1;
+        }
+        let durable =
+            EntryId { term: self.term_of(self.state.durable).unwrap_or(Term::ZERO), index: self.state.durable };
+        let has_caught_up = is_confirmed || !durable.is_older_than(&target) || self.has_fault(Planted::RecoverBehind);
+        if self.state.hard.is_voter || self.state.envelope.bootstrap_id == 0 || !has_caught_up {
+            return;
+        }
+        self.end_recovery();
+        // The others may wait for the bootstrap id.
+        self.retry_recovery_requests(now);
+    }
+}

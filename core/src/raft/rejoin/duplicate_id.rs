@@ -1,0 +1,48 @@
+//! Detection of two running nodes with one id, for instance a spare board with a copied
+//! configuration. Two such nodes would vote twice, so two leaders could win one term.
+//!
+//! Every frame carries the instance number of its sender, see `base/instance.rs`. After a restart, the
+//! peers receive the new number and no longer the old one. If they keep receiving both, two nodes
+//! are running. The peers then report [`Event::DuplicateId`] and tell the node that started later
+//! to stop.
+//!
+//! Detection takes 64 heartbeat intervals. A node with a blank medium does no harm in the meantime:
+//! it must recover first, and the response of a peer that still hears the other node does not
+//! count. A node with a log can vote at once, so stores refuse a copy from another board. Two nodes
+//! with logs have the same number in one case of 64, and always if they draw the same random
+//! numbers. They are then detected after one of them restarts with another number.
+
+use crate::base::division::divide;
+use crate::base::instance::may_have_lost_log;
+use crate::base::types::{Instant, NodeId};
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::report::event::Event;
+
+impl Raft<'_> {
+    /// Handles a frame whose instance number differs from the previous frame of this peer.
+    pub(crate) fn handle_new_instance(&mut self, now: Instant, from: NodeId, instance: u8) {
+        if may_have_lost_log(instance) {
+            // It may have had that log between its two responses, so all nodes must be asked again.
+            self.state.recovering.count_as_first_request();
+        }
+        let current = self.heartbeat_number(now);
+        if self.peer(from).is_some_and(|peer| peer.instances.observe(instance, current)) {
+            self.report(Event::DuplicateId { node: from });
+            self.schedule(from, Pending::DUPLICATE_ID);
+        }
+    }
+
+    /// Returns whether no other node with the peer's id was heard in the last heartbeat intervals.
+    pub(crate) fn has_unique_id(&mut self, now: Instant, from: NodeId) -> bool {
+        let current = self.heartbeat_number(now);
+        self.peer(from).is_some_and(|peer| peer.instances.has_unique_id(current))
+            || self.has_fault(Planted::RecoverWithDuplicateId)
+    }
+
+    /// Returns the low byte of the number of the current heartbeat interval.
+    fn heartbeat_number(&self, now: Instant) -> u8 {
+        divide(now.0, self.config.heartbeat_interval.0).0 as u8
+    }
+}

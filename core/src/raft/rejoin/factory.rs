@@ -1,0 +1,42 @@
+//! Boards that got the first records of the log in the factory: see `Bootstrap::records`.
+//!
+//! Such a board may vote from its first start on. That is right for the first boards of a cluster.
+//! But a spare with the same records may replace a board that has voted and acknowledged entries.
+//! So a board that has not voted yet recovers like a blank one as soon as it sees that the cluster
+//! runs: it hears a leader, or a candidate with more than the first entry.
+//!
+//! A board that has voted must remember that in later terms. Otherwise a majority could take itself
+//! for spares, and never recover. So it skips incarnations with its first vote, as a blank board
+//! does at the end of its recovery.
+
+use crate::base::members::CAN_CHANGE;
+use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::log::hard_state::USED_INCARNATION;
+use crate::raft::Raft;
+
+impl Raft<'_> {
+    /// Handles a sign that the cluster runs.
+    pub(crate) fn note_running_cluster(&mut self, now: Instant) {
+        if self.is_unused() {
+            self.begin_recovery(now);
+            self.write_hard_state();
+        }
+    }
+
+    /// Votes for a candidate, which may be this node.
+    pub(crate) fn vote_for(&mut self, candidate: NodeId) {
+        if self.is_unused() {
+            self.skip_incarnations();
+        }
+        self.state.hard.vote_for(candidate);
+    }
+
+    /// Returns whether this node has only the records of the factory, and has never voted.
+    fn is_unused(&self) -> bool {
+        let hard = &self.state.hard;
+        // Only a node whose members can change knows which entries are configurations.
+        let is_configuration = !CAN_CHANGE || self.state.membership.index() == LogIndex(1);
+        let has_only_first_entry = self.last() == LogIndex(1) && is_configuration && self.snapshot().is_none();
+        has_only_first_entry && hard.is_voter && hard.incarnation < USED_INCARNATION
+    }
+}

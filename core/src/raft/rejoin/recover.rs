@@ -1,0 +1,243 @@
+//! Recovery of a node that may have lost its vote or acknowledged entries: its requests, and the
+//! responses of the other nodes.
+//!
+//! A node recovers if its medium was blank at the start, if it lacks entries that it has
+//! acknowledged, or if it comes from the factory into a running cluster. It asks the other nodes,
+//! and their responses decide how it goes on. Usually it asks for a seat: see `seat.rs`. A new
+//! cluster, and one that does not use generations yet, follow the rules of `ask_all.rs`.
+
+use quoring_ring::Expected;
+
+use super::recovering::Recovering;
+use super::support::PeerSupport;
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::nonce;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::report::changes::Changes;
+use crate::report::event::{Event, Role, count};
+use crate::wire::{Mark, Message, ReadIndexRequest, Recover, Support};
+
+impl Raft<'_> {
+    /// Starts the recovery of this node. It is no candidate until that has ended.
+    pub(crate) fn begin_recovery(&mut self, now: Instant) {
+        if self.state.role != Role::Follower {
+            self.become_follower(now, None);
+        }
+        self.set_voter(false);
+        self.state.is_recovering = true;
+        self.state.changes.add(Changes::STATUS);
+        // Do not send a vote or a confirmation any more: the node may have forgotten an earlier one
+        // that contradicts it.
+        self.cancel(Pending::VOTE_RESPONSE);
+        self.cancel(Pending::CONFIRM_RESPONSE);
+        self.state.recovering.support = PeerSupport::default();
+        self.start_recovery_requests(now);
+        self.choose_recovery(now);
+        self.cancel_read_rounds();
+        self.report_recovery();
+    }
+
+    /// Starts to send recovery requests. A voter with an empty log sends them too, to learn the
+    /// cluster's bootstrap id.
+    pub(crate) fn start_recovery_requests(&mut self, now: Instant) {
+        self.new_recovery_request(now, false);
+        self.reset_tick(now);
+    }
+
+    /// Takes another number for the recovery request, and forgets the responses to earlier ones.
+    pub(crate) fn new_recovery_request(&mut self, now: Instant, is_second: bool) {
+        // Responses to a request from before the restart must not count.
+        let random = if self.has_fault(Planted::RecoverByOldResponses) { 0 } else { self.state.random.draw() ^ now.0 };
+        let nonce = nonce::legacy(random as u32, is_second);
+        let nonce = if self.state.support.is_known { nonce::with_generations(nonce) } else { nonce };
+        let Recovering { support, log_heard_at, has_found_log, .. } = self.state.recovering;
+        let members = *self.members();
+        self.state.recovering =
+            Recovering { nonce, is_second, support, log_heard_at, has_found_log, members, ..Recovering::default() };
+    }
+
+    fn report_recovery(&mut self) {
+        self.report(Event::Recovering { unanswered: self.unanswered(), recovering: self.state.recovering.others });
+    }
+
+    /// Returns whether recovery requests are needed. This includes a voter with an empty log: the
+    /// nodes of a new cluster may have to agree on the bootstrap id again.
+    #[inline(never)]
+    pub(crate) fn needs_recovery_responses(&self) -> bool {
+        self.state.recovering.nonce > 0 && (!self.state.hard.is_voter || self.last() == LogIndex::ZERO)
+    }
+
+    /// Repeats the recovery request. Nodes that have not responded come first, because some links
+    /// have space for few frames.
+    pub(crate) fn retry_recovery_requests(&mut self, now: Instant) {
+        // Wait until old responses have arrived and leases from before the restart have expired.
+        if self.needs_recovery_responses() && !self.is_vote_locked(now) {
+            let is_silent = self.forget_silent_cluster(now);
+            // The members may have changed since this node lost its log, so ask all nodes.
+            let peers = self.config.peers();
+            let asks_all = is_silent || self.unanswered().is_empty();
+            let all = if asks_all { peers } else { peers.difference(self.state.recovering.answered) };
+            // Always include the leader. A new leader must learn that this node acknowledges
+            // nothing; otherwise it sends no commit index.
+            self.schedule_all(self.with_leader(all), Pending::RECOVER);
+            self.finish_recovery(now);
+        }
+    }
+
+    /// Returns the recovery request, the response, or the message about a duplicate id.
+    pub(crate) fn poll_recover(&mut self, to: NodeId) -> Option<(Message<'static>, Mark)> {
+        let is_request = self.take_pending(to, Pending::RECOVER);
+        #[cfg(feature = "witness")]
+        if is_request && self.config.witness() == Some(to) {
+            return Some((Message::WitnessRequest(self.witness_request(to)), Mark::default()));
+        }
+        if !is_request && !self.take_pending(to, Pending::RECOVER_RESPONSE) {
+            let was_pending = self.take_pending(to, Pending::DUPLICATE_ID);
+            let instance = self.peer(to).filter(|_| was_pending)?.instances.newest;
+            return Some((Message::DuplicateId(instance), Mark::default()));
+        }
+        // Entries that are not durable may be lost, and then the peer would wait for them in vain.
+        // Those that were committed with its help are durable here.
+        let durable = self.term_of(self.state.durable).map(|term| EntryId { term, index: self.state.durable });
+        let state = Recover {
+            nonce: if is_request { self.state.recovering.nonce } else { self.peer(to).expected()?.response_nonce() },
+            bootstrap_id: self.state.envelope.bootstrap_id,
+            members: *self.members(),
+            last: durable.unwrap_or(self.last_entry()),
+            is_recovering: !self.state.hard.is_voter,
+            may_be_joint: self.may_be_joint(),
+        };
+        if is_request {
+            return Some((Message::Recover(state), Mark::default()));
+        }
+        let mark = self.recovery_mark(to);
+        // A board that does not know generations must not recover in a cluster that uses them.
+        let nonce = if mark.is_none() && self.state.generations.is_used() { 0 } else { state.nonce };
+        Some((Message::RecoverResponse(Recover { nonce, ..state }), mark.unwrap_or_default()))
+    }
+
+    /// Handles the request of a recovering peer.
+    pub(crate) fn handle_recover(&mut self, now: Instant, from: NodeId, request: &Recover) {
+        self.note_log(now, from, request);
+        if !self.check_cluster(now, from, request) {
+            return;
+        }
+        let (is_leader, last, interval) =
+            (self.state.role == Role::Leader, self.last(), self.config.heartbeat_interval);
+        // In term 0 the cluster is new, and its nodes need the response at once.
+        let has_unique_id = self.state.hard.term == Term::ZERO || self.has_unique_id(now, from);
+        // A node with a log always says so. A blank one that has heard of a log does not help a
+        // node to begin a new cluster that has not.
+        let may_respond = match last {
+            LogIndex::ZERO => has_unique_id && (!self.has_heard_log() || request.bootstrap_id > 0),
+            _ => true,
+        };
+        let is_founding = last == LogIndex::ZERO && !self.has_heard_log();
+        self.state.recovering.support.is_founder |=
+            is_founding && nonce::founds_cluster(request.nonce, request.bootstrap_id);
+        let wants_seat = is_leader && has_unique_id && nonce::asks_for_seat(request.nonce);
+        let Some(peer) = self.peer(from).expected() else { return };
+        if wants_seat && peer.nonce == request.nonce && peer.matched > LogIndex::ZERO {
+            // Another board with this id has acknowledged entries, and is silent now.
+            peer.restart_replication(last, now, interval);
+        }
+        if peer.nonce != request.nonce && is_leader {
+            // The peer may have lost the entries that it acknowledged.
+            peer.restart_replication(last, now, interval);
+            peer.receiver.has_lost_log = true;
+            peer.pending.set(Pending::HEARTBEAT);
+        }
+        // Otherwise two nodes with one id could vote and acknowledge.
+        peer.record_nonce(request.nonce, !has_unique_id);
+        self.state.changes.peers.insert(from);
+        if wants_seat {
+            self.raise_generation(now, from);
+        }
+        if may_respond {
+            self.schedule(from, Pending::RECOVER_RESPONSE);
+            let may_confirm = CAN_CHANGE && has_unique_id && is_leader && !wants_seat;
+            if may_confirm && self.is_learner(from, self.committed()) {
+                self.handle_read_index(now, from, &ReadIndexRequest::of_learner(request.nonce));
+            }
+        }
+        self.finish_recovery(now);
+    }
+
+    pub(crate) fn handle_recover_response(&mut self, now: Instant, from: NodeId, response: &Recover, mark: Mark) {
+        self.note_log(now, from, response);
+        self.prepare_for_response(now, response, mark);
+        let is_own = response.nonce == self.state.recovering.nonce;
+        if is_own && mark.support == Support::GivesSeat && self.state.leader == Some(from) {
+            self.take_seat(now, mark.generation);
+        }
+        if !is_own || self.is_vote_locked(now) {
+            return count(&mut self.refusals.stale_response);
+        }
+        // A second node with this id may respond with an empty log.
+        if response.is_recovering && !self.has_unique_id(now, from) || !self.check_cluster(now, from, response) {
+            return;
+        }
+        self.state.recovering.support.record(from, mark.support);
+        self.record_last_entry(from, response);
+        self.note_recovery_response(now, from, response.is_recovering);
+    }
+
+    /// Records that a node has responded, and whether it is recovering, too.
+    pub(crate) fn note_recovery_response(&mut self, now: Instant, from: NodeId, is_recovering: bool) {
+        let Recovering { answered, others, .. } = &mut self.state.recovering;
+        let is_first_response = !answered.contains(from);
+        answered.insert(from);
+        *others = if is_recovering { others.with(from) } else { others.without(from) };
+        if is_first_response && !self.state.hard.is_voter {
+            self.spend_vote();
+            if !self.state.recovering.is_second {
+                self.report_recovery();
+            }
+        }
+        self.finish_recovery(now);
+    }
+
+    /// Returns whether the responses show a newer log than that of this node.
+    pub(crate) fn is_behind_responses(&self) -> bool {
+        CAN_CHANGE && self.last_entry().is_older_than(&self.state.recovering.newest)
+    }
+
+    /// Returns the members whose responses count: the newest ones that this node knows of.
+    pub(crate) fn recovery_members(&self) -> &Members {
+        if self.is_behind_responses() { &self.state.recovering.members } else { self.members() }
+    }
+
+    /// Returns whether any node is known to have an entry. If not, the cluster seems to be new.
+    pub(crate) fn knows_entry(&self) -> bool {
+        self.last().max(self.state.recovering.newest.index) > LogIndex::ZERO
+            || self.state.recovering.witness_term > Term::ZERO
+    }
+
+    /// Goes on with the recovery as far as the responses and the log allow.
+    pub(crate) fn finish_recovery(&mut self, now: Instant) {
+        self.choose_recovery(now);
+        self.finish_asking(now);
+    }
+
+    /// Lets this node count as a voter.
+    pub(crate) fn end_recovery(&mut self) {
+        self.set_voter(true);
+        self.skip_incarnations();
+        self.write_hard_state();
+        self.notify_clients();
+        self.respond();
+    }
+
+    /// Reports the end of a recovery, after the hard state became durable. Until then, a loss of
+    /// power would start the recovery again, so no other node may be replaced.
+    pub(crate) fn report_recovered(&mut self) {
+        if self.state.is_recovering && self.state.hard.is_voter {
+            self.state.is_recovering = false;
+            self.state.changes.add(Changes::STATUS);
+            self.report(Event::Recovered);
+        }
+    }
+}

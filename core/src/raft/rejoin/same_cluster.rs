@@ -1,0 +1,170 @@
+//! Which other nodes belong to the cluster of a recovering node. Blank nodes begin no new cluster
+//! beside one with a log that they have heard of.
+//!
+//! If that log falls silent and a blank node answers with its id, the log may be lost. But the
+//! blank node may also be a second board with that id, while the first one goes on. So a node that
+//! has heard of more than a first entry begins no new cluster until it restarts.
+
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
+use crate::log::Membership;
+use crate::log::generations::LogGenerations;
+use crate::log::log_tag::LogTag;
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::report::changes::Changes;
+use crate::report::event::count;
+use crate::wire::{self, Recover};
+
+/// The number of election timeouts after which a node gives up a silent cluster. It asks all nodes
+/// again when half of this time is over.
+const LOG_TIMEOUTS: u32 = 10;
+
+impl Raft<'_> {
+    /// Returns the tag of this node's log.
+    pub fn log_tag(&self) -> LogTag {
+        LogTag::new(self.state.envelope.bootstrap_id, self.config.id, self.last_entry(), self.config.crc)
+    }
+
+    /// Records whether the sender has a log. If it has none and two nodes have its id, it must
+    /// stop, even if it was heard first.
+    pub(crate) fn note_log(&mut self, now: Instant, from: NodeId, state: &Recover) {
+        let is_own = state.bootstrap_id == self.state.envelope.bootstrap_id;
+        if state.last.index > LogIndex::ZERO
+            && self.knows_all(&state.members)
+            && (is_own || !self.state.recovering.has_found_log)
+        {
+            self.state.recovering.hear_log(now, is_own);
+            self.state.has_known_log |= is_own && state.last.index > LogIndex(1);
+        }
+        if let Some(peer) = self.peer(from).filter(|_| state.is_recovering) {
+            peer.instances.note_missing_log();
+        }
+    }
+
+    /// Handles an intact frame that was refused because of its cluster or its sender. If a node
+    /// that the configuration does not list takes this one for a member, the cluster has grown, and
+    /// this board is a spare with an earlier configuration.
+    ///
+    /// A blank node cannot check the cluster of such a frame, because it lacks the bootstrap id.
+    #[cold]
+    pub(crate) fn note_unlisted(&mut self, now: Instant, bytes: &[u8], is_own_cluster: bool) {
+        let Some(from) = wire::member_that_sent(bytes, self.config.id) else { return };
+        if self.config.nodes().contains(from) {
+            return;
+        }
+        if is_own_cluster {
+            self.note_running_cluster(now);
+        }
+        if self.state.recovering.has_found_log {
+            return;
+        }
+        // A founder votes an election timeout before the first election. The other cluster may have
+        // needed as long to notice that this node is missing.
+        if self.state.hard.is_voter && self.state.hard.term == Term::ZERO {
+            self.begin_recovery(now);
+            self.write_hard_state();
+        }
+        if !self.state.hard.is_voter {
+            self.state.recovering.hear_unlisted(now, from);
+        }
+    }
+
+    /// Returns whether this cluster has a log, as far as this node has heard.
+    pub(crate) fn has_heard_log(&self) -> bool {
+        let has_heard = self.state.recovering.log_heard_at > Instant(0) || self.state.has_known_log;
+        has_heard && !self.has_fault(Planted::FoundBesideLog)
+    }
+
+    /// Gives up the cluster with a log if no node of it was heard for a long time. A blank node may
+    /// then join another one. Returns whether all nodes must be asked again.
+    pub(crate) fn forget_silent_cluster(&mut self, now: Instant) -> bool {
+        let (silence, timeout) = (now - self.state.recovering.log_heard_at, self.config.election_timeout);
+        if !self.has_heard_log() || silence <= timeout.times(LOG_TIMEOUTS) {
+            return self.has_heard_log() && silence > timeout.times(LOG_TIMEOUTS / 2);
+        }
+        self.state.recovering.forget_log();
+        if !self.state.hard.is_voter && self.last() == LogIndex::ZERO {
+            if !self.state.has_known_log {
+                self.state.envelope.bootstrap_id = 0;
+            }
+            if self.state.recovering.has_found_log {
+                self.state.recovering.forget_cluster();
+            }
+        }
+        true
+    }
+
+    /// Returns whether a blank node leaves its cluster for another one with a log. It stays while
+    /// it hears a log of its own, because it could otherwise change between both for ever. But a
+    /// cluster that an operator has continued after a loss goes first: its bootstrap id is even.
+    const fn leaves_cluster(&self, bootstrap_id: u32) -> bool {
+        !self.state.recovering.has_found_log
+            || bootstrap_id.is_multiple_of(2) && !self.state.envelope.bootstrap_id.is_multiple_of(2)
+    }
+
+    /// Handles a node with a log and another bootstrap id. The log of a cluster that was continued
+    /// after a loss begins with entries that have an earlier id. A node that restarts while it
+    /// copies them takes that id for its own.
+    ///
+    /// It might as well be a node of the lost cluster, with other entries. So it begins again with
+    /// an empty log, unless its snapshot shows where it belongs.
+    fn return_to_continued_cluster(&mut self, now: Instant, bootstrap_id: u32) {
+        let is_continued = bootstrap_id > 0 && bootstrap_id.is_multiple_of(2);
+        let is_copying = !self.state.hard.is_voter && self.last() > LogIndex::ZERO;
+        if !is_continued || !is_copying || self.state.recovering.has_found_log {
+            return;
+        }
+        match self.snapshot().map(|snapshot| snapshot.bootstrap_id.get()) {
+            Some(id) if id == bootstrap_id => {}
+            // This fails if an entry was committed since the start.
+            None if self.ring.append_reset(0, 0).is_ok() => {
+                (self.state.start, self.state.durable) = (EntryId::ZERO, LogIndex::ZERO);
+                self.state.terms.reset(EntryId::ZERO);
+                self.state.generations = LogGenerations::default();
+                self.state.membership = Membership::after(LogIndex::ZERO, Members::voters(self.config.voters));
+                self.state.changes.add(Changes::ACCEPTED | Changes::STATUS);
+            }
+            _ => return,
+        }
+        self.state.envelope.bootstrap_id = bootstrap_id;
+        self.state.recovering.forget_cluster();
+        self.state.recovering.hear_log(now, true);
+        self.become_follower(now, None);
+    }
+
+    /// Returns whether the sender belongs to the same cluster: a new one with the same voters, or
+    /// one whose members are all configured here. A node with an empty log adopts the bootstrap id
+    /// of a node with entries, or with a lower id.
+    pub(crate) fn check_cluster(&mut self, now: Instant, from: NodeId, state: &Recover) -> bool {
+        self.state.random.add_entropy(now.0 ^ u64::from(state.nonce) << 32);
+        let (bootstrap_id, own) = (state.bootstrap_id, self.state.envelope.bootstrap_id);
+        let has_log = state.last.index > LogIndex::ZERO;
+        if CAN_CHANGE && has_log && bootstrap_id != own && self.knows_all(&state.members) {
+            self.return_to_continued_cluster(now, bootstrap_id);
+        }
+        let (is_blank, own) = (self.last() == LogIndex::ZERO, self.state.envelope.bootstrap_id);
+        // The sender may have taken an earlier id from the entries that it has copied.
+        let may_return = state.is_recovering && self.state.hard.is_voter && !is_blank && own.is_multiple_of(2);
+        let differs = bootstrap_id != own && bootstrap_id != 0 && !may_return;
+        let is_same = if CAN_CHANGE && has_log {
+            self.knows_all(&state.members)
+        } else {
+            CAN_CHANGE && !is_blank || state.members.voters == self.config.voters
+        };
+        if !is_same || differs && has_log && !(is_blank && self.leaves_cluster(bootstrap_id)) {
+            count(&mut self.refusals.voters);
+            return false;
+        }
+        // A blank node does not pass on the id of a cluster with a log.
+        let names_cluster = has_log || !state.is_recovering && (own == 0 || from < self.config.id);
+        if differs && is_blank && names_cluster {
+            if own != 0 {
+                self.state.recovering.forget_cluster();
+            }
+            self.state.envelope.bootstrap_id = bootstrap_id;
+            self.note_log(now, from, state);
+        }
+        true
+    }
+}

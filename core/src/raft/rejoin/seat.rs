@@ -1,0 +1,317 @@
+//! Replacement of a board. A new board never takes over the promises of the old one: it is another
+//! voter, and the old one counts for nothing, even if it comes back with its log.
+//!
+//! Each node id has a *generation*, which entries of the log raise. A board has a *seat* if it may
+//! count as a voter. Its own generation is then the one that its log names.
+//!
+//! ```text
+//!   board without a seat                       leader
+//!   Recover(nonce), every heartbeat     -->    appends an entry that raises the generation
+//!   takes entries, but does not count   <--    commits the entry with the other voters
+//!   has the entry: takes the seat       <--    RecoverResponse(nonce, gives the seat)
+//! ```
+//!
+//! # The rules
+//! 1. Votes, acknowledgements and confirmations are signed with the sender's generation. They count
+//!    only if the receiver's log names the same.
+//! 2. A board without a seat takes entries, but does not count and is no candidate.
+//! 3. The leader gives the seat after the entry is committed, to the nonce that it was appended
+//!    for. So one board has each generation, and no leader without the entry is elected any more.
+//! 4. The board takes the seat when it has the entry durably, and no later one for its id. It then
+//!    grants no vote for an election timeout, because the old board may have granted a lease.
+//! 5. A board gives up its seat, durably, before it stores another generation for its id.
+//! 6. Exactly half of the voters is a quorum for votes and entries, if all the others respond
+//!    without a seat. Otherwise two nodes would stop after each replacement. A witness need not
+//!    respond, because the other half always has a node with a log, too.
+//!
+//! `raft/members/witness.rs` has the same for a witness, and `tests/proof` the proofs.
+//!
+//! # The first new generation
+//! Firmware from before generations stops at that entry. So a board asks for a seat only if the
+//! cluster has such an entry already, or all other voters have said that they are ready for it. If
+//! a member says that it is not, the board recovers by the rules of `ask_all.rs`.
+//!
+//! An old board with that firmware breaks rule 5: it stores the entry and keeps its seat. It must
+//! not count after an update. So a board marks the seat that it takes by a high incarnation.
+
+use quoring_ring::{Kind, Record, record_size};
+
+use super::support::{PeerSupport, SeatRequest};
+use crate::base::capabilities::Capabilities;
+use crate::base::instance;
+use crate::base::node_set::NodeSet;
+use crate::base::nonce;
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId};
+use crate::log::generations::{Generations, LogGenerations, NO_SEAT, NewGeneration};
+use crate::log::hard_state::SEATED_INCARNATION;
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::raft::replication::progress::Progress;
+use crate::report::event::{Event, Role};
+use crate::wire::{Mark, Recover, Support};
+
+/// What the signature of a vote or an acknowledgement says about its sender.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Signer {
+    /// It has the seat of its id.
+    Seated,
+    /// It has no seat, and no other board with its id is heard.
+    Seatless,
+    /// It counts for nothing.
+    Void,
+}
+
+impl Progress {
+    /// Returns whether the sender of the last recovery request knows generations. All bits of the
+    /// nonce are random in version 0.1.0.
+    const fn knows_generations(&self) -> bool {
+        nonce::knows_generations(self.nonce) && instance::understands_named_votes(self.instances.last)
+    }
+}
+
+// The driver's side.
+impl Raft<'_> {
+    /// Lets this node use generations. Call it once, right after [`new`](Self::new), with what
+    /// [`Recovery::generations`](crate::Recovery::generations) has returned.
+    ///
+    /// The driver must then keep the [generations](Self::generations_at) in each snapshot, and
+    /// [pass in](Self::handle_snapshot_generations) those of a snapshot that it receives. Without
+    /// this call, a board that was replaced counts again if it comes back.
+    pub fn use_generations(&mut self, generations: &LogGenerations) {
+        self.state.generations = *generations;
+        self.state.support.is_known = true;
+        if !self.state.support.is_held {
+            self.config.capabilities = self.config.capabilities.with(Capabilities::GENERATIONS);
+        }
+        if self.state.recovering.nonce > 0 {
+            self.state.recovering.nonce = nonce::with_generations(self.state.recovering.nonce);
+        }
+        if self.generation_of(self.config.id) > 0 && self.state.hard.incarnation < SEATED_INCARNATION {
+            // The election timeout has begun at the start.
+            self.give_up_seat(self.state.timers.heard_at());
+        }
+    }
+
+    /// Returns the generations at the end of the log.
+    pub const fn generations(&self) -> &Generations {
+        self.state.generations.newest()
+    }
+
+    /// Returns the generations as of entry `index`, for a snapshot; `None` if they are forgotten.
+    pub fn generations_at(&self, index: LogIndex) -> Option<Generations> {
+        self.state.generations.at(index)
+    }
+
+    /// Handles the generations in the leader's snapshot up to `last`, which is durable. Call it
+    /// right before [`handle_chunk`](Self::handle_chunk) for the last chunk.
+    pub fn handle_snapshot_generations(&mut self, last: EntryId, generations: &Generations) {
+        if !self.has_entry(last) && self.state.role != Role::Leader {
+            self.state.generations = LogGenerations::after(last.index, generations);
+        }
+    }
+}
+
+// Who counts.
+impl Raft<'_> {
+    /// Returns the generation of an id according to this log.
+    pub(crate) fn generation_of(&self, node: NodeId) -> u8 {
+        self.generations().of(node)
+    }
+
+    /// Returns what this board signs its votes, acknowledgements and confirmations with.
+    pub(crate) fn signature(&self) -> u8 {
+        let is_seatless = self.asks_for_seat() && !self.has_fault(Planted::CountWithoutSeat);
+        if is_seatless { NO_SEAT } else { self.generation_of(self.config.id) }
+    }
+
+    /// Returns what the signature of a peer says about it.
+    pub(crate) fn signer(&mut self, now: Instant, from: NodeId, signature: u8) -> Signer {
+        match signature {
+            // Otherwise a spare on the bus would be counted while the board with the seat lags.
+            NO_SEAT if self.has_unique_id(now, from) => Signer::Seatless,
+            NO_SEAT => Signer::Void,
+            _ if signature == self.generation_of(from) || self.has_fault(Planted::CountOldVote) => Signer::Seated,
+            _ => Signer::Void,
+        }
+    }
+
+    /// Returns whether `seated` are a quorum for a vote or an entry, if `seatless` have responded
+    /// without a seat.
+    pub(crate) fn is_quorum_with(&self, seated: NodeSet, seatless: NodeSet) -> bool {
+        let excused = self.config.witness().map_or(seatless, |witness| seatless.with(witness));
+        self.members().is_quorum_with(seated, excused)
+    }
+
+    /// Returns whether the newest change of the members or of a generation is committed, and an
+    /// entry of this leader's term, too. Until then, the leader does not know whether an earlier
+    /// one has committed another change.
+    pub(crate) fn may_change(&self) -> bool {
+        let newest = self.state.membership.index().max(self.state.generations.index());
+        newest.max(self.state.leading.first_index()) <= self.committed()
+    }
+}
+
+// The side of the board.
+impl Raft<'_> {
+    /// Returns whether this board has no seat, and asks for one.
+    pub(crate) fn asks_for_seat(&self) -> bool {
+        !self.state.hard.is_voter && nonce::asks_for_seat(self.state.recovering.nonce)
+    }
+
+    /// Returns whether this log or that of a peer has a generation.
+    fn knows_of_generation(&self) -> bool {
+        self.state.generations.is_used() || !self.state.recovering.support.using.is_empty()
+    }
+
+    /// Returns whether this board must recover without a new generation. A founder has no
+    /// predecessor, so it needs none.
+    pub(crate) fn recovers_by_asking(&self) -> bool {
+        let PeerSupport { lacking, is_founder, .. } = self.state.recovering.support;
+        let is_lacking = !self.with_leader(self.recovery_members().all()).intersection(lacking).is_empty();
+        !self.knows_of_generation() && (!self.is_ready_for_generations() || is_founder || is_lacking)
+    }
+
+    /// Returns whether this node lets the cluster begin to use generations.
+    pub(crate) const fn is_ready_for_generations(&self) -> bool {
+        self.config.capabilities.has(Capabilities::GENERATIONS)
+    }
+
+    /// Begins or ends to ask for a seat, according to what the other nodes have said.
+    pub(crate) fn choose_recovery(&mut self, now: Instant) {
+        let voters = self.recovery_members().electorate();
+        // A learner must not wait for a dead voter that it is to replace. The leader speaks for
+        // all.
+        let asked = self.with_leader(if voters.contains(self.config.id) { voters } else { NodeSet::EMPTY });
+        let missing = asked.without(self.config.id).difference(self.state.recovering.support.ready);
+        let are_ready = !asked.is_empty() && missing.is_empty() && !self.recovers_by_asking();
+        let needs_seat = !self.state.hard.is_voter && self.state.support.is_known && self.knows_entry();
+        if (needs_seat && (are_ready || self.knows_of_generation())) == self.asks_for_seat() {
+            return;
+        }
+        // Such a vote was granted by other rules than it would be signed by.
+        self.cancel(Pending::VOTE_RESPONSE);
+        if self.asks_for_seat() { self.new_recovery_request(now, false) } else { self.ask_for_seat(now) }
+    }
+
+    /// Asks for a seat with a new nonce.
+    pub(crate) fn ask_for_seat(&mut self, now: Instant) {
+        self.state.recovering.nonce = nonce::for_seat((self.state.random.draw() ^ now.0) as u32);
+    }
+
+    /// Handles the leader's response that gives the seat of this generation to this board.
+    pub(crate) fn take_seat(&mut self, now: Instant, generation: u8) {
+        let has_entry = self.state.generations.index() <= self.durable_match() && !self.is_installing();
+        let is_newest = self.generation_of(self.config.id) == generation;
+        if !self.asks_for_seat() || !has_entry || !is_newest {
+            return;
+        }
+        self.cancel(Pending::VOTE_RESPONSE);
+        // The old board may have voted in this term.
+        self.spend_vote();
+        self.lock_votes(now + self.promise());
+        self.state.envelope.instance = instance::of_known(self.state.random.last());
+        self.state.hard.advance_incarnation(SEATED_INCARNATION.saturating_sub(self.state.hard.incarnation));
+        self.end_recovery();
+    }
+
+    /// Gives up the seat if the log is about to name this generation for this board's id, and it is
+    /// another one.
+    pub(crate) fn prepare_for_generation(&mut self, now: Instant, generation: u8) {
+        if generation != self.generation_of(self.config.id) {
+            self.give_up_seat(now);
+        }
+    }
+
+    /// Does the same for the generation that another node names, unless its log is older. Without a
+    /// leader, an old board would never learn that it has no seat, and two nodes would stop.
+    pub(crate) fn prepare_for_response(&mut self, now: Instant, response: &Recover, mark: Mark) {
+        let is_own_cluster = response.bootstrap_id == self.state.envelope.bootstrap_id;
+        let is_informed = mark.support >= Support::Uses && !response.last.is_older_than(&self.last_entry());
+        if is_own_cluster && is_informed && self.state.role != Role::Leader {
+            self.prepare_for_generation(now, mark.generation);
+        }
+    }
+
+    /// Does the same for a record of the leader.
+    pub(crate) fn prepare_for_record(&mut self, now: Instant, record: &Record<'_>) {
+        if let Some(entry) = NewGeneration::of(record).filter(|entry| entry.node == self.config.id) {
+            self.prepare_for_generation(now, entry.generation);
+        }
+    }
+
+    /// Gives up the seat, if this board has one. The vote record precedes all later records.
+    fn give_up_seat(&mut self, now: Instant) {
+        if !self.state.hard.is_voter || self.has_fault(Planted::KeepSeat) {
+            return;
+        }
+        self.report(Event::Replaced);
+        self.begin_recovery(now);
+        self.write_hard_state();
+    }
+}
+
+// The side of the other nodes.
+impl Raft<'_> {
+    /// Returns what the response to a recovery request says about generations, or `None` if the
+    /// sender does not know them.
+    pub(crate) fn recovery_mark(&mut self, to: NodeId) -> Option<Mark> {
+        // Without a request, the response is for an old board that has voted.
+        let is_known = self.peer(to).is_some_and(|peer| peer.knows_generations() || peer.nonce == 0);
+        let support = if self.may_give_seat(to) {
+            Support::GivesSeat
+        } else if self.state.generations.is_used() {
+            Support::Uses
+        } else if self.is_ready_for_generations() && !self.speaks_for_lacking_member(to) {
+            Support::Ready
+        } else {
+            Support::Lacks
+        };
+        is_known.then_some(Mark { support, ..Mark::of(self.generation_of(to)) })
+    }
+
+    /// Returns whether this leader must tell a learner that a member lacks generations.
+    fn speaks_for_lacking_member(&self, to: NodeId) -> bool {
+        let is_asked_alone = self.state.role == Role::Leader && !self.members().electorate().contains(to);
+        is_asked_alone && !self.all_support(Capabilities::GENERATIONS)
+    }
+
+    /// Returns whether this leader has committed a generation for the board with the peer's nonce.
+    pub(crate) fn may_give_seat(&mut self, to: NodeId) -> bool {
+        let is_raised = self.peer(to).is_some_and(|peer| peer.seat == SeatRequest::Raised);
+        is_raised && self.state.role == Role::Leader && self.state.generations.index() <= self.committed()
+    }
+
+    /// Returns the peers that run and wait for a seat.
+    pub(crate) fn seatless(&self, now: Instant) -> NodeSet {
+        self.nodes_where(|peer| peer.seat != SeatRequest::None, false).intersection(self.alive(now))
+    }
+
+    /// Returns the blank members that get no seat, because their firmware does not know
+    /// generations.
+    pub(crate) fn outdated_boards(&self) -> NodeSet {
+        let is_blank = |peer: &Progress| peer.nonce > 0 && peer.matched == LogIndex::ZERO;
+        let outdated = self.nodes_where(|peer| is_blank(peer) && !peer.knows_generations(), false);
+        let members = self.config.without_witness(self.members().all());
+        if self.state.generations.is_used() { members.intersection(outdated) } else { NodeSet::EMPTY }
+    }
+
+    /// Raises the generation of a peer that waits for a seat. If that is not possible now, the peer
+    /// asks again.
+    pub(crate) fn raise_generation(&mut self, now: Instant, node: NodeId) {
+        let is_waiting = self.peer(node).is_some_and(|peer| peer.seat == SeatRequest::Waiting);
+        // The new board would not wait for a lease that is longer than those of this leader.
+        let may_outlast = self.promise() > self.config.election_timeout && now < self.state.leading.outputs_from();
+        let may_append = self.may_change() && self.state.leading.successor().is_none() && !may_outlast;
+        if !is_waiting || !may_append || !self.fits_commands(record_size(NewGeneration::SIZE)) {
+            return;
+        }
+        let entry = NewGeneration::after(node, self.generation_of(node));
+        let Ok(id) = self.append_in_term(Kind::Capabilities, &entry.encode()) else { return };
+        self.state.generations.append(id.index, Some(entry));
+        self.report(Event::NewGeneration { node, generation: entry.generation });
+        if let Some(peer) = self.peer(node) {
+            peer.seat = SeatRequest::Raised;
+        }
+    }
+}

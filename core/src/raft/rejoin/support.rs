@@ -1,0 +1,49 @@
+//! The state of the rules for seats; see `seat.rs`.
+
+use crate::base::node_set::NodeSet;
+use crate::base::types::NodeId;
+use crate::wire::Support;
+
+/// How far this node supports generations.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct OwnSupport {
+    /// Whether the driver keeps the generations in its snapshots.
+    pub(crate) is_known: bool,
+    /// Whether the configuration keeps the cluster from its first new generation.
+    pub(crate) is_held: bool,
+}
+
+/// What the other nodes have told a recovering node about generations.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct PeerSupport {
+    /// The nodes that could use generations, or do.
+    pub(crate) ready: NodeSet,
+    /// The nodes that cannot.
+    pub(crate) lacking: NodeSet,
+    /// The nodes whose logs have a generation.
+    pub(crate) using: NodeSet,
+    /// Whether this board has taken part in founding the cluster.
+    pub(crate) is_founder: bool,
+}
+
+/// What a leader knows of a peer's request for a seat.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[repr(u8)]
+pub(crate) enum SeatRequest {
+    /// The peer has a seat, or has not said otherwise.
+    None = 0,
+    /// It has responded without a seat.
+    Waiting = 1,
+    /// The newest generation of its id is for the board that sent its last recovery request.
+    Raised = 2,
+}
+
+impl PeerSupport {
+    /// Records the newest response of a node.
+    pub(crate) fn record(&mut self, node: NodeId, support: Support) {
+        let with = |nodes: NodeSet, is_one: bool| if is_one { nodes.with(node) } else { nodes.without(node) };
+        self.lacking = with(self.lacking, support == Support::Lacks);
+        self.ready = with(self.ready, support >= Support::Ready);
+        self.using = with(self.using, support >= Support::Uses);
+    }
+}

@@ -1,0 +1,12 @@
+//! How a leader copies its log to the followers and commits entries, until it hands over.
+
+mod follower;
+pub(crate) mod following;
+pub(crate) mod in_flight;
+mod leader;
+pub(crate) mod leading;
+mod no_op;
+pub(crate) mod progress;
+mod steady;
+mod transfer;
+mod transmit;

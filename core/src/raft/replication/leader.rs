@@ -1,0 +1,358 @@
+//! The leader: its no-op entry, the commit rule (Raft paper, section 5.4.2), check quorum (Raft
+//! thesis, section 6.2), and the replication progress of its peers.
+
+use super::progress::{Progress, ReplicationMode};
+use crate::base::members::CAN_CHANGE;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::config::Config;
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::clients::admission::{ClientLimit, FairShare};
+use crate::raft::members::member_change::MemberChange;
+use crate::raft::pending::Pending;
+use crate::raft::rejoin::seat::Signer;
+use crate::raft::updates::reports::Reports;
+use crate::report::event::{Event, Role, StepDownReason, count};
+use crate::wire::{AppendRefusal, AppendResponse, sign, signature};
+
+impl Raft<'_> {
+    /// Becomes the leader and appends a no-op entry, which lets it commit entries of earlier terms
+    /// (Raft paper, section 8). The first entry of a new cluster is its configuration instead.
+    pub(crate) fn become_leader(&mut self, now: Instant) {
+        self.set_role(Role::Leader);
+        let must_wait = self.state.is_successor || self.is_elected_by_witness();
+        let outputs_from = if must_wait { now + self.promise() } else { Instant(0) };
+        if self.config.lease_drift.is_some() {
+            // The lease of an earlier leader may last until then. The winner of the next election
+            // would not know of it, so this node takes no part in one.
+            self.lock_votes(outputs_from);
+        }
+        self.state.is_successor = false;
+        self.set_leader(Some(self.config.id));
+        self.reset_election_backoff();
+        self.ring.lead(self.state.hard.term.0);
+        let (last, interval) = (self.last_to_keep(), self.config.heartbeat_interval);
+        for peer in self.peers.iter_mut() {
+            peer.start_replication(self.state.random.draw() as u32, last, now, interval);
+        }
+        self.state.has_waiting_receivers = false;
+        self.state.fair_share = FairShare::default();
+        self.state.client_limit = ClientLimit::default();
+        self.state.leading.begin(now, last.next(), self.ring.flushed(), outputs_from);
+        self.state.change = MemberChange::new(self.members().all());
+        self.state.reports = Reports::default();
+        self.state.read_rounds.lease_voters = NodeSet::EMPTY.with(self.config.id);
+        #[cfg(feature = "witness")]
+        self.reset_witness_use();
+        #[cfg(feature = "digests")]
+        self.state.digests.restart();
+        #[cfg(feature = "time")]
+        self.reset_stamps();
+        self.report(Event::BecameLeader { term: self.state.hard.term });
+        self.report_witness_vote();
+        self.reset_tick(now);
+        let appended = if self.needs_recovery_responses() {
+            self.append_configuration(*self.members())
+        } else {
+            self.append_first_no_op()
+        };
+        // This fits: `can_campaign` checked the space, and only a leader's entries use it.
+        if appended.is_err() {
+            self.step_down(now, StepDownReason::LogFull);
+        }
+    }
+
+    /// Becomes a follower without a known leader, in the same term.
+    fn step_down(&mut self, now: Instant, reason: StepDownReason) {
+        self.report(Event::SteppedDown { term: self.state.hard.term, reason });
+        self.become_follower(now, None);
+    }
+
+    /// Handles the heartbeat tick: check quorum, heartbeats, lost probes, reads and transfers.
+    pub(crate) fn tick_leader(&mut self, now: Instant) {
+        if let Some(reason) = self.check_quorum(now) {
+            return self.step_down(now, reason);
+        }
+        let (interval, longest) = (self.config.heartbeat_interval, self.config.election_timeout);
+        let never_retry = self.has_fault(Planted::NeverRetry);
+        for peer in self.peers.iter_mut() {
+            peer.tick_heartbeat(now, interval);
+            if !never_retry {
+                peer.retry_lost_probe(now, interval, longest);
+            }
+        }
+        self.state.changes.peers = self.config.peers();
+        self.tick_read_rounds(now);
+        #[cfg(feature = "versions")]
+        self.tick_capabilities(now);
+        self.tick_transfer(now);
+        if self.state.role != Role::Leader {
+            return;
+        }
+        if CAN_CHANGE {
+            self.tick_receivers(now);
+            self.tick_members(now);
+        }
+        #[cfg(feature = "witness")]
+        self.tick_witness(now);
+        self.confirm_no_op();
+        self.tick_catch_up();
+        self.tick_reservation();
+        self.resume_waiting_peers();
+    }
+
+    /// Returns the reason to step down: a quorum does not respond, or the node's own store hangs
+    /// while its network works.
+    fn check_quorum(&mut self, now: Instant) -> Option<StepDownReason> {
+        let timeout = self.config.election_timeout;
+        let stalled = self.state.leading.watch_store(now, self.ring.flushed(), self.ring.accepted());
+        if stalled > timeout && self.has_faster_peer() {
+            return Some(StepDownReason::StoreStalled);
+        }
+        if !self.is_quorum(|peer| now - peer.responded_at <= timeout, true) {
+            return Some(StepDownReason::NoQuorum);
+        }
+        self.has_stopped_committing().then_some(StepDownReason::NoCommit)
+    }
+
+    /// Returns whether a peer has more durable entries than this node, and would be a better
+    /// leader.
+    fn has_faster_peer(&self) -> bool {
+        self.peers.iter().any(|peer| peer.matched > self.state.durable)
+    }
+
+    /// Returns whether entries have waited to be committed for eight election timeouts. Another
+    /// leader may have more success. A peer that needs a snapshot first is a reason to wait longer.
+    fn has_stopped_committing(&mut self) -> bool {
+        const TIMEOUTS: u32 = 8;
+        let is_idle = self.committed() >= self.committable(self.last());
+        let is_waiting = !is_idle && self.peers.iter().all(|peer| peer.mode != ReplicationMode::Snapshot);
+        self.state.leading.watch_commits(is_waiting);
+        let Config { heartbeat_interval, election_timeout, .. } = &self.config;
+        heartbeat_interval.times(self.state.leading.ticks_without_commit()) > election_timeout.times(TIMEOUTS)
+    }
+
+    /// Handles that `index` became the last durable entry of a peer.
+    #[inline(always)]
+    pub(crate) fn count_acknowledgment(&mut self, now: Instant, peer: NodeId, index: LogIndex) {
+        if index > self.committed() {
+            self.state.leading.acknowledge(peer);
+            self.advance_commit(now, index);
+        }
+    }
+
+    /// Handles the response of a peer without a seat. With it, half of the voters may be a quorum.
+    fn count_copy(&mut self, now: Instant) {
+        self.offer_configuration();
+        self.commit_up_to(now, self.last_on_quorum(self.last()));
+    }
+
+    /// Handles that a node has more entries: more peers may get the newest configuration now.
+    fn offer_configuration(&mut self) {
+        if self.state.membership.index() > self.committed() {
+            self.state.changes.peers = self.config.peers();
+        }
+    }
+
+    /// Applies the commit rule after `index` became the last durable entry of a node. This node
+    /// counts like any other voter.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    pub(crate) fn advance_commit(&mut self, now: Instant, index: LogIndex) {
+        let (committed, ahead) = (self.committed(), self.state.leading.ahead());
+        if index <= committed {
+            return;
+        }
+        self.offer_configuration();
+        let ahead = if self.state.durable > committed { ahead.with(self.config.id) } else { ahead };
+        // Most responses end here, so they take the same time in a cluster of any size.
+        if self.is_quorum_of_nodes(ahead) {
+            let holders = self.nodes_where(|peer| peer.matched >= index, self.state.durable >= index);
+            let best = if holders == ahead { index } else { self.last_on_quorum(index) };
+            self.commit_up_to(now, best);
+        }
+    }
+
+    /// Commits what may be committed of the entries up to `index`, which a quorum has.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    fn commit_up_to(&mut self, now: Instant, index: LogIndex) {
+        let commit = self.committable(index);
+        if commit > self.committed() && self.can_commit(index) {
+            self.commit_as_leader(now, commit);
+        }
+    }
+
+    /// Commits the entries up to `index`, and starts what has waited for that.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    fn commit_as_leader(&mut self, now: Instant, index: LogIndex) {
+        let was_changing = self.state.membership.index() > self.committed();
+        self.commit(index);
+        let (last, mut ahead) = (self.last(), NodeSet::EMPTY);
+        for peer in self.peers.iter() {
+            if peer.matched > index {
+                ahead.insert(peer.node);
+            }
+            // Send the new commit index at once to the peers that have these entries.
+            if peer.is_behind(last, index) {
+                self.state.changes.peers.insert(peer.node);
+            }
+        }
+        self.state.leading.commit(ahead);
+        self.start_requested_round(now);
+        if CAN_CHANGE && (was_changing || self.state.change.is_ending()) {
+            self.tick_members(now);
+            self.notify_clients();
+        }
+    }
+
+    /// Returns whether an entry that a quorum has is committed. It is if it belongs to the current
+    /// term (Raft paper, section 5.4.2 and figure 8).
+    fn can_commit(&self, index: LogIndex) -> bool {
+        index >= self.state.leading.first_index() || self.commits_earlier_terms()
+    }
+
+    /// Returns whether this leader of two voters commits all that the other one has. That is safe
+    /// once its own first entry is durable, because only these two can lead next.
+    ///
+    /// If the driver supports generations, a blank board can respond in place of this one, so an
+    /// outgoing voter could lead, too. The rule is not proved for such drivers. They use it only
+    /// while the partner can take no more entries, because its log or its ring is full.
+    fn commits_earlier_terms(&self) -> bool {
+        let is_partner_full = self.is_quorum(|peer| (peer.credit as usize) < self.state.store.largest, true);
+        let is_allowed = !self.state.support.is_known || is_partner_full && !self.may_be_joint();
+        let has_own_entry = self.state.durable >= self.state.leading.first_index();
+        self.is_pair() && has_own_entry && is_allowed || self.has_fault(Planted::CommitByCounting)
+    }
+
+    /// Returns whether a quorum has `index`.
+    fn is_on_quorum(&self, index: LogIndex) -> bool {
+        let seated = self.nodes_that(|peer| peer.matched >= index, self.state.durable >= index);
+        let seatless = self.nodes_where(|peer| peer.copied() >= index, false);
+        self.is_quorum_of_nodes(seated) || self.is_quorum_with(seated, seatless)
+    }
+
+    /// Returns the last entry up to `index` that a quorum has, or else the commit index.
+    fn last_on_quorum(&self, index: LogIndex) -> LogIndex {
+        if self.is_on_quorum(index) {
+            return index;
+        }
+        let mut best = self.committed();
+        for number in 0..=self.peers.len() {
+            let end = self.peers.get(number).map_or(self.state.durable, |peer| peer.matched.max(peer.copied()));
+            if end < index && end > best && self.is_on_quorum(end) {
+                best = end;
+            }
+        }
+        best
+    }
+
+    /// Returns whether the peers that pass `test`, and this node if `own` is true, are a quorum.
+    pub(crate) fn is_quorum(&self, test: impl Fn(&Progress) -> bool, own: bool) -> bool {
+        self.is_quorum_of_nodes(self.nodes_where(test, own))
+    }
+
+    /// Returns whether these nodes are a quorum. The vote of a witness counts only with this node.
+    fn is_quorum_of_nodes(&self, nodes: NodeSet) -> bool {
+        let nodes = self.with_counted_witness(nodes);
+        if self.has_fault(Planted::CommitByNewVoters) {
+            return nodes.is_quorum_of(self.members().voters);
+        }
+        self.members().is_quorum(nodes)
+    }
+
+    pub(crate) fn handle_append_response(&mut self, now: Instant, from: NodeId, response: &AppendResponse) {
+        let (last, committed, interval) = (self.last(), self.committed(), self.config.heartbeat_interval);
+        if response.matched > response.received || response.received > last {
+            // The peer claims entries that the leader does not have.
+            return count(&mut self.refusals.invalid);
+        }
+        let signature = self.peer(from).map_or(0, |peer| signature(response.pipeline, peer.pipeline));
+        let signer = self.signer(now, from, signature);
+        let Some(peer) = self.responding_peer(now, from, sign(response.pipeline, signature)) else { return };
+        let was_probing = peer.mode == ReplicationMode::Probe;
+        peer.record_received(response.received, response.credit, interval);
+        peer.record_seat(signer == Signer::Seatless);
+        let has_progress = signer == Signer::Seated && response.matched > peer.matched;
+        if has_progress {
+            peer.record_match(response.matched);
+        } else if signer == Signer::Seatless {
+            peer.record_copy(response.matched);
+        } else if signer == Signer::Void || response.matched == LogIndex::ZERO && peer.nonce > 0 {
+            // The peer is recovering. It may commit entries, although it acknowledges none. As one
+            // of two voters it may have acknowledged some before.
+            peer.allow_commit(response.received);
+        }
+        #[cfg(feature = "witness")]
+        let follows = peer.follows();
+        let is_sending_snapshot = peer.mode == ReplicationMode::Snapshot;
+        if peer.is_behind(last, committed) {
+            self.state.changes.peers.insert(from);
+        }
+        if is_sending_snapshot {
+            self.end_snapshot_if_possible(now, from);
+        }
+        #[cfg(feature = "witness")]
+        if follows {
+            self.count_confirmation(from);
+        }
+        if has_progress {
+            self.count_acknowledgment(now, from, response.matched);
+        } else if signer == Signer::Seatless {
+            self.count_copy(now);
+        }
+        if self.state.leading.successor().is_some() {
+            self.ask_successor(now);
+        } else if CAN_CHANGE && was_probing && self.state.change.target().is_some() {
+            self.tick_members(now);
+        }
+    }
+
+    /// Begins a new pipeline to each peer. Only its response shows again that the peer follows.
+    pub(crate) fn probe_all(&mut self, now: Instant) {
+        for peer in self.peers.iter_mut().filter(|peer| peer.mode != ReplicationMode::Snapshot) {
+            peer.start_probe(peer.next, now);
+            peer.pending.set(Pending::HEARTBEAT);
+        }
+        self.state.changes.peers = self.config.peers();
+    }
+
+    /// Continues with entries if the peer has installed the snapshot, or late responses showed that
+    /// it needs none.
+    fn end_snapshot_if_possible(&mut self, now: Instant, to: NodeId) {
+        let last_unsendable = self.last_unsendable();
+        if let Some(peer) = self.peer(to).filter(|peer| peer.next > last_unsendable) {
+            peer.start_probe(peer.next, now);
+        }
+    }
+
+    /// Handles a refused append: the logs match at or below the hint. Outdated refusals are
+    /// ignored.
+    pub(crate) fn handle_append_refusal(&mut self, now: Instant, from: NodeId, refusal: &AppendRefusal) {
+        let below = refusal.hint.min(refusal.refused.previous()).min(self.last());
+        // If the term of the hint is forgotten, try the hint itself: the follower never goes below
+        // its committed entries.
+        let matching = self.state.terms.last_at_most(below, refusal.hint_term).unwrap_or(below);
+        let Some(peer) = self.responding_peer(now, from, refusal.pipeline) else { return };
+        let is_stale = refusal.refused <= peer.matched || refusal.refused >= peer.next;
+        if is_stale || peer.mode == ReplicationMode::Probe && refusal.refused != peer.next.previous() {
+            return count(&mut self.refusals.stale_response);
+        }
+        peer.record_refusal(matching, refusal.credit, now);
+        self.state.changes.peers.insert(from);
+    }
+
+    /// Returns the peer if this node leads and the response belongs to the peer's current pipeline.
+    pub(crate) fn responding_peer(&mut self, now: Instant, from: NodeId, pipeline: u32) -> Option<&mut Progress> {
+        let index = self.peer_index(from)?;
+        match self.peers.get_mut(index).filter(|peer| self.state.role == Role::Leader && peer.pipeline == pipeline) {
+            Some(peer) => {
+                peer.record_response(now);
+                Some(peer)
+            }
+            None => {
+                count(&mut self.refusals.stale_response);
+                None
+            }
+        }
+    }
+}

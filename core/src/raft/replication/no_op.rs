@@ -1,0 +1,91 @@
+//! The no-op entry with which a leader begins its term (Raft paper, section 8), in bounded space.
+//!
+//! Only a snapshot frees space, and it needs entries that are committed and applied. If elections
+//! follow each other without that, for instance because a command resets every node that applies
+//! it, their no-ops would fill the log, and no leader could commit anything again.
+//!
+//! So after many such terms, or if the log is full, a leader appends a *provisional* no-op. The
+//! next leader puts its own one in its place, and the log does not grow.
+//!
+//! ```text
+//!   leader of term 8    ... 7 7 (8)       on a quorum: all entries before it are committed
+//!   leader of term 9    ... 7 7 (9)       the same
+//!   they are applied    ... 7 7 (9) 9     an ordinary no-op commits the provisional one
+//! ```
+//!
+//! # Why a leader may replace it
+//! Let the logs keep the replaced no-ops, so that the second line is `7 7 (8) (9)`. These logs
+//! follow the rules of Raft: the leader only appends, and a quorum with `(9)` commits all of it.
+//! The real logs are a shorter form of them, without each provisional no-op that another one
+//! follows. Both forms give the same result in an election, because they end with the same term,
+//! and two logs that end with the same term are beginnings of the same leader's log.
+//!
+//! It remains that no node may know an entry as committed that is replaced later. So the commit
+//! index reaches a provisional no-op only together with an entry after it. Every later leader has
+//! that entry or its replacement, so its log does not end with this no-op.
+//!
+//! Followers need no rule: they replace an entry that is not committed, as always.
+
+use quoring_ring::{AppendError, HEADER, Kind};
+
+use crate::base::types::{EntryId, LogIndex};
+use crate::log::term_cache::PROVISIONAL;
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::clients::admission::Fill;
+use crate::report::event::Role;
+
+/// No-ops are provisional if the log has entries of this many terms that are not committed.
+const TERMS: usize = 8;
+
+impl Raft<'_> {
+    /// Returns the last entry that this node keeps when it becomes the leader.
+    pub(crate) fn last_to_keep(&self) -> LogIndex {
+        let last = self.last();
+        if last > self.committed() && self.state.terms.is_provisional(last) == Some(true) {
+            last.previous()
+        } else {
+            last
+        }
+    }
+
+    /// Appends the no-op of a new leader.
+    pub(crate) fn append_first_no_op(&mut self) -> Result<EntryId, AppendError> {
+        let id = EntryId { term: self.state.hard.term, index: self.state.leading.first_index() };
+        let grows_in_vain = self.state.store.is_limited() && self.state.terms.has_terms_after(self.committed(), TERMS);
+        let may_grow = id.index > self.last() && self.fits_commands(HEADER) && !grows_in_vain;
+        if may_grow || self.has_fault(Planted::FillLogWithNoOps) {
+            return self.append_in_term(Kind::NoOp, &[]);
+        }
+        self.append_alone(Kind::NoOp, id, &PROVISIONAL)?;
+        self.state.terms.mark_provisional();
+        self.state.durable = self.state.durable.min(id.index.previous());
+        Ok(id)
+    }
+
+    /// Returns how many bytes to send from entry `first` on to a peer that takes `sendable` bytes.
+    /// A follower with a full log reports the space of an ordinary no-op, and takes any no-op.
+    pub(crate) fn allow_no_op(&self, first: LogIndex, sendable: usize) -> usize {
+        let is_no_op = sendable >= HEADER && self.state.terms.is_provisional(first) == Some(true);
+        if is_no_op { sendable.max(2 * HEADER) } else { sendable }
+    }
+
+    /// Returns the commit index for the case that a quorum has `index`.
+    pub(crate) fn committable(&self, index: LogIndex) -> LogIndex {
+        if self.state.terms.is_provisional(index) == Some(false) { index } else { index.previous() }
+    }
+
+    /// Appends an ordinary no-op after the provisional one of this leader, once the application has
+    /// shown that it can free the log. Reads, leases and changes of the members wait for it.
+    pub(crate) fn confirm_no_op(&mut self) {
+        if self.state.role == Role::Leader
+            && self.last_to_keep() < self.last()
+            && self.applied().next() == self.last()
+            && self.fits_commands(HEADER)
+            && !(self.state.store.fill() == Fill::AlmostFull && self.wants_snapshot())
+        {
+            // If the ring is full, the next tick tries again.
+            let _ = self.append_in_term(Kind::NoOp, &[]);
+        }
+    }
+}

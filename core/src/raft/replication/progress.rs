@@ -1,0 +1,471 @@
+//! The state that a node keeps about each peer: the messages to send, and the replication progress
+//! while it leads.
+
+use super::in_flight::InFlight;
+use crate::base::capabilities::Capabilities;
+use crate::base::types::{Duration, Instant, LogIndex, NodeId};
+use crate::raft::clients::forward_receiver::ForwardReceiver;
+use crate::raft::pending::Pending;
+use crate::raft::reads::read_rounds::PeerRead;
+use crate::raft::rejoin::instances::Instances;
+use crate::raft::rejoin::support::SeatRequest;
+use crate::wire::VoteRequest;
+
+/// The state about one peer, about 450 bytes. Its initial value consists of zeros.
+// The order of the fields is fixed: short instructions reach only the first ones, so these are the
+// ones that are used most.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[repr(C)]
+pub struct Progress {
+    /// The peer's id.
+    pub(crate) node: NodeId,
+    /// How the leader sends entries.
+    pub(crate) mode: ReplicationMode,
+    /// Whether an append was sent since the last heartbeat tick.
+    pub(crate) has_sent: bool,
+    /// Whether a probe with entries or a snapshot chunk is in flight.
+    pub(crate) has_probe_in_flight: bool,
+    /// The messages to send.
+    pub(crate) pending: Pending,
+    /// The number of times that the snapshot had to start again. It may be damaged.
+    pub(crate) snapshot_failures: u8,
+    /// 1 plus the heartbeat ticks without progress while it catches up (`raft/snapshots/catch_up.rs`), or 0.
+    pub(crate) catch_up_ticks: u8,
+    /// How much shorter frames to this peer are than the maximum, in 256ths. The value 1 does not
+    /// shorten them: it records that one frame was lost.
+    pub(crate) frame_reduction: u8,
+    /// The peer's instance numbers.
+    pub(crate) instances: Instances,
+    /// Whether another node with its id was heard when it sent its last recovery request.
+    pub(crate) has_rival: bool,
+    /// The peer's instance number in the request that got this node's vote; 0 after a restart.
+    pub(crate) vote_instance: u8,
+    /// Whether the peer waits for a seat.
+    pub(crate) seat: SeatRequest,
+    /// The number of the peer's last recovery request; 0 for none.
+    pub(crate) nonce: u32,
+    /// The number of the current pipeline: a sequence of appends without gaps. Responses of earlier
+    /// pipelines are ignored.
+    pub(crate) pipeline: u32,
+    /// The number of bytes that the peer can still take.
+    pub(crate) credit: u32,
+    /// The number of frames to the peer that the transport failed to send.
+    pub(crate) send_failures: u32,
+    /// The last vote request or pre-vote request of the peer, which the response repeats.
+    pub(crate) vote_request: VoteRequest,
+    /// The last entry that is known to match and to be durable on the peer.
+    pub(crate) matched: LogIndex,
+    /// The highest commit index that may be sent: `matched`, or what the peer has received if it is
+    /// recovering and acknowledges nothing.
+    pub(crate) commit_limit: LogIndex,
+    /// The next entry to send, always above `matched`.
+    pub(crate) next: LogIndex,
+    /// The last commit index that was sent.
+    pub(crate) commit_sent: LogIndex,
+    /// When the peer last responded to this leader, or forwarded commands to it.
+    pub(crate) responded_at: Instant,
+    /// When the last frame from the peer arrived; 0 for never.
+    pub(crate) received_at: Instant,
+    /// When a probe may be repeated.
+    pub(crate) retry_at: Instant,
+    /// The wait before the next retry.
+    pub(crate) backoff: Duration,
+    /// The last entry of the snapshot that is being sent.
+    pub(crate) snapshot_index: LogIndex,
+    /// The number of its bytes that the peer has received.
+    pub(crate) snapshot_offset: u64,
+    /// The features that the peer supports.
+    pub(crate) capabilities: Option<Capabilities>,
+    /// The read request of the peer.
+    pub(crate) pending_read: Option<PeerRead>,
+    /// The state about the commands that the peer forwards.
+    pub(crate) receiver: ForwardReceiver,
+    pub(crate) in_flight: InFlight,
+}
+
+/// How a leader sends entries to a peer.
+///
+/// ```text
+///                   responded                     refused, or left the ring
+///   Probe -------------------------> Replicate ----------------------------> Probe
+///     | one append at a time          several appends in flight                ^
+///     |                                                                        |
+///     '--------------------> Snapshot -----------------------------------------'
+///        the entries it needs  one chunk at a time     installed
+///        were purged
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[repr(u8)]
+pub(crate) enum ReplicationMode {
+    /// The last matching entry is unknown.
+    Probe = 0,
+    /// The peer follows.
+    Replicate = 1,
+    /// The peer needs purged entries and receives a snapshot instead.
+    Snapshot = 2,
+}
+
+impl Progress {
+    /// The state of an unused element.
+    pub const EMPTY: Self = Self {
+        node: NodeId::ZERO,
+        pending: Pending::NONE,
+        vote_request: VoteRequest::NONE,
+        vote_instance: 0,
+        seat: SeatRequest::None,
+        mode: ReplicationMode::Probe,
+        has_sent: false,
+        has_probe_in_flight: false,
+        pipeline: 0,
+        nonce: 0,
+        has_rival: false,
+        matched: LogIndex::ZERO,
+        commit_limit: LogIndex::ZERO,
+        next: LogIndex::ZERO,
+        commit_sent: LogIndex::ZERO,
+        snapshot_index: LogIndex::ZERO,
+        snapshot_offset: 0,
+        snapshot_failures: 0,
+        catch_up_ticks: 0,
+        frame_reduction: 0,
+        instances: Instances::NONE,
+        credit: 0,
+        in_flight: InFlight::NONE,
+        capabilities: None,
+        pending_read: None,
+        receiver: ForwardReceiver::NONE,
+        responded_at: Instant(0),
+        received_at: Instant(0),
+        send_failures: 0,
+        retry_at: Instant(0),
+        backoff: Duration::ZERO,
+    };
+
+    /// Clears the state about `node`, except for what was recorded about its frames.
+    #[inline(never)]
+    pub(crate) fn reset(&mut self, node: NodeId) {
+        let Self { instances, received_at, send_failures, .. } = *self;
+        *self = Self { node, instances, received_at, send_failures, ..Self::EMPTY };
+    }
+
+    /// Starts replication to the peer at the end of the leader's log. Pending messages are
+    /// canceled, except for those of recovery.
+    pub(crate) fn start_replication(&mut self, pipeline: u32, last: LogIndex, now: Instant, backoff: Duration) {
+        let kept = self.pending.intersection(Pending::RECOVERY);
+        self.reset(self.node);
+        self.pending = kept;
+        self.pipeline = pipeline;
+        self.next = last.next();
+        self.credit = u32::MAX;
+        (self.responded_at, self.retry_at, self.backoff) = (now, now, backoff);
+    }
+
+    /// Starts replication again in the same term. Keeps the state of the peer's forwarder, so that
+    /// no command is appended twice.
+    pub(crate) fn restart_replication(&mut self, last: LogIndex, now: Instant, backoff: Duration) {
+        let receiver = self.receiver;
+        // The peer ignores a pipeline with a lower number than the last one of the term.
+        self.start_replication(self.pipeline.wrapping_add(1), last, now, backoff);
+        self.receiver = receiver;
+    }
+
+    /// Starts a new pipeline at entry `next`. Responses of the old one are ignored from now on.
+    #[inline(never)]
+    pub(crate) fn start_probe(&mut self, next: LogIndex, now: Instant) {
+        self.mode = ReplicationMode::Probe;
+        self.pipeline = self.pipeline.wrapping_add(1);
+        self.next = next;
+        self.has_probe_in_flight = false;
+        self.retry_at = now;
+        self.in_flight.clear();
+    }
+
+    /// Starts to send the snapshot up to `last`, because entries that the peer needs were purged.
+    /// If the peer has a part of it, its first response says where to continue.
+    pub(crate) fn start_snapshot(&mut self, last: LogIndex, now: Instant) {
+        self.start_probe(self.next, now);
+        self.mode = ReplicationMode::Snapshot;
+        self.snapshot_index = last;
+        self.snapshot_offset = 0;
+        self.snapshot_failures = 0;
+    }
+
+    /// Returns the number of the response to the peer's recovery request. If another node has its
+    /// id, the response does not count: it only says that the cluster has a log.
+    pub(crate) const fn response_nonce(&self) -> u32 {
+        if self.has_rival { 0 } else { self.nonce }
+    }
+
+    /// Returns whether the peer has responded in the current pipeline, and acknowledges entries.
+    pub(crate) fn follows(&self) -> bool {
+        self.mode == ReplicationMode::Replicate && self.matched > LogIndex::ZERO
+    }
+
+    /// Returns whether the peer has recovered and has received all committed entries, or will soon.
+    pub(crate) fn has_caught_up(&self, committed: LogIndex) -> bool {
+        self.follows() && self.next > committed
+    }
+
+    /// Returns whether the peer is receiving a snapshot and making progress.
+    pub(crate) fn is_receiving_snapshot(&self, timeout: Duration) -> bool {
+        self.mode == ReplicationMode::Snapshot && self.backoff < timeout && self.snapshot_failures == 0
+    }
+
+    /// Starts the snapshot again, each time after twice as long a wait.
+    pub(crate) fn restart_snapshot(&mut self, now: Instant, interval: Duration) {
+        const LONGEST: u8 = 8;
+        self.snapshot_failures = self.snapshot_failures.saturating_add(1).min(LONGEST);
+        (self.snapshot_offset, self.catch_up_ticks) = (0, 0);
+        self.has_probe_in_flight = true;
+        self.retry_at = now + interval.times(1 << self.snapshot_failures);
+    }
+
+    /// Handles a lost frame while other frames arrive. After the second loss without progress, the
+    /// next frames are half as long, because the link may lose long ones.
+    pub(crate) const fn shorten_frames(&mut self) {
+        self.frame_reduction = if self.frame_reduction == 0 { 1 } else { 128 + self.frame_reduction / 2 };
+    }
+
+    /// Handles a successful frame: the next ones may be a little longer.
+    pub(crate) const fn lengthen_frames(&mut self) {
+        self.frame_reduction = self.frame_reduction.saturating_sub(1);
+    }
+
+    /// Records that the peer has acknowledged more entries.
+    pub(crate) fn record_match(&mut self, matched: LogIndex) {
+        (self.matched, self.commit_limit) = (matched, matched);
+        self.record_progress();
+        self.lengthen_frames();
+    }
+
+    /// Records whether the peer's last response came without a seat, and is the only one heard.
+    pub(crate) const fn record_seat(&mut self, is_seatless: bool) {
+        self.seat = match self.seat {
+            _ if !is_seatless => SeatRequest::None,
+            SeatRequest::None => SeatRequest::Waiting,
+            request => request,
+        };
+    }
+
+    /// Records the last durable entry of a peer without a seat.
+    pub(crate) fn record_copy(&mut self, durable: LogIndex) {
+        if durable > self.commit_limit {
+            self.record_progress();
+            self.lengthen_frames();
+        }
+        self.commit_limit = durable;
+    }
+
+    /// Returns the last durable entry of a peer without a seat; 0 for any other peer.
+    pub(crate) const fn copied(&self) -> LogIndex {
+        if matches!(self.seat, SeatRequest::None) { LogIndex::ZERO } else { self.commit_limit }
+    }
+
+    /// Returns how many of these bytes may go into one frame.
+    pub(crate) const fn frame_share(&self, bytes: usize) -> usize {
+        bytes - bytes * (self.frame_reduction as usize / 2) / 128
+    }
+
+    /// Returns whether the peer misses entries, or a commit index that it may have.
+    pub(crate) fn is_behind(&self, last: LogIndex, committed: LogIndex) -> bool {
+        self.next <= last || committed > self.commit_sent && self.commit_limit > self.commit_sent
+    }
+
+    /// Returns the commit index to send: at most what the peer is known to have.
+    pub(crate) fn commit_for(&self, committed: LogIndex) -> LogIndex {
+        committed.min(self.commit_limit)
+    }
+
+    /// Returns the commit index to send with entries up to `last`. The peer commits only what
+    /// matches (Raft paper, figure 2), so a response that is late costs no frame of its own.
+    pub(crate) fn commit_with(&self, committed: LogIndex, last: LogIndex) -> LogIndex {
+        committed.min(self.commit_limit.max(last))
+    }
+
+    /// Returns how many bytes of entries may be sent now, given the peer's free space and the
+    /// limits for appends in flight. One append may always be in flight.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    pub(crate) fn sendable_bytes(&self, max_in_flight: usize, max_in_flight_bytes: u32) -> u32 {
+        let unsent = match self.mode {
+            ReplicationMode::Probe if self.has_probe_in_flight => 0,
+            ReplicationMode::Replicate if self.in_flight.len() == 0 => u32::MAX,
+            ReplicationMode::Replicate if self.in_flight.len() >= max_in_flight => 0,
+            ReplicationMode::Replicate => max_in_flight_bytes.saturating_sub(self.in_flight.bytes()),
+            ReplicationMode::Probe | ReplicationMode::Snapshot => u32::MAX,
+        };
+        self.credit.min(unsent)
+    }
+
+    /// Records that entries up to `last` were sent.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    pub(crate) fn record_sent(&mut self, last: LogIndex, bytes: u32) {
+        self.in_flight.push(last, bytes);
+        self.credit = self.credit.saturating_sub(bytes);
+        self.next = last.next();
+    }
+
+    /// Records an append with this commit index. It counts as a heartbeat.
+    pub(crate) const fn record_commit_sent(&mut self, commit: LogIndex) {
+        (self.has_sent, self.commit_sent) = (true, commit);
+    }
+
+    /// Records a probe with entries. No other one is sent before its response or its timeout.
+    pub(crate) fn record_probe(&mut self, now: Instant) {
+        (self.has_probe_in_flight, self.retry_at) = (true, now + self.backoff);
+    }
+
+    /// Records a chunk of a snapshot. It counts as a probe and as a heartbeat.
+    pub(crate) fn record_chunk(&mut self, now: Instant) {
+        self.has_sent = true;
+        self.record_probe(now);
+    }
+
+    /// Takes back `bytes` bytes of entries from `first` on, which were recorded but not sent.
+    pub(crate) fn take_back(&mut self, first: LogIndex, bytes: u32, now: Instant) {
+        self.start_probe(first.max(self.matched.next()), now);
+        self.credit = self.credit.saturating_add(bytes);
+    }
+
+    /// Records that the peer has received entries up to `received`, and can take `credit` more
+    /// bytes. The backoff begins again at `interval`.
+    pub(crate) fn record_received(&mut self, received: LogIndex, credit: u32, interval: Duration) {
+        self.backoff = interval;
+        self.in_flight.receive(received, self.next);
+        self.credit = credit.saturating_sub(self.in_flight.bytes());
+        self.next = self.next.max(received.next());
+        if self.mode == ReplicationMode::Probe && received.next() >= self.next {
+            self.mode = ReplicationMode::Replicate;
+        }
+    }
+
+    /// Does the same for a response to all appends in flight, and records its time.
+    pub(crate) fn record_all_received(&mut self, now: Instant, credit: u32, interval: Duration) {
+        (self.received_at, self.responded_at, self.backoff) = (now, now, interval);
+        self.in_flight.clear();
+        self.credit = credit;
+    }
+
+    /// Lets the peer commit entries up to `received`, although it has not acknowledged them.
+    pub(crate) fn allow_commit(&mut self, received: LogIndex) {
+        if received > self.commit_limit {
+            self.commit_limit = received;
+            self.record_progress();
+        }
+    }
+
+    /// Records that the peer has refused an append. The logs may match up to `matching`.
+    pub(crate) fn record_refusal(&mut self, matching: LogIndex, credit: u32, now: Instant) {
+        if self.mode == ReplicationMode::Replicate {
+            // An append that was sent before this one was lost.
+            self.shorten_frames();
+        }
+        self.start_probe(matching.max(self.matched).next(), now);
+        self.credit = credit;
+        if credit == 0 {
+            // The peer reports free space only in responses of this pipeline, so it must receive an
+            // append of it.
+            self.pending.set(Pending::HEARTBEAT);
+        }
+    }
+
+    /// Records how many bytes of the snapshot the peer has. Returns whether these are more than
+    /// before, so that the next chunk can be sent.
+    pub(crate) fn record_snapshot_offset(&mut self, received: u64, interval: Duration) -> bool {
+        let has_progress = received > self.snapshot_offset;
+        self.snapshot_offset = received;
+        if has_progress {
+            (self.backoff, self.has_probe_in_flight) = (interval, false);
+            self.lengthen_frames();
+        }
+        has_progress
+    }
+
+    /// Schedules a heartbeat, unless an append has succeeded since the last tick.
+    pub(crate) fn tick_heartbeat(&mut self, now: Instant, interval: Duration) {
+        if !self.has_sent || now - self.responded_at > interval {
+            self.pending.set(Pending::HEARTBEAT);
+        }
+        self.has_sent = false;
+    }
+
+    /// Lets a probe without a response be sent again when it is due. The backoff doubles, up to
+    /// `longest`.
+    pub(crate) fn retry_lost_probe(&mut self, now: Instant, interval: Duration, longest: Duration) {
+        if self.mode != ReplicationMode::Replicate && self.has_probe_in_flight && now >= self.retry_at {
+            self.has_probe_in_flight = false;
+            if now - self.responded_at <= interval.times(2) {
+                // The peer is alive, so the link may lose only long frames.
+                self.shorten_frames();
+            }
+            self.backoff = self.backoff.times(2).min(longest);
+        }
+    }
+
+    /// Records that any frame of the peer has arrived.
+    pub(crate) const fn record_frame(&mut self, now: Instant) {
+        self.received_at = now;
+    }
+
+    /// Records that the peer has responded to this node.
+    pub(crate) const fn record_response(&mut self, now: Instant) {
+        self.responded_at = now;
+    }
+
+    /// Records a message of a follower with its capabilities. It counts as a response.
+    pub(crate) const fn record_capabilities(&mut self, now: Instant, capabilities: Capabilities) {
+        (self.responded_at, self.capabilities) = (now, Some(capabilities));
+    }
+
+    /// Records the number of the peer's recovery request, and whether another node has its id.
+    pub(crate) const fn record_nonce(&mut self, nonce: u32, has_rival: bool) {
+        (self.nonce, self.has_rival) = (nonce, has_rival);
+    }
+
+    /// Records whether a witness has a vote or is blank. It gets no entries, so its mode says this.
+    /// A new seat begins a new pipeline, so that late responses do not show it as blank again.
+    #[cfg(feature = "witness")]
+    pub(crate) const fn record_witness(&mut self, has_vote: bool) {
+        self.mode = if has_vote { ReplicationMode::Replicate } else { ReplicationMode::Probe };
+        if has_vote && !matches!(self.seat, SeatRequest::None) {
+            self.seat = SeatRequest::None;
+            self.pipeline = self.pipeline.wrapping_add(1);
+        }
+    }
+
+    pub(crate) fn assert_invariants(&self, last: LogIndex) {
+        assert!(self.matched < self.next, "`matched` is not below `next`: {self:?}");
+        assert!(self.next <= last.next(), "`next` is beyond the end of the log: {self:?}");
+        self.in_flight.assert_invariants(self.next);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Pending, Progress, ReplicationMode};
+    use crate::base::types::{Duration, Instant, LogIndex};
+
+    /// Bug: a node with a duplicate id asked to recover. Its leader started a new pipeline and
+    /// forgot to tell the node to stop.
+    #[test]
+    fn a_new_pipeline_keeps_the_pending_recovery_messages() {
+        let mut peer = Progress::EMPTY;
+        [Pending::VOTE_RESPONSE, Pending::DUPLICATE_ID].into_iter().for_each(|message| peer.pending.set(message));
+        peer.start_replication(1, LogIndex(5), Instant(0), Duration::ZERO);
+        assert_eq!(peer.pending, Pending::DUPLICATE_ID);
+    }
+
+    #[test]
+    fn appends_in_flight_are_tracked_beyond_32_bits() {
+        let wrap = 1 << 32;
+        let mut peer = Progress { next: LogIndex(wrap - 2), mode: ReplicationMode::Replicate, ..Progress::EMPTY };
+        for last in [wrap - 1, wrap, wrap + 5] {
+            peer.record_sent(LogIndex(last), 10);
+        }
+        peer.assert_invariants(LogIndex(wrap + 5));
+        for (received, in_flight) in [(0, 3), (wrap - 2, 3), (wrap - 1, 2), (wrap + 4, 1), (wrap + 5, 0)] {
+            peer.record_received(LogIndex(received), 100, Duration::ZERO);
+            assert_eq!(peer.in_flight.len(), in_flight, "received {received}");
+            assert_eq!(peer.credit, 100 - 10 * in_flight as u32);
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Comparison of the application's state. Each node reports a digest of it after the same entries
+//! to the leader, which finds the nodes that differ from the majority.
+//!
+//! ```text
+//!   follower                                     leader
+//!   StateDigest(entry, its digest)         -->   compares the digests of all nodes
+//!                                          <--   StateDigest(entry, the digest of the majority)
+//!   differs: it starts again without its log, if the application allows that
+//! ```
+//!
+//! A lost message costs nothing but one comparison. Nodes without this feature ignore them.
+
+use super::digests::Digests;
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::raft::Raft;
+use crate::report::changes::Changes;
+use crate::report::event::{Event, Role, count};
+use crate::report::output::{Handled, Transmit};
+use crate::wire::{FrameError, StateDigest};
+
+/// How many times in a term a leader tells nodes that their state differs.
+const MAX_TOLD: u8 = 3;
+
+impl Raft<'_> {
+    /// Handles a digest of this node's application. All nodes must compute one after the same
+    /// entries.
+    pub fn handle_digest(&mut self, digest: StateDigest) {
+        (self.state.digests.own, self.state.digests.expected) = (digest, None);
+        if self.state.role == Role::Leader {
+            self.compare_digest(self.config.id, digest);
+        } else if let Some(leader) = self.state.leader {
+            self.schedule_digest(leader);
+        }
+    }
+
+    /// Returns the nodes whose application has another state than most others. Only a leader knows
+    /// them.
+    pub fn different_states(&self) -> NodeSet {
+        if self.state.role == Role::Leader { self.state.digests.different } else { NodeSet::EMPTY }
+    }
+
+    /// Returns the entry after which the state of this node differs from that of most others. The
+    /// node should then get rid of its state: hand over if it leads, [halt](Self::halt), and start
+    /// again without its log. Its peers are a quorum without it.
+    pub fn state_differs(&self) -> Option<LogIndex> {
+        let Digests { own, expected, .. } = self.state.digests;
+        expected.filter(|expected| expected.index == own.index && expected.value != own.value).map(|_| own.index)
+    }
+
+    /// Handles a digest: that of a follower, or that of the majority from the leader.
+    pub(crate) fn handle_digest_message(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {
+        let digest = self.decode(bytes, StateDigest::decode)?;
+        match self.sender(now, bytes)? {
+            Some((_, term)) if term != self.state.hard.term => count(&mut self.refusals.stale_term),
+            Some((from, _)) if self.state.role == Role::Leader => self.compare_digest(from, digest),
+            Some((from, _)) if self.state.leader == Some(from) => self.note_difference(digest),
+            _ => {}
+        }
+        Ok(Handled::Done)
+    }
+
+    /// Returns the next message with a digest for a peer.
+    pub(crate) fn poll_digest(&mut self, to: NodeId, frame: &mut [u8]) -> Option<Transmit> {
+        let Digests { own, expected, unsent, .. } = &mut self.state.digests;
+        if !unsent.contains(to) {
+            return None;
+        }
+        unsent.remove(to);
+        let digest = match self.state.role {
+            Role::Leader => (*expected)?,
+            _ if self.state.leader == Some(to) => *own,
+            _ => return None,
+        };
+        digest.encode(&self.state.envelope, to, self.state.hard.term, frame).map(Transmit::Frame)
+    }
+
+    /// Compares the digest of a node with those of the others after the same entry.
+    fn compare_digest(&mut self, node: NodeId, digest: StateDigest) {
+        let members = self.config.without_witness(self.members().all());
+        let Some(comparison) = self.state.digests.add(node, digest) else { return };
+        let (reported, majority) = (comparison.reported(), comparison.majority(members));
+        let same = match majority {
+            Some(group) => group.nodes,
+            // Nobody can say which state is the right one.
+            None if members.difference(reported).is_empty() => comparison.group_of(self.config.id),
+            None => return,
+        };
+        let different = reported.difference(same);
+        for node in different.difference(self.state.digests.different).iter() {
+            self.report(Event::StateDiffers { node, index: digest.index, same });
+        }
+        self.state.digests.different = self.state.digests.different.difference(same).union(different);
+        let Some(group) = majority else { return };
+        let expected = StateDigest { value: group.value, ..digest };
+        // One node at a time. And not for ever: an application that is not deterministic soon
+        // differs again.
+        if self.state.digests.told < MAX_TOLD
+            && let Some(node) = different.iter().find(|node| self.can_spare(*node))
+        {
+            self.state.digests.told += 1;
+            if node == self.config.id {
+                self.note_difference(expected);
+            } else {
+                self.state.digests.expected = Some(expected);
+                self.schedule_digest(node);
+            }
+        }
+    }
+
+    /// Returns whether the other nodes are a quorum, and have all committed entries.
+    fn can_spare(&self, node: NodeId) -> bool {
+        let committed = self.committed();
+        self.is_quorum(|peer| peer.node != node && peer.has_caught_up(committed), self.config.id != node)
+    }
+
+    /// Records the digest of the majority, from which that of this node may differ.
+    fn note_difference(&mut self, expected: StateDigest) {
+        self.state.digests.expected = Some(expected);
+        // The task of the application asks whether the state differs.
+        self.state.changes.add(Changes::COMMITTED);
+    }
+
+    fn schedule_digest(&mut self, to: NodeId) {
+        self.state.digests.unsent.insert(to);
+        self.state.changes.peers.insert(to);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::types::Term;
+    use crate::raft::tests::{FRAME, NOW, follower, id, leader};
+    use crate::wire::Envelope;
+
+    fn receive(raft: &mut Raft<'_>, from: u8, term: u32, (index, value): (u64, u32)) {
+        let (envelope, mut frame) = (Envelope { node: id(from), ..raft.state.envelope }, [0; FRAME]);
+        let len = StateDigest { index: LogIndex(index), value }.encode(&envelope, id(0), Term(term), &mut frame);
+        assert!(raft.handle_message(NOW, &frame[..len.unwrap()]).is_ok());
+    }
+
+    /// Gives a leader the digests of all nodes after an entry. Returns the node that it tells.
+    fn compare(raft: &mut Raft<'_>, index: u64, values: [u32; 3]) -> Option<u8> {
+        raft.take_changes();
+        raft.handle_digest(StateDigest { index: LogIndex(index), value: values[0] });
+        (1..3).for_each(|from| receive(raft, from, 2, (index, values[usize::from(from)])));
+        let changes = raft.take_changes();
+        let own = raft.state_differs().filter(|_| changes.has(Changes::COMMITTED)).map(|_| id(0));
+        own.or(changes.peers.iter().find(|peer| raft.poll_digest(*peer, &mut [0; FRAME]).is_some())).map(NodeId::get)
+    }
+
+    #[test]
+    fn a_leader_tells_a_node_that_differs_if_it_can_spare_it_and_three_times_at_most() {
+        let raft = leader();
+        raft.peers[0].next = raft.committed();
+        assert_eq!(compare(raft, 1, [7, 7, 8]), None, "node 1 lacks a committed entry");
+        raft.peers[0].next = raft.committed().next();
+        let digests = [[7, 8, 9], [7, 7, 8], [8, 7, 7], [7, 8, 7], [7, 7, 8]];
+        let told = (2..).zip(digests).map(|(index, values)| compare(raft, index, values));
+        assert!(told.eq([None, Some(2), Some(0), Some(1), None]));
+        assert_eq!(raft.different_states(), NodeSet::EMPTY.with(id(2)));
+        for change in
+            [|raft: &mut Raft<'_>| raft.become_follower(NOW, None), |raft: &mut Raft<'_>| raft.become_leader(NOW)]
+        {
+            change(raft);
+            assert_eq!(raft.different_states(), NodeSet::EMPTY);
+        }
+    }
+
+    #[test]
+    fn a_follower_believes_only_its_leader_and_only_about_the_same_entry() {
+        let raft = follower(2);
+        raft.handle_digest(StateDigest { index: LogIndex(5), value: 7 });
+        for (from, term, digest) in [(2, 2, (5, 8)), (1, 1, (5, 8)), (1, 2, (4, 8)), (1, 2, (5, 7)), (1, 2, (5, 8))] {
+            assert_eq!(raft.state_differs(), None);
+            receive(raft, from, term, digest);
+        }
+        assert_eq!(raft.state_differs(), Some(LogIndex(5)));
+    }
+}

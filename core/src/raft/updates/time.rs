@@ -1,0 +1,153 @@
+//! The time of the cluster, which stamps all entries.
+//!
+//! The first stamp of a leader is an entry with the time. Then the flags of each entry say how long
+//! after the entry before it was appended. If that is too long for eight bits, another entry with
+//! the time comes first. The time of an entry therefore depends on the log alone.
+//!
+//! Each node counts on from the last entry that it has applied. A new leader continues with that:
+//! its clock may show any time, and stamps never go back.
+
+use quoring_ring::{Kind, record_size};
+
+use crate::base::capabilities::Capabilities;
+use crate::base::types::{Duration, Instant, Timestamp};
+use crate::raft::Raft;
+use crate::report::changes::Changes;
+use crate::report::event::{Event, Role};
+
+impl Raft<'_> {
+    /// Sets the time at which the application wants to be called. If no entry comes by then, the
+    /// leader appends one.
+    pub fn set_timer(&mut self, timer: Option<Timestamp>) {
+        if timer.is_some() && self.state.clock.timer.is_none() && !self.uses_time() {
+            self.report(Event::TimerWithoutTime);
+        }
+        self.state.clock.timer = timer;
+        self.state.changes.add(Changes::DEADLINE);
+    }
+
+    /// Continues from the last applied entry, unless this node stamps the entries itself.
+    // The entry may be older: if the leader failed before it was committed, this node applies it
+    // after the next election.
+    pub(crate) const fn update_clock(&mut self) {
+        if !matches!(self.state.role, Role::Leader) || !self.state.clock.has_stamped {
+            (self.state.clock.time, self.state.clock.at) = (self.state.log.time, self.state.clock.heard_at);
+        } else if self.state.log.time.0 > self.state.clock.time.0 {
+            // This leader began to stamp before it had applied the entries of earlier terms.
+            self.state.clock.time = self.state.log.time;
+        }
+    }
+
+    /// Forgets the stamps of an earlier term, when this node starts to lead.
+    pub(crate) const fn reset_stamps(&mut self) {
+        (self.state.clock.has_stamped, self.state.clock.next) = (false, 0);
+        self.ring.set_next_flags(0);
+    }
+
+    /// Stamps the next entry.
+    pub(crate) fn stamp(&mut self, now: Instant) {
+        if !self.uses_time() {
+            return;
+        }
+        self.state.clock.heard_at = now;
+        match u8::try_from((now - self.state.clock.at).0 >> Duration::STAMP_SHIFT) {
+            Ok(stamp) if self.state.clock.has_stamped => {
+                self.state.clock.next = stamp;
+                self.ring.set_next_flags(stamp);
+            }
+            _ => _ = self.append_time(now),
+        }
+    }
+
+    /// Moves the clock to an entry that was just appended.
+    pub(crate) fn pass_stamp(&mut self) {
+        let passed = Duration::of_stamp(core::mem::take(&mut self.state.clock.next));
+        self.state.clock.time = self.state.clock.time + passed;
+        self.state.clock.at = self.state.clock.at + passed;
+    }
+
+    /// Returns when the leader appends an entry for the application's timer.
+    pub(crate) fn timer_deadline(&self) -> Option<Instant> {
+        let clock = &self.state.clock;
+        // If the log contains a later time, that entry calls the application.
+        let stamped = if clock.has_stamped { clock.time } else { self.state.log.time };
+        let timer = clock.timer.filter(|timer| *timer > stamped && self.uses_time())?;
+        Some((clock.at + (timer - clock.time)).max(clock.retry_at))
+    }
+
+    /// Appends an entry if the application's timer is due.
+    pub(crate) fn tick_timer(&mut self, now: Instant) {
+        if self.state.role == Role::Leader
+            && self.timer_deadline().is_some_and(|deadline| now >= deadline)
+            && !self.append_time(now)
+        {
+            self.state.clock.retry_at = now + self.config.heartbeat_interval;
+        }
+    }
+
+    /// Returns whether entries get stamps. That depends on the log alone: an application that has
+    /// seen the time run relies on its timers under every leader.
+    fn uses_time(&self) -> bool {
+        self.state.log.capabilities().has(Capabilities::TIME)
+    }
+
+    /// Appends an entry with the time. Returns whether it fitted.
+    fn append_time(&mut self, now: Instant) -> bool {
+        let time = self.state.clock.now(now);
+        self.state.clock.heard_at = now;
+        self.state.clock.next = 0;
+        self.ring.set_next_flags(0);
+        let fits = self.fits_client_space(record_size(size_of::<Timestamp>()), 1)
+            && self.append_in_term(Kind::Time, &time.0.to_le_bytes()).is_ok();
+        if fits {
+            (self.state.clock.time, self.state.clock.at, self.state.clock.has_stamped) = (time, now, true);
+        }
+        fits
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::log_state::LogState;
+    use crate::raft::tests::leader;
+
+    fn use_time(raft: &mut Raft<'_>) {
+        let mut log = LogState::EMPTY;
+        log.add_capabilities(&Capabilities::TIME.bits().to_le_bytes());
+        raft.take_changes();
+        raft.handle_log_state(&log);
+        assert!(raft.take_changes().has(Changes::STATUS));
+    }
+
+    #[test]
+    fn a_timer_without_time_is_reported_once_and_never_fires() {
+        let (raft, timer) = (leader(), Some(Timestamp(9)));
+        let set = |raft: &mut Raft<'_>, timer| {
+            raft.events.clear();
+            raft.set_timer(timer);
+            (raft.events.len(), raft.timer_deadline().is_some())
+        };
+        assert_eq!(
+            [None, timer, timer, None].map(|timer| set(raft, timer)),
+            [0, 1, 0, 0].map(|events| (events, false))
+        );
+        use_time(raft);
+        assert_eq!(set(raft, timer), (0, true));
+    }
+
+    #[test]
+    fn an_entry_with_the_time_comes_only_first_and_after_a_long_pause() {
+        let (raft, stamp, mut now) = (leader(), Duration::of_stamp(1), Instant(1));
+        use_time(raft);
+        for (pause, entries, flags) in [(0, 3, 0), (5, 2, 5), (255, 2, 255), (256, 3, 0)] {
+            now = now + stamp.times(pause);
+            let before = raft.last();
+            let last = raft.propose_all(now, &[b"on", b"off"]).unwrap().index.0;
+            let stamps = [last - 1, last].map(|index| raft.ring.header(index).unwrap().flags);
+            assert_eq!((last - before.0, stamps, raft.state.clock.time.0), (entries, [flags, 0], now.0));
+        }
+        raft.transfer(now, None).unwrap();
+        assert!(!raft.append_time(now), "the successor must be able to catch up");
+    }
+}
