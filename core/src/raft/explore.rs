@@ -118,9 +118,10 @@ impl Raft<'_> {
 
     /// Starts an election, as if a quorum had granted the pre-vote at once.
     pub fn campaign(&mut self, now: Instant) {
-        self.start_pre_vote(now);
+        self.now = now;
+        self.start_pre_vote();
         if self.state.role == Role::PreCandidate {
-            self.start_election(now);
+            self.start_election();
         }
     }
 
@@ -133,8 +134,9 @@ impl Raft<'_> {
 
     /// Changes the voters, as if all nodes had reported their features.
     pub fn change_voters(&mut self, now: Instant, voters: NodeSet) {
+        self.now = now;
         if self.state.role == Role::Leader {
-            self.begin_change(now, Members::voters(voters));
+            self.begin_change(Members::voters(voters));
         }
     }
 

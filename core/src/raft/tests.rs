@@ -17,6 +17,14 @@ pub(super) const FRAME: usize = 512;
 /// A change of a node or of a message.
 pub(super) type Change<T> = fn(&mut T);
 
+impl Raft<'_> {
+    /// Sets the time, as an input does before it applies the rules.
+    pub(super) const fn at(&mut self, now: Instant) -> &mut Self {
+        self.now = now;
+        self
+    }
+}
+
 pub(super) fn id(number: u8) -> NodeId {
     NodeId::new(number).unwrap()
 }
@@ -67,7 +75,8 @@ pub(super) fn append(prev: u64, records: &[u8]) -> Append<'static> {
 /// Returns a follower of node 1 that has acknowledged one entry of this term.
 pub(super) fn follower(term: u32) -> &'static mut Raft<'static> {
     let ((raft, mut flusher), records) = (start(), records(0, &[term]));
-    assert!(raft.handle_any(Instant(1), &frame(raft, 1, &Message::Append(append(0, &records)), &records)).is_ok());
+    let frame = frame(raft, 1, &Message::Append(append(0, &records)), &records);
+    assert!(raft.at(Instant(1)).handle_any(&frame).is_ok());
     flusher.publish(raft.ring.accepted());
     raft.handle_flushed(Instant(1));
     assert!(raft.poll_transmit(Instant(1), id(1), &mut [0; FRAME]).is_some());
@@ -77,11 +86,12 @@ pub(super) fn follower(term: u32) -> &'static mut Raft<'static> {
 /// Returns a leader whose peers have acknowledged entry 1. It has two more entries.
 pub(super) fn leader() -> &'static mut Raft<'static> {
     let (raft, mut flusher) = start();
-    raft.become_leader(Instant(1));
+    raft.at(Instant(1)).become_leader();
     for peer in [1, 2] {
         assert!(raft.poll_transmit(Instant(1), id(peer), &mut [0; FRAME]).is_some());
         let response = Message::AppendResponse(response(raft, peer, 1));
-        assert!(raft.handle_any(Instant(1), &frame(raft, peer, &response, &[])).is_ok());
+        let frame = frame(raft, peer, &response, &[]);
+        assert!(raft.at(Instant(1)).handle_any(&frame).is_ok());
     }
     raft.propose_all(Instant(1), &[b"on", b"off"]).unwrap();
     flusher.publish(raft.ring.accepted());
@@ -127,8 +137,8 @@ fn a_blank_node_joins_one_cluster() {
     for (case, (heard, is_same, bootstrap_id)) in cases.into_iter().enumerate() {
         let raft = blank();
         let results = heard.iter().map(|(from, state)| {
-            raft.note_log(NOW, id(*from), state);
-            raft.check_cluster(NOW, id(*from), state)
+            raft.at(NOW).note_log(id(*from), state);
+            raft.at(NOW).check_cluster(id(*from), state)
         });
         assert_eq!(results.collect::<Vec<_>>().pop(), Some(is_same), "case {case}");
         assert_eq!(
@@ -139,7 +149,7 @@ fn a_blank_node_joins_one_cluster() {
     }
     let raft = follower(2);
     raft.config.id = id(2);
-    assert!(!raft.check_cluster(NOW, id(1), &voter(8, 1)) && raft.check_cluster(NOW, id(1), &voter(8, 0)));
+    assert!(!raft.at(NOW).check_cluster(id(1), &voter(8, 1)) && raft.at(NOW).check_cluster(id(1), &voter(8, 0)));
     assert_eq!(raft.state.envelope.bootstrap_id, 1, "a node with a log stays");
 }
 
@@ -148,7 +158,7 @@ fn responses_of_another_cluster_do_not_count() {
     let raft = blank();
     for (from, bootstrap_id) in [(2, 5), (0, 7)] {
         let response = Recover { nonce: raft.state.recovering.nonce, ..voter(bootstrap_id, 0) };
-        raft.handle_recover_response(NOW, id(from), &response, Mark::default());
+        raft.at(NOW).handle_recover_response(id(from), &response, Mark::default());
         assert_eq!(raft.state.recovering.answered, NodeSet::EMPTY.with(id(from)));
     }
 }
@@ -157,16 +167,20 @@ fn responses_of_another_cluster_do_not_count() {
 fn a_silent_cluster_is_asked_again_and_then_forgotten() {
     let raft = blank();
     let (nonce, timeout) = (raft.state.recovering.nonce, raft.config.election_timeout);
-    raft.note_log(NOW, id(2), &Recover { members: Members::voters(NodeSet::first(4)), ..voter(5, 1) });
-    assert!(!raft.has_heard_log() && !raft.forget_silent_cluster(NOW), "that log has unknown members");
-    raft.handle_recover_response(NOW, id(2), &Recover { nonce, ..voter(5, 1) }, Mark::default());
+    raft.at(NOW).note_log(id(2), &Recover { members: Members::voters(NodeSet::first(4)), ..voter(5, 1) });
+    assert!(!raft.has_heard_log() && !raft.at(NOW).forget_silent_cluster(), "that log has unknown members");
+    raft.at(NOW).handle_recover_response(id(2), &Recover { nonce, ..voter(5, 1) }, Mark::default());
     // The log of another cluster does not keep this one in mind.
-    raft.note_log(NOW + timeout, id(0), &voter(7, 1));
+    raft.at(NOW + timeout).note_log(id(0), &voter(7, 1));
     for (timeouts, more, asks, remembers) in
         [(5, 0, false, true), (5, 1, true, true), (10, 0, true, true), (10, 1, true, false)]
     {
         let now = NOW + timeout.times(timeouts) + Duration(more);
-        assert_eq!((raft.forget_silent_cluster(now), raft.has_heard_log()), (asks, remembers), "{timeouts} + {more}");
+        assert_eq!(
+            (raft.at(now).forget_silent_cluster(), raft.has_heard_log()),
+            (asks, remembers),
+            "{timeouts} + {more}"
+        );
     }
     assert_eq!(
         (raft.state.envelope.bootstrap_id, raft.state.recovering),
@@ -174,8 +188,8 @@ fn a_silent_cluster_is_asked_again_and_then_forgotten() {
     );
 
     let raft = start().0;
-    raft.note_log(NOW, id(2), &voter(1, 1));
-    assert!(raft.forget_silent_cluster(NOW + timeout.times(11)));
+    raft.at(NOW).note_log(id(2), &voter(1, 1));
+    assert!(raft.at(NOW + timeout.times(11)).forget_silent_cluster());
     assert_eq!(raft.state.envelope.bootstrap_id, 1, "a voter stays");
 }
 
@@ -184,14 +198,14 @@ fn the_range_of_election_timeouts_grows_with_failures_up_to_a_limit() {
     let raft = start().0;
     for range in [250, 250, 2000, 3000, 4000, 4000].map(|millis| Duration::from_millis(millis).0) {
         let mut draw = || {
-            raft.reset_election_timer(NOW);
+            raft.at(NOW).reset_election_timer();
             (raft.state.timers.election_deadline() - NOW).0 - raft.config.election_timeout.0
         };
         let longest = (0..200).map(|_| draw()).max().unwrap();
         assert!((range * 9 / 10..=range).contains(&longest), "{longest} of {range}");
-        raft.start_pre_vote(NOW);
+        raft.at(NOW).start_pre_vote();
     }
-    raft.become_follower(NOW, Some(id(1)));
+    raft.at(NOW).become_follower(Some(id(1)));
     assert!(raft.poll_timeout() <= Some(NOW + Duration::from_millis(1250)), "a leader ends the failures");
 }
 
@@ -200,7 +214,7 @@ fn each_role_acts_at_its_deadline_and_not_before() {
     let nodes: [(Role, Change<Raft<'static>>, bool); 4] = [
         (Role::Follower, |_| {}, false),
         (Role::Follower, |raft| _ = raft.begin_read(Instant(1)), true),
-        (Role::Follower, |raft| raft.start_pre_vote(Instant(1)), true),
+        (Role::Follower, |raft| raft.at(Instant(1)).start_pre_vote(), true),
         (Role::Leader, |_| {}, true),
     ];
     for (case, (role, change, ticks)) in nodes.into_iter().enumerate() {
@@ -219,8 +233,8 @@ fn each_role_acts_at_its_deadline_and_not_before() {
 fn a_follower_trusts_its_leader_for_one_timeout_and_keeps_its_promise() {
     let raft = follower(2);
     let end = Instant(1) + raft.config.election_timeout;
-    assert!(raft.has_live_leader(Instant(end.0 - 1)) && !raft.has_live_leader(end));
-    assert!(leader().has_live_leader(NOW) && !start().0.has_live_leader(Instant(1)));
+    assert!(raft.at(Instant(end.0 - 1)).has_live_leader() && !raft.at(end).has_live_leader());
+    assert!(leader().at(NOW).has_live_leader() && !start().0.at(Instant(1)).has_live_leader());
     raft.state.vote_lockout = NOW;
     assert_eq!(raft.poll_timeout(), Some(NOW));
 }
@@ -240,7 +254,7 @@ fn a_node_that_could_not_lead_does_not_campaign() {
     for (case, obstacle) in obstacles.iter().enumerate() {
         let raft = follower(2);
         obstacle(raft);
-        raft.start_pre_vote(NOW);
+        raft.at(NOW).start_pre_vote();
         assert_eq!((raft.state.role, raft.refusals.election), (Role::Follower, 1), "case {case}");
     }
 }
@@ -250,7 +264,7 @@ fn frames_wait_for_the_record_that_they_depend_on() {
     let messages = [Pending::VOTE_RESPONSE, Pending::HIGHER_TERM, Pending::RECOVER_RESPONSE, Pending::CONFIRM_RESPONSE];
     let others: [Change<Raft<'static>>; 3] = [
         |raft| raft.respond(),
-        |raft| raft.start_election(NOW),
+        |raft| raft.at(NOW).start_election(),
         // The term is durable here, but not the incarnation.
         |raft| {
             raft.begin_read(NOW).unwrap();
@@ -259,7 +273,7 @@ fn frames_wait_for_the_record_that_they_depend_on() {
     ];
     for case in 0..messages.len() + others.len() {
         let (raft, mut flusher) = start();
-        raft.become_follower(NOW, Some(id(1)));
+        raft.at(NOW).become_follower(Some(id(1)));
         raft.write_hard_state();
         match messages.get(case) {
             Some(message) => raft.schedule(id(1), *message),
@@ -346,8 +360,8 @@ fn a_peer_counts_for_one_election_timeout_after_its_response() {
         let raft = leader();
         let now = Instant(1 + raft.config.election_timeout.0 + late);
         let is_silent = matches!(raft.waits_for(now), Some(crate::Wait::Members { .. }));
-        let signs = [raft.alive(now).len() == 3, !is_silent, raft.transfer(now, None).is_ok()];
-        raft.tick_leader(now);
+        let signs = [raft.at(now).alive().len() == 3, !is_silent, raft.transfer(now, None).is_ok()];
+        raft.at(now).tick_leader();
         assert_eq!((signs, raft.leads().is_some()), ([counts; 3], counts));
     }
 }
@@ -358,7 +372,7 @@ fn a_transfer_takes_one_election_timeout_at_most_and_the_next_one_waits_as_long(
     let timeout = raft.config.election_timeout.0;
     raft.transfer(Instant(1), None).unwrap();
     for (now, goes_on) in [(timeout, true), (timeout + 1, false)] {
-        raft.tick_transfer(Instant(now));
+        raft.at(Instant(now)).tick_transfer();
         assert_eq!(raft.state.leading.successor().is_some(), goes_on);
     }
     assert_eq!([0, 1].map(|late| raft.state.leading.can_transfer(Instant(2 * timeout + late))), [false, true]);
@@ -389,7 +403,7 @@ fn only_a_response_about_the_snapshot_that_is_sent_counts() {
             raft.peers[0].start_snapshot(last.index, NOW);
         }
         let response = SnapshotResponse { pipeline: raft.peers[0].pipeline, last: LogIndex(index), received };
-        raft.handle_snapshot_response(NOW, id(1), &response);
+        raft.at(NOW).handle_snapshot_response(id(1), &response);
         assert_eq!((raft.peers[0].snapshot_offset, raft.refusals.stale_response), (offset, u32::from(offset == 0)));
     }
 }
@@ -400,11 +414,8 @@ fn a_refusal_counts_only_for_the_probe_that_is_in_flight() {
         let raft = leader();
         raft.peers[0].start_probe(LogIndex(4), NOW);
         let (pipeline, refused, hint) = (raft.peers[0].pipeline, LogIndex(refused), LogIndex::ZERO);
-        raft.handle_append_refusal(
-            NOW,
-            id(1),
-            &AppendRefusal { pipeline, credit: 9, refused, hint, hint_term: Term(0) },
-        );
+        raft.at(NOW)
+            .handle_append_refusal(id(1), &AppendRefusal { pipeline, credit: 9, refused, hint, hint_term: Term(0) });
         assert_eq!(raft.peers[0].next, LogIndex(next), "entry 1 is known to match");
     }
 }

@@ -57,6 +57,7 @@ impl<'a> Raft<'a> {
     /// leader accepts no forwarded commands, or this node has no memory for them;
     /// [`Refused::Halted`].
     pub fn open_forwarder(&mut self, now: Instant) -> Result<ClientId, Refused> {
+        self.now = now;
         let leader = match (self.state.role, self.state.leader) {
             (Role::Halted, _) => return Err(Refused::Halted),
             (Role::Leader, _) => return Err(Refused::NoLeader),
@@ -72,7 +73,7 @@ impl<'a> Raft<'a> {
             return Err(Refused::Unsupported);
         }
         let client = self.new_client_id();
-        self.start_retry_tick(now);
+        self.start_retry_tick();
         let forwarder = &mut self.state.forwarder;
         (forwarder.state, forwarder.client, forwarder.heard_at) = (ForwarderState::Opening, client, now);
         (forwarder.start, forwarder.end, forwarder.send_offset) = (0, 0, 0);
@@ -91,6 +92,7 @@ impl<'a> Raft<'a> {
     where
         I: Iterator<Item = (RequestId, &'c [u8])> + Clone,
     {
+        self.now = now;
         let Some(leader) = self.state.leader else { return Err(Refused::NoLeader) };
         let (longest, limit) = (self.request_limit(), self.batch_limit());
         let sizes = requests.clone().map(|(_, command)| Item::size(RequestId::SIZE, command.len()));
@@ -109,7 +111,7 @@ impl<'a> Raft<'a> {
         if is_waiting || !forwarder.make_space(self.forward_buffer, size) {
             return Err(Refused::Busy);
         }
-        self.start_retry_tick(now);
+        self.start_retry_tick();
         let forwarder = &mut self.state.forwarder;
         if forwarder.is_empty() {
             forwarder.heard_at = now;
@@ -172,9 +174,9 @@ impl<'a> Raft<'a> {
     }
 
     /// Starts the timer that repeats requests to the leader, unless it is running.
-    pub(crate) fn start_retry_tick(&mut self, now: Instant) {
+    pub(crate) fn start_retry_tick(&mut self) {
         if self.state.role == Role::Follower && !self.awaits_leader_response() {
-            self.reset_tick(now);
+            self.reset_tick();
         }
     }
 
@@ -192,18 +194,18 @@ impl<'a> Raft<'a> {
     }
 
     /// Repeats the requests and commands that have no response yet.
-    pub(crate) fn retry_requests_to_leader(&mut self, now: Instant) {
-        self.retry_recovery_requests(now);
+    pub(crate) fn retry_requests_to_leader(&mut self) {
+        self.retry_recovery_requests();
         let Some(leader) = self.state.leader else { return };
         // The leader may still be alive but unable to receive from this node: give up after two
         // election timeouts. If the leader is dead, the election timeout ends first.
         let timeout = self.config.election_timeout.times(2);
-        if self.state.read_rounds.is_in_progress() && self.state.read_rounds.age(now) > timeout {
+        if self.state.read_rounds.is_in_progress() && self.state.read_rounds.age(self.now) > timeout {
             self.cancel_read_rounds();
         } else if self.state.read_rounds.is_in_progress() {
             self.schedule(leader, Pending::READ_INDEX);
         }
-        if self.awaits_forward_response() && now - self.state.forwarder.heard_at > timeout {
+        if self.awaits_forward_response() && self.now - self.state.forwarder.heard_at > timeout {
             return self.close_forwarder(CloseReason::NoResponse);
         }
         match self.state.forwarder.state {
@@ -272,7 +274,7 @@ impl<'a> Raft<'a> {
         }
     }
 
-    pub(crate) fn handle_forward_response(&mut self, now: Instant, from: NodeId, response: &ForwardResponse) {
+    pub(crate) fn handle_forward_response(&mut self, from: NodeId, response: &ForwardResponse) {
         let forwarder = &mut self.state.forwarder;
         let is_open = matches!(forwarder.state, ForwarderState::Opening | ForwarderState::Open);
         let accepted = response.next.wrapping_sub(forwarder.first);
@@ -287,7 +289,7 @@ impl<'a> Raft<'a> {
             return count(&mut self.refusals.stale_response);
         }
         forwarder.remove_accepted(self.forward_buffer, accepted);
-        (forwarder.state, forwarder.heard_at) = (ForwarderState::Open, now);
+        (forwarder.state, forwarder.heard_at) = (ForwarderState::Open, self.now);
         // A response without progress may answer a short frame after a long one that was lost.
         if accepted > 0
             && let Some(peer) = self.peer(from).expected()

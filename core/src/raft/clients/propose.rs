@@ -18,12 +18,11 @@ impl Raft<'_> {
     /// # Errors
     /// See [`Refused`].
     pub fn propose(&mut self, now: Instant, command: &[u8]) -> Result<EntryId, Refused> {
+        self.now = now;
         self.check_leader()?;
         self.check_command(command, 0)?;
         #[cfg(feature = "time")]
-        self.stamp(now);
-        #[cfg(not(feature = "time"))]
-        let _ = now;
+        self.stamp();
         self.check_client_space(record_size(command.len()), 1)?;
         self.append_in_term(Kind::Command, command).map_err(|_| self.refuse_busy())
     }
@@ -33,6 +32,7 @@ impl Raft<'_> {
     /// # Errors
     /// See [`Refused`].
     pub fn propose_all(&mut self, now: Instant, commands: &[&[u8]]) -> Result<EntryId, Refused> {
+        self.now = now;
         self.check_leader()?;
         let mut size = 0;
         for command in commands {
@@ -41,9 +41,7 @@ impl Raft<'_> {
             size += record_size(usize::from(command.len() as u16)) as u64;
         }
         #[cfg(feature = "time")]
-        self.stamp(now);
-        #[cfg(not(feature = "time"))]
-        let _ = now;
+        self.stamp();
         let (size, count) = (size.try_into().unwrap_or(usize::MAX), commands.len().try_into().unwrap_or(u32::MAX));
         self.check_batch_space(size, count)?;
         if !self.append_together(commands.iter().map(|command| (Kind::Command, None, *command)), size, count) {
@@ -82,8 +80,9 @@ impl Raft<'_> {
         kind: Kind,
         requests: impl Iterator<Item = (RequestId, &'c [u8])> + Clone,
     ) -> Result<EntryId, Refused> {
+        self.now = now;
         let requests = requests.map(|(request, command)| (kind, request, command));
-        self.append_requests(now, requests, &mut Batch::default())?;
+        self.append_requests(requests, &mut Batch::default())?;
         Ok(EntryId { term: self.state.hard.term, index: self.last() })
     }
 
@@ -91,7 +90,6 @@ impl Raft<'_> {
     /// need.
     pub(crate) fn append_requests<'c>(
         &mut self,
-        now: Instant,
         requests: impl Iterator<Item = (Kind, RequestId, &'c [u8])> + Clone,
         batch: &mut Batch,
     ) -> Result<(), Refused> {
@@ -102,8 +100,8 @@ impl Raft<'_> {
         }
         // Before the check of the space, because this may append an entry.
         #[cfg(feature = "time")]
-        self.stamp(now);
-        let sessions = self.check_batch(now, batch)?;
+        self.stamp();
+        let sessions = self.check_batch(batch)?;
         let entries = requests.clone().map(|(kind, request, command)| (kind, Some(request.encode()), command));
         if !batch.opens && self.append_together(entries, batch.size, batch.count) {
             return Ok(());
@@ -119,8 +117,8 @@ impl Raft<'_> {
 
     /// Checks whether a batch can be appended now. Returns how many sessions all nodes can keep, if
     /// the batch opens one.
-    fn check_batch(&mut self, now: Instant, batch: &Batch) -> Result<u32, Refused> {
-        self.check_support(now, Capabilities::CLIENTS)?;
+    fn check_batch(&mut self, batch: &Batch) -> Result<u32, Refused> {
+        self.check_support(self.now, Capabilities::CLIENTS)?;
         let sessions = if batch.opens { self.session_capacity() } else { u32::MAX };
         if sessions == 0 {
             return Err(Refused::Unsupported);

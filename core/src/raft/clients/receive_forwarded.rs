@@ -7,7 +7,7 @@ use super::admission::{Batch, Budget};
 use super::forward_receiver::{ForwardReceiver, WaitingBatch};
 use crate::base::capabilities::Capabilities;
 use crate::base::request::{ClientId, RequestId};
-use crate::base::types::{Instant, NodeId};
+use crate::base::types::NodeId;
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
@@ -16,14 +16,15 @@ use crate::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Items};
 
 impl Raft<'_> {
     /// Handles the commands that a follower forwards.
-    pub(crate) fn handle_forward(&mut self, now: Instant, from: NodeId, forward: &Forward<'_>) {
+    pub(crate) fn handle_forward(&mut self, from: NodeId, forward: &Forward<'_>) {
+        let now = self.now;
         if self.state.role != Role::Leader {
             return count(&mut self.refusals.stale_response);
         }
         if forward.client.node() != Some(from) {
             return count(&mut self.refusals.invalid);
         }
-        let has_unique_id = self.has_unique_id(now, from);
+        let has_unique_id = self.has_unique_id(from);
         let Some(peer) = self.peer(from).expected() else { return };
         let (capabilities, raises_ids) = forward.capabilities.split_forwarder();
         peer.record_capabilities(now, capabilities);
@@ -40,12 +41,12 @@ impl Raft<'_> {
             if is_earlier || forward.first != 0 || !forward.items.is_empty() {
                 return count(&mut self.refusals.stale_response);
             }
-            let round = self.join_read_round(now);
+            let round = self.join_read_round();
             self.expect_reports(round);
             receiver = ForwardReceiver { client: forward.client, is_opening: true, round, ..ForwardReceiver::NONE };
         }
         if !receiver.is_opening && receiver.outcome == ForwardOutcome::Open {
-            self.append_items(now, from, forward, &mut receiver);
+            self.append_items(from, forward, &mut receiver);
         }
         let can_respond = !receiver.is_opening || self.state.read_rounds.is_completed(receiver.round);
         self.update_receiver(from, receiver, can_respond);
@@ -55,7 +56,7 @@ impl Raft<'_> {
     // Otherwise the compiler would keep the fields of `receiver` one by one in registers and on the
     // stack.
     #[inline(never)]
-    fn append_items(&mut self, now: Instant, from: NodeId, forward: &Forward<'_>, receiver: &mut ForwardReceiver) {
+    fn append_items(&mut self, from: NodeId, forward: &Forward<'_>, receiver: &mut ForwardReceiver) {
         let mut number = forward.first;
         let mut items = Items::new(forward.items);
         loop {
@@ -82,7 +83,7 @@ impl Raft<'_> {
             // The peer may use the space that is reserved for it.
             let ticks = self.suspend_reservation(from);
             let mut batch = Batch::default();
-            let appended = self.append_requests(now, requests, &mut batch);
+            let appended = self.append_requests(requests, &mut batch);
             let budget = Budget { size: batch.size, count: batch.count };
             if let Err(error) = appended {
                 self.hold_reservation(ticks);

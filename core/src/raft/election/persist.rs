@@ -5,7 +5,7 @@
 //! one. Most restarts therefore write nothing.
 
 use super::hard::WriteState;
-use crate::base::types::{Instant, Term};
+use crate::base::types::Term;
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
@@ -14,11 +14,11 @@ use crate::report::event::Role;
 
 impl Raft<'_> {
     /// Enters a later term as a follower without a known leader.
-    pub(crate) fn enter_term(&mut self, now: Instant, term: Term) {
+    pub(crate) fn enter_term(&mut self, term: Term) {
         self.state.hard.enter_term(term);
         // Votes of an earlier term must not be sent any more.
         self.cancel(Pending::VOTE_RESPONSE);
-        self.become_follower(now, None);
+        self.become_follower(None);
     }
 
     /// Votes for this node in the current term, if there is one. The node may have voted in it
@@ -46,9 +46,9 @@ impl Raft<'_> {
     }
 
     /// Handles vote records that became durable, and writes those that waited for space.
-    pub(crate) fn handle_votes_flushed(&mut self, now: Instant) {
+    pub(crate) fn handle_votes_flushed(&mut self) {
         match self.state.hard.vote_write() {
-            WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_hard_state_durable(now),
+            WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_hard_state_durable(),
             WriteState::Pending => self.write_hard_state(),
             _ => {}
         }
@@ -89,13 +89,13 @@ impl Raft<'_> {
     }
 
     /// Handles that the term and the vote are durable: frames that depend on them may leave.
-    fn handle_hard_state_durable(&mut self, now: Instant) {
+    fn handle_hard_state_durable(&mut self) {
         self.state.hard.set_vote_write(WriteState::Durable);
         self.state.changes.peers = self.config.peers();
         self.report_recovered();
         if self.state.role == Role::Candidate {
             // The own vote counts only when it is durable.
-            self.count_own_vote(now);
+            self.count_own_vote();
         }
     }
 

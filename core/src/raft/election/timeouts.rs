@@ -27,24 +27,25 @@ impl Raft<'_> {
     /// Handles the passage of time. Does nothing before the deadline, so it may be called at any
     /// time.
     pub fn handle_timeout(&mut self, now: Instant) {
-        self.retry_snapshot(now);
+        self.now = now;
+        self.retry_snapshot();
         #[cfg(feature = "time")]
-        self.tick_timer(now);
+        self.tick_timer();
         match self.state.role {
             Role::Leader if now >= self.state.timers.tick_at() => {
-                self.reset_tick(now);
-                self.tick_leader(now);
+                self.reset_tick();
+                self.tick_leader();
             }
             Role::Leader | Role::Halted => {}
-            _ if now >= self.election_deadline() => self.start_pre_vote(now),
+            _ if now >= self.election_deadline() => self.start_pre_vote(),
             Role::Follower if now >= self.state.timers.tick_at() && self.awaits_leader_response() => {
-                self.reset_tick(now);
-                self.retry_requests_to_leader(now);
+                self.reset_tick();
+                self.retry_requests_to_leader();
             }
             Role::PreCandidate | Role::Candidate if now >= self.state.timers.tick_at() => {
-                self.reset_tick(now);
-                self.retry_recovery_requests(now);
-                self.retry_vote_requests(now);
+                self.reset_tick();
+                self.retry_recovery_requests();
+                self.retry_vote_requests();
             }
             _ => {}
         }
@@ -53,7 +54,7 @@ impl Raft<'_> {
 
     /// Starts a new election timeout: the configured one and up to a quarter of it. After failed
     /// elections the range is larger.
-    pub(crate) fn reset_election_timer(&mut self, now: Instant) {
+    pub(crate) fn reset_election_timer(&mut self) {
         const LONGEST: u8 = 4;
         let timeout = self.config.election_timeout;
         let range = match self.state.timers.failed_elections() {
@@ -62,7 +63,7 @@ impl Raft<'_> {
         };
         self.state.changes.add(Changes::DEADLINE);
         let (_, more) = divide(self.state.random.draw(), range.0);
-        self.state.timers.start_election_timeout(now, Duration(timeout.0.saturating_add(more)));
+        self.state.timers.start_election_timeout(self.now, Duration(timeout.0.saturating_add(more)));
     }
 
     /// Returns to the shortest range of election timeouts, because the term has a leader.
@@ -71,24 +72,25 @@ impl Raft<'_> {
     }
 
     /// Records that the leader is alive.
-    pub(crate) const fn hear_leader(&mut self, now: Instant) {
-        self.state.timers.hear_leader(now);
+    pub(crate) const fn hear_leader(&mut self) {
+        self.state.timers.hear_leader(self.now);
         #[cfg(feature = "time")]
         {
-            self.state.clock.heard_at = now;
+            self.state.clock.heard_at = self.now;
         }
     }
 
     #[inline(never)]
-    pub(crate) fn reset_tick(&mut self, now: Instant) {
+    pub(crate) fn reset_tick(&mut self) {
         self.state.changes.add(Changes::DEADLINE);
-        self.state.timers.schedule_tick(now + self.config.heartbeat_interval);
+        self.state.timers.schedule_tick(self.now + self.config.heartbeat_interval);
     }
 
     /// Returns whether the leader was heard within the shortest election timeout. Such a node
     /// ignores candidates.
-    pub(crate) fn has_live_leader(&self, now: Instant) -> bool {
-        let is_heard = self.state.leader.is_some() && now - self.state.timers.heard_at() < self.config.election_timeout;
+    pub(crate) fn has_live_leader(&self) -> bool {
+        let is_heard =
+            self.state.leader.is_some() && self.now - self.state.timers.heard_at() < self.config.election_timeout;
         // A leader counts as hearing itself until it steps down.
         is_heard || self.state.role == Role::Leader
     }

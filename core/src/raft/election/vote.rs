@@ -36,11 +36,11 @@ use crate::wire::{VoteRequest, VoteResponse};
 impl Raft<'_> {
     /// Asks the peers whether they would vote for this node. The term does not change, so a node
     /// that cannot win does not disturb the cluster.
-    pub(crate) fn start_pre_vote(&mut self, now: Instant) {
+    pub(crate) fn start_pre_vote(&mut self) {
         if self.state.hard.is_voter {
             self.state.timers.count_failed_election();
         }
-        self.reset_election_timer(now);
+        self.reset_election_timer();
         self.state.is_successor = false;
         self.set_leader(None);
         let can_campaign = self.can_campaign();
@@ -51,47 +51,48 @@ impl Raft<'_> {
         };
         self.set_role(Role::PreCandidate);
         self.report(Event::PreVoteStarted { term });
-        self.request_votes(now);
-        self.count_own_vote(now);
+        self.request_votes();
+        self.count_own_vote();
     }
 
     /// Handles a hint that the leader has failed, for instance from the link: this node does not
     /// wait for the end of the election timeout. It wins only if a quorum has such a hint, too, or
     /// hears no leader any more. A wrong hint does no harm.
     pub fn suspect_leader(&mut self, now: Instant) {
+        self.now = now;
         // A lease of the leader must end first, and the timeout is as long.
-        if self.state.role == Role::Follower && self.state.leader.is_some() && !self.is_vote_locked(now) {
-            self.start_pre_vote(now);
+        if self.state.role == Role::Follower && self.state.leader.is_some() && !self.is_vote_locked() {
+            self.start_pre_vote();
         }
     }
 
     /// Becomes a candidate in the next term and votes for itself. Vote requests leave, and the own
     /// vote counts, only after both are durable.
-    pub(crate) fn start_election(&mut self, now: Instant) {
+    pub(crate) fn start_election(&mut self) {
         let Some(term) = self.state.hard.term.next() else { return };
-        self.reset_election_timer(now);
+        self.reset_election_timer();
         self.set_leader(None);
         self.state.hard.enter_term(term);
         self.vote_for(self.config.id);
-        self.promise_as_candidate(now);
+        self.promise_as_candidate();
         self.set_role(Role::Candidate);
         self.cancel(Pending::VOTE_RESPONSE);
         self.report(Event::ElectionStarted { term });
         self.write_hard_state();
-        self.request_votes(now);
+        self.request_votes();
     }
 
     /// Sends vote requests to all peers and forgets earlier votes.
-    fn request_votes(&mut self, now: Instant) {
+    fn request_votes(&mut self) {
         let asked = self.first_asked();
         (self.state.votes, self.state.seatless_votes) = (NodeSet::EMPTY, NodeSet::EMPTY);
-        self.reset_tick(now);
+        self.reset_tick();
         self.schedule_all(asked, Pending::VOTE_REQUEST);
     }
 
     /// Sends the request again to the peers that have not granted their vote.
-    pub(crate) fn retry_vote_requests(&mut self, now: Instant) {
-        let missing = self.asked_again(now).difference(self.state.votes);
+    pub(crate) fn retry_vote_requests(&mut self) {
+        let missing = self.asked_again().difference(self.state.votes);
         #[cfg(feature = "witness")]
         self.state.witness.next_sponsor(self.sponsors());
         self.schedule_all(missing, Pending::VOTE_REQUEST);
@@ -107,22 +108,22 @@ impl Raft<'_> {
         VoteRequest { term, last: self.last(), last_term: self.state.terms.last_term() }
     }
 
-    pub(crate) fn handle_pre_vote(&mut self, now: Instant, from: NodeId, request: &VoteRequest) {
-        if self.has_live_leader(now) || self.is_vote_locked(now) {
+    pub(crate) fn handle_pre_vote(&mut self, from: NodeId, request: &VoteRequest) {
+        if self.has_live_leader() || self.is_vote_locked() {
             count(&mut self.refusals.disruptive);
             return self.schedule_vote_response(from, request, Pending::PRE_VOTE_RESPONSE, false);
         }
         let granted =
-            request.term > self.state.hard.term && self.can_vote_for(request) && self.gives_way(now, from, request);
+            request.term > self.state.hard.term && self.can_vote_for(request) && self.gives_way(from, request);
         if granted || self.can_refuse() {
             self.schedule_vote_response(from, request, Pending::PRE_VOTE_RESPONSE, granted);
         }
     }
 
     /// Returns whether this node lets the sender become a candidate, not another node or itself.
-    fn gives_way(&mut self, now: Instant, from: NodeId, request: &VoteRequest) -> bool {
+    fn gives_way(&mut self, from: NodeId, request: &VoteRequest) -> bool {
         if self.state.role != Role::PreCandidate {
-            return self.state.timers.grant_pre_vote(now, from, self.config.heartbeat_interval);
+            return self.state.timers.grant_pre_vote(self.now, from, self.config.heartbeat_interval);
         }
         let last = EntryId { term: request.last_term, index: request.last };
         let is_better = from < self.config.id || self.last_entry().is_older_than(&last);
@@ -133,15 +134,15 @@ impl Raft<'_> {
         if gives_way {
             self.set_role(Role::Follower);
             self.cancel(Pending::VOTE_REQUEST);
-            self.reset_election_timer(now);
+            self.reset_election_timer();
         }
         gives_way
     }
 
     /// Handles a vote request of the current term. `check_term` has entered that term if it was
     /// new.
-    pub(crate) fn handle_vote(&mut self, now: Instant, from: NodeId, request: &VoteRequest, transfer: bool) {
-        if self.is_vote_locked(now) && !transfer {
+    pub(crate) fn handle_vote(&mut self, from: NodeId, request: &VoteRequest, transfer: bool) {
+        if self.is_vote_locked() && !transfer {
             count(&mut self.refusals.disruptive);
             return self.schedule_vote_response(from, request, Pending::VOTE_RESPONSE, false);
         }
@@ -160,7 +161,7 @@ impl Raft<'_> {
             self.vote_for(from);
             // The voter gives the candidate time to win before it becomes a candidate itself.
             self.set_role(Role::Follower);
-            self.reset_election_timer(now);
+            self.reset_election_timer();
             self.report(Event::VoteGranted { term: self.state.hard.term, candidate: from });
         }
         if granted || self.can_refuse() {
@@ -168,29 +169,23 @@ impl Raft<'_> {
         }
     }
 
-    pub(crate) fn handle_pre_vote_response(
-        &mut self,
-        now: Instant,
-        from: NodeId,
-        response: &VoteResponse,
-        signature: u8,
-    ) {
-        let signer = self.note_vote_response(now, from, response, signature);
+    pub(crate) fn handle_pre_vote_response(&mut self, from: NodeId, response: &VoteResponse, signature: u8) {
+        let signer = self.note_vote_response(from, response, signature);
         if self.state.role == Role::PreCandidate
             && response.granted
             && Some(response.term) == self.state.hard.term.next()
         {
-            self.count_signed_vote(now, from, signer);
+            self.count_signed_vote(from, signer);
         }
     }
 
-    pub(crate) fn handle_vote_response(&mut self, now: Instant, from: NodeId, response: &VoteResponse, signature: u8) {
-        let signer = self.note_vote_response(now, from, response, signature);
+    pub(crate) fn handle_vote_response(&mut self, from: NodeId, response: &VoteResponse, signature: u8) {
+        let signer = self.note_vote_response(from, response, signature);
         if response.granted && response.term == self.state.hard.term {
             match self.state.role {
-                Role::Candidate => self.count_signed_vote(now, from, signer),
+                Role::Candidate => self.count_signed_vote(from, signer),
                 Role::Leader if self.config.witness() == Some(from) && signer == Signer::Seated => {
-                    self.count_witness_vote(now, from)
+                    self.count_witness_vote(from)
                 }
                 _ => {}
             }
@@ -198,12 +193,12 @@ impl Raft<'_> {
     }
 
     /// Counts the vote or pre-vote of this node.
-    pub(crate) fn count_own_vote(&mut self, now: Instant) {
-        self.count_signed_vote(now, self.config.id, Signer::Seated);
+    pub(crate) fn count_own_vote(&mut self) {
+        self.count_signed_vote(self.config.id, Signer::Seated);
     }
 
     /// Counts a vote or a pre-vote. Each voter counts once.
-    fn count_signed_vote(&mut self, now: Instant, from: NodeId, signer: Signer) {
+    fn count_signed_vote(&mut self, from: NodeId, signer: Signer) {
         match signer {
             Signer::Seated => self.state.votes.insert(from),
             Signer::Seatless => self.state.seatless_votes.insert(from),
@@ -220,8 +215,8 @@ impl Raft<'_> {
         };
         if has_own_vote && is_quorum {
             match self.state.role {
-                Role::PreCandidate => self.start_election(now),
-                Role::Candidate => self.become_leader(now),
+                Role::PreCandidate => self.start_election(),
+                Role::Candidate => self.become_leader(),
                 _ => {}
             }
         }

@@ -96,6 +96,7 @@ impl Raft<'_> {
     /// # Errors
     /// See [`MembersError`]. Nothing was changed.
     pub fn set_members(&mut self, now: Instant, target: &Members) -> Result<(), MembersError> {
+        self.now = now;
         self.check_leader().map_err(MembersError::Refused)?;
         let unknown = target.all().difference(self.config.nodes());
         if !unknown.is_empty() {
@@ -110,26 +111,26 @@ impl Raft<'_> {
         }
         // A node that was removed is silent until it is a member again.
         let joining = target.voters.difference(self.members().voters);
-        if !self.alive(now).union(joining).is_quorum_of(target.voters) {
+        if !self.alive().union(joining).is_quorum_of(target.voters) {
             return Err(MembersError::NoQuorum);
         }
         self.check_support(now, Capabilities::MEMBERS).map_err(MembersError::Refused)?;
         if self.state.change.target() != Some(target) && target.voters != self.members().voters {
             // A board that has just been replaced would still seem to follow.
-            self.probe_all(now);
+            self.probe_all();
             if let Some(witness) = self.config.witness().filter(|witness| self.members().all().contains(*witness)) {
                 self.schedule(witness, Pending::RECOVER);
             }
         }
-        self.begin_change(now, target);
+        self.begin_change(target);
         Ok(())
     }
 
-    pub(crate) fn begin_change(&mut self, now: Instant, target: Members) {
+    pub(crate) fn begin_change(&mut self, target: Members) {
         self.state.change.aim_at(Some(target));
         // The caller of a change that this one replaces must learn of it, even if no entry follows.
         self.notify_clients();
-        self.tick_members(now);
+        self.tick_members();
     }
 
     /// Returns the outcome of a change, or `None` while it is in progress.
@@ -148,7 +149,7 @@ impl Raft<'_> {
     }
 
     /// Takes the next step of a change, if the last one is committed.
-    pub(crate) fn tick_members(&mut self, now: Instant) {
+    pub(crate) fn tick_members(&mut self) {
         if !self.may_change() && !self.has_fault(Planted::ChangeTwice) || self.state.leading.successor().is_some() {
             return;
         }
@@ -158,7 +159,7 @@ impl Raft<'_> {
             // configuration. So wait for the end of a lease that the outgoing voters alone have
             // granted: a timer of its leader may drive an output until then.
             let lease_end = self.state.vote_lockout.max(self.state.leading.outputs_from());
-            if self.config.lease_drift.is_some() && now < lease_end && !self.has_fault(Planted::ForgetOldLease) {
+            if self.config.lease_drift.is_some() && self.now < lease_end && !self.has_fault(Planted::ForgetOldLease) {
                 return;
             }
             if current.voters.contains(self.config.id) {
@@ -168,12 +169,12 @@ impl Raft<'_> {
                 let ends_early = self.has_fault(Planted::EndChangeEarly) || self.has_fault(Planted::ChangeTwice);
                 self.state.change.set_ending(self.committed() < self.last() && !ends_early);
                 if !self.state.change.is_ending() {
-                    self.append_members(now, joint(current.voters, NodeSet::EMPTY, current.learners()));
+                    self.append_members(joint(current.voters, NodeSet::EMPTY, current.learners()));
                 }
-            } else if self.seatless(now).intersection(current.voters).is_empty() {
+            } else if self.seatless().intersection(current.voters).is_empty() {
                 // Otherwise the new voters might elect nobody, and get no seats from anybody.
                 // Retried at the next tick if there is no successor now.
-                let _ = self.transfer(now, None);
+                let _ = self.transfer(self.now, None);
             }
             return;
         }
@@ -182,14 +183,14 @@ impl Raft<'_> {
         let next = if target.voters == current.voters {
             target
         } else if joining.iter().all(|node| self.can_become_voter(node))
-            && self.is_witness_ready(now, target.voters)
-            && self.ready_voters(now).is_quorum_of(target.voters)
+            && self.is_witness_ready(target.voters)
+            && self.ready_voters().is_quorum_of(target.voters)
         {
             let outgoing = if self.has_fault(Planted::SkipJoint) { NodeSet::EMPTY } else { current.voters };
             joint(target.voters, outgoing, target.learners())
         } else {
             // A new voter must know how to follow changes. It says so when it confirms a round.
-            self.join_read_round(now);
+            self.join_read_round();
             joint(current.voters, NodeSet::EMPTY, target.learners().union(joining).difference(current.voters))
         };
         if next == current {
@@ -198,7 +199,7 @@ impl Raft<'_> {
             }
             return;
         }
-        self.append_members(now, next);
+        self.append_members(next);
     }
 
     /// Appends a configuration entry and puts it in force.
@@ -213,7 +214,8 @@ impl Raft<'_> {
     }
 
     /// Takes one step of a change. If there is no space in the log, the next tick tries again.
-    fn append_members(&mut self, now: Instant, members: Members) {
+    fn append_members(&mut self, members: Members) {
+        let now = self.now;
         if !self.fits_commands(record_size(Members::SIZE)) {
             return;
         }
@@ -232,12 +234,12 @@ impl Raft<'_> {
     }
 
     /// Stops to send entries to removed nodes that know of their removal or do not respond.
-    pub(crate) fn tick_receivers(&mut self, now: Instant) {
+    pub(crate) fn tick_receivers(&mut self) {
         let (newest, timeout) = (self.state.membership.index(), self.config.election_timeout);
         let is_leaving = |peer: &Progress| {
             self.state.change.receivers().contains(peer.node)
                 && peer.commit_limit < newest
-                && now - peer.responded_at <= timeout
+                && self.now - peer.responded_at <= timeout
         };
         self.state.change.replicate_to(self.members().all().union(self.nodes_that(is_leaving, false)));
     }
@@ -309,14 +311,14 @@ impl Raft<'_> {
     }
 
     /// Returns this node and the peers that run and acknowledge its entries with a seat.
-    pub(crate) fn ready_voters(&self, now: Instant) -> NodeSet {
+    pub(crate) fn ready_voters(&self) -> NodeSet {
         let has_seat = |peer: &Progress| peer.follows() && peer.seat == SeatRequest::None;
-        self.nodes_that(has_seat, true).intersection(self.alive(now))
+        self.nodes_that(has_seat, true).intersection(self.alive())
     }
 
     /// Returns this node and the peers that were heard within an election timeout.
-    pub(crate) fn alive(&self, now: Instant) -> NodeSet {
-        self.nodes_that(|peer| now - peer.received_at <= self.config.election_timeout, true)
+    pub(crate) fn alive(&self) -> NodeSet {
+        self.nodes_that(|peer| self.now - peer.received_at <= self.config.election_timeout, true)
     }
 }
 

@@ -28,7 +28,7 @@ use crate::base::node_set::NodeSet;
 use crate::base::nonce;
 #[cfg(feature = "witness")]
 use crate::base::types::LogIndex;
-use crate::base::types::{Instant, NodeId};
+use crate::base::types::NodeId;
 #[cfg(feature = "witness")]
 use crate::config::Config;
 use crate::planted::Planted;
@@ -70,9 +70,9 @@ impl Raft<'_> {
     }
 
     /// Returns whether a quorum without the witness passes `test` and has responded lately.
-    fn has_quorum_without_witness(&self, now: Instant, test: impl Fn(&Progress) -> bool) -> bool {
+    fn has_quorum_without_witness(&self, test: impl Fn(&Progress) -> bool) -> bool {
         let timeout = self.config.election_timeout;
-        let is_available = |peer: &Progress| (now - peer.responded_at).times(2) <= timeout && test(peer);
+        let is_available = |peer: &Progress| (self.now - peer.responded_at).times(2) <= timeout && test(peer);
         self.members().is_quorum(self.config.without_witness(self.nodes_that(is_available, true)))
     }
 
@@ -87,9 +87,9 @@ impl Raft<'_> {
     }
 
     /// Returns the nodes that a candidate asks again if they have not voted for it.
-    pub(crate) fn asked_again(&self, now: Instant) -> NodeSet {
+    pub(crate) fn asked_again(&self) -> NodeSet {
         let voters = self.members().electorate();
-        let is_needed = self.config.witness().is_none() || !self.has_quorum_without_witness(now, |_| true);
+        let is_needed = self.config.witness().is_none() || !self.has_quorum_without_witness(|_| true);
         if is_needed { voters } else { self.config.without_witness(voters) }
     }
 
@@ -97,14 +97,9 @@ impl Raft<'_> {
     ///
     /// Also records the response, because a candidate asks the witness if too few voters respond. A
     /// vote without a seat is no such response. A refusal has no signature, so it always is one.
-    pub(crate) fn note_vote_response(
-        &mut self,
-        now: Instant,
-        from: NodeId,
-        response: &VoteResponse,
-        signature: u8,
-    ) -> Signer {
-        let signer = self.signer(now, from, signature);
+    pub(crate) fn note_vote_response(&mut self, from: NodeId, response: &VoteResponse, signature: u8) -> Signer {
+        let now = self.now;
+        let signer = self.signer(from, signature);
         if self.config.witness().is_some()
             && (!response.granted || signer == Signer::Seated)
             && let Some(peer) = self.peer(from)
@@ -132,11 +127,11 @@ impl Raft<'_> {
     /// more of them lost its log.
     ///
     /// The leader needs all voters for that. If one is silent, the others can do without it.
-    pub(crate) fn is_witness_ready(&self, now: Instant, voters: NodeSet) -> bool {
+    pub(crate) fn is_witness_ready(&self, voters: NodeSet) -> bool {
         let Some(witness) = self.config.witness().filter(|witness| voters.contains(*witness)) else { return true };
         let is_adopted = |peer: &Progress| peer.node == witness && peer.mode == ReplicationMode::Replicate;
-        let is_available = voters.without(witness).difference(self.ready_voters(now)).is_empty();
-        let heard = self.nodes_where(|peer| now - peer.received_at <= self.config.election_timeout, true);
+        let is_available = voters.without(witness).difference(self.ready_voters()).is_empty();
+        let heard = self.nodes_where(|peer| self.now - peer.received_at <= self.config.election_timeout, true);
         let has_silent_voter = !self.members().electorate().difference(heard).is_empty();
         self.peers.iter().any(is_adopted) || is_available && has_silent_voter
     }
@@ -150,11 +145,11 @@ impl Raft<'_> {
     }
 
     /// Counts the vote of the witness for this leader.
-    pub(crate) fn count_witness_vote(&mut self, now: Instant, witness: NodeId) {
+    pub(crate) fn count_witness_vote(&mut self, witness: NodeId) {
         if !self.has_witness_vote() {
             self.state.votes.insert(witness);
             self.report_witness_vote();
-            self.advance_commit(now, self.state.durable);
+            self.advance_commit(self.state.durable);
         }
     }
 }
@@ -182,7 +177,8 @@ impl Raft<'_> {
 
     /// Handles the heartbeat tick of a leader: checks that the witness is there, asks for its vote,
     /// or makes the vote unnecessary.
-    pub(crate) fn tick_witness(&mut self, now: Instant) {
+    pub(crate) fn tick_witness(&mut self) {
+        let now = self.now;
         let Some(witness) = self.config.witness().filter(|witness| self.members().all().contains(*witness)) else {
             return;
         };
@@ -198,7 +194,7 @@ impl Raft<'_> {
             // The other nodes may respond and acknowledge nothing: they recover, they are far
             // behind, or their stores hang.
             let is_stuck = interval.times(2 * self.state.leading.ticks_without_commit()) >= timeout;
-            if is_stuck || !self.has_quorum_without_witness(now, |peer| peer.mode != ReplicationMode::Snapshot) {
+            if is_stuck || !self.has_quorum_without_witness(|peer| peer.mode != ReplicationMode::Snapshot) {
                 // After this vote, the witness votes for no other node. So a node that hears nobody
                 // does not ask for it: its own receiver may have failed.
                 let is_heard = silence <= interval.times(2);
@@ -207,7 +203,7 @@ impl Raft<'_> {
         } else if self.state.leading.successor().is_none()
             && self.members().voters.contains(witness)
             && !self.members().is_joint()
-            && self.has_quorum_without_witness(now, has_returned)
+            && self.has_quorum_without_witness(has_returned)
             && self.transfer(now, None).is_ok()
         {
             // If it fails, do not stop the clients again before the successor acknowledges more.
@@ -247,13 +243,7 @@ impl Raft<'_> {
     }
 
     /// Handles the last vote of the witness.
-    pub(crate) fn handle_witness_response(
-        &mut self,
-        now: Instant,
-        from: NodeId,
-        response: &WitnessResponse,
-        mark: Mark,
-    ) {
+    pub(crate) fn handle_witness_response(&mut self, from: NodeId, response: &WitnessResponse, mark: Mark) {
         if self.config.witness() != Some(from) {
             return count(&mut self.refusals.invalid);
         }
@@ -268,35 +258,35 @@ impl Raft<'_> {
                 // The witness may have got its seat since. A new generation would take it away.
                 None if is_late => count(&mut self.refusals.stale_response),
                 None => {
-                    self.start_adoption(now, from, response.challenge);
-                    self.seat_witness(now, from, mark.support);
+                    self.start_adoption(from, response.challenge);
+                    self.seat_witness(from, mark.support);
                 }
-                Some(node) if (node, mark.voted_generation, response.term) == own => self.count_witness_vote(now, from),
+                Some(node) if (node, mark.voted_generation, response.term) == own => self.count_witness_vote(from),
                 Some(_) => {}
             }
         } else if self.needs_recovery_responses()
             && response.nonce == self.state.recovering.nonce
-            && !self.is_vote_locked(now)
+            && !self.is_vote_locked()
         {
             self.state.recovering.support.record(from, mark.support);
             self.state.recovering.record_witness_vote(response.vote, response.term);
-            self.note_recovery_response(now, from, response.vote.is_none());
+            self.note_recovery_response(from, response.vote.is_none());
         }
     }
 
     /// Raises the generation of a witness without a seat, if all members are ready for that.
-    fn seat_witness(&mut self, now: Instant, witness: NodeId, support: Support) {
+    fn seat_witness(&mut self, witness: NodeId, support: Support) {
         let is_used = self.state.generations.is_used();
         let is_wanted = support >= Support::Ready && (is_used || self.all_support(Capabilities::GENERATIONS));
         let Some(peer) = self.peer(witness).filter(|peer| peer.nonce > 0) else { return };
         peer.record_seat(is_wanted);
         let reported = self.nodes_where(|peer| peer.capabilities.is_some(), true).with(witness);
         if is_used || self.members().electorate().difference(reported).is_empty() {
-            self.raise_generation(now, witness);
+            self.raise_generation(witness);
         }
         if !is_used && support >= Support::Ready {
             // The members report their capabilities when they confirm a round.
-            self.join_read_round(now);
+            self.join_read_round();
         }
     }
 
@@ -304,12 +294,12 @@ impl Raft<'_> {
     /// leader after the witness started. Otherwise, a later leader could count the forgotten vote.
     ///
     /// Each node confirms it by its first response in a new pipeline.
-    fn start_adoption(&mut self, now: Instant, witness: NodeId, challenge: u32) {
-        let challenge = if self.has_unique_id(now, witness) { challenge } else { 0 };
+    fn start_adoption(&mut self, witness: NodeId, challenge: u32) {
+        let challenge = if self.has_unique_id(witness) { challenge } else { 0 };
         let Some(peer) = self.peer(witness).filter(|peer| peer.nonce != challenge) else { return };
         peer.record_nonce(challenge, false);
         peer.record_seat(false);
         self.state.witness.forget_confirmations();
-        self.probe_all(now);
+        self.probe_all();
     }
 }

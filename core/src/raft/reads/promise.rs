@@ -41,33 +41,33 @@ impl Raft<'_> {
     }
 
     /// Makes the promise that a leader has asked for.
-    pub(crate) fn give_promise(&mut self, now: Instant, asked: u32) {
+    pub(crate) fn give_promise(&mut self, asked: u32) {
         if self.config.lease_drift.is_none() {
             return;
         }
         let before = self.promise();
         // A leader that names no timeout may still have the one that this node had earlier.
         let length = if asked == 0 { before } else { self.config.election_timeout.max(Duration(asked.into())) };
-        self.store_promise(now, length);
+        self.store_promise(length);
         // A recovering node promises nothing. But the board before it may have done so, for longer
         // than this one has waited after its start.
         if self.state.hard.is_voter || length > before {
-            self.lock_votes(now + length);
+            self.lock_votes(self.now + length);
         }
     }
 
     /// Prepares the promise that a candidate gives itself. It is written with its vote.
-    pub(crate) fn promise_as_candidate(&mut self, now: Instant) {
+    pub(crate) fn promise_as_candidate(&mut self) {
         if self.config.lease_drift.is_some() {
             let length = if self.state.is_successor { self.promise() } else { self.config.election_timeout };
-            self.store_promise(now, length);
+            self.store_promise(length);
         }
     }
 
     /// Changes the stored promise, unless a longer one still runs. Confirmations and vote requests
     /// leave only when it is durable.
-    fn store_promise(&mut self, now: Instant, length: Duration) {
-        if length >= self.promise() || self.state.vote_lockout <= now + length {
+    fn store_promise(&mut self, length: Duration) {
+        if length >= self.promise() || self.state.vote_lockout <= self.now + length {
             self.state.hard.set_promise(micros(length));
         }
     }

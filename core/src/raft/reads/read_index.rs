@@ -45,11 +45,12 @@ impl Raft<'_> {
     /// # Errors
     /// [`Refused::NoLeader`], [`Refused::Recovering`], [`Refused::NotMember`], [`Refused::Halted`].
     pub fn begin_read(&mut self, now: Instant) -> Result<ReadRound, Refused> {
+        self.now = now;
         match self.state.leader {
             _ if self.state.role == Role::Halted => Err(Refused::Halted),
             _ if !self.state.hard.is_voter => Err(self.refusal(Refused::Recovering)),
             None => Err(self.refusal(Refused::NoLeader)),
-            Some(_) => Ok(ReadRound(self.join_read_round(now))),
+            Some(_) => Ok(ReadRound(self.join_read_round())),
         }
     }
 
@@ -67,8 +68,8 @@ impl Raft<'_> {
     }
 
     /// Returns the round that a new read has to wait for.
-    pub(crate) fn join_read_round(&mut self, now: Instant) -> u64 {
-        if self.has_lease(now) {
+    pub(crate) fn join_read_round(&mut self) -> u64 {
+        if self.has_lease() {
             let round = self.state.read_rounds.started.saturating_add(1);
             self.state.read_rounds.started = round;
             self.state.read_rounds.completed = round;
@@ -78,7 +79,7 @@ impl Raft<'_> {
         // An expired lease must not become valid again if a later call passes an earlier time.
         self.end_lease();
         self.state.read_rounds.is_requested = true;
-        if self.start_read_round(now) {
+        if self.start_read_round() {
             self.state.read_rounds.current
         } else {
             self.state.read_rounds.started.saturating_add(1)
@@ -86,7 +87,7 @@ impl Raft<'_> {
     }
 
     /// Starts a round if none is in progress and this node can. Returns whether it did.
-    pub(crate) fn start_read_round(&mut self, now: Instant) -> bool {
+    pub(crate) fn start_read_round(&mut self) -> bool {
         let can_start = match self.state.role {
             // A leader knows which entries are committed after it has committed one of its own term
             // (Raft paper, section 8).
@@ -97,17 +98,17 @@ impl Raft<'_> {
         if !can_start || self.state.read_rounds.in_progress {
             return false;
         }
-        self.start_retry_tick(now);
+        self.start_retry_tick();
         let rounds = &mut self.state.read_rounds;
         rounds.started = rounds.started.saturating_add(1);
         rounds.current = rounds.started;
         rounds.wire_number = rounds.wire_number.wrapping_add(1);
-        (rounds.in_progress, rounds.is_requested, rounds.started_at) = (true, false, now);
+        (rounds.in_progress, rounds.is_requested, rounds.started_at) = (true, false, self.now);
         if self.state.role == Role::Leader {
             self.state.read_rounds.start_index = self.committed();
             self.state.read_rounds.confirmed = NodeSet::EMPTY.with(self.config.id);
             self.schedule_confirmations();
-            self.check_confirmations(now);
+            self.check_confirmations();
         } else if let Some(leader) = self.state.leader {
             self.ensure_new_incarnation();
             self.schedule(leader, Pending::READ_INDEX);
@@ -128,13 +129,13 @@ impl Raft<'_> {
         self.notify_clients();
     }
 
-    fn complete_read_round(&mut self, now: Instant, index: LogIndex) {
+    fn complete_read_round(&mut self, index: LogIndex) {
         self.state.read_rounds.in_progress = false;
         self.state.read_rounds.completed = self.state.read_rounds.completed.max(self.state.read_rounds.current);
         self.state.read_rounds.index = self.state.read_rounds.index.max(index);
         self.notify_clients();
         if self.state.read_rounds.is_requested {
-            self.start_read_round(now);
+            self.start_read_round();
         }
     }
 }
@@ -150,12 +151,12 @@ impl Raft<'_> {
         is_leased.then_some(end)
     }
 
-    fn extend_lease(&mut self, now: Instant, end: Instant) {
+    fn extend_lease(&mut self, end: Instant) {
         let end = self.state.read_rounds.lease_end.max(end);
         self.state.read_rounds.lease_end = end;
         // The application must not drive outputs by the state that an earlier leader has changed,
         // or while that leader may still do so.
-        if self.applied() >= self.state.leading.first_index() && now >= self.state.leading.outputs_from() {
+        if self.applied() >= self.state.leading.first_index() && self.now >= self.state.leading.outputs_from() {
             self.ring.set_lease(end.0);
         }
     }
@@ -170,11 +171,11 @@ impl Raft<'_> {
     }
 
     /// Returns whether the lease is valid.
-    fn has_lease(&self, now: Instant) -> bool {
+    fn has_lease(&self) -> bool {
         if self.has_fault(Planted::StaleLease) && self.state.read_rounds.lease_end > Instant(0) {
             return true;
         }
-        self.lease_end().is_some_and(|end| now < end)
+        self.lease_end().is_some_and(|end| self.now < end)
     }
 
     /// Returns the length of a lease, counted from the start of its round.
@@ -191,20 +192,20 @@ impl Raft<'_> {
 
     /// Handles the heartbeat tick: asks peers again that have not confirmed the round. With leases,
     /// every tick starts a round.
-    pub(crate) fn tick_read_rounds(&mut self, now: Instant) {
+    pub(crate) fn tick_read_rounds(&mut self) {
         if self.state.read_rounds.in_progress {
             self.schedule_confirmations();
             // Those who have not confirmed it may be no members any more.
-            self.check_confirmations(now);
+            self.check_confirmations();
         } else if self.state.read_rounds.is_requested || self.config.lease_drift.is_some() {
-            self.start_read_round(now);
+            self.start_read_round();
         }
     }
 
     /// Starts the round that reads are waiting for, after an entry of the term was committed.
-    pub(crate) fn start_requested_round(&mut self, now: Instant) {
+    pub(crate) fn start_requested_round(&mut self) {
         if self.state.read_rounds.is_requested {
-            self.start_read_round(now);
+            self.start_read_round();
         }
     }
 
@@ -213,7 +214,8 @@ impl Raft<'_> {
         self.schedule_all(missing, Pending::CONFIRM_REQUEST);
     }
 
-    pub(crate) fn handle_confirm_response(&mut self, now: Instant, from: NodeId, response: &ConfirmLeadership) {
+    pub(crate) fn handle_confirm_response(&mut self, from: NodeId, response: &ConfirmLeadership) {
+        let now = self.now;
         let (is_leader, timeout) = (self.state.role == Role::Leader, self.config.election_timeout);
         let Some(peer) = self.peer(from).filter(|_| is_leader) else { return count(&mut self.refusals.stale_response) };
         peer.record_capabilities(now, response.capabilities);
@@ -232,11 +234,11 @@ impl Raft<'_> {
         // A quorum may have confirmed the round before.
         if self.state.read_rounds.in_progress {
             self.state.read_rounds.confirmed.insert(from);
-            self.check_confirmations(now);
+            self.check_confirmations();
         }
     }
 
-    fn check_confirmations(&mut self, now: Instant) {
+    fn check_confirmations(&mut self) {
         if !self.members().is_quorum(self.with_witness_vote(self.state.read_rounds.confirmed)) {
             return;
         }
@@ -246,9 +248,9 @@ impl Raft<'_> {
         let lease_voters = self.with_witness_vote(rounds.lease_voters.intersection(rounds.confirmed));
         let is_lease_granted = self.members().is_quorum(lease_voters) && !has_allowed_election;
         if let Some(lease) = self.lease().filter(|_| is_lease_granted) {
-            self.extend_lease(now, self.state.read_rounds.started_at + lease);
+            self.extend_lease(self.state.read_rounds.started_at + lease);
         }
-        self.complete_read_round(now, self.state.read_rounds.start_index);
+        self.complete_read_round(self.state.read_rounds.start_index);
         self.schedule_read_responses();
     }
 
@@ -268,7 +270,7 @@ impl Raft<'_> {
     }
 
     /// Handles the ReadIndex request of a follower, which joins a round.
-    pub(crate) fn handle_read_index(&mut self, now: Instant, from: NodeId, read: &ReadIndexRequest) {
+    pub(crate) fn handle_read_index(&mut self, from: NodeId, read: &ReadIndexRequest) {
         if self.state.role != Role::Leader {
             return count(&mut self.refusals.stale_response);
         }
@@ -284,7 +286,7 @@ impl Raft<'_> {
         }
         let round = match earlier {
             Some(earlier) if earlier.read == *read && earlier.round != PeerRead::ANSWERED => earlier.round,
-            _ => self.join_read_round(now),
+            _ => self.join_read_round(),
         };
         let is_completed = self.state.read_rounds.is_completed(round);
         let Some(peer) = self.peer(from).expected() else { return };
@@ -323,11 +325,11 @@ impl Raft<'_> {
 // The follower's side.
 impl Raft<'_> {
     /// Handles the leader's request to confirm that it still leads.
-    pub(crate) fn handle_confirm(&mut self, now: Instant, from: NodeId, confirm: &ConfirmLeadership) {
-        if !self.recognize_leader(now, from) {
+    pub(crate) fn handle_confirm(&mut self, from: NodeId, confirm: &ConfirmLeadership) {
+        if !self.recognize_leader(from) {
             return;
         }
-        self.give_promise(now, confirm.promise);
+        self.give_promise(confirm.promise);
         // A recovering node confirms no leader: it may have forgotten that it voted for a later
         // one.
         if self.state.hard.is_voter || self.has_fault(Planted::ConfirmWhileRecovering) {
@@ -342,7 +344,7 @@ impl Raft<'_> {
         self.state.read_rounds.in_progress.then_some(read)
     }
 
-    pub(crate) fn handle_read_index_response(&mut self, now: Instant, from: NodeId, response: &ReadIndexResponse) {
+    pub(crate) fn handle_read_index_response(&mut self, from: NodeId, response: &ReadIndexResponse) {
         let asked =
             ReadIndexRequest { incarnation: self.state.hard.incarnation, round: self.state.read_rounds.wire_number };
         let follows = self.state.role == Role::Follower && self.state.leader == Some(from);
@@ -351,12 +353,12 @@ impl Raft<'_> {
             && !self.state.hard.is_voter
             && response.read == ReadIndexRequest::of_learner(self.state.recovering.nonce)
         {
-            return self.handle_learner_confirmed(now, response.index);
+            return self.handle_learner_confirmed(response.index);
         }
         if !follows || !self.state.read_rounds.in_progress || response.read != asked {
             return count(&mut self.refusals.stale_response);
         }
-        self.complete_read_round(now, response.index);
+        self.complete_read_round(response.index);
     }
 
     /// Returns the response to the leader's request for confirmation.
@@ -368,7 +370,7 @@ impl Raft<'_> {
     }
 
     /// Returns whether a leader may rely on this node not to elect another one.
-    pub(crate) fn is_vote_locked(&self, now: Instant) -> bool {
-        now < self.state.vote_lockout
+    pub(crate) fn is_vote_locked(&self) -> bool {
+        self.now < self.state.vote_lockout
     }
 }

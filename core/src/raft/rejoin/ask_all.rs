@@ -75,7 +75,7 @@ use super::recovering::Recovering;
 use crate::base::instance;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::node_set::NodeSet;
-use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
+use crate::base::types::{EntryId, LogIndex, NodeId, Term};
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
@@ -182,10 +182,10 @@ impl Raft<'_> {
     }
 
     /// Asks all nodes again when all have responded.
-    fn ask_again(&mut self, now: Instant) {
+    fn ask_again(&mut self) {
         if self.needs_recovery_responses() && !self.asks_again() && !self.asks_for_seat() && self.has_all_responses() {
             let knows_entry = self.knows_entry();
-            self.new_recovery_request(now, true);
+            self.new_recovery_request(true);
             if instance::is_unknown(self.state.envelope.instance) {
                 self.state.envelope.instance = instance::of_known(self.state.random.last());
             }
@@ -193,7 +193,7 @@ impl Raft<'_> {
                 self.schedule_all(self.config.peers(), Pending::RECOVER);
             } else {
                 // The cluster seems to be new. Wait for a node with a log that was silent.
-                self.state.vote_lockout = now + self.config.election_timeout;
+                self.state.vote_lockout = self.now + self.config.election_timeout;
             }
         }
     }
@@ -205,10 +205,10 @@ impl Raft<'_> {
     }
 
     /// Handles the commit index that the leader confirmed to this node as a learner.
-    pub(crate) fn handle_learner_confirmed(&mut self, now: Instant, committed: LogIndex) {
+    pub(crate) fn handle_learner_confirmed(&mut self, committed: LogIndex) {
         self.state.recovering.confirmed = committed;
         self.spend_vote();
-        self.finish_recovery(now);
+        self.finish_recovery();
     }
 
     /// Returns whether a recovering node may acknowledge entries: with two voters, the other one
@@ -242,8 +242,8 @@ impl Raft<'_> {
 
     /// Finishes the recovery if all other voters have responded, or a leader has confirmed that
     /// this node is a learner, and this node has caught up.
-    pub(crate) fn finish_asking(&mut self, now: Instant) {
-        self.ask_again(now);
+    pub(crate) fn finish_asking(&mut self) {
+        self.ask_again();
         let Recovering { target, confirmed, .. } = self.state.recovering;
         let is_confirmed = CAN_CHANGE
             && confirmed > LogIndex::ZERO
@@ -268,6 +268,6 @@ impl Raft<'_> {
         }
         self.end_recovery();
         // The others may wait for the bootstrap id.
-        self.retry_recovery_requests(now);
+        self.retry_recovery_requests();
     }
 }

@@ -14,7 +14,7 @@
 
 use crate::base::division::divide;
 use crate::base::instance::may_have_lost_log;
-use crate::base::types::{Instant, NodeId};
+use crate::base::types::NodeId;
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
@@ -22,12 +22,12 @@ use crate::report::event::Event;
 
 impl Raft<'_> {
     /// Handles a frame whose instance number differs from the previous frame of this peer.
-    pub(crate) fn handle_new_instance(&mut self, now: Instant, from: NodeId, instance: u8) {
+    pub(crate) fn handle_new_instance(&mut self, from: NodeId, instance: u8) {
         if may_have_lost_log(instance) {
             // It may have had that log between its two responses, so all nodes must be asked again.
             self.state.recovering.count_as_first_request();
         }
-        let current = self.heartbeat_number(now);
+        let current = self.heartbeat_number();
         if self.peer(from).is_some_and(|peer| peer.instances.observe(instance, current)) {
             self.report(Event::DuplicateId { node: from });
             self.schedule(from, Pending::DUPLICATE_ID);
@@ -35,14 +35,14 @@ impl Raft<'_> {
     }
 
     /// Returns whether no other node with the peer's id was heard in the last heartbeat intervals.
-    pub(crate) fn has_unique_id(&mut self, now: Instant, from: NodeId) -> bool {
-        let current = self.heartbeat_number(now);
+    pub(crate) fn has_unique_id(&mut self, from: NodeId) -> bool {
+        let current = self.heartbeat_number();
         self.peer(from).is_some_and(|peer| peer.instances.has_unique_id(current))
             || self.has_fault(Planted::RecoverWithDuplicateId)
     }
 
     /// Returns the low byte of the number of the current heartbeat interval.
-    fn heartbeat_number(&self, now: Instant) -> u8 {
-        divide(now.0, self.config.heartbeat_interval.0).0 as u8
+    fn heartbeat_number(&self) -> u8 {
+        divide(self.now.0, self.config.heartbeat_interval.0).0 as u8
     }
 }

@@ -10,15 +10,15 @@
 //! does at the end of its recovery.
 
 use crate::base::members::CAN_CHANGE;
-use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::base::types::{LogIndex, NodeId};
 use crate::log::hard_state::USED_INCARNATION;
 use crate::raft::Raft;
 
 impl Raft<'_> {
     /// Handles a sign that the cluster runs.
-    pub(crate) fn note_running_cluster(&mut self, now: Instant) {
+    pub(crate) fn note_running_cluster(&mut self) {
         if self.is_unused() {
-            self.begin_recovery(now);
+            self.begin_recovery();
             self.write_hard_state();
         }
     }

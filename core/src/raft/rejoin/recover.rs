@@ -12,7 +12,7 @@ use super::recovering::Recovering;
 use super::support::PeerSupport;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::nonce;
-use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
+use crate::base::types::{EntryId, LogIndex, NodeId, Term};
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
@@ -22,9 +22,9 @@ use crate::wire::{Mark, Message, ReadIndexRequest, Recover, Support};
 
 impl Raft<'_> {
     /// Starts the recovery of this node. It is no candidate until that has ended.
-    pub(crate) fn begin_recovery(&mut self, now: Instant) {
+    pub(crate) fn begin_recovery(&mut self) {
         if self.state.role != Role::Follower {
-            self.become_follower(now, None);
+            self.become_follower(None);
         }
         self.set_voter(false);
         self.state.is_recovering = true;
@@ -34,23 +34,24 @@ impl Raft<'_> {
         self.cancel(Pending::VOTE_RESPONSE);
         self.cancel(Pending::CONFIRM_RESPONSE);
         self.state.recovering.support = PeerSupport::default();
-        self.start_recovery_requests(now);
-        self.choose_recovery(now);
+        self.start_recovery_requests();
+        self.choose_recovery();
         self.cancel_read_rounds();
         self.report_recovery();
     }
 
     /// Starts to send recovery requests. A voter with an empty log sends them too, to learn the
     /// cluster's bootstrap id.
-    pub(crate) fn start_recovery_requests(&mut self, now: Instant) {
-        self.new_recovery_request(now, false);
-        self.reset_tick(now);
+    pub(crate) fn start_recovery_requests(&mut self) {
+        self.new_recovery_request(false);
+        self.reset_tick();
     }
 
     /// Takes another number for the recovery request, and forgets the responses to earlier ones.
-    pub(crate) fn new_recovery_request(&mut self, now: Instant, is_second: bool) {
+    pub(crate) fn new_recovery_request(&mut self, is_second: bool) {
         // Responses to a request from before the restart must not count.
-        let random = if self.has_fault(Planted::RecoverByOldResponses) { 0 } else { self.state.random.draw() ^ now.0 };
+        let random =
+            if self.has_fault(Planted::RecoverByOldResponses) { 0 } else { self.state.random.draw() ^ self.now.0 };
         let nonce = nonce::legacy(random as u32, is_second);
         let nonce = if self.state.support.is_known { nonce::with_generations(nonce) } else { nonce };
         let Recovering { support, log_heard_at, has_found_log, .. } = self.state.recovering;
@@ -72,10 +73,10 @@ impl Raft<'_> {
 
     /// Repeats the recovery request. Nodes that have not responded come first, because some links
     /// have space for few frames.
-    pub(crate) fn retry_recovery_requests(&mut self, now: Instant) {
+    pub(crate) fn retry_recovery_requests(&mut self) {
         // Wait until old responses have arrived and leases from before the restart have expired.
-        if self.needs_recovery_responses() && !self.is_vote_locked(now) {
-            let is_silent = self.forget_silent_cluster(now);
+        if self.needs_recovery_responses() && !self.is_vote_locked() {
+            let is_silent = self.forget_silent_cluster();
             // The members may have changed since this node lost its log, so ask all nodes.
             let peers = self.config.peers();
             let asks_all = is_silent || self.unanswered().is_empty();
@@ -83,7 +84,7 @@ impl Raft<'_> {
             // Always include the leader. A new leader must learn that this node acknowledges
             // nothing; otherwise it sends no commit index.
             self.schedule_all(self.with_leader(all), Pending::RECOVER);
-            self.finish_recovery(now);
+            self.finish_recovery();
         }
     }
 
@@ -120,15 +121,16 @@ impl Raft<'_> {
     }
 
     /// Handles the request of a recovering peer.
-    pub(crate) fn handle_recover(&mut self, now: Instant, from: NodeId, request: &Recover) {
-        self.note_log(now, from, request);
-        if !self.check_cluster(now, from, request) {
+    pub(crate) fn handle_recover(&mut self, from: NodeId, request: &Recover) {
+        let now = self.now;
+        self.note_log(from, request);
+        if !self.check_cluster(from, request) {
             return;
         }
         let (is_leader, last, interval) =
             (self.state.role == Role::Leader, self.last(), self.config.heartbeat_interval);
         // In term 0 the cluster is new, and its nodes need the response at once.
-        let has_unique_id = self.state.hard.term == Term::ZERO || self.has_unique_id(now, from);
+        let has_unique_id = self.state.hard.term == Term::ZERO || self.has_unique_id(from);
         // A node with a log always says so. A blank one that has heard of a log does not help a
         // node to begin a new cluster that has not.
         let may_respond = match last {
@@ -154,39 +156,39 @@ impl Raft<'_> {
         peer.record_nonce(request.nonce, !has_unique_id);
         self.state.changes.peers.insert(from);
         if wants_seat {
-            self.raise_generation(now, from);
+            self.raise_generation(from);
         }
         if may_respond {
             self.schedule(from, Pending::RECOVER_RESPONSE);
             let may_confirm = CAN_CHANGE && has_unique_id && is_leader && !wants_seat;
             if may_confirm && self.is_learner(from, self.committed()) {
-                self.handle_read_index(now, from, &ReadIndexRequest::of_learner(request.nonce));
+                self.handle_read_index(from, &ReadIndexRequest::of_learner(request.nonce));
             }
         }
-        self.finish_recovery(now);
+        self.finish_recovery();
     }
 
-    pub(crate) fn handle_recover_response(&mut self, now: Instant, from: NodeId, response: &Recover, mark: Mark) {
-        self.note_log(now, from, response);
-        self.prepare_for_response(now, response, mark);
+    pub(crate) fn handle_recover_response(&mut self, from: NodeId, response: &Recover, mark: Mark) {
+        self.note_log(from, response);
+        self.prepare_for_response(response, mark);
         let is_own = response.nonce == self.state.recovering.nonce;
         if is_own && mark.support == Support::GivesSeat && self.state.leader == Some(from) {
-            self.take_seat(now, mark.generation);
+            self.take_seat(mark.generation);
         }
-        if !is_own || self.is_vote_locked(now) {
+        if !is_own || self.is_vote_locked() {
             return count(&mut self.refusals.stale_response);
         }
         // A second node with this id may respond with an empty log.
-        if response.is_recovering && !self.has_unique_id(now, from) || !self.check_cluster(now, from, response) {
+        if response.is_recovering && !self.has_unique_id(from) || !self.check_cluster(from, response) {
             return;
         }
         self.state.recovering.support.record(from, mark.support);
         self.record_last_entry(from, response);
-        self.note_recovery_response(now, from, response.is_recovering);
+        self.note_recovery_response(from, response.is_recovering);
     }
 
     /// Records that a node has responded, and whether it is recovering, too.
-    pub(crate) fn note_recovery_response(&mut self, now: Instant, from: NodeId, is_recovering: bool) {
+    pub(crate) fn note_recovery_response(&mut self, from: NodeId, is_recovering: bool) {
         let Recovering { answered, others, .. } = &mut self.state.recovering;
         let is_first_response = !answered.contains(from);
         answered.insert(from);
@@ -197,7 +199,7 @@ impl Raft<'_> {
                 self.report_recovery();
             }
         }
-        self.finish_recovery(now);
+        self.finish_recovery();
     }
 
     /// Returns whether the responses show a newer log than that of this node.
@@ -217,9 +219,9 @@ impl Raft<'_> {
     }
 
     /// Goes on with the recovery as far as the responses and the log allow.
-    pub(crate) fn finish_recovery(&mut self, now: Instant) {
-        self.choose_recovery(now);
-        self.finish_asking(now);
+    pub(crate) fn finish_recovery(&mut self) {
+        self.choose_recovery();
+        self.finish_asking();
     }
 
     /// Lets this node count as a voter.

@@ -28,13 +28,13 @@ impl Raft<'_> {
 
     /// Records whether the sender has a log. If it has none and two nodes have its id, it must
     /// stop, even if it was heard first.
-    pub(crate) fn note_log(&mut self, now: Instant, from: NodeId, state: &Recover) {
+    pub(crate) fn note_log(&mut self, from: NodeId, state: &Recover) {
         let is_own = state.bootstrap_id == self.state.envelope.bootstrap_id;
         if state.last.index > LogIndex::ZERO
             && self.knows_all(&state.members)
             && (is_own || !self.state.recovering.has_found_log)
         {
-            self.state.recovering.hear_log(now, is_own);
+            self.state.recovering.hear_log(self.now, is_own);
             self.state.has_known_log |= is_own && state.last.index > LogIndex(1);
         }
         if let Some(peer) = self.peer(from).filter(|_| state.is_recovering) {
@@ -48,13 +48,13 @@ impl Raft<'_> {
     ///
     /// A blank node cannot check the cluster of such a frame, because it lacks the bootstrap id.
     #[cold]
-    pub(crate) fn note_unlisted(&mut self, now: Instant, bytes: &[u8], is_own_cluster: bool) {
+    pub(crate) fn note_unlisted(&mut self, bytes: &[u8], is_own_cluster: bool) {
         let Some(from) = wire::member_that_sent(bytes, self.config.id) else { return };
         if self.config.nodes().contains(from) {
             return;
         }
         if is_own_cluster {
-            self.note_running_cluster(now);
+            self.note_running_cluster();
         }
         if self.state.recovering.has_found_log {
             return;
@@ -62,11 +62,11 @@ impl Raft<'_> {
         // A founder votes an election timeout before the first election. The other cluster may have
         // needed as long to notice that this node is missing.
         if self.state.hard.is_voter && self.state.hard.term == Term::ZERO {
-            self.begin_recovery(now);
+            self.begin_recovery();
             self.write_hard_state();
         }
         if !self.state.hard.is_voter {
-            self.state.recovering.hear_unlisted(now, from);
+            self.state.recovering.hear_unlisted(self.now, from);
         }
     }
 
@@ -78,8 +78,8 @@ impl Raft<'_> {
 
     /// Gives up the cluster with a log if no node of it was heard for a long time. A blank node may
     /// then join another one. Returns whether all nodes must be asked again.
-    pub(crate) fn forget_silent_cluster(&mut self, now: Instant) -> bool {
-        let (silence, timeout) = (now - self.state.recovering.log_heard_at, self.config.election_timeout);
+    pub(crate) fn forget_silent_cluster(&mut self) -> bool {
+        let (silence, timeout) = (self.now - self.state.recovering.log_heard_at, self.config.election_timeout);
         if !self.has_heard_log() || silence <= timeout.times(LOG_TIMEOUTS) {
             return self.has_heard_log() && silence > timeout.times(LOG_TIMEOUTS / 2);
         }
@@ -109,7 +109,7 @@ impl Raft<'_> {
     ///
     /// It might as well be a node of the lost cluster, with other entries. So it begins again with
     /// an empty log, unless its snapshot shows where it belongs.
-    fn return_to_continued_cluster(&mut self, now: Instant, bootstrap_id: u32) {
+    fn return_to_continued_cluster(&mut self, bootstrap_id: u32) {
         let is_continued = bootstrap_id > 0 && bootstrap_id.is_multiple_of(2);
         let is_copying = !self.state.hard.is_voter && self.last() > LogIndex::ZERO;
         if !is_continued || !is_copying || self.state.recovering.has_found_log {
@@ -129,19 +129,19 @@ impl Raft<'_> {
         }
         self.state.envelope.bootstrap_id = bootstrap_id;
         self.state.recovering.forget_cluster();
-        self.state.recovering.hear_log(now, true);
-        self.become_follower(now, None);
+        self.state.recovering.hear_log(self.now, true);
+        self.become_follower(None);
     }
 
     /// Returns whether the sender belongs to the same cluster: a new one with the same voters, or
     /// one whose members are all configured here. A node with an empty log adopts the bootstrap id
     /// of a node with entries, or with a lower id.
-    pub(crate) fn check_cluster(&mut self, now: Instant, from: NodeId, state: &Recover) -> bool {
-        self.state.random.add_entropy(now.0 ^ u64::from(state.nonce) << 32);
+    pub(crate) fn check_cluster(&mut self, from: NodeId, state: &Recover) -> bool {
+        self.state.random.add_entropy(self.now.0 ^ u64::from(state.nonce) << 32);
         let (bootstrap_id, own) = (state.bootstrap_id, self.state.envelope.bootstrap_id);
         let has_log = state.last.index > LogIndex::ZERO;
         if CAN_CHANGE && has_log && bootstrap_id != own && self.knows_all(&state.members) {
-            self.return_to_continued_cluster(now, bootstrap_id);
+            self.return_to_continued_cluster(bootstrap_id);
         }
         let (is_blank, own) = (self.last() == LogIndex::ZERO, self.state.envelope.bootstrap_id);
         // The sender may have taken an earlier id from the entries that it has copied.
@@ -163,7 +163,7 @@ impl Raft<'_> {
                 self.state.recovering.forget_cluster();
             }
             self.state.envelope.bootstrap_id = bootstrap_id;
-            self.note_log(now, from, state);
+            self.note_log(from, state);
         }
         true
     }

@@ -41,7 +41,7 @@ use crate::base::capabilities::Capabilities;
 use crate::base::instance;
 use crate::base::node_set::NodeSet;
 use crate::base::nonce;
-use crate::base::types::{EntryId, Instant, LogIndex, NodeId};
+use crate::base::types::{EntryId, LogIndex, NodeId};
 use crate::log::generations::{Generations, LogGenerations, NO_SEAT, NewGeneration};
 use crate::log::hard_state::SEATED_INCARNATION;
 use crate::planted::Planted;
@@ -88,8 +88,7 @@ impl Raft<'_> {
             self.state.recovering.nonce = nonce::with_generations(self.state.recovering.nonce);
         }
         if self.generation_of(self.config.id) > 0 && self.state.hard.incarnation < SEATED_INCARNATION {
-            // The election timeout has begun at the start.
-            self.give_up_seat(self.state.timers.heard_at());
+            self.give_up_seat();
         }
     }
 
@@ -126,10 +125,10 @@ impl Raft<'_> {
     }
 
     /// Returns what the signature of a peer says about it.
-    pub(crate) fn signer(&mut self, now: Instant, from: NodeId, signature: u8) -> Signer {
+    pub(crate) fn signer(&mut self, from: NodeId, signature: u8) -> Signer {
         match signature {
             // Otherwise a spare on the bus would be counted while the board with the seat lags.
-            NO_SEAT if self.has_unique_id(now, from) => Signer::Seatless,
+            NO_SEAT if self.has_unique_id(from) => Signer::Seatless,
             NO_SEAT => Signer::Void,
             _ if signature == self.generation_of(from) || self.has_fault(Planted::CountOldVote) => Signer::Seated,
             _ => Signer::Void,
@@ -178,7 +177,7 @@ impl Raft<'_> {
     }
 
     /// Begins or ends to ask for a seat, according to what the other nodes have said.
-    pub(crate) fn choose_recovery(&mut self, now: Instant) {
+    pub(crate) fn choose_recovery(&mut self) {
         let voters = self.recovery_members().electorate();
         // A learner must not wait for a dead voter that it is to replace. The leader speaks for
         // all.
@@ -191,16 +190,16 @@ impl Raft<'_> {
         }
         // Such a vote was granted by other rules than it would be signed by.
         self.cancel(Pending::VOTE_RESPONSE);
-        if self.asks_for_seat() { self.new_recovery_request(now, false) } else { self.ask_for_seat(now) }
+        if self.asks_for_seat() { self.new_recovery_request(false) } else { self.ask_for_seat() }
     }
 
     /// Asks for a seat with a new nonce.
-    pub(crate) fn ask_for_seat(&mut self, now: Instant) {
-        self.state.recovering.nonce = nonce::for_seat((self.state.random.draw() ^ now.0) as u32);
+    pub(crate) fn ask_for_seat(&mut self) {
+        self.state.recovering.nonce = nonce::for_seat((self.state.random.draw() ^ self.now.0) as u32);
     }
 
     /// Handles the leader's response that gives the seat of this generation to this board.
-    pub(crate) fn take_seat(&mut self, now: Instant, generation: u8) {
+    pub(crate) fn take_seat(&mut self, generation: u8) {
         let has_entry = self.state.generations.index() <= self.durable_match() && !self.is_installing();
         let is_newest = self.generation_of(self.config.id) == generation;
         if !self.asks_for_seat() || !has_entry || !is_newest {
@@ -209,7 +208,7 @@ impl Raft<'_> {
         self.cancel(Pending::VOTE_RESPONSE);
         // The old board may have voted in this term.
         self.spend_vote();
-        self.lock_votes(now + self.promise());
+        self.lock_votes(self.now + self.promise());
         self.state.envelope.instance = instance::of_known(self.state.random.last());
         self.state.hard.advance_incarnation(SEATED_INCARNATION.saturating_sub(self.state.hard.incarnation));
         self.end_recovery();
@@ -217,36 +216,36 @@ impl Raft<'_> {
 
     /// Gives up the seat if the log is about to name this generation for this board's id, and it is
     /// another one.
-    pub(crate) fn prepare_for_generation(&mut self, now: Instant, generation: u8) {
+    pub(crate) fn prepare_for_generation(&mut self, generation: u8) {
         if generation != self.generation_of(self.config.id) {
-            self.give_up_seat(now);
+            self.give_up_seat();
         }
     }
 
     /// Does the same for the generation that another node names, unless its log is older. Without a
     /// leader, an old board would never learn that it has no seat, and two nodes would stop.
-    pub(crate) fn prepare_for_response(&mut self, now: Instant, response: &Recover, mark: Mark) {
+    pub(crate) fn prepare_for_response(&mut self, response: &Recover, mark: Mark) {
         let is_own_cluster = response.bootstrap_id == self.state.envelope.bootstrap_id;
         let is_informed = mark.support >= Support::Uses && !response.last.is_older_than(&self.last_entry());
         if is_own_cluster && is_informed && self.state.role != Role::Leader {
-            self.prepare_for_generation(now, mark.generation);
+            self.prepare_for_generation(mark.generation);
         }
     }
 
     /// Does the same for a record of the leader.
-    pub(crate) fn prepare_for_record(&mut self, now: Instant, record: &Record<'_>) {
+    pub(crate) fn prepare_for_record(&mut self, record: &Record<'_>) {
         if let Some(entry) = NewGeneration::of(record).filter(|entry| entry.node == self.config.id) {
-            self.prepare_for_generation(now, entry.generation);
+            self.prepare_for_generation(entry.generation);
         }
     }
 
     /// Gives up the seat, if this board has one. The vote record precedes all later records.
-    fn give_up_seat(&mut self, now: Instant) {
+    fn give_up_seat(&mut self) {
         if !self.state.hard.is_voter || self.has_fault(Planted::KeepSeat) {
             return;
         }
         self.report(Event::Replaced);
-        self.begin_recovery(now);
+        self.begin_recovery();
         self.write_hard_state();
     }
 }
@@ -283,8 +282,8 @@ impl Raft<'_> {
     }
 
     /// Returns the peers that run and wait for a seat.
-    pub(crate) fn seatless(&self, now: Instant) -> NodeSet {
-        self.nodes_where(|peer| peer.seat != SeatRequest::None, false).intersection(self.alive(now))
+    pub(crate) fn seatless(&self) -> NodeSet {
+        self.nodes_where(|peer| peer.seat != SeatRequest::None, false).intersection(self.alive())
     }
 
     /// Returns the blank members that get no seat, because their firmware does not know
@@ -298,10 +297,10 @@ impl Raft<'_> {
 
     /// Raises the generation of a peer that waits for a seat. If that is not possible now, the peer
     /// asks again.
-    pub(crate) fn raise_generation(&mut self, now: Instant, node: NodeId) {
+    pub(crate) fn raise_generation(&mut self, node: NodeId) {
         let is_waiting = self.peer(node).is_some_and(|peer| peer.seat == SeatRequest::Waiting);
         // The new board would not wait for a lease that is longer than those of this leader.
-        let may_outlast = self.promise() > self.config.election_timeout && now < self.state.leading.outputs_from();
+        let may_outlast = self.promise() > self.config.election_timeout && self.now < self.state.leading.outputs_from();
         let may_append = self.may_change() && self.state.leading.successor().is_none() && !may_outlast;
         if !is_waiting || !may_append || !self.fits_commands(record_size(NewGeneration::SIZE)) {
             return;

@@ -5,7 +5,7 @@ use quoring_ring::{AppendError, Expected, Kind, Record, Records};
 
 use super::following::Following;
 use crate::base::members::CAN_CHANGE;
-use crate::base::types::{EntryId, Fingerprint, Instant, LogIndex, NodeId, Term};
+use crate::base::types::{EntryId, Fingerprint, LogIndex, NodeId, Term};
 use crate::log::generations::NewGeneration;
 use crate::planted::Planted;
 use crate::raft::Raft;
@@ -52,7 +52,7 @@ enum RecordMatch {
 
 impl Raft<'_> {
     /// Becomes or stays a follower in the current term.
-    pub(crate) fn become_follower(&mut self, now: Instant, leader: Option<NodeId>) {
+    pub(crate) fn become_follower(&mut self, leader: Option<NodeId>) {
         self.resign();
         self.set_role(Role::Follower);
         self.state.is_successor = false;
@@ -66,30 +66,30 @@ impl Raft<'_> {
             self.state.recovering.forget_response(leader);
         }
         self.cancel(Pending::VOTE_REQUEST);
-        self.reset_election_timer(now);
+        self.reset_election_timer();
         self.report(Event::BecameFollower { term: self.state.hard.term, leader });
     }
 
     /// Follows `from` as the leader of the current term. Returns `false` if the term has another
     /// leader.
-    pub(crate) fn recognize_leader(&mut self, now: Instant, from: NodeId) -> bool {
+    pub(crate) fn recognize_leader(&mut self, from: NodeId) -> bool {
         if self.state.role == Role::Leader || self.state.leader.is_some_and(|leader| leader != from) {
             // A term has one leader. This message is forged, or a node is faulty.
             count(&mut self.refusals.invalid);
             return false;
         }
         if self.state.leader.is_none() {
-            self.become_follower(now, Some(from));
-            self.note_running_cluster(now);
+            self.become_follower(Some(from));
+            self.note_running_cluster();
         }
         true
     }
 
     /// Handles the sender and the pipeline number of a leader's message. Returns whether to process
     /// its contents.
-    pub(crate) fn accept_pipeline(&mut self, now: Instant, from: NodeId, pipeline: u32) -> bool {
+    pub(crate) fn accept_pipeline(&mut self, from: NodeId, pipeline: u32) -> bool {
         let is_leader = self.state.role == Role::Follower && self.state.leader == Some(from);
-        if !is_leader && !self.recognize_leader(now, from) {
+        if !is_leader && !self.recognize_leader(from) {
             return false;
         }
         if !self.state.following.has_pipeline() {
@@ -98,17 +98,17 @@ impl Raft<'_> {
             // without random numbers then has others than at its last start.
             self.state.random.add_entropy(u64::from(pipeline) << 32 | u64::from(self.state.hard.term.0));
             if self.asks_for_seat() {
-                self.ask_for_seat(now);
+                self.ask_for_seat();
             }
         }
-        self.retry_snapshot(now);
+        self.retry_snapshot();
         if pipeline.wrapping_sub(self.state.following.pipeline()).cast_signed() < 0 {
             // The message is delayed. If the newest number came from a forged message instead, the
             // election timeout resets it.
             count(&mut self.refusals.stale_response);
             return false;
         }
-        self.hear_leader(now);
+        self.hear_leader();
         self.state.following.enter_pipeline(pipeline);
         self.write_pending_hard_state();
         // Take no entries while the log waits to be reset to a snapshot.
@@ -117,8 +117,8 @@ impl Raft<'_> {
 
     /// Handles AppendEntries of the current term (Raft paper, figure 2). Returns the reason if the
     /// append must be passed in again, or if the node must halt.
-    pub(crate) fn handle_append(&mut self, now: Instant, from: NodeId, append: &Append<'_>) -> Option<Interruption> {
-        if !self.accept_pipeline(now, from, append.pipeline) {
+    pub(crate) fn handle_append(&mut self, from: NodeId, append: &Append<'_>) -> Option<Interruption> {
+        if !self.accept_pipeline(from, append.pipeline) {
             return None;
         }
         if !self.state.hard.is_voter && !self.can_take_entries() {
@@ -127,13 +127,13 @@ impl Raft<'_> {
             return None;
         }
         let interruption = match self.check_previous_entry(append.prev, append.prev_fingerprint) {
-            EntryMatch::Same => self.append_entries(now, append),
+            EntryMatch::Same => self.append_entries(append),
             EntryMatch::Different => {
                 self.state.following.refuse(EntryId { term: append.prev_fingerprint.term, index: append.prev });
                 if append.is_acknowledged && self.state.hard.is_voter {
                     // This node acknowledged the entry and has lost it: its medium is damaged, or
                     // was set back to an earlier state.
-                    self.begin_recovery(now);
+                    self.begin_recovery();
                     self.write_hard_state();
                 }
                 None
@@ -189,13 +189,13 @@ impl Raft<'_> {
 
     /// Appends the new entries as far as they fit. Each entry is matched before the next one is
     /// processed, so a second pass over the same frame continues where the first one stopped.
-    fn append_entries(&mut self, now: Instant, append: &Append<'_>) -> Option<Interruption> {
+    fn append_entries(&mut self, append: &Append<'_>) -> Option<Interruption> {
         let before = self.state.following.matched();
         let mut remaining =
             Remaining { index: append.prev.next(), prev_term: append.prev_fingerprint.term, records: append.records };
-        let interruption = if append.prev < self.last() { self.match_existing(now, &mut remaining) } else { None };
+        let interruption = if append.prev < self.last() { self.match_existing(&mut remaining) } else { None };
         if remaining.index > self.last() {
-            self.append_new(now, remaining);
+            self.append_new(remaining);
         }
         // The append contained nothing new, so the response to its first copy may be lost.
         self.state.following.respond_if(self.state.following.matched() == before && !append.records.is_empty());
@@ -204,7 +204,7 @@ impl Raft<'_> {
 
     /// Compares records with the entries that the log already has at their indices, and replaces a
     /// conflicting tail. Leaves the records after the last entry.
-    fn match_existing(&mut self, now: Instant, remaining: &mut Remaining<'_>) -> Option<Interruption> {
+    fn match_existing(&mut self, remaining: &mut Remaining<'_>) -> Option<Interruption> {
         while remaining.index <= self.last() && !remaining.records.is_empty() {
             let index = remaining.index;
             let Ok(record) = self.checksum.entry(remaining.records, index.0) else {
@@ -220,7 +220,7 @@ impl Raft<'_> {
                 ) {
                     RecordMatch::Same => self.state.following.match_up_to(index),
                     RecordMatch::Conflict => {
-                        if let Err(error) = self.write_entry(now, &record, index) {
+                        if let Err(error) = self.write_entry(&record, index) {
                             self.reject_entries(error);
                             return None;
                         }
@@ -270,8 +270,8 @@ impl Raft<'_> {
     }
 
     /// Makes the leader's record the last entry of the log. It replaces a conflicting tail.
-    fn write_entry(&mut self, now: Instant, record: &Record<'_>, index: LogIndex) -> Result<(), AppendError> {
-        self.prepare_for_record(now, record);
+    fn write_entry(&mut self, record: &Record<'_>, index: LogIndex) -> Result<(), AppendError> {
+        self.prepare_for_record(record);
         if !self.can_write(record.bytes) {
             return Err(AppendError::Full);
         }
@@ -290,7 +290,7 @@ impl Raft<'_> {
     /// Appends the records that follow the last entry, as far as they are valid and fit. A record
     /// is invalid if it is damaged, or has an earlier term than the entry before it, or a later one
     /// than this node.
-    fn append_new(&mut self, now: Instant, remaining: Remaining<'_>) {
+    fn append_new(&mut self, remaining: Remaining<'_>) {
         let (mut rest, mut index) = (remaining.records, remaining.index);
         let (newest, own) = (self.state.terms.last_term(), self.state.hard.term);
         let (mut term, mut has_configuration, mut is_invalid) = (remaining.prev_term.max(newest), false, false);
@@ -317,7 +317,7 @@ impl Raft<'_> {
                 // It may name a new generation, so it is written by itself.
                 Err(_) if is_at_capabilities => {
                     let Ok(record) = Record::parse(rest) else { return };
-                    if let Err(error) = self.write_entry(now, &record, index) {
+                    if let Err(error) = self.write_entry(&record, index) {
                         return self.reject_entries(error);
                     }
                     (index, rest) = (index.next(), rest.get(record.bytes.len()..).expected().unwrap_or_default());
@@ -346,9 +346,9 @@ impl Raft<'_> {
 
     /// Appends the last `rest` bytes of an append that follows entry `prev`. The log ends with an
     /// entry of the current term.
-    pub(crate) fn append_rest(&mut self, now: Instant, records: &[u8], rest: usize, prev: LogIndex) {
+    pub(crate) fn append_rest(&mut self, records: &[u8], rest: usize, prev: LogIndex) {
         let records = records.get(records.len() - rest..).expected().unwrap_or_default();
-        self.append_new(now, Remaining { index: self.last().next(), prev_term: self.state.hard.term, records });
+        self.append_new(Remaining { index: self.last().next(), prev_term: self.state.hard.term, records });
         self.state.following.respond_if(self.state.following.matched() == prev);
         self.schedule_response();
     }

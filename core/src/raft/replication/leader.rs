@@ -19,10 +19,10 @@ use crate::wire::{AppendRefusal, AppendResponse, sign, signature};
 impl Raft<'_> {
     /// Becomes the leader and appends a no-op entry, which lets it commit entries of earlier terms
     /// (Raft paper, section 8). The first entry of a new cluster is its configuration instead.
-    pub(crate) fn become_leader(&mut self, now: Instant) {
+    pub(crate) fn become_leader(&mut self) {
         self.set_role(Role::Leader);
         let must_wait = self.state.is_successor || self.is_elected_by_witness();
-        let outputs_from = if must_wait { now + self.promise() } else { Instant(0) };
+        let outputs_from = if must_wait { self.now + self.promise() } else { Instant(0) };
         if self.config.lease_drift.is_some() {
             // The lease of an earlier leader may last until then. The winner of the next election
             // would not know of it, so this node takes no part in one.
@@ -34,12 +34,12 @@ impl Raft<'_> {
         self.ring.lead(self.state.hard.term.0);
         let (last, interval) = (self.last_to_keep(), self.config.heartbeat_interval);
         for peer in self.peers.iter_mut() {
-            peer.start_replication(self.state.random.draw() as u32, last, now, interval);
+            peer.start_replication(self.state.random.draw() as u32, last, self.now, interval);
         }
         self.state.has_waiting_receivers = false;
         self.state.fair_share = FairShare::default();
         self.state.client_limit = ClientLimit::default();
-        self.state.leading.begin(now, last.next(), self.ring.flushed(), outputs_from);
+        self.state.leading.begin(self.now, last.next(), self.ring.flushed(), outputs_from);
         self.state.change = MemberChange::new(self.members().all());
         self.state.reports = Reports::default();
         self.state.read_rounds.lease_voters = NodeSet::EMPTY.with(self.config.id);
@@ -51,7 +51,7 @@ impl Raft<'_> {
         self.reset_stamps();
         self.report(Event::BecameLeader { term: self.state.hard.term });
         self.report_witness_vote();
-        self.reset_tick(now);
+        self.reset_tick();
         let appended = if self.needs_recovery_responses() {
             self.append_configuration(*self.members())
         } else {
@@ -59,43 +59,43 @@ impl Raft<'_> {
         };
         // This fits: `can_campaign` checked the space, and only a leader's entries use it.
         if appended.is_err() {
-            self.step_down(now, StepDownReason::LogFull);
+            self.step_down(StepDownReason::LogFull);
         }
     }
 
     /// Becomes a follower without a known leader, in the same term.
-    fn step_down(&mut self, now: Instant, reason: StepDownReason) {
+    fn step_down(&mut self, reason: StepDownReason) {
         self.report(Event::SteppedDown { term: self.state.hard.term, reason });
-        self.become_follower(now, None);
+        self.become_follower(None);
     }
 
     /// Handles the heartbeat tick: check quorum, heartbeats, lost probes, reads and transfers.
-    pub(crate) fn tick_leader(&mut self, now: Instant) {
-        if let Some(reason) = self.check_quorum(now) {
-            return self.step_down(now, reason);
+    pub(crate) fn tick_leader(&mut self) {
+        if let Some(reason) = self.check_quorum() {
+            return self.step_down(reason);
         }
         let (interval, longest) = (self.config.heartbeat_interval, self.config.election_timeout);
         let never_retry = self.has_fault(Planted::NeverRetry);
         for peer in self.peers.iter_mut() {
-            peer.tick_heartbeat(now, interval);
+            peer.tick_heartbeat(self.now, interval);
             if !never_retry {
-                peer.retry_lost_probe(now, interval, longest);
+                peer.retry_lost_probe(self.now, interval, longest);
             }
         }
         self.state.changes.peers = self.config.peers();
-        self.tick_read_rounds(now);
+        self.tick_read_rounds();
         #[cfg(feature = "versions")]
-        self.tick_capabilities(now);
-        self.tick_transfer(now);
+        self.tick_capabilities();
+        self.tick_transfer();
         if self.state.role != Role::Leader {
             return;
         }
         if CAN_CHANGE {
-            self.tick_receivers(now);
-            self.tick_members(now);
+            self.tick_receivers();
+            self.tick_members();
         }
         #[cfg(feature = "witness")]
-        self.tick_witness(now);
+        self.tick_witness();
         self.confirm_no_op();
         self.tick_catch_up();
         self.tick_reservation();
@@ -104,13 +104,13 @@ impl Raft<'_> {
 
     /// Returns the reason to step down: a quorum does not respond, or the node's own store hangs
     /// while its network works.
-    fn check_quorum(&mut self, now: Instant) -> Option<StepDownReason> {
+    fn check_quorum(&mut self) -> Option<StepDownReason> {
         let timeout = self.config.election_timeout;
-        let stalled = self.state.leading.watch_store(now, self.ring.flushed(), self.ring.accepted());
+        let stalled = self.state.leading.watch_store(self.now, self.ring.flushed(), self.ring.accepted());
         if stalled > timeout && self.has_faster_peer() {
             return Some(StepDownReason::StoreStalled);
         }
-        if !self.is_quorum(|peer| now - peer.responded_at <= timeout, true) {
+        if !self.is_quorum(|peer| self.now - peer.responded_at <= timeout, true) {
             return Some(StepDownReason::NoQuorum);
         }
         self.has_stopped_committing().then_some(StepDownReason::NoCommit)
@@ -135,17 +135,17 @@ impl Raft<'_> {
 
     /// Handles that `index` became the last durable entry of a peer.
     #[inline(always)]
-    pub(crate) fn count_acknowledgment(&mut self, now: Instant, peer: NodeId, index: LogIndex) {
+    pub(crate) fn count_acknowledgment(&mut self, peer: NodeId, index: LogIndex) {
         if index > self.committed() {
             self.state.leading.acknowledge(peer);
-            self.advance_commit(now, index);
+            self.advance_commit(index);
         }
     }
 
     /// Handles the response of a peer without a seat. With it, half of the voters may be a quorum.
-    fn count_copy(&mut self, now: Instant) {
+    fn count_copy(&mut self) {
         self.offer_configuration();
-        self.commit_up_to(now, self.last_on_quorum(self.last()));
+        self.commit_up_to(self.last_on_quorum(self.last()));
     }
 
     /// Handles that a node has more entries: more peers may get the newest configuration now.
@@ -158,7 +158,7 @@ impl Raft<'_> {
     /// Applies the commit rule after `index` became the last durable entry of a node. This node
     /// counts like any other voter.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(crate) fn advance_commit(&mut self, now: Instant, index: LogIndex) {
+    pub(crate) fn advance_commit(&mut self, index: LogIndex) {
         let (committed, ahead) = (self.committed(), self.state.leading.ahead());
         if index <= committed {
             return;
@@ -169,22 +169,22 @@ impl Raft<'_> {
         if self.is_quorum_of_nodes(ahead) {
             let holders = self.nodes_where(|peer| peer.matched >= index, self.state.durable >= index);
             let best = if holders == ahead { index } else { self.last_on_quorum(index) };
-            self.commit_up_to(now, best);
+            self.commit_up_to(best);
         }
     }
 
     /// Commits what may be committed of the entries up to `index`, which a quorum has.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
-    fn commit_up_to(&mut self, now: Instant, index: LogIndex) {
+    fn commit_up_to(&mut self, index: LogIndex) {
         let commit = self.committable(index);
         if commit > self.committed() && self.can_commit(index) {
-            self.commit_as_leader(now, commit);
+            self.commit_as_leader(commit);
         }
     }
 
     /// Commits the entries up to `index`, and starts what has waited for that.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
-    fn commit_as_leader(&mut self, now: Instant, index: LogIndex) {
+    fn commit_as_leader(&mut self, index: LogIndex) {
         let was_changing = self.state.membership.index() > self.committed();
         self.commit(index);
         let (last, mut ahead) = (self.last(), NodeSet::EMPTY);
@@ -198,9 +198,9 @@ impl Raft<'_> {
             }
         }
         self.state.leading.commit(ahead);
-        self.start_requested_round(now);
+        self.start_requested_round();
         if CAN_CHANGE && (was_changing || self.state.change.is_ending()) {
-            self.tick_members(now);
+            self.tick_members();
             self.notify_clients();
         }
     }
@@ -260,15 +260,15 @@ impl Raft<'_> {
         self.members().is_quorum(nodes)
     }
 
-    pub(crate) fn handle_append_response(&mut self, now: Instant, from: NodeId, response: &AppendResponse) {
+    pub(crate) fn handle_append_response(&mut self, from: NodeId, response: &AppendResponse) {
         let (last, committed, interval) = (self.last(), self.committed(), self.config.heartbeat_interval);
         if response.matched > response.received || response.received > last {
             // The peer claims entries that the leader does not have.
             return count(&mut self.refusals.invalid);
         }
         let signature = self.peer(from).map_or(0, |peer| signature(response.pipeline, peer.pipeline));
-        let signer = self.signer(now, from, signature);
-        let Some(peer) = self.responding_peer(now, from, sign(response.pipeline, signature)) else { return };
+        let signer = self.signer(from, signature);
+        let Some(peer) = self.responding_peer(from, sign(response.pipeline, signature)) else { return };
         let was_probing = peer.mode == ReplicationMode::Probe;
         peer.record_received(response.received, response.credit, interval);
         peer.record_seat(signer == Signer::Seatless);
@@ -289,28 +289,28 @@ impl Raft<'_> {
             self.state.changes.peers.insert(from);
         }
         if is_sending_snapshot {
-            self.end_snapshot_if_possible(now, from);
+            self.end_snapshot_if_possible(from);
         }
         #[cfg(feature = "witness")]
         if follows {
             self.count_confirmation(from);
         }
         if has_progress {
-            self.count_acknowledgment(now, from, response.matched);
+            self.count_acknowledgment(from, response.matched);
         } else if signer == Signer::Seatless {
-            self.count_copy(now);
+            self.count_copy();
         }
         if self.state.leading.successor().is_some() {
-            self.ask_successor(now);
+            self.ask_successor();
         } else if CAN_CHANGE && was_probing && self.state.change.target().is_some() {
-            self.tick_members(now);
+            self.tick_members();
         }
     }
 
     /// Begins a new pipeline to each peer. Only its response shows again that the peer follows.
-    pub(crate) fn probe_all(&mut self, now: Instant) {
+    pub(crate) fn probe_all(&mut self) {
         for peer in self.peers.iter_mut().filter(|peer| peer.mode != ReplicationMode::Snapshot) {
-            peer.start_probe(peer.next, now);
+            peer.start_probe(peer.next, self.now);
             peer.pending.set(Pending::HEARTBEAT);
         }
         self.state.changes.peers = self.config.peers();
@@ -318,7 +318,8 @@ impl Raft<'_> {
 
     /// Continues with entries if the peer has installed the snapshot, or late responses showed that
     /// it needs none.
-    fn end_snapshot_if_possible(&mut self, now: Instant, to: NodeId) {
+    fn end_snapshot_if_possible(&mut self, to: NodeId) {
+        let now = self.now;
         let last_unsendable = self.last_unsendable();
         if let Some(peer) = self.peer(to).filter(|peer| peer.next > last_unsendable) {
             peer.start_probe(peer.next, now);
@@ -327,12 +328,13 @@ impl Raft<'_> {
 
     /// Handles a refused append: the logs match at or below the hint. Outdated refusals are
     /// ignored.
-    pub(crate) fn handle_append_refusal(&mut self, now: Instant, from: NodeId, refusal: &AppendRefusal) {
+    pub(crate) fn handle_append_refusal(&mut self, from: NodeId, refusal: &AppendRefusal) {
+        let now = self.now;
         let below = refusal.hint.min(refusal.refused.previous()).min(self.last());
         // If the term of the hint is forgotten, try the hint itself: the follower never goes below
         // its committed entries.
         let matching = self.state.terms.last_at_most(below, refusal.hint_term).unwrap_or(below);
-        let Some(peer) = self.responding_peer(now, from, refusal.pipeline) else { return };
+        let Some(peer) = self.responding_peer(from, refusal.pipeline) else { return };
         let is_stale = refusal.refused <= peer.matched || refusal.refused >= peer.next;
         if is_stale || peer.mode == ReplicationMode::Probe && refusal.refused != peer.next.previous() {
             return count(&mut self.refusals.stale_response);
@@ -342,11 +344,11 @@ impl Raft<'_> {
     }
 
     /// Returns the peer if this node leads and the response belongs to the peer's current pipeline.
-    pub(crate) fn responding_peer(&mut self, now: Instant, from: NodeId, pipeline: u32) -> Option<&mut Progress> {
+    pub(crate) fn responding_peer(&mut self, from: NodeId, pipeline: u32) -> Option<&mut Progress> {
         let index = self.peer_index(from)?;
         match self.peers.get_mut(index).filter(|peer| self.state.role == Role::Leader && peer.pipeline == pipeline) {
             Some(peer) => {
-                peer.record_response(now);
+                peer.record_response(self.now);
                 Some(peer)
             }
             None => {

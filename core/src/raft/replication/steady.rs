@@ -14,7 +14,7 @@
 use quoring_ring::Span;
 
 use super::progress::{Progress, ReplicationMode};
-use crate::base::types::{Fingerprint, Instant, LogIndex, NodeId};
+use crate::base::types::{Fingerprint, LogIndex, NodeId};
 use crate::raft::Raft;
 use crate::raft::clients::admission::Fill;
 use crate::raft::pending::Pending;
@@ -45,7 +45,7 @@ impl Raft<'_> {
 
     /// On a follower, handles an append of its leader that continues the log in the same term.
     #[inline(always)]
-    pub(crate) fn handle_steady_append(&mut self, now: Instant, bytes: &[u8]) -> Option<()> {
+    pub(crate) fn handle_steady_append(&mut self, bytes: &[u8]) -> Option<()> {
         let (state, last, term) = (&self.state, self.last(), self.state.hard.term);
         let (from, instance) = state.envelope.sender_of(bytes, wire::APPEND, term)?;
         let append = Append::decode(bytes, self.frame_crc()).ok()?;
@@ -58,13 +58,13 @@ impl Raft<'_> {
         require(state.store.fill() != Fill::AlmostFull && self.fits_commands(append.records.len()))?;
         let peer = self.peers.get_mut(self.peer_index(from)?).filter(|peer| peer.instances.last == instance)?;
 
-        peer.record_frame(now);
-        self.hear_leader(now);
+        peer.record_frame(self.now);
+        self.hear_leader();
         let rest = self.ring.append_commands(append.records, term.0);
         // No response is due before the entries are durable.
         self.match_appended();
         if rest > 0 {
-            self.append_rest(now, append.records, rest, last);
+            self.append_rest(append.records, rest, last);
         }
         if append.commit > self.committed() {
             self.commit(append.commit);
@@ -74,7 +74,7 @@ impl Raft<'_> {
 
     /// On a leader, handles a response that acknowledges all entries that were sent to its peer.
     #[inline(always)]
-    pub(crate) fn handle_steady_response(&mut self, now: Instant, bytes: &[u8]) -> Option<()> {
+    pub(crate) fn handle_steady_response(&mut self, bytes: &[u8]) -> Option<()> {
         let (state, last, committed) = (&self.state, self.last(), self.committed());
         let (from, instance) = state.envelope.sender_of(bytes, wire::APPEND_RESPONSE, state.hard.term)?;
         let response = AppendResponse::decode(bytes, self.frame_crc()).ok()?;
@@ -87,14 +87,14 @@ impl Raft<'_> {
         require(response.matched > peer.matched && response.matched == response.received)?;
         require(response.received.0 == peer.next.0.wrapping_sub(1))?;
 
-        peer.record_all_received(now, response.credit, self.config.heartbeat_interval);
+        peer.record_all_received(self.now, response.credit, self.config.heartbeat_interval);
         peer.record_match(response.matched);
         if peer.is_behind(last, committed) {
             self.state.changes.peers.insert(from);
         }
         #[cfg(feature = "witness")]
         self.count_confirmation(from);
-        self.count_acknowledgment(now, from, response.matched);
+        self.count_acknowledgment(from, response.matched);
         Some(())
     }
 

@@ -22,6 +22,7 @@ impl Raft<'_> {
     /// # Errors
     /// See [`TransferError`].
     pub fn transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
+        self.now = now;
         self.check_leader().map_err(TransferError::Refused)?;
         if !self.state.leading.can_transfer(now) {
             return Err(TransferError::TimedOut);
@@ -38,7 +39,7 @@ impl Raft<'_> {
             self.end_lease();
         }
         self.state.leading.begin_transfer(target, self.handover_time(target).max(now) + timeout);
-        self.ask_successor(now);
+        self.ask_successor();
         // A transfer to another node has ended.
         self.notify_clients();
         Ok(target)
@@ -50,16 +51,16 @@ impl Raft<'_> {
     }
 
     /// Repeats the request to the successor until the transfer times out.
-    pub(crate) fn tick_transfer(&mut self, now: Instant) {
-        if !self.state.leading.is_transfer_overdue(now) {
-            return self.ask_successor(now);
+    pub(crate) fn tick_transfer(&mut self) {
+        if !self.state.leading.is_transfer_overdue(self.now) {
+            return self.ask_successor();
         }
-        self.abort_transfer(now + self.config.election_timeout);
+        self.abort_transfer(self.now + self.config.election_timeout);
         if self.lease().is_some() && self.can_campaign() {
             // A new term, in which the late request is ignored.
-            self.become_follower(now, None);
+            self.become_follower(None);
             self.state.is_successor = true;
-            self.start_election(now);
+            self.start_election();
         }
         self.notify_clients();
     }
@@ -70,11 +71,11 @@ impl Raft<'_> {
     }
 
     /// Tells the successor, if there is one, to start an election once it has the whole log.
-    pub(crate) fn ask_successor(&mut self, now: Instant) {
+    pub(crate) fn ask_successor(&mut self) {
         let last = self.last();
         if let Some(successor) = self.state.leading.successor()
             && self.peer(successor).is_some_and(|peer| peer.matched == last)
-            && now >= self.handover_time(successor)
+            && self.now >= self.handover_time(successor)
         {
             self.schedule(successor, Pending::TIMEOUT_NOW);
         }
@@ -85,14 +86,14 @@ impl Raft<'_> {
     }
 
     /// Handles the leader's request to take over.
-    pub(crate) fn handle_timeout_now(&mut self, now: Instant, from: NodeId, request: &TimeoutNow) {
+    pub(crate) fn handle_timeout_now(&mut self, from: NodeId, request: &TimeoutNow) {
         let is_follower = self.state.role == Role::Follower && self.state.leader == Some(from);
         if !is_follower || self.last() < request.last || !self.state.hard.is_durable() {
             return count(&mut self.refusals.stale_response);
         }
         if self.can_campaign() {
             self.state.is_successor = true;
-            self.start_election(now);
+            self.start_election();
         }
     }
 }

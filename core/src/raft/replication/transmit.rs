@@ -58,6 +58,7 @@ impl Raft<'_> {
     /// `frame` has the maximum frame size of the transport.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn poll_transmit(&mut self, now: Instant, peer: NodeId, frame: &mut [u8]) -> Option<Transmit> {
+        self.now = now;
         let peer_index = self.peer_index(peer)?;
         if self.peers.get(peer_index)?.pending.has(Pending::RARE)
             && let Some(transmit) = self.poll_rare(peer, frame)
@@ -78,7 +79,7 @@ impl Raft<'_> {
                 {
                     return Some(append);
                 }
-                self.poll_append(now, peer_index, frame)
+                self.poll_append(peer_index, frame)
             }
             Role::Follower if self.state.leader == Some(peer) && self.hard_state_is_durable() => {
                 self.poll_response(peer, frame)
@@ -120,6 +121,7 @@ impl Raft<'_> {
         bytes: usize,
         frame: &mut [u8],
     ) -> Option<usize> {
+        self.now = now;
         if bytes > batch.limit || last > batch.last || (last < batch.first) != (bytes == 0) {
             return None;
         }
@@ -132,19 +134,13 @@ impl Raft<'_> {
         }
         let commit = if bytes == 0 { peer.commit_for(committed) } else { peer.commit_with(committed, last) };
         let append = peer.append(commit, batch.first.previous(), prev_fingerprint, u16::try_from(bytes).ok()?);
-        Some(self.write_append(now, batch.peer, &append, last, frame)? + bytes)
+        Some(self.write_append(batch.peer, &append, last, frame)? + bytes)
     }
 
     /// Writes the header of an append and records it as sent, with entries up to `last`. Returns
     /// the length of the header.
-    fn write_append(
-        &mut self,
-        now: Instant,
-        to: NodeId,
-        append: &Append<'_>,
-        last: LogIndex,
-        frame: &mut [u8],
-    ) -> Option<usize> {
+    fn write_append(&mut self, to: NodeId, append: &Append<'_>, last: LogIndex, frame: &mut [u8]) -> Option<usize> {
+        let now = self.now;
         let len = append.encode(&self.state.envelope, to, self.state.hard.term, frame)?;
         self.peer(to).expected()?.record_append(now, append, last);
         Some(len)
@@ -289,24 +285,23 @@ impl Raft<'_> {
     /// Returns an append with entries if there are any to send; otherwise a heartbeat or a new
     /// commit index.
     #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
-    pub(crate) fn poll_append(&mut self, now: Instant, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
+    pub(crate) fn poll_append(&mut self, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
         let (committed, ignores_match) = (self.committed(), self.has_fault(Planted::CommitUnmatched));
         let peer = self.peers.get(peer_index).expected()?;
         let last = self.last_for(peer.node);
         let commit = if ignores_match { committed } else { peer.commit_for(committed) };
         let is_scheduled = peer.pending.has(Pending::HEARTBEAT) || commit > peer.commit_sent;
         if peer.next <= last
-            && let Some(transmit) = self.poll_entries(now, peer_index, (last, committed, commit), frame)
+            && let Some(transmit) = self.poll_entries(peer_index, (last, committed, commit), frame)
         {
             return Some(transmit);
         }
-        if is_scheduled { self.poll_empty(now, peer_index, commit, frame) } else { None }
+        if is_scheduled { self.poll_empty(peer_index, commit, frame) } else { None }
     }
 
     /// Returns the entries that the peer needs, from the ring, the store or a snapshot.
     fn poll_entries(
         &mut self,
-        now: Instant,
         peer_index: usize,
         (sendable_last, committed, commit): (LogIndex, LogIndex, LogIndex),
         frame: &mut [u8],
@@ -314,7 +309,7 @@ impl Raft<'_> {
         let peer = self.peers.get(peer_index).expected()?;
         let (to, first) = (peer.node, peer.next);
         if first <= self.state.start.index.next() && first <= self.last_unsendable() {
-            let chunk = self.poll_chunk(now, to, frame)?;
+            let chunk = self.poll_chunk(to, frame)?;
             self.state.changes.peers.insert(to);
             return Some(chunk);
         }
@@ -347,7 +342,7 @@ impl Raft<'_> {
         let last = LogIndex(prev.0 + u64::from(count));
         let commit = commit.max(peer.commit_with(committed, last));
         let append = peer.append(commit, prev, prev_fingerprint, bytes as u16);
-        let offset = self.write_append(now, to, &append, last, frame)?;
+        let offset = self.write_append(to, &append, last, frame)?;
         if last < sendable_last {
             self.state.changes.peers.insert(to);
         }
@@ -384,7 +379,7 @@ impl Raft<'_> {
     }
 
     /// Returns an append without entries. It does not count as in flight.
-    fn poll_empty(&mut self, now: Instant, peer_index: usize, commit: LogIndex, frame: &mut [u8]) -> Option<Transmit> {
+    fn poll_empty(&mut self, peer_index: usize, commit: LogIndex, frame: &mut [u8]) -> Option<Transmit> {
         let peer = self.peers.get(peer_index).expected()?;
         // The previous entry is the last one sent, so the follower notices a lost append. If its
         // fingerprint is unknown, read it from the store. If no append can be lost, use index 0,
@@ -399,7 +394,7 @@ impl Raft<'_> {
         let (prev, prev_fingerprint) =
             known.map_or((LogIndex::ZERO, Fingerprint::default()), |fingerprint| (prev, fingerprint));
         let append = peer.append(commit, prev, prev_fingerprint, 0);
-        self.write_append(now, to, &append, prev, frame).map(Transmit::Frame)
+        self.write_append(to, &append, prev, frame).map(Transmit::Frame)
     }
 
     /// Encodes a whole frame with this message.

@@ -139,9 +139,9 @@ impl Raft<'_> {
 
     /// Asks again for a snapshot, or for chunks of one, after 16 election timeouts with an almost
     /// full log. Nothing else can free space.
-    pub(crate) fn retry_snapshot(&mut self, now: Instant) {
+    pub(crate) fn retry_snapshot(&mut self) {
         let timeout = self.config.election_timeout.times(16);
-        if self.state.store.fill() == Fill::AlmostFull && now - self.state.snapshots.progress_at >= timeout {
+        if self.state.store.fill() == Fill::AlmostFull && self.now - self.state.snapshots.progress_at >= timeout {
             self.state.snapshots.declined_at = LogIndex::ZERO;
             self.state.snapshots.incoming = None;
             self.request_snapshot();
@@ -184,12 +184,11 @@ impl Raft<'_> {
     /// Handles a chunk of the leader's snapshot.
     pub(crate) fn handle_install_snapshot(
         &mut self,
-        now: Instant,
         from: NodeId,
         chunk: &InstallSnapshot<'_>,
         generation: u8,
     ) -> Handled {
-        if !self.accept_pipeline(now, from, chunk.pipeline) {
+        if !self.accept_pipeline(from, chunk.pipeline) {
             return Handled::Done;
         }
         let last = chunk.snapshot.last;
@@ -217,7 +216,7 @@ impl Raft<'_> {
                 None => return Handled::NeedsFingerprint(last.index),
             }
         }
-        self.prepare_for_generation(now, generation);
+        self.prepare_for_generation(generation);
         if generation != self.generation_of(self.config.id) && !self.state.hard.is_durable() {
             // The snapshot must not be durable before the loss of the seat. The leader repeats it.
             return Handled::Done;
@@ -241,6 +240,7 @@ impl Raft<'_> {
 
     /// Handles the result of storing a [`Chunk`].
     pub fn handle_chunk(&mut self, now: Instant, chunk: &Chunk, stored: ChunkResult) {
+        self.now = now;
         if self.state.role == Role::Halted {
             return;
         }
@@ -249,7 +249,7 @@ impl Raft<'_> {
         let mut received = 0;
         if stored == ChunkResult::Stored {
             if chunk.is_last() {
-                return self.install(now, &chunk.snapshot);
+                return self.install(&chunk.snapshot);
             }
             received = chunk.offset + chunk.len as u64;
             self.state.snapshots.incoming = (received > 0).then_some((chunk.snapshot, received));
@@ -263,7 +263,7 @@ impl Raft<'_> {
     }
 
     /// Installs a snapshot of the leader that is durable on this node.
-    fn install(&mut self, now: Instant, snapshot: &Snapshot) {
+    fn install(&mut self, snapshot: &Snapshot) {
         let last = snapshot.last;
         self.state.snapshots.newest = Some(*snapshot);
         if self.has_entry(last) {
@@ -275,7 +275,7 @@ impl Raft<'_> {
             return count(&mut self.refusals.invalid);
         }
         if self.state.role != Role::Follower {
-            self.become_follower(now, None);
+            self.become_follower(None);
         }
         self.state.snapshots.pending_install = Some(last);
         // Keep the last covered entry until the reset is durable. Without it, entries after it
@@ -349,7 +349,8 @@ impl Raft<'_> {
 
     /// Returns the next chunk for a peer that needs purged entries. One chunk is in flight at a
     /// time, because the peer stores it before it responds.
-    pub(crate) fn poll_chunk(&mut self, now: Instant, to: NodeId, frame: &[u8]) -> Option<Transmit> {
+    pub(crate) fn poll_chunk(&mut self, to: NodeId, frame: &[u8]) -> Option<Transmit> {
+        let now = self.now;
         let (term, snapshot) = (self.state.hard.term, self.state.snapshots.newest?);
         let peer = self.peer(to).expected()?;
         if peer.mode != ReplicationMode::Snapshot || peer.snapshot_index != snapshot.last.index {
@@ -389,14 +390,15 @@ impl Raft<'_> {
     /// Handles the peer's progress with a snapshot. If the peer must start again, for instance
     /// because of a wrong checksum, the leader retries with increasing delays, and may make a new
     /// snapshot in the meantime.
-    pub(crate) fn handle_snapshot_response(&mut self, now: Instant, from: NodeId, response: &SnapshotResponse) {
+    pub(crate) fn handle_snapshot_response(&mut self, from: NodeId, response: &SnapshotResponse) {
+        let now = self.now;
         let (interval, newest) = (self.config.heartbeat_interval, self.state.snapshots.newest);
         if let Some(peer) = self.peer(from).filter(|peer| peer.snapshot_index > response.last && response.received > 0)
         {
             // The next snapshot was saved before the response to the first chunk could arrive.
             peer.record_progress();
         }
-        let Some(peer) = self.responding_peer(now, from, response.pipeline) else { return };
+        let Some(peer) = self.responding_peer(from, response.pipeline) else { return };
         let current =
             newest.filter(|newest| peer.mode == ReplicationMode::Snapshot && newest.last.index == response.last);
         if current.is_none_or(|snapshot| response.received > snapshot.length) {

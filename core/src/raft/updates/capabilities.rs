@@ -49,8 +49,9 @@ impl Raft<'_> {
     /// [`Refused::Unsupported`] if a node does not support it; the errors of
     /// [`check_leader`](Self::check_leader).
     pub fn check_support(&mut self, now: Instant, feature: Capabilities) -> Result<(), Refused> {
+        self.now = now;
         self.check_leader()?;
-        let round = self.state.reports.round().unwrap_or_else(|| self.join_read_round(now));
+        let round = self.state.reports.round().unwrap_or_else(|| self.join_read_round());
         self.expect_reports(round);
         // Followers may keep an entry although this node loses its incarnation in a crash. The next
         // incarnation would then assign the same client ids again.
@@ -109,7 +110,7 @@ impl Raft<'_> {
     /// Appends what all members support if the log does not say it yet, and asks the members that
     /// support less: they may have got new firmware.
     #[cfg(feature = "versions")]
-    pub(crate) fn tick_capabilities(&mut self, now: Instant) {
+    pub(crate) fn tick_capabilities(&mut self) {
         let (wanted, known) = (self.wanted_capabilities(), self.state.log.capabilities());
         if known.has(wanted) || self.applied() < self.state.reports.entry().max(self.state.leading.first_index()) {
             return;
@@ -126,7 +127,7 @@ impl Raft<'_> {
                 common = common.common(capabilities);
             }
         }
-        self.state.reports.expire(now, self.config.election_timeout, known.has(common));
+        self.state.reports.expire(self.now, self.config.election_timeout, known.has(common));
         if known.has(common) {
             return;
         }

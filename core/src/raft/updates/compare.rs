@@ -12,7 +12,7 @@
 
 use super::digests::Digests;
 use crate::base::node_set::NodeSet;
-use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::base::types::{LogIndex, NodeId};
 use crate::raft::Raft;
 use crate::report::changes::Changes;
 use crate::report::event::{Event, Role, count};
@@ -49,9 +49,9 @@ impl Raft<'_> {
     }
 
     /// Handles a digest: that of a follower, or that of the majority from the leader.
-    pub(crate) fn handle_digest_message(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {
+    pub(crate) fn handle_digest_message(&mut self, bytes: &[u8]) -> Result<Handled, FrameError> {
         let digest = self.decode(bytes, StateDigest::decode)?;
-        match self.sender(now, bytes)? {
+        match self.sender(bytes)? {
             Some((_, term)) if term != self.state.hard.term => count(&mut self.refusals.stale_term),
             Some((from, _)) if self.state.role == Role::Leader => self.compare_digest(from, digest),
             Some((from, _)) if self.state.leader == Some(from) => self.note_difference(digest),
@@ -160,9 +160,10 @@ mod tests {
         let told = (2..).zip(digests).map(|(index, values)| compare(raft, index, values));
         assert!(told.eq([None, Some(2), Some(0), Some(1), None]));
         assert_eq!(raft.different_states(), NodeSet::EMPTY.with(id(2)));
-        for change in
-            [|raft: &mut Raft<'_>| raft.become_follower(NOW, None), |raft: &mut Raft<'_>| raft.become_leader(NOW)]
-        {
+        for change in [
+            |raft: &mut Raft<'_>| raft.at(NOW).become_follower(None),
+            |raft: &mut Raft<'_>| raft.at(NOW).become_leader(),
+        ] {
             change(raft);
             assert_eq!(raft.different_states(), NodeSet::EMPTY);
         }

@@ -45,17 +45,17 @@ impl Raft<'_> {
     }
 
     /// Stamps the next entry.
-    pub(crate) fn stamp(&mut self, now: Instant) {
+    pub(crate) fn stamp(&mut self) {
         if !self.uses_time() {
             return;
         }
-        self.state.clock.heard_at = now;
-        match u8::try_from((now - self.state.clock.at).0 >> Duration::STAMP_SHIFT) {
+        self.state.clock.heard_at = self.now;
+        match u8::try_from((self.now - self.state.clock.at).0 >> Duration::STAMP_SHIFT) {
             Ok(stamp) if self.state.clock.has_stamped => {
                 self.state.clock.next = stamp;
                 self.ring.set_next_flags(stamp);
             }
-            _ => _ = self.append_time(now),
+            _ => _ = self.append_time(),
         }
     }
 
@@ -76,12 +76,12 @@ impl Raft<'_> {
     }
 
     /// Appends an entry if the application's timer is due.
-    pub(crate) fn tick_timer(&mut self, now: Instant) {
+    pub(crate) fn tick_timer(&mut self) {
         if self.state.role == Role::Leader
-            && self.timer_deadline().is_some_and(|deadline| now >= deadline)
-            && !self.append_time(now)
+            && self.timer_deadline().is_some_and(|deadline| self.now >= deadline)
+            && !self.append_time()
         {
-            self.state.clock.retry_at = now + self.config.heartbeat_interval;
+            self.state.clock.retry_at = self.now + self.config.heartbeat_interval;
         }
     }
 
@@ -92,15 +92,15 @@ impl Raft<'_> {
     }
 
     /// Appends an entry with the time. Returns whether it fitted.
-    fn append_time(&mut self, now: Instant) -> bool {
-        let time = self.state.clock.now(now);
-        self.state.clock.heard_at = now;
+    fn append_time(&mut self) -> bool {
+        let time = self.state.clock.now(self.now);
+        self.state.clock.heard_at = self.now;
         self.state.clock.next = 0;
         self.ring.set_next_flags(0);
         let fits = self.fits_client_space(record_size(size_of::<Timestamp>()), 1)
             && self.append_in_term(Kind::Time, &time.0.to_le_bytes()).is_ok();
         if fits {
-            (self.state.clock.time, self.state.clock.at, self.state.clock.has_stamped) = (time, now, true);
+            (self.state.clock.time, self.state.clock.at, self.state.clock.has_stamped) = (time, self.now, true);
         }
         fits
     }
@@ -148,6 +148,6 @@ mod tests {
             assert_eq!((last - before.0, stamps, raft.state.clock.time.0), (entries, [flags, 0], now.0));
         }
         raft.transfer(now, None).unwrap();
-        assert!(!raft.append_time(now), "the successor must be able to catch up");
+        assert!(!raft.at(now).append_time(), "the successor must be able to catch up");
     }
 }

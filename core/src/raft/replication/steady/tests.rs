@@ -70,8 +70,8 @@ fn a_follower_handles_appends_by_the_general_rules() {
         let mut append = append(1, &records);
         change(&mut append);
         let frame = frame(set_up(), 1, &Message::Append(append), &records);
-        compare(case, set_up, [&|raft| raft.handle_message(NOW, &frame), &|raft| raft.handle_any(NOW, &frame)]);
-        assert!(case != 1 || set_up().handle_steady_append(NOW, &frame).is_some());
+        compare(case, set_up, [&|raft| raft.handle_message(NOW, &frame), &|raft| raft.at(NOW).handle_any(&frame)]);
+        assert!(case != 1 || set_up().at(NOW).handle_steady_append(&frame).is_some());
     }
 }
 
@@ -110,8 +110,8 @@ fn a_leader_handles_responses_by_the_general_rules() {
         let mut response = response(set_up(), 2, 3);
         responses[case / 18](&mut response);
         let frame = frame(set_up(), 2, &Message::AppendResponse(response), &[]);
-        compare(case, set_up, [&|raft| raft.handle_message(NOW, &frame), &|raft| raft.handle_any(NOW, &frame)]);
-        assert!(case != 0 || set_up().handle_steady_response(NOW, &frame).is_some());
+        compare(case, set_up, [&|raft| raft.handle_message(NOW, &frame), &|raft| raft.at(NOW).handle_any(&frame)]);
+        assert!(case != 0 || set_up().at(NOW).handle_steady_response(&frame).is_some());
     }
 }
 
@@ -121,7 +121,7 @@ fn a_leader_sends_and_shares_appends_by_the_general_rules() {
         |raft| raft.peers[1].next = LogIndex(3),
         #[cfg(feature = "membership")]
         |raft| raft.state.membership.append(LogIndex(3), Members::voters(NodeSet::first(2))),
-        |raft| raft.become_follower(NOW, None),
+        |raft| raft.at(NOW).become_follower(None),
         #[cfg(feature = "membership")]
         |raft| raft.state.change.replicate_to(NodeSet::first(2)),
         #[cfg(feature = "witness")]
@@ -140,7 +140,8 @@ fn a_leader_sends_and_shares_appends_by_the_general_rules() {
         };
         let polled = |raft: &mut Raft<'static>| send(raft, |_, _, _| false);
         let shared = |raft: &mut Raft<'static>| send(raft, |raft, batch, frame| raft.share_append(batch, id(2), frame));
-        let general = |raft: &mut Raft<'static>| send(raft, |raft, _, frame| raft.poll_append(NOW, 1, frame).is_some());
+        let general =
+            |raft: &mut Raft<'static>| send(raft, |raft, _, frame| raft.at(NOW).poll_append(1, frame).is_some());
         // Entries that were copied may be sent even if the store has purged them since.
         if case != 3 {
             compare(case, leader, [&shared, &polled]);
