@@ -226,6 +226,11 @@ impl Config {
         None
     }
 
+    /// Returns the witness if it is one of these nodes.
+    pub(crate) fn witness_among(&self, nodes: NodeSet) -> Option<NodeId> {
+        self.witness().filter(|witness| nodes.contains(*witness))
+    }
+
     /// Returns these nodes without the witness.
     pub(crate) const fn without_witness(&self, nodes: NodeSet) -> NodeSet {
         match self.witness() {

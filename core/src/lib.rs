@@ -53,15 +53,8 @@
 //! | | state of a node after a restart, read from its log | [`Recovery`] |
 //! | | messages as bytes | [`wire`], `WIRE.md` |
 //!
-//! # Who writes which state
-//! The fields of these states are private. Other files only read them.
-//!
-//! | State in `state/` | Written in `raft/` by |
-//! |---|---|
-//! | `hard.rs`: term, vote, incarnation | `hard_state.rs`, `election.rs` |
-//! | `timers.rs` | `timers.rs`, `election.rs` |
-//! | `leading.rs` | `leader.rs`, `transfer.rs` |
-//! | `following.rs` | `follower.rs` |
+//! A folder in `raft/` has the rules of one subject together with their data. What only that
+//! subject needs is private to its folder.
 //!
 //! # Messages are not queued
 //! The core keeps no queue of outgoing messages. [`Raft::poll_transmit`] builds the next frame for

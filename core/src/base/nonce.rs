@@ -22,7 +22,7 @@
 //! `used` is 1 if any id has left generation 0.
 
 #[cfg(feature = "witness")]
-use crate::{Generations, NodeId};
+use crate::{LogGenerations, NodeId};
 
 const FIRST: u32 = 0b0001;
 const LEGACY: u32 = 0b0010;
@@ -64,8 +64,9 @@ pub(crate) const fn founds_cluster(nonce: u32, bootstrap_id: u32) -> bool {
 
 /// Returns the number with which a leader asks its witness in this round.
 #[cfg(feature = "witness")]
-pub(crate) fn of_leader(generations: &Generations, witness: NodeId, leader: NodeId, round: u32) -> u32 {
-    let used = if generations.as_bytes().is_empty() { 0 } else { USED };
+pub(crate) fn of_leader(log: &LogGenerations, witness: NodeId, leader: NodeId, round: u32) -> u32 {
+    let generations = log.newest();
+    let used = if log.is_used() { USED } else { 0 };
     let [.., high, low] = (round << 5 | used | ALWAYS | SEAT).to_be_bytes();
     u32::from_be_bytes([generations.of(witness), generations.of(leader), high, low])
 }

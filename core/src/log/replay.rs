@@ -14,7 +14,6 @@ use super::term_cache::TermCache;
 use crate::base::capabilities::Capabilities;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
-use crate::raft::snapshots::stored::Snapshots;
 
 /// The state of a node, built from the records of its log in the order in which they were written.
 ///
@@ -70,12 +69,6 @@ impl Recovered {
     /// Returns the members of the cluster according to the log; without voters for an empty one.
     pub const fn members(&self) -> &Members {
         self.membership.members()
-    }
-
-    /// Returns the state of the snapshots after a restart.
-    pub(crate) fn snapshots(&self) -> Snapshots {
-        let pending_install = self.needs_reset.then_some(self.start);
-        Snapshots { newest: self.snapshot, pending_install, purgeable: self.purgeable(), ..Snapshots::default() }
     }
 
     /// Returns the initial state of the ring: empty, at the end of the log. Only the entries that

@@ -3,6 +3,8 @@
 pub(crate) mod hard;
 mod persist;
 pub(crate) mod random;
+#[cfg(test)]
+mod tests;
 mod timeouts;
 pub(crate) mod timers;
 mod vote;

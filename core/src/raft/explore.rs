@@ -12,7 +12,7 @@ use super::Raft;
 use crate::base::capabilities::Capabilities;
 use crate::base::members::Members;
 use crate::base::node_set::NodeSet;
-use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::base::types::{Instant, NodeId};
 use crate::config::Config;
 use crate::log::hard_state::HardState;
 use crate::raft::pending::Pending;
@@ -63,13 +63,8 @@ impl Raft<'_> {
             peer.instances.observe(instance, 0);
             // The peer has repeated its recovery request when only its newest instance was heard.
             peer.has_rival = false;
-            peer.in_flight.clear();
-            (peer.has_sent, peer.has_probe_in_flight, peer.credit) = (false, false, u32::MAX);
-            (peer.received_at, peer.responded_at, peer.retry_at) = (now, now, now);
-            (peer.backoff, peer.send_failures, peer.commit_sent) = (heartbeat_interval, 0, LogIndex::ZERO);
+            peer.normalize(now, heartbeat_interval);
             peer.capabilities = Some(Capabilities::ALL.with(generations));
-            // Frames are so short that each contains one entry.
-            peer.frame_reduction = u8::MAX;
             if self.config.witness() == Some(peer.node) {
                 // A leader asks a witness that it has not heard lately.
                 peer.received_at = Instant(now.0.saturating_sub(election_timeout.0));
@@ -107,13 +102,6 @@ impl Raft<'_> {
                 (node, pending, nonce, instances, vote_request, vote_instance).hash(hasher);
             }
         }
-    }
-
-    /// Returns the nodes that have answered the present recovery request, and whether it is the
-    /// second one.
-    pub fn recovery_answers(&self) -> (NodeSet, bool) {
-        let Recovering { answered, is_second, .. } = self.state.recovering;
-        if self.needs_recovery_responses() { (answered, is_second) } else { (NodeSet::EMPTY, false) }
     }
 
     /// Starts an election, as if a quorum had granted the pre-vote at once.

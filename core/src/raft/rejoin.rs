@@ -9,3 +9,5 @@ pub(crate) mod recovering;
 mod same_cluster;
 pub(crate) mod seat;
 pub(crate) mod support;
+#[cfg(test)]
+mod tests;

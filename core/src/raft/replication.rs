@@ -8,5 +8,7 @@ pub(crate) mod leading;
 mod no_op;
 pub(crate) mod progress;
 mod steady;
+#[cfg(test)]
+mod tests;
 mod transfer;
 mod transmit;

@@ -3,3 +3,5 @@
 mod catch_up;
 mod install;
 pub(crate) mod stored;
+#[cfg(test)]
+mod tests;

@@ -100,18 +100,15 @@ impl State {
     /// Sets everything that depends on time or chance to fixed values, for the explorer.
     pub(crate) fn normalize(&mut self, now: Instant, config: &crate::Config) {
         let timeout = config.election_timeout;
-        (self.timers, self.random) = (Timers::default(), Random::new(config.seed, config.id));
-        self.timers.start_election_timeout(Instant(now.0.saturating_sub(timeout.0)), timeout.times(2));
-        self.timers.schedule_tick(now);
+        self.timers = Timers::normalized(now, timeout);
+        self.random = Random::new(config.seed, config.id);
         self.vote_lockout = Instant(0);
         self.read_rounds = ReadRounds::default();
         self.client_limit = ClientLimit::default();
         self.leading.normalize(now, now + timeout.times(2));
         #[cfg(feature = "witness")]
-        self.witness.hand_over_after(LogIndex::ZERO);
-        // The leader may ask for a response at any moment.
-        self.following.acknowledge(LogIndex::ZERO);
-        self.following.respond_if(true);
+        self.witness.normalize();
+        self.following.normalize();
     }
 
     /// Returns this state without positions in the ring, and without what its role does not use.

@@ -43,7 +43,7 @@ impl Raft<'_> {
     pub fn is_outside(&self) -> bool {
         CAN_CHANGE
             && self.state.leader.is_none()
-            && (self.knows_entry() || self.state.recovering.is_second && self.unanswered().is_empty())
+            && (self.knows_entry() || self.has_asked_all())
             && !self.recovery_members().all().contains(self.config.id)
     }
 
@@ -52,25 +52,6 @@ impl Raft<'_> {
     pub(super) fn refusal(&self, usual: Refused) -> Refused {
         let was_removed = self.state.membership.has_removed(self.config.id);
         if was_removed && self.is_outside() { Refused::NotMember } else { usual }
-    }
-
-    fn recovery_wait(&self) -> Wait {
-        let (unanswered, others) = (self.unanswered(), self.state.recovering.others);
-        if let Some(unlisted) = self.state.recovering.unlisted.filter(|_| !self.state.recovering.has_found_log) {
-            Wait::Configuration { unlisted }
-        } else if !self.knows_entry() && !self.has_heard_log() {
-            Wait::NewCluster { unanswered }
-        } else if self.asks_for_seat() && self.has_lost_quorum() {
-            Wait::LostLogs { recovering: others.with(self.config.id) }
-        } else if self.asks_for_seat() && (self.state.leader.is_some() || unanswered.is_empty()) {
-            Wait::Log
-        } else if !unanswered.is_empty() {
-            Wait::Responses { unanswered }
-        } else if self.state.recovering.is_second && !self.knows_what_is_lost() && !others.is_empty() {
-            Wait::LostLogs { recovering: others.with(self.config.id) }
-        } else {
-            Wait::Log
-        }
     }
 
     fn leader_wait(&self, now: Instant) -> Option<Wait> {
@@ -92,7 +73,7 @@ impl Raft<'_> {
         } else if !behind.is_empty() {
             Some(Wait::Followers { behind })
         } else {
-            let witness = self.config.witness().filter(|witness| members.voters.contains(*witness))?;
+            let witness = self.config.witness_among(members.voters)?;
             (!self.can_witness_stand_in()).then_some(Wait::Witness { witness })
         }
     }

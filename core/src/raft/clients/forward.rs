@@ -275,10 +275,10 @@ impl<'a> Raft<'a> {
     }
 
     pub(crate) fn handle_forward_response(&mut self, from: NodeId, response: &ForwardResponse) {
+        let follows = self.follows(from);
         let forwarder = &mut self.state.forwarder;
         let is_open = matches!(forwarder.state, ForwarderState::Opening | ForwarderState::Open);
         let accepted = response.next.wrapping_sub(forwarder.first);
-        let follows = self.state.role == Role::Follower && self.state.leader == Some(from);
         if follows && is_open && response.client.node() == Some(self.config.id) && response.client > forwarder.client {
             return self.pass_client_id(from, response.client);
         }

@@ -1,4 +1,4 @@
-//! The hard state of a running node. `persist.rs` and `vote.rs` write it.
+//! The hard state of a running node.
 
 use quoring_ring::Position;
 
@@ -8,15 +8,15 @@ use crate::log::hard_state::{HardState, USED_INCARNATION};
 /// The hard state, and how far it is written.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Hard {
-    record: HardState,
+    pub(crate) record: HardState,
     /// The progress of writing the term and the vote.
-    vote_write: WriteState,
+    pub(crate) vote_write: WriteState,
     /// The progress of writing the incarnation.
-    incarnation_write: WriteState,
+    pub(crate) incarnation_write: WriteState,
     /// The length of the node's promise in microseconds; 0 if it is unknown.
-    promise: u32,
+    pub(crate) promise: u32,
     /// Whether the next vote record must contain that length.
-    has_new_promise: bool,
+    pub(crate) has_new_promise: bool,
 }
 
 /// The progress of writing a vote record.
@@ -54,6 +54,7 @@ impl Hard {
         self.record.vote = self.record.vote.or(Some(own));
     }
 
+    /// Stops or resumes voting, at the start or the end of a recovery.
     pub(crate) const fn set_voter(&mut self, is_voter: bool) {
         self.record.is_voter = is_voter;
     }
@@ -75,11 +76,6 @@ impl Hard {
         }
     }
 
-    /// Records that the ring has the promise.
-    pub(crate) const fn accept_promise(&mut self) {
-        self.has_new_promise = false;
-    }
-
     pub(crate) const fn advance_incarnation(&mut self, by: u32) {
         // At one a second, the numbers last for 136 years.
         self.record.incarnation = self.record.incarnation.saturating_add(by);
@@ -90,14 +86,6 @@ impl Hard {
         let left = u64::from(u32::MAX - self.record.incarnation);
         let share = ((u64::from(random) * left) >> 33) as u32;
         self.advance_incarnation(share.max(USED_INCARNATION));
-    }
-
-    pub(crate) const fn set_vote_write(&mut self, write: WriteState) {
-        self.vote_write = write;
-    }
-
-    pub(crate) const fn set_incarnation_write(&mut self, write: WriteState) {
-        self.incarnation_write = write;
     }
 
     /// Returns this state with positions that count from `flushed`, for the explorer.
@@ -116,18 +104,6 @@ impl Hard {
 
     pub(crate) const fn promise(&self) -> u32 {
         self.promise
-    }
-
-    pub(crate) const fn has_new_promise(&self) -> bool {
-        self.has_new_promise
-    }
-
-    pub(crate) const fn vote_write(&self) -> WriteState {
-        self.vote_write
-    }
-
-    pub(crate) const fn incarnation_write(&self) -> WriteState {
-        self.incarnation_write
     }
 
     /// Returns whether the term and the vote are not in the ring yet.

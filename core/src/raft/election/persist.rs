@@ -29,11 +29,6 @@ impl Raft<'_> {
         }
     }
 
-    /// Stops or resumes voting, at the start or the end of a recovery.
-    pub(crate) const fn set_voter(&mut self, is_voter: bool) {
-        self.state.hard.set_voter(is_voter);
-    }
-
     /// Records that this node grants leases, if it is configured to for the first time. It grants
     /// none before this is durable.
     pub(crate) fn start_granting_leases(&mut self) {
@@ -47,12 +42,12 @@ impl Raft<'_> {
 
     /// Handles vote records that became durable, and writes those that waited for space.
     pub(crate) fn handle_votes_flushed(&mut self) {
-        match self.state.hard.vote_write() {
+        match self.state.hard.vote_write {
             WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_hard_state_durable(),
             WriteState::Pending => self.write_hard_state(),
             _ => {}
         }
-        match self.state.hard.incarnation_write() {
+        match self.state.hard.incarnation_write {
             WriteState::Accepted(end) if !self.ring.flushed().precedes(end) => self.handle_incarnation_durable(),
             WriteState::Pending => self.write_incarnation(),
             _ => {}
@@ -61,8 +56,7 @@ impl Raft<'_> {
 
     /// Writes the term and the vote to the ring, or remembers to do it later.
     pub(crate) fn write_hard_state(&mut self) {
-        let write = self.append_hard_state();
-        self.state.hard.set_vote_write(write);
+        self.state.hard.vote_write = self.append_hard_state();
     }
 
     /// Writes a new term. This happens after the message was handled, so that the term and a vote
@@ -77,10 +71,10 @@ impl Raft<'_> {
     fn append_hard_state(&mut self) -> WriteState {
         let hard = &self.state.hard;
         let promise = hard.promise().to_le_bytes();
-        let payload: &[u8] = if hard.has_new_promise() { &promise } else { &[] };
+        let payload: &[u8] = if hard.has_new_promise { &promise } else { &[] };
         match self.ring.append_vote_with(hard.term.0, hard.flags(), hard.incarnation, payload) {
             Ok(_) => {
-                self.state.hard.accept_promise();
+                self.state.hard.has_new_promise = false;
                 self.state.changes.add(Changes::ACCEPTED);
                 WriteState::Accepted(self.ring.accepted())
             }
@@ -90,7 +84,7 @@ impl Raft<'_> {
 
     /// Handles that the term and the vote are durable: frames that depend on them may leave.
     fn handle_hard_state_durable(&mut self) {
-        self.state.hard.set_vote_write(WriteState::Durable);
+        self.state.hard.vote_write = WriteState::Durable;
         self.state.changes.peers = self.config.peers();
         self.report_recovered();
         if self.state.role == Role::Candidate {
@@ -137,13 +131,12 @@ impl Raft<'_> {
 
     /// Writes the incarnation to the ring, or remembers to do it later.
     fn write_incarnation(&mut self) {
-        let write = self.append_hard_state();
-        self.state.hard.set_incarnation_write(write);
+        self.state.hard.incarnation_write = self.append_hard_state();
     }
 
     /// Handles that the incarnation is durable: requests and forwarded commands may leave.
     fn handle_incarnation_durable(&mut self) {
-        self.state.hard.set_incarnation_write(WriteState::Durable);
+        self.state.hard.incarnation_write = WriteState::Durable;
         self.state.changes.peers = self.config.peers();
         // A change of members may wait for this.
         self.notify_clients();

@@ -12,7 +12,7 @@ impl Raft<'_> {
     /// Returns when to call [`handle_timeout`](Self::handle_timeout). Every input may change it.
     /// `None` for a halted node.
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let tick = self.state.timers.tick_at();
+        let tick = self.state.timers.tick_at;
         match self.state.role {
             Role::Halted => None,
             #[cfg(feature = "time")]
@@ -32,17 +32,17 @@ impl Raft<'_> {
         #[cfg(feature = "time")]
         self.tick_timer();
         match self.state.role {
-            Role::Leader if now >= self.state.timers.tick_at() => {
+            Role::Leader if now >= self.state.timers.tick_at => {
                 self.reset_tick();
                 self.tick_leader();
             }
             Role::Leader | Role::Halted => {}
             _ if now >= self.election_deadline() => self.start_pre_vote(),
-            Role::Follower if now >= self.state.timers.tick_at() && self.awaits_leader_response() => {
+            Role::Follower if now >= self.state.timers.tick_at && self.awaits_leader_response() => {
                 self.reset_tick();
                 self.retry_requests_to_leader();
             }
-            Role::PreCandidate | Role::Candidate if now >= self.state.timers.tick_at() => {
+            Role::PreCandidate | Role::Candidate if now >= self.state.timers.tick_at => {
                 self.reset_tick();
                 self.retry_recovery_requests();
                 self.retry_vote_requests();
@@ -57,23 +57,24 @@ impl Raft<'_> {
     pub(crate) fn reset_election_timer(&mut self) {
         const LONGEST: u8 = 4;
         let timeout = self.config.election_timeout;
-        let range = match self.state.timers.failed_elections() {
+        let range = match self.state.timers.failed_elections {
             0..=1 => Duration(self.config.election_jitter().0 + 1),
             failed => timeout.times(failed.min(LONGEST).into()),
         };
         self.state.changes.add(Changes::DEADLINE);
         let (_, more) = divide(self.state.random.draw(), range.0);
-        self.state.timers.start_election_timeout(self.now, Duration(timeout.0.saturating_add(more)));
+        self.state.timers.heard_at = self.now;
+        self.state.timers.timeout = Duration(timeout.0.saturating_add(more));
     }
 
     /// Returns to the shortest range of election timeouts, because the term has a leader.
     pub(crate) const fn reset_election_backoff(&mut self) {
-        self.state.timers.forget_failed_elections();
+        self.state.timers.failed_elections = 0;
     }
 
     /// Records that the leader is alive.
     pub(crate) const fn hear_leader(&mut self) {
-        self.state.timers.hear_leader(self.now);
+        self.state.timers.heard_at = self.now;
         #[cfg(feature = "time")]
         {
             self.state.clock.heard_at = self.now;
@@ -83,14 +84,14 @@ impl Raft<'_> {
     #[inline(never)]
     pub(crate) fn reset_tick(&mut self) {
         self.state.changes.add(Changes::DEADLINE);
-        self.state.timers.schedule_tick(self.now + self.config.heartbeat_interval);
+        self.state.timers.tick_at = self.now + self.config.heartbeat_interval;
     }
 
     /// Returns whether the leader was heard within the shortest election timeout. Such a node
     /// ignores candidates.
     pub(crate) fn has_live_leader(&self) -> bool {
         let is_heard =
-            self.state.leader.is_some() && self.now - self.state.timers.heard_at() < self.config.election_timeout;
+            self.state.leader.is_some() && self.now - self.state.timers.heard_at < self.config.election_timeout;
         // A leader counts as hearing itself until it steps down.
         is_heard || self.state.role == Role::Leader
     }

@@ -127,7 +127,7 @@ impl Raft<'_> {
         }
         let last = EntryId { term: request.last_term, index: request.last };
         let is_better = from < self.config.id || self.last_entry().is_older_than(&last);
-        let failed = self.state.timers.failed_elections();
+        let failed = self.state.timers.failed_elections;
         // The witness may vote for the other node only.
         let may_be_refused = self.config.witness().is_some() && failed > 2;
         let gives_way = (is_better || may_be_refused) && !failed.is_multiple_of(2);

@@ -115,10 +115,10 @@ impl Raft<'_> {
             return Err(MembersError::NoQuorum);
         }
         self.check_support(now, Capabilities::MEMBERS).map_err(MembersError::Refused)?;
-        if self.state.change.target() != Some(target) && target.voters != self.members().voters {
+        if self.state.change.target != Some(target) && target.voters != self.members().voters {
             // A board that has just been replaced would still seem to follow.
             self.probe_all();
-            if let Some(witness) = self.config.witness().filter(|witness| self.members().all().contains(*witness)) {
+            if let Some(witness) = self.config.witness_among(self.members().all()) {
                 self.schedule(witness, Pending::RECOVER);
             }
         }
@@ -127,7 +127,7 @@ impl Raft<'_> {
     }
 
     pub(crate) fn begin_change(&mut self, target: Members) {
-        self.state.change.aim_at(Some(target));
+        self.state.change.target = Some(target);
         // The caller of a change that this one replaces must learn of it, even if no entry follows.
         self.notify_clients();
         self.tick_members();
@@ -145,7 +145,7 @@ impl Raft<'_> {
         if !self.all_support(Capabilities::MEMBERS) {
             return Some(Err(MembersError::Refused(Refused::Unsupported)));
         }
-        (self.state.change.target() != Some(target)).then_some(Err(MembersError::Replaced))
+        (self.state.change.target != Some(target)).then_some(Err(MembersError::Replaced))
     }
 
     /// Takes the next step of a change, if the last one is committed.
@@ -167,8 +167,8 @@ impl Raft<'_> {
                 // too. But a recovering node waits only for those that the outgoing ones have. So
                 // none may be left.
                 let ends_early = self.has_fault(Planted::EndChangeEarly) || self.has_fault(Planted::ChangeTwice);
-                self.state.change.set_ending(self.committed() < self.last() && !ends_early);
-                if !self.state.change.is_ending() {
+                self.state.change.is_ending = self.committed() < self.last() && !ends_early;
+                if !self.state.change.is_ending {
                     self.append_members(joint(current.voters, NodeSet::EMPTY, current.learners()));
                 }
             } else if self.seatless().intersection(current.voters).is_empty() {
@@ -178,13 +178,13 @@ impl Raft<'_> {
             }
             return;
         }
-        let Some(target) = self.state.change.target() else { return };
+        let Some(target) = self.state.change.target else { return };
         let joining = target.voters.difference(current.voters);
         let next = if target.voters == current.voters {
             target
         } else if joining.iter().all(|node| self.can_become_voter(node))
             && self.is_witness_ready(target.voters)
-            && self.ready_voters().is_quorum_of(target.voters)
+            && self.seated_nodes().is_quorum_of(target.voters)
         {
             let outgoing = if self.has_fault(Planted::SkipJoint) { NodeSet::EMPTY } else { current.voters };
             joint(target.voters, outgoing, target.learners())
@@ -195,7 +195,7 @@ impl Raft<'_> {
         };
         if next == current {
             if next == target {
-                self.state.change.aim_at(None);
+                self.state.change.target = None;
             }
             return;
         }
@@ -225,23 +225,23 @@ impl Raft<'_> {
         // Ask the new members for their features.
         self.forget_reports();
         let (last, interval) = (entry.index.previous(), self.config.heartbeat_interval);
-        for node in members.all().difference(self.state.change.receivers()).iter() {
+        for node in members.all().difference(self.state.change.receivers).iter() {
             if let Some(peer) = self.peer(node) {
                 peer.restart_replication(last, now, interval);
             }
         }
-        self.state.change.replicate_to(self.state.change.receivers().union(members.all()));
+        self.state.change.receivers = self.state.change.receivers.union(members.all());
     }
 
     /// Stops to send entries to removed nodes that know of their removal or do not respond.
     pub(crate) fn tick_receivers(&mut self) {
         let (newest, timeout) = (self.state.membership.index(), self.config.election_timeout);
         let is_leaving = |peer: &Progress| {
-            self.state.change.receivers().contains(peer.node)
+            self.state.change.receivers.contains(peer.node)
                 && peer.commit_limit < newest
                 && self.now - peer.responded_at <= timeout
         };
-        self.state.change.replicate_to(self.members().all().union(self.nodes_that(is_leaving, false)));
+        self.state.change.receivers = self.members().all().union(self.nodes_that(is_leaving, false));
     }
 
     /// Puts the configuration of an appended entry in force.
@@ -311,7 +311,7 @@ impl Raft<'_> {
     }
 
     /// Returns this node and the peers that run and acknowledge its entries with a seat.
-    pub(crate) fn ready_voters(&self) -> NodeSet {
+    pub(crate) fn seated_nodes(&self) -> NodeSet {
         let has_seat = |peer: &Progress| peer.follows() && peer.seat == SeatRequest::None;
         self.nodes_that(has_seat, true).intersection(self.alive())
     }

@@ -1,5 +1,4 @@
-//! A leader's state about changes of the members. `change.rs` writes it, after
-//! `become_leader` has reset it.
+//! A leader's state about changes of the members.
 
 use crate::base::members::Members;
 use crate::base::node_set::NodeSet;
@@ -7,26 +6,14 @@ use crate::base::node_set::NodeSet;
 /// A leader's state about changes of the members.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct MemberChange {
-    target: Option<Members>,
-    receivers: NodeSet,
-    is_ending: bool,
+    pub(crate) target: Option<Members>,
+    pub(crate) receivers: NodeSet,
+    pub(crate) is_ending: bool,
 }
 
 impl MemberChange {
     pub(crate) const fn new(members: NodeSet) -> Self {
         Self { target: None, receivers: members, is_ending: false }
-    }
-
-    pub(crate) const fn aim_at(&mut self, target: Option<Members>) {
-        self.target = target;
-    }
-
-    pub(crate) const fn replicate_to(&mut self, receivers: NodeSet) {
-        self.receivers = receivers;
-    }
-
-    pub(crate) const fn set_ending(&mut self, is_ending: bool) {
-        self.is_ending = is_ending;
     }
 
     /// Returns the members that a client wants.

@@ -49,14 +49,14 @@ use crate::wire::{VoteRequest, VoteResponse};
 impl Raft<'_> {
     /// Returns whether this node leads, and the witness voted for it in this term.
     pub(crate) fn has_witness_vote(&self) -> bool {
-        let has_voted = self.config.witness().is_some_and(|witness| self.state.votes.contains(witness));
+        let has_voted = self.config.witness_among(self.state.votes).is_some();
         self.state.role == Role::Leader && (has_voted || self.has_fault(Planted::CountWitnessWithoutVote))
     }
 
     /// Returns whether the witness elected this node. It may have confirmed the lease of an earlier
     /// leader with its vote for that one.
     pub(crate) fn is_elected_by_witness(&self) -> bool {
-        let has_voted = self.config.witness().is_some_and(|witness| self.state.votes.contains(witness));
+        let has_voted = self.config.witness_among(self.state.votes).is_some();
         has_voted && !self.has_fault(Planted::ForgetWitnessLease)
     }
 
@@ -128,9 +128,9 @@ impl Raft<'_> {
     ///
     /// The leader needs all voters for that. If one is silent, the others can do without it.
     pub(crate) fn is_witness_ready(&self, voters: NodeSet) -> bool {
-        let Some(witness) = self.config.witness().filter(|witness| voters.contains(*witness)) else { return true };
+        let Some(witness) = self.config.witness_among(voters) else { return true };
         let is_adopted = |peer: &Progress| peer.node == witness && peer.mode == ReplicationMode::Replicate;
-        let is_available = voters.without(witness).difference(self.ready_voters()).is_empty();
+        let is_available = voters.without(witness).difference(self.seated_nodes()).is_empty();
         let heard = self.nodes_where(|peer| self.now - peer.received_at <= self.config.election_timeout, true);
         let has_silent_voter = !self.members().electorate().difference(heard).is_empty();
         self.peers.iter().any(is_adopted) || is_available && has_silent_voter
@@ -139,7 +139,7 @@ impl Raft<'_> {
     pub(crate) fn report_witness_vote(&mut self) {
         #[cfg(feature = "witness")]
         if self.has_witness_vote() {
-            self.state.witness.hand_over_after(self.last().max(self.state.leading.first_index()));
+            self.state.witness.handover_index = self.last().max(self.state.leading.first_index());
             self.report(Event::ReliesOnWitness { term: self.state.hard.term });
         }
     }
@@ -158,8 +158,8 @@ impl Raft<'_> {
 impl Raft<'_> {
     /// Begins the term of a leader, which may have led the last one, too.
     pub(crate) fn reset_witness_use(&mut self) {
-        self.state.witness.hand_over_after(self.state.witness.handover_index().min(self.last()));
-        self.state.witness.forget_confirmations();
+        self.state.witness.handover_index = self.state.witness.handover_index.min(self.last());
+        self.state.witness.confirmed = NodeSet::EMPTY;
     }
 
     /// Returns the nodes that this candidate may name as its sponsor. It names none before it knows
@@ -172,14 +172,14 @@ impl Raft<'_> {
 
     /// Records that a peer follows this leader, for the adoption of a blank witness.
     pub(crate) const fn count_confirmation(&mut self, peer: NodeId) {
-        self.state.witness.confirm(peer);
+        self.state.witness.confirmed.insert(peer);
     }
 
     /// Handles the heartbeat tick of a leader: checks that the witness is there, asks for its vote,
     /// or makes the vote unnecessary.
     pub(crate) fn tick_witness(&mut self) {
         let now = self.now;
-        let Some(witness) = self.config.witness().filter(|witness| self.members().all().contains(*witness)) else {
+        let Some(witness) = self.config.witness_among(self.members().all()) else {
             return;
         };
         let Config { election_timeout: timeout, heartbeat_interval: interval, .. } = self.config;
@@ -188,7 +188,7 @@ impl Raft<'_> {
             self.schedule(witness, Pending::RECOVER);
         }
         let committed = self.committed();
-        let handover_index = self.state.witness.handover_index();
+        let handover_index = self.state.witness.handover_index;
         let has_returned = |peer: &Progress| peer.has_caught_up(committed) && peer.matched >= handover_index;
         if !self.has_witness_vote() {
             // The other nodes may respond and acknowledge nothing: they recover, they are far
@@ -207,7 +207,7 @@ impl Raft<'_> {
             && self.transfer(now, None).is_ok()
         {
             // If it fails, do not stop the clients again before the successor acknowledges more.
-            self.state.witness.hand_over_after(self.last());
+            self.state.witness.handover_index = self.last();
         }
     }
 
@@ -217,7 +217,7 @@ impl Raft<'_> {
         let others = self.config.without_witness(self.members().electorate());
         // A peer with a full log is asked again and again where it matches, so its mode may be
         // another one now.
-        let confirmed = self.state.witness.confirmed();
+        let confirmed = self.state.witness.confirmed;
         let confirmed = self.nodes_that(|peer| peer.matched > LogIndex::ZERO && confirmed.contains(peer.node), true);
         // While the voters change, another node could win with the vote that the witness forgot.
         let is_settled = self.state.membership.index() <= self.committed();
@@ -239,7 +239,7 @@ impl Raft<'_> {
             return self.state.recovering.nonce;
         }
         let round = self.peer(witness).map_or(0, |peer| peer.pipeline);
-        nonce::of_leader(self.generations(), witness, self.config.id, round)
+        nonce::of_leader(&self.state.generations, witness, self.config.id, round)
     }
 
     /// Handles the last vote of the witness.
@@ -297,9 +297,10 @@ impl Raft<'_> {
     fn start_adoption(&mut self, witness: NodeId, challenge: u32) {
         let challenge = if self.has_unique_id(witness) { challenge } else { 0 };
         let Some(peer) = self.peer(witness).filter(|peer| peer.nonce != challenge) else { return };
-        peer.record_nonce(challenge, false);
+        peer.nonce = challenge;
+        peer.has_rival = false;
         peer.record_seat(false);
-        self.state.witness.forget_confirmations();
+        self.state.witness.confirmed = NodeSet::EMPTY;
         self.probe_all();
     }
 }

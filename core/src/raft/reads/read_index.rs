@@ -151,6 +151,11 @@ impl Raft<'_> {
         is_leased.then_some(end)
     }
 
+    /// Forgets the promises that an earlier term has got, when this node starts to lead.
+    pub(crate) const fn reset_lease_voters(&mut self) {
+        self.state.read_rounds.lease_voters = NodeSet::EMPTY.with(self.config.id);
+    }
+
     fn extend_lease(&mut self, end: Instant) {
         let end = self.state.read_rounds.lease_end.max(end);
         self.state.read_rounds.lease_end = end;
@@ -347,7 +352,7 @@ impl Raft<'_> {
     pub(crate) fn handle_read_index_response(&mut self, from: NodeId, response: &ReadIndexResponse) {
         let asked =
             ReadIndexRequest { incarnation: self.state.hard.incarnation, round: self.state.read_rounds.wire_number };
-        let follows = self.state.role == Role::Follower && self.state.leader == Some(from);
+        let follows = self.follows(from);
         if CAN_CHANGE
             && follows
             && !self.state.hard.is_voter

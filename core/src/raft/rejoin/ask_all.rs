@@ -166,6 +166,11 @@ impl Raft<'_> {
         unanswered.is_empty() || self.has_fault(Planted::RecoverByMajority) && by_majority()
     }
 
+    /// Returns whether no response to the second request is missing.
+    pub(crate) fn has_asked_all(&self) -> bool {
+        self.state.recovering.is_second && self.unanswered().is_empty()
+    }
+
     /// Returns whether all have responded to the second request, and no quorum is recovering. If
     /// one is, committed entries may be lost, unless the cluster is new.
     pub(crate) fn knows_what_is_lost(&self) -> bool {
@@ -269,5 +274,13 @@ impl Raft<'_> {
         self.end_recovery();
         // The others may wait for the bootstrap id.
         self.retry_recovery_requests();
+    }
+
+    /// Returns the nodes that have answered the present recovery request, and whether it is the
+    /// second one.
+    #[cfg(feature = "planted-faults")]
+    pub fn recovery_answers(&self) -> (NodeSet, bool) {
+        let Recovering { answered, is_second, .. } = self.state.recovering;
+        if self.needs_recovery_responses() { (answered, is_second) } else { (NodeSet::EMPTY, false) }
     }
 }

@@ -25,7 +25,7 @@ impl Raft<'_> {
     pub(crate) fn handle_new_instance(&mut self, from: NodeId, instance: u8) {
         if may_have_lost_log(instance) {
             // It may have had that log between its two responses, so all nodes must be asked again.
-            self.state.recovering.count_as_first_request();
+            self.state.recovering.is_second = false;
         }
         let current = self.heartbeat_number();
         if self.peer(from).is_some_and(|peer| peer.instances.observe(instance, current)) {

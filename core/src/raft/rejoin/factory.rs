@@ -18,8 +18,7 @@ impl Raft<'_> {
     /// Handles a sign that the cluster runs.
     pub(crate) fn note_running_cluster(&mut self) {
         if self.is_unused() {
-            self.begin_recovery();
-            self.write_hard_state();
+            self.stop_voting();
         }
     }
 

@@ -18,6 +18,7 @@ use crate::raft::Raft;
 use crate::raft::pending::Pending;
 use crate::report::changes::Changes;
 use crate::report::event::{Event, Role, count};
+use crate::report::wait::Wait;
 use crate::wire::{Mark, Message, ReadIndexRequest, Recover, Support};
 
 impl Raft<'_> {
@@ -26,7 +27,7 @@ impl Raft<'_> {
         if self.state.role != Role::Follower {
             self.become_follower(None);
         }
-        self.set_voter(false);
+        self.state.hard.set_voter(false);
         self.state.is_recovering = true;
         self.state.changes.add(Changes::STATUS);
         // Do not send a vote or a confirmation any more: the node may have forgotten an earlier one
@@ -38,6 +39,12 @@ impl Raft<'_> {
         self.choose_recovery();
         self.cancel_read_rounds();
         self.report_recovery();
+    }
+
+    /// Starts the recovery of a voter, and writes that it no longer votes.
+    pub(crate) fn stop_voting(&mut self) {
+        self.begin_recovery();
+        self.write_hard_state();
     }
 
     /// Starts to send recovery requests. A voter with an empty log sends them too, to learn the
@@ -153,7 +160,8 @@ impl Raft<'_> {
             peer.pending.set(Pending::HEARTBEAT);
         }
         // Otherwise two nodes with one id could vote and acknowledge.
-        peer.record_nonce(request.nonce, !has_unique_id);
+        peer.nonce = request.nonce;
+        peer.has_rival = !has_unique_id;
         self.state.changes.peers.insert(from);
         if wants_seat {
             self.raise_generation(from);
@@ -226,7 +234,7 @@ impl Raft<'_> {
 
     /// Lets this node count as a voter.
     pub(crate) fn end_recovery(&mut self) {
-        self.set_voter(true);
+        self.state.hard.set_voter(true);
         self.skip_incarnations();
         self.write_hard_state();
         self.notify_clients();
@@ -240,6 +248,26 @@ impl Raft<'_> {
             self.state.is_recovering = false;
             self.state.changes.add(Changes::STATUS);
             self.report(Event::Recovered);
+        }
+    }
+
+    /// Returns what the recovery waits for.
+    pub(crate) fn recovery_wait(&self) -> Wait {
+        let (unanswered, others) = (self.unanswered(), self.state.recovering.others);
+        if let Some(unlisted) = self.state.recovering.unlisted.filter(|_| !self.state.recovering.has_found_log) {
+            Wait::Configuration { unlisted }
+        } else if !self.knows_entry() && !self.has_heard_log() {
+            Wait::NewCluster { unanswered }
+        } else if self.asks_for_seat() && self.has_lost_quorum() {
+            Wait::LostLogs { recovering: others.with(self.config.id) }
+        } else if self.asks_for_seat() && (self.state.leader.is_some() || unanswered.is_empty()) {
+            Wait::Log
+        } else if !unanswered.is_empty() {
+            Wait::Responses { unanswered }
+        } else if self.state.recovering.is_second && !self.knows_what_is_lost() && !others.is_empty() {
+            Wait::LostLogs { recovering: others.with(self.config.id) }
+        } else {
+            Wait::Log
         }
     }
 }

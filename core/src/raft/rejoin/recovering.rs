@@ -52,11 +52,6 @@ impl Recovering {
         *self = Self { nonce: self.nonce, ..Self::default() };
     }
 
-    /// Takes the present request as the first one, so that all nodes are asked once more.
-    pub(crate) const fn count_as_first_request(&mut self) {
-        self.is_second = false;
-    }
-
     /// Records that a node has a log, and whether it has the bootstrap id of this node.
     pub(crate) const fn hear_log(&mut self, now: Instant, is_own: bool) {
         (self.log_heard_at, self.has_found_log) = (now, is_own);

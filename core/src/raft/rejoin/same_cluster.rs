@@ -62,8 +62,7 @@ impl Raft<'_> {
         // A founder votes an election timeout before the first election. The other cluster may have
         // needed as long to notice that this node is missing.
         if self.state.hard.is_voter && self.state.hard.term == Term::ZERO {
-            self.begin_recovery();
-            self.write_hard_state();
+            self.stop_voting();
         }
         if !self.state.hard.is_voter {
             self.state.recovering.hear_unlisted(self.now, from);

@@ -245,8 +245,7 @@ impl Raft<'_> {
             return;
         }
         self.report(Event::Replaced);
-        self.begin_recovery();
-        self.write_hard_state();
+        self.stop_voting();
     }
 }
 

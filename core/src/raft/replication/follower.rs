@@ -70,6 +70,11 @@ impl Raft<'_> {
         self.report(Event::BecameFollower { term: self.state.hard.term, leader });
     }
 
+    /// Returns whether this node is a follower of `leader`.
+    pub(crate) fn follows(&self, leader: NodeId) -> bool {
+        self.state.role == Role::Follower && self.state.leader == Some(leader)
+    }
+
     /// Follows `from` as the leader of the current term. Returns `false` if the term has another
     /// leader.
     pub(crate) fn recognize_leader(&mut self, from: NodeId) -> bool {
@@ -88,11 +93,10 @@ impl Raft<'_> {
     /// Handles the sender and the pipeline number of a leader's message. Returns whether to process
     /// its contents.
     pub(crate) fn accept_pipeline(&mut self, from: NodeId, pipeline: u32) -> bool {
-        let is_leader = self.state.role == Role::Follower && self.state.leader == Some(from);
-        if !is_leader && !self.recognize_leader(from) {
+        if !self.follows(from) && !self.recognize_leader(from) {
             return false;
         }
-        if !self.state.following.has_pipeline() {
+        if !self.state.following.has_pipeline {
             self.state.following.enter_pipeline(pipeline);
             // The leader takes another pipeline after each loss of this node's log. So even a board
             // without random numbers then has others than at its last start.
@@ -102,7 +106,7 @@ impl Raft<'_> {
             }
         }
         self.retry_snapshot();
-        if pipeline.wrapping_sub(self.state.following.pipeline()).cast_signed() < 0 {
+        if pipeline.wrapping_sub(self.state.following.pipeline).cast_signed() < 0 {
             // The message is delayed. If the newest number came from a forged message instead, the
             // election timeout resets it.
             count(&mut self.refusals.stale_response);
@@ -129,12 +133,12 @@ impl Raft<'_> {
         let interruption = match self.check_previous_entry(append.prev, append.prev_fingerprint) {
             EntryMatch::Same => self.append_entries(append),
             EntryMatch::Different => {
-                self.state.following.refuse(EntryId { term: append.prev_fingerprint.term, index: append.prev });
+                self.state.following.mismatch =
+                    Some(EntryId { term: append.prev_fingerprint.term, index: append.prev });
                 if append.is_acknowledged && self.state.hard.is_voter {
                     // This node acknowledged the entry and has lost it: its medium is damaged, or
                     // was set back to an earlier state.
-                    self.begin_recovery();
-                    self.write_hard_state();
+                    self.stop_voting();
                 }
                 None
             }
@@ -150,8 +154,7 @@ impl Raft<'_> {
     /// Checks that the log contains the leader's entry before the new ones: the induction step of
     /// log matching (Raft paper, section 5.3).
     fn check_previous_entry(&mut self, prev: LogIndex, fingerprint: Fingerprint) -> EntryMatch {
-        if prev <= self.state.following.matched()
-            || self.has_fault(Planted::SkipConsistencyCheck) && prev <= self.last()
+        if prev <= self.state.following.matched || self.has_fault(Planted::SkipConsistencyCheck) && prev <= self.last()
         {
             return EntryMatch::Same;
         }
@@ -160,7 +163,7 @@ impl Raft<'_> {
         }
         let found = self.compare(prev, fingerprint);
         if let EntryMatch::Same = found {
-            self.state.following.match_up_to(prev);
+            self.state.following.matched = prev;
         }
         found
     }
@@ -190,7 +193,7 @@ impl Raft<'_> {
     /// Appends the new entries as far as they fit. Each entry is matched before the next one is
     /// processed, so a second pass over the same frame continues where the first one stopped.
     fn append_entries(&mut self, append: &Append<'_>) -> Option<Interruption> {
-        let before = self.state.following.matched();
+        let before = self.state.following.matched;
         let mut remaining =
             Remaining { index: append.prev.next(), prev_term: append.prev_fingerprint.term, records: append.records };
         let interruption = if append.prev < self.last() { self.match_existing(&mut remaining) } else { None };
@@ -198,7 +201,7 @@ impl Raft<'_> {
             self.append_new(remaining);
         }
         // The append contained nothing new, so the response to its first copy may be lost.
-        self.state.following.respond_if(self.state.following.matched() == before && !append.records.is_empty());
+        self.state.following.respond_if(self.state.following.matched == before && !append.records.is_empty());
         interruption
     }
 
@@ -212,13 +215,13 @@ impl Raft<'_> {
                 return None;
             };
             let term = Term(record.header.term);
-            if index > self.state.following.matched() || self.has_fault(Planted::AlwaysTruncate) {
+            if index > self.state.following.matched || self.has_fault(Planted::AlwaysTruncate) {
                 match self.compare_record(
                     index,
                     Fingerprint { term, checksum: record.header.checksum },
                     remaining.prev_term,
                 ) {
-                    RecordMatch::Same => self.state.following.match_up_to(index),
+                    RecordMatch::Same => self.state.following.matched = index,
                     RecordMatch::Conflict => {
                         if let Err(error) = self.write_entry(&record, index) {
                             self.reject_entries(error);
@@ -283,7 +286,7 @@ impl Raft<'_> {
         }
         self.state.generations.append(index, NewGeneration::of(record));
         self.state.durable = self.state.durable.min(index.previous());
-        self.state.following.match_up_to(index);
+        self.state.following.matched = index;
         Ok(())
     }
 
@@ -341,7 +344,7 @@ impl Raft<'_> {
     /// Records that entries of the leader were appended: the whole log matches now.
     pub(crate) fn match_appended(&mut self) {
         self.state.changes.add(Changes::ACCEPTED);
-        self.state.following.match_up_to(self.last());
+        self.state.following.matched = self.last();
     }
 
     /// Appends the last `rest` bytes of an append that follows entry `prev`. The log ends with an
@@ -349,7 +352,7 @@ impl Raft<'_> {
     pub(crate) fn append_rest(&mut self, records: &[u8], rest: usize, prev: LogIndex) {
         let records = records.get(records.len() - rest..).expected().unwrap_or_default();
         self.append_new(Remaining { index: self.last().next(), prev_term: self.state.hard.term, records });
-        self.state.following.respond_if(self.state.following.matched() == prev);
+        self.state.following.respond_if(self.state.following.matched == prev);
         self.schedule_response();
     }
 
@@ -370,7 +373,7 @@ impl Raft<'_> {
 
     /// Advances the commit index, at most to the last entry that is known to match the leader's.
     fn commit_matched(&mut self, append: &Append<'_>) {
-        let known = if self.has_fault(Planted::CommitUnmatched) { self.last() } else { self.state.following.matched() };
+        let known = if self.has_fault(Planted::CommitUnmatched) { self.last() } else { self.state.following.matched };
         let commit = append.commit.max(self.needed_for_snapshot()).min(known);
         if commit > self.committed() {
             self.commit(commit);
@@ -386,19 +389,20 @@ impl Raft<'_> {
     /// Tells the leader that this log matches up to `index`, which is committed.
     #[inline(never)]
     pub(crate) fn acknowledge_snapshot(&mut self, index: LogIndex) {
-        self.state.following.match_up_to(self.state.following.matched().max(index));
+        self.state.following.matched = self.state.following.matched.max(index);
         self.respond();
     }
 
     /// Tells the leader how many bytes of the snapshot up to `last` this node has.
     pub(crate) fn schedule_chunk_response(&mut self, last: LogIndex, received: u64) {
-        self.state.following.receive_chunk(last, received);
+        self.state.following.chunk_progress = Some((last, received));
         self.schedule_response();
     }
 
     /// Confirms a read round of the leader.
     pub(crate) fn schedule_confirm_response(&mut self, leader: NodeId, request: &ConfirmLeadership) {
-        self.state.following.confirm(request.round, request.capabilities);
+        self.state.following.confirm_round = request.round;
+        self.state.following.capabilities = Some(request.capabilities);
         self.schedule(leader, Pending::CONFIRM_RESPONSE);
     }
 
@@ -416,7 +420,7 @@ impl Raft<'_> {
     /// acknowledged.
     pub(crate) fn durable_match(&self) -> LogIndex {
         let durable = if self.has_fault(Planted::AcknowledgeUnflushed) { self.last() } else { self.state.durable };
-        self.state.following.matched().min(durable)
+        self.state.following.matched.min(durable)
     }
 
     /// Encodes the next response to the leader.
@@ -433,7 +437,7 @@ impl Raft<'_> {
             return None;
         }
         let (pipeline, received, credit) =
-            (self.state.following.pipeline(), self.state.following.matched(), self.receive_credit());
+            (self.state.following.pipeline, self.state.following.matched, self.receive_credit());
         let pipeline = sign(pipeline, self.signature());
         let can_acknowledge = self.state.hard.is_voter
             || self.asks_for_seat()
@@ -452,7 +456,7 @@ impl Raft<'_> {
 
     /// Returns the rejection of an append, or the progress of a snapshot.
     fn poll_rare_response(&mut self) -> Option<Message<'static>> {
-        let (pipeline, last) = (self.state.following.pipeline(), self.last());
+        let (pipeline, last) = (self.state.following.pipeline, self.last());
         if let Some(prev) = self.state.following.take_mismatch() {
             let hint = self.state.terms.last_at_most(prev.index.min(last), prev.term);
             // Committed entries match, so the search never goes below them. Their term may be
@@ -462,7 +466,7 @@ impl Raft<'_> {
             let (credit, refused) = (self.receive_credit(), prev.index);
             return Some(Message::AppendRefusal(AppendRefusal { pipeline, credit, refused, hint, hint_term }));
         }
-        let (last, received) = self.state.following.take_chunk_progress()?;
+        let (last, received) = self.state.following.chunk_progress.take()?;
         Some(Message::SnapshotResponse(SnapshotResponse { pipeline, last, received }))
     }
 

@@ -1,4 +1,4 @@
-//! The state of a follower in its term. `follower.rs` writes it.
+//! The state of a follower in its term.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{EntryId, LogIndex};
@@ -6,19 +6,23 @@ use crate::base::types::{EntryId, LogIndex};
 /// The state of a follower in its term.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Following {
-    pipeline: u32,
-    has_pipeline: bool,
-    matched: LogIndex,
+    /// The newest pipeline of the leader. Responses contain this number.
+    pub(crate) pipeline: u32,
+    /// Whether the leader has started a pipeline.
+    pub(crate) has_pipeline: bool,
+    /// The last entry that is known to match the leader's log. It never decreases while the
+    /// leader is the same.
+    pub(crate) matched: LogIndex,
     /// The last entry that was acknowledged to the leader.
-    acknowledged: LogIndex,
+    pub(crate) acknowledged: LogIndex,
     /// Whether to send a response even if no new entry is durable.
-    must_respond: bool,
+    pub(crate) must_respond: bool,
     /// The previous entry of an append that did not match the log, until the refusal is sent.
-    mismatch: Option<EntryId>,
+    pub(crate) mismatch: Option<EntryId>,
     /// The snapshot progress to report: its last entry, and the number of bytes received.
-    chunk_progress: Option<(LogIndex, u64)>,
-    confirm_round: u32,
-    capabilities: Option<Capabilities>,
+    pub(crate) chunk_progress: Option<(LogIndex, u64)>,
+    pub(crate) confirm_round: u32,
+    pub(crate) capabilities: Option<Capabilities>,
 }
 
 impl Following {
@@ -26,28 +30,9 @@ impl Following {
         (self.pipeline, self.has_pipeline) = (pipeline, true);
     }
 
-    /// Records that the log matches the leader's up to `index`.
-    pub(crate) const fn match_up_to(&mut self, index: LogIndex) {
-        self.matched = index;
-    }
-
-    /// Records that the log lacks this entry of the leader.
-    pub(crate) const fn refuse(&mut self, prev: EntryId) {
-        self.mismatch = Some(prev);
-    }
-
     /// Returns the entry to refuse, unless it has matched since.
     pub(crate) fn take_mismatch(&mut self) -> Option<EntryId> {
         self.mismatch.take().filter(|prev| prev.index > self.matched)
-    }
-
-    /// Records how many bytes of the snapshot up to `last` have been received.
-    pub(crate) const fn receive_chunk(&mut self, last: LogIndex, received: u64) {
-        self.chunk_progress = Some((last, received));
-    }
-
-    pub(crate) const fn take_chunk_progress(&mut self) -> Option<(LogIndex, u64)> {
-        self.chunk_progress.take()
     }
 
     /// Makes a response due if `is_needed`, even if no new entry is durable.
@@ -58,27 +43,6 @@ impl Following {
     /// Records a response that acknowledges the entries up to `index`.
     pub(crate) const fn acknowledge(&mut self, index: LogIndex) {
         (self.must_respond, self.acknowledged) = (false, index);
-    }
-
-    /// Records the leader's request to confirm a read round.
-    pub(crate) const fn confirm(&mut self, round: u32, capabilities: Capabilities) {
-        (self.confirm_round, self.capabilities) = (round, Some(capabilities));
-    }
-
-    /// Returns whether the leader has started a pipeline.
-    pub(crate) const fn has_pipeline(&self) -> bool {
-        self.has_pipeline
-    }
-
-    /// Returns the newest pipeline of the leader. Responses contain this number.
-    pub(crate) const fn pipeline(&self) -> u32 {
-        self.pipeline
-    }
-
-    /// Returns the last entry that is known to match the leader's log. It never decreases while the
-    /// leader is the same.
-    pub(crate) const fn matched(&self) -> LogIndex {
-        self.matched
     }
 
     /// Returns whether to send a response if the entries up to `index` can be acknowledged.
@@ -99,5 +63,16 @@ impl Following {
     /// Returns whether the leader has said that it lacks this feature.
     pub(crate) fn leader_lacks(&self, feature: Capabilities) -> bool {
         self.capabilities.is_some_and(|leader| !leader.has(feature))
+    }
+
+    /// Lets the leader ask for a response at any moment, for the explorer.
+    #[cfg(feature = "planted-faults")]
+    pub(crate) const fn normalize(&mut self) {
+        self.acknowledged = LogIndex::ZERO;
+        self.must_respond = true;
+    }
+
+    pub(crate) fn assert_invariants(&self, last: LogIndex) {
+        assert!(self.matched <= last, "the matched index is beyond the last entry");
     }
 }

@@ -42,7 +42,7 @@ impl Raft<'_> {
         self.state.leading.begin(self.now, last.next(), self.ring.flushed(), outputs_from);
         self.state.change = MemberChange::new(self.members().all());
         self.state.reports = Reports::default();
-        self.state.read_rounds.lease_voters = NodeSet::EMPTY.with(self.config.id);
+        self.reset_lease_voters();
         #[cfg(feature = "witness")]
         self.reset_witness_use();
         #[cfg(feature = "digests")]
@@ -137,7 +137,7 @@ impl Raft<'_> {
     #[inline(always)]
     pub(crate) fn count_acknowledgment(&mut self, peer: NodeId, index: LogIndex) {
         if index > self.committed() {
-            self.state.leading.acknowledge(peer);
+            self.state.leading.ahead.insert(peer);
             self.advance_commit(index);
         }
     }
@@ -159,7 +159,7 @@ impl Raft<'_> {
     /// counts like any other voter.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn advance_commit(&mut self, index: LogIndex) {
-        let (committed, ahead) = (self.committed(), self.state.leading.ahead());
+        let (committed, ahead) = (self.committed(), self.state.leading.ahead);
         if index <= committed {
             return;
         }
@@ -197,7 +197,8 @@ impl Raft<'_> {
                 self.state.changes.peers.insert(peer.node);
             }
         }
-        self.state.leading.commit(ahead);
+        self.state.leading.ahead = ahead;
+        self.state.leading.ticks_without_commit = 0;
         self.start_requested_round();
         if CAN_CHANGE && (was_changing || self.state.change.is_ending()) {
             self.tick_members();
@@ -218,10 +219,10 @@ impl Raft<'_> {
     /// outgoing voter could lead, too. The rule is not proved for such drivers. They use it only
     /// while the partner can take no more entries, because its log or its ring is full.
     fn commits_earlier_terms(&self) -> bool {
-        let is_partner_full = self.is_quorum(|peer| (peer.credit as usize) < self.state.store.largest, true);
-        let is_allowed = !self.state.support.is_known || is_partner_full && !self.may_be_joint();
         let has_own_entry = self.state.durable >= self.state.leading.first_index();
-        self.is_pair() && has_own_entry && is_allowed || self.has_fault(Planted::CommitByCounting)
+        let is_partner_full = || self.is_quorum(|peer| (peer.credit as usize) < self.state.store.largest, true);
+        let is_allowed = || !self.state.support.is_known || is_partner_full() && !self.may_be_joint();
+        self.is_pair() && has_own_entry && is_allowed() || self.has_fault(Planted::CommitByCounting)
     }
 
     /// Returns whether a quorum has `index`.

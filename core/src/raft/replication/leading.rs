@@ -1,4 +1,4 @@
-//! The state of a leader in its term. `leader.rs` and `transfer.rs` write it.
+//! The state of a leader in its term.
 
 use quoring_ring::Position;
 
@@ -8,20 +8,22 @@ use crate::base::types::{Duration, Instant, LogIndex, NodeId};
 /// The state of a leader in its term.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Leading {
-    first_index: LogIndex,
-    outputs_from: Instant,
-    ahead: NodeSet,
-    ticks_without_commit: u16,
+    pub(crate) first_index: LogIndex,
+    pub(crate) outputs_from: Instant,
+    /// The peers that have acknowledged entries beyond the commit index. One that has lost
+    /// them since may still be among them.
+    pub(crate) ahead: NodeSet,
+    pub(crate) ticks_without_commit: u16,
     /// The position up to which the leader's own log was durable at the last tick.
-    last_flushed: Position,
+    pub(crate) last_flushed: Position,
     /// When that position last moved.
-    flush_moved_at: Instant,
-    successor: Option<NodeId>,
+    pub(crate) flush_moved_at: Instant,
+    pub(crate) successor: Option<NodeId>,
     /// When the transfer to the successor times out.
-    transfer_deadline: Instant,
+    pub(crate) transfer_deadline: Instant,
     /// A new transfer may start after this time, because the last one timed out.
-    no_transfer_before: Instant,
-    has_allowed_election: bool,
+    pub(crate) no_transfer_before: Instant,
+    pub(crate) has_allowed_election: bool,
 }
 
 impl Leading {
@@ -36,16 +38,6 @@ impl Leading {
             no_transfer_before: self.no_transfer_before,
             ..Self::default()
         };
-    }
-
-    /// Records that a peer has acknowledged entries beyond the commit index.
-    pub(crate) const fn acknowledge(&mut self, peer: NodeId) {
-        self.ahead.insert(peer);
-    }
-
-    /// Records that entries were committed, and which peers have even more.
-    pub(crate) const fn commit(&mut self, ahead: NodeSet) {
-        (self.ticks_without_commit, self.ahead) = (0, ahead);
     }
 
     /// Counts a tick in which entries wait to be committed, or starts to count again.
@@ -67,11 +59,6 @@ impl Leading {
             self.transfer_deadline = deadline;
         }
         (self.successor, self.has_allowed_election) = (Some(successor), true);
-    }
-
-    /// Gives up the transfer. The next one may start at `retry_at`.
-    pub(crate) const fn abort_transfer(&mut self, retry_at: Instant) {
-        (self.successor, self.no_transfer_before) = (None, retry_at);
     }
 
     /// Sets all times to fixed values, for the explorer.
@@ -97,12 +84,6 @@ impl Leading {
     /// still drive an output until the end of its lease.
     pub(crate) const fn outputs_from(&self) -> Instant {
         self.outputs_from
-    }
-
-    /// Returns the peers that have acknowledged entries beyond the commit index. One that has lost
-    /// them since may still be among them.
-    pub(crate) const fn ahead(&self) -> NodeSet {
-        self.ahead
     }
 
     /// Returns the number of ticks for which entries have waited to be committed.

@@ -416,11 +416,6 @@ impl Progress {
         (self.responded_at, self.capabilities) = (now, Some(capabilities));
     }
 
-    /// Records the number of the peer's recovery request, and whether another node has its id.
-    pub(crate) const fn record_nonce(&mut self, nonce: u32, has_rival: bool) {
-        (self.nonce, self.has_rival) = (nonce, has_rival);
-    }
-
     /// Records whether a witness has a vote or is blank. It gets no entries, so its mode says this.
     /// A new seat begins a new pipeline, so that late responses do not show it as blank again.
     #[cfg(feature = "witness")]
@@ -432,6 +427,23 @@ impl Progress {
         }
     }
 
+    /// Sets times and flow control to fixed values, for the explorer.
+    #[cfg(feature = "planted-faults")]
+    pub(crate) fn normalize(&mut self, now: Instant, interval: Duration) {
+        self.in_flight.clear();
+        self.has_sent = false;
+        self.has_probe_in_flight = false;
+        self.credit = u32::MAX;
+        self.received_at = now;
+        self.responded_at = now;
+        self.retry_at = now;
+        self.backoff = interval;
+        self.send_failures = 0;
+        self.commit_sent = LogIndex::ZERO;
+        // Frames are so short that each contains one entry.
+        self.frame_reduction = u8::MAX;
+    }
+
     pub(crate) fn assert_invariants(&self, last: LogIndex) {
         assert!(self.matched < self.next, "`matched` is not below `next`: {self:?}");
         assert!(self.next <= last.next(), "`next` is beyond the end of the log: {self:?}");
@@ -440,32 +452,4 @@ impl Progress {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::{Pending, Progress, ReplicationMode};
-    use crate::base::types::{Duration, Instant, LogIndex};
-
-    /// Bug: a node with a duplicate id asked to recover. Its leader started a new pipeline and
-    /// forgot to tell the node to stop.
-    #[test]
-    fn a_new_pipeline_keeps_the_pending_recovery_messages() {
-        let mut peer = Progress::EMPTY;
-        [Pending::VOTE_RESPONSE, Pending::DUPLICATE_ID].into_iter().for_each(|message| peer.pending.set(message));
-        peer.start_replication(1, LogIndex(5), Instant(0), Duration::ZERO);
-        assert_eq!(peer.pending, Pending::DUPLICATE_ID);
-    }
-
-    #[test]
-    fn appends_in_flight_are_tracked_beyond_32_bits() {
-        let wrap = 1 << 32;
-        let mut peer = Progress { next: LogIndex(wrap - 2), mode: ReplicationMode::Replicate, ..Progress::EMPTY };
-        for last in [wrap - 1, wrap, wrap + 5] {
-            peer.record_sent(LogIndex(last), 10);
-        }
-        peer.assert_invariants(LogIndex(wrap + 5));
-        for (received, in_flight) in [(0, 3), (wrap - 2, 3), (wrap - 1, 2), (wrap + 4, 1), (wrap + 5, 0)] {
-            peer.record_received(LogIndex(received), 100, Duration::ZERO);
-            assert_eq!(peer.in_flight.len(), in_flight, "received {received}");
-            assert_eq!(peer.credit, 100 - 10 * in_flight as u32);
-        }
-    }
-}
+mod tests;

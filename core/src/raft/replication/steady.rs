@@ -6,9 +6,6 @@
 //! `follower.rs`, `leader.rs` and `transmit.rs`. Otherwise it changes nothing and returns `None`,
 //! and these rules apply. The tests below and `tests/tests/raft/random_traces.rs` compare them.
 //!
-//! This file only reads `Hard`, `Timers`, `Leading` and `Following`. It changes them through the
-//! same functions as the general rules.
-//!
 //! Targets with 32 bits have only the general rules, to save flash.
 
 use quoring_ring::Span;
@@ -51,8 +48,8 @@ impl Raft<'_> {
         let append = Append::decode(bytes, self.frame_crc()).ok()?;
         require(state.leader == Some(from) && state.hard.is_voter)?;
         require(state.hard.is_durable() && !self.is_installing())?;
-        require(state.following.has_pipeline() && state.following.pipeline() == append.pipeline)?;
-        require(state.following.matched() == last && append.prev == last)?;
+        require(state.following.has_pipeline && state.following.pipeline == append.pipeline)?;
+        require(state.following.matched == last && append.prev == last)?;
         require(state.terms.last_term() == term && append.prev_fingerprint.term == term)?;
         require(!append.respond && !append.records.is_empty())?;
         require(state.store.fill() != Fill::AlmostFull && self.fits_commands(append.records.len()))?;

@@ -67,7 +67,8 @@ impl Raft<'_> {
 
     /// Gives up the transfer, and accepts commands again. The next one may start at `retry_at`.
     pub(crate) const fn abort_transfer(&mut self, retry_at: Instant) {
-        self.state.leading.abort_transfer(retry_at);
+        self.state.leading.successor = None;
+        self.state.leading.no_transfer_before = retry_at;
     }
 
     /// Tells the successor, if there is one, to start an election once it has the whole log.
@@ -87,8 +88,7 @@ impl Raft<'_> {
 
     /// Handles the leader's request to take over.
     pub(crate) fn handle_timeout_now(&mut self, from: NodeId, request: &TimeoutNow) {
-        let is_follower = self.state.role == Role::Follower && self.state.leader == Some(from);
-        if !is_follower || self.last() < request.last || !self.state.hard.is_durable() {
+        if !self.follows(from) || self.last() < request.last || !self.state.hard.is_durable() {
             return count(&mut self.refusals.stale_response);
         }
         if self.can_campaign() {

@@ -3,6 +3,7 @@
 use quoring_ring::Position;
 
 use crate::base::types::{EntryId, Instant, LogIndex};
+use crate::log::replay::Recovered;
 use crate::log::snapshot::Snapshot;
 
 /// The state of a node's snapshots.
@@ -24,4 +25,12 @@ pub(crate) struct Snapshots {
     pub(crate) declined_at: LogIndex,
     /// When the application last declined, or a chunk of a snapshot last arrived.
     pub(crate) progress_at: Instant,
+}
+
+impl Snapshots {
+    /// Returns the state after a restart.
+    pub(crate) fn new(log: &Recovered) -> Self {
+        let pending_install = log.needs_reset.then_some(log.start);
+        Self { newest: log.snapshot, pending_install, purgeable: log.purgeable(), ..Self::default() }
+    }
 }

@@ -10,6 +10,8 @@
 //! soon as it is applied. So it rests only on recent reports: a member that had new firmware
 //! earlier in the term may have got the old one back.
 
+use core::num::NonZeroU64;
+
 #[cfg(feature = "versions")]
 use quoring_ring::{Kind, record_size};
 
@@ -51,7 +53,7 @@ impl Raft<'_> {
     pub fn check_support(&mut self, now: Instant, feature: Capabilities) -> Result<(), Refused> {
         self.now = now;
         self.check_leader()?;
-        let round = self.state.reports.round().unwrap_or_else(|| self.join_read_round());
+        let round = self.state.reports.round.map_or_else(|| self.join_read_round(), NonZeroU64::get);
         self.expect_reports(round);
         // Followers may keep an entry although this node loses its incarnation in a crash. The next
         // incarnation would then assign the same client ids again.
@@ -81,18 +83,18 @@ impl Raft<'_> {
 
     /// Lets the peers report their features in this read round, unless an earlier one serves.
     pub(crate) fn expect_reports(&mut self, round: u64) {
-        self.state.reports.expect_in(round);
+        self.state.reports.round = self.state.reports.round.or(NonZeroU64::new(round));
     }
 
     /// Asks the peers for their features again when a client next needs them.
     pub(crate) const fn forget_reports(&mut self) {
-        self.state.reports.forget_round();
+        self.state.reports.round = None;
     }
 
     /// Records that a peer has just reported its capabilities.
     #[cfg(feature = "versions")]
     pub(crate) const fn count_report(&mut self, peer: NodeId) {
-        self.state.reports.count(peer);
+        self.state.reports.recent.insert(peer);
     }
 
     /// Returns the capabilities of this node that the whole cluster should use.
@@ -112,7 +114,7 @@ impl Raft<'_> {
     #[cfg(feature = "versions")]
     pub(crate) fn tick_capabilities(&mut self) {
         let (wanted, known) = (self.wanted_capabilities(), self.state.log.capabilities());
-        if known.has(wanted) || self.applied() < self.state.reports.entry().max(self.state.leading.first_index()) {
+        if known.has(wanted) || self.applied() < self.state.reports.entry.max(self.state.leading.first_index()) {
             return;
         }
         let members = self.config.without_witness(self.members().all());
@@ -131,20 +133,20 @@ impl Raft<'_> {
         if known.has(common) {
             return;
         }
-        let missing = members.without(self.config.id).difference(self.state.reports.recent());
+        let missing = members.without(self.config.id).difference(self.state.reports.recent);
         self.schedule_all(missing, Pending::CONFIRM_REQUEST);
         if (missing.is_empty() || self.has_fault(Planted::AgreeEarly))
             && self.fits_client_space(record_size(4), 1)
             && let Ok(entry) = self.append_in_term(Kind::Capabilities, &common.bits().to_le_bytes())
         {
-            self.state.reports.record_in(entry.index);
+            self.state.reports.entry = entry.index;
         }
     }
 
     /// Returns whether the next entry with capabilities needs a more recent report of this peer.
     #[cfg(feature = "versions")]
     pub(crate) fn must_report_again(&self, peer: NodeId) -> bool {
-        !self.state.log.capabilities().has(self.wanted_capabilities()) && !self.state.reports.recent().contains(peer)
+        !self.state.log.capabilities().has(self.wanted_capabilities()) && !self.state.reports.recent.contains(peer)
     }
 
     /// Returns whether a peer must tell its capabilities.

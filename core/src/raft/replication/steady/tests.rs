@@ -35,7 +35,7 @@ fn a_follower_handles_appends_by_the_general_rules() {
         |raft| {
             raft.config.voters = NodeSet::first(2);
             raft.state.membership = Membership::after(LogIndex::ZERO, Members::voters(raft.config.voters));
-            raft.set_voter(false);
+            raft.state.hard.set_voter(false);
         },
         |raft| raft.state.hard.vote_for(id(0)),
         |raft| raft.state.snapshots.pending_install = Some(EntryId::ZERO),
@@ -43,7 +43,7 @@ fn a_follower_handles_appends_by_the_general_rules() {
             raft.state.following = Following::default();
             raft.match_appended();
         },
-        |raft| raft.state.following.match_up_to(LogIndex::ZERO),
+        |raft| raft.state.following.matched = LogIndex::ZERO,
         |raft| (raft.state.store.fill, raft.state.snapshots.declined_at) = (Fill::AlmostFull, LogIndex(1)),
         |raft| raft.state.store.commands = 40,
         |raft| raft.peers[0].instances.last += 1,
@@ -123,7 +123,7 @@ fn a_leader_sends_and_shares_appends_by_the_general_rules() {
         |raft| raft.state.membership.append(LogIndex(3), Members::voters(NodeSet::first(2))),
         |raft| raft.at(NOW).become_follower(None),
         #[cfg(feature = "membership")]
-        |raft| raft.state.change.replicate_to(NodeSet::first(2)),
+        |raft| raft.state.change = crate::raft::members::member_change::MemberChange::new(NodeSet::first(2)),
         #[cfg(feature = "witness")]
         |raft| raft.config.witness = Some(id(2)),
         #[cfg(feature = "digests")]

@@ -1,0 +1,97 @@
+//! The edges of these rules that a whole cluster rarely reaches, on single nodes.
+
+use std::vec::Vec;
+
+use super::recovering::Recovering;
+use crate::raft::tests::{NOW, follower, id, start, start_with};
+use crate::wire::{Mark, Recover};
+use crate::{Duration, EntryId, LogIndex, Members, NodeSet, Raft, Recovered, Term};
+
+/// Returns node 1 of three with a blank medium.
+fn blank() -> &'static mut Raft<'static> {
+    start_with(1, Recovered::default()).0
+}
+
+/// Returns the state of another node of three: a voter with this many entries.
+fn voter(bootstrap_id: u32, entries: u64) -> Recover {
+    let (members, last) = (Members::voters(NodeSet::first(3)), EntryId { term: Term(1), index: LogIndex(entries) });
+    Recover { nonce: 3, bootstrap_id, members, last, is_recovering: false, may_be_joint: false }
+}
+
+#[test]
+fn a_blank_node_joins_one_cluster() {
+    let stranger = |entries| Recover { members: Members::voters(NodeSet::first(4)), ..voter(5, entries) };
+    // What node 1 hears, whether the last sender belongs to its cluster, and its bootstrap id then.
+    let cases: [(&[_], bool, u32); 12] = [
+        (&[(2, stranger(0))], false, 0),
+        (&[(2, stranger(1))], false, 0),
+        (&[(2, Recover { is_recovering: true, ..voter(5, 0) })], true, 0),
+        (&[(2, voter(5, 0))], true, 5),
+        (&[(2, voter(5, 0)), (0, voter(0, 0))], true, 5),
+        (&[(2, voter(5, 0)), (0, voter(7, 0))], true, 7),
+        (&[(0, voter(5, 0)), (2, voter(7, 0))], true, 5),
+        (&[(0, voter(5, 0)), (2, voter(7, 1))], true, 7),
+        (&[(2, voter(5, 1)), (0, voter(7, 1))], false, 5),
+        // An even id is that of a cluster that an operator has continued.
+        (&[(2, voter(5, 1)), (0, voter(8, 1))], true, 8),
+        (&[(2, voter(8, 1)), (0, voter(5, 1))], false, 8),
+        (&[(2, voter(8, 1)), (0, voter(6, 1))], false, 8),
+    ];
+    for (case, (heard, is_same, bootstrap_id)) in cases.into_iter().enumerate() {
+        let raft = blank();
+        let results = heard.iter().map(|(from, state)| {
+            raft.at(NOW).note_log(id(*from), state);
+            raft.at(NOW).check_cluster(id(*from), state)
+        });
+        assert_eq!(results.collect::<Vec<_>>().pop(), Some(is_same), "case {case}");
+        assert_eq!(
+            (raft.state.envelope.bootstrap_id, raft.refusals.voters),
+            (bootstrap_id, (!is_same).into()),
+            "{case}"
+        );
+    }
+    let raft = follower(2);
+    raft.config.id = id(2);
+    assert!(!raft.at(NOW).check_cluster(id(1), &voter(8, 1)) && raft.at(NOW).check_cluster(id(1), &voter(8, 0)));
+    assert_eq!(raft.state.envelope.bootstrap_id, 1, "a node with a log stays");
+}
+
+#[test]
+fn responses_of_another_cluster_do_not_count() {
+    let raft = blank();
+    for (from, bootstrap_id) in [(2, 5), (0, 7)] {
+        let response = Recover { nonce: raft.state.recovering.nonce, ..voter(bootstrap_id, 0) };
+        raft.at(NOW).handle_recover_response(id(from), &response, Mark::default());
+        assert_eq!(raft.state.recovering.answered, NodeSet::EMPTY.with(id(from)));
+    }
+}
+
+#[test]
+fn a_silent_cluster_is_asked_again_and_then_forgotten() {
+    let raft = blank();
+    let (nonce, timeout) = (raft.state.recovering.nonce, raft.config.election_timeout);
+    raft.at(NOW).note_log(id(2), &Recover { members: Members::voters(NodeSet::first(4)), ..voter(5, 1) });
+    assert!(!raft.has_heard_log() && !raft.at(NOW).forget_silent_cluster(), "that log has unknown members");
+    raft.at(NOW).handle_recover_response(id(2), &Recover { nonce, ..voter(5, 1) }, Mark::default());
+    // The log of another cluster does not keep this one in mind.
+    raft.at(NOW + timeout).note_log(id(0), &voter(7, 1));
+    for (timeouts, more, asks, remembers) in
+        [(5, 0, false, true), (5, 1, true, true), (10, 0, true, true), (10, 1, true, false)]
+    {
+        let now = NOW + timeout.times(timeouts) + Duration(more);
+        assert_eq!(
+            (raft.at(now).forget_silent_cluster(), raft.has_heard_log()),
+            (asks, remembers),
+            "{timeouts} + {more}"
+        );
+    }
+    assert_eq!(
+        (raft.state.envelope.bootstrap_id, raft.state.recovering),
+        (0, Recovering { nonce, ..Recovering::default() })
+    );
+
+    let raft = start().0;
+    raft.at(NOW).note_log(id(2), &voter(1, 1));
+    assert!(raft.at(NOW + timeout.times(11)).forget_silent_cluster());
+    assert_eq!(raft.state.envelope.bootstrap_id, 1, "a voter stays");
+}
