@@ -187,9 +187,23 @@ impl<'a> RecordedRaft<'a> {
         peers: &'a mut [Progress],
         now: Instant,
     ) -> Result<Self, ConfigError> {
-        Start::record(&config, frame_limit, &recovered, &ring, now);
+        Self::start(memory, &config, frame_limit, &recovered, ring, peers, now)
+    }
+
+    /// Does the same as [`new`](Self::new), like `Raft::start`.
+    #[doc(hidden)]
+    pub fn start(
+        memory: &'a mut Late<Raft<'a>>,
+        config: &Config,
+        frame_limit: usize,
+        recovered: &Recovered,
+        ring: Writer<'a>,
+        peers: &'a mut [Progress],
+        now: Instant,
+    ) -> Result<Self, ConfigError> {
+        Start::record(config, frame_limit, recovered, &ring, now);
         let (flushed, applied) = (ring.flushed(), ring.applied());
-        let raft = Raft::new(memory, config, frame_limit, recovered, ring, peers, now)?;
+        let raft = Raft::start(memory, config, frame_limit, recovered, ring, peers, now)?;
         Ok(Self { recorder: config.recorder, raft, now, flushed, applied, summary: Summary::default() })
     }
 

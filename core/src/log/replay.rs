@@ -62,7 +62,7 @@ impl Recovered {
     /// Returns the last entry that may be purged, because the snapshot covers it. If the log must
     /// be reset, the last covered entry stays: it shows the conflict until the reset is durable.
     pub fn purgeable(&self) -> LogIndex {
-        let covered = self.snapshot.map_or(LogIndex::ZERO, |snapshot| snapshot.last.index);
+        let covered = self.covered().index;
         if self.needs_reset { covered.previous() } else { covered }
     }
 
@@ -74,8 +74,13 @@ impl Recovered {
     /// Returns the initial state of the ring: empty, at the end of the log. Only the entries that
     /// the snapshot covers are known to be committed.
     pub fn origin(&self, position: Position) -> Origin {
-        let committed = self.snapshot.map_or(0, |snapshot| snapshot.last.index.0);
+        let committed = self.covered().index.0;
         Origin { position, last: self.last.0, committed, applied: 0 }
+    }
+
+    /// Returns the last entry that the snapshot covers.
+    fn covered(&self) -> &EntryId {
+        Snapshot::covered(self.snapshot.as_ref())
     }
 }
 
@@ -109,6 +114,7 @@ pub enum RecoveryError {
 
 impl Recovery {
     /// Returns an empty state.
+    #[inline(never)] // See `State::new`.
     pub fn new(cluster: ClusterId, crc: Crc32c) -> Self {
         Self {
             checksum: Checksum::new(cluster.0, crc),
@@ -191,24 +197,19 @@ impl Recovery {
     /// [`Raft::use_generations`](crate::Raft::use_generations).
     pub fn generations(&self, in_snapshot: &Generations) -> LogGenerations {
         let mut generations = if self.needs_reset() { LogGenerations::default() } else { self.generations };
-        generations.continue_from(self.covered().index, in_snapshot);
+        generations.continue_from(self.state.covered().index, in_snapshot);
         generations
-    }
-
-    /// Returns the last entry that the snapshot covers.
-    fn covered(&self) -> EntryId {
-        self.state.snapshot.map_or(EntryId::ZERO, |snapshot| snapshot.last)
     }
 
     /// Returns whether the log starts right after the snapshot, without a known term. It continues
     /// the snapshot, because the purged entries were covered.
     fn starts_at_snapshot(&self) -> bool {
-        self.state.start == EntryId { term: Term::ZERO, ..self.covered() }
+        self.state.start == EntryId { term: Term::ZERO, index: self.state.covered().index }
     }
 
     /// Returns whether the log ends before the snapshot or conflicts with it.
     fn needs_reset(&self) -> bool {
-        !self.starts_at_snapshot() && self.term_at_snapshot != Some(self.covered().term)
+        !self.starts_at_snapshot() && self.term_at_snapshot != Some(self.state.covered().term)
     }
 
     /// Returns the recovered state, to create a [`Raft`](crate::Raft) with.
@@ -220,10 +221,20 @@ impl Recovery {
     /// # Errors
     /// [`RecoveryError::MissingEntries`], or [`RecoveryError::InvalidRecord`] if the index of the
     /// snapshot is too large.
-    #[inline(never)] // See `Raft::new`.
-    pub fn finish(self) -> Result<Recovered, RecoveryError> {
-        let (covered, unknown, needs_reset) = (self.covered(), self.starts_at_snapshot(), self.needs_reset());
-        let mut state = self.state;
+    pub fn finish(mut self) -> Result<Recovered, RecoveryError> {
+        self.finish_in_place()?;
+        Ok(self.state)
+    }
+
+    /// Does the same as [`finish`](Self::finish), without a copy on the stack. Call no other method
+    /// afterwards.
+    #[doc(hidden)]
+    #[inline(never)] // See `Raft::start`.
+    pub fn finish_in_place(&mut self) -> Result<&Recovered, RecoveryError> {
+        let covered = *self.state.covered();
+        let starts_at_snapshot = self.starts_at_snapshot();
+        let needs_reset = self.needs_reset();
+        let state = &mut self.state;
         if state.start.index > covered.index {
             return Err(RecoveryError::MissingEntries(state.start.index));
         }
@@ -238,7 +249,7 @@ impl Recovery {
             // The entries after the snapshot are invalid.
             state.membership = state.snapshot.map_or_else(Membership::default, |snapshot| snapshot.membership());
         }
-        if unknown || state.needs_reset {
+        if starts_at_snapshot || state.needs_reset {
             state.start = covered;
             if state.last == covered.index {
                 // Vote requests contain the term of the last entry.
@@ -287,7 +298,7 @@ impl Recovery {
             return Err(RecoveryError::Gap);
         }
         let term = Term(record.header.term);
-        let covered = state.snapshot.map_or(LogIndex::ZERO, |snapshot| snapshot.last.index);
+        let covered = state.covered().index;
         state.hard.enter(term);
         state.terms.append_header(index, &record.header);
         state.terms.insert_lookup(index, Fingerprint { term, checksum: record.header.checksum });

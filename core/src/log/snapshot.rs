@@ -33,4 +33,9 @@ impl Snapshot {
     pub(crate) const fn membership(&self) -> Membership {
         Membership::after(self.last.index, self.members)
     }
+
+    /// Returns the last entry that a snapshot covers, or the position before the first entry.
+    pub(crate) fn covered(snapshot: Option<&Self>) -> &EntryId {
+        snapshot.map_or(&EntryId::ZERO, |snapshot| &snapshot.last)
+    }
 }

@@ -164,8 +164,8 @@ impl Raft<'_> {
     }
 
     /// Returns the last entry that the newest snapshot covers.
-    pub(crate) fn covered(&self) -> EntryId {
-        self.state.snapshots.newest.map_or(EntryId::ZERO, |snapshot| snapshot.last)
+    pub(crate) fn covered(&self) -> &EntryId {
+        Snapshot::covered(self.snapshot())
     }
 
     fn sends_snapshot(&self) -> bool {

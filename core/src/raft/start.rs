@@ -1,0 +1,233 @@
+//! The start of a node, from its configuration and from what its log says.
+
+use heapless::Deque;
+use quoring_ring::{Checksum, Writer, record_size};
+
+use super::Raft;
+use super::clients::admission::{ClientLimit, FairShare, StoreSpace, command_limit};
+use super::clients::forwarder::Forwarder;
+use super::election::hard::Hard;
+use super::election::random::Random;
+use super::election::timers::Timers;
+use super::members::member_change::MemberChange;
+#[cfg(feature = "witness")]
+use super::members::witness_use::WitnessUse;
+use super::reads::read_rounds::ReadRounds;
+use super::rejoin::recovering::Recovering;
+use super::rejoin::support::OwnSupport;
+use super::replication::following::Following;
+use super::replication::leading::Leading;
+use super::replication::progress::Progress;
+use super::snapshots::stored::Snapshots;
+use super::state::State;
+#[cfg(feature = "time")]
+use super::updates::cluster_clock::ClusterClock;
+#[cfg(feature = "digests")]
+use super::updates::digests::Digests;
+use super::updates::reports::Reports;
+use crate::base::instance;
+use crate::base::late::Late;
+use crate::base::members::{CAN_CHANGE, Members};
+use crate::base::node_set::NodeSet;
+use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::config::{Config, ConfigError};
+use crate::log::Membership;
+use crate::log::capacity::Capacity;
+use crate::log::generations::LogGenerations;
+use crate::log::log_state::LogState;
+use crate::log::replay::Recovered;
+use crate::planted::Planted;
+use crate::report::changes::Changes;
+use crate::report::event::{Event, Refusals, Role};
+use crate::wire::Envelope;
+
+impl<'a> Raft<'a> {
+    /// Creates a node as a follower, from the state that was recovered from its store.
+    ///
+    /// `frame_limit` is the maximum frame size of the transport in bytes. `peers` has at least one
+    /// element for each other voter. The ring is empty and starts at [`Recovered::origin`].
+    ///
+    /// # Errors
+    /// The configuration is invalid; see [`ConfigError`].
+    pub fn new<'p>(
+        memory: &'p mut Late<Self>,
+        config: Config,
+        frame_limit: usize,
+        recovered: Recovered,
+        ring: Writer<'a>,
+        peers: &'a mut [Progress],
+        now: Instant,
+    ) -> Result<&'p mut Self, ConfigError> {
+        Self::start(memory, &config, frame_limit, &recovered, ring, peers, now)
+    }
+
+    /// Does the same as [`new`](Self::new), without copies of its arguments on the stack.
+    #[doc(hidden)]
+    // Inlined into the task that starts a node, half of this code would compute field addresses on
+    // that task's stack.
+    #[inline(never)]
+    pub fn start<'p>(
+        memory: &'p mut Late<Self>,
+        config: &Config,
+        frame_limit: usize,
+        recovered: &Recovered,
+        ring: Writer<'a>,
+        peers: &'a mut [Progress],
+        now: Instant,
+    ) -> Result<&'p mut Self, ConfigError> {
+        config.validate()?;
+        let members = *first_membership(config, recovered).members();
+        if !config.lists(&members) {
+            return Err(ConfigError::Members { members: members.all(), configured: config.nodes() });
+        }
+        let peers = peers.get_mut(..config.peers().len() as usize).ok_or(ConfigError::Peers)?;
+        let command_limit = command_limit(ring.capacity(), frame_limit)
+            .filter(|limit| recovered.bootstrap_id > 0 || *limit >= Members::SIZE)
+            .ok_or(ConfigError::FrameTooSmall)?;
+        let store = StoreSpace::new(&Capacity::UNLIMITED, ring.capacity(), record_size(command_limit));
+        let checksum = Checksum::new(config.cluster.0, config.crc);
+        let raft = memory.fill(Self {
+            state: State::new(config, recovered, &store),
+            now,
+            checksum,
+            events: const { Deque::new() },
+            refusals: Refusals::default(),
+            peers,
+            peer_indices: [0; NodeId::COUNT],
+            frame_limit,
+            command_limit,
+            ring,
+            config: *config,
+            forward_buffer: &mut [],
+            #[cfg(feature = "general-rules")]
+            has_only_general_rules: false,
+        });
+        raft.choose_capabilities();
+        raft.assign_peers();
+        raft.begin();
+        Ok(raft)
+    }
+
+    /// Turns the configured capabilities into those that the node reports.
+    const fn choose_capabilities(&mut self) {
+        let (capabilities, is_held) = self.config.capabilities.split_generations();
+        #[cfg(feature = "versions")]
+        let capabilities = capabilities.reported(self.config.command_version);
+        self.config.capabilities = capabilities;
+        self.state.support.is_held = is_held;
+    }
+
+    /// Gives each peer its element of `peers`.
+    fn assign_peers(&mut self) {
+        for (number, (node, peer)) in (1..).zip(self.config.peers().iter().zip(self.peers.iter_mut())) {
+            // Discard what was scheduled before a restart.
+            peer.reset(node);
+            if let Some(entry) = self.peer_indices.get_mut(usize::from(node.get())) {
+                *entry = number;
+            }
+        }
+    }
+
+    /// Starts the timers, and the recovery if the node needs one.
+    fn begin(&mut self) {
+        let is_voter = self.state.hard.is_voter;
+        let has_bootstrap_id = self.state.envelope.bootstrap_id > 0;
+        // The clock of the cluster counts from here.
+        #[cfg(feature = "time")]
+        self.hear_leader();
+        // Grant no votes at first, because a leader may still rely on a lease from before the
+        // restart. A recovering node also waits until no more responses to its earlier requests
+        // arrive.
+        let may_have_granted_lease = self.state.hard.grants_leases && !self.has_fault(Planted::ForgetLease);
+        if may_have_granted_lease || !is_voter || !has_bootstrap_id {
+            self.state.vote_lockout = self.now + self.config.election_timeout;
+        }
+        self.reset_log();
+        self.start_granting_leases();
+        self.reset_election_timer();
+        if CAN_CHANGE && has_bootstrap_id && self.state.envelope.bootstrap_id.is_multiple_of(2) {
+            self.report(Event::ContinuesAfterLoss);
+        }
+        // Not an error, because other commands still work.
+        if self.request_limit() == 0 && self.config.capabilities.sessions() > 0 {
+            self.report(Event::NoSpaceForSessions);
+        }
+        if has_bootstrap_id && self.has_fault(Planted::ForgetRecovery) {
+            self.state.hard.set_voter(true);
+        } else if !is_voter {
+            self.begin_recovery();
+        } else if !has_bootstrap_id {
+            self.start_recovery_requests();
+        }
+    }
+}
+
+impl State {
+    /// Returns the state of a follower without a leader.
+    // As the result of a call, it is written straight to its place.
+    #[inline(never)]
+    fn new(config: &Config, recovered: &Recovered, store: &StoreSpace) -> Self {
+        let random = Random::new(config.seed, config.id);
+        let instance = match recovered.hard.is_voter {
+            true => instance::of_known(random.last()),
+            false => instance::of_unknown(random.last()),
+        };
+        Self {
+            vote_lockout: Instant(0),
+            store: *store,
+            timers: Timers::default(),
+            random,
+            snapshots: Snapshots::new(recovered),
+            read_rounds: ReadRounds::default(),
+            following: Following::default(),
+            leading: Leading::default(),
+            change: MemberChange::default(),
+            reports: Reports::default(),
+            #[cfg(feature = "witness")]
+            witness: WitnessUse::default(),
+            client_limit: ClientLimit::default(),
+            log: LogState::EMPTY,
+            #[cfg(feature = "time")]
+            clock: ClusterClock::default(),
+            forwarder: Forwarder::default(),
+            recovering: Recovering::default(),
+            fair_share: FairShare::default(),
+            role: Role::Follower,
+            leader: None,
+            has_new_incarnation: false,
+            is_successor: false,
+            candidate_instance: 0,
+            is_recovering: false,
+            has_known_log: false,
+            has_waiting_receivers: false,
+            changes: Changes::default(),
+            votes: NodeSet::EMPTY,
+            seatless_votes: NodeSet::EMPTY,
+            support: OwnSupport::default(),
+            generations: LogGenerations::default(),
+            envelope: Envelope {
+                cluster: config.cluster,
+                bootstrap_id: recovered.bootstrap_id,
+                node: config.id,
+                instance,
+                crc: config.crc,
+            },
+            membership: first_membership(config, recovered),
+            hard: Hard::new(recovered.hard),
+            durable: recovered.last,
+            start: recovered.start,
+            terms: recovered.terms.clone(),
+            #[cfg(feature = "digests")]
+            digests: Digests::default(),
+        }
+    }
+}
+
+/// Returns the membership according to the log, or to the configuration if the log is empty.
+const fn first_membership(config: &Config, recovered: &Recovered) -> Membership {
+    if recovered.members().voters.is_empty() {
+        Membership::after(LogIndex::ZERO, Members::voters(config.voters))
+    } else {
+        recovered.membership
+    }
+}
