@@ -99,6 +99,7 @@ impl<'a> Raft<'a> {
             ring,
             config: *config,
             forward_buffer: &mut [],
+            approach_target: None,
             #[cfg(feature = "general-rules")]
             has_only_general_rules: false,
         });

@@ -128,6 +128,7 @@ impl Raft<'_> {
 
     pub(crate) fn begin_change(&mut self, target: Members) {
         self.state.change.target = Some(target);
+        self.approach_target = Some(|raft| raft.approach_target());
         // The caller of a change that this one replaces must learn of it, even if no entry follows.
         self.notify_clients();
         self.tick_members();
@@ -153,32 +154,43 @@ impl Raft<'_> {
         if !self.may_change() && !self.has_fault(Planted::ChangeTwice) || self.state.leading.successor().is_some() {
             return;
         }
+        if self.members().is_joint() {
+            self.leave_joint();
+        } else if let Some(approach_target) = self.approach_target {
+            approach_target(self);
+        }
+    }
+
+    /// Ends a joint configuration. Every leader does so, whichever one has begun the change.
+    fn leave_joint(&mut self) {
         let current = *self.members();
-        if current.is_joint() {
-            // The new voters can elect a leader by themselves once they have the final
-            // configuration. So wait for the end of a lease that the outgoing voters alone have
-            // granted: a timer of its leader may drive an output until then.
-            let lease_end = self.state.vote_lockout.max(self.state.leading.outputs_from());
-            if self.config.lease_drift.is_some() && self.now < lease_end && !self.has_fault(Planted::ForgetOldLease) {
-                return;
-            }
-            if current.voters.contains(self.config.id) {
-                // With the final configuration, the new voters alone commit the entries before it,
-                // too. But a recovering node waits only for those that the outgoing ones have. So
-                // none may be left.
-                let ends_early = self.has_fault(Planted::EndChangeEarly) || self.has_fault(Planted::ChangeTwice);
-                self.state.change.is_ending = self.committed() < self.last() && !ends_early;
-                if !self.state.change.is_ending {
-                    self.append_members(joint(current.voters, NodeSet::EMPTY, current.learners()));
-                }
-            } else if self.seatless().intersection(current.voters).is_empty() {
-                // Otherwise the new voters might elect nobody, and get no seats from anybody.
-                // Retried at the next tick if there is no successor now.
-                let _ = self.transfer(self.now, None);
-            }
+        // The new voters can elect a leader by themselves once they have the final
+        // configuration. So wait for the end of a lease that the outgoing voters alone have
+        // granted: a timer of its leader may drive an output until then.
+        let lease_end = self.state.vote_lockout.max(self.state.leading.outputs_from());
+        if self.config.lease_drift.is_some() && self.now < lease_end && !self.has_fault(Planted::ForgetOldLease) {
             return;
         }
+        if current.voters.contains(self.config.id) {
+            // With the final configuration, the new voters alone commit the entries before it,
+            // too. But a recovering node waits only for those that the outgoing ones have. So
+            // none may be left.
+            let ends_early = self.has_fault(Planted::EndChangeEarly) || self.has_fault(Planted::ChangeTwice);
+            self.state.change.is_ending = self.committed() < self.last() && !ends_early;
+            if !self.state.change.is_ending {
+                self.append_members(joint(current.voters, NodeSet::EMPTY, current.learners()));
+            }
+        } else if self.seatless().intersection(current.voters).is_empty() {
+            // Otherwise the new voters might elect nobody, and get no seats from anybody.
+            // Retried at the next tick if there is no successor now.
+            let _ = self.transfer(self.now, None);
+        }
+    }
+
+    /// Takes the next step towards the members that a client wants.
+    fn approach_target(&mut self) {
         let Some(target) = self.state.change.target else { return };
+        let current = *self.members();
         let joining = target.voters.difference(current.voters);
         let next = if target.voters == current.voters {
             target
