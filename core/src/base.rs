@@ -1,5 +1,6 @@
 //! The small types and numbers that all other parts use.
 
+pub(crate) mod bytes;
 pub(crate) mod capabilities;
 pub(crate) mod division;
 pub(crate) mod instance;
@@ -9,4 +10,5 @@ pub(crate) mod node_set;
 pub(crate) mod nonce;
 pub(crate) mod request;
 pub(crate) mod response;
+pub(crate) mod shift;
 pub(crate) mod types;

@@ -17,6 +17,7 @@ use quoring_ring::Expected;
 use self::index::Links;
 use crate::base::request::{ClientId, RequestId};
 use crate::base::response::Response;
+use crate::base::shift::shift_by_one;
 use crate::base::types::LogIndex;
 use crate::report::error::Lost;
 
@@ -179,9 +180,7 @@ impl<'a> SessionTable<'a> {
             && let Some(least_recently_used) = self.least_recently_used()
         {
             // Keep the others in the order in which they were opened.
-            let mut moved = Session::FREE;
-            let from_oldest = self.sessions_mut().iter_mut().skip(least_recently_used);
-            from_oldest.rev().for_each(|session| core::mem::swap(session, &mut moved));
+            shift_by_one(self.sessions_mut().get_mut(least_recently_used..).unwrap_or_default());
             self.len -= 1;
             self.rebuild_index();
         }
@@ -189,8 +188,8 @@ impl<'a> SessionTable<'a> {
 
     /// Returns the index of the least recently used session.
     fn least_recently_used(&self) -> Option<usize> {
-        let ages = self.sessions().iter().enumerate().map(|(slot, session)| (session.last_used, slot));
-        ages.min().map(|(_, slot)| slot)
+        let sessions = self.sessions().iter().enumerate();
+        sessions.min_by_key(|&(_, session)| &session.last_used).map(|(slot, _)| slot)
     }
 
     fn sessions(&self) -> &[Session] {

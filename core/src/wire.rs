@@ -3,8 +3,9 @@
 //!
 //! Decoding accepts any bytes and never panics. Encoding returns `None` if the buffer is too short.
 
-mod bytes;
+mod append;
 mod clients;
+mod fixed_part;
 mod frame;
 mod marks;
 mod message;
@@ -17,6 +18,7 @@ mod state_digest;
 #[cfg(feature = "witness")]
 mod witness;
 
+pub use append::{Append, AppendRefusal, AppendResponse};
 pub use clients::{
     ConfirmLeadership, FORWARD_HEADER, Forward, ForwardOutcome, ForwardResponse, Item, Items, ReadIndexRequest,
     ReadIndexResponse, TimeoutNow,
@@ -27,9 +29,7 @@ pub(crate) use marks::{Mark, Support, sign, signature};
 #[cfg(feature = "witness")]
 pub(crate) use message::VOTE_FOR_LOG;
 pub(crate) use message::{APPEND, APPEND_RESPONSE, is_vote_for};
-pub use message::{
-    APPEND_HEADER, Append, AppendRefusal, AppendResponse, CHUNK_HEADER, Message, VoteRequest, VoteResponse,
-};
+pub use message::{APPEND_HEADER, CHUNK_HEADER, Message, VoteRequest, VoteResponse};
 pub use recover::Recover;
 #[cfg(feature = "witness")]
 pub(crate) use signed_index::SignedIndex;

@@ -99,7 +99,7 @@ impl Blocks<'_> {
         let (first, mut blocks) = self.0.split_first()?;
         store_block(first, &header.encode());
         if let Some(head) = head {
-            store_block(blocks.split_off_first()?, head);
+            store(blocks.split_off(..1)?, core::slice::from_ref(head));
         }
         let (body, rest) = body.as_chunks();
         store(blocks.split_off(..body.len())?, body);

@@ -127,17 +127,10 @@ impl Checksum {
     /// Any [`RecordError`]; [`UnknownKind`](RecordError::UnknownKind) also if the record is not an
     /// entry, or has another index.
     pub fn entry<'b>(&self, bytes: &'b [u8], index: u64) -> Result<Record<'b>, RecordError> {
-        let header = Header::decode(bytes)?;
-        if !header.is_entry_of(index) {
+        let record = Record::parse(bytes)?;
+        if !record.header.is_entry_of(index) {
             return Err(RecordError::UnknownKind);
         }
-        let (size, end) = (header.size(), HEADER + usize::from(header.len));
-        let bytes = bytes.get(..size).ok_or(RecordError::Truncated)?;
-        if size > end && bytes.get(end..).expected().unwrap_or_default().iter().any(|&byte| byte != 0) {
-            return Err(RecordError::NonZeroPadding);
-        }
-        let payload = bytes.get(HEADER..end).expected().unwrap_or_default();
-        let record = Record { header, payload, bytes };
         self.verify(&record, (index >> 32) as u32).map(|()| record)
     }
 

@@ -160,9 +160,10 @@ impl Header {
     pub fn encode(&self) -> [u8; HEADER] {
         let first = u64::from(self.checksum) | u64::from(self.term) << 32;
         let mut bytes = [0; HEADER];
-        let (head, tail) = bytes.split_at_mut(UNIT);
-        head.copy_from_slice(&first.to_le_bytes());
-        tail.copy_from_slice(&self.second_unit().to_le_bytes());
+        if let ([head, tail], []) = bytes.as_chunks_mut::<UNIT>() {
+            *head = first.to_le_bytes();
+            *tail = self.second_unit().to_le_bytes();
+        }
         bytes
     }
 }

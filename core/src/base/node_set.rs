@@ -48,6 +48,7 @@ impl NodeSet {
     }
 
     /// Returns the number of nodes.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn len(self) -> u32 {
         self.0.count_ones()
     }
@@ -107,7 +108,7 @@ impl NodeSet {
     /// Returns the number of members with a smaller id. It is the index of `node` in an array with
     /// one element for each member.
     pub const fn rank(self, node: NodeId) -> usize {
-        (self.0 & (bit(node) - 1)).count_ones() as usize
+        Self(self.0 & (bit(node) - 1)).len() as usize
     }
 
     /// Returns the members in ascending order.

@@ -2,6 +2,7 @@
 
 use core::fmt;
 
+use super::bytes::{u32_at, u64_at};
 use super::types::NodeId;
 
 /// The id of a client: a session or an open stream. No two clients of a cluster have the same id,
@@ -80,9 +81,12 @@ impl RequestId {
     /// Decodes the payload of an entry into the request id and the command.
     pub fn decode(payload: &[u8]) -> Option<(Self, &[u8])> {
         let (head, command) = payload.split_first_chunk::<{ Self::SIZE }>()?;
-        let bits = u128::from_le_bytes(*head);
-        let (client, sequence, session) = (ClientId(bits as u64), (bits >> 64) as u32, (bits >> 96) as u32);
-        Some((Self { client, sequence, session }, command))
+        let request = Self {
+            client: ClientId(u64_at::<0, _>(head)),
+            sequence: u32_at::<8, _>(head),
+            session: u32_at::<12, _>(head),
+        };
+        Some((request, command))
     }
 }
 

@@ -170,8 +170,10 @@ impl LogGenerations {
         if self.previous.generation == 0 {
             self.previous.generation = snapshot.of(self.previous.node);
         }
-        for (own, earlier) in self.newest.0.iter_mut().zip(snapshot.0).filter(|(own, _)| **own == 0) {
-            *own = earlier;
+        for (own, earlier) in self.newest.0.iter_mut().zip(&snapshot.0) {
+            if *own == 0 {
+                *own = *earlier;
+            }
         }
     }
 }

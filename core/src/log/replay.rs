@@ -114,7 +114,7 @@ pub enum RecoveryError {
 
 impl Recovery {
     /// Returns an empty state.
-    #[inline(never)] // See `State::new`.
+    #[inline(never)] // See `Raft::start`.
     pub fn new(cluster: ClusterId, crc: Crc32c) -> Self {
         Self {
             checksum: Checksum::new(cluster.0, crc),

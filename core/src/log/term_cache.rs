@@ -4,6 +4,7 @@
 use heapless::Vec;
 use quoring_ring::{Expected, Header, Kind};
 
+use crate::base::shift::shift_by_one;
 use crate::base::types::{EntryId, Fingerprint, LogIndex, Term};
 
 /// The maximum number of runs. Older terms are read from the ring or from the store.
@@ -69,15 +70,23 @@ impl TermCache {
         }
     }
 
+    /// Becomes equal to `other`. A clone would pass through the stack.
+    pub(crate) fn copy_from(&mut self, other: &Self) {
+        self.newest = other.newest;
+        self.looked_up = other.looked_up;
+        self.older.clear();
+        self.older.extend_from_slice(&other.older).ok().expected();
+    }
+
     /// Records that entry `index` was appended with this term. It replaces all entries from `index`
     /// on.
     pub(crate) fn append(&mut self, index: LogIndex, term: Term) {
         while self.newest.first >= index {
-            let Some(run) = self.older.pop() else {
-                self.newest = Run::default();
+            let is_oldest = self.older.is_empty();
+            self.newest = self.older.pop().unwrap_or_default();
+            if is_oldest {
                 break;
-            };
-            self.newest = run;
+            }
         }
         if self.looked_up.is_some_and(|(looked_up, _)| looked_up >= index) {
             self.looked_up = None;
@@ -85,7 +94,8 @@ impl TermCache {
         let is_first = self.newest.first > index;
         if is_first || self.newest.term != term {
             if self.older.is_full() {
-                self.older.remove(0);
+                shift_by_one(&mut self.older);
+                self.older.pop();
             }
             if !is_first {
                 // This cannot fail: the oldest run was just removed if the list was full.

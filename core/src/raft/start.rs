@@ -36,6 +36,7 @@ use crate::log::capacity::Capacity;
 use crate::log::generations::LogGenerations;
 use crate::log::log_state::LogState;
 use crate::log::replay::Recovered;
+use crate::log::term_cache::TermCache;
 use crate::planted::Planted;
 use crate::report::changes::Changes;
 use crate::report::event::{Event, Refusals, Role};
@@ -103,6 +104,7 @@ impl<'a> Raft<'a> {
             #[cfg(feature = "general-rules")]
             has_only_general_rules: false,
         });
+        raft.state.terms.copy_from(&recovered.terms);
         raft.choose_capabilities();
         raft.assign_peers();
         raft.begin();
@@ -164,9 +166,9 @@ impl<'a> Raft<'a> {
 }
 
 impl State {
-    /// Returns the state of a follower without a leader.
-    // As the result of a call, it is written straight to its place.
-    #[inline(never)]
+    /// Returns the state of a follower without a leader. It lacks the terms of the log.
+    // The result of a call would pass through the stack.
+    #[inline(always)]
     fn new(config: &Config, recovered: &Recovered, store: &StoreSpace) -> Self {
         let random = Random::new(config.seed, config.id);
         let instance = match recovered.hard.is_voter {
@@ -217,7 +219,7 @@ impl State {
             hard: Hard::new(recovered.hard),
             durable: recovered.last,
             start: recovered.start,
-            terms: recovered.terms.clone(),
+            terms: TermCache::default(),
             #[cfg(feature = "digests")]
             digests: Digests::default(),
         }

@@ -4,6 +4,7 @@
 use quoring_ring::Expected;
 
 use super::{Session, SessionTable};
+use crate::base::bytes::{put_u32, put_u64, u32_at, u64_at};
 use crate::base::request::ClientId;
 use crate::base::response::{RESPONSE_LIMIT, Response};
 use crate::base::types::{LogIndex, NodeId};
@@ -29,9 +30,9 @@ pub const GENERATIONS_LIMIT: usize = IMAGE_HEADER + 1 + NodeId::COUNT;
 impl SessionTable<'_> {
     /// Returns the size in bytes of all pieces.
     pub fn image_len(&self, log: &LogState) -> u64 {
-        let sessions = self.sessions().iter().map(|session| (SESSION_HEADER + session.response.len()) as u64);
+        let sessions = self.sessions().iter().map(|session| SESSION_HEADER + session.response.len());
         let log = if *log == LogState::EMPTY { 0 } else { LogState::SIZE };
-        (IMAGE_HEADER + log) as u64 + sessions.sum::<u64>()
+        (IMAGE_HEADER + log + sessions.sum::<usize>()) as u64
     }
 
     /// Writes the next pieces to `buffer`, as many as fit, and returns their bytes. `pieces` is the
@@ -62,9 +63,12 @@ impl SessionTable<'_> {
         }
         let len = self.write_image(log, pieces, buffer.get_mut(added..).expected().unwrap_or_default()).len();
         let image = buffer.get_mut(..added + len).expected().unwrap_or_default();
-        if let Some(&[version, low, high]) = image.get(added..).and_then(<[u8]>::first_chunk) {
-            let head = [version + WITH_GENERATIONS, low, high, generations.len() as u8];
-            image.iter_mut().zip(head.iter().chain(generations)).for_each(|(to, from)| *to = *from);
+        if let Some(&[version, low, high]) = image.get(added..).and_then(<[u8]>::first_chunk)
+            && let Some((head, rest)) = image.split_first_chunk_mut()
+            && let Some(rest) = rest.get_mut(..generations.len())
+        {
+            *head = [version + WITH_GENERATIONS, low, high, generations.len() as u8];
+            rest.copy_from_slice(generations);
         }
         image
     }
@@ -76,7 +80,7 @@ impl SessionTable<'_> {
             // Earlier firmware can read version 1.
             let [low, high] = (self.len as u16).to_le_bytes();
             let version = if *log == LogState::EMPTY { SESSIONS_ONLY } else { WITH_LOG_STATE };
-            buffer[..IMAGE_HEADER].copy_from_slice(&[version, low, high]);
+            *buffer.first_chunk_mut()? = [version, low, high];
             #[cfg(feature = "versions")]
             if version == WITH_LOG_STATE {
                 buffer[IMAGE_HEADER..][..LogState::SIZE].copy_from_slice(&log.encode());
@@ -85,10 +89,10 @@ impl SessionTable<'_> {
             return buffer.get(..IMAGE_HEADER);
         };
         let Session { client, last_used, opened_at, sequence, response, .. } = self.sessions().get(slot)?;
-        buffer[..8].copy_from_slice(&client.0.to_le_bytes());
-        buffer[8..12].copy_from_slice(&opened_at.to_le_bytes());
-        buffer[12..16].copy_from_slice(&sequence.to_le_bytes());
-        buffer[16..24].copy_from_slice(&last_used.0.to_le_bytes());
+        put_u64::<0, _>(buffer, client.0);
+        put_u32::<8, _>(buffer, *opened_at);
+        put_u32::<12, _>(buffer, *sequence);
+        put_u64::<16, _>(buffer, last_used.0);
         buffer[24] = response.len() as u8;
         let piece = buffer.get_mut(..SESSION_HEADER + response.len())?;
         piece.get_mut(SESSION_HEADER..)?.copy_from_slice(response);
@@ -127,15 +131,11 @@ impl SessionTable<'_> {
 
 impl Session {
     fn decode(item: &[u8; SESSION_HEADER], response: &[u8]) -> Option<Self> {
-        let (client, rest) = item.split_first_chunk()?;
-        let (opened_at, rest) = rest.split_first_chunk()?;
-        let (sequence, rest) = rest.split_first_chunk()?;
-        let (last_used, _) = rest.split_first_chunk()?;
         Some(Self {
-            client: ClientId(u64::from_le_bytes(*client)),
-            last_used: LogIndex(u64::from_le_bytes(*last_used)),
-            opened_at: u32::from_le_bytes(*opened_at),
-            sequence: u32::from_le_bytes(*sequence),
+            client: ClientId(u64_at::<0, _>(item)),
+            opened_at: u32_at::<8, _>(item),
+            sequence: u32_at::<12, _>(item),
+            last_used: LogIndex(u64_at::<16, _>(item)),
             response: Response::new(response)?,
             ..Self::FREE
         })

@@ -3,9 +3,8 @@
 
 use quoring_ring::{Crc32c, Kind};
 
-use super::bytes::{put_u32, put_u64, u32_at, u64_at};
-use super::frame::{FixedPart, FrameError, HEADER};
-use super::message::CHUNK_HEADER;
+use super::fixed_part::FixedPart;
+use super::frame::{FrameError, HEADER};
 use crate::base::capabilities::Capabilities;
 use crate::base::request::ClientId;
 use crate::base::types::{LogIndex, Rejection};
@@ -181,67 +180,69 @@ impl Item<'_> {
     /// it does not fit into `buffer`.
     pub fn encode(kind: Kind, more: bool, head: &[u8], body: &[u8], buffer: &mut [u8]) -> Option<usize> {
         let len = u16::try_from(head.len() + body.len()).ok()?;
-        let buffer = buffer.get_mut(..Self::size(head.len(), body.len()))?;
+        let (header, rest) = buffer.split_first_chunk_mut()?;
+        let (for_head, rest) = rest.split_at_mut_checked(head.len())?;
+        rest.get_mut(..body.len())?.copy_from_slice(body);
+        for_head.copy_from_slice(head);
         let [low, high] = len.to_le_bytes();
-        let header = [low, high, kind as u8, more.into()];
-        header.iter().chain(head).chain(body).zip(buffer).for_each(|(from, to)| *to = *from);
+        *header = [low, high, kind as u8, more.into()];
         Some(Self::size(head.len(), body.len()))
     }
 }
 
 impl ConfirmLeadership {
     pub(super) fn decode(frame: &FixedPart) -> Self {
-        let capabilities = Capabilities::from_bits(u32_at::<20, CHUNK_HEADER>(frame));
-        Self { round: u32_at::<16, CHUNK_HEADER>(frame), capabilities, promise: u32_at::<24, CHUNK_HEADER>(frame) }
+        let capabilities = Capabilities::from_bits(frame.u32_at::<20>());
+        Self { round: frame.u32_at::<16>(), capabilities, promise: frame.u32_at::<24>() }
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
-        put_u32::<16, CHUNK_HEADER>(frame, self.round);
-        put_u32::<20, CHUNK_HEADER>(frame, self.capabilities.bits());
-        put_u32::<24, CHUNK_HEADER>(frame, self.promise);
+        frame.put_u32::<16>(self.round);
+        frame.put_u32::<20>(self.capabilities.bits());
+        frame.put_u32::<24>(self.promise);
     }
 }
 
 impl ReadIndexRequest {
     pub(super) fn decode(frame: &FixedPart) -> Self {
-        Self { incarnation: u32_at::<16, CHUNK_HEADER>(frame), round: u32_at::<20, CHUNK_HEADER>(frame) }
+        Self { incarnation: frame.u32_at::<16>(), round: frame.u32_at::<20>() }
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
-        put_u32::<16, CHUNK_HEADER>(frame, self.incarnation);
-        put_u32::<20, CHUNK_HEADER>(frame, self.round);
+        frame.put_u32::<16>(self.incarnation);
+        frame.put_u32::<20>(self.round);
     }
 }
 
 impl ReadIndexResponse {
     pub(super) fn decode(frame: &FixedPart) -> Self {
-        let (incarnation, round) = (u32_at::<24, CHUNK_HEADER>(frame), u32_at::<28, CHUNK_HEADER>(frame));
-        Self { index: LogIndex(u64_at::<16, CHUNK_HEADER>(frame)), read: ReadIndexRequest { incarnation, round } }
+        let (incarnation, round) = (frame.u32_at::<24>(), frame.u32_at::<28>());
+        Self { index: LogIndex(frame.u64_at::<16>()), read: ReadIndexRequest { incarnation, round } }
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
-        put_u64::<16, CHUNK_HEADER>(frame, self.index.0);
-        put_u32::<24, CHUNK_HEADER>(frame, self.read.incarnation);
-        put_u32::<28, CHUNK_HEADER>(frame, self.read.round);
+        frame.put_u64::<16>(self.index.0);
+        frame.put_u32::<24>(self.read.incarnation);
+        frame.put_u32::<28>(self.read.round);
     }
 }
 
 impl TimeoutNow {
     pub(super) fn decode(frame: &FixedPart) -> Self {
-        Self { last: LogIndex(u64_at::<16, CHUNK_HEADER>(frame)) }
+        Self { last: LogIndex(frame.u64_at::<16>()) }
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
-        put_u64::<16, CHUNK_HEADER>(frame, self.last.0);
+        frame.put_u64::<16>(self.last.0);
     }
 }
 
 impl<'b> Forward<'b> {
     pub(super) fn decode(frame: &FixedPart, items: &'b [u8], crc: Crc32c) -> Result<Self, FrameError> {
-        if items.len() != u32_at::<28, CHUNK_HEADER>(frame) as usize {
+        if items.len() != frame.u32_at::<28>() as usize {
             return Err(FrameError::Length);
         }
-        if crc(0, items) != u32_at::<32, CHUNK_HEADER>(frame) {
+        if crc(0, items) != frame.u32_at::<32>() {
             return Err(FrameError::Checksum);
         }
         let mut all = Items::new(items);
@@ -250,26 +251,26 @@ impl<'b> Forward<'b> {
             return Err(FrameError::Malformed);
         }
         Ok(Self {
-            client: ClientId(u64_at::<16, CHUNK_HEADER>(frame)),
-            first: u32_at::<24, CHUNK_HEADER>(frame),
-            capabilities: Capabilities::from_bits(u32_at::<36, CHUNK_HEADER>(frame)),
+            client: ClientId(frame.u64_at::<16>()),
+            first: frame.u32_at::<24>(),
+            capabilities: Capabilities::from_bits(frame.u32_at::<36>()),
             items,
         })
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart, crc: Crc32c) -> Option<()> {
-        put_u64::<16, CHUNK_HEADER>(frame, self.client.0);
-        put_u32::<24, CHUNK_HEADER>(frame, self.first);
-        put_u32::<28, CHUNK_HEADER>(frame, u32::try_from(self.items.len()).ok()?);
-        put_u32::<32, CHUNK_HEADER>(frame, crc(0, self.items));
-        put_u32::<36, CHUNK_HEADER>(frame, self.capabilities.bits());
+        frame.put_u64::<16>(self.client.0);
+        frame.put_u32::<24>(self.first);
+        frame.put_u32::<28>(u32::try_from(self.items.len()).ok()?);
+        frame.put_u32::<32>(crc(0, self.items));
+        frame.put_u32::<36>(self.capabilities.bits());
         Some(())
     }
 }
 
 impl ForwardResponse {
     pub(super) fn decode(frame: &FixedPart) -> Result<Self, FrameError> {
-        let [state, code, ..] = u32_at::<28, CHUNK_HEADER>(frame).to_le_bytes();
+        let [state, code, ..] = frame.u32_at::<28>().to_le_bytes();
         let state = match state {
             0 => ForwardOutcome::Open,
             1 => ForwardOutcome::Resume,
@@ -278,8 +279,8 @@ impl ForwardResponse {
             4 => ForwardOutcome::TooLarge,
             _ => return Err(FrameError::Malformed),
         };
-        let client = ClientId(u64_at::<16, CHUNK_HEADER>(frame));
-        Ok(Self { client, next: u32_at::<24, CHUNK_HEADER>(frame), state })
+        let client = ClientId(frame.u64_at::<16>());
+        Ok(Self { client, next: frame.u32_at::<24>(), state })
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
@@ -290,9 +291,9 @@ impl ForwardResponse {
             ForwardOutcome::Rejected(Rejection(code)) => (3, code),
             ForwardOutcome::TooLarge => (4, 0),
         };
-        put_u64::<16, CHUNK_HEADER>(frame, self.client.0);
-        put_u32::<24, CHUNK_HEADER>(frame, self.next);
-        put_u32::<28, CHUNK_HEADER>(frame, u32::from_le_bytes([state, code, 0, 0]));
+        frame.put_u64::<16>(self.client.0);
+        frame.put_u32::<24>(self.next);
+        frame.put_u32::<28>(u32::from_le_bytes([state, code, 0, 0]));
     }
 }
 

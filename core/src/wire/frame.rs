@@ -7,10 +7,9 @@ use core::num::NonZeroU32;
 use quoring_ring::{Crc32c, Expected, continue_crc32c};
 
 use super::VERSION;
-use super::bytes::{put_u32, u8_at, u32_at};
-use super::message::{
-    CHUNK_HEADER, FORWARD, INSTALL_SNAPSHOT, Message, RECOVER, VOTE_FOR_LOG, VoteRequest, fixed_size,
-};
+use super::fixed_part::FixedPart;
+use super::message::{FORWARD, INSTALL_SNAPSHOT, Message, RECOVER, VOTE_FOR_LOG, VoteRequest, fixed_size};
+use crate::base::bytes::{put_u32, u8_at, u32_at};
 use crate::base::types::{ClusterId, NodeId, Term};
 
 /// The number of bits for the kind. The version takes the rest of the byte.
@@ -18,9 +17,6 @@ const KIND_BITS: u32 = 5;
 
 /// The size in bytes of the header that every frame starts with.
 pub const HEADER: usize = 16;
-
-/// Memory for the fixed part of any frame: everything except records, items and snapshot bytes.
-pub(super) type FixedPart = [u8; CHUNK_HEADER];
 
 /// A frame:
 ///
@@ -220,12 +216,12 @@ impl Envelope {
         message: &Message<'_>,
         buffer: &mut [u8],
     ) -> Option<usize> {
-        let mut fixed: FixedPart = [0; CHUNK_HEADER];
-        self.write_header(to, term, kind, fixed.first_chunk_mut()?);
+        let mut fixed = FixedPart::new();
+        self.write_header(to, term, kind, fixed.0.first_chunk_mut()?);
         let items = message.write(&mut fixed, self.crc)?;
-        let fixed = fixed.get_mut(..fixed_size(kind)?)?;
+        let fixed = fixed.0.get_mut(..fixed_size(kind)?)?;
         let (sum, counted) = fixed.split_first_chunk_mut()?;
-        *sum = (self.crc)(0, counted).to_le_bytes();
+        put_u32::<0, 4>(sum, (self.crc)(0, counted));
         let (head, rest) = buffer.split_at_mut_checked(fixed.len())?;
         head.copy_from_slice(fixed);
         rest.get_mut(..items.len())?.copy_from_slice(items);
@@ -283,24 +279,28 @@ pub(super) fn check<const N: usize>(bytes: &[u8], crc: Option<Crc32c>) -> Result
     }
 }
 
-/// Returns the fixed part and the rest of a frame of any other kind. Only snapshot chunks and
-/// forwarded commands have a rest.
-pub(super) fn check_rare(kind: u8, bytes: &[u8], crc: Crc32c) -> Result<(FixedPart, &[u8]), FrameError> {
+/// Copies the fixed part of a frame of any other kind, and returns the rest. Only snapshot chunks
+/// and forwarded commands have a rest.
+pub(super) fn check_rare<'b>(
+    kind: u8,
+    bytes: &'b [u8],
+    crc: Crc32c,
+    fixed: &mut FixedPart,
+) -> Result<&'b [u8], FrameError> {
     let size = fixed_size(kind).ok_or(FrameError::Malformed)?;
     let (head, rest) = bytes.split_at_checked(size).ok_or(FrameError::Length)?;
-    let mut fixed = [0; CHUNK_HEADER];
-    let (Some(to), Some((sum, counted))) = (fixed.get_mut(..size).expected(), head.split_first_chunk().expected())
+    let (Some(to), Some((sum, counted))) = (fixed.0.get_mut(..size).expected(), head.split_first_chunk().expected())
     else {
         return Err(FrameError::Length);
     };
     if !rest.is_empty() && !matches!(kind, INSTALL_SNAPSHOT | FORWARD) {
         return Err(FrameError::Length);
     }
-    if u32::from_le_bytes(*sum) != crc(0, counted) {
+    if u32_at::<0, 4>(sum) != crc(0, counted) {
         return Err(FrameError::Checksum);
     }
     to.copy_from_slice(head);
-    Ok((fixed, rest))
+    Ok(rest)
 }
 
 /// Writes the checksum of the fixed part and returns its length.

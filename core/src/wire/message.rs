@@ -1,20 +1,21 @@
-//! The messages of elections and replication, and the list of all messages. `WIRE.md` describes
-//! their bytes.
+//! The messages of elections, and the list of all messages. `WIRE.md` describes their bytes.
 
-use quoring_ring::{Crc32c, Expected};
+use quoring_ring::Crc32c;
 
-use super::bytes::{put_u32, put_u64, u8_at, u32_at, u64_at};
+use super::append::{APPEND_REFUSAL_SIZE, APPEND_RESPONSE_SIZE, Append, AppendRefusal, AppendResponse};
 use super::clients::{
     CONFIRM_SIZE, ConfirmLeadership, FORWARD_HEADER, FORWARD_RESPONSE_SIZE, Forward, ForwardResponse,
     READ_RESPONSE_SIZE, READ_SIZE, ReadIndexRequest, ReadIndexResponse, TIMEOUT_NOW_SIZE, TimeoutNow, flag,
 };
-use super::frame::{Envelope, FixedPart, FrameError, HEADER, check, check_rare, finish, kind};
+use super::fixed_part::FixedPart;
+use super::frame::{FrameError, HEADER, check_rare, kind};
 use super::recover::{RECOVER_SIZE, Recover};
 use super::snapshot::{InstallSnapshot, SnapshotResponse};
 #[cfg(feature = "witness")]
 use super::witness::{WITNESS_REQUEST_SIZE, WITNESS_RESPONSE_SIZE, WitnessRequest, WitnessResponse};
+use crate::base::bytes::{u8_at, u32_at, u64_at};
 use crate::base::instance;
-use crate::base::types::{EntryId, Fingerprint, LogIndex, NodeId, Term};
+use crate::base::types::{EntryId, LogIndex, Term};
 
 /// The offset of the records in the frame of an append.
 pub const APPEND_HEADER: usize = HEADER + 32;
@@ -47,14 +48,8 @@ const WITNESS_REQUEST: u8 = 21;
 pub(super) const WITNESS_RESPONSE: u8 = 22;
 pub(crate) const VOTE_FOR_LOG: u8 = 23;
 
-/// The flags of an append.
-const RESPOND: u32 = 1;
-const ACKNOWLEDGED: u32 = 2;
-
 const VOTE_SIZE: usize = HEADER + 16;
 const VOTE_RESPONSE_SIZE: usize = HEADER + 8;
-const APPEND_RESPONSE_SIZE: usize = HEADER + 24;
-const APPEND_REFUSAL_SIZE: usize = HEADER + 32;
 const SNAPSHOT_RESPONSE_SIZE: usize = HEADER + 24;
 const DUPLICATE_ID_SIZE: usize = HEADER + 4;
 
@@ -161,60 +156,6 @@ pub struct VoteResponse {
     pub granted: bool,
 }
 
-/// Entries from `prev + 1` on.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-pub struct Append<'b> {
-    /// The entry before the first one.
-    pub prev: LogIndex,
-    /// The fingerprint of that entry.
-    pub prev_fingerprint: Fingerprint,
-    /// Whether the follower has acknowledged `prev` to this leader. If it does not have that entry,
-    /// it has lost entries.
-    pub is_acknowledged: bool,
-    /// The commit index, at most the last entry of the frame, or the last one that the follower is
-    /// known to have.
-    pub commit: LogIndex,
-    /// The pipeline of this append. Responses repeat the number.
-    pub pipeline: u32,
-    /// Whether the follower should respond at once.
-    pub respond: bool,
-    /// The size of the records in bytes.
-    pub bytes: u16,
-    /// The records, in a received append.
-    pub records: &'b [u8],
-}
-
-/// The progress of a follower.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-pub struct AppendResponse {
-    /// The pipeline of the append.
-    pub pipeline: u32,
-    /// The number of bytes that the follower can take now.
-    pub credit: u32,
-    /// The last entry that matches the leader's log and is durable.
-    pub matched: LogIndex,
-    /// The last entry that matches the leader's log, durable or not.
-    pub received: LogIndex,
-}
-
-/// The rejection of an append, with a hint where the logs may match.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-pub struct AppendRefusal {
-    /// The `prev` that was refused.
-    pub refused: LogIndex,
-    /// An entry of the follower. The logs may match at or below it.
-    pub hint: LogIndex,
-    /// The pipeline of the append.
-    pub pipeline: u32,
-    /// The number of bytes that the follower can take now.
-    pub credit: u32,
-    /// The term of the entry `hint`.
-    pub hint_term: Term,
-}
-
 impl<'b> Message<'b> {
     pub(crate) const fn kind(&self) -> u8 {
         match self {
@@ -257,7 +198,8 @@ impl<'b> Message<'b> {
     /// Decodes a message that is not an append or its response.
     pub(crate) fn decode_rare(bytes: &'b [u8], crc: Crc32c) -> Result<Self, FrameError> {
         let kind = kind(bytes);
-        let (fixed, rest) = &check_rare(kind, bytes, crc)?;
+        let fixed = &mut FixedPart::new();
+        let rest = check_rare(kind, bytes, crc, fixed)?;
         Ok(match kind {
             APPEND_REFUSAL => Self::AppendRefusal(AppendRefusal::decode(fixed)),
             PRE_VOTE => Self::PreVote(VoteRequest::decode(fixed)),
@@ -265,12 +207,10 @@ impl<'b> Message<'b> {
             TRANSFER_VOTE => Self::TransferVote(VoteRequest::decode(fixed)),
             PRE_VOTE_RESPONSE => Self::PreVoteResponse(VoteResponse::decode(fixed)?),
             // These two kinds have no mark in the upper bytes of their flags.
-            VOTE_RESPONSE if u32_at::<20, CHUNK_HEADER>(fixed) > 0xFF => return Err(FrameError::Malformed),
-            RECOVER if u32_at::<40, CHUNK_HEADER>(fixed) > 0xFF => return Err(FrameError::Malformed),
+            VOTE_RESPONSE if fixed.u32_at::<20>() > 0xFF => return Err(FrameError::Malformed),
+            RECOVER if fixed.u32_at::<40>() > 0xFF => return Err(FrameError::Malformed),
             VOTE_RESPONSE => Self::VoteResponse(VoteResponse::decode(fixed)?),
-            VOTE_FOR_LOG => {
-                Self::VoteResponse(VoteResponse { term: Term(u32_at::<12, CHUNK_HEADER>(fixed)), granted: true })
-            }
+            VOTE_FOR_LOG => Self::VoteResponse(VoteResponse { term: Term(fixed.u32_at::<12>()), granted: true }),
             INSTALL_SNAPSHOT => Self::InstallSnapshot(InstallSnapshot::decode(fixed, rest, crc)?),
             SNAPSHOT_RESPONSE => Self::SnapshotResponse(SnapshotResponse::decode(fixed)),
             CONFIRM => Self::ConfirmLeadership(ConfirmLeadership::decode(fixed)),
@@ -282,7 +222,7 @@ impl<'b> Message<'b> {
             FORWARD_RESPONSE => Self::ForwardResponse(ForwardResponse::decode(fixed)?),
             RECOVER => Self::Recover(Recover::decode(fixed)?),
             RECOVER_RESPONSE => Self::RecoverResponse(Recover::decode(fixed)?),
-            DUPLICATE_ID => Self::DuplicateId(u8_at::<16, CHUNK_HEADER>(fixed)),
+            DUPLICATE_ID => Self::DuplicateId(fixed.u8_at::<16>()),
             #[cfg(feature = "witness")]
             WITNESS_REQUEST => Self::WitnessRequest(WitnessRequest::decode(fixed)),
             #[cfg(feature = "witness")]
@@ -296,12 +236,13 @@ impl<'b> Message<'b> {
     #[cfg(feature = "witness")]
     pub(crate) fn decode_for_witness(bytes: &'b [u8], crc: Crc32c) -> Result<Self, FrameError> {
         let kind = kind(bytes);
-        let (fixed, _) = &check_rare(kind, bytes, crc)?;
+        let fixed = &mut FixedPart::new();
+        check_rare(kind, bytes, crc, fixed)?;
         Ok(match kind {
             PRE_VOTE => Self::PreVote(VoteRequest::decode(fixed)),
             VOTE => Self::Vote(VoteRequest::decode(fixed)),
             TRANSFER_VOTE => Self::TransferVote(VoteRequest::decode(fixed)),
-            DUPLICATE_ID => Self::DuplicateId(u8_at::<16, CHUNK_HEADER>(fixed)),
+            DUPLICATE_ID => Self::DuplicateId(fixed.u8_at::<16>()),
             WITNESS_REQUEST => Self::WitnessRequest(WitnessRequest::decode(fixed)),
             _ => return Err(FrameError::Malformed),
         })
@@ -311,8 +252,8 @@ impl<'b> Message<'b> {
     /// too long.
     pub(super) fn write(&self, frame: &mut FixedPart, crc: Crc32c) -> Option<&'b [u8]> {
         match self {
-            Self::Append(append) => append.write(frame.first_chunk_mut()?),
-            Self::AppendResponse(response) => response.write(frame.first_chunk_mut()?),
+            Self::Append(append) => append.write(frame.0.first_chunk_mut()?),
+            Self::AppendResponse(response) => response.write(frame.0.first_chunk_mut()?),
             Self::AppendRefusal(refusal) => refusal.write(frame),
             Self::PreVote(request) | Self::Vote(request) | Self::TransferVote(request) => request.write(frame),
             Self::PreVoteResponse(response) | Self::VoteResponse(response) => response.write(frame),
@@ -328,7 +269,7 @@ impl<'b> Message<'b> {
             }
             Self::ForwardResponse(response) => response.write(frame),
             Self::Recover(recover) | Self::RecoverResponse(recover) => recover.write(frame),
-            Self::DuplicateId(instance) => put_u32::<16, CHUNK_HEADER>(frame, u32::from(*instance)),
+            Self::DuplicateId(instance) => frame.put_u32::<16>(u32::from(*instance)),
             #[cfg(feature = "witness")]
             Self::WitnessRequest(request) => request.write(frame),
             #[cfg(feature = "witness")]
@@ -363,137 +304,27 @@ impl VoteRequest {
 
     fn decode(frame: &FixedPart) -> Self {
         Self {
-            last: LogIndex(u64_at::<16, CHUNK_HEADER>(frame)),
-            last_term: Term(u32_at::<24, CHUNK_HEADER>(frame)),
-            term: Term(u32_at::<28, CHUNK_HEADER>(frame)),
+            last: LogIndex(frame.u64_at::<16>()),
+            last_term: Term(frame.u32_at::<24>()),
+            term: Term(frame.u32_at::<28>()),
         }
     }
 
     fn write(&self, frame: &mut FixedPart) {
-        put_u64::<16, CHUNK_HEADER>(frame, self.last.0);
-        put_u32::<24, CHUNK_HEADER>(frame, self.last_term.0);
-        put_u32::<28, CHUNK_HEADER>(frame, self.term.0);
+        frame.put_u64::<16>(self.last.0);
+        frame.put_u32::<24>(self.last_term.0);
+        frame.put_u32::<28>(self.term.0);
     }
 }
 
 impl VoteResponse {
     fn decode(frame: &FixedPart) -> Result<Self, FrameError> {
-        let granted = flag(u8_at::<20, CHUNK_HEADER>(frame).into())?;
-        Ok(Self { term: Term(u32_at::<16, CHUNK_HEADER>(frame)), granted })
+        let granted = flag(frame.u8_at::<20>().into())?;
+        Ok(Self { term: Term(frame.u32_at::<16>()), granted })
     }
 
     fn write(&self, frame: &mut FixedPart) {
-        put_u32::<16, CHUNK_HEADER>(frame, self.term.0);
-        put_u32::<20, CHUNK_HEADER>(frame, self.granted.into());
-    }
-}
-
-impl<'b> Append<'b> {
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(crate) fn decode(bytes: &'b [u8], crc: Option<Crc32c>) -> Result<Self, FrameError> {
-        let frame: &[u8; APPEND_HEADER] = check(bytes, crc)?;
-        let records = bytes.get(APPEND_HEADER..).expected().unwrap_or_default();
-        let lengths = u32_at::<40, APPEND_HEADER>(frame);
-        let flags = lengths >> 16;
-        if flags > RESPOND | ACKNOWLEDGED {
-            return Err(FrameError::Malformed);
-        }
-        let append = Self {
-            prev: LogIndex(u64_at::<16, APPEND_HEADER>(frame)),
-            commit: LogIndex(u64_at::<24, APPEND_HEADER>(frame)),
-            prev_fingerprint: Fingerprint {
-                term: Term(u32_at::<32, APPEND_HEADER>(frame)),
-                checksum: u32_at::<44, APPEND_HEADER>(frame),
-            },
-            pipeline: u32_at::<36, APPEND_HEADER>(frame),
-            respond: flags & RESPOND != 0,
-            is_acknowledged: flags & ACKNOWLEDGED != 0,
-            bytes: lengths as u16,
-            records,
-        };
-        if records.len() == usize::from(append.bytes) { Ok(append) } else { Err(FrameError::Length) }
-    }
-
-    /// Encodes the whole frame except for its records. Returns the length, or `None` if it does not
-    /// fit.
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
-        let frame = buffer.first_chunk_mut::<APPEND_HEADER>()?;
-        envelope.write_header(to, term, APPEND, frame.first_chunk_mut()?);
-        self.write(frame);
-        Some(finish(frame, envelope.crc))
-    }
-
-    /// Writes the fields that depend on the receiver into the frame of an append with the same
-    /// entries.
-    #[inline(always)]
-    pub(crate) fn readdress(&self, envelope: &Envelope, to: NodeId, frame: &mut [u8; APPEND_HEADER]) {
-        frame[7] = to.get();
-        put_u64::<24, APPEND_HEADER>(frame, self.commit.0);
-        put_u32::<36, APPEND_HEADER>(frame, self.pipeline);
-        frame[42] = u8::from(self.respond) | u8::from(self.is_acknowledged) << 1;
-        finish(frame, envelope.crc);
-    }
-
-    fn write(&self, frame: &mut [u8; APPEND_HEADER]) {
-        put_u64::<16, APPEND_HEADER>(frame, self.prev.0);
-        put_u64::<24, APPEND_HEADER>(frame, self.commit.0);
-        put_u32::<32, APPEND_HEADER>(frame, self.prev_fingerprint.term.0);
-        put_u32::<36, APPEND_HEADER>(frame, self.pipeline);
-        let flags = u32::from(self.respond) | u32::from(self.is_acknowledged) << 1;
-        put_u32::<40, APPEND_HEADER>(frame, u32::from(self.bytes) | flags << 16);
-        put_u32::<44, APPEND_HEADER>(frame, self.prev_fingerprint.checksum);
-    }
-}
-
-impl AppendResponse {
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(crate) fn decode(bytes: &[u8], crc: Option<Crc32c>) -> Result<Self, FrameError> {
-        if bytes.len() != APPEND_RESPONSE_SIZE {
-            return Err(FrameError::Length);
-        }
-        let frame: &[u8; APPEND_RESPONSE_SIZE] = check(bytes, crc)?;
-        Ok(Self {
-            matched: LogIndex(u64_at::<16, APPEND_RESPONSE_SIZE>(frame)),
-            received: LogIndex(u64_at::<24, APPEND_RESPONSE_SIZE>(frame)),
-            pipeline: u32_at::<32, APPEND_RESPONSE_SIZE>(frame),
-            credit: u32_at::<36, APPEND_RESPONSE_SIZE>(frame),
-        })
-    }
-
-    /// Encodes the whole frame. Returns its length, or `None` if it does not fit.
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
-        let frame = buffer.first_chunk_mut::<APPEND_RESPONSE_SIZE>()?;
-        envelope.write_header(to, term, APPEND_RESPONSE, frame.first_chunk_mut()?);
-        self.write(frame);
-        Some(finish(frame, envelope.crc))
-    }
-
-    fn write(&self, frame: &mut [u8; APPEND_RESPONSE_SIZE]) {
-        put_u64::<16, APPEND_RESPONSE_SIZE>(frame, self.matched.0);
-        put_u64::<24, APPEND_RESPONSE_SIZE>(frame, self.received.0);
-        put_u32::<32, APPEND_RESPONSE_SIZE>(frame, self.pipeline);
-        put_u32::<36, APPEND_RESPONSE_SIZE>(frame, self.credit);
-    }
-}
-
-impl AppendRefusal {
-    fn decode(frame: &FixedPart) -> Self {
-        Self {
-            refused: LogIndex(u64_at::<16, CHUNK_HEADER>(frame)),
-            hint: LogIndex(u64_at::<24, CHUNK_HEADER>(frame)),
-            pipeline: u32_at::<32, CHUNK_HEADER>(frame),
-            credit: u32_at::<36, CHUNK_HEADER>(frame),
-            hint_term: Term(u32_at::<40, CHUNK_HEADER>(frame)),
-        }
-    }
-
-    fn write(&self, frame: &mut FixedPart) {
-        put_u64::<16, CHUNK_HEADER>(frame, self.refused.0);
-        put_u64::<24, CHUNK_HEADER>(frame, self.hint.0);
-        put_u32::<32, CHUNK_HEADER>(frame, self.pipeline);
-        put_u32::<36, CHUNK_HEADER>(frame, self.credit);
-        put_u32::<40, CHUNK_HEADER>(frame, self.hint_term.0);
+        frame.put_u32::<16>(self.term.0);
+        frame.put_u32::<20>(self.granted.into());
     }
 }

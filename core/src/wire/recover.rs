@@ -1,8 +1,7 @@
 //! The message of a node's recovery. `WIRE.md` describes its bytes.
 
-use super::bytes::{put_u32, put_u64, u8_at, u32_at, u64_at};
-use super::frame::{FixedPart, FrameError, HEADER};
-use super::message::CHUNK_HEADER;
+use super::fixed_part::FixedPart;
+use super::frame::{FrameError, HEADER};
 use crate::base::members::Members;
 use crate::base::types::{EntryId, LogIndex, Term};
 
@@ -32,16 +31,16 @@ pub struct Recover {
 
 impl Recover {
     pub(super) fn decode(frame: &FixedPart) -> Result<Self, FrameError> {
-        let index = LogIndex(u64_at::<16, CHUNK_HEADER>(frame));
-        let flags = u32::from(u8_at::<40, CHUNK_HEADER>(frame));
+        let index = LogIndex(frame.u64_at::<16>());
+        let flags = u32::from(frame.u8_at::<40>());
         if flags > RECOVERING | MAY_BE_JOINT {
             return Err(FrameError::Malformed);
         }
         Ok(Self {
-            last: EntryId { term: Term(u32_at::<24, CHUNK_HEADER>(frame)), index },
-            nonce: u32_at::<28, CHUNK_HEADER>(frame),
-            bootstrap_id: u32_at::<32, CHUNK_HEADER>(frame),
-            members: Members::from_bits([u32_at::<36, CHUNK_HEADER>(frame), u32_at::<44, CHUNK_HEADER>(frame), 0]),
+            last: EntryId { term: Term(frame.u32_at::<24>()), index },
+            nonce: frame.u32_at::<28>(),
+            bootstrap_id: frame.u32_at::<32>(),
+            members: Members::from_bits([frame.u32_at::<36>(), frame.u32_at::<44>(), 0]),
             is_recovering: flags & RECOVERING != 0,
             may_be_joint: flags & MAY_BE_JOINT != 0,
         })
@@ -49,13 +48,13 @@ impl Recover {
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
         let [voters, outgoing, _] = self.members.bits();
-        put_u64::<16, CHUNK_HEADER>(frame, self.last.index.0);
-        put_u32::<24, CHUNK_HEADER>(frame, self.last.term.0);
-        put_u32::<28, CHUNK_HEADER>(frame, self.nonce);
-        put_u32::<32, CHUNK_HEADER>(frame, self.bootstrap_id);
-        put_u32::<36, CHUNK_HEADER>(frame, voters);
+        frame.put_u64::<16>(self.last.index.0);
+        frame.put_u32::<24>(self.last.term.0);
+        frame.put_u32::<28>(self.nonce);
+        frame.put_u32::<32>(self.bootstrap_id);
+        frame.put_u32::<36>(voters);
         let flags = if self.is_recovering { RECOVERING } else { 0 } | if self.may_be_joint { MAY_BE_JOINT } else { 0 };
-        put_u32::<40, CHUNK_HEADER>(frame, flags);
-        put_u32::<44, CHUNK_HEADER>(frame, outgoing);
+        frame.put_u32::<40>(flags);
+        frame.put_u32::<44>(outgoing);
     }
 }

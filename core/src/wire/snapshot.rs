@@ -4,9 +4,8 @@ use core::num::NonZeroU32;
 
 use quoring_ring::Crc32c;
 
-use super::bytes::{put_u32, put_u64, u32_at, u64_at};
-use super::frame::{FixedPart, FrameError};
-use super::message::CHUNK_HEADER;
+use super::fixed_part::FixedPart;
+use super::frame::FrameError;
 use crate::base::members::Members;
 use crate::base::types::{EntryId, LogIndex, Term};
 use crate::log::snapshot::Snapshot;
@@ -40,64 +39,53 @@ pub struct SnapshotResponse {
 
 impl<'b> InstallSnapshot<'b> {
     pub(super) fn decode(frame: &FixedPart, data: &'b [u8], crc: Crc32c) -> Result<Self, FrameError> {
-        if data.len() != u32_at::<60, CHUNK_HEADER>(frame) as usize {
+        if data.len() != frame.u32_at::<60>() as usize {
             return Err(FrameError::Length);
         }
-        if crc(0, data) != u32_at::<56, CHUNK_HEADER>(frame) {
+        if crc(0, data) != frame.u32_at::<56>() {
             return Err(FrameError::Checksum);
         }
-        let last = EntryId {
-            index: LogIndex(u64_at::<16, CHUNK_HEADER>(frame)),
-            term: Term(u32_at::<40, CHUNK_HEADER>(frame)),
-        };
+        let last = EntryId { index: LogIndex(frame.u64_at::<16>()), term: Term(frame.u32_at::<40>()) };
         let snapshot = Snapshot {
             last,
-            length: u64_at::<24, CHUNK_HEADER>(frame),
-            checksum: u32_at::<44, CHUNK_HEADER>(frame),
+            length: frame.u64_at::<24>(),
+            checksum: frame.u32_at::<44>(),
             bootstrap_id: NonZeroU32::MIN,
-            members: Members::from_bits([
-                u32_at::<48, CHUNK_HEADER>(frame),
-                u32_at::<64, CHUNK_HEADER>(frame),
-                u32_at::<68, CHUNK_HEADER>(frame),
-            ]),
+            members: Members::from_bits([frame.u32_at::<48>(), frame.u32_at::<64>(), frame.u32_at::<68>()]),
         };
-        let offset = u64_at::<32, CHUNK_HEADER>(frame);
+        let offset = frame.u64_at::<32>();
         let is_within = offset.checked_add(data.len() as u64).is_some_and(|end| end <= snapshot.length);
         if !is_within || last.index > LogIndex::CEILING {
             return Err(FrameError::Malformed);
         }
-        Ok(Self { snapshot, offset, pipeline: u32_at::<52, CHUNK_HEADER>(frame), data })
+        Ok(Self { snapshot, offset, pipeline: frame.u32_at::<52>(), data })
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart, crc: Crc32c) -> Option<()> {
         let [voters, outgoing, learners] = self.snapshot.members.bits();
-        put_u64::<16, CHUNK_HEADER>(frame, self.snapshot.last.index.0);
-        put_u64::<24, CHUNK_HEADER>(frame, self.snapshot.length);
-        put_u64::<32, CHUNK_HEADER>(frame, self.offset);
-        put_u32::<40, CHUNK_HEADER>(frame, self.snapshot.last.term.0);
-        put_u32::<44, CHUNK_HEADER>(frame, self.snapshot.checksum);
-        put_u32::<48, CHUNK_HEADER>(frame, voters);
-        put_u32::<52, CHUNK_HEADER>(frame, self.pipeline);
-        put_u32::<56, CHUNK_HEADER>(frame, crc(0, self.data));
-        put_u32::<60, CHUNK_HEADER>(frame, u32::try_from(self.data.len()).ok()?);
-        put_u32::<64, CHUNK_HEADER>(frame, outgoing);
-        put_u32::<68, CHUNK_HEADER>(frame, learners);
+        frame.put_u64::<16>(self.snapshot.last.index.0);
+        frame.put_u64::<24>(self.snapshot.length);
+        frame.put_u64::<32>(self.offset);
+        frame.put_u32::<40>(self.snapshot.last.term.0);
+        frame.put_u32::<44>(self.snapshot.checksum);
+        frame.put_u32::<48>(voters);
+        frame.put_u32::<52>(self.pipeline);
+        frame.put_u32::<56>(crc(0, self.data));
+        frame.put_u32::<60>(u32::try_from(self.data.len()).ok()?);
+        frame.put_u32::<64>(outgoing);
+        frame.put_u32::<68>(learners);
         Some(())
     }
 }
 
 impl SnapshotResponse {
     pub(super) fn decode(frame: &FixedPart) -> Self {
-        Self {
-            last: LogIndex(u64_at::<16, CHUNK_HEADER>(frame)),
-            received: u64_at::<24, CHUNK_HEADER>(frame),
-            pipeline: u32_at::<32, CHUNK_HEADER>(frame),
-        }
+        Self { last: LogIndex(frame.u64_at::<16>()), received: frame.u64_at::<24>(), pipeline: frame.u32_at::<32>() }
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
-        put_u64::<16, CHUNK_HEADER>(frame, self.last.0);
-        put_u64::<24, CHUNK_HEADER>(frame, self.received);
-        put_u32::<32, CHUNK_HEADER>(frame, self.pipeline);
+        frame.put_u64::<16>(self.last.0);
+        frame.put_u64::<24>(self.received);
+        frame.put_u32::<32>(self.pipeline);
     }
 }

@@ -2,8 +2,8 @@
 
 use quoring_ring::Crc32c;
 
-use super::bytes::{put_u32, put_u64, u32_at, u64_at};
 use super::frame::{Envelope, FrameError, HEADER, check, finish};
+use crate::base::bytes::{put_u32, put_u64, u32_at, u64_at};
 use crate::base::types::{LogIndex, NodeId, Term};
 
 pub(crate) const STATE_DIGEST: u8 = 24;

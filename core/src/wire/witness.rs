@@ -1,8 +1,7 @@
 //! The messages to and from a witness. `WIRE.md` describes their bytes.
 
-use super::bytes::{put_u32, u8_at, u32_at};
-use super::frame::{FixedPart, HEADER};
-use super::message::CHUNK_HEADER;
+use super::fixed_part::FixedPart;
+use super::frame::HEADER;
 use crate::base::types::{NodeId, Term};
 
 pub(super) const WITNESS_REQUEST_SIZE: usize = HEADER + 12;
@@ -39,17 +38,13 @@ pub struct WitnessResponse {
 
 impl WitnessRequest {
     pub(super) fn decode(frame: &FixedPart) -> Self {
-        Self {
-            nonce: u32_at::<16, CHUNK_HEADER>(frame),
-            bootstrap_id: u32_at::<20, CHUNK_HEADER>(frame),
-            adopted: u32_at::<24, CHUNK_HEADER>(frame),
-        }
+        Self { nonce: frame.u32_at::<16>(), bootstrap_id: frame.u32_at::<20>(), adopted: frame.u32_at::<24>() }
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
-        put_u32::<16, CHUNK_HEADER>(frame, self.nonce);
-        put_u32::<20, CHUNK_HEADER>(frame, self.bootstrap_id);
-        put_u32::<24, CHUNK_HEADER>(frame, self.adopted);
+        frame.put_u32::<16>(self.nonce);
+        frame.put_u32::<20>(self.bootstrap_id);
+        frame.put_u32::<24>(self.adopted);
     }
 }
 
@@ -59,19 +54,19 @@ impl WitnessResponse {
 
     pub(super) fn decode(frame: &FixedPart) -> Self {
         Self {
-            nonce: u32_at::<16, CHUNK_HEADER>(frame),
-            bootstrap_id: u32_at::<20, CHUNK_HEADER>(frame),
-            challenge: u32_at::<24, CHUNK_HEADER>(frame),
-            term: Term(u32_at::<28, CHUNK_HEADER>(frame)),
-            vote: NodeId::new(u8_at::<32, CHUNK_HEADER>(frame)),
+            nonce: frame.u32_at::<16>(),
+            bootstrap_id: frame.u32_at::<20>(),
+            challenge: frame.u32_at::<24>(),
+            term: Term(frame.u32_at::<28>()),
+            vote: NodeId::new(frame.u8_at::<32>()),
         }
     }
 
     pub(super) fn write(&self, frame: &mut FixedPart) {
-        put_u32::<16, CHUNK_HEADER>(frame, self.nonce);
-        put_u32::<20, CHUNK_HEADER>(frame, self.bootstrap_id);
-        put_u32::<24, CHUNK_HEADER>(frame, self.challenge);
-        put_u32::<28, CHUNK_HEADER>(frame, self.term.0);
-        put_u32::<32, CHUNK_HEADER>(frame, self.vote.map_or(Self::BLANK, |node| node.get().into()));
+        frame.put_u32::<16>(self.nonce);
+        frame.put_u32::<20>(self.bootstrap_id);
+        frame.put_u32::<24>(self.challenge);
+        frame.put_u32::<28>(self.term.0);
+        frame.put_u32::<32>(self.vote.map_or(Self::BLANK, |node| node.get().into()));
     }
 }

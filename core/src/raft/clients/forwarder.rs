@@ -5,6 +5,7 @@ use core::fmt;
 use quoring_ring::Expected;
 
 use crate::base::request::ClientId;
+use crate::base::shift::shift_to_front;
 use crate::base::types::{Instant, Rejection};
 use crate::report::error::Lost;
 use crate::wire::Items;
@@ -181,8 +182,7 @@ impl Forwarder {
             return false;
         }
         let items = buffer.get_mut(..self.end).expected().unwrap_or_default();
-        // The compiler cannot know that `start` is not behind `end`.
-        items.copy_within(self.start.min(items.len()).., 0);
+        shift_to_front(items, self.start);
         self.send_offset -= self.start;
         (self.start, self.end) = (0, used);
         true

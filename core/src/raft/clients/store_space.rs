@@ -61,6 +61,7 @@ impl Raft<'_> {
     }
 
     /// Returns whether the store takes this many bytes of any entries from a leader.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn fits_commands(&self, bytes: usize) -> bool {
         bytes + self.bytes_since(self.ring.flushed()) <= self.state.store.commands
     }

@@ -279,7 +279,7 @@ impl Raft<'_> {
 
     /// Handles entries that were appended from `first` on: some may be configurations.
     pub(crate) fn note_configurations(&mut self, records: &[u8], first: LogIndex) {
-        for (index, record) in (first.0..).zip(Records::new(records).flatten()) {
+        for (index, record) in (first.0..).zip(Records::new(records).map_while(Result::ok)) {
             if record.header.kind == Kind::Configuration
                 && let Some((_, members)) = Members::decode(record.payload)
             {
@@ -303,8 +303,7 @@ impl Raft<'_> {
         }
         // An entry of this term protects the configuration from being replaced (paper, figure 8).
         let needed = index.max(self.state.leading.first_index());
-        let holders = self.nodes_that(|peer| peer.matched >= needed, self.state.durable >= needed);
-        let holders = holders.union(self.nodes_where(|peer| peer.copied() >= needed, false));
+        let holders = self.with_counted_witness(self.holders(needed)).union(self.seatless_holders(needed));
         let is_known = holders.is_quorum_of(members.outgoing()) || self.has_fault(Planted::AnnounceEarly);
         if is_known && members.voters.contains(node) { self.last() } else { index.previous() }
     }

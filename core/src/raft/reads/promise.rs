@@ -31,6 +31,7 @@ impl Raft<'_> {
     }
 
     /// Returns the longest lease that this node may support or have to outlast.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn promise(&self) -> Duration {
         Duration(self.state.hard.promise().into()).max(self.config.election_timeout)
     }

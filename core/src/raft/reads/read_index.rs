@@ -70,7 +70,7 @@ impl Raft<'_> {
     /// Returns the round that a new read has to wait for.
     pub(crate) fn join_read_round(&mut self) -> u64 {
         if self.has_lease() {
-            let round = self.state.read_rounds.started.saturating_add(1);
+            let round = self.state.read_rounds.started.wrapping_add(1);
             self.state.read_rounds.started = round;
             self.state.read_rounds.completed = round;
             self.state.read_rounds.index = self.committed();
@@ -82,7 +82,7 @@ impl Raft<'_> {
         if self.start_read_round() {
             self.state.read_rounds.current
         } else {
-            self.state.read_rounds.started.saturating_add(1)
+            self.state.read_rounds.started.wrapping_add(1)
         }
     }
 
@@ -100,7 +100,7 @@ impl Raft<'_> {
         }
         self.start_retry_tick();
         let rounds = &mut self.state.read_rounds;
-        rounds.started = rounds.started.saturating_add(1);
+        rounds.started = rounds.started.wrapping_add(1);
         rounds.current = rounds.started;
         rounds.wire_number = rounds.wire_number.wrapping_add(1);
         (rounds.in_progress, rounds.is_requested, rounds.started_at) = (true, false, self.now);
@@ -118,7 +118,7 @@ impl Raft<'_> {
 
     /// Cancels all rounds that have not completed, because the leader changed.
     pub(crate) fn cancel_read_rounds(&mut self) {
-        let waiting = self.state.read_rounds.started.saturating_add(self.state.read_rounds.is_requested.into());
+        let waiting = self.state.read_rounds.started.wrapping_add(self.state.read_rounds.is_requested.into());
         self.state.read_rounds.canceled = waiting;
         // Do not use the number of a canceled round again.
         self.state.read_rounds.started = waiting;
@@ -261,7 +261,7 @@ impl Raft<'_> {
 
     /// Schedules the responses to followers whose rounds are complete.
     fn schedule_read_responses(&mut self) {
-        let rounds = self.state.read_rounds;
+        let rounds = &self.state.read_rounds;
         for peer in self.peers.iter_mut() {
             if peer.pending_read.is_some_and(|pending| rounds.is_completed(pending.round)) {
                 peer.pending.set(Pending::READ_INDEX_RESPONSE);

@@ -221,6 +221,7 @@ impl Raft<'_> {
     }
 
     /// Returns whether any node is known to have an entry. If not, the cluster seems to be new.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn knows_entry(&self) -> bool {
         self.last().max(self.state.recovering.newest.index) > LogIndex::ZERO
             || self.state.recovering.witness_term > Term::ZERO

@@ -70,6 +70,7 @@ impl Raft<'_> {
     }
 
     /// Returns whether this cluster has a log, as far as this node has heard.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn has_heard_log(&self) -> bool {
         let has_heard = self.state.recovering.log_heard_at > Instant(0) || self.state.has_known_log;
         has_heard && !self.has_fault(Planted::FoundBesideLog)

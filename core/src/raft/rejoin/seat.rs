@@ -114,6 +114,7 @@ impl Raft<'_> {
 // Who counts.
 impl Raft<'_> {
     /// Returns the generation of an id according to this log.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn generation_of(&self, node: NodeId) -> u8 {
         self.generations().of(node)
     }

@@ -71,6 +71,7 @@ impl Raft<'_> {
     }
 
     /// Returns whether this node is a follower of `leader`.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn follows(&self, leader: NodeId) -> bool {
         self.state.role == Role::Follower && self.state.leader == Some(leader)
     }
@@ -358,7 +359,7 @@ impl Raft<'_> {
 
     /// Adds the terms of records that were appended from `first` on to the cache.
     fn cache_terms(&mut self, records: &[u8], first: LogIndex) {
-        for (index, record) in (first.0..).zip(Records::new(records).flatten()) {
+        for (index, record) in (first.0..).zip(Records::new(records).map_while(Result::ok)) {
             self.state.terms.append_header(LogIndex(index), &record.header);
         }
     }
@@ -418,6 +419,7 @@ impl Raft<'_> {
 
     /// Returns the last entry that matches the leader's and is durable. Only such entries are
     /// acknowledged.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn durable_match(&self) -> LogIndex {
         let durable = if self.has_fault(Planted::AcknowledgeUnflushed) { self.last() } else { self.state.durable };
         self.state.following.matched.min(durable)

@@ -5,6 +5,7 @@ use core::hash::{Hash, Hasher};
 use heapless::Vec;
 use quoring_ring::Expected;
 
+use crate::base::shift::shift_by_one;
 use crate::base::types::LogIndex;
 
 /// The maximum number of appends with entries in flight to one peer.
@@ -54,14 +55,8 @@ impl InFlight {
         let gap = next.0.wrapping_sub(received.0);
         while let Some(append) = self.appends.first().filter(|append| append.distance(next) >= gap) {
             self.bytes = self.bytes.saturating_sub(append.bytes);
-            self.remove_first();
-        }
-    }
-
-    fn remove_first(&mut self) {
-        if let Some(last) = self.appends.pop() {
-            // Few appends are in flight, and a call of `memmove` takes 50 instructions on a chip.
-            self.appends.iter_mut().rev().fold(last, |later, append| core::mem::replace(append, later));
+            shift_by_one(&mut self.appends);
+            self.appends.pop();
         }
     }
 

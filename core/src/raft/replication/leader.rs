@@ -167,7 +167,7 @@ impl Raft<'_> {
         let ahead = if self.state.durable > committed { ahead.with(self.config.id) } else { ahead };
         // Most responses end here, so they take the same time in a cluster of any size.
         if self.is_quorum_of_nodes(ahead) {
-            let holders = self.nodes_where(|peer| peer.matched >= index, self.state.durable >= index);
+            let holders = self.holders(index);
             let best = if holders == ahead { index } else { self.last_on_quorum(index) };
             self.commit_up_to(best);
         }
@@ -227,9 +227,20 @@ impl Raft<'_> {
 
     /// Returns whether a quorum has `index`.
     fn is_on_quorum(&self, index: LogIndex) -> bool {
-        let seated = self.nodes_that(|peer| peer.matched >= index, self.state.durable >= index);
-        let seatless = self.nodes_where(|peer| peer.copied() >= index, false);
+        let seated = self.with_counted_witness(self.holders(index));
+        let seatless = self.seatless_holders(index);
         self.is_quorum_of_nodes(seated) || self.is_quorum_with(seated, seatless)
+    }
+
+    /// Returns the nodes with a seat on which `index` is durable.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    pub(crate) fn holders(&self, index: LogIndex) -> NodeSet {
+        self.nodes_where(|peer| peer.matched >= index, self.state.durable >= index)
+    }
+
+    /// Returns the same for the peers without a seat.
+    pub(crate) fn seatless_holders(&self, index: LogIndex) -> NodeSet {
+        self.nodes_where(|peer| peer.copied() >= index, false)
     }
 
     /// Returns the last entry up to `index` that a quorum has, or else the commit index.

@@ -1,0 +1,19 @@
+//! Moving the elements of a slice without `memmove`, whose code takes 1.5 kB on a Cortex-M.
+
+use core::cell::Cell;
+
+/// Drops the first element: each later one takes the place before it. The last one stays, too.
+pub(crate) fn shift_by_one<T: Copy>(elements: &mut [T]) {
+    if let [others @ .., last] = elements {
+        let mut moved = *last;
+        others.iter_mut().rev().for_each(|element| core::mem::swap(element, &mut moved));
+    }
+}
+
+/// Moves the bytes from `start` on to the beginning.
+pub(crate) fn shift_to_front(bytes: &mut [u8], start: usize) {
+    let cells = Cell::from_mut(bytes).as_slice_of_cells();
+    for (to, from) in cells.iter().zip(cells.get(start..).unwrap_or_default()) {
+        to.set(from.get());
+    }
+}
