@@ -350,10 +350,9 @@ impl<'r> Writer<'r> {
 
     /// Removes the entries after `index`, whose own entry is about to be replaced.
     fn truncate(&mut self, index: u64) {
-        let mut gone = self.last.min(index.saturating_add(self.ring.slots.len() as u64));
-        while gone > index {
-            self.clear(gone);
-            gone -= 1;
+        let removed = self.last.wrapping_sub(index).min(self.slots() as u64) as usize;
+        for before_last in 0..removed {
+            self.clear(self.last.wrapping_sub(before_last as u64));
         }
         self.begin_unbroken(index);
     }

@@ -30,10 +30,9 @@ pub(crate) fn put_u32<const AT: usize, const N: usize>(bytes: &mut [u8; N], valu
 
 #[inline(always)]
 pub(crate) fn put_u64<const AT: usize, const N: usize>(bytes: &mut [u8; N], value: u64) {
-    if let Some(halves) = field_mut::<AT, 8, N>(bytes) {
-        put_u32::<0, 8>(halves, value as u32);
-        put_u32::<4, 8>(halves, (value >> 32) as u32);
-    }
+    let Some(halves) = field_mut::<AT, 8, N>(bytes) else { return };
+    put_u32::<0, 8>(halves, value as u32);
+    put_u32::<4, 8>(halves, (value >> 32) as u32);
 }
 
 /// Returns the `SIZE` bytes at an offset.
@@ -53,11 +52,17 @@ pub(crate) fn field_mut<const AT: usize, const SIZE: usize, const N: usize>(
 }
 
 #[cfg_attr(not(target_has_atomic = "ptr"), inline(never))]
+#[cfg_attr(target_has_atomic = "ptr", inline(always))]
 const fn load(word: &[u8; 4]) -> u32 {
-    u32::from_le_bytes(*word)
+    if cfg!(target_has_atomic = "ptr") {
+        return u32::from_le_bytes(*word);
+    }
+    // The compiler would move a single access back into the callers.
+    word[0] as u32 | (word[1] as u32) << 8 | (word[2] as u32) << 16 | (word[3] as u32) << 24
 }
 
 #[cfg_attr(not(target_has_atomic = "ptr"), inline(never))]
+#[cfg_attr(target_has_atomic = "ptr", inline(always))]
 const fn store(word: &mut [u8; 4], value: u32) {
     *word = value.to_le_bytes();
 }

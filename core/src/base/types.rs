@@ -123,6 +123,7 @@ impl LogIndex {
     }
 
     /// Returns the number of entries in `(earlier, self]`.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }

@@ -159,9 +159,16 @@ impl LogGenerations {
 
     /// Returns the generations as of entry `index`, or `None` if two later entries change them.
     pub(crate) fn at(&self, index: LogIndex) -> Option<Generations> {
-        let mut earlier = *self;
-        earlier.append(index.next(), None);
-        (earlier.index <= index).then_some(earlier.newest)
+        let mut generations = self.newest;
+        if self.index > index {
+            generations.set(self.previous);
+        }
+        self.are_known_at(index).then_some(generations)
+    }
+
+    /// Returns whether [`at`](Self::at) knows the generations as of entry `index`.
+    pub(crate) fn are_known_at(&self, index: LogIndex) -> bool {
+        self.index <= index || self.previous_index <= index
     }
 
     /// Takes the generations of the ids that no entry has changed from the snapshot up to `last`.

@@ -34,28 +34,29 @@ pub struct TermCache {
 struct Run {
     first: LogIndex,
     term: Term,
-    /// Whether the first entry is a provisional no-op. A recording has it in bit 32 of the term.
-    is_provisional: bool,
+    /// 1 if the first entry is a provisional no-op, otherwise 0. A `bool` would leave padding,
+    /// which chips copy with a call. A recording has it in bit 32 of the term.
+    provisional: u32,
 }
 
 #[cfg(feature = "recording")]
 impl From<(LogIndex, u64)> for Run {
     fn from((first, term): (LogIndex, u64)) -> Self {
-        Self { first, term: Term(term as u32), is_provisional: term >> 32 != 0 }
+        Self { first, term: Term(term as u32), provisional: (term >> 32 != 0).into() }
     }
 }
 
 #[cfg(feature = "recording")]
 impl From<Run> for (LogIndex, u64) {
     fn from(run: Run) -> Self {
-        (run.first, u64::from(run.is_provisional) << 32 | u64::from(run.term.0))
+        (run.first, u64::from(run.provisional) << 32 | u64::from(run.term.0))
     }
 }
 
 impl Default for Run {
     /// Returns an empty run.
     fn default() -> Self {
-        Self { first: LogIndex(u64::MAX), term: Term::ZERO, is_provisional: false }
+        Self { first: LogIndex(u64::MAX), term: Term::ZERO, provisional: 0 }
     }
 }
 
@@ -101,7 +102,7 @@ impl TermCache {
                 // This cannot fail: the oldest run was just removed if the list was full.
                 self.older.push(self.newest).ok().expected();
             }
-            self.newest = Run { first: index, term, is_provisional: false };
+            self.newest = Run { first: index, term, provisional: 0 };
         }
     }
 
@@ -115,13 +116,13 @@ impl TermCache {
 
     /// Records that the first entry of the last term is a provisional no-op.
     pub(crate) const fn mark_provisional(&mut self) {
-        self.newest.is_provisional = true;
+        self.newest.provisional = 1;
     }
 
     /// Returns whether entry `index` is a provisional no-op; `None` if its run was forgotten.
     pub(crate) fn is_provisional(&self, index: LogIndex) -> Option<bool> {
         let run = if index >= self.newest.first { &self.newest } else { self.older_run(index)? };
-        Some(run.is_provisional && run.first == index)
+        Some(run.provisional > 0 && run.first == index)
     }
 
     /// Returns whether at least `count` terms begin after entry `index`. `count` is 2 or more.

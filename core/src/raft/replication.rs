@@ -10,5 +10,5 @@ pub(crate) mod progress;
 mod steady;
 #[cfg(test)]
 mod tests;
-mod transfer;
+pub(crate) mod transfer;
 mod transmit;

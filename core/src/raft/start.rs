@@ -101,6 +101,7 @@ impl<'a> Raft<'a> {
             config: *config,
             forward_buffer: &mut [],
             approach_target: None,
+            transfer_rules: None,
             #[cfg(feature = "general-rules")]
             has_only_general_rules: false,
         });

@@ -155,6 +155,16 @@ impl<'b> Items<'b> {
     pub const fn rest(&self) -> usize {
         self.rest.len()
     }
+
+    /// Takes the next batch, if it is complete. Returns its items and their number.
+    pub(crate) fn next_batch(&mut self) -> Option<(Self, u32)> {
+        let all = self.rest;
+        let mut count = 1;
+        while self.next()?.more {
+            count += 1;
+        }
+        Some((Self::new(all.get(..all.len() - self.rest())?), count))
+    }
 }
 
 impl<'b> Iterator for Items<'b> {

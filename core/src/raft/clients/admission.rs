@@ -94,11 +94,11 @@ pub(crate) struct ClientLimit {
 
 impl ClientLimit {
     /// Returns whether `count` more entries with `size` bytes in all stay within the limit.
-    pub(crate) fn allows(&self, ring: &Writer<'_>, size: usize, count: u64) -> bool {
+    pub(crate) fn allows(&self, ring: &Writer<'_>, size: usize, count: u32) -> bool {
         let (left, capacity) = (self.end.since(ring.accepted()) as usize, ring.capacity() / UNIT);
         // The distance to a position that was already passed is almost 2^32 units. Compare it
         // before the multiplication, which would overflow on a 32-bit machine.
-        left <= capacity && size <= left * UNIT && ring.last().saturating_add(count) <= self.last
+        left <= capacity && size <= left * UNIT && ring.last().wrapping_add(count.into()) <= self.last
     }
 }
 

@@ -17,6 +17,7 @@ use quoring_ring::UNIT;
 
 use super::admission::{Budget, ClientLimit, FairShare};
 use super::forward_receiver::WaitingBatch;
+use crate::base::node_set::NodeSet;
 use crate::base::types::NodeId;
 use crate::raft::Raft;
 
@@ -44,12 +45,14 @@ impl Raft<'_> {
             return;
         }
         let last = self.state.fair_share.peer;
-        let after_last = self.peers.iter().filter(|peer| peer.node > last);
+
         // A peer that was told to send again may also need a reservation: its batch may arrive too
         // late.
-        let next = after_last.chain(self.peers.iter()).find(|peer| peer.receiver.waiting != WaitingBatch::None);
-        if let Some(peer) = next {
-            (self.state.fair_share.peer, self.state.fair_share.not_before) = (peer.node, self.ring.accepted());
+        let waiting = self.nodes_where(|peer| !matches!(peer.receiver.waiting, WaitingBatch::None), false);
+        let after_last = waiting.difference(NodeSet::first(last.get().into())).without(last);
+        let next = if after_last.is_empty() { waiting } else { after_last };
+        if let Some(peer) = next.iter().next() {
+            (self.state.fair_share.peer, self.state.fair_share.not_before) = (peer, self.ring.accepted());
             self.hold_reservation(TICKS);
         }
     }

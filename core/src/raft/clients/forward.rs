@@ -27,7 +27,7 @@ use crate::base::types::{Instant, NodeId};
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
 use crate::report::error::Refused;
-use crate::report::event::{Role, count};
+use crate::report::event::Role;
 use crate::wire::{FORWARD_HEADER, Forward, ForwardOutcome, ForwardResponse, Item};
 
 impl<'a> Raft<'a> {
@@ -286,7 +286,7 @@ impl<'a> Raft<'a> {
         // More commands than were sent cannot be in the leader's log. Fewer than before mean an old
         // response.
         if !is_expected || accepted > forwarder.sent.wrapping_sub(forwarder.first) {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         forwarder.remove_accepted(self.forward_buffer, accepted);
         (forwarder.state, forwarder.heard_at) = (ForwarderState::Open, self.now);

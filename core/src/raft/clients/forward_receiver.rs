@@ -7,20 +7,21 @@ use crate::wire::ForwardOutcome;
 
 /// The leader's side of a follower's forwarder.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[repr(C)] // Short instructions reach only the first fields.
 pub(crate) struct ForwardReceiver {
-    pub(crate) client: ClientId,
-    /// Whether the follower may have lost its log since it opened the forwarder.
-    pub(crate) has_lost_log: bool,
+    pub(crate) waiting: WaitingBatch,
     /// Items below this number are in the log.
     pub(crate) next: u32,
+    pub(crate) client: ClientId,
+    /// The read round after which the forwarder opens.
+    pub(crate) round: u64,
+    /// Whether the follower may have lost its log since it opened the forwarder.
+    pub(crate) has_lost_log: bool,
     pub(crate) outcome: ForwardOutcome,
-    pub(crate) waiting: WaitingBatch,
     /// Whether to tell the follower to send the waiting batch again.
     pub(crate) must_resume: bool,
     /// Whether the follower still waits for the forwarder to open.
     pub(crate) is_opening: bool,
-    /// The read round after which the forwarder opens.
-    pub(crate) round: u64,
 }
 
 /// The next batch of a forwarder, if it did not fit into the log.

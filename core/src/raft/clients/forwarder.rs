@@ -163,7 +163,9 @@ impl Forwarder {
     /// Removes the first `count` commands, which are in the leader's log, from the buffer.
     pub(crate) fn remove_accepted(&mut self, buffer: &[u8], count: u32) {
         let mut all = Items::new(buffer.get(self.start..self.end).expected().unwrap_or_default());
-        all.by_ref().take(count as usize).for_each(drop);
+        for _ in 0..count {
+            all.next();
+        }
         self.start = self.end - all.rest();
         self.first = self.first.wrapping_add(count);
         if self.send_offset < self.start {
@@ -192,20 +194,16 @@ impl Forwarder {
 /// Returns the number of bytes and of items at the beginning of `items` that are whole batches and
 /// fit into `share` bytes. The first batch may take `limit` bytes.
 pub(crate) fn whole_batches(items: &[u8], limit: usize, share: usize) -> (usize, u32) {
-    let mut whole = (0, 0);
     let mut all = Items::new(items);
+    let mut bytes = 0;
     let mut count = 0;
-    while let Some(item) = all.next() {
-        count += 1;
-        let bytes = items.len() - all.rest();
-        if bytes > if whole.0 == 0 { limit } else { share } {
-            break;
-        }
-        if !item.more {
-            whole = (bytes, count);
-        }
+    while let Some((batch, len)) = all.next_batch()
+        && bytes + batch.rest() <= if bytes == 0 { limit } else { share }
+    {
+        bytes += batch.rest();
+        count += len;
     }
-    whole
+    (bytes, count)
 }
 
 #[cfg(test)]

@@ -95,8 +95,7 @@ impl Raft<'_> {
     ) -> Result<(), Refused> {
         self.check_leader()?;
         for (kind, request, command) in requests.clone() {
-            self.check_command(command, RequestId::SIZE)?;
-            batch.add(kind, &request, command);
+            self.add_to_batch(batch, kind, &request, command)?;
         }
         // Before the check of the space, because this may append an entry.
         #[cfg(feature = "time")]
@@ -112,6 +111,14 @@ impl Raft<'_> {
             debug_assert!(appended.is_ok() || self.last() == before, "a batch is appended whole or not at all");
             appended?;
         }
+        Ok(())
+    }
+
+    /// Checks a request, and adds the space that it needs to `batch`.
+    #[cfg_attr(target_pointer_width = "64", inline(always))]
+    fn add_to_batch(&self, batch: &mut Batch, kind: Kind, request: &RequestId, command: &[u8]) -> Result<(), Refused> {
+        self.check_command(command, RequestId::SIZE)?;
+        batch.add(kind, request, command);
         Ok(())
     }
 
@@ -187,13 +194,13 @@ impl Raft<'_> {
     }
 
     /// Checks whether `count` client entries with `size` bytes in all fit now.
-    fn check_client_space(&mut self, size: usize, count: u64) -> Result<(), Refused> {
+    fn check_client_space(&mut self, size: usize, count: u32) -> Result<(), Refused> {
         if self.fits_client_space(size, count) { Ok(()) } else { Err(self.refuse_busy()) }
     }
 
     /// Returns whether client entries fit, and no leadership transfer or change of voters must end
     /// before them.
-    pub(crate) fn fits_client_space(&mut self, size: usize, count: u64) -> bool {
+    pub(crate) fn fits_client_space(&mut self, size: usize, count: u32) -> bool {
         let is_paused = self.state.leading.successor().is_some() || CAN_CHANGE && self.state.change.is_ending();
         !is_paused && self.is_within_client_limit(size, count)
     }
@@ -206,10 +213,11 @@ impl Raft<'_> {
         if !fits || count > 1 && !self.state.store.fits_half_full_log(size, ring) {
             return Err(Refused::TooLarge { limit: self.request_limit() });
         }
-        self.check_client_space(size, count.into())?;
+        self.check_client_space(size, count)?;
         if count <= 1 || self.ring.takes(size, count) { Ok(()) } else { Err(self.refuse_busy()) }
     }
 
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn refuse_busy(&mut self) -> Refused {
         count(&mut self.refusals.busy);
         Refused::Busy
@@ -251,13 +259,13 @@ impl Raft<'_> {
         if id.term != self.state.terms.last_term() {
             self.state.terms.append(id.index, id.term);
         }
-        self.state.changes.peers = self.config.peers();
+        self.notify_peers();
         self.state.changes.add(Changes::ACCEPTED);
     }
 
     /// Returns whether these entries stay within the limit for clients. The limit is computed again
     /// only if they do not.
-    fn is_within_client_limit(&mut self, size: usize, count: u64) -> bool {
+    fn is_within_client_limit(&mut self, size: usize, count: u32) -> bool {
         self.state.client_limit.allows(&self.ring, size, count) || {
             self.state.client_limit = self.compute_client_limit();
             self.state.client_limit.allows(&self.ring, size, count)
@@ -275,14 +283,15 @@ impl Raft<'_> {
         let in_store = self.state.store.client_space().saturating_sub(self.withheld_space());
         let to_flush = units(in_store.min(capacity / 2)).saturating_sub(unflushed);
         let (last, applied) = (self.ring.last(), self.ring.applied());
-        let unapplied = match self.ring.position(applied.saturating_add(1)) {
+        let unapplied = match self.ring.position(applied.wrapping_add(1)) {
             _ if applied >= last => 0,
             Some(start) => accepted.since(start),
             // The application is more than a ring behind and reads from the store.
             None => u32::MAX,
         };
         let to_apply = units(capacity / 4 * 3).saturating_sub(unapplied);
-        let last = applied.saturating_add((self.ring.slots() / 4 * 3) as u64);
+        // No index is near the end of its range.
+        let last = applied.wrapping_add((self.ring.slots() / 4 * 3) as u64);
         let reserved = self.reserved();
         let space = to_flush.min(to_apply).saturating_sub(units(reserved.size));
         ClientLimit { end: accepted.advanced(space), last: last.saturating_sub(reserved.count.into()) }

@@ -11,7 +11,7 @@ use crate::base::types::NodeId;
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
-use crate::report::event::{Role, count};
+use crate::report::event::Role;
 use crate::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Items};
 
 impl Raft<'_> {
@@ -19,10 +19,10 @@ impl Raft<'_> {
     pub(crate) fn handle_forward(&mut self, from: NodeId, forward: &Forward<'_>) {
         let now = self.now;
         if self.state.role != Role::Leader {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         if forward.client.node() != Some(from) {
-            return count(&mut self.refusals.invalid);
+            return self.count_invalid();
         }
         let has_unique_id = self.has_unique_id(from);
         let Some(peer) = self.peer(from).expected() else { return };
@@ -39,7 +39,7 @@ impl Raft<'_> {
                 self.schedule(from, Pending::FORWARD_RESPONSE);
             }
             if is_earlier || forward.first != 0 || !forward.items.is_empty() {
-                return count(&mut self.refusals.stale_response);
+                return self.count_stale();
             }
             let round = self.join_read_round();
             self.expect_reports(round);
@@ -59,12 +59,9 @@ impl Raft<'_> {
     fn append_items(&mut self, from: NodeId, forward: &Forward<'_>, receiver: &mut ForwardReceiver) {
         let mut number = forward.first;
         let mut items = Items::new(forward.items);
-        loop {
-            let batch = items.clone();
-            let Some(len) = items.by_ref().position(|item| !item.more) else { return };
-            let batch = batch.take(len + 1);
-            let all = len as u32 + 1;
-            let (begin, end) = (number, number.wrapping_add(all));
+        while let Some((batch, len)) = items.next_batch() {
+            let begin = number;
+            let end = begin.wrapping_add(len);
             number = end;
             if end.wrapping_sub(receiver.next).cast_signed() <= 0 {
                 // These items are in the log already.
@@ -74,12 +71,12 @@ impl Raft<'_> {
             if has_gap && !self.has_fault(Planted::StreamGap) {
                 return;
             }
-            let numbers = (0..all).map(|more| begin.wrapping_add(more));
-            if !batch.clone().zip(numbers).all(|(item, number)| is_from(&item, forward.client, number)) {
-                return count(&mut self.refusals.invalid);
+            if !are_from(batch.clone(), forward.client, begin) {
+                return self.count_invalid();
             }
-            let requests = batch.filter_map(|item| Some((item.kind, RequestId::decode(item.payload)?)));
-            let requests = requests.map(|(kind, (request, command))| (kind, request, command));
+            let requests = batch.map_while(|item| {
+                RequestId::decode(item.payload).map(|(request, command)| (item.kind, request, command))
+            });
             // The peer may use the space that is reserved for it.
             let ticks = self.suspend_reservation(from);
             let mut batch = Batch::default();
@@ -139,7 +136,7 @@ impl Raft<'_> {
         for node in self.config.peers().iter() {
             let WaitingBatch::Waiting(budget) = self.waiting_batch(node) else { continue };
             let ticks = self.suspend_reservation(node);
-            let fits = self.fits_client_space(budget.size, budget.count.into());
+            let fits = self.fits_client_space(budget.size, budget.count);
             self.hold_reservation(ticks);
             if let Some(peer) = self.peer(node).expected().filter(|_| fits) {
                 (peer.receiver.waiting, peer.receiver.must_resume) = (WaitingBatch::Resumed(budget), true);
@@ -187,6 +184,17 @@ impl Raft<'_> {
         let state = if must_resume { ForwardOutcome::Resume } else { receiver.outcome };
         Some(ForwardResponse { client: receiver.client, next: receiver.next, state })
     }
+}
+
+/// Returns whether all items have valid client ids. The first one has this number.
+fn are_from(items: Items<'_>, client: ClientId, mut number: u32) -> bool {
+    for item in items {
+        if !is_from(&item, client, number) {
+            return false;
+        }
+        number = number.wrapping_add(1);
+    }
+    true
 }
 
 /// Returns whether the item has a valid client id. In a stream, the id is that of the forwarder,

@@ -85,7 +85,7 @@ impl Raft<'_> {
     /// Handles that the term and the vote are durable: frames that depend on them may leave.
     fn handle_hard_state_durable(&mut self) {
         self.state.hard.vote_write = WriteState::Durable;
-        self.state.changes.peers = self.config.peers();
+        self.notify_peers();
         self.report_recovered();
         if self.state.role == Role::Candidate {
             // The own vote counts only when it is durable.
@@ -137,7 +137,7 @@ impl Raft<'_> {
     /// Handles that the incarnation is durable: requests and forwarded commands may leave.
     fn handle_incarnation_durable(&mut self) {
         self.state.hard.incarnation_write = WriteState::Durable;
-        self.state.changes.peers = self.config.peers();
+        self.notify_peers();
         // A change of members may wait for this.
         self.notify_clients();
     }

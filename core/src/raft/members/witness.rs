@@ -39,9 +39,9 @@ use crate::raft::rejoin::seat::Signer;
 #[cfg(feature = "witness")]
 use crate::raft::rejoin::support::SeatRequest;
 use crate::raft::replication::progress::{Progress, ReplicationMode};
-use crate::report::event::Role;
 #[cfg(feature = "witness")]
-use crate::report::event::{Event, count};
+use crate::report::event::Event;
+use crate::report::event::Role;
 #[cfg(feature = "witness")]
 use crate::wire::{Mark, SignedIndex, Support, WitnessRequest, WitnessResponse};
 use crate::wire::{VoteRequest, VoteResponse};
@@ -245,7 +245,7 @@ impl Raft<'_> {
     /// Handles the last vote of the witness.
     pub(crate) fn handle_witness_response(&mut self, from: NodeId, response: &WitnessResponse, mark: Mark) {
         if self.config.witness() != Some(from) {
-            return count(&mut self.refusals.invalid);
+            return self.count_invalid();
         }
         if self.state.role == Role::Leader {
             let vote = response.vote.filter(|_| mark.generation == self.generation_of(from));
@@ -256,7 +256,7 @@ impl Raft<'_> {
             let own = (self.config.id, self.signature(), self.state.hard.term);
             match vote {
                 // The witness may have got its seat since. A new generation would take it away.
-                None if is_late => count(&mut self.refusals.stale_response),
+                None if is_late => self.count_stale(),
                 None => {
                     self.start_adoption(from, response.challenge);
                     self.seat_witness(from, mark.support);

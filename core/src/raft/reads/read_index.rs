@@ -36,7 +36,7 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
 use crate::report::error::Refused;
-use crate::report::event::{Role, count};
+use crate::report::event::Role;
 use crate::wire::{ConfirmLeadership, ReadIndexRequest, ReadIndexResponse, sign, signature};
 
 impl Raft<'_> {
@@ -222,7 +222,7 @@ impl Raft<'_> {
     pub(crate) fn handle_confirm_response(&mut self, from: NodeId, response: &ConfirmLeadership) {
         let now = self.now;
         let (is_leader, timeout) = (self.state.role == Role::Leader, self.config.election_timeout);
-        let Some(peer) = self.peer(from).filter(|_| is_leader) else { return count(&mut self.refusals.stale_response) };
+        let Some(peer) = self.peer(from).filter(|_| is_leader) else { return self.count_stale() };
         peer.record_capabilities(now, response.capabilities);
         #[cfg(feature = "versions")]
         self.count_report(from);
@@ -230,7 +230,7 @@ impl Raft<'_> {
         let is_any = self.has_fault(Planted::CountOldConfirmation);
         let generation = if is_any { signature(response.round, round) } else { self.generation_of(from) };
         if response.round != sign(round, generation) {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         // A lease is as long as this leader's election timeout. A shorter promise does not support
         // it.
@@ -277,7 +277,7 @@ impl Raft<'_> {
     /// Handles the ReadIndex request of a follower, which joins a round.
     pub(crate) fn handle_read_index(&mut self, from: NodeId, read: &ReadIndexRequest) {
         if self.state.role != Role::Leader {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         let earlier = self.peer(from).and_then(|peer| peer.pending_read);
         // The numbers of a learner's question are no incarnation and no round.
@@ -286,7 +286,7 @@ impl Raft<'_> {
             // Ignore a delayed request of an earlier incarnation or round.
             let rounds_behind = earlier.read.round.wrapping_sub(read.round).cast_signed();
             if (earlier.read.incarnation, rounds_behind) > (read.incarnation, 0) {
-                return count(&mut self.refusals.stale_response);
+                return self.count_stale();
             }
         }
         let round = match earlier {
@@ -361,7 +361,7 @@ impl Raft<'_> {
             return self.handle_learner_confirmed(response.index);
         }
         if !follows || !self.state.read_rounds.in_progress || response.read != asked {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         self.complete_read_round(response.index);
     }

@@ -17,7 +17,7 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
 use crate::report::changes::Changes;
-use crate::report::event::{Event, Role, count};
+use crate::report::event::{Event, Role};
 use crate::report::wait::Wait;
 use crate::wire::{Mark, Message, ReadIndexRequest, Recover, Support};
 
@@ -184,7 +184,7 @@ impl Raft<'_> {
             self.take_seat(mark.generation);
         }
         if !is_own || self.is_vote_locked() {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         // A second node with this id may respond with an empty log.
         if response.is_recovering && !self.has_unique_id(from) || !self.check_cluster(from, response) {

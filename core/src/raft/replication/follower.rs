@@ -81,7 +81,7 @@ impl Raft<'_> {
     pub(crate) fn recognize_leader(&mut self, from: NodeId) -> bool {
         if self.state.role == Role::Leader || self.state.leader.is_some_and(|leader| leader != from) {
             // A term has one leader. This message is forged, or a node is faulty.
-            count(&mut self.refusals.invalid);
+            self.count_invalid();
             return false;
         }
         if self.state.leader.is_none() {
@@ -110,7 +110,7 @@ impl Raft<'_> {
         if pipeline.wrapping_sub(self.state.following.pipeline).cast_signed() < 0 {
             // The message is delayed. If the newest number came from a forged message instead, the
             // election timeout resets it.
-            count(&mut self.refusals.stale_response);
+            self.count_stale();
             return false;
         }
         self.hear_leader();
@@ -233,7 +233,7 @@ impl Raft<'_> {
                     RecordMatch::Unknown => return Some(Interruption::NeedsFingerprint(index)),
                     RecordMatch::CommittedConflict => return Some(Interruption::CommittedConflict(index)),
                     RecordMatch::Invalid => {
-                        count(&mut self.refusals.invalid);
+                        self.count_invalid();
                         return None;
                     }
                 }
@@ -317,7 +317,7 @@ impl Raft<'_> {
             };
             let span = match accepted {
                 Ok(span) => span,
-                Err(_) if is_invalid => return count(&mut self.refusals.invalid),
+                Err(_) if is_invalid => return self.count_invalid(),
                 // It may name a new generation, so it is written by itself.
                 Err(_) if is_at_capabilities => {
                     let Ok(record) = Record::parse(rest) else { return };

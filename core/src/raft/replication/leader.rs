@@ -82,11 +82,13 @@ impl Raft<'_> {
                 peer.retry_lost_probe(self.now, interval, longest);
             }
         }
-        self.state.changes.peers = self.config.peers();
+        self.notify_peers();
         self.tick_read_rounds();
         #[cfg(feature = "versions")]
         self.tick_capabilities();
-        self.tick_transfer();
+        if let Some(rules) = self.transfer_rules {
+            (rules.tick)(self);
+        }
         if self.state.role != Role::Leader {
             return;
         }
@@ -151,7 +153,7 @@ impl Raft<'_> {
     /// Handles that a node has more entries: more peers may get the newest configuration now.
     fn offer_configuration(&mut self) {
         if self.state.membership.index() > self.committed() {
-            self.state.changes.peers = self.config.peers();
+            self.notify_peers();
         }
     }
 
@@ -276,7 +278,7 @@ impl Raft<'_> {
         let (last, committed, interval) = (self.last(), self.committed(), self.config.heartbeat_interval);
         if response.matched > response.received || response.received > last {
             // The peer claims entries that the leader does not have.
-            return count(&mut self.refusals.invalid);
+            return self.count_invalid();
         }
         let signature = self.peer(from).map_or(0, |peer| signature(response.pipeline, peer.pipeline));
         let signer = self.signer(from, signature);
@@ -312,8 +314,10 @@ impl Raft<'_> {
         } else if signer == Signer::Seatless {
             self.count_copy();
         }
-        if self.state.leading.successor().is_some() {
-            self.ask_successor();
+        if self.state.leading.successor.is_some()
+            && let Some(rules) = self.transfer_rules
+        {
+            (rules.ask_successor)(self);
         } else if CAN_CHANGE && was_probing && self.state.change.target().is_some() {
             self.tick_members();
         }
@@ -325,7 +329,7 @@ impl Raft<'_> {
             peer.start_probe(peer.next, self.now);
             peer.pending.set(Pending::HEARTBEAT);
         }
-        self.state.changes.peers = self.config.peers();
+        self.notify_peers();
     }
 
     /// Continues with entries if the peer has installed the snapshot, or late responses showed that
@@ -349,7 +353,7 @@ impl Raft<'_> {
         let Some(peer) = self.responding_peer(from, refusal.pipeline) else { return };
         let is_stale = refusal.refused <= peer.matched || refusal.refused >= peer.next;
         if is_stale || peer.mode == ReplicationMode::Probe && refusal.refused != peer.next.previous() {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         peer.record_refusal(matching, refusal.credit, now);
         self.state.changes.peers.insert(from);

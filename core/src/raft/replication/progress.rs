@@ -49,10 +49,8 @@ pub struct Progress {
     pub(crate) pipeline: u32,
     /// The number of bytes that the peer can still take.
     pub(crate) credit: u32,
-    /// The number of frames to the peer that the transport failed to send.
-    pub(crate) send_failures: u32,
-    /// The last vote request or pre-vote request of the peer, which the response repeats.
-    pub(crate) vote_request: VoteRequest,
+    /// The features that the peer supports.
+    pub(crate) capabilities: Option<Capabilities>,
     /// The last entry that is known to match and to be durable on the peer.
     pub(crate) matched: LogIndex,
     /// The highest commit index that may be sent: `matched`, or what the peer has received if it is
@@ -70,16 +68,18 @@ pub struct Progress {
     pub(crate) retry_at: Instant,
     /// The wait before the next retry.
     pub(crate) backoff: Duration,
+    /// The state about the commands that the peer forwards.
+    pub(crate) receiver: ForwardReceiver,
+    /// The read request of the peer.
+    pub(crate) pending_read: Option<PeerRead>,
     /// The last entry of the snapshot that is being sent.
     pub(crate) snapshot_index: LogIndex,
     /// The number of its bytes that the peer has received.
     pub(crate) snapshot_offset: u64,
-    /// The features that the peer supports.
-    pub(crate) capabilities: Option<Capabilities>,
-    /// The read request of the peer.
-    pub(crate) pending_read: Option<PeerRead>,
-    /// The state about the commands that the peer forwards.
-    pub(crate) receiver: ForwardReceiver,
+    /// The last vote request or pre-vote request of the peer, which the response repeats.
+    pub(crate) vote_request: VoteRequest,
+    /// The number of frames to the peer that the transport failed to send.
+    pub(crate) send_failures: u32,
     pub(crate) in_flight: InFlight,
 }
 

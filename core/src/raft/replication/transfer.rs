@@ -12,8 +12,15 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
 use crate::report::error::TransferError;
-use crate::report::event::{Role, count};
+use crate::report::event::Role;
 use crate::wire::TimeoutNow;
+
+/// The rules that apply while a transfer is in progress. Only [`Raft::transfer`] names them, so a
+/// program that never hands over does not contain them.
+pub(crate) struct TransferRules {
+    pub(crate) tick: fn(&mut Raft<'_>),
+    pub(crate) ask_successor: fn(&mut Raft<'_>),
+}
 
 impl Raft<'_> {
     /// Transfers the leadership to `to`, or to the peer with the most complete log. Returns the
@@ -39,6 +46,8 @@ impl Raft<'_> {
             self.end_lease();
         }
         self.state.leading.begin_transfer(target, self.handover_time(target).max(now) + timeout);
+        self.transfer_rules =
+            Some(&TransferRules { tick: |raft| raft.tick_transfer(), ask_successor: |raft| raft.ask_successor() });
         self.ask_successor();
         // A transfer to another node has ended.
         self.notify_clients();
@@ -89,7 +98,7 @@ impl Raft<'_> {
     /// Handles the leader's request to take over.
     pub(crate) fn handle_timeout_now(&mut self, from: NodeId, request: &TimeoutNow) {
         if !self.follows(from) || self.last() < request.last || !self.state.hard.is_durable() {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         if self.can_campaign() {
             self.state.is_successor = true;

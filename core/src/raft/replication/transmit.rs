@@ -185,19 +185,19 @@ impl Raft<'_> {
 
     /// Encodes a message of an election, and signs it if it grants a vote. A vote for a node of
     /// version 0.1.0 has no place for a signature, so only generation 0 sends one.
-    fn encode_election(&mut self, to: NodeId, message: &Message<'_>, frame: &mut [u8]) -> Option<Transmit> {
-        let (envelope, term, signature) = (self.state.envelope, self.state.hard.term, self.signature());
-        let peer = self.peer(to).expected()?;
-        let (len, is_granted) = match message {
-            Message::VoteResponse(response) if response.granted && understands_named_votes(peer.instances.last) => {
-                (envelope.encode_vote(to, &peer.vote_request, peer.vote_instance, frame)?, true)
+    fn encode_election(&self, to: NodeId, message: &Message<'_>, frame: &mut [u8]) -> Option<Transmit> {
+        let envelope = &self.state.envelope;
+        let term = self.state.hard.term;
+        let peer = self.peers.get(self.peer_index(to)?).expected()?;
+        let is_granted =
+            matches!(message, Message::VoteResponse(response) | Message::PreVoteResponse(response) if response.granted);
+        let len = match message {
+            Message::VoteResponse(_) if is_granted && understands_named_votes(peer.instances.last) => {
+                envelope.encode_vote(to, &peer.vote_request, peer.vote_instance, frame)?
             }
-            Message::VoteResponse(response) | Message::PreVoteResponse(response) => {
-                (envelope.encode(to, term, message, frame)?, response.granted)
-            }
-            _ => (envelope.encode(to, term, message, frame)?, false),
+            _ => envelope.encode(to, term, message, frame)?,
         };
-        Mark::of(if is_granted { signature } else { 0 }).write(frame, len, envelope.crc).map(Transmit::Frame)
+        Mark::of(if is_granted { self.signature() } else { 0 }).write(frame, len, envelope.crc).map(Transmit::Frame)
     }
 
     /// Returns the next message of a leader on behalf of clients.

@@ -90,7 +90,7 @@ impl Raft<'_> {
     fn can_use_snapshot(&self, since: u32) -> bool {
         let (every, applied, fill) = (self.config.snapshot_after, self.applied(), self.state.store.fill());
         // A snapshot contains the members and the generations as of its last entry.
-        let is_known = self.members_at(applied).is_some() && self.generations_at(applied).is_some();
+        let is_known = self.members_at(applied).is_some() && self.state.generations.are_known_at(applied);
         if since == 0 || self.state.role == Role::Halted || !is_known {
             return false;
         }
@@ -194,7 +194,7 @@ impl Raft<'_> {
         let last = chunk.snapshot.last;
         if last.term > self.state.hard.term || last.index == LogIndex::ZERO || !self.knows_all(&chunk.snapshot.members)
         {
-            count(&mut self.refusals.invalid);
+            self.count_invalid();
             return Handled::Done;
         }
         let installs_stale = self.has_fault(Planted::InstallStale);
@@ -221,8 +221,8 @@ impl Raft<'_> {
             // The snapshot must not be durable before the loss of the seat. The leader repeats it.
             return Handled::Done;
         }
-        let received = match self.state.snapshots.incoming {
-            Some((snapshot, received)) if snapshot == chunk.snapshot => received,
+        let received = match &self.state.snapshots.incoming {
+            Some((snapshot, received)) if *snapshot == chunk.snapshot => *received,
             _ => 0,
         };
         if chunk.offset != received {
@@ -252,7 +252,9 @@ impl Raft<'_> {
                 return self.install(&chunk.snapshot);
             }
             received = chunk.offset + chunk.len as u64;
-            self.state.snapshots.incoming = (received > 0).then_some((chunk.snapshot, received));
+            if received > 0 {
+                self.state.snapshots.incoming = Some((chunk.snapshot, received));
+            }
         } else {
             count(&mut self.refusals.chunk);
         }
@@ -272,7 +274,7 @@ impl Raft<'_> {
             return self.acknowledge_snapshot(last.index);
         }
         if self.state.role == Role::Leader {
-            return count(&mut self.refusals.invalid);
+            return self.count_invalid();
         }
         if self.state.role != Role::Follower {
             self.become_follower(None);
@@ -402,7 +404,7 @@ impl Raft<'_> {
         let current =
             newest.filter(|newest| peer.mode == ReplicationMode::Snapshot && newest.last.index == response.last);
         if current.is_none_or(|snapshot| response.received > snapshot.length) {
-            return count(&mut self.refusals.stale_response);
+            return self.count_stale();
         }
         if response.received == 0 {
             return peer.restart_snapshot(now, interval);

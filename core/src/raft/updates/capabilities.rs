@@ -83,7 +83,9 @@ impl Raft<'_> {
 
     /// Lets the peers report their features in this read round, unless an earlier one serves.
     pub(crate) fn expect_reports(&mut self, round: u64) {
-        self.state.reports.round = self.state.reports.round.or(NonZeroU64::new(round));
+        if self.state.reports.round.is_none() {
+            self.state.reports.round = NonZeroU64::new(round);
+        }
     }
 
     /// Asks the peers for their features again when a client next needs them.

@@ -7,7 +7,7 @@ use crate::log::Membership;
 use crate::raft::replication::following::Following;
 use crate::raft::tests::{Change, FRAME, NOW, append, follower, frame, id, leader, records, response};
 use crate::wire::Message;
-use crate::{EntryId, Members, NodeSet, Term};
+use crate::{EntryId, Instant, Members, NodeSet, Term};
 
 /// Checks that two nodes that are set up alike have the same results and states after two inputs.
 #[track_caller]
@@ -78,7 +78,7 @@ fn a_follower_handles_appends_by_the_general_rules() {
 /// Changes of a leader that concern node 2.
 const LEADERS: [Change<Raft<'static>>; 9] = [
     |_| {},
-    |raft| raft.state.leading.begin_transfer(id(2), NOW),
+    |raft| _ = raft.transfer(Instant(1), Some(id(2))).unwrap(),
     |raft| raft.state.leading.begin(NOW, LogIndex(2), raft.ring.flushed(), NOW),
     |raft| raft.state.start = EntryId { term: Term::ZERO, index: LogIndex(2) },
     |raft| raft.peers[1].instances.last += 1,
