@@ -114,7 +114,9 @@ impl<'a> SessionTable<'a> {
     /// get the same response.
     pub fn record_response(&mut self, index: LogIndex, request: &RequestId, response: &Response) {
         if let Some(session) = self.session_mut(request.client).expected() {
-            (session.sequence, session.last_used, session.response) = (request.sequence, index, *response);
+            session.sequence = request.sequence;
+            session.last_used = index;
+            session.response = *response;
         }
     }
 

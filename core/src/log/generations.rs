@@ -152,7 +152,8 @@ impl LogGenerations {
         }
         if let Some(entry) = entry {
             self.previous = NewGeneration { generation: self.newest.of(entry.node), ..entry };
-            (self.previous_index, self.index) = (self.index, index);
+            self.previous_index = self.index;
+            self.index = index;
             self.newest.set(entry);
         }
     }
@@ -173,7 +174,8 @@ impl LogGenerations {
 
     /// Takes the generations of the ids that no entry has changed from the snapshot up to `last`.
     pub(crate) fn continue_from(&mut self, last: LogIndex, snapshot: &Generations) {
-        (self.index, self.previous_index) = (self.index.max(last), self.previous_index.max(last));
+        self.index = self.index.max(last);
+        self.previous_index = self.previous_index.max(last);
         if self.previous.generation == 0 {
             self.previous.generation = snapshot.of(self.previous.node);
         }

@@ -69,7 +69,8 @@ impl HardState {
     #[inline(never)]
     pub fn enter(&mut self, term: Term) {
         if term > self.term {
-            (self.term, self.vote) = (term, None);
+            self.term = term;
+            self.vote = None;
         }
     }
 

@@ -53,7 +53,8 @@ impl Raft<'_> {
                 peer.pending.clear(Pending::VOTE_GRANTED);
             }
             if !is_current_vote && !peer.pending.has(Pending::VOTE_GRANTED) {
-                (peer.vote_request, peer.vote_instance) = (VoteRequest::NONE, 0);
+                peer.vote_request = VoteRequest::NONE;
+                peer.vote_instance = 0;
             }
             for message in REPEATED {
                 peer.pending.clear(message);
@@ -133,7 +134,8 @@ impl Raft<'_> {
     pub fn miss_responses(&mut self, now: Instant) {
         let missed = Instant(now.0.saturating_sub(self.config.election_timeout.0));
         for peer in self.peers.iter_mut() {
-            (peer.responded_at, peer.received_at) = (missed, now);
+            peer.responded_at = missed;
+            peer.received_at = now;
         }
         self.abort_transfer(Instant(0));
     }

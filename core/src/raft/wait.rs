@@ -57,7 +57,9 @@ impl Raft<'_> {
     fn leader_wait(&self, now: Instant) -> Option<Wait> {
         let members = self.members();
         let joining = self.state.change.target().map_or(NodeSet::EMPTY, |to| to.voters.difference(members.voters));
-        let (absent, silent, behind) = (self.silent(now, joining), self.silent(now, members.all()), self.behind());
+        let absent = self.silent(now, joining);
+        let silent = self.silent(now, members.all());
+        let behind = self.behind();
         // These peers take entries, but acknowledge none. In a new cluster, all do so at first.
         let is_recovering = |peer: &Progress| peer.mode == ReplicationMode::Replicate && !peer.follows();
         let recovering = self.nodes_that(is_recovering, false);

@@ -52,7 +52,8 @@ impl Raft<'_> {
         let after_last = waiting.difference(NodeSet::first(last.get().into())).without(last);
         let next = if after_last.is_empty() { waiting } else { after_last };
         if let Some(peer) = next.iter().next() {
-            (self.state.fair_share.peer, self.state.fair_share.not_before) = (peer, self.ring.accepted());
+            self.state.fair_share.peer = peer;
+            self.state.fair_share.not_before = self.ring.accepted();
             self.hold_reservation(TICKS);
         }
     }

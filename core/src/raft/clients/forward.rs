@@ -75,9 +75,16 @@ impl<'a> Raft<'a> {
         let client = self.new_client_id();
         self.start_retry_tick();
         let forwarder = &mut self.state.forwarder;
-        (forwarder.state, forwarder.client, forwarder.heard_at) = (ForwarderState::Opening, client, now);
-        (forwarder.start, forwarder.end, forwarder.send_offset) = (0, 0, 0);
-        (forwarder.first, forwarder.next, forwarder.sent, forwarder.send_number) = (0, 0, 0, 0);
+        forwarder.state = ForwarderState::Opening;
+        forwarder.client = client;
+        forwarder.heard_at = now;
+        forwarder.start = 0;
+        forwarder.end = 0;
+        forwarder.send_offset = 0;
+        forwarder.first = 0;
+        forwarder.next = 0;
+        forwarder.sent = 0;
+        forwarder.send_number = 0;
         self.schedule(leader, Pending::FORWARD);
         Ok(client)
     }
@@ -133,7 +140,9 @@ impl<'a> Raft<'a> {
     /// Returns whether commands of these lengths can be one batch on any node of the cluster. They
     /// must fit the forwarder, and half of the ring and of the store of a leader like this node.
     pub fn fits_batch(&self, lengths: impl Iterator<Item = usize>) -> bool {
-        let (mut items, mut records, mut count) = (0_usize, 0_usize, 0);
+        let mut items = 0_usize;
+        let mut records = 0_usize;
+        let mut count = 0;
         for length in lengths {
             items = items.saturating_add(Item::size(RequestId::SIZE, length));
             records = records.saturating_add(record_size(RequestId::SIZE + length));
@@ -227,7 +236,8 @@ impl<'a> Raft<'a> {
 
     fn resend_forwarded(&mut self, leader: NodeId) {
         let Forwarder { start, first, .. } = self.state.forwarder;
-        (self.state.forwarder.send_offset, self.state.forwarder.send_number) = (start, first);
+        self.state.forwarder.send_offset = start;
+        self.state.forwarder.send_number = first;
         self.schedule(leader, Pending::FORWARD);
     }
 
@@ -249,7 +259,8 @@ impl<'a> Raft<'a> {
         let len =
             self.state.envelope.encode(to, self.state.hard.term, &crate::wire::Message::Forward(forward), frame)?;
         let forwarder = &mut self.state.forwarder;
-        (forwarder.send_offset, forwarder.send_number) = (send_offset + bytes, send_number.wrapping_add(count));
+        forwarder.send_offset = send_offset + bytes;
+        forwarder.send_number = send_number.wrapping_add(count);
         if forwarder.send_number.wrapping_sub(forwarder.sent).cast_signed() > 0 {
             forwarder.sent = forwarder.send_number;
         }
@@ -289,7 +300,8 @@ impl<'a> Raft<'a> {
             return self.count_stale();
         }
         forwarder.remove_accepted(self.forward_buffer, accepted);
-        (forwarder.state, forwarder.heard_at) = (ForwarderState::Open, self.now);
+        forwarder.state = ForwarderState::Open;
+        forwarder.heard_at = self.now;
         // A response without progress may answer a short frame after a long one that was lost.
         if accepted > 0
             && let Some(peer) = self.peer(from).expected()

@@ -169,7 +169,8 @@ impl Forwarder {
         self.start = self.end - all.rest();
         self.first = self.first.wrapping_add(count);
         if self.send_offset < self.start {
-            (self.send_offset, self.send_number) = (self.start, self.first);
+            self.send_offset = self.start;
+            self.send_number = self.first;
         }
     }
 
@@ -186,7 +187,8 @@ impl Forwarder {
         let items = buffer.get_mut(..self.end).expected().unwrap_or_default();
         shift_to_front(items, self.start);
         self.send_offset -= self.start;
-        (self.start, self.end) = (0, used);
+        self.start = 0;
+        self.end = used;
         true
     }
 }

@@ -92,7 +92,8 @@ impl Raft<'_> {
                 self.end_reservation(2 * budget.size);
             }
             // If a batch was waiting for space, it was this one.
-            (receiver.next, receiver.waiting) = (end, WaitingBatch::None);
+            receiver.next = end;
+            receiver.waiting = WaitingBatch::None;
         }
     }
 
@@ -139,7 +140,8 @@ impl Raft<'_> {
             let fits = self.fits_client_space(budget.size, budget.count);
             self.hold_reservation(ticks);
             if let Some(peer) = self.peer(node).expected().filter(|_| fits) {
-                (peer.receiver.waiting, peer.receiver.must_resume) = (WaitingBatch::Resumed(budget), true);
+                peer.receiver.waiting = WaitingBatch::Resumed(budget);
+                peer.receiver.must_resume = true;
                 self.schedule(node, Pending::FORWARD_RESPONSE);
             }
         }

@@ -40,12 +40,15 @@ impl Hard {
 
     /// Enters a later term, without a vote. It is not written yet.
     pub(crate) const fn enter_term(&mut self, term: Term) {
-        (self.record.term, self.record.vote, self.vote_write) = (term, None, WriteState::Pending);
+        self.record.term = term;
+        self.record.vote = None;
+        self.vote_write = WriteState::Pending;
     }
 
     /// Votes in the current term. The vote is not written yet.
     pub(crate) const fn vote_for(&mut self, candidate: NodeId) {
-        (self.record.vote, self.vote_write) = (Some(candidate), WriteState::Pending);
+        self.record.vote = Some(candidate);
+        self.vote_write = WriteState::Pending;
     }
 
     /// Makes sure that no other node gets a vote in the current term. It is not written for itself:
@@ -61,7 +64,9 @@ impl Hard {
 
     /// Grants leases for the first time, with a promise of this length.
     pub(crate) const fn grant_leases(&mut self, promise: u32) {
-        (self.record.grants_leases, self.promise, self.has_new_promise) = (true, promise, true);
+        self.record.grants_leases = true;
+        self.promise = promise;
+        self.has_new_promise = true;
     }
 
     /// Sets the promise that a durable record has.
@@ -72,7 +77,9 @@ impl Hard {
     /// Sets the promise. If it is another one, it is not written yet.
     pub(crate) const fn set_promise(&mut self, promise: u32) {
         if promise != self.promise {
-            (self.promise, self.has_new_promise, self.vote_write) = (promise, true, WriteState::Pending);
+            self.promise = promise;
+            self.has_new_promise = true;
+            self.vote_write = WriteState::Pending;
         }
     }
 

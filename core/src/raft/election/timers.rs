@@ -39,7 +39,8 @@ impl Timers {
         let (is_same, is_over) = (self.pre_vote == Some(node), now >= self.pre_vote_until);
         let is_first = is_over && (!is_same || now >= self.pre_vote_until + interval);
         if is_first {
-            (self.pre_vote, self.pre_vote_until) = (Some(node), now + interval);
+            self.pre_vote = Some(node);
+            self.pre_vote_until = now + interval;
         }
         is_first || is_same && !is_over
     }

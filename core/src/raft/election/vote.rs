@@ -85,7 +85,8 @@ impl Raft<'_> {
     /// Sends vote requests to all peers and forgets earlier votes.
     fn request_votes(&mut self) {
         let asked = self.first_asked();
-        (self.state.votes, self.state.seatless_votes) = (NodeSet::EMPTY, NodeSet::EMPTY);
+        self.state.votes = NodeSet::EMPTY;
+        self.state.seatless_votes = NodeSet::EMPTY;
         self.reset_tick();
         self.schedule_all(asked, Pending::VOTE_REQUEST);
     }

@@ -103,7 +103,9 @@ impl Raft<'_> {
         rounds.started = rounds.started.wrapping_add(1);
         rounds.current = rounds.started;
         rounds.wire_number = rounds.wire_number.wrapping_add(1);
-        (rounds.in_progress, rounds.is_requested, rounds.started_at) = (true, false, self.now);
+        rounds.in_progress = true;
+        rounds.is_requested = false;
+        rounds.started_at = self.now;
         if self.state.role == Role::Leader {
             self.state.read_rounds.start_index = self.committed();
             self.state.read_rounds.confirmed = NodeSet::EMPTY.with(self.config.id);
@@ -122,7 +124,8 @@ impl Raft<'_> {
         self.state.read_rounds.canceled = waiting;
         // Do not use the number of a canceled round again.
         self.state.read_rounds.started = waiting;
-        (self.state.read_rounds.in_progress, self.state.read_rounds.is_requested) = (false, false);
+        self.state.read_rounds.in_progress = false;
+        self.state.read_rounds.is_requested = false;
         if !self.has_fault(Planted::StaleLease) {
             self.end_lease();
         }

@@ -93,9 +93,13 @@ impl Raft<'_> {
             let voters = |members: &Members| (members.voters, members.outgoing());
             if CAN_CHANGE && voters(members) != voters(&response.members) {
                 // The new voters may have responded before they had the entries of the old ones.
-                (*answered, *others, *target) = (NodeSet::EMPTY, NodeSet::EMPTY, EntryId::ZERO);
+                *answered = NodeSet::EMPTY;
+                *others = NodeSet::EMPTY;
+                *target = EntryId::ZERO;
             }
-            (*newest, *members, *may_be_joint) = (response.last, response.members, response.may_be_joint);
+            *newest = response.last;
+            *members = response.members;
+            *may_be_joint = response.may_be_joint;
         }
         if response.last == *newest {
             // This node has the same log, and may know more about it.

@@ -45,13 +45,16 @@ impl Instances {
                 // A delayed frame of a third, earlier instance.
                 return false;
             }
-            (self.previous, self.newest, self.alternations) = (self.last, instance, 0);
+            self.previous = self.last;
+            self.newest = instance;
+            self.alternations = 0;
         } else if self.interval != current {
             // After a long pause, the number may belong to a restarted node that drew an old number
             // again.
             self.alternations = if current.wrapping_sub(self.interval) > 8 { 0 } else { self.alternations + 1 };
         }
-        (self.last, self.interval) = (instance, current);
+        self.last = instance;
+        self.interval = current;
         let is_proven = self.alternations == PROOF;
         if is_proven {
             self.alternations = 0;

@@ -134,8 +134,9 @@ impl Raft<'_> {
         if !self.check_cluster(from, request) {
             return;
         }
-        let (is_leader, last, interval) =
-            (self.state.role == Role::Leader, self.last(), self.config.heartbeat_interval);
+        let is_leader = self.state.role == Role::Leader;
+        let last = self.last();
+        let interval = self.config.heartbeat_interval;
         // In term 0 the cluster is new, and its nodes need the response at once.
         let has_unique_id = self.state.hard.term == Term::ZERO || self.has_unique_id(from);
         // A node with a log always says so. A blank one that has heard of a log does not help a

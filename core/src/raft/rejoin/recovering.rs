@@ -54,17 +54,20 @@ impl Recovering {
 
     /// Records that a node has a log, and whether it has the bootstrap id of this node.
     pub(crate) const fn hear_log(&mut self, now: Instant, is_own: bool) {
-        (self.log_heard_at, self.has_found_log) = (now, is_own);
+        self.log_heard_at = now;
+        self.has_found_log = is_own;
     }
 
     /// Records that a node which the configuration does not list seems to have a log.
     pub(crate) const fn hear_unlisted(&mut self, now: Instant, node: NodeId) {
-        (self.log_heard_at, self.unlisted) = (now, Some(node));
+        self.log_heard_at = now;
+        self.unlisted = Some(node);
     }
 
     /// Forgets when a log was heard.
     pub(crate) const fn forget_log(&mut self) {
-        (self.log_heard_at, self.unlisted) = (Instant(0), None);
+        self.log_heard_at = Instant(0);
+        self.unlisted = None;
     }
 
     /// Records the last vote of the witness; `None` if it is blank.

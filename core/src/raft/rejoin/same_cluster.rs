@@ -119,7 +119,8 @@ impl Raft<'_> {
             Some(id) if id == bootstrap_id => {}
             // This fails if an entry was committed since the start.
             None if self.ring.append_reset(0, 0).is_ok() => {
-                (self.state.start, self.state.durable) = (EntryId::ZERO, LogIndex::ZERO);
+                self.state.start = EntryId::ZERO;
+                self.state.durable = LogIndex::ZERO;
                 self.state.terms.reset(EntryId::ZERO);
                 self.state.generations = LogGenerations::default();
                 self.state.membership = Membership::after(LogIndex::ZERO, Members::voters(self.config.voters));

@@ -297,7 +297,9 @@ impl Raft<'_> {
     fn append_new(&mut self, remaining: Remaining<'_>) {
         let (mut rest, mut index) = (remaining.records, remaining.index);
         let (newest, own) = (self.state.terms.last_term(), self.state.hard.term);
-        let (mut term, mut has_configuration, mut is_invalid) = (remaining.prev_term.max(newest), false, false);
+        let mut term = remaining.prev_term.max(newest);
+        let mut has_configuration = false;
+        let mut is_invalid = false;
         while !rest.is_empty() {
             let mut is_at_capabilities = false;
             // The leader sends no more than this node said it can take, so one pass is normally
@@ -324,7 +326,8 @@ impl Raft<'_> {
                     if let Err(error) = self.write_entry(&record, index) {
                         return self.reject_entries(error);
                     }
-                    (index, rest) = (index.next(), rest.get(record.bytes.len()..).expected().unwrap_or_default());
+                    index = index.next();
+                    rest = rest.get(record.bytes.len()..).expected().unwrap_or_default();
                     continue;
                 }
                 Err(error) => return self.reject_entries(error),
@@ -338,7 +341,8 @@ impl Raft<'_> {
             if term != newest {
                 self.cache_terms(appended, index);
             }
-            (index, rest) = (self.last().next(), others);
+            index = self.last().next();
+            rest = others;
         }
     }
 
@@ -438,8 +442,9 @@ impl Raft<'_> {
         if !self.state.following.is_response_due(acknowledged) {
             return None;
         }
-        let (pipeline, received, credit) =
-            (self.state.following.pipeline, self.state.following.matched, self.receive_credit());
+        let pipeline = self.state.following.pipeline;
+        let received = self.state.following.matched;
+        let credit = self.receive_credit();
         let pipeline = sign(pipeline, self.signature());
         let can_acknowledge = self.state.hard.is_voter
             || self.asks_for_seat()

@@ -27,7 +27,8 @@ pub(crate) struct Following {
 
 impl Following {
     pub(crate) const fn enter_pipeline(&mut self, pipeline: u32) {
-        (self.pipeline, self.has_pipeline) = (pipeline, true);
+        self.pipeline = pipeline;
+        self.has_pipeline = true;
     }
 
     /// Returns the entry to refuse, unless it has matched since.
@@ -42,7 +43,8 @@ impl Following {
 
     /// Records a response that acknowledges the entries up to `index`.
     pub(crate) const fn acknowledge(&mut self, index: LogIndex) {
-        (self.must_respond, self.acknowledged) = (false, index);
+        self.must_respond = false;
+        self.acknowledged = index;
     }
 
     /// Returns whether to send a response if the entries up to `index` can be acknowledged.

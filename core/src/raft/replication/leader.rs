@@ -275,7 +275,9 @@ impl Raft<'_> {
     }
 
     pub(crate) fn handle_append_response(&mut self, from: NodeId, response: &AppendResponse) {
-        let (last, committed, interval) = (self.last(), self.committed(), self.config.heartbeat_interval);
+        let last = self.last();
+        let committed = self.committed();
+        let interval = self.config.heartbeat_interval;
         if response.matched > response.received || response.received > last {
             // The peer claims entries that the leader does not have.
             return self.count_invalid();

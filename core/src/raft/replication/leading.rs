@@ -48,7 +48,8 @@ impl Leading {
     /// Returns for how long the leader's own store has had records to write and written none.
     pub(crate) fn watch_store(&mut self, now: Instant, flushed: Position, accepted: Position) -> Duration {
         if flushed != self.last_flushed || flushed == accepted {
-            (self.last_flushed, self.flush_moved_at) = (flushed, now);
+            self.last_flushed = flushed;
+            self.flush_moved_at = now;
         }
         now - self.flush_moved_at
     }
@@ -58,14 +59,17 @@ impl Leading {
         if self.successor.is_none() {
             self.transfer_deadline = deadline;
         }
-        (self.successor, self.has_allowed_election) = (Some(successor), true);
+        self.successor = Some(successor);
+        self.has_allowed_election = true;
     }
 
     /// Sets all times to fixed values, for the explorer.
     #[cfg(feature = "planted-faults")]
     pub(crate) const fn normalize(&mut self, now: Instant, transfer_deadline: Instant) {
-        (self.flush_moved_at, self.ticks_without_commit) = (now, 0);
-        (self.transfer_deadline, self.no_transfer_before) = (transfer_deadline, Instant(0));
+        self.flush_moved_at = now;
+        self.ticks_without_commit = 0;
+        self.transfer_deadline = transfer_deadline;
+        self.no_transfer_before = Instant(0);
     }
 
     /// Returns this state without its position in the ring, and without `ahead`, which only saves a

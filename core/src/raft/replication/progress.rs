@@ -157,7 +157,9 @@ impl Progress {
         self.pipeline = pipeline;
         self.next = last.next();
         self.credit = u32::MAX;
-        (self.responded_at, self.retry_at, self.backoff) = (now, now, backoff);
+        self.responded_at = now;
+        self.retry_at = now;
+        self.backoff = backoff;
     }
 
     /// Starts replication again in the same term. Keeps the state of the peer's forwarder, so that
@@ -215,7 +217,8 @@ impl Progress {
     pub(crate) fn restart_snapshot(&mut self, now: Instant, interval: Duration) {
         const LONGEST: u8 = 8;
         self.snapshot_failures = self.snapshot_failures.saturating_add(1).min(LONGEST);
-        (self.snapshot_offset, self.catch_up_ticks) = (0, 0);
+        self.snapshot_offset = 0;
+        self.catch_up_ticks = 0;
         self.has_probe_in_flight = true;
         self.retry_at = now + interval.times(1 << self.snapshot_failures);
     }
@@ -233,7 +236,8 @@ impl Progress {
 
     /// Records that the peer has acknowledged more entries.
     pub(crate) fn record_match(&mut self, matched: LogIndex) {
-        (self.matched, self.commit_limit) = (matched, matched);
+        self.matched = matched;
+        self.commit_limit = matched;
         self.record_progress();
         self.lengthen_frames();
     }
@@ -306,12 +310,14 @@ impl Progress {
 
     /// Records an append with this commit index. It counts as a heartbeat.
     pub(crate) const fn record_commit_sent(&mut self, commit: LogIndex) {
-        (self.has_sent, self.commit_sent) = (true, commit);
+        self.has_sent = true;
+        self.commit_sent = commit;
     }
 
     /// Records a probe with entries. No other one is sent before its response or its timeout.
     pub(crate) fn record_probe(&mut self, now: Instant) {
-        (self.has_probe_in_flight, self.retry_at) = (true, now + self.backoff);
+        self.has_probe_in_flight = true;
+        self.retry_at = now + self.backoff;
     }
 
     /// Records a chunk of a snapshot. It counts as a probe and as a heartbeat.
@@ -340,7 +346,9 @@ impl Progress {
 
     /// Does the same for a response to all appends in flight, and records its time.
     pub(crate) fn record_all_received(&mut self, now: Instant, credit: u32, interval: Duration) {
-        (self.received_at, self.responded_at, self.backoff) = (now, now, interval);
+        self.received_at = now;
+        self.responded_at = now;
+        self.backoff = interval;
         self.in_flight.clear();
         self.credit = credit;
     }
@@ -374,7 +382,8 @@ impl Progress {
         let has_progress = received > self.snapshot_offset;
         self.snapshot_offset = received;
         if has_progress {
-            (self.backoff, self.has_probe_in_flight) = (interval, false);
+            self.backoff = interval;
+            self.has_probe_in_flight = false;
             self.lengthen_frames();
         }
         has_progress
@@ -413,7 +422,8 @@ impl Progress {
 
     /// Records a message of a follower with its capabilities. It counts as a response.
     pub(crate) const fn record_capabilities(&mut self, now: Instant, capabilities: Capabilities) {
-        (self.responded_at, self.capabilities) = (now, Some(capabilities));
+        self.responded_at = now;
+        self.capabilities = Some(capabilities);
     }
 
     /// Records whether a witness has a vote or is blank. It gets no entries, so its mode says this.

@@ -43,7 +43,9 @@ impl Raft<'_> {
     /// On a follower, handles an append of its leader that continues the log in the same term.
     #[inline(always)]
     pub(crate) fn handle_steady_append(&mut self, bytes: &[u8]) -> Option<()> {
-        let (state, last, term) = (&self.state, self.last(), self.state.hard.term);
+        let state = &self.state;
+        let last = self.last();
+        let term = self.state.hard.term;
         let (from, instance) = state.envelope.sender_of(bytes, wire::APPEND, term)?;
         let append = Append::decode(bytes, self.frame_crc()).ok()?;
         require(state.leader == Some(from) && state.hard.is_voter)?;
@@ -72,7 +74,9 @@ impl Raft<'_> {
     /// On a leader, handles a response that acknowledges all entries that were sent to its peer.
     #[inline(always)]
     pub(crate) fn handle_steady_response(&mut self, bytes: &[u8]) -> Option<()> {
-        let (state, last, committed) = (&self.state, self.last(), self.committed());
+        let state = &self.state;
+        let last = self.last();
+        let committed = self.committed();
         let (from, instance) = state.envelope.sender_of(bytes, wire::APPEND_RESPONSE, state.hard.term)?;
         let response = AppendResponse::decode(bytes, self.frame_crc()).ok()?;
         require(state.leading.successor().is_none())?;
@@ -101,14 +105,18 @@ impl Raft<'_> {
     pub(crate) fn poll_steady_append(&mut self, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
         let (last, committed) = (self.last(), self.committed());
         let (state, peer) = (&mut self.state, self.peers.get_mut(peer_index)?);
-        let (to, first, term) = (peer.node, peer.next, state.hard.term);
+        let to = peer.node;
+        let first = peer.next;
+        let term = state.hard.term;
         require(peer.is_steady() && state.membership.index() <= committed)?;
         require(first > state.leading.first_index() && first.previous() > state.start.index)?;
         let sendable = peer.sendable_bytes(self.config.max_in_flight, self.config.max_in_flight_bytes);
         let limit = frame.len().checked_sub(APPEND_HEADER)?.min(sendable.min(u16::MAX.into()) as usize);
         let Span { start, count, bytes } = self.ring.span(first.0, last.0, limit).filter(|span| span.count > 0)?;
 
-        let (offset, len, count) = (APPEND_HEADER, APPEND_HEADER + bytes, count as u16);
+        let offset = APPEND_HEADER;
+        let len = APPEND_HEADER + bytes;
+        let count = count as u16;
         let batch = RingBatch { term, start, offset, len, first, peer: to, pipeline: peer.pipeline, count };
         let append = peer.send_steadily(&batch, committed);
         if peer.next <= last {
@@ -130,7 +138,9 @@ impl Raft<'_> {
 
     #[inline(always)]
     fn try_share_append(&mut self, batch: &RingBatch, to: NodeId, frame: &mut [u8]) -> Option<()> {
-        let (last, committed, header) = (self.last(), self.committed(), frame.first_chunk_mut()?);
+        let last = self.last();
+        let committed = self.committed();
+        let header = frame.first_chunk_mut()?;
         require(self.leads() == Some(batch.term) && self.state.membership.index() <= committed)?;
         require(self.state.change.receivers().contains(to) && self.config.witness() != Some(to))?;
         #[cfg(feature = "digests")]

@@ -248,8 +248,10 @@ impl Raft<'_> {
 
     /// Returns the next vote request, or response to one.
     fn poll_vote(&mut self, to: NodeId) -> Option<Message<'static>> {
-        let (term, hard_state_is_durable, role, is_successor) =
-            (self.state.hard.term, self.hard_state_is_durable(), self.state.role, self.state.is_successor);
+        let term = self.state.hard.term;
+        let hard_state_is_durable = self.hard_state_is_durable();
+        let role = self.state.role;
+        let is_successor = self.state.is_successor;
         if role == Role::Halted {
             return None;
         }
@@ -292,7 +294,7 @@ impl Raft<'_> {
         let commit = if ignores_match { committed } else { peer.commit_for(committed) };
         let is_scheduled = peer.pending.has(Pending::HEARTBEAT) || commit > peer.commit_sent;
         if peer.next <= last
-            && let Some(transmit) = self.poll_entries(peer_index, (last, committed, commit), frame)
+            && let Some(transmit) = self.poll_entries(peer_index, last, commit, frame)
         {
             return Some(transmit);
         }
@@ -303,7 +305,8 @@ impl Raft<'_> {
     fn poll_entries(
         &mut self,
         peer_index: usize,
-        (sendable_last, committed, commit): (LogIndex, LogIndex, LogIndex),
+        sendable_last: LogIndex,
+        commit: LogIndex,
         frame: &mut [u8],
     ) -> Option<Transmit> {
         let peer = self.peers.get(peer_index).expected()?;
@@ -340,13 +343,16 @@ impl Raft<'_> {
             return None;
         }
         let last = LogIndex(prev.0 + u64::from(count));
-        let commit = commit.max(peer.commit_with(committed, last));
+        let commit = commit.max(peer.commit_with(self.committed(), last));
         let append = peer.append(commit, prev, prev_fingerprint, bytes as u16);
         let offset = self.write_append(to, &append, last, frame)?;
         if last < sendable_last {
             self.state.changes.peers.insert(to);
         }
-        let (term, len, pipeline, count) = (self.state.hard.term, offset + bytes, append.pipeline, count as u16);
+        let term = self.state.hard.term;
+        let len = offset + bytes;
+        let pipeline = append.pipeline;
+        let count = count as u16;
         Some(Transmit::FromRing(RingBatch { term, start, offset, len, first, peer: to, pipeline, count }))
     }
 

@@ -88,7 +88,9 @@ impl Raft<'_> {
     /// or the log is half full.
     #[cold]
     fn can_use_snapshot(&self, since: u32) -> bool {
-        let (every, applied, fill) = (self.config.snapshot_after, self.applied(), self.state.store.fill());
+        let every = self.config.snapshot_after;
+        let applied = self.applied();
+        let fill = self.state.store.fill();
         // A snapshot contains the members and the generations as of its last entry.
         let is_known = self.members_at(applied).is_some() && self.state.generations.are_known_at(applied);
         if since == 0 || self.state.role == Role::Halted || !is_known {

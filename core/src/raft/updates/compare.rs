@@ -26,7 +26,8 @@ impl Raft<'_> {
     /// Handles a digest of this node's application. All nodes must compute one after the same
     /// entries.
     pub fn handle_digest(&mut self, digest: StateDigest) {
-        (self.state.digests.own, self.state.digests.expected) = (digest, None);
+        self.state.digests.own = digest;
+        self.state.digests.expected = None;
         if self.state.role == Role::Leader {
             self.compare_digest(self.config.id, digest);
         } else if let Some(leader) = self.state.leader {

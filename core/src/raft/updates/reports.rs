@@ -27,7 +27,8 @@ impl Reports {
     /// `timeout`.
     pub(crate) fn expire(&mut self, now: Instant, timeout: Duration, are_useless: bool) {
         if are_useless || now > self.expire_at {
-            (self.recent, self.expire_at) = (NodeSet::EMPTY, now + timeout);
+            self.recent = NodeSet::EMPTY;
+            self.expire_at = now + timeout;
         }
     }
 }

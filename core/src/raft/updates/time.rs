@@ -31,7 +31,8 @@ impl Raft<'_> {
     // after the next election.
     pub(crate) const fn update_clock(&mut self) {
         if !matches!(self.state.role, Role::Leader) || !self.state.clock.has_stamped {
-            (self.state.clock.time, self.state.clock.at) = (self.state.log.time, self.state.clock.heard_at);
+            self.state.clock.time = self.state.log.time;
+            self.state.clock.at = self.state.clock.heard_at;
         } else if self.state.log.time.0 > self.state.clock.time.0 {
             // This leader began to stamp before it had applied the entries of earlier terms.
             self.state.clock.time = self.state.log.time;
@@ -40,7 +41,8 @@ impl Raft<'_> {
 
     /// Forgets the stamps of an earlier term, when this node starts to lead.
     pub(crate) const fn reset_stamps(&mut self) {
-        (self.state.clock.has_stamped, self.state.clock.next) = (false, 0);
+        self.state.clock.has_stamped = false;
+        self.state.clock.next = 0;
         self.ring.set_next_flags(0);
     }
 
@@ -100,7 +102,9 @@ impl Raft<'_> {
         let fits = self.fits_client_space(record_size(size_of::<Timestamp>()), 1)
             && self.append_in_term(Kind::Time, &time.0.to_le_bytes()).is_ok();
         if fits {
-            (self.state.clock.time, self.state.clock.at, self.state.clock.has_stamped) = (time, self.now, true);
+            self.state.clock.time = time;
+            self.state.clock.at = self.now;
+            self.state.clock.has_stamped = true;
         }
         fits
     }
