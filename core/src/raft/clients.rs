@@ -3,7 +3,7 @@
 pub(crate) mod admission;
 mod fair_share;
 mod forward;
-pub(crate) mod forward_receiver;
+pub(super) mod forward_receiver;
 pub(crate) mod forwarder;
 mod propose;
 mod receive_forwarded;

@@ -1,10 +1,10 @@
 //! How a node becomes the leader: timeouts, votes, and the record that makes them durable.
 
-pub(crate) mod hard;
+pub(super) mod hard;
 mod persist;
-pub(crate) mod random;
+pub(super) mod random;
 #[cfg(test)]
 mod tests;
 mod timeouts;
-pub(crate) mod timers;
+pub(super) mod timers;
 mod vote;

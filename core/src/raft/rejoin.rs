@@ -3,11 +3,11 @@
 mod ask_all;
 mod duplicate_id;
 mod factory;
-pub(crate) mod instances;
+pub(super) mod instances;
 mod recover;
-pub(crate) mod recovering;
+pub(super) mod recovering;
 mod same_cluster;
-pub(crate) mod seat;
-pub(crate) mod support;
+pub(super) mod seat;
+pub(super) mod support;
 #[cfg(test)]
 mod tests;

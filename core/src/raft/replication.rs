@@ -1,14 +1,14 @@
 //! How a leader copies its log to the followers and commits entries, until it hands over.
 
 mod follower;
-pub(crate) mod following;
+pub(super) mod following;
 pub(crate) mod in_flight;
 mod leader;
-pub(crate) mod leading;
+pub(super) mod leading;
 mod no_op;
 pub(crate) mod progress;
 mod steady;
 #[cfg(test)]
 mod tests;
-pub(crate) mod transfer;
+pub(super) mod transfer;
 mod transmit;

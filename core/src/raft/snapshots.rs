@@ -2,6 +2,6 @@
 
 mod catch_up;
 mod install;
-pub(crate) mod stored;
+pub(super) mod stored;
 #[cfg(test)]
 mod tests;

@@ -2,11 +2,11 @@
 
 mod capabilities;
 #[cfg(feature = "time")]
-pub(crate) mod cluster_clock;
+pub(super) mod cluster_clock;
 #[cfg(feature = "digests")]
 mod compare;
 #[cfg(feature = "digests")]
-pub(crate) mod digests;
-pub(crate) mod reports;
+pub(super) mod digests;
+pub(super) mod reports;
 #[cfg(feature = "time")]
 mod time;

@@ -23,11 +23,11 @@ pub(crate) struct StoreSpace {
     pub(crate) fill: Fill,
     /// The limit for no-op and configuration entries. Without them, no leader could make progress
     /// with a full log.
-    pub(crate) control: usize,
+    pub(super) control: usize,
     /// The limit for entries from the leader.
     pub(crate) commands: usize,
     /// The limit for new proposals of clients.
-    pub(crate) clients: usize,
+    pub(super) clients: usize,
     /// The size of the largest possible entry.
     pub(crate) largest: usize,
 }
@@ -72,7 +72,7 @@ impl StoreSpace {
 
     /// Returns whether entries of clients with this many bytes fit after half of the log was
     /// purged.
-    pub(crate) fn fits_half_full_log(&self, bytes: usize, ring: usize) -> bool {
+    pub(super) fn fits_half_full_log(&self, bytes: usize, ring: usize) -> bool {
         let half = Capacity { total: self.capacity, free: self.capacity / 2, start: LogIndex::ZERO };
         bytes <= Self::new(&half, ring, self.largest).clients
     }
@@ -87,14 +87,14 @@ impl StoreSpace {
 /// computed again only when it is used up.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct ClientLimit {
-    pub(crate) end: Position,
+    pub(super) end: Position,
     /// The last index that may be used; 0 if the limit is unknown.
-    pub(crate) last: u64,
+    pub(super) last: u64,
 }
 
 impl ClientLimit {
     /// Returns whether `count` more entries with `size` bytes in all stay within the limit.
-    pub(crate) fn allows(&self, ring: &Writer<'_>, size: usize, count: u32) -> bool {
+    pub(super) fn allows(&self, ring: &Writer<'_>, size: usize, count: u32) -> bool {
         let (left, capacity) = (self.end.since(ring.accepted()) as usize, ring.capacity() / UNIT);
         // The distance to a position that was already passed is almost 2^32 units. Compare it
         // before the multiplication, which would overflow on a 32-bit machine.
@@ -106,21 +106,21 @@ impl ClientLimit {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Batch {
     /// The size of their records in bytes.
-    pub(crate) size: usize,
-    pub(crate) count: u32,
+    pub(super) size: usize,
+    pub(super) count: u32,
     /// Whether one of them opens a session.
-    pub(crate) opens: bool,
+    pub(super) opens: bool,
 }
 
 impl Batch {
-    pub(crate) fn add(&mut self, kind: Kind, request: &RequestId, command: &[u8]) {
+    pub(super) fn add(&mut self, kind: Kind, request: &RequestId, command: &[u8]) {
         self.size = record_size(RequestId::SIZE + command.len()).saturating_add(self.size);
         self.count += 1;
         self.opens |= opens_session(kind, request);
     }
 }
 
-pub(crate) fn opens_session(kind: Kind, request: &RequestId) -> bool {
+pub(super) fn opens_session(kind: Kind, request: &RequestId) -> bool {
     kind == Kind::Session && request.sequence == 0
 }
 
@@ -128,19 +128,19 @@ pub(crate) fn opens_session(kind: Kind, request: &RequestId) -> bool {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct FairShare {
     /// The position at which the reservation started, or before which the next one must not start.
-    pub(crate) not_before: Position,
+    pub(super) not_before: Position,
     /// The peer that has the reservation, or had the last one.
-    pub(crate) peer: NodeId,
+    pub(super) peer: NodeId,
     /// The remaining heartbeat ticks of the reservation; 0 if there is none.
-    pub(crate) ticks: u8,
+    pub(super) ticks: u8,
 }
 
 /// The space that a waiting batch needs.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Budget {
     /// The size of their records in bytes.
-    pub(crate) size: usize,
-    pub(crate) count: u32,
+    pub(super) size: usize,
+    pub(super) count: u32,
 }
 
 /// Returns the maximum size of a command in bytes, so that every entry fits a ring of `capacity`

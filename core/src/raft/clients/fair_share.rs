@@ -27,7 +27,7 @@ const TICKS: u8 = 3;
 
 impl Raft<'_> {
     /// Returns the space that is reserved for the current peer.
-    pub(crate) fn reserved(&self) -> Budget {
+    pub(super) fn reserved(&self) -> Budget {
         if self.state.fair_share.ticks == 0 {
             Budget::default()
         } else {
@@ -37,7 +37,7 @@ impl Raft<'_> {
 
     /// Reserves space for the next peer with a waiting batch, unless a reservation exists or the
     /// other clients have not had their share yet.
-    pub(crate) fn reserve_for_next(&mut self) {
+    pub(super) fn reserve_for_next(&mut self) {
         let distance = self.state.fair_share.not_before.since(self.ring.accepted()) as usize;
         // The distance to a position that was already passed is almost 2^32.
         let is_too_early = distance > 0 && distance <= self.ring.capacity() / UNIT;
@@ -59,7 +59,7 @@ impl Raft<'_> {
     }
 
     /// Makes the reservation last for this many ticks from now on. 0 ticks change nothing.
-    pub(crate) fn hold_reservation(&mut self, ticks: u8) {
+    pub(super) fn hold_reservation(&mut self, ticks: u8) {
         if ticks > 0 {
             self.state.fair_share.ticks = ticks;
             // The old limit does not account for the reservation.
@@ -69,19 +69,19 @@ impl Raft<'_> {
 
     /// Suspends the reservation if it belongs to `peer`, so that the peer can use it. Returns the
     /// remaining ticks, for `hold_reservation`.
-    pub(crate) fn suspend_reservation(&mut self, peer: NodeId) -> u8 {
+    pub(super) fn suspend_reservation(&mut self, peer: NodeId) -> u8 {
         if self.state.fair_share.peer == peer { core::mem::replace(&mut self.state.fair_share.ticks, 0) } else { 0 }
     }
 
     /// Ends the reservation. The next one may start when this many bytes were appended, counted
     /// from the start of this one.
-    pub(crate) fn end_reservation(&mut self, bytes: usize) {
+    pub(super) fn end_reservation(&mut self, bytes: usize) {
         self.state.fair_share.ticks = 0;
         self.state.fair_share.not_before = self.state.fair_share.not_before.advanced((bytes / UNIT) as u32);
     }
 
     /// Ends the reservation if it belongs to `peer`, which has no waiting batch.
-    pub(crate) fn release_reservation(&mut self, peer: NodeId) {
+    pub(super) fn release_reservation(&mut self, peer: NodeId) {
         if self.suspend_reservation(peer) > 0 {
             self.notify_clients();
         }
@@ -100,7 +100,7 @@ impl Raft<'_> {
     }
 
     /// Renews the reservation when entries become durable or applied: space will become free.
-    pub(crate) fn renew_reservation(&mut self) {
+    pub(super) fn renew_reservation(&mut self) {
         if self.state.fair_share.ticks > 0
             && matches!(self.waiting_batch(self.state.fair_share.peer), WaitingBatch::Waiting(_))
         {

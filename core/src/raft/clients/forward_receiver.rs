@@ -9,17 +9,17 @@ use crate::wire::ForwardOutcome;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[repr(C)] // Short instructions reach only the first fields.
 pub(crate) struct ForwardReceiver {
-    pub(crate) waiting: WaitingBatch,
+    pub(super) waiting: WaitingBatch,
     /// Items below this number are in the log.
-    pub(crate) next: u32,
-    pub(crate) client: ClientId,
+    pub(super) next: u32,
+    pub(super) client: ClientId,
     /// The read round after which the forwarder opens.
     pub(crate) round: u64,
     /// Whether the follower may have lost its log since it opened the forwarder.
     pub(crate) has_lost_log: bool,
-    pub(crate) outcome: ForwardOutcome,
+    pub(super) outcome: ForwardOutcome,
     /// Whether to tell the follower to send the waiting batch again.
-    pub(crate) must_resume: bool,
+    pub(super) must_resume: bool,
     /// Whether the follower still waits for the forwarder to open.
     pub(crate) is_opening: bool,
 }
@@ -37,7 +37,7 @@ pub(crate) enum WaitingBatch {
 
 impl WaitingBatch {
     /// Returns the space that the batch needs.
-    pub(crate) const fn budget(self) -> Budget {
+    pub(super) const fn budget(self) -> Budget {
         match self {
             Self::None => Budget { size: 0, count: 0 },
             Self::Waiting(budget) | Self::Resumed(budget) => budget,
@@ -58,7 +58,7 @@ impl ForwardReceiver {
     };
 
     /// Records why the next batch was not appended. `budget` is the space that it needs.
-    pub(crate) const fn refuse(&mut self, error: Refused, budget: Budget) {
+    pub(super) const fn refuse(&mut self, error: Refused, budget: Budget) {
         self.waiting = WaitingBatch::None;
         match error {
             Refused::Rejected(rejection) => self.outcome = ForwardOutcome::Rejected(rejection),

@@ -15,26 +15,26 @@ use crate::wire::Items;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Forwarder {
     /// The range of the buffered commands in the buffer.
-    pub(crate) start: usize,
-    pub(crate) end: usize,
-    pub(crate) state: ForwarderState,
-    pub(crate) client: ClientId,
+    pub(super) start: usize,
+    pub(super) end: usize,
+    pub(super) state: ForwarderState,
+    pub(super) client: ClientId,
     /// The number of the first buffered command. Commands below it are in the leader's log.
-    pub(crate) first: u32,
+    pub(super) first: u32,
     /// The value of `first` at the last tick.
-    pub(crate) first_at_last_tick: u32,
+    pub(super) first_at_last_tick: u32,
     /// The number of the next command.
-    pub(crate) next: u32,
+    pub(super) next: u32,
     /// Commands below this number have been sent at least once.
-    pub(crate) sent: u32,
+    pub(super) sent: u32,
     /// The offset in the buffer of the next command to send.
-    pub(crate) send_offset: usize,
+    pub(super) send_offset: usize,
     /// The number of the next command to send.
-    pub(crate) send_number: u32,
+    pub(super) send_number: u32,
     /// Whether several frames may be in flight.
-    pub(crate) pipelines: bool,
+    pub(super) pipelines: bool,
     /// When the leader last responded, or when the oldest request without a response was sent.
-    pub(crate) heard_at: Instant,
+    pub(super) heard_at: Instant,
     /// The number of client ids that this incarnation has assigned.
     pub(crate) client_count: u32,
 }
@@ -156,12 +156,12 @@ impl ForwarderStatus {
 
 impl Forwarder {
     /// Returns whether no command waits for the leader.
-    pub(crate) const fn is_empty(&self) -> bool {
+    pub(super) const fn is_empty(&self) -> bool {
         self.start == self.end
     }
 
     /// Removes the first `count` commands, which are in the leader's log, from the buffer.
-    pub(crate) fn remove_accepted(&mut self, buffer: &[u8], count: u32) {
+    pub(super) fn remove_accepted(&mut self, buffer: &[u8], count: u32) {
         let mut all = Items::new(buffer.get(self.start..self.end).expected().unwrap_or_default());
         for _ in 0..count {
             all.next();
@@ -176,7 +176,7 @@ impl Forwarder {
 
     /// Returns whether `size` more bytes fit into the buffer. Moves the commands to its beginning
     /// if they fit only then.
-    pub(crate) fn make_space(&mut self, buffer: &mut [u8], size: usize) -> bool {
+    pub(super) fn make_space(&mut self, buffer: &mut [u8], size: usize) -> bool {
         let used = self.end - self.start;
         if size <= buffer.len() - self.end {
             return true;
@@ -195,7 +195,7 @@ impl Forwarder {
 
 /// Returns the number of bytes and of items at the beginning of `items` that are whole batches and
 /// fit into `share` bytes. The first batch may take `limit` bytes.
-pub(crate) fn whole_batches(items: &[u8], limit: usize, share: usize) -> (usize, u32) {
+pub(super) fn whole_batches(items: &[u8], limit: usize, share: usize) -> (usize, u32) {
     let mut all = Items::new(items);
     let mut bytes = 0;
     let mut count = 0;

@@ -88,7 +88,7 @@ impl Raft<'_> {
 
     /// Appends requests of any kind: all of them, or none. `batch` receives the space that they
     /// need.
-    pub(crate) fn append_requests<'c>(
+    pub(super) fn append_requests<'c>(
         &mut self,
         requests: impl Iterator<Item = (Kind, RequestId, &'c [u8])> + Clone,
         batch: &mut Batch,

@@ -154,13 +154,13 @@ impl Raft<'_> {
     }
 
     /// Returns the waiting batch of a peer.
-    pub(crate) fn waiting_batch(&self, node: NodeId) -> WaitingBatch {
+    pub(super) fn waiting_batch(&self, node: NodeId) -> WaitingBatch {
         let peer = self.peer_index(node).and_then(|index| self.peers.get(index));
         peer.map_or(WaitingBatch::None, |peer| peer.receiver.waiting)
     }
 
     /// Forgets the waiting batch of a peer that was told to send it again.
-    pub(crate) fn forget_resumed(&mut self, node: NodeId) {
+    pub(super) fn forget_resumed(&mut self, node: NodeId) {
         if let Some(peer) = self.peer(node)
             && let WaitingBatch::Resumed(_) = peer.receiver.waiting
         {

@@ -72,7 +72,7 @@ impl Raft<'_> {
     }
 
     /// Returns the number of bytes in the ring from `start` on.
-    pub(crate) fn bytes_since(&self, start: Position) -> usize {
+    fn bytes_since(&self, start: Position) -> usize {
         self.ring.accepted().since(start) as usize * UNIT
     }
 }

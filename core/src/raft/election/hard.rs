@@ -8,15 +8,15 @@ use crate::log::hard_state::{HardState, USED_INCARNATION};
 /// The hard state, and how far it is written.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Hard {
-    pub(crate) record: HardState,
+    record: HardState,
     /// The progress of writing the term and the vote.
-    pub(crate) vote_write: WriteState,
+    pub(super) vote_write: WriteState,
     /// The progress of writing the incarnation.
-    pub(crate) incarnation_write: WriteState,
+    pub(super) incarnation_write: WriteState,
     /// The length of the node's promise in microseconds; 0 if it is unknown.
-    pub(crate) promise: u32,
+    pub(super) promise: u32,
     /// Whether the next vote record must contain that length.
-    pub(crate) has_new_promise: bool,
+    pub(super) has_new_promise: bool,
 }
 
 /// The progress of writing a vote record.
@@ -39,7 +39,7 @@ impl Hard {
     }
 
     /// Enters a later term, without a vote. It is not written yet.
-    pub(crate) const fn enter_term(&mut self, term: Term) {
+    pub(super) const fn enter_term(&mut self, term: Term) {
         self.record.term = term;
         self.record.vote = None;
         self.vote_write = WriteState::Pending;
@@ -53,7 +53,7 @@ impl Hard {
 
     /// Makes sure that no other node gets a vote in the current term. It is not written for itself:
     /// after a restart, the node would still be recovering.
-    pub(crate) fn spend_vote(&mut self, own: NodeId) {
+    pub(super) fn spend_vote(&mut self, own: NodeId) {
         self.record.vote = self.record.vote.or(Some(own));
     }
 
@@ -63,7 +63,7 @@ impl Hard {
     }
 
     /// Grants leases for the first time, with a promise of this length.
-    pub(crate) const fn grant_leases(&mut self, promise: u32) {
+    pub(super) const fn grant_leases(&mut self, promise: u32) {
         self.record.grants_leases = true;
         self.promise = promise;
         self.has_new_promise = true;
@@ -89,7 +89,7 @@ impl Hard {
     }
 
     /// Skips up to half of the remaining incarnations, and at least those of an unused board.
-    pub(crate) fn skip_incarnations(&mut self, random: u32) {
+    pub(super) fn skip_incarnations(&mut self, random: u32) {
         let left = u64::from(u32::MAX - self.record.incarnation);
         let share = ((u64::from(random) * left) >> 33) as u32;
         self.advance_incarnation(share.max(USED_INCARNATION));

@@ -6,18 +6,18 @@ use crate::base::types::{Duration, Instant, NodeId};
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Timers {
     /// When the leader was last heard, or when the node started to wait for one.
-    pub(crate) heard_at: Instant,
+    pub(super) heard_at: Instant,
     /// The election timeout, counted from `heard_at`. A new one is drawn each time.
-    pub(crate) timeout: Duration,
+    pub(super) timeout: Duration,
     /// The number of election timeouts since there was a leader. The random range grows
     /// with it, to prevent repeated split votes on clocks with a low resolution.
-    pub(crate) failed_elections: u8,
+    pub(super) failed_elections: u8,
     /// The node that got this node's last pre-vote.
-    pub(crate) pre_vote: Option<NodeId>,
+    pre_vote: Option<NodeId>,
     /// No other node gets a pre-vote before this time.
-    pub(crate) pre_vote_until: Instant,
+    pre_vote_until: Instant,
     /// When a leader next checks its peers, or another node repeats its requests.
-    pub(crate) tick_at: Instant,
+    pub(super) tick_at: Instant,
 }
 
 impl Timers {
@@ -28,14 +28,14 @@ impl Timers {
         Self { heard_at, timeout: timeout.times(2), tick_at: now, ..Self::default() }
     }
 
-    pub(crate) fn count_failed_election(&mut self) {
+    pub(super) fn count_failed_election(&mut self) {
         // It stays odd and even in turn.
         self.failed_elections = self.failed_elections.checked_add(1).unwrap_or(u8::MAX - 1);
     }
 
     /// Returns whether `node` gets the pre-vote. It then keeps it for one `interval`, and does not
     /// get it in the next one.
-    pub(crate) fn grant_pre_vote(&mut self, now: Instant, node: NodeId, interval: Duration) -> bool {
+    pub(super) fn grant_pre_vote(&mut self, now: Instant, node: NodeId, interval: Duration) -> bool {
         let (is_same, is_over) = (self.pre_vote == Some(node), now >= self.pre_vote_until);
         let is_first = is_over && (!is_same || now >= self.pre_vote_until + interval);
         if is_first {
@@ -45,7 +45,7 @@ impl Timers {
         is_first || is_same && !is_over
     }
 
-    pub(crate) fn election_deadline(&self) -> Instant {
+    pub(super) fn election_deadline(&self) -> Instant {
         self.heard_at + self.timeout
     }
 }

@@ -92,7 +92,7 @@ impl Raft<'_> {
     }
 
     /// Sends the request again to the peers that have not granted their vote.
-    pub(crate) fn retry_vote_requests(&mut self) {
+    pub(super) fn retry_vote_requests(&mut self) {
         let missing = self.asked_again().difference(self.state.votes);
         #[cfg(feature = "witness")]
         self.state.witness.next_sponsor(self.sponsors());
@@ -194,7 +194,7 @@ impl Raft<'_> {
     }
 
     /// Counts the vote or pre-vote of this node.
-    pub(crate) fn count_own_vote(&mut self) {
+    pub(super) fn count_own_vote(&mut self) {
         self.count_signed_vote(self.config.id, Signer::Seated);
     }
 

@@ -257,7 +257,7 @@ impl Raft<'_> {
     }
 
     /// Puts the configuration of an appended entry in force.
-    pub(crate) fn add_configuration(&mut self, index: LogIndex, members: Members) {
+    fn add_configuration(&mut self, index: LogIndex, members: Members) {
         let is_new = members != *self.members();
         self.state.membership.append(index, members);
         if is_new {
@@ -322,7 +322,7 @@ impl Raft<'_> {
     }
 
     /// Returns this node and the peers that run and acknowledge its entries with a seat.
-    pub(crate) fn seated_nodes(&self) -> NodeSet {
+    pub(super) fn seated_nodes(&self) -> NodeSet {
         let has_seat = |peer: &Progress| peer.follows() && peer.seat == SeatRequest::None;
         self.nodes_that(has_seat, true).intersection(self.alive())
     }

@@ -6,9 +6,9 @@ use crate::base::node_set::NodeSet;
 /// A leader's state about changes of the members.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct MemberChange {
-    pub(crate) target: Option<Members>,
-    pub(crate) receivers: NodeSet,
-    pub(crate) is_ending: bool,
+    pub(super) target: Option<Members>,
+    pub(super) receivers: NodeSet,
+    pub(super) is_ending: bool,
 }
 
 impl MemberChange {

@@ -127,7 +127,7 @@ impl Raft<'_> {
     /// more of them lost its log.
     ///
     /// The leader needs all voters for that. If one is silent, the others can do without it.
-    pub(crate) fn is_witness_ready(&self, voters: NodeSet) -> bool {
+    pub(super) fn is_witness_ready(&self, voters: NodeSet) -> bool {
         let Some(witness) = self.config.witness_among(voters) else { return true };
         let is_adopted = |peer: &Progress| peer.node == witness && peer.mode == ReplicationMode::Replicate;
         let is_available = voters.without(witness).difference(self.seated_nodes()).is_empty();

@@ -8,10 +8,10 @@ use crate::base::types::{LogIndex, NodeId};
 pub(crate) struct WitnessUse {
     /// The entry that a peer must acknowledge before a leader with the vote of the witness
     /// hands over to it.
-    pub(crate) handover_index: LogIndex,
+    pub(super) handover_index: LogIndex,
     /// The peers that have confirmed this leader since it began to adopt a blank witness.
-    pub(crate) confirmed: NodeSet,
-    pub(crate) sponsor: Option<NodeId>,
+    pub(super) confirmed: NodeSet,
+    pub(super) sponsor: Option<NodeId>,
 }
 
 impl WitnessUse {

@@ -42,7 +42,7 @@ impl Raft<'_> {
     }
 
     /// Makes the promise that a leader has asked for.
-    pub(crate) fn give_promise(&mut self, asked: u32) {
+    pub(super) fn give_promise(&mut self, asked: u32) {
         if self.config.lease_drift.is_none() {
             return;
         }

@@ -87,7 +87,7 @@ impl Raft<'_> {
     }
 
     /// Starts a round if none is in progress and this node can. Returns whether it did.
-    pub(crate) fn start_read_round(&mut self) -> bool {
+    fn start_read_round(&mut self) -> bool {
         let can_start = match self.state.role {
             // A leader knows which entries are committed after it has committed one of its own term
             // (Raft paper, section 8).

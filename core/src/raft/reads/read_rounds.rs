@@ -14,30 +14,30 @@ pub struct ReadRound(pub(crate) u64);
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct ReadRounds {
     /// The newest round that has started.
-    pub(crate) started: u64,
+    pub(super) started: u64,
     /// The newest round that has completed.
-    pub(crate) completed: u64,
+    pub(super) completed: u64,
     /// Rounds up to this one that have not completed were canceled.
-    pub(crate) canceled: u64,
+    pub(super) canceled: u64,
     /// The read index of the newest completed round.
-    pub(crate) index: LogIndex,
+    pub(super) index: LogIndex,
     /// The number of the current round in messages.
-    pub(crate) wire_number: u32,
-    pub(crate) in_progress: bool,
+    pub(super) wire_number: u32,
+    pub(super) in_progress: bool,
     /// The round in progress, or the last one that was.
-    pub(crate) current: u64,
+    pub(super) current: u64,
     /// Whether a read waits for the next round.
-    pub(crate) is_requested: bool,
+    pub(super) is_requested: bool,
     /// When the current round started.
-    pub(crate) started_at: Instant,
+    pub(super) started_at: Instant,
     // The following fields are used by a leader only.
     /// The commit index when the current round started.
-    pub(crate) start_index: LogIndex,
-    pub(crate) confirmed: NodeSet,
+    pub(super) start_index: LogIndex,
+    pub(super) confirmed: NodeSet,
     /// The nodes whose last confirmation in this term promised enough for a lease.
-    pub(crate) lease_voters: NodeSet,
+    pub(super) lease_voters: NodeSet,
     /// No other leader can be elected before this time.
-    pub(crate) lease_end: Instant,
+    pub(super) lease_end: Instant,
 }
 
 impl ReadRounds {
@@ -60,12 +60,12 @@ impl ReadRounds {
 /// The last ReadIndex request of a follower.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct PeerRead {
-    pub(crate) read: ReadIndexRequest,
+    pub(super) read: ReadIndexRequest,
     /// The round of the leader that the request waits for.
-    pub(crate) round: u64,
+    pub(super) round: u64,
 }
 
 impl PeerRead {
     /// The round of a request that has got its response. It never completes.
-    pub(crate) const ANSWERED: u64 = u64::MAX;
+    pub(super) const ANSWERED: u64 = u64::MAX;
 }

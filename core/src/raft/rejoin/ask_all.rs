@@ -83,7 +83,7 @@ use crate::wire::Recover;
 
 impl Raft<'_> {
     /// Records the log that a response shows: its members, and whether this node must reach it.
-    pub(crate) fn record_last_entry(&mut self, from: NodeId, response: &Recover) {
+    pub(super) fn record_last_entry(&mut self, from: NodeId, response: &Recover) {
         let Recovering { answered, others, newest, members, may_be_joint, target, .. } = &mut self.state.recovering;
         // The last entry in the first response is enough. Under load, the logs of the others keep
         // growing.
@@ -153,7 +153,7 @@ impl Raft<'_> {
 
     /// Returns whether committed entries may be lost, because too many voters have lost their logs.
     /// The log of a witness is lost with that of the node it counts for.
-    pub(crate) fn has_lost_quorum(&self) -> bool {
+    pub(super) fn has_lost_quorum(&self) -> bool {
         let (members, lost) = (self.recovery_members(), self.state.recovering.others.with(self.config.id));
         let Some(witness) = self.config.witness() else { return lost.is_quorum_of(members.decisive()) };
         let is_lost = self.log_of_witness().is_some_and(|node| lost.contains(node));
@@ -177,7 +177,7 @@ impl Raft<'_> {
 
     /// Returns whether all have responded to the second request, and no quorum is recovering. If
     /// one is, committed entries may be lost, unless the cluster is new.
-    pub(crate) fn knows_what_is_lost(&self) -> bool {
+    pub(super) fn knows_what_is_lost(&self) -> bool {
         let is_lost = match self.knows_entry() {
             true => self.has_lost_quorum() || !self.recovers_by_asking(),
             false => self.has_heard_log(),
@@ -251,7 +251,7 @@ impl Raft<'_> {
 
     /// Finishes the recovery if all other voters have responded, or a leader has confirmed that
     /// this node is a learner, and this node has caught up.
-    pub(crate) fn finish_asking(&mut self) {
+    pub(super) fn finish_asking(&mut self) {
         self.ask_again();
         let Recovering { target, confirmed, .. } = self.state.recovering;
         let is_confirmed = CAN_CHANGE

@@ -8,7 +8,7 @@ pub(crate) struct Instances {
     /// The number in the peer's last frame.
     pub(crate) last: u8,
     /// The newer of the two numbers.
-    pub(crate) newest: u8,
+    pub(super) newest: u8,
     /// The older of the two numbers.
     previous: u8,
     /// The number of heartbeat intervals in which both numbers were received.
@@ -22,14 +22,14 @@ impl Instances {
 
     /// Returns whether only one instance number was received in the last three intervals. An idle
     /// node sends a frame in every second one, and its clock may be slower.
-    pub(crate) const fn has_unique_id(&self, current: u8) -> bool {
+    pub(super) const fn has_unique_id(&self, current: u8) -> bool {
         current.wrapping_sub(self.interval) > 3
     }
 
     /// Records that the sender of the last frame has no log. It then counts as the newer of the two
     /// nodes, even if it was heard first. But the frame may be a late one from a recovery that has
     /// ended, so it does not take the place of a node whose number shows that it has no log.
-    pub(crate) const fn note_missing_log(&mut self) {
+    pub(super) const fn note_missing_log(&mut self) {
         if self.last == self.previous && !shows_missing_log(self.newest) {
             (self.previous, self.newest) = (self.newest, self.previous);
         }

@@ -55,7 +55,7 @@ impl Raft<'_> {
     }
 
     /// Takes another number for the recovery request, and forgets the responses to earlier ones.
-    pub(crate) fn new_recovery_request(&mut self, is_second: bool) {
+    pub(super) fn new_recovery_request(&mut self, is_second: bool) {
         // Responses to a request from before the restart must not count.
         let random =
             if self.has_fault(Planted::RecoverByOldResponses) { 0 } else { self.state.random.draw() ^ self.now.0 };
@@ -212,7 +212,7 @@ impl Raft<'_> {
     }
 
     /// Returns whether the responses show a newer log than that of this node.
-    pub(crate) fn is_behind_responses(&self) -> bool {
+    pub(super) fn is_behind_responses(&self) -> bool {
         CAN_CHANGE && self.last_entry().is_older_than(&self.state.recovering.newest)
     }
 
@@ -229,13 +229,13 @@ impl Raft<'_> {
     }
 
     /// Goes on with the recovery as far as the responses and the log allow.
-    pub(crate) fn finish_recovery(&mut self) {
+    pub(super) fn finish_recovery(&mut self) {
         self.choose_recovery();
         self.finish_asking();
     }
 
     /// Lets this node count as a voter.
-    pub(crate) fn end_recovery(&mut self) {
+    pub(super) fn end_recovery(&mut self) {
         self.state.hard.set_voter(true);
         self.skip_incarnations();
         self.write_hard_state();

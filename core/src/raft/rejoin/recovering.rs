@@ -12,33 +12,33 @@ pub(crate) struct Recovering {
     pub(crate) nonce: u32,
     /// Whether this request asks for the second time: all nodes have responded to the previous one,
     /// and none has restarted since.
-    pub(crate) is_second: bool,
+    pub(super) is_second: bool,
     /// Whether the node that `log_heard_at` is about has the same bootstrap id as this one.
-    pub(crate) has_found_log: bool,
+    pub(super) has_found_log: bool,
     /// A node that the configuration does not list, and that takes this one for a member.
-    pub(crate) unlisted: Option<NodeId>,
+    pub(super) unlisted: Option<NodeId>,
     /// When a node of this cluster last said that it has a log; 0 if none has for a long time.
-    pub(crate) log_heard_at: Instant,
+    pub(super) log_heard_at: Instant,
     /// The nodes that have responded.
-    pub(crate) answered: NodeSet,
+    pub(super) answered: NodeSet,
     /// The other nodes that are recovering.
     pub(crate) others: NodeSet,
     /// What the responses have said about generations. It outlasts a request.
     pub(crate) support: PeerSupport,
     /// The newest last entry in all responses.
-    pub(crate) newest: EntryId,
+    pub(super) newest: EntryId,
     /// The members according to the response with that entry.
-    pub(crate) members: Members,
+    pub(super) members: Members,
     /// Whether the joint configuration before them may still be in force.
-    pub(crate) may_be_joint: bool,
+    pub(super) may_be_joint: bool,
     /// The newest last entry in the responses of voters among these members.
-    pub(crate) target: EntryId,
+    pub(super) target: EntryId,
     /// The node that got the last vote of the witness.
-    pub(crate) witness_vote: NodeId,
+    pub(super) witness_vote: NodeId,
     /// The term of that vote; 0 if none is known.
-    pub(crate) witness_term: Term,
+    pub(super) witness_term: Term,
     /// The commit index that a leader confirmed to this node as a learner; 0 if none has.
-    pub(crate) confirmed: LogIndex,
+    pub(super) confirmed: LogIndex,
 }
 
 impl Recovering {
@@ -48,24 +48,24 @@ impl Recovering {
     }
 
     /// Forgets all responses, and the log that was heard: they came from another cluster.
-    pub(crate) fn forget_cluster(&mut self) {
+    pub(super) fn forget_cluster(&mut self) {
         *self = Self { nonce: self.nonce, ..Self::default() };
     }
 
     /// Records that a node has a log, and whether it has the bootstrap id of this node.
-    pub(crate) const fn hear_log(&mut self, now: Instant, is_own: bool) {
+    pub(super) const fn hear_log(&mut self, now: Instant, is_own: bool) {
         self.log_heard_at = now;
         self.has_found_log = is_own;
     }
 
     /// Records that a node which the configuration does not list seems to have a log.
-    pub(crate) const fn hear_unlisted(&mut self, now: Instant, node: NodeId) {
+    pub(super) const fn hear_unlisted(&mut self, now: Instant, node: NodeId) {
         self.log_heard_at = now;
         self.unlisted = Some(node);
     }
 
     /// Forgets when a log was heard.
-    pub(crate) const fn forget_log(&mut self) {
+    pub(super) const fn forget_log(&mut self) {
         self.log_heard_at = Instant(0);
         self.unlisted = None;
     }

@@ -28,7 +28,7 @@ impl Raft<'_> {
 
     /// Records whether the sender has a log. If it has none and two nodes have its id, it must
     /// stop, even if it was heard first.
-    pub(crate) fn note_log(&mut self, from: NodeId, state: &Recover) {
+    pub(super) fn note_log(&mut self, from: NodeId, state: &Recover) {
         let is_own = state.bootstrap_id == self.state.envelope.bootstrap_id;
         if state.last.index > LogIndex::ZERO
             && self.knows_all(&state.members)
@@ -71,14 +71,14 @@ impl Raft<'_> {
 
     /// Returns whether this cluster has a log, as far as this node has heard.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
-    pub(crate) fn has_heard_log(&self) -> bool {
+    pub(super) fn has_heard_log(&self) -> bool {
         let has_heard = self.state.recovering.log_heard_at > Instant(0) || self.state.has_known_log;
         has_heard && !self.has_fault(Planted::FoundBesideLog)
     }
 
     /// Gives up the cluster with a log if no node of it was heard for a long time. A blank node may
     /// then join another one. Returns whether all nodes must be asked again.
-    pub(crate) fn forget_silent_cluster(&mut self) -> bool {
+    pub(super) fn forget_silent_cluster(&mut self) -> bool {
         let (silence, timeout) = (self.now - self.state.recovering.log_heard_at, self.config.election_timeout);
         if !self.has_heard_log() || silence <= timeout.times(LOG_TIMEOUTS) {
             return self.has_heard_log() && silence > timeout.times(LOG_TIMEOUTS / 2);
@@ -137,7 +137,7 @@ impl Raft<'_> {
     /// Returns whether the sender belongs to the same cluster: a new one with the same voters, or
     /// one whose members are all configured here. A node with an empty log adopts the bootstrap id
     /// of a node with entries, or with a lower id.
-    pub(crate) fn check_cluster(&mut self, from: NodeId, state: &Recover) -> bool {
+    pub(super) fn check_cluster(&mut self, from: NodeId, state: &Recover) -> bool {
         self.state.random.add_entropy(self.now.0 ^ u64::from(state.nonce) << 32);
         let (bootstrap_id, own) = (state.bootstrap_id, self.state.envelope.bootstrap_id);
         let has_log = state.last.index > LogIndex::ZERO;

@@ -166,7 +166,7 @@ impl Raft<'_> {
 
     /// Returns whether this board must recover without a new generation. A founder has no
     /// predecessor, so it needs none.
-    pub(crate) fn recovers_by_asking(&self) -> bool {
+    pub(super) fn recovers_by_asking(&self) -> bool {
         let PeerSupport { lacking, is_founder, .. } = self.state.recovering.support;
         let is_lacking = !self.with_leader(self.recovery_members().all()).intersection(lacking).is_empty();
         !self.knows_of_generation() && (!self.is_ready_for_generations() || is_founder || is_lacking)
@@ -178,7 +178,7 @@ impl Raft<'_> {
     }
 
     /// Begins or ends to ask for a seat, according to what the other nodes have said.
-    pub(crate) fn choose_recovery(&mut self) {
+    pub(super) fn choose_recovery(&mut self) {
         let voters = self.recovery_members().electorate();
         // A learner must not wait for a dead voter that it is to replace. The leader speaks for
         // all.
@@ -200,7 +200,7 @@ impl Raft<'_> {
     }
 
     /// Handles the leader's response that gives the seat of this generation to this board.
-    pub(crate) fn take_seat(&mut self, generation: u8) {
+    pub(super) fn take_seat(&mut self, generation: u8) {
         let has_entry = self.state.generations.index() <= self.durable_match() && !self.is_installing();
         let is_newest = self.generation_of(self.config.id) == generation;
         if !self.asks_for_seat() || !has_entry || !is_newest {
@@ -225,7 +225,7 @@ impl Raft<'_> {
 
     /// Does the same for the generation that another node names, unless its log is older. Without a
     /// leader, an old board would never learn that it has no seat, and two nodes would stop.
-    pub(crate) fn prepare_for_response(&mut self, response: &Recover, mark: Mark) {
+    pub(super) fn prepare_for_response(&mut self, response: &Recover, mark: Mark) {
         let is_own_cluster = response.bootstrap_id == self.state.envelope.bootstrap_id;
         let is_informed = mark.support >= Support::Uses && !response.last.is_older_than(&self.last_entry());
         if is_own_cluster && is_informed && self.state.role != Role::Leader {
@@ -254,7 +254,7 @@ impl Raft<'_> {
 impl Raft<'_> {
     /// Returns what the response to a recovery request says about generations, or `None` if the
     /// sender does not know them.
-    pub(crate) fn recovery_mark(&mut self, to: NodeId) -> Option<Mark> {
+    pub(super) fn recovery_mark(&mut self, to: NodeId) -> Option<Mark> {
         // Without a request, the response is for an old board that has voted.
         let is_known = self.peer(to).is_some_and(|peer| peer.knows_generations() || peer.nonce == 0);
         let support = if self.may_give_seat(to) {

@@ -17,13 +17,13 @@ pub(crate) struct OwnSupport {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct PeerSupport {
     /// The nodes that could use generations, or do.
-    pub(crate) ready: NodeSet,
+    pub(super) ready: NodeSet,
     /// The nodes that cannot.
-    pub(crate) lacking: NodeSet,
+    pub(super) lacking: NodeSet,
     /// The nodes whose logs have a generation.
-    pub(crate) using: NodeSet,
+    pub(super) using: NodeSet,
     /// Whether this board has taken part in founding the cluster.
-    pub(crate) is_founder: bool,
+    pub(super) is_founder: bool,
 }
 
 /// What a leader knows of a peer's request for a seat.

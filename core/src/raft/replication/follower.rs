@@ -347,14 +347,14 @@ impl Raft<'_> {
     }
 
     /// Records that entries of the leader were appended: the whole log matches now.
-    pub(crate) fn match_appended(&mut self) {
+    pub(super) fn match_appended(&mut self) {
         self.state.changes.add(Changes::ACCEPTED);
         self.state.following.matched = self.last();
     }
 
     /// Appends the last `rest` bytes of an append that follows entry `prev`. The log ends with an
     /// entry of the current term.
-    pub(crate) fn append_rest(&mut self, records: &[u8], rest: usize, prev: LogIndex) {
+    pub(super) fn append_rest(&mut self, records: &[u8], rest: usize, prev: LogIndex) {
         let records = records.get(records.len() - rest..).expected().unwrap_or_default();
         self.append_new(Remaining { index: self.last().next(), prev_term: self.state.hard.term, records });
         self.state.following.respond_if(self.state.following.matched == prev);
@@ -431,7 +431,7 @@ impl Raft<'_> {
 
     /// Encodes the next response to the leader.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(crate) fn poll_response(&mut self, to: NodeId, frame: &mut [u8]) -> Option<Transmit> {
+    pub(super) fn poll_response(&mut self, to: NodeId, frame: &mut [u8]) -> Option<Transmit> {
         if self.state.following.has_rare_response()
             && let Some(response) = self.poll_rare_response()
         {

@@ -7,53 +7,53 @@ use crate::base::types::{EntryId, LogIndex};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Following {
     /// The newest pipeline of the leader. Responses contain this number.
-    pub(crate) pipeline: u32,
+    pub(super) pipeline: u32,
     /// Whether the leader has started a pipeline.
-    pub(crate) has_pipeline: bool,
+    pub(super) has_pipeline: bool,
     /// The last entry that is known to match the leader's log. It never decreases while the
     /// leader is the same.
-    pub(crate) matched: LogIndex,
+    pub(super) matched: LogIndex,
     /// The last entry that was acknowledged to the leader.
-    pub(crate) acknowledged: LogIndex,
+    pub(super) acknowledged: LogIndex,
     /// Whether to send a response even if no new entry is durable.
-    pub(crate) must_respond: bool,
+    must_respond: bool,
     /// The previous entry of an append that did not match the log, until the refusal is sent.
-    pub(crate) mismatch: Option<EntryId>,
+    pub(super) mismatch: Option<EntryId>,
     /// The snapshot progress to report: its last entry, and the number of bytes received.
-    pub(crate) chunk_progress: Option<(LogIndex, u64)>,
-    pub(crate) confirm_round: u32,
-    pub(crate) capabilities: Option<Capabilities>,
+    pub(super) chunk_progress: Option<(LogIndex, u64)>,
+    pub(super) confirm_round: u32,
+    pub(super) capabilities: Option<Capabilities>,
 }
 
 impl Following {
-    pub(crate) const fn enter_pipeline(&mut self, pipeline: u32) {
+    pub(super) const fn enter_pipeline(&mut self, pipeline: u32) {
         self.pipeline = pipeline;
         self.has_pipeline = true;
     }
 
     /// Returns the entry to refuse, unless it has matched since.
-    pub(crate) fn take_mismatch(&mut self) -> Option<EntryId> {
+    pub(super) fn take_mismatch(&mut self) -> Option<EntryId> {
         self.mismatch.take().filter(|prev| prev.index > self.matched)
     }
 
     /// Makes a response due if `is_needed`, even if no new entry is durable.
-    pub(crate) const fn respond_if(&mut self, is_needed: bool) {
+    pub(super) const fn respond_if(&mut self, is_needed: bool) {
         self.must_respond |= is_needed;
     }
 
     /// Records a response that acknowledges the entries up to `index`.
-    pub(crate) const fn acknowledge(&mut self, index: LogIndex) {
+    pub(super) const fn acknowledge(&mut self, index: LogIndex) {
         self.must_respond = false;
         self.acknowledged = index;
     }
 
     /// Returns whether to send a response if the entries up to `index` can be acknowledged.
-    pub(crate) fn is_response_due(&self, index: LogIndex) -> bool {
+    pub(super) fn is_response_due(&self, index: LogIndex) -> bool {
         index > self.acknowledged || self.must_respond
     }
 
     /// Returns whether there is a refusal or the progress of a snapshot to send.
-    pub(crate) const fn has_rare_response(&self) -> bool {
+    pub(super) const fn has_rare_response(&self) -> bool {
         self.mismatch.is_some() || self.chunk_progress.is_some()
     }
 

@@ -29,18 +29,18 @@ struct InFlightAppend {
 }
 
 impl InFlight {
-    pub(crate) const NONE: Self = Self { bytes: 0, appends: Vec::new() };
+    pub(super) const NONE: Self = Self { bytes: 0, appends: Vec::new() };
 
-    pub(crate) const fn bytes(&self) -> u32 {
+    pub(super) const fn bytes(&self) -> u32 {
         self.bytes
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.appends.len()
     }
 
     /// Adds an append with entries up to `last`.
-    pub(crate) fn push(&mut self, last: LogIndex, bytes: u32) {
+    pub(super) fn push(&mut self, last: LogIndex, bytes: u32) {
         // This cannot fail: the caller checked the number of appends.
         self.appends.push(InFlightAppend { last: last.0 as u32, bytes }).ok().expected();
         // An append has less than 64 KiB.
@@ -48,7 +48,7 @@ impl InFlight {
     }
 
     /// Removes the appends that the peer has received. `next` is the next entry to send.
-    pub(crate) fn receive(&mut self, received: LogIndex, next: LogIndex) {
+    pub(super) fn receive(&mut self, received: LogIndex, next: LogIndex) {
         if received.next() >= next {
             return self.clear();
         }
@@ -60,12 +60,12 @@ impl InFlight {
         }
     }
 
-    pub(crate) fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.appends.clear();
         self.bytes = 0;
     }
 
-    pub(crate) fn assert_invariants(&self, next: LogIndex) {
+    pub(super) fn assert_invariants(&self, next: LogIndex) {
         assert_eq!(
             self.appends.iter().map(|append| append.bytes).sum::<u32>(),
             self.bytes,

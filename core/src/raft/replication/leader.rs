@@ -137,7 +137,7 @@ impl Raft<'_> {
 
     /// Handles that `index` became the last durable entry of a peer.
     #[inline(always)]
-    pub(crate) fn count_acknowledgment(&mut self, peer: NodeId, index: LogIndex) {
+    pub(super) fn count_acknowledgment(&mut self, peer: NodeId, index: LogIndex) {
         if index > self.committed() {
             self.state.leading.ahead.insert(peer);
             self.advance_commit(index);

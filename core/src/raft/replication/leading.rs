@@ -8,27 +8,27 @@ use crate::base::types::{Duration, Instant, LogIndex, NodeId};
 /// The state of a leader in its term.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Leading {
-    pub(crate) first_index: LogIndex,
-    pub(crate) outputs_from: Instant,
+    pub(super) first_index: LogIndex,
+    pub(super) outputs_from: Instant,
     /// The peers that have acknowledged entries beyond the commit index. One that has lost
     /// them since may still be among them.
-    pub(crate) ahead: NodeSet,
-    pub(crate) ticks_without_commit: u16,
+    pub(super) ahead: NodeSet,
+    pub(super) ticks_without_commit: u16,
     /// The position up to which the leader's own log was durable at the last tick.
-    pub(crate) last_flushed: Position,
+    last_flushed: Position,
     /// When that position last moved.
-    pub(crate) flush_moved_at: Instant,
-    pub(crate) successor: Option<NodeId>,
+    flush_moved_at: Instant,
+    pub(super) successor: Option<NodeId>,
     /// When the transfer to the successor times out.
-    pub(crate) transfer_deadline: Instant,
+    transfer_deadline: Instant,
     /// A new transfer may start after this time, because the last one timed out.
-    pub(crate) no_transfer_before: Instant,
-    pub(crate) has_allowed_election: bool,
+    pub(super) no_transfer_before: Instant,
+    has_allowed_election: bool,
 }
 
 impl Leading {
     /// Begins a term whose first entry is `first_index`.
-    pub(crate) fn begin(&mut self, now: Instant, first_index: LogIndex, flushed: Position, outputs_from: Instant) {
+    pub(super) fn begin(&mut self, now: Instant, first_index: LogIndex, flushed: Position, outputs_from: Instant) {
         *self = Self {
             first_index,
             outputs_from,
@@ -41,12 +41,12 @@ impl Leading {
     }
 
     /// Counts a tick in which entries wait to be committed, or starts to count again.
-    pub(crate) const fn watch_commits(&mut self, is_waiting: bool) {
+    pub(super) const fn watch_commits(&mut self, is_waiting: bool) {
         self.ticks_without_commit = if is_waiting { self.ticks_without_commit.saturating_add(1) } else { 0 };
     }
 
     /// Returns for how long the leader's own store has had records to write and written none.
-    pub(crate) fn watch_store(&mut self, now: Instant, flushed: Position, accepted: Position) -> Duration {
+    pub(super) fn watch_store(&mut self, now: Instant, flushed: Position, accepted: Position) -> Duration {
         if flushed != self.last_flushed || flushed == accepted {
             self.last_flushed = flushed;
             self.flush_moved_at = now;
@@ -55,7 +55,7 @@ impl Leading {
     }
 
     /// Begins a transfer. If one is in progress, its deadline stays: commands are refused so long.
-    pub(crate) const fn begin_transfer(&mut self, successor: NodeId, deadline: Instant) {
+    pub(super) const fn begin_transfer(&mut self, successor: NodeId, deadline: Instant) {
         if self.successor.is_none() {
             self.transfer_deadline = deadline;
         }
@@ -100,11 +100,11 @@ impl Leading {
         self.successor
     }
 
-    pub(crate) fn can_transfer(&self, now: Instant) -> bool {
+    pub(super) fn can_transfer(&self, now: Instant) -> bool {
         now >= self.no_transfer_before
     }
 
-    pub(crate) fn is_transfer_overdue(&self, now: Instant) -> bool {
+    pub(super) fn is_transfer_overdue(&self, now: Instant) -> bool {
         self.successor.is_some() && now >= self.transfer_deadline
     }
 

@@ -40,7 +40,7 @@ const TERMS: usize = 8;
 
 impl Raft<'_> {
     /// Returns the last entry that this node keeps when it becomes the leader.
-    pub(crate) fn last_to_keep(&self) -> LogIndex {
+    pub(super) fn last_to_keep(&self) -> LogIndex {
         let last = self.last();
         if last > self.committed() && self.state.terms.is_provisional(last) == Some(true) {
             last.previous()
@@ -50,7 +50,7 @@ impl Raft<'_> {
     }
 
     /// Appends the no-op of a new leader.
-    pub(crate) fn append_first_no_op(&mut self) -> Result<EntryId, AppendError> {
+    pub(super) fn append_first_no_op(&mut self) -> Result<EntryId, AppendError> {
         let id = EntryId { term: self.state.hard.term, index: self.state.leading.first_index() };
         let grows_in_vain = self.state.store.is_limited() && self.state.terms.has_terms_after(self.committed(), TERMS);
         let may_grow = id.index > self.last() && self.fits_commands(HEADER) && !grows_in_vain;
@@ -65,13 +65,13 @@ impl Raft<'_> {
 
     /// Returns how many bytes to send from entry `first` on to a peer that takes `sendable` bytes.
     /// A follower with a full log reports the space of an ordinary no-op, and takes any no-op.
-    pub(crate) fn allow_no_op(&self, first: LogIndex, sendable: usize) -> usize {
+    pub(super) fn allow_no_op(&self, first: LogIndex, sendable: usize) -> usize {
         let is_no_op = sendable >= HEADER && self.state.terms.is_provisional(first) == Some(true);
         if is_no_op { sendable.max(2 * HEADER) } else { sendable }
     }
 
     /// Returns the commit index for the case that a quorum has `index`.
-    pub(crate) fn committable(&self, index: LogIndex) -> LogIndex {
+    pub(super) fn committable(&self, index: LogIndex) -> LogIndex {
         if self.state.terms.is_provisional(index) == Some(false) { index } else { index.previous() }
     }
 

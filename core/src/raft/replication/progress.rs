@@ -22,7 +22,7 @@ pub struct Progress {
     /// How the leader sends entries.
     pub(crate) mode: ReplicationMode,
     /// Whether an append was sent since the last heartbeat tick.
-    pub(crate) has_sent: bool,
+    has_sent: bool,
     /// Whether a probe with entries or a snapshot chunk is in flight.
     pub(crate) has_probe_in_flight: bool,
     /// The messages to send.
@@ -33,7 +33,7 @@ pub struct Progress {
     pub(crate) catch_up_ticks: u8,
     /// How much shorter frames to this peer are than the maximum, in 256ths. The value 1 does not
     /// shorten them: it records that one frame was lost.
-    pub(crate) frame_reduction: u8,
+    pub(super) frame_reduction: u8,
     /// The peer's instance numbers.
     pub(crate) instances: Instances,
     /// Whether another node with its id was heard when it sent its last recovery request.
@@ -48,7 +48,7 @@ pub struct Progress {
     /// pipelines are ignored.
     pub(crate) pipeline: u32,
     /// The number of bytes that the peer can still take.
-    pub(crate) credit: u32,
+    pub(super) credit: u32,
     /// The features that the peer supports.
     pub(crate) capabilities: Option<Capabilities>,
     /// The last entry that is known to match and to be durable on the peer.
@@ -59,15 +59,15 @@ pub struct Progress {
     /// The next entry to send, always above `matched`.
     pub(crate) next: LogIndex,
     /// The last commit index that was sent.
-    pub(crate) commit_sent: LogIndex,
+    pub(super) commit_sent: LogIndex,
     /// When the peer last responded to this leader, or forwarded commands to it.
     pub(crate) responded_at: Instant,
     /// When the last frame from the peer arrived; 0 for never.
     pub(crate) received_at: Instant,
     /// When a probe may be repeated.
-    pub(crate) retry_at: Instant,
+    pub(super) retry_at: Instant,
     /// The wait before the next retry.
-    pub(crate) backoff: Duration,
+    backoff: Duration,
     /// The state about the commands that the peer forwards.
     pub(crate) receiver: ForwardReceiver,
     /// The read request of the peer.
@@ -80,7 +80,7 @@ pub struct Progress {
     pub(crate) vote_request: VoteRequest,
     /// The number of frames to the peer that the transport failed to send.
     pub(crate) send_failures: u32,
-    pub(crate) in_flight: InFlight,
+    pub(super) in_flight: InFlight,
 }
 
 /// How a leader sends entries to a peer.
@@ -150,7 +150,7 @@ impl Progress {
 
     /// Starts replication to the peer at the end of the leader's log. Pending messages are
     /// canceled, except for those of recovery.
-    pub(crate) fn start_replication(&mut self, pipeline: u32, last: LogIndex, now: Instant, backoff: Duration) {
+    pub(super) fn start_replication(&mut self, pipeline: u32, last: LogIndex, now: Instant, backoff: Duration) {
         let kept = self.pending.intersection(Pending::RECOVERY);
         self.reset(self.node);
         self.pending = kept;
@@ -173,7 +173,7 @@ impl Progress {
 
     /// Starts a new pipeline at entry `next`. Responses of the old one are ignored from now on.
     #[inline(never)]
-    pub(crate) fn start_probe(&mut self, next: LogIndex, now: Instant) {
+    pub(super) fn start_probe(&mut self, next: LogIndex, now: Instant) {
         self.mode = ReplicationMode::Probe;
         self.pipeline = self.pipeline.wrapping_add(1);
         self.next = next;
@@ -235,7 +235,7 @@ impl Progress {
     }
 
     /// Records that the peer has acknowledged more entries.
-    pub(crate) fn record_match(&mut self, matched: LogIndex) {
+    pub(super) fn record_match(&mut self, matched: LogIndex) {
         self.matched = matched;
         self.commit_limit = matched;
         self.record_progress();
@@ -252,7 +252,7 @@ impl Progress {
     }
 
     /// Records the last durable entry of a peer without a seat.
-    pub(crate) fn record_copy(&mut self, durable: LogIndex) {
+    pub(super) fn record_copy(&mut self, durable: LogIndex) {
         if durable > self.commit_limit {
             self.record_progress();
             self.lengthen_frames();
@@ -261,7 +261,7 @@ impl Progress {
     }
 
     /// Returns the last durable entry of a peer without a seat; 0 for any other peer.
-    pub(crate) const fn copied(&self) -> LogIndex {
+    pub(super) const fn copied(&self) -> LogIndex {
         if matches!(self.seat, SeatRequest::None) { LogIndex::ZERO } else { self.commit_limit }
     }
 
@@ -271,25 +271,25 @@ impl Progress {
     }
 
     /// Returns whether the peer misses entries, or a commit index that it may have.
-    pub(crate) fn is_behind(&self, last: LogIndex, committed: LogIndex) -> bool {
+    pub(super) fn is_behind(&self, last: LogIndex, committed: LogIndex) -> bool {
         self.next <= last || committed > self.commit_sent && self.commit_limit > self.commit_sent
     }
 
     /// Returns the commit index to send: at most what the peer is known to have.
-    pub(crate) fn commit_for(&self, committed: LogIndex) -> LogIndex {
+    pub(super) fn commit_for(&self, committed: LogIndex) -> LogIndex {
         committed.min(self.commit_limit)
     }
 
     /// Returns the commit index to send with entries up to `last`. The peer commits only what
     /// matches (Raft paper, figure 2), so a response that is late costs no frame of its own.
-    pub(crate) fn commit_with(&self, committed: LogIndex, last: LogIndex) -> LogIndex {
+    pub(super) fn commit_with(&self, committed: LogIndex, last: LogIndex) -> LogIndex {
         committed.min(self.commit_limit.max(last))
     }
 
     /// Returns how many bytes of entries may be sent now, given the peer's free space and the
     /// limits for appends in flight. One append may always be in flight.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(crate) fn sendable_bytes(&self, max_in_flight: usize, max_in_flight_bytes: u32) -> u32 {
+    pub(super) fn sendable_bytes(&self, max_in_flight: usize, max_in_flight_bytes: u32) -> u32 {
         let unsent = match self.mode {
             ReplicationMode::Probe if self.has_probe_in_flight => 0,
             ReplicationMode::Replicate if self.in_flight.len() == 0 => u32::MAX,
@@ -302,20 +302,20 @@ impl Progress {
 
     /// Records that entries up to `last` were sent.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
-    pub(crate) fn record_sent(&mut self, last: LogIndex, bytes: u32) {
+    pub(super) fn record_sent(&mut self, last: LogIndex, bytes: u32) {
         self.in_flight.push(last, bytes);
         self.credit = self.credit.saturating_sub(bytes);
         self.next = last.next();
     }
 
     /// Records an append with this commit index. It counts as a heartbeat.
-    pub(crate) const fn record_commit_sent(&mut self, commit: LogIndex) {
+    pub(super) const fn record_commit_sent(&mut self, commit: LogIndex) {
         self.has_sent = true;
         self.commit_sent = commit;
     }
 
     /// Records a probe with entries. No other one is sent before its response or its timeout.
-    pub(crate) fn record_probe(&mut self, now: Instant) {
+    pub(super) fn record_probe(&mut self, now: Instant) {
         self.has_probe_in_flight = true;
         self.retry_at = now + self.backoff;
     }
@@ -327,14 +327,14 @@ impl Progress {
     }
 
     /// Takes back `bytes` bytes of entries from `first` on, which were recorded but not sent.
-    pub(crate) fn take_back(&mut self, first: LogIndex, bytes: u32, now: Instant) {
+    pub(super) fn take_back(&mut self, first: LogIndex, bytes: u32, now: Instant) {
         self.start_probe(first.max(self.matched.next()), now);
         self.credit = self.credit.saturating_add(bytes);
     }
 
     /// Records that the peer has received entries up to `received`, and can take `credit` more
     /// bytes. The backoff begins again at `interval`.
-    pub(crate) fn record_received(&mut self, received: LogIndex, credit: u32, interval: Duration) {
+    pub(super) fn record_received(&mut self, received: LogIndex, credit: u32, interval: Duration) {
         self.backoff = interval;
         self.in_flight.receive(received, self.next);
         self.credit = credit.saturating_sub(self.in_flight.bytes());
@@ -345,7 +345,7 @@ impl Progress {
     }
 
     /// Does the same for a response to all appends in flight, and records its time.
-    pub(crate) fn record_all_received(&mut self, now: Instant, credit: u32, interval: Duration) {
+    pub(super) fn record_all_received(&mut self, now: Instant, credit: u32, interval: Duration) {
         self.received_at = now;
         self.responded_at = now;
         self.backoff = interval;
@@ -354,7 +354,7 @@ impl Progress {
     }
 
     /// Lets the peer commit entries up to `received`, although it has not acknowledged them.
-    pub(crate) fn allow_commit(&mut self, received: LogIndex) {
+    pub(super) fn allow_commit(&mut self, received: LogIndex) {
         if received > self.commit_limit {
             self.commit_limit = received;
             self.record_progress();
@@ -362,7 +362,7 @@ impl Progress {
     }
 
     /// Records that the peer has refused an append. The logs may match up to `matching`.
-    pub(crate) fn record_refusal(&mut self, matching: LogIndex, credit: u32, now: Instant) {
+    pub(super) fn record_refusal(&mut self, matching: LogIndex, credit: u32, now: Instant) {
         if self.mode == ReplicationMode::Replicate {
             // An append that was sent before this one was lost.
             self.shorten_frames();
@@ -390,7 +390,7 @@ impl Progress {
     }
 
     /// Schedules a heartbeat, unless an append has succeeded since the last tick.
-    pub(crate) fn tick_heartbeat(&mut self, now: Instant, interval: Duration) {
+    pub(super) fn tick_heartbeat(&mut self, now: Instant, interval: Duration) {
         if !self.has_sent || now - self.responded_at > interval {
             self.pending.set(Pending::HEARTBEAT);
         }
@@ -399,7 +399,7 @@ impl Progress {
 
     /// Lets a probe without a response be sent again when it is due. The backoff doubles, up to
     /// `longest`.
-    pub(crate) fn retry_lost_probe(&mut self, now: Instant, interval: Duration, longest: Duration) {
+    pub(super) fn retry_lost_probe(&mut self, now: Instant, interval: Duration, longest: Duration) {
         if self.mode != ReplicationMode::Replicate && self.has_probe_in_flight && now >= self.retry_at {
             self.has_probe_in_flight = false;
             if now - self.responded_at <= interval.times(2) {

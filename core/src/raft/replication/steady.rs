@@ -102,7 +102,7 @@ impl Raft<'_> {
     /// On a leader, returns an append with the next entries for a peer, if they are in the ring and
     /// the one before them is of the current term.
     #[inline(always)]
-    pub(crate) fn poll_steady_append(&mut self, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
+    pub(super) fn poll_steady_append(&mut self, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
         let (last, committed) = (self.last(), self.committed());
         let (state, peer) = (&mut self.state, self.peers.get_mut(peer_index)?);
         let to = peer.node;

@@ -18,8 +18,8 @@ use crate::wire::TimeoutNow;
 /// The rules that apply while a transfer is in progress. Only [`Raft::transfer`] names them, so a
 /// program that never hands over does not contain them.
 pub(crate) struct TransferRules {
-    pub(crate) tick: fn(&mut Raft<'_>),
-    pub(crate) ask_successor: fn(&mut Raft<'_>),
+    pub(super) tick: fn(&mut Raft<'_>),
+    pub(super) ask_successor: fn(&mut Raft<'_>),
 }
 
 impl Raft<'_> {
@@ -60,7 +60,7 @@ impl Raft<'_> {
     }
 
     /// Repeats the request to the successor until the transfer times out.
-    pub(crate) fn tick_transfer(&mut self) {
+    pub(super) fn tick_transfer(&mut self) {
         if !self.state.leading.is_transfer_overdue(self.now) {
             return self.ask_successor();
         }
@@ -81,7 +81,7 @@ impl Raft<'_> {
     }
 
     /// Tells the successor, if there is one, to start an election once it has the whole log.
-    pub(crate) fn ask_successor(&mut self) {
+    pub(super) fn ask_successor(&mut self) {
         let last = self.last();
         if let Some(successor) = self.state.leading.successor()
             && self.peer(successor).is_some_and(|peer| peer.matched == last)
@@ -91,7 +91,7 @@ impl Raft<'_> {
         }
     }
 
-    pub(crate) fn timeout_now(&self) -> Option<TimeoutNow> {
+    pub(super) fn timeout_now(&self) -> Option<TimeoutNow> {
         self.state.leading.successor().map(|_| TimeoutNow { last: self.last() })
     }
 

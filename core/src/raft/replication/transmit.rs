@@ -17,7 +17,7 @@ use crate::wire::{APPEND_HEADER, Append, Mark, Message, VoteResponse};
 
 impl Progress {
     /// Returns an append to this peer, without its records.
-    pub(crate) fn append(
+    pub(super) fn append(
         &self,
         commit: LogIndex,
         prev: LogIndex,
@@ -287,7 +287,7 @@ impl Raft<'_> {
     /// Returns an append with entries if there are any to send; otherwise a heartbeat or a new
     /// commit index.
     #[cfg_attr(target_pointer_width = "64", cold, inline(never))]
-    pub(crate) fn poll_append(&mut self, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
+    pub(super) fn poll_append(&mut self, peer_index: usize, frame: &mut [u8]) -> Option<Transmit> {
         let (committed, ignores_match) = (self.committed(), self.has_fault(Planted::CommitUnmatched));
         let peer = self.peers.get(peer_index).expected()?;
         let last = self.last_for(peer.node);
@@ -404,7 +404,7 @@ impl Raft<'_> {
     }
 
     /// Encodes a whole frame with this message.
-    pub(crate) fn encode_frame(&mut self, to: NodeId, message: &Message<'_>, frame: &mut [u8]) -> Option<Transmit> {
+    pub(super) fn encode_frame(&mut self, to: NodeId, message: &Message<'_>, frame: &mut [u8]) -> Option<Transmit> {
         // `Raft::new` has checked that a frame fits.
         self.state.envelope.encode(to, self.state.hard.term, message, frame).map(Transmit::Frame)
     }

@@ -26,7 +26,7 @@ use crate::report::event::Role;
 const PATIENCE: u32 = 4;
 
 impl Progress {
-    pub(crate) const fn is_catching_up(&self) -> bool {
+    const fn is_catching_up(&self) -> bool {
         self.catch_up_ticks > 0
     }
 

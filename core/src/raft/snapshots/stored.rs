@@ -10,21 +10,21 @@ use crate::log::snapshot::Snapshot;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Snapshots {
     /// The newest snapshot that is durable on this node.
-    pub(crate) newest: Option<Snapshot>,
+    pub(super) newest: Option<Snapshot>,
     /// The snapshot that the leader is sending, and the number of bytes stored. It stays when the
     /// leader changes: equal snapshots have equal bytes.
-    pub(crate) incoming: Option<(Snapshot, u64)>,
+    pub(super) incoming: Option<(Snapshot, u64)>,
     /// The last entry of an installed snapshot, while the record that resets the log to it waits
     /// for space in the ring.
     pub(crate) pending_install: Option<EntryId>,
     /// Entries up to this one may be purged.
-    pub(crate) purgeable: LogIndex,
+    pub(super) purgeable: LogIndex,
     /// The position at which the record that resets the log ends, until it is durable.
-    pub(crate) reset_end: Option<Position>,
+    pub(super) reset_end: Option<Position>,
     /// The last applied entry when the application declined to make a snapshot.
     pub(crate) declined_at: LogIndex,
     /// When the application last declined, or a chunk of a snapshot last arrived.
-    pub(crate) progress_at: Instant,
+    pub(super) progress_at: Instant,
 }
 
 impl Snapshots {

@@ -6,25 +6,25 @@ use crate::base::types::{Instant, Timestamp};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct ClusterClock {
     /// The time of an entry: the last one of this leader, or the last one that was applied.
-    pub(crate) time: Timestamp,
+    pub(super) time: Timestamp,
     /// The node's own clock at that time.
-    pub(crate) at: Instant,
+    pub(super) at: Instant,
     /// When the leader was last heard, or when this leader stamped its last entry. All entries of
     /// the log were appended before.
     pub(crate) heard_at: Instant,
     /// Whether this leader has appended an entry with the time.
-    pub(crate) has_stamped: bool,
+    pub(super) has_stamped: bool,
     /// The stamp of the next entry.
-    pub(crate) next: u8,
+    pub(super) next: u8,
     /// When the application wants to be called.
-    pub(crate) timer: Option<Timestamp>,
+    pub(super) timer: Option<Timestamp>,
     /// No entry is appended for the timer before this time, because the log was full.
-    pub(crate) retry_at: Instant,
+    pub(super) retry_at: Instant,
 }
 
 impl ClusterClock {
     /// Returns the time of the cluster.
-    pub(crate) fn now(&self, now: Instant) -> Timestamp {
+    pub(super) fn now(&self, now: Instant) -> Timestamp {
         self.time + (now - self.at)
     }
 }

@@ -11,16 +11,16 @@ const ENTRIES: usize = 4;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Digests {
     /// The last digest of this node.
-    pub(crate) own: StateDigest,
+    pub(super) own: StateDigest,
     /// The digest of the majority that this node's state differs from, or that a leader tells the
     /// nodes that differ.
-    pub(crate) expected: Option<StateDigest>,
+    pub(super) expected: Option<StateDigest>,
     /// The nodes that must still get a digest.
     pub(crate) unsent: NodeSet,
     /// The nodes whose state differs, as far as this leader knows.
-    pub(crate) different: NodeSet,
+    pub(super) different: NodeSet,
     /// How many times this leader has told a node so.
-    pub(crate) told: u8,
+    pub(super) told: u8,
     comparisons: [Comparison; ENTRIES],
 }
 
@@ -37,8 +37,8 @@ pub(crate) struct Comparison {
 /// Nodes with the same digest.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Group {
-    pub(crate) value: u32,
-    pub(crate) nodes: NodeSet,
+    pub(super) value: u32,
+    pub(super) nodes: NodeSet,
 }
 
 impl Digests {
@@ -49,7 +49,7 @@ impl Digests {
 
     /// Adds the digest of a node. Returns all digests after the same entry, or `None` if the entry
     /// is too old.
-    pub(crate) fn add(&mut self, node: NodeId, digest: StateDigest) -> Option<Comparison> {
+    pub(super) fn add(&mut self, node: NodeId, digest: StateDigest) -> Option<Comparison> {
         let same = self.comparisons.iter().position(|comparison| comparison.index == digest.index);
         let comparison = match same {
             Some(place) => self.comparisons.get_mut(place)?,
@@ -81,17 +81,17 @@ impl Comparison {
     }
 
     /// Returns the nodes that have reported a digest.
-    pub(crate) fn reported(&self) -> NodeSet {
+    pub(super) fn reported(&self) -> NodeSet {
         self.groups.iter().fold(self.others, |nodes, group| nodes.union(group.nodes))
     }
 
     /// Returns the nodes with the same digest that are a majority of `members`.
-    pub(crate) fn majority(&self, members: NodeSet) -> Option<Group> {
+    pub(super) fn majority(&self, members: NodeSet) -> Option<Group> {
         self.groups.iter().find(|group| group.nodes.is_quorum_of(members)).copied()
     }
 
     /// Returns the nodes with the same digest as `node`.
-    pub(crate) fn group_of(&self, node: NodeId) -> NodeSet {
+    pub(super) fn group_of(&self, node: NodeId) -> NodeSet {
         let group = self.groups.iter().find(|group| group.nodes.contains(node));
         group.map_or(NodeSet::EMPTY.with(node), |group| group.nodes)
     }

@@ -29,7 +29,7 @@ impl Raft<'_> {
     /// Continues from the last applied entry, unless this node stamps the entries itself.
     // The entry may be older: if the leader failed before it was committed, this node applies it
     // after the next election.
-    pub(crate) const fn update_clock(&mut self) {
+    pub(super) const fn update_clock(&mut self) {
         if !matches!(self.state.role, Role::Leader) || !self.state.clock.has_stamped {
             self.state.clock.time = self.state.log.time;
             self.state.clock.at = self.state.clock.heard_at;
