@@ -21,35 +21,35 @@
 //! "Paper" is the extended Raft paper, "thesis" is Ongaro's, and "VR Revisited" is Viewstamped
 //! Replication Revisited.
 //!
-//! | Section | Rule | File in `core/src` |
+//! | Section | Rule | File in `core/src/raft` |
 //! |---|---|---|
-//! | paper 5, figure 2 | persistent state: term and vote | `raft/election/persist.rs`, [`HardState`] |
-//! | paper 5.1 | terms | `raft/receive.rs`, `check_term` |
-//! | paper 5.2, 5.4.1 | leader election, election restriction | `raft/election/vote.rs` |
-//! | paper 5.2 | random election timeouts | `raft/election/timeouts.rs` |
-//! | thesis 9.6 | pre-vote | `raft/election/vote.rs` |
-//! | paper 5.3 | log replication: leader sends entries | `raft/replication/transmit.rs`, `poll_append` |
-//! | paper 5.3 | log replication: follower appends them | `raft/replication/follower.rs`, `handle_append` |
-//! | paper 5.3 | log replication: responses | `raft/replication/leader.rs`, `handle_append_response` |
-//! | paper 5.3 | the same three in the usual case, with fewer checks | `raft/replication/steady.rs` |
-//! | paper 5.4.2 | commit rule | `raft/replication/leader.rs`, `advance_commit` |
-//! | thesis 6.2 | check quorum: a leader steps down | `raft/replication/leader.rs`, `check_quorum` |
-//! | paper 6 | membership changes with joint consensus | `raft/members/change.rs` |
-//! | paper 7 | snapshots, InstallSnapshot | `raft/snapshots/install.rs`, `raft/snapshots/catch_up.rs` |
-//! | paper 8 | the no-op of a new leader, also with a full log | `raft/replication/no_op.rs` |
-//! | thesis 3.10 | leadership transfer | `raft/replication/transfer.rs` |
+//! | paper 5, figure 2 | persistent state: term and vote | `election/persist.rs`, [`HardState`] |
+//! | paper 5.1 | terms | `receive.rs`, `check_term` |
+//! | paper 5.2, 5.4.1 | leader election, election restriction | `election/vote.rs` |
+//! | paper 5.2 | random election timeouts | `election/timeouts.rs` |
+//! | thesis 9.6 | pre-vote | `election/vote.rs` |
+//! | paper 5.3 | replication: leader sends entries | `replication/transmit.rs`, `poll_append` |
+//! | paper 5.3 | replication: follower appends them | `replication/follower.rs`, `handle_append` |
+//! | paper 5.3 | replication: responses | `replication/leader.rs`, `handle_append_response` |
+//! | paper 5.3 | the same three in the usual case, with fewer checks | `replication/steady.rs` |
+//! | paper 5.4.2 | commit rule | `replication/leader.rs`, `advance_commit` |
+//! | thesis 6.2 | check quorum: a leader steps down | `replication/leader.rs`, `check_quorum` |
+//! | paper 6 | membership changes with joint consensus | `members/change.rs` |
+//! | paper 7 | snapshots, InstallSnapshot | `snapshots/install.rs`, `snapshots/catch_up.rs` |
+//! | paper 8 | the no-op of a new leader, also with a full log | `replication/no_op.rs` |
+//! | thesis 3.10 | leadership transfer | `replication/transfer.rs` |
 //! | thesis 6.3 | client sessions: each command takes effect once | [`sessions`] |
-//! | thesis 6.4 | linearizable reads with a read index | `raft/reads/read_index.rs` |
-//! | thesis 6.4.1 | leases | `raft/reads/read_index.rs`, `check_confirmations` |
-//! | thesis 6.2 | forwarding of commands: follower's side | `raft/clients/forward.rs` |
-//! | thesis 6.2 | forwarding of commands: leader's side | `raft/clients/receive_forwarded.rs` |
-//! | | a board that replaces another one: generations | `raft/rejoin/seat.rs`, [`Generations`] |
-//! | | requests of a node that lost its log | `raft/rejoin/recover.rs` |
-//! | | the same for a spare with the records of the factory | `raft/rejoin/factory.rs` |
-//! | VR Revisited 4.3 | new clusters, and recovery without generations | `raft/rejoin/ask_all.rs` |
-//! | | capabilities of the whole cluster, for updates node by node | `raft/updates/capabilities.rs` |
-//! | | time stamps | `raft/updates/time.rs` |
-//! | | a witness: a voter without a log | `witness.rs`, `raft/members/witness.rs` |
+//! | thesis 6.4 | linearizable reads with a read index | `reads/read_index.rs` |
+//! | thesis 6.4.1 | leases | `reads/read_index.rs`, `check_confirmations` |
+//! | thesis 6.2 | forwarding of commands: follower's side | `clients/forward.rs` |
+//! | thesis 6.2 | forwarding of commands: leader's side | `clients/receive_forwarded.rs` |
+//! | | a board that replaces another one: generations | `rejoin/seat.rs`, [`Generations`] |
+//! | | requests of a node that lost its log | `rejoin/recover.rs` |
+//! | | the same for a spare with the records of the factory | `rejoin/factory.rs` |
+//! | VR Revisited 4.3 | new clusters, and recovery without generations | `rejoin/ask_all.rs` |
+//! | | capabilities of the whole cluster, for updates node by node | `updates/capabilities.rs` |
+//! | | time stamps | `updates/time.rs` |
+//! | | a witness: a voter without a log | `../witness.rs`, `members/witness.rs` |
 //! | | state of a node after a restart, read from its log | [`Recovery`] |
 //! | | messages as bytes | [`wire`], `WIRE.md` |
 //!

@@ -8,10 +8,11 @@ use quoring_results::{figure, row};
 use crate::callgrind::Counts;
 
 /// The purpose of each source file. The first path that matches counts.
-const PARTS: [(&str, &str); 30] = [
+const PARTS: [(&str, &str); 31] = [
     ("ring/src/checksum", "checksums of records and frames"),
     ("sse42.rs", "checksums of records and frames"),
     ("core/src/wire/", "frames: encoding and decoding"),
+    ("core/src/base/bytes.rs", "frames: encoding and decoding"),
     ("ring/src/arena.rs", "ring: copying bytes in and out"),
     ("ring/src/writer", "ring: appending and committing"),
     ("ring/src/record.rs", "ring: record headers"),

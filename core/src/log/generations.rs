@@ -1,4 +1,5 @@
-//! Generations: they tell the boards apart that have had one node id. `raft/rejoin/seat.rs` has the rules.
+//! Generations: they tell the boards apart that have had one node id. `raft/rejoin/seat.rs` has the
+//! rules.
 
 use quoring_ring::{Kind, Record};
 

@@ -2,7 +2,7 @@
 //! With all rules, no schedule of a small cluster breaks safety. Without any one of them, some
 //! schedule does. `--nocapture` shows these schedules.
 //!
-//! `ask_all.rs`, `membership.rs` and `witness.rs` in `core/src/raft` implement the rules, except
+//! `rejoin/ask_all.rs` and the folder `members` in `core/src/raft` implement the rules, except
 //! that new voters need not wait before they campaign: they receive the joint configuration later
 //! instead (`Raft::last_for`).
 

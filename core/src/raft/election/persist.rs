@@ -1,5 +1,5 @@
 //! Changes of the hard state, and its writing: term, vote and incarnation are one record of the
-//! log. Votes are cast in `election.rs`.
+//! log. Votes are cast in `vote.rs`.
 //!
 //! A node takes a new incarnation only when it assigns a client id or sends a request that needs
 //! one. Most restarts therefore write nothing.

@@ -1,10 +1,10 @@
 //! Detection of two running nodes with one id, for instance a spare board with a copied
 //! configuration. Two such nodes would vote twice, so two leaders could win one term.
 //!
-//! Every frame carries the instance number of its sender, see `base/instance.rs`. After a restart, the
-//! peers receive the new number and no longer the old one. If they keep receiving both, two nodes
-//! are running. The peers then report [`Event::DuplicateId`] and tell the node that started later
-//! to stop.
+//! Every frame carries the instance number of its sender, see `base/instance.rs`. After a restart,
+//! the peers receive the new number and no longer the old one. If they keep receiving both, two
+//! nodes are running. The peers then report [`Event::DuplicateId`] and tell the node that started
+//! later to stop.
 //!
 //! Detection takes 64 heartbeat intervals. A node with a blank medium does no harm in the meantime:
 //! it must recover first, and the response of a peer that still hears the other node does not

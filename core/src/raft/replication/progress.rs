@@ -29,7 +29,8 @@ pub struct Progress {
     pub(crate) pending: Pending,
     /// The number of times that the snapshot had to start again. It may be damaged.
     pub(crate) snapshot_failures: u8,
-    /// 1 plus the heartbeat ticks without progress while it catches up (`raft/snapshots/catch_up.rs`), or 0.
+    /// 1 plus the heartbeat ticks without progress while it catches up
+    /// (`raft/snapshots/catch_up.rs`), or 0.
     pub(crate) catch_up_ticks: u8,
     /// How much shorter frames to this peer are than the maximum, in 256ths. The value 1 does not
     /// shorten them: it records that one frame was lost.

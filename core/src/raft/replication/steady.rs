@@ -2,9 +2,10 @@
 //! follower acknowledges them.
 //!
 //! Almost all frames are of this kind, and need few of the rules. Each function here requires that
-//! nothing else is going on, and then has the same effect as the general rules in `receive.rs`,
-//! `follower.rs`, `leader.rs` and `transmit.rs`. Otherwise it changes nothing and returns `None`,
-//! and these rules apply. The tests below and `tests/tests/raft/random_traces.rs` compare them.
+//! nothing else is going on, and then has the same effect as the general rules in
+//! `raft/receive.rs`, `follower.rs`, `leader.rs` and `transmit.rs`. Otherwise it changes nothing
+//! and returns `None`, and these rules apply. The tests below and
+//! `tests/tests/raft/random_traces.rs` compare them.
 //!
 //! Targets with 32 bits have only the general rules, to save flash.
 
