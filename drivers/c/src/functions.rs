@@ -89,7 +89,7 @@ pub fn poll(node: Handle) -> u64 {
 
 pub fn format(memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
     let mut store = open_store(&Settings::new(config.get()?)?, &mut Arena::new(memory.bytes(size)?))?;
-    Ok(block_on(store.format())?)
+    Ok(store.blocking_format()?)
 }
 
 pub fn format_log(memory: Given, size: usize, config: In<RawConfig>, tag: u32) -> Result<(), Code> {

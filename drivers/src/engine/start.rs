@@ -89,8 +89,11 @@ pub(crate) fn check_frame<S: LogStore>(store: &S, frame_limit: usize) -> Result<
 
 /// Checks the log that the store has read, and lets it purge what the newest snapshot covers.
 #[inline(always)]
-pub(crate) fn finish_recovery<S: LogStore>(store: &mut S, log: Recovery) -> Result<Recovered, StartError<S::Error>> {
-    let recovered = log.finish().map_err(StartError::Recovery)?;
+pub(crate) fn finish_recovery<'l, S: LogStore>(
+    store: &mut S,
+    log: &'l mut Recovery,
+) -> Result<&'l Recovered, StartError<S::Error>> {
+    let recovered = log.finish_in_place().map_err(StartError::Recovery)?;
     store.purge(recovered.purgeable());
     Ok(recovered)
 }
@@ -101,7 +104,7 @@ pub(crate) fn finish_recovery<S: LogStore>(store: &mut S, log: Recovery) -> Resu
 #[inline(always)]
 pub(crate) fn start<'a, S: LogStore>(
     mut config: Config,
-    log: Recovery,
+    log: &mut Recovery,
     in_snapshot: Option<Generations>,
     store: &mut S,
     link: LinkTraits,
@@ -123,7 +126,7 @@ pub(crate) fn start<'a, S: LogStore>(
     let ring = memory.ring.split(recovered.origin(config.origin), checksum);
     let now = clock.now();
     #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
-    let mut raft = Raft::new(memory.raft, config, link.frame_limit, recovered, ring.writer, memory.peers, now)
+    let mut raft = Raft::start(memory.raft, &config, link.frame_limit, recovered, ring.writer, memory.peers, now)
         .map_err(StartError::Config)?;
     raft.restore_promise(now, promise);
     raft.use_generations(&generations.unwrap_or_default());

@@ -143,7 +143,7 @@ pub async fn format_log<M: Medium, const PAGES: usize, const WORD: usize, const 
 async fn read<S: LogStore>(store: &mut S, config: &Config) -> Result<Recovered, StartError<S::Error>> {
     let mut log = Recovery::new(config.cluster, config.crc);
     store.recover(&mut log).await.map_err(StartError::Store)?;
-    finish_recovery(store, log)
+    finish_recovery(store, &mut log).cloned()
 }
 
 /// Appends the records that continue the log. Returns whether that is possible.

@@ -79,7 +79,7 @@ where
             log_writer: &mut buffers.log_writer,
             forwarder: &mut buffers.forwarder,
         };
-        let engine = start(config, log, in_snapshot, store, link, clock, memory)?;
+        let engine = start(config, &mut log, in_snapshot, store, link, clock, memory)?;
         let shared = &*shared.fill(Shared::new(
             engine.raft,
             engine.common,

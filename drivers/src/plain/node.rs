@@ -91,7 +91,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> Node<'a, S, L, C> {
         let traits = LinkTraits { frame_limit, authenticates: link.authenticates(), pipelines: link.pipelines() };
         let session_limit = parts.engine.sessions.len() as u32;
         #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
-        let mut engine = start(*config, log, in_snapshot, store, traits, &clock, parts.engine)?;
+        let mut engine = start(*config, &mut log, in_snapshot, store, traits, &clock, parts.engine)?;
         if engine.halt.is_some() {
             engine.raft.halt();
         }
