@@ -187,7 +187,8 @@ impl<'b> Record<'b> {
     /// Any [`RecordError`] except [`BadChecksum`](RecordError::BadChecksum).
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn parse(bytes: &'b [u8]) -> Result<Self, RecordError> {
-        let header = Header::decode(bytes)?;
+        let header =
+            Header::from_array(bytes.first_chunk().ok_or(RecordError::Truncated)?).ok_or(RecordError::UnknownKind)?;
         let bytes = bytes.get(..header.size()).ok_or(RecordError::Truncated)?;
         let body = bytes.get(HEADER..).unwrap_or_default();
         let (payload, padding) = body.split_at_checked(header.len.into()).ok_or(RecordError::Truncated)?;

@@ -4,6 +4,8 @@ use core::ops::Deref;
 
 use quoring_ring::Expected;
 
+use super::bytes::put_bytes;
+
 /// The maximum size of a response in bytes.
 pub const RESPONSE_LIMIT: usize = 32;
 
@@ -24,7 +26,7 @@ impl Response {
     /// Returns a response with these bytes, or `None` if they are more than [`RESPONSE_LIMIT`].
     pub fn new(bytes: &[u8]) -> Option<Self> {
         let mut response = Self::EMPTY;
-        response.bytes.get_mut(..bytes.len())?.copy_from_slice(bytes);
+        put_bytes(&mut response.bytes, bytes)?;
         response.len = bytes.len() as u8;
         Some(response)
     }

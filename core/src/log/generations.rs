@@ -3,6 +3,7 @@
 
 use quoring_ring::{Kind, Record};
 
+use crate::base::bytes::put_bytes;
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{LogIndex, NodeId};
 
@@ -68,7 +69,7 @@ impl Generations {
     /// Returns the generations with these bytes, or `None` if there are more bytes than ids.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let mut generations = Self::FIRST;
-        generations.0.get_mut(..bytes.len())?.copy_from_slice(bytes);
+        put_bytes(&mut generations.0, bytes)?;
         Some(generations)
     }
 

@@ -4,6 +4,8 @@
 #[cfg(feature = "time")]
 use quoring_ring::{Header, Kind};
 
+#[cfg(feature = "versions")]
+use crate::base::bytes::{put_u32, put_u64};
 use crate::base::capabilities::Capabilities;
 #[cfg(feature = "time")]
 use crate::base::types::{Duration, Timestamp};
@@ -70,8 +72,8 @@ impl LogState {
         #[cfg(not(feature = "time"))]
         let time = 0_u64;
         let mut bytes = [0; Self::SIZE];
-        bytes[..4].copy_from_slice(&self.capabilities.bits().to_le_bytes());
-        bytes[4..].copy_from_slice(&time.to_le_bytes());
+        put_u32::<0, _>(&mut bytes, self.capabilities.bits());
+        put_u64::<4, _>(&mut bytes, time);
         bytes
     }
 

@@ -4,7 +4,7 @@
 use quoring_ring::Expected;
 
 use super::{Session, SessionTable};
-use crate::base::bytes::{put_u32, put_u64, u32_at, u64_at};
+use crate::base::bytes::{put_bytes, put_u32, put_u64, u32_at, u64_at};
 use crate::base::request::ClientId;
 use crate::base::response::{RESPONSE_LIMIT, Response};
 use crate::base::types::{LogIndex, NodeId};
@@ -40,9 +40,8 @@ impl SessionTable<'_> {
     pub fn write_image<'b>(&self, log: &LogState, pieces: &mut usize, buffer: &'b mut [u8]) -> &'b [u8] {
         let (mut len, mut piece) = (0, [0; PIECE_LIMIT]);
         while let Some(bytes) = self.piece(log, *pieces, &mut piece)
-            && let Some(space) = buffer.get_mut(len..len + bytes.len())
+            && buffer.get_mut(len..).and_then(|space| put_bytes(space, bytes)).is_some()
         {
-            space.copy_from_slice(bytes);
             len += bytes.len();
             *pieces += 1;
         }
@@ -63,12 +62,9 @@ impl SessionTable<'_> {
         }
         let len = self.write_image(log, pieces, buffer.get_mut(added..).expected().unwrap_or_default()).len();
         let image = buffer.get_mut(..added + len).expected().unwrap_or_default();
-        if let Some(&[version, low, high]) = image.get(added..).and_then(<[u8]>::first_chunk)
-            && let Some((head, rest)) = image.split_first_chunk_mut()
-            && let Some(rest) = rest.get_mut(..generations.len())
-        {
-            *head = [version + WITH_GENERATIONS, low, high, generations.len() as u8];
-            rest.copy_from_slice(generations);
+        if let Some(&[version, low, high]) = image.get(added..).and_then(<[u8]>::first_chunk) {
+            let head = [version + WITH_GENERATIONS, low, high, generations.len() as u8];
+            put_bytes(image, &head).and_then(|rest| put_bytes(rest, generations)).expected();
         }
         image
     }
@@ -83,7 +79,7 @@ impl SessionTable<'_> {
             *buffer.first_chunk_mut()? = [version, low, high];
             #[cfg(feature = "versions")]
             if version == WITH_LOG_STATE {
-                buffer[IMAGE_HEADER..][..LogState::SIZE].copy_from_slice(&log.encode());
+                put_bytes(buffer.get_mut(IMAGE_HEADER..)?, &log.encode())?;
                 return buffer.get(..IMAGE_HEADER + LogState::SIZE);
             }
             return buffer.get(..IMAGE_HEADER);
@@ -95,7 +91,7 @@ impl SessionTable<'_> {
         put_u64::<16, _>(buffer, last_used.0);
         buffer[24] = response.len() as u8;
         let piece = buffer.get_mut(..SESSION_HEADER + response.len())?;
-        piece.get_mut(SESSION_HEADER..)?.copy_from_slice(response);
+        put_bytes(piece.get_mut(SESSION_HEADER..)?, response)?;
         Some(piece)
     }
 

@@ -5,6 +5,7 @@ use quoring_ring::{Crc32c, Kind};
 
 use super::fixed_part::FixedPart;
 use super::frame::{FrameError, HEADER};
+use crate::base::bytes::put_bytes;
 use crate::base::capabilities::Capabilities;
 use crate::base::request::ClientId;
 use crate::base::types::{LogIndex, Rejection};
@@ -190,12 +191,10 @@ impl Item<'_> {
     /// it does not fit into `buffer`.
     pub fn encode(kind: Kind, more: bool, head: &[u8], body: &[u8], buffer: &mut [u8]) -> Option<usize> {
         let len = u16::try_from(head.len() + body.len()).ok()?;
-        let (header, rest) = buffer.split_first_chunk_mut()?;
-        let (for_head, rest) = rest.split_at_mut_checked(head.len())?;
-        rest.get_mut(..body.len())?.copy_from_slice(body);
-        for_head.copy_from_slice(head);
+        let buffer = buffer.get_mut(..Self::size(head.len(), body.len()))?;
         let [low, high] = len.to_le_bytes();
-        *header = [low, high, kind as u8, more.into()];
+        let rest = put_bytes(buffer, &[low, high, kind as u8, more.into()])?;
+        put_bytes(put_bytes(rest, head)?, body)?;
         Some(Self::size(head.len(), body.len()))
     }
 }

@@ -9,7 +9,7 @@ use quoring_ring::{Crc32c, Expected, continue_crc32c};
 use super::VERSION;
 use super::fixed_part::FixedPart;
 use super::message::{FORWARD, INSTALL_SNAPSHOT, Message, RECOVER, VOTE_FOR_LOG, VoteRequest, fixed_size};
-use crate::base::bytes::{put_u32, u8_at, u32_at};
+use crate::base::bytes::{put_bytes, put_u32, u8_at, u32_at};
 use crate::base::types::{ClusterId, NodeId, Term};
 
 /// The number of bits for the kind. The version takes the rest of the byte.
@@ -222,9 +222,7 @@ impl Envelope {
         let fixed = fixed.0.get_mut(..fixed_size(kind)?)?;
         let (sum, counted) = fixed.split_first_chunk_mut()?;
         put_u32::<0, 4>(sum, (self.crc)(0, counted));
-        let (head, rest) = buffer.split_at_mut_checked(fixed.len())?;
-        head.copy_from_slice(fixed);
-        rest.get_mut(..items.len())?.copy_from_slice(items);
+        put_bytes(put_bytes(buffer, fixed)?, items)?;
         Some(fixed.len() + items.len())
     }
 
@@ -289,17 +287,14 @@ pub(super) fn check_rare<'b>(
 ) -> Result<&'b [u8], FrameError> {
     let size = fixed_size(kind).ok_or(FrameError::Malformed)?;
     let (head, rest) = bytes.split_at_checked(size).ok_or(FrameError::Length)?;
-    let (Some(to), Some((sum, counted))) = (fixed.0.get_mut(..size).expected(), head.split_first_chunk().expected())
-    else {
-        return Err(FrameError::Length);
-    };
+    let (sum, counted) = head.split_first_chunk().expected().ok_or(FrameError::Length)?;
     if !rest.is_empty() && !matches!(kind, INSTALL_SNAPSHOT | FORWARD) {
         return Err(FrameError::Length);
     }
     if u32_at::<0, 4>(sum) != crc(0, counted) {
         return Err(FrameError::Checksum);
     }
-    to.copy_from_slice(head);
+    put_bytes(&mut fixed.0, head).expected();
     Ok(rest)
 }
 

@@ -17,6 +17,7 @@ impl Random {
     }
 
     /// Mixes an unpredictable value, such as the arrival time of a frame, into the random numbers.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn add_entropy(&mut self, noise: u64) {
         // The multiplication spreads each bit upwards, and the rotation down again.
         self.0 = (self.0 ^ noise).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(32) | 1;

@@ -3,7 +3,9 @@
 use super::hard::WriteState;
 use crate::raft::pending::Pending;
 use crate::raft::tests::{Change, NOW, follower, id, leader, poll, start};
-use crate::{Duration, EntryId, Instant, LogIndex, Members, NodeSet, Raft, Role};
+use crate::{Duration, EntryId, Instant, Raft, Role};
+#[cfg(feature = "membership")]
+use crate::{LogIndex, Members, NodeSet};
 
 #[test]
 fn the_range_of_election_timeouts_grows_with_failures_up_to_a_limit() {

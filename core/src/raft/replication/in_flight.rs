@@ -29,7 +29,9 @@ struct InFlightAppend {
 }
 
 impl InFlight {
-    pub(super) const NONE: Self = Self { bytes: 0, appends: Vec::new() };
+    pub(super) const fn new() -> Self {
+        Self { bytes: 0, appends: Vec::new() }
+    }
 
     pub(super) const fn bytes(&self) -> u32 {
         self.bytes

@@ -108,45 +108,50 @@ pub(crate) enum ReplicationMode {
 
 impl Progress {
     /// The state of an unused element.
-    pub const EMPTY: Self = Self {
-        node: NodeId::ZERO,
-        pending: Pending::NONE,
-        vote_request: VoteRequest::NONE,
-        vote_instance: 0,
-        seat: SeatRequest::None,
-        mode: ReplicationMode::Probe,
-        has_sent: false,
-        has_probe_in_flight: false,
-        pipeline: 0,
-        nonce: 0,
-        has_rival: false,
-        matched: LogIndex::ZERO,
-        commit_limit: LogIndex::ZERO,
-        next: LogIndex::ZERO,
-        commit_sent: LogIndex::ZERO,
-        snapshot_index: LogIndex::ZERO,
-        snapshot_offset: 0,
-        snapshot_failures: 0,
-        catch_up_ticks: 0,
-        frame_reduction: 0,
-        instances: Instances::NONE,
-        credit: 0,
-        in_flight: InFlight::NONE,
-        capabilities: None,
-        pending_read: None,
-        receiver: ForwardReceiver::NONE,
-        responded_at: Instant(0),
-        received_at: Instant(0),
-        send_failures: 0,
-        retry_at: Instant(0),
-        backoff: Duration::ZERO,
-    };
+    pub const EMPTY: Self = Self::new();
+
+    /// Returns that state. To copy the constant, a program would need all its bytes in flash.
+    const fn new() -> Self {
+        Self {
+            node: NodeId::ZERO,
+            pending: Pending::NONE,
+            vote_request: VoteRequest::NONE,
+            vote_instance: 0,
+            seat: SeatRequest::None,
+            mode: ReplicationMode::Probe,
+            has_sent: false,
+            has_probe_in_flight: false,
+            pipeline: 0,
+            nonce: 0,
+            has_rival: false,
+            matched: LogIndex::ZERO,
+            commit_limit: LogIndex::ZERO,
+            next: LogIndex::ZERO,
+            commit_sent: LogIndex::ZERO,
+            snapshot_index: LogIndex::ZERO,
+            snapshot_offset: 0,
+            snapshot_failures: 0,
+            catch_up_ticks: 0,
+            frame_reduction: 0,
+            instances: Instances::NONE,
+            credit: 0,
+            in_flight: InFlight::new(),
+            capabilities: None,
+            pending_read: None,
+            receiver: ForwardReceiver::NONE,
+            responded_at: Instant(0),
+            received_at: Instant(0),
+            send_failures: 0,
+            retry_at: Instant(0),
+            backoff: Duration::ZERO,
+        }
+    }
 
     /// Clears the state about `node`, except for what was recorded about its frames.
     #[inline(never)]
     pub(crate) fn reset(&mut self, node: NodeId) {
         let Self { instances, received_at, send_failures, .. } = *self;
-        *self = Self { node, instances, received_at, send_failures, ..Self::EMPTY };
+        *self = Self { node, instances, received_at, send_failures, ..Self::new() };
     }
 
     /// Starts replication to the peer at the end of the leader's log. Pending messages are

@@ -17,6 +17,7 @@ use crate::wire::{APPEND_HEADER, Append, Mark, Message, VoteResponse};
 
 impl Progress {
     /// Returns an append to this peer, without its records.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn append(
         &self,
         commit: LogIndex,

@@ -29,6 +29,7 @@ pub(crate) struct Snapshots {
 
 impl Snapshots {
     /// Returns the state after a restart.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn new(log: &Recovered) -> Self {
         let pending_install = log.needs_reset.then_some(log.start);
         Self { newest: log.snapshot, pending_install, purgeable: log.purgeable(), ..Self::default() }
