@@ -26,6 +26,7 @@ impl Arena {
     }
 
     /// Takes the next bytes, at a multiple of `align`. After one failure, nothing fits any more.
+    #[inline(never)]
     fn split_off(&mut self, size: usize, align: usize) -> Option<&'static mut [MaybeUninit<u8>]> {
         let padding = self.needed.wrapping_neg() & (align - 1);
         self.needed += padding + size;

@@ -76,6 +76,8 @@ pub fn count(settings: &Settings<'_>, arena: &mut Arena) {
 }
 
 impl OpenLink {
+    // Inlined, this copy would be the only call of `memmove`, which takes 1.6 kB.
+    #[inline(never)]
     const fn new(settings: &Settings<'_>) -> Self {
         Self { raw: settings.raw.link, pipelines: settings.config.max_in_flight > 1 }
     }
