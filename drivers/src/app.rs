@@ -22,7 +22,7 @@ pub use self::entry::Entry;
 pub use self::restore::Restore;
 pub use self::save::Save;
 use crate::engine::Halt;
-use crate::engine::applier::{Applier, Need, RestoreError, Restoring, committed};
+use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, committed};
 use crate::node::Platform;
 use crate::shared::Shared;
 use crate::store::LogStore;
@@ -108,13 +108,13 @@ impl<'a, P: Platform> Committed<'a, P> {
         loop {
             let wake = &self.shared.wakers.committed;
             match wake.until(|| self.applier.poll(&mut self.shared).transpose()).await? {
-                Need::Apply => return Ok(NextStep::Apply),
-                Need::Entry(index) => {
+                ApplierNeed::Apply => return Ok(NextStep::Apply),
+                ApplierNeed::Entry(index) => {
                     let read = self.shared.use_store(wake).await.read(index, self.applier.buffer).await;
                     self.applier.handle_read(&mut self.shared, index, read)?;
                 }
-                Need::Save(snapshot) => return Ok(NextStep::Save(snapshot)),
-                Need::Restore(snapshot) => {
+                ApplierNeed::Save(snapshot) => return Ok(NextStep::Save(snapshot)),
+                ApplierNeed::Restore(snapshot) => {
                     let mut restoring = Restoring::new(snapshot);
                     match self.restore_table(&mut restoring).await {
                         Ok(()) => return Ok(NextStep::Restore(restoring)),
@@ -124,7 +124,7 @@ impl<'a, P: Platform> Committed<'a, P> {
                     }
                 }
                 #[cfg(feature = "time")]
-                Need::Timer(now) => return Ok(NextStep::Timer(now)),
+                ApplierNeed::Timer(now) => return Ok(NextStep::Timer(now)),
             }
         }
     }

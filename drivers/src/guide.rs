@@ -36,6 +36,9 @@ pages! {
     /// How to add a node to firmware or to a program.
     integration: "guide/integration.md"
 
+    /// How to run a node without an executor.
+    main_loop: "guide/main-loop.md"
+
     /// How to use Quoring from C and C++.
     c: "guide/c.md"
 

@@ -12,7 +12,7 @@
 //! - [`Committed`] yields the committed commands in order, and snapshots to save and to restore.
 //! - [`Runner`] runs the tasks of the node: as one future, or one by one.
 //!
-//! A program without an executor uses [`plain::Node`] in place of all three.
+//! A program without an executor uses [`plain::PlainNode`] in place of all three.
 //!
 //! The user's guide is in [`guide`].
 // docs.rs shows which feature an item needs.

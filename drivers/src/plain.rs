@@ -1,5 +1,5 @@
 //! A node for programs without an executor, such as a main loop or an RTIC task. It has no future,
-//! lock or waker, and works only while you call [`Node::poll`]. The C library is such a node.
+//! lock or waker, and works only while you call [`PlainNode::poll`]. The C library is such a node.
 //!
 //! It runs the same engine as an asynchronous node, so a cluster may have both kinds.
 //! [In a main loop](crate::guide::main_loop) has a whole program.
@@ -32,7 +32,7 @@ pub use embassy_futures::block_on;
 pub use quoring_ports::{Link, PolledStore, Received, Sending, SnapshotPiece, Write, WriteError};
 
 pub use self::clock::Uptime;
-pub use self::memory::Resources;
-pub use self::node::Node;
+pub use self::memory::PlainResources;
+pub use self::node::PlainNode;
 pub use self::requests::{Request, RequestError};
-pub use self::state_machine::{Entry, PIECE, SnapshotContext, StateMachine, StateRefused};
+pub use self::state_machine::{PIECE, PlainEntry, SnapshotContext, StateMachine, StateRefused};

@@ -8,7 +8,7 @@ use quoring_results::{figure, row};
 use crate::callgrind::Counts;
 
 /// The purpose of each source file. The first path that matches counts.
-const PARTS: [(&str, &str); 31] = [
+const PARTS: [(&str, &str); 33] = [
     ("ring/src/checksum", "checksums of records and frames"),
     ("sse42.rs", "checksums of records and frames"),
     ("core/src/wire/", "frames: encoding and decoding"),
@@ -31,9 +31,11 @@ const PARTS: [(&str, &str); 31] = [
     ("drivers/flash-log/", "log in RAM"),
     ("drivers/src/app", "applying commands, saving snapshots"),
     ("drivers/src/client", "clients and their responses"),
-    ("drivers/src/node.rs", "clients and their responses"),
+    ("drivers/src/shared/waiter_", "clients and their responses"),
+    ("drivers/src/engine/clients", "clients and their responses"),
+    ("drivers/src/engine/applier", "applying commands, saving snapshots"),
     ("drivers/src/task/", "tasks"),
-    ("drivers/src/runner.rs", "tasks"),
+    ("drivers/src/engine/", "tasks"),
     ("drivers/src/transport/", "links in memory"),
     ("drivers/", "lock and wake-ups"),
     ("embassy-", "lock and wake-ups"),

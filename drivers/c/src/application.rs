@@ -1,12 +1,12 @@
 //! The caller's application, as a node uses it.
 
-use quoring::plain::{Entry, StateMachine, StateRefused};
+use quoring::plain::{PlainEntry, StateMachine, StateRefused};
 use quoring::{RESPONSE_LIMIT, Response};
 
 use crate::config::RawApp;
 
 impl StateMachine for &RawApp {
-    fn apply(&mut self, entry: &Entry<'_>) -> Response {
+    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
         let mut response = [0; RESPONSE_LIMIT];
         let len = RawApp::apply(self, entry.command(), &mut response);
         Response::new(response.get(..len).unwrap_or(&response)).unwrap_or(Response::EMPTY)

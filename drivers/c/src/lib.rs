@@ -1,7 +1,7 @@
 //! Quoring for C and C++. `include/quoring.h` describes the interface.
 //!
 //! ```text
-//! C program --> border --> functions --> `quoring::plain::Node`
+//! C program --> border --> functions --> `quoring::plain::PlainNode`
 //!     ^            |                                      |
 //!     '- callbacks '<---- devices, link, application <----'
 //! ```

@@ -12,7 +12,7 @@ use crate::devices::{BoardClock, Store};
 use crate::link::AnyLink;
 
 /// A plain node on the caller's devices.
-pub type Node = plain::Node<'static, Store, dyn AnyLink, BoardClock>;
+pub type Node = plain::PlainNode<'static, Store, dyn AnyLink, BoardClock>;
 
 /// `quoring_t`
 pub struct CNode {

@@ -61,7 +61,7 @@ pub(crate) struct Applier<'a> {
 }
 
 /// What the applier needs next.
-pub(crate) enum Need {
+pub(crate) enum ApplierNeed {
     /// Apply the [`command`](Applier::command), and call [`finish`](Applier::finish).
     Apply,
     /// Read this entry into the buffer, and call [`handle_read`](Applier::handle_read).
@@ -113,14 +113,14 @@ impl<'a> Applier<'a> {
     }
 
     /// Returns what the applier needs next; `None` until a pointer moves or a snapshot comes.
-    pub(crate) fn poll(&mut self, front: &mut impl FrontEnd<'a>) -> Result<Option<Need>, Halt> {
+    pub(crate) fn poll(&mut self, front: &mut impl FrontEnd<'a>) -> Result<Option<ApplierNeed>, Halt> {
         loop {
             #[cfg(feature = "time")]
             if let Some(now) = self.take_timer() {
-                return Ok(Some(Need::Timer(now)));
+                return Ok(Some(ApplierNeed::Timer(now)));
             }
             if self.next_command(front)? {
-                return Ok(Some(Need::Apply));
+                return Ok(Some(ApplierNeed::Apply));
             }
             if self.is_timer_due() {
                 continue;
@@ -129,7 +129,7 @@ impl<'a> Applier<'a> {
             match self.copy_entries(front, index)? {
                 Found::Nothing => return Ok(None),
                 Found::Copied => {}
-                Found::NotInRing if !front.is_covered(index) => return Ok(Some(Need::Entry(index))),
+                Found::NotInRing if !front.is_covered(index) => return Ok(Some(ApplierNeed::Entry(index))),
                 // A leader's snapshot replaces the entries that it covers. The store may still hold
                 // some of them; they must not be applied any more.
                 Found::NotInRing | Found::SnapshotPending => {
@@ -249,7 +249,7 @@ impl<'a> Applier<'a> {
 
     /// Returns the snapshot to restore or to save, if there is one.
     #[cold]
-    fn find_snapshot(&mut self, front: &mut impl FrontEnd<'a>) -> Option<Need> {
+    fn find_snapshot(&mut self, front: &mut impl FrontEnd<'a>) -> Option<ApplierNeed> {
         if !self.copied.is_empty() && !self.is_awaited {
             // A read may have begun to wait meanwhile.
             front.handle_applied(self.applied, None, Ok(&Response::EMPTY));
@@ -260,7 +260,7 @@ impl<'a> Applier<'a> {
         // One that is newer than the state came from a leader, or was in the store at the start.
         let is_newer = |newest: &&Snapshot| newest.last.index > self.applied.index;
         let Some(snapshot) = front.with_core(|raft| raft.snapshot().filter(is_newer).copied()) else {
-            return self.wanted_snapshot(front).map(Need::Save);
+            return self.wanted_snapshot(front).map(ApplierNeed::Save);
         };
         if front.has_fault(Planted::SkipRestore) {
             self.jump_to(front, snapshot.last);
@@ -268,7 +268,7 @@ impl<'a> Applier<'a> {
         }
         // Until the snapshot is restored, each poll asks for that again.
         front.common().snapshot_pending.raise();
-        Some(Need::Restore(snapshot))
+        Some(ApplierNeed::Restore(snapshot))
     }
 
     /// Returns the command of the current entry.

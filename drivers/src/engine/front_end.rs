@@ -2,6 +2,8 @@
 
 use core::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
+#[cfg(feature = "recording")]
+pub(crate) use quoring_core::recording::RecordedRaft as Core;
 use quoring_core::sessions::SessionTable;
 use quoring_core::{Changes, EntryId, Instant, LogIndex, Lost, Planted, Response, Snapshot};
 use quoring_ring::{Checksum, Crc32c, Reader};
@@ -9,12 +11,9 @@ use quoring_ring::{Checksum, Crc32c, Reader};
 use super::Halt;
 use super::clients::RequestKey;
 
-/// The Raft core of a node.
+/// The Raft core of a node, if it is not recorded.
 #[cfg(not(feature = "recording"))]
 pub(crate) type Core<'a> = &'a mut quoring_core::Raft<'a>;
-/// The Raft core of a node, which records its inputs.
-#[cfg(feature = "recording")]
-pub(crate) type Core<'a> = quoring_core::recording::RecordedRaft<'a>;
 
 /// The owner of the core and of the waiting clients. It may guard them with a lock, so other tasks
 /// may run between two calls.

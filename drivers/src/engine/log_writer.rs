@@ -10,7 +10,7 @@ use quoring_ring::{Batch, Expected, Flusher};
 use super::ticker::ClockCheck;
 use super::{Common, FrontEnd, Halt};
 
-pub(crate) struct LogWriter<'a> {
+pub(crate) struct LogWriterState<'a> {
     flusher: Flusher<'a>,
     buffer: &'a mut [u8],
     /// The records that are being written; `None` during maintenance.
@@ -28,7 +28,7 @@ pub(crate) enum Job {
     Maintain,
 }
 
-impl<'a> LogWriter<'a> {
+impl<'a> LogWriterState<'a> {
     pub(crate) const fn new(flusher: Flusher<'a>, buffer: &'a mut [u8]) -> Self {
         Self {
             flusher,

@@ -12,37 +12,41 @@ use super::{Common, FrontEnd, Halt, lookup};
 /// one write and one response.
 pub(crate) const MAX_BURST: u32 = 16;
 
-pub(crate) struct Receiver<'a> {
+pub(crate) struct ReceiverState<'a> {
     /// The place for the next frame.
     pub(crate) buffer: &'a mut [u8],
     clock: ClockCheck,
 }
 
 /// What a frame needs from the store.
-pub(crate) enum Need {
+pub(crate) enum ReceiverNeed {
     /// Read the header of this entry, call [`handle_header`], and handle the frame again. That ends
     /// after a while: with each header, the core gets past one entry of the frame.
     Header(LogIndex),
-    /// Write the [`piece`](Receiver::piece) of this chunk, and call [`handle_written`]. That is all
+    /// Write the [`piece`](ReceiverState::piece) of this chunk, and call [`handle_written`]. That is all
     /// for this frame.
     Write(Chunk),
 }
 
-impl<'a> Receiver<'a> {
+impl<'a> ReceiverState<'a> {
     pub(crate) const fn new(buffer: &'a mut [u8], now: Instant) -> Self {
         Self { buffer, clock: ClockCheck::since(now) }
     }
 
     /// Passes the frame in the first `len` bytes of the buffer to the core.
     #[inline]
-    pub(crate) fn handle_frame(&mut self, front: &mut impl FrontEnd<'a>, len: usize) -> Result<Option<Need>, Halt> {
+    pub(crate) fn handle_frame(
+        &mut self,
+        front: &mut impl FrontEnd<'a>,
+        len: usize,
+    ) -> Result<Option<ReceiverNeed>, Halt> {
         let frame = self.buffer.get(..len).unwrap_or_default();
         let now = self.clock.now(front);
         match front.step_core(|raft| raft.handle_message(now, frame)) {
             // The core counts invalid frames. They are as good as lost.
             Ok(Handled::Done) | Err(_) => Ok(None),
-            Ok(Handled::NeedsFingerprint(index)) => Ok(Some(Need::Header(index))),
-            Ok(Handled::Chunk(chunk)) => Ok(Some(Need::Write(chunk))),
+            Ok(Handled::NeedsFingerprint(index)) => Ok(Some(ReceiverNeed::Header(index))),
+            Ok(Handled::Chunk(chunk)) => Ok(Some(ReceiverNeed::Write(chunk))),
             Ok(Handled::CommittedConflict(index)) => Err(front.halt(Halt::CommittedConflict(index))),
             Ok(Handled::DuplicateId) => Err(front.halt(Halt::DuplicateId)),
         }

@@ -18,7 +18,7 @@ pub(crate) enum LoneCommit {
 }
 
 /// What a replicator needs next.
-pub(crate) enum Need {
+pub(crate) enum ReplicatorNeed {
     /// There is no frame.
     Nothing,
     /// A commit index is held back. Poll again when the clients have had their turn.
@@ -39,7 +39,7 @@ pub(crate) fn poll<'a>(
     peer: NodeId,
     frame: &mut [u8],
     lone_commit: LoneCommit,
-) -> (Need, bool) {
+) -> (ReplicatorNeed, bool) {
     let now = front.now();
     // Written in place, because it is large.
     let mut transmit = None;
@@ -50,13 +50,15 @@ pub(crate) fn poll<'a>(
         transmit = raft.poll_transmit(now, peer, frame);
         Some(raft.has_more(peer))
     });
-    let Some(has_more) = polled else { return (Need::Pause, true) };
+    let Some(has_more) = polled else { return (ReplicatorNeed::Pause, true) };
     let need = match &transmit {
-        None => Need::Nothing,
-        Some(Transmit::Frame(len)) => Need::Send(*len),
-        Some(Transmit::FromRing(batch)) => copy_from_ring(front, batch, frame).map_or(Need::Nothing, Need::Send),
-        Some(Transmit::FromStore(batch)) => Need::Entries(*batch),
-        Some(Transmit::FromSnapshot(batch)) => Need::Chunk(*batch),
+        None => ReplicatorNeed::Nothing,
+        Some(Transmit::Frame(len)) => ReplicatorNeed::Send(*len),
+        Some(Transmit::FromRing(batch)) => {
+            copy_from_ring(front, batch, frame).map_or(ReplicatorNeed::Nothing, ReplicatorNeed::Send)
+        }
+        Some(Transmit::FromStore(batch)) => ReplicatorNeed::Entries(*batch),
+        Some(Transmit::FromSnapshot(batch)) => ReplicatorNeed::Chunk(*batch),
     };
     (need, has_more)
 }

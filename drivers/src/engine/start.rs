@@ -15,8 +15,8 @@ use quoring_ports::{Clock, LogStore};
 use quoring_ring::{ALIGN, BorrowedStorage, Checksum};
 
 use super::applier::Applier;
-use super::log_writer::LogWriter;
-use super::receiver::Receiver;
+use super::log_writer::LogWriterState;
+use super::receiver::ReceiverState;
 use super::{Common, Core, Flag, Halt};
 
 /// The reason why a node did not start. The node has written nothing, except for repairs that the
@@ -35,7 +35,7 @@ pub enum StartError<E> {
 }
 
 /// The memory of the engine.
-pub(crate) struct Memory<'a> {
+pub(crate) struct EngineMemory<'a> {
     pub(crate) ring: BorrowedStorage<'a>,
     pub(crate) raft: &'a mut Late<quoring_core::Raft<'a>>,
     pub(crate) peers: &'a mut [Progress],
@@ -63,8 +63,8 @@ pub(crate) struct LinkTraits {
 pub(crate) struct Engine<'a> {
     pub(crate) raft: Core<'a>,
     pub(crate) common: Common<'a>,
-    pub(crate) receiver: Receiver<'a>,
-    pub(crate) log_writer: LogWriter<'a>,
+    pub(crate) receiver: ReceiverState<'a>,
+    pub(crate) log_writer: LogWriterState<'a>,
     pub(crate) applier: Applier<'a>,
     /// The reason why the node must stop before it votes or applies anything.
     pub(crate) halt: Option<Halt>,
@@ -109,7 +109,7 @@ pub(crate) fn start<'a, S: LogStore>(
     store: &mut S,
     link: LinkTraits,
     clock: &impl Clock,
-    memory: Memory<'a>,
+    memory: EngineMemory<'a>,
 ) -> Result<Engine<'a>, StartError<S::Error>> {
     complete(&mut config, memory.sessions.len() as u32, link, clock);
     #[cfg(feature = "versions")]
@@ -149,8 +149,8 @@ pub(crate) fn start<'a, S: LogStore>(
             worn_pages: AtomicU8::new(0),
         },
         raft,
-        receiver: Receiver::new(memory.receiver, now),
-        log_writer: LogWriter::new(ring.flusher, memory.log_writer),
+        receiver: ReceiverState::new(memory.receiver, now),
+        log_writer: LogWriterState::new(ring.flusher, memory.log_writer),
         applier: Applier::new(ring.applier, memory.applier, SessionTable::new(memory.sessions)),
         halt,
     })

@@ -5,7 +5,7 @@ use quoring_core::{Config, Recovery};
 
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionGuard;
-use crate::engine::start::{LinkTraits, Memory, StartError, check_frame, start};
+use crate::engine::start::{EngineMemory, LinkTraits, StartError, check_frame, start};
 use crate::node::resources::{Devices, InitGuard, Resources};
 use crate::shared::waiter_table::WaiterTable;
 use crate::shared::{Shared, snapshots};
@@ -69,7 +69,7 @@ where
 
         let link =
             LinkTraits { frame_limit, authenticates: P::Transport::AUTHENTICATES, pipelines: transport.pipelines() };
-        let memory = Memory {
+        let memory = EngineMemory {
             ring: storage.borrowed(),
             raft,
             peers,

@@ -6,13 +6,13 @@ use quoring_core::Snapshot;
 use quoring_ports::{Clock, Link, PolledStore, Write};
 use quoring_ring::Expected;
 
-use super::store::Task;
-use super::{Entry, Node, PIECE, SnapshotContext, StateMachine};
+use super::store::StoreUser;
+use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
 #[cfg(feature = "digests")]
 use crate::engine::applier::DigestWriter;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
-use crate::engine::applier::{Applier, Need, RestoreError, Restoring, SaveError, Saving, UpdateError};
+use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
 use crate::engine::{FrontEnd, Halt};
 
 /// How many steps the applier takes before the other tasks run.
@@ -33,7 +33,7 @@ pub(super) enum Copying {
     },
 }
 
-impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Applies commands, and saves and restores snapshots.
     pub(super) fn apply(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
         for _ in 0..MAX_STEPS {
@@ -48,7 +48,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
                         return Ok(());
                     }
                 }
-                _ if !self.store.is_free_for(Task::Applier) => return Ok(()),
+                _ if !self.store.is_free_for(StoreUser::Applier) => return Ok(()),
                 // One piece ends the turn.
                 Copying::Save { .. } => return self.save(state),
                 Copying::Restore { .. } => return self.restore(state),
@@ -63,8 +63,8 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
         let Self { front, applier, store, .. } = self;
         match applier.poll(front).map_err(UpdateError::Halted)? {
             None => front.due.applier = false,
-            Some(Need::Apply) => {
-                let response = state.apply(&Entry::new(applier));
+            Some(ApplierNeed::Apply) => {
+                let response = state.apply(&PlainEntry::new(applier));
                 applier.finish(front, &response);
                 #[cfg(feature = "digests")]
                 if applier.needs_digest() {
@@ -73,20 +73,20 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
                     applier.report_digest(front, digest.value());
                 }
             }
-            Some(Need::Entry(_)) if !store.is_free() => return Poll::Pending,
-            Some(Need::Entry(index)) => {
+            Some(ApplierNeed::Entry(_)) if !store.is_free() => return Poll::Pending,
+            Some(ApplierNeed::Entry(index)) => {
                 let read = store.device.blocking_read(index, applier.buffer);
                 applier.handle_read(front, index, read).map_err(UpdateError::Halted)?;
             }
-            Some(Need::Save(snapshot)) => {
+            Some(ApplierNeed::Save(snapshot)) => {
                 state.begin_save(&context(applier, &snapshot));
                 self.copying = Copying::Save { saving: Saving::new(front, applier, snapshot), offset: 0, len: 0 };
             }
-            Some(Need::Restore(snapshot)) => {
+            Some(ApplierNeed::Restore(snapshot)) => {
                 self.copying = Copying::Restore { restoring: Restoring::new(snapshot), offset: 0 };
             }
             #[cfg(feature = "time")]
-            Some(Need::Timer(now)) => fire_timer(state.next_deadline(), now, || {
+            Some(ApplierNeed::Timer(now)) => fire_timer(state.next_deadline(), now, || {
                 state.handle_deadline(now);
                 state.next_deadline()
             })?,
@@ -116,7 +116,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
         }
         let bytes = applier.buffer.get(..*len).expected().unwrap_or_default();
         let piece = saving.piece(front, bytes)?;
-        let written = ready!(store.poll_write(Task::Applier, &Write::Snapshot(piece)));
+        let written = ready!(store.poll_write(StoreUser::Applier, &Write::Snapshot(piece)));
         saving.handle_written(front, store.device, bytes, written.map(drop))?;
         if bytes.is_empty() {
             self.copying = Copying::None;

@@ -4,16 +4,16 @@ use core::task::Poll;
 
 use quoring_ports::{Clock, Link, PolledStore};
 
-use super::Node;
-use super::store::Task;
+use super::PlainNode;
+use super::store::StoreUser;
 use crate::engine::{FrontEnd, Halt};
 
-impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Begins or continues one write.
     pub(super) fn write_log(&mut self) -> Result<(), Halt> {
         let Self { front, store, log_writer, .. } = self;
         front.check_halted()?;
-        if !store.is_free_for(Task::LogWriter) {
+        if !store.is_free_for(StoreUser::LogWriter) {
             return Ok(());
         }
         if store.is_free() {
@@ -23,7 +23,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
             log_writer.begin(front, log_writer.next_job(), store.device);
         }
         let polled = match log_writer.write() {
-            Some(write) => store.poll_write(Task::LogWriter, &write),
+            Some(write) => store.poll_write(StoreUser::LogWriter, &write),
             None => Poll::Ready(Ok(false)),
         };
         let Poll::Ready(written) = polled else { return Ok(()) };

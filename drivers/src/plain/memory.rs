@@ -8,8 +8,8 @@ use quoring_core::{Late, LogState, Progress, RESPONSE_LIMIT, Raft, RequestId};
 use quoring_ring::{ALIGN, BorrowedStorage, HEADER, Memory, Storage};
 
 use super::PIECE;
-use super::replicator::Replicator;
-use super::requests::Slot;
+use super::replicator::PeerFrame;
+use super::requests::RequestSlot;
 use super::sender::Sender;
 use crate::engine::start;
 
@@ -27,7 +27,7 @@ use crate::engine::start;
 /// | `PARALLEL` | commands on their way at a time. With more than 1, they take effect in any order |
 ///
 /// [Tuning](crate::guide::tuning) says how to choose the first four.
-pub struct Resources<
+pub struct PlainResources<
     'a,
     const RING: usize,
     const ENTRIES: usize,
@@ -42,30 +42,30 @@ pub struct Resources<
     peers: [Progress; PEERS],
     sessions: [Session; SESSIONS],
     /// For the receiver, the applier, the log writer and the forwarder.
-    task_frames: [Frame<FRAME>; 4],
-    peer_frames: [Frame<FRAME>; PEERS],
-    commands: [Frame<FRAME>; REQUESTS],
-    replicators: Late<[Replicator<'a>; PEERS]>,
-    slots: Late<[Slot<'a>; REQUESTS]>,
+    task_frames: [AlignedFrame<FRAME>; 4],
+    peer_frames: [AlignedFrame<FRAME>; PEERS],
+    commands: [AlignedFrame<FRAME>; REQUESTS],
+    replicators: Late<[PeerFrame<'a>; PEERS]>,
+    slots: Late<[RequestSlot<'a>; REQUESTS]>,
     senders: Late<[Sender; PARALLEL]>,
 }
 
 /// A buffer that is aligned, so that it is copied word by word.
 #[derive(Clone, Copy)]
 #[repr(align(8))]
-struct Frame<const SIZE: usize>([u8; SIZE]);
+struct AlignedFrame<const SIZE: usize>([u8; SIZE]);
 
 /// The same memory without its sizes in the type.
 pub struct Parts<'a> {
-    pub(super) engine: start::Memory<'a>,
-    pub(super) replicators: &'a mut [Replicator<'a>],
-    pub(super) slots: &'a mut [Slot<'a>],
+    pub(super) engine: start::EngineMemory<'a>,
+    pub(super) replicators: &'a mut [PeerFrame<'a>],
+    pub(super) slots: &'a mut [RequestSlot<'a>],
     pub(super) senders: &'a mut [Sender],
 }
 
-/// The parameters of [`Resources`] as values.
+/// The parameters of [`PlainResources`] as values.
 #[derive(Clone, Copy, Debug)]
-#[expect(missing_docs, reason = "`Resources` describes them")]
+#[expect(missing_docs, reason = "`PlainResources` describes them")]
 pub struct Sizes {
     pub ring: usize,
     pub entries: usize,
@@ -87,7 +87,7 @@ impl<
     const REQUESTS: usize,
     const SESSIONS: usize,
     const PARALLEL: usize,
-> Resources<'a, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>
+> PlainResources<'a, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>
 {
     const CHECKED: () = {
         start::check_sizes(RING, ENTRIES, PEERS, FRAME, SESSIONS);
@@ -101,7 +101,7 @@ impl<
     #[must_use]
     pub const fn new() -> Self {
         const { Self::CHECKED };
-        let frame = Frame([0; FRAME]);
+        let frame = AlignedFrame([0; FRAME]);
         Self {
             ring: Storage::new(),
             raft: Late::Empty,
@@ -118,9 +118,10 @@ impl<
 
     #[inline(always)]
     pub(super) fn parts(&'a mut self) -> Parts<'a> {
-        let [Frame(receiver), Frame(applier), Frame(log_writer), Frame(forwarder)] = &mut self.task_frames;
+        let [AlignedFrame(receiver), AlignedFrame(applier), AlignedFrame(log_writer), AlignedFrame(forwarder)] =
+            &mut self.task_frames;
         Parts {
-            engine: start::Memory {
+            engine: start::EngineMemory {
                 ring: self.ring.borrowed(),
                 raft: &mut self.raft,
                 peers: &mut self.peers,
@@ -130,15 +131,17 @@ impl<
                 log_writer,
                 forwarder,
             },
-            replicators: self.replicators.fill(self.peer_frames.each_mut().map(|Frame(frame)| Replicator::new(frame))),
-            slots: self.slots.fill(self.commands.each_mut().map(|Frame(command)| Slot::new(command))),
+            replicators: self
+                .replicators
+                .fill(self.peer_frames.each_mut().map(|AlignedFrame(frame)| PeerFrame::new(frame))),
+            slots: self.slots.fill(self.commands.each_mut().map(|AlignedFrame(command)| RequestSlot::new(command))),
             senders: self.senders.fill([Sender::NEW; PARALLEL]),
         }
     }
 }
 
 impl<'a> Parts<'a> {
-    /// Takes all parts from `memory`. The sizes must be such as [`Resources`] accepts, and `frame`
+    /// Takes all parts from `memory`. The sizes must be such as [`PlainResources`] accepts, and `frame`
     /// a multiple of 8.
     pub fn take(sizes: &Sizes, memory: &mut impl Memory<'a>) -> Option<Self> {
         let command = sizes.command_limit();
@@ -150,10 +153,10 @@ impl<'a> Parts<'a> {
         let raft = memory.take_one(|| Late::Empty);
         let peers = memory.take(sizes.peers, || Progress::EMPTY);
         let sessions = memory.take(sizes.sessions, || Session::FREE);
-        let replicators = memory.take(sizes.peers, || Replicator::new(take(sizes.frame)));
-        let slots = memory.take(sizes.requests, || Slot::new(take(command)));
+        let replicators = memory.take(sizes.peers, || PeerFrame::new(take(sizes.frame)));
+        let slots = memory.take(sizes.requests, || RequestSlot::new(take(command)));
         let senders = memory.take(sizes.parallel, || Sender::NEW);
-        let engine = start::Memory {
+        let engine = start::EngineMemory {
             ring: ring?,
             raft: raft?,
             peers: peers?,
@@ -188,7 +191,7 @@ impl<
     const REQUESTS: usize,
     const SESSIONS: usize,
     const PARALLEL: usize,
-> Default for Resources<'_, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>
+> Default for PlainResources<'_, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>
 {
     fn default() -> Self {
         Self::new()
@@ -203,10 +206,10 @@ impl<
     const REQUESTS: usize,
     const SESSIONS: usize,
     const PARALLEL: usize,
-> fmt::Debug for Resources<'_, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>
+> fmt::Debug for PlainResources<'_, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>
 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Resources of {} bytes", size_of::<Self>())
+        write!(f, "PlainResources of {} bytes", size_of::<Self>())
     }
 }
 

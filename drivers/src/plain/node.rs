@@ -7,7 +7,7 @@ use quoring_ports::{Clock, Link, PolledStore};
 
 use super::applier::Copying;
 use super::front_end::{Due, Front};
-use super::memory::{Parts, Resources};
+use super::memory::{Parts, PlainResources};
 use super::operation::Operation;
 use super::receiver::Incoming;
 use super::replicator::Replicators;
@@ -15,8 +15,8 @@ use super::requests::{Request, RequestError, Requests};
 use super::state_machine::StateMachine;
 use super::store::{Store, read_generations};
 use crate::engine::applier::{Applier, UpdateError};
-use crate::engine::log_writer::LogWriter;
-use crate::engine::receiver::Receiver;
+use crate::engine::log_writer::LogWriterState;
+use crate::engine::receiver::ReceiverState;
 use crate::engine::replicator::LoneCommit;
 use crate::engine::start::{LinkTraits, StartError, check_frame, start};
 use crate::engine::ticker::{ClockCheck, tick};
@@ -31,7 +31,7 @@ const BUSY_INTERVAL: Duration = Duration(500);
 /// A running node with the store `S`, the link `L` and the clock `C`. Dropping it stops the node
 /// like a loss of power.
 #[repr(C)] // Short instructions reach only the first fields.
-pub struct Node<'a, S, L: ?Sized, C> {
+pub struct PlainNode<'a, S, L: ?Sized, C> {
     /// Whether the application's state is half replaced by a snapshot.
     pub(super) is_restoring: bool,
     pub(super) store: Store<'a, S>,
@@ -39,14 +39,14 @@ pub struct Node<'a, S, L: ?Sized, C> {
     pub(super) front: Front<'a, C>,
     ticker: ClockCheck,
     pub(super) replicators: Replicators<'a>,
-    pub(super) receiver: Receiver<'a>,
-    pub(super) log_writer: LogWriter<'a>,
+    pub(super) receiver: ReceiverState<'a>,
+    pub(super) log_writer: LogWriterState<'a>,
     pub(super) applier: Applier<'a>,
     pub(super) incoming: Incoming,
     pub(super) copying: Copying,
 }
 
-impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> Node<'a, S, L, C> {
+impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// Starts a node. It blocks while it reads the log. A new cluster begins when all its nodes are
     /// on.
     ///
@@ -66,7 +66,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> Node<'a, S, L, C> {
         store: &'a mut S,
         link: &'a mut L,
         clock: C,
-        resources: &'a mut Resources<'a, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>,
+        resources: &'a mut PlainResources<'a, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>,
     ) -> Result<Self, StartError<S::Error>> {
         Self::start_in(config, store, link, clock, resources.parts())
     }

@@ -6,9 +6,9 @@ use quoring_core::Instant;
 use quoring_ports::{Clock, Link, PolledStore, Received, Write};
 use quoring_ring::HEADER;
 
-use super::Node;
-use super::store::{Task, read_generations};
-use crate::engine::receiver::{self, MAX_BURST, Need};
+use super::PlainNode;
+use super::store::{StoreUser, read_generations};
+use crate::engine::receiver::{self, MAX_BURST, ReceiverNeed};
 use crate::engine::{FrontEnd, Halt};
 
 /// The frame in the receiver's buffer.
@@ -16,10 +16,10 @@ use crate::engine::{FrontEnd, Halt};
 pub(super) struct Incoming {
     len: usize,
     /// What the frame waits for.
-    need: Option<Need>,
+    need: Option<ReceiverNeed>,
 }
 
-impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Handles the frames that have arrived. Returns when the link has work of its own.
     pub(super) fn receive(&mut self) -> Result<Option<Instant>, Halt> {
         for _ in 0..MAX_BURST {
@@ -30,13 +30,13 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
                     Received::Nothing => return Ok(None),
                     Received::NothingUntil(deadline) => return Ok(Some(deadline)),
                 },
-                Some(_) if !self.store.is_free_for(Task::Receiver) => return Ok(None),
-                Some(Need::Header(index)) => {
+                Some(_) if !self.store.is_free_for(StoreUser::Receiver) => return Ok(None),
+                Some(ReceiverNeed::Header(index)) => {
                     let mut header = [0; HEADER];
                     let read = self.store.device.blocking_read(index, &mut header);
                     receiver::handle_header(&mut self.front, index, read, &header)?;
                 }
-                Some(Need::Write(_)) => {
+                Some(ReceiverNeed::Write(_)) => {
                     if self.write_chunk()?.is_pending() {
                         return Ok(None);
                     }
@@ -51,9 +51,9 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
     }
 
     fn write_chunk(&mut self) -> Poll<Result<(), Halt>> {
-        let Some(Need::Write(chunk)) = &self.incoming.need else { return Poll::Ready(Ok(())) };
+        let Some(ReceiverNeed::Write(chunk)) = &self.incoming.need else { return Poll::Ready(Ok(())) };
         let written = match self.receiver.piece(&self.front.common, chunk) {
-            Ok(piece) => ready!(self.store.poll_write(Task::Receiver, &Write::Snapshot(piece))).map(drop),
+            Ok(piece) => ready!(self.store.poll_write(StoreUser::Receiver, &Write::Snapshot(piece))).map(drop),
             Err(error) => Err(error),
         };
         let generations = match written {

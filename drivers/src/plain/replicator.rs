@@ -4,10 +4,10 @@ use quoring_core::{NodeId, NodeSet};
 use quoring_ports::{Clock, Link, PolledStore, Sending};
 use quoring_ring::Expected;
 
-use super::Node;
+use super::PlainNode;
 use super::front_end::Front;
 use super::store::Store;
-use crate::engine::replicator::{self, BatchReader, LoneCommit, Need};
+use crate::engine::replicator::{self, BatchReader, LoneCommit, ReplicatorNeed};
 use crate::engine::{FrontEnd, Halt};
 
 /// How many frames a replicator sends before the other tasks run.
@@ -15,7 +15,7 @@ const MAX_FRAMES: usize = 4;
 
 /// The frames for all peers.
 pub(super) struct Replicators<'a> {
-    each: &'a mut [Replicator<'a>],
+    each: &'a mut [PeerFrame<'a>],
     /// The size in bytes of the largest frame, without what the link appends.
     frame_limit: usize,
     /// The one that goes first. They take turns, so that none keeps the others from a busy link.
@@ -25,13 +25,13 @@ pub(super) struct Replicators<'a> {
 }
 
 /// The frame for one peer.
-pub(super) struct Replicator<'a> {
+pub(super) struct PeerFrame<'a> {
     peer: Option<NodeId>,
     frame: &'a mut [u8],
     len: usize,
 }
 
-impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Lets the replicators send one frame after the other. They do so before the link gets its
     /// next turn, because a bus can put several messages into one of its frames.
     pub(super) fn replicate(&mut self, lone_commit: LoneCommit) -> Result<(), Halt> {
@@ -58,7 +58,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
     /// Offers the next frame of a replicator to the link. Returns whether the link is done with it.
     fn send(&mut self, number: usize, lone_commit: LoneCommit) -> Result<bool, Halt> {
         let Self { front, store, link, replicators, .. } = self;
-        let Some(&mut Replicator { peer: Some(peer), ref mut frame, ref mut len }) = replicators.each.get_mut(number)
+        let Some(&mut PeerFrame { peer: Some(peer), ref mut frame, ref mut len }) = replicators.each.get_mut(number)
         else {
             return Ok(false);
         };
@@ -80,7 +80,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
 }
 
 impl<'a> Replicators<'a> {
-    pub(super) fn new(each: &'a mut [Replicator<'a>], peers: NodeSet, frame_limit: usize) -> Self {
+    pub(super) fn new(each: &'a mut [PeerFrame<'a>], peers: NodeSet, frame_limit: usize) -> Self {
         let mut peers = peers.iter();
         each.iter_mut().for_each(|replicator| replicator.peer = peers.next());
         Self { each, frame_limit, first: 0, waiting: NodeSet::EMPTY }
@@ -91,7 +91,7 @@ impl<'a> Replicators<'a> {
     }
 }
 
-impl<'a> Replicator<'a> {
+impl<'a> PeerFrame<'a> {
     pub(super) const fn new(frame: &'a mut [u8]) -> Self {
         Self { peer: None, frame, len: 0 }
     }
@@ -114,10 +114,10 @@ fn next_frame(
         front.due.peers.insert(peer);
     }
     let len = match &need {
-        Need::Nothing | Need::Pause => None,
-        Need::Send(len) => Some(*len),
-        Need::Entries(_) | Need::Chunk(_) if !store.is_free() => return Ok(None),
-        Need::Entries(batch) => {
+        ReplicatorNeed::Nothing | ReplicatorNeed::Pause => None,
+        ReplicatorNeed::Send(len) => Some(*len),
+        ReplicatorNeed::Entries(_) | ReplicatorNeed::Chunk(_) if !store.is_free() => return Ok(None),
+        ReplicatorNeed::Entries(batch) => {
             let mut reader = BatchReader::new(batch, frame);
             while let Some((index, space)) = reader.next_read() {
                 let read = store.device.blocking_read(index, space);
@@ -125,7 +125,7 @@ fn next_frame(
             }
             reader.finish(front)?
         }
-        Need::Chunk(batch) => {
+        ReplicatorNeed::Chunk(batch) => {
             let space = replicator::chunk_space(batch, frame);
             let read = store.device.blocking_read_snapshot(&batch.snapshot, batch.offset, space);
             replicator::finish_chunk(front, batch, read, frame)?

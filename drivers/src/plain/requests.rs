@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// The highest number of a request. It fits into a signed integer, for the C library.
 const MAX_NUMBER: u32 = i32::MAX.cast_unsigned();
 
-/// The number of a request, from 1 to 2^31 - 1. Ask [`Node::result`](super::Node::result) for its
+/// The number of a request, from 1 to 2^31 - 1. Ask [`PlainNode::result`](super::PlainNode::result) for its
 /// outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -44,7 +44,7 @@ pub enum RequestError {
 
 /// All requests of a node.
 pub(super) struct Requests<'a> {
-    slots: &'a mut [Slot<'a>],
+    slots: &'a mut [RequestSlot<'a>],
     senders: &'a mut [Sender],
     /// How many sessions this node has space for.
     session_limit: u32,
@@ -59,7 +59,7 @@ pub(super) struct Requests<'a> {
 }
 
 /// The memory of one request.
-pub(super) struct Slot<'a> {
+pub(super) struct RequestSlot<'a> {
     number: u32,
     is_forgotten: bool,
     /// Whether it waits for `retry_at`.
@@ -80,14 +80,14 @@ enum Stage {
     Done(Result<Response, RequestError>),
 }
 
-impl<'a> Slot<'a> {
+impl<'a> RequestSlot<'a> {
     pub(super) const fn new(buffer: &'a mut [u8]) -> Self {
         Self { number: 0, is_forgotten: false, is_paused: false, len: 0, buffer, stage: Stage::Free }
     }
 }
 
 impl<'a> Requests<'a> {
-    pub(super) const fn new(slots: &'a mut [Slot<'a>], senders: &'a mut [Sender], session_limit: u32) -> Self {
+    pub(super) const fn new(slots: &'a mut [RequestSlot<'a>], senders: &'a mut [Sender], session_limit: u32) -> Self {
         Self { slots, senders, session_limit, newest: 0, open: 0, has_response: false, retry_at: None }
     }
 
@@ -131,7 +131,7 @@ impl<'a> Requests<'a> {
     }
 
     /// Returns a free slot with the next number.
-    fn free_slot(&mut self) -> Result<&mut Slot<'a>, Refused> {
+    fn free_slot(&mut self) -> Result<&mut RequestSlot<'a>, Refused> {
         // After 2^31 requests the numbers repeat, and a result may still wait under one of them.
         let mut number = self.newest;
         loop {
@@ -149,8 +149,8 @@ impl<'a> Requests<'a> {
         Ok(slot)
     }
 
-    fn find(&mut self, request: Request) -> Result<&mut Slot<'a>, RequestError> {
-        let is_known = |slot: &Slot<'_>| !matches!(slot.stage, Stage::Free) && !slot.is_forgotten;
+    fn find(&mut self, request: Request) -> Result<&mut RequestSlot<'a>, RequestError> {
+        let is_known = |slot: &RequestSlot<'_>| !matches!(slot.stage, Stage::Free) && !slot.is_forgotten;
         self.slots.iter_mut().find(|slot| slot.number == request.0 && is_known(slot)).ok_or(RequestError::NotFound)
     }
 
@@ -205,7 +205,8 @@ impl<'a> Requests<'a> {
         if is_change(&self.slots.get(position)?.stage) && self.oldest(is_change) != Some(position) {
             return None;
         }
-        let Slot { stage: Stage::Operation(operation), is_paused: false, .. } = self.slots.get_mut(position)? else {
+        let RequestSlot { stage: Stage::Operation(operation), is_paused: false, .. } = self.slots.get_mut(position)?
+        else {
             return None;
         };
         match operation.poll(raft, now) {

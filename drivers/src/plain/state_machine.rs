@@ -22,7 +22,7 @@ pub const PIECE: usize = 64;
 pub trait StateMachine {
     /// Applies a command, and returns the response to its client. After a start, it is called again
     /// for the commands since the last snapshot.
-    fn apply(&mut self, entry: &Entry<'_>) -> Response;
+    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response;
 
     /// Copies the state from `offset` on into `piece`, which has [`PIECE`] bytes. Returns the
     /// number of bytes; 0 at the end. No command is applied between the first piece and the end.
@@ -58,7 +58,7 @@ pub trait StateMachine {
     }
 
     /// Adds to `digest` what must be the same on all nodes: by default, all that is saved. Only
-    /// [`Node::compare_states`](super::Node::compare_states) needs it.
+    /// [`PlainNode::compare_states`](super::PlainNode::compare_states) needs it.
     #[cfg(feature = "digests")]
     fn digest(&self, digest: &mut DigestWriter) {
         let mut piece = [0; PIECE];
@@ -71,7 +71,7 @@ pub trait StateMachine {
 }
 
 /// A committed command.
-pub struct Entry<'e> {
+pub struct PlainEntry<'e> {
     command: &'e [u8],
     context: CommandContext,
     term: Term,
@@ -96,7 +96,7 @@ pub struct SnapshotContext {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct StateRefused;
 
-impl<'e> Entry<'e> {
+impl<'e> PlainEntry<'e> {
     #[inline]
     pub(super) fn new(applier: &'e Applier<'_>) -> Self {
         Self {
@@ -136,7 +136,7 @@ impl<'e> Entry<'e> {
 
 /// As an [`Application`] does, it refuses a shorter state and ignores the rest of a longer one.
 impl<const SIZE: usize> StateMachine for ByteState<SIZE> {
-    fn apply(&mut self, entry: &Entry<'_>) -> Response {
+    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
         Application::apply(self, entry.command)
     }
 
@@ -156,9 +156,9 @@ fn copy(from: &[u8], to: &mut [u8]) -> usize {
     from.len().min(to.len())
 }
 
-impl fmt::Debug for Entry<'_> {
+impl fmt::Debug for PlainEntry<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Entry").field("context", &self.context).field("command", &self.command).finish()
+        f.debug_struct("PlainEntry").field("context", &self.context).field("command", &self.command).finish()
     }
 }
 

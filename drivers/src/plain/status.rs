@@ -5,10 +5,10 @@ use core::fmt;
 use quoring_core::{Event, Generations, Instant, LogTag, Members, NodeId, PeerStatus, Refusals, Status, Wait};
 use quoring_ports::{Clock, Link, PolledStore};
 
-use super::Node;
+use super::PlainNode;
 use crate::{Halt, OutputLease, Watermarks};
 
-impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> Node<'a, S, L, C> {
+impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
     pub const fn output_lease(&self) -> OutputLease<'a> {
         OutputLease::new(self.front.common.ring)
@@ -127,8 +127,8 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> Node<'a, S, L, C> {
     }
 }
 
-impl<S, L: ?Sized, C> fmt::Debug for Node<'_, S, L, C> {
+impl<S, L: ?Sized, C> fmt::Debug for PlainNode<'_, S, L, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Node").field(&self.front.raft.status()).finish()
+        f.debug_tuple("PlainNode").field(&self.front.raft.status()).finish()
     }
 }

@@ -13,12 +13,12 @@ use quoring_ports::{PolledStore, Write, WriteError};
 pub(super) struct Store<'a, S> {
     pub(super) device: &'a mut S,
     /// The task whose write is pending.
-    writer: Option<Task>,
+    writer: Option<StoreUser>,
 }
 
 /// The tasks that write to the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Task {
+pub(super) enum StoreUser {
     Receiver,
     Applier,
     LogWriter,
@@ -35,12 +35,12 @@ impl<'a, S: PolledStore> Store<'a, S> {
     }
 
     /// Returns whether `task` may begin or continue a write.
-    pub(super) fn is_free_for(&self, task: Task) -> bool {
+    pub(super) fn is_free_for(&self, task: StoreUser) -> bool {
         self.writer.is_none_or(|writer| writer == task)
     }
 
     #[inline(never)]
-    pub(super) fn poll_write(&mut self, task: Task, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
+    pub(super) fn poll_write(&mut self, task: StoreUser, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
         let polled = self.device.poll_write(write);
         self.writer = polled.is_pending().then_some(task);
         polled

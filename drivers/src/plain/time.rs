@@ -3,7 +3,7 @@
 use quoring_core::{Instant, Timestamp};
 use quoring_ports::{Clock, Link, PolledStore};
 
-use super::Node;
+use super::PlainNode;
 use super::front_end::Front;
 use crate::engine::applier::{LocalTimer, TimeError, check_time};
 use crate::engine::clients::Read;
@@ -55,7 +55,7 @@ impl<C: Clock> Front<'_, C> {
     }
 }
 
-impl<S: PolledStore, L: Link + ?Sized, C: Clock> Node<'_, S, L, C> {
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// See [`crate::Node::check_time`].
     ///
     /// # Errors

@@ -7,7 +7,7 @@ use quoring_ports::{LogStore, SnapshotError, Transport, Write};
 
 use super::schedule::{OwnWaker, Schedule, until};
 use crate::engine::Halt;
-use crate::engine::log_writer::{self, Job};
+use crate::engine::log_writer::{Job, LogWriterState};
 use crate::node::Platform;
 use crate::shared::Shared;
 
@@ -15,7 +15,7 @@ use crate::shared::Shared;
 /// lets the store do maintenance.
 pub struct LogWriter<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
-    writer: log_writer::LogWriter<'a>,
+    writer: LogWriterState<'a>,
 }
 
 impl<P: Platform> fmt::Debug for LogWriter<'_, P> {
@@ -25,7 +25,7 @@ impl<P: Platform> fmt::Debug for LogWriter<'_, P> {
 }
 
 impl<'a, P: Platform> LogWriter<'a, P> {
-    pub(crate) const fn new(shared: &'a Shared<'a, P>, writer: log_writer::LogWriter<'a>) -> Self {
+    pub(crate) const fn new(shared: &'a Shared<'a, P>, writer: LogWriterState<'a>) -> Self {
         Self { shared, writer }
     }
 

@@ -11,14 +11,14 @@ use quoring_ring::HEADER;
 
 use super::schedule::{OwnWaker, Schedule, until};
 use crate::engine::Halt;
-use crate::engine::receiver::{self, MAX_BURST, Need};
+use crate::engine::receiver::{self, MAX_BURST, ReceiverNeed, ReceiverState};
 use crate::node::Platform;
 use crate::shared::{Shared, snapshots};
 
 /// The task that receives frames. It also writes the leader's snapshots to the store.
 pub struct Receiver<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
-    receiver: receiver::Receiver<'a>,
+    receiver: ReceiverState<'a>,
 }
 
 impl<P: Platform> fmt::Debug for Receiver<'_, P> {
@@ -28,7 +28,7 @@ impl<P: Platform> fmt::Debug for Receiver<'_, P> {
 }
 
 impl<'a, P: Platform> Receiver<'a, P> {
-    pub(crate) const fn new(shared: &'a Shared<'a, P>, receiver: receiver::Receiver<'a>) -> Self {
+    pub(crate) const fn new(shared: &'a Shared<'a, P>, receiver: ReceiverState<'a>) -> Self {
         Self { shared, receiver }
     }
 
@@ -81,8 +81,8 @@ impl<'a, P: Platform> Receiver<'a, P> {
         loop {
             match &self.receiver.handle_frame(&mut self.shared, len) {
                 Ok(None) => return Ok(()),
-                Ok(Some(Need::Header(index))) => self.read_header(*index).await?,
-                Ok(Some(Need::Write(chunk))) => return self.write_chunk(chunk).await,
+                Ok(Some(ReceiverNeed::Header(index))) => self.read_header(*index).await?,
+                Ok(Some(ReceiverNeed::Write(chunk))) => return self.write_chunk(chunk).await,
                 Err(halt) => return Err(*halt),
             }
         }

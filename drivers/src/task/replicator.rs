@@ -9,7 +9,7 @@ use quoring_ring::Expected;
 
 use super::schedule::{OwnWaker, Schedule, until};
 use crate::engine::Halt;
-use crate::engine::replicator::{self, BatchReader, LoneCommit, Need};
+use crate::engine::replicator::{self, BatchReader, LoneCommit, ReplicatorNeed};
 use crate::node::Platform;
 use crate::node::start::frame_limit;
 use crate::shared::Shared;
@@ -87,15 +87,15 @@ impl<'a, P: Platform> Replicator<'a, P> {
             until::<S>(&doorbell.task, move || doorbell.flag.is_raised() || shared.is_halted()).await;
             shared.check_halted()?;
             let len = match &self.poll(peer, doorbell, lone_commit) {
-                Need::Nothing => None,
-                Need::Pause => {
+                ReplicatorNeed::Nothing => None,
+                ReplicatorNeed::Pause => {
                     S::await_next_entry(shared).await;
                     lone_commit = LoneCommit::Send;
                     continue;
                 }
-                Need::Send(len) => Some(*len),
-                Need::Entries(batch) => self.read_entries(&doorbell.task.wake, batch).await?,
-                Need::Chunk(batch) => self.read_chunk(&doorbell.task.wake, batch).await?,
+                ReplicatorNeed::Send(len) => Some(*len),
+                ReplicatorNeed::Entries(batch) => self.read_entries(&doorbell.task.wake, batch).await?,
+                ReplicatorNeed::Chunk(batch) => self.read_chunk(&doorbell.task.wake, batch).await?,
             };
             if let Some(len) = len.and_then(|len| shared.transport.seal(peer, self.frame, len)) {
                 return Ok((peer, self.frame.get(..len).expected().unwrap_or_default()));
@@ -115,7 +115,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
 
     /// Asks the engine for the next frame. The doorbell stays on if there is more.
     #[inline(always)]
-    fn poll(&mut self, peer: NodeId, doorbell: &Doorbell<P::Mutex>, lone_commit: LoneCommit) -> Need {
+    fn poll(&mut self, peer: NodeId, doorbell: &Doorbell<P::Mutex>, lone_commit: LoneCommit) -> ReplicatorNeed {
         // The transport may need the rest.
         let limit = frame_limit::<P>(self.frame.len());
         let frame = self.frame.get_mut(..limit).expected().unwrap_or_default();

@@ -8,6 +8,7 @@ mod event_loop;
 mod fairness;
 mod keys;
 mod load;
+mod main_loop;
 mod outage;
 mod replacement;
 mod threads;

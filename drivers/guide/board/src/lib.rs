@@ -5,8 +5,11 @@
 //! and nothing is connected to the links.
 
 use std::convert::Infallible;
+use std::fmt::Display;
 use std::future::pending;
+use std::sync::LazyLock;
 use std::task::Context;
+use std::time::{Duration, Instant};
 
 use embassy_net_driver::{Capabilities, Driver, HardwareAddress, LinkState, RxToken, TxToken};
 use embedded_io_async::{ErrorType as IoError, Read, Write};
@@ -52,6 +55,27 @@ pub fn init() -> Parts {
 /// Turns the valve.
 pub const fn set_valve(position: u8) {
     let _ = position;
+}
+
+/// Drives the valve, and lets a timer release it at this time in microseconds.
+pub const fn drive_valve_until(position: u8, end: u64) {
+    let _ = (position, end);
+}
+
+/// Returns the microseconds since the first call.
+pub fn micros() -> u64 {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    START.elapsed().as_micros() as u64
+}
+
+/// Sleeps until this time in microseconds. On a chip, an interrupt ends the sleep earlier.
+pub fn sleep_until(end: u64) {
+    std::thread::sleep(Duration::from_micros(end.saturating_sub(micros())));
+}
+
+/// Writes a line to the log.
+pub fn log(line: impl Display) {
+    eprintln!("{line}");
 }
 
 /// A partition of NOR flash: 16 pages of 4 KiB, programmed in words of 4 bytes.
