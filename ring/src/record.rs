@@ -187,14 +187,17 @@ impl<'b> Record<'b> {
     /// Any [`RecordError`] except [`BadChecksum`](RecordError::BadChecksum).
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub fn parse(bytes: &'b [u8]) -> Result<Self, RecordError> {
-        let header =
-            Header::from_array(bytes.first_chunk().ok_or(RecordError::Truncated)?).ok_or(RecordError::UnknownKind)?;
-        let bytes = bytes.get(..header.size()).ok_or(RecordError::Truncated)?;
-        let body = bytes.get(HEADER..).unwrap_or_default();
-        let (payload, padding) = body.split_at_checked(header.len.into()).ok_or(RecordError::Truncated)?;
-        if padding.iter().any(|&byte| byte != 0) {
-            return Err(RecordError::NonZeroPadding);
+        let header = Header::decode(bytes)?;
+        let end = HEADER + usize::from(header.len);
+        let mut size = end;
+        let payload = bytes.get(HEADER..end).ok_or(RecordError::Truncated)?;
+        if !end.is_multiple_of(ALIGN) {
+            size = header.size();
+            if bytes.get(end..size).ok_or(RecordError::Truncated)?.iter().any(|&byte| byte != 0) {
+                return Err(RecordError::NonZeroPadding);
+            }
         }
+        let bytes = bytes.get(..size).ok_or(RecordError::Truncated)?;
         Ok(Self { header, payload, bytes })
     }
 
