@@ -146,11 +146,14 @@ impl<'a> SessionTable<'a> {
         if request.sequence == 0 {
             return Some(Some(Ok(session.open_response())));
         }
-        (request.session == session.opened_at).then(|| match request.sequence.cmp(&session.sequence) {
-            Ordering::Less => Some(Err(Lost::Superseded)),
-            Ordering::Equal => Some(Ok(session.response)),
-            Ordering::Greater => None,
-        })
+        if request.session != session.opened_at {
+            return None;
+        }
+        match request.sequence.cmp(&session.sequence) {
+            Ordering::Less => Some(Some(Err(Lost::Superseded))),
+            Ordering::Equal => Some(Some(Ok(session.response))),
+            Ordering::Greater => Some(None),
+        }
     }
 
     /// Opens a session, unless the client has one. The entry says how many sessions the cluster

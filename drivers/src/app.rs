@@ -107,7 +107,13 @@ impl<'a, P: Platform> Committed<'a, P> {
         }
         loop {
             let wake = &self.shared.wakers.committed;
-            match wake.until(|| self.applier.poll(&mut self.shared).transpose()).await? {
+            let need = if self.applier.next_command(&mut self.shared)? {
+                // Commands that were copied together need no waker.
+                ApplierNeed::Apply
+            } else {
+                wake.until_next(|| self.applier.poll(&mut self.shared).transpose()).await?
+            };
+            match need {
                 ApplierNeed::Apply => return Ok(NextStep::Apply),
                 ApplierNeed::Entry(index) => {
                     let read = self.shared.use_store(wake).await.read(index, self.applier.buffer).await;

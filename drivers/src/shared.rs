@@ -221,6 +221,7 @@ impl<'a, P: Platform> Shared<'a, P> {
 
     /// Fails if the node has stopped. A task must call this before it writes to the store, because
     /// the store may have failed for another task meanwhile (rule 4 of `LogStore`).
+    #[cfg_attr(target_pointer_width = "32", inline(always))]
     pub(crate) fn check_halted(&self) -> Result<(), Halt> {
         self.halted().map_or(Ok(()), Err)
     }

@@ -33,23 +33,29 @@ impl<'a> ReceiverState<'a> {
         Self { buffer, clock: ClockCheck::since(now) }
     }
 
-    /// Passes the frame in the first `len` bytes of the buffer to the core.
+    /// Passes the frame in the first `len` bytes of the buffer to the core, and sets `need`. Few
+    /// frames have one, and as a result it would be copied for all.
     #[inline]
     pub(crate) fn handle_frame(
         &mut self,
         front: &mut impl FrontEnd<'a>,
         len: usize,
-    ) -> Result<Option<ReceiverNeed>, Halt> {
+        need: &mut Option<ReceiverNeed>,
+    ) -> Result<(), Halt> {
         let frame = self.buffer.get(..len).unwrap_or_default();
         let now = self.clock.now(front);
-        match front.step_core(|raft| raft.handle_message(now, frame)) {
-            // The core counts invalid frames. They are as good as lost.
-            Ok(Handled::Done) | Err(_) => Ok(None),
-            Ok(Handled::NeedsFingerprint(index)) => Ok(Some(ReceiverNeed::Header(index))),
-            Ok(Handled::Chunk(chunk)) => Ok(Some(ReceiverNeed::Write(chunk))),
-            Ok(Handled::CommittedConflict(index)) => Err(front.halt(Halt::CommittedConflict(index))),
-            Ok(Handled::DuplicateId) => Err(front.halt(Halt::DuplicateId)),
-        }
+        let halt = front.step_core(|raft| {
+            match &raft.handle_message(now, frame) {
+                // The core counts invalid frames. They are as good as lost.
+                Ok(Handled::Done) | Err(_) => *need = None,
+                Ok(Handled::NeedsFingerprint(index)) => *need = Some(ReceiverNeed::Header(*index)),
+                Ok(Handled::Chunk(chunk)) => *need = Some(ReceiverNeed::Write(*chunk)),
+                Ok(Handled::CommittedConflict(index)) => return Some(Halt::CommittedConflict(*index)),
+                Ok(Handled::DuplicateId) => return Some(Halt::DuplicateId),
+            }
+            None
+        });
+        halt.map_or(Ok(()), |halt| Err(front.halt(halt)))
     }
 
     /// Returns what to write for a chunk in the buffer, or the outcome if nothing must be written.

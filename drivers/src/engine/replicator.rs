@@ -18,7 +18,7 @@ pub(crate) enum LoneCommit {
 }
 
 /// What a replicator needs next.
-pub(crate) enum ReplicatorNeed {
+pub(crate) enum ReplicatorNeed<'t> {
     /// There is no frame.
     Nothing,
     /// A commit index is held back. Poll again when the clients have had their turn.
@@ -26,39 +26,40 @@ pub(crate) enum ReplicatorNeed {
     /// Send the frame, which has this length.
     Send(usize),
     /// Read these entries with a [`BatchReader`].
-    Entries(StoreBatch),
+    Entries(&'t StoreBatch),
     /// Read this part of the snapshot into [`chunk_space`], and call [`finish_chunk`].
-    Chunk(ChunkBatch),
+    Chunk(&'t ChunkBatch),
 }
 
 /// Begins the next frame for `peer`. Also returns whether to poll again after that. A need for the
 /// store may be dropped: the next poll repeats it.
+///
+/// `transmit` is the place for the core's answer, which is too large to be copied for each frame.
 #[inline(always)]
-pub(crate) fn poll<'a>(
+pub(crate) fn poll<'a, 't>(
     front: &mut impl FrontEnd<'a>,
     peer: NodeId,
     frame: &mut [u8],
     lone_commit: LoneCommit,
-) -> (ReplicatorNeed, bool) {
+    transmit: &'t mut Option<Transmit>,
+) -> (ReplicatorNeed<'t>, bool) {
     let now = front.now();
-    // Written in place, because it is large.
-    let mut transmit = None;
     let polled = front.with_core(|raft| {
         if lone_commit == LoneCommit::Hold && raft.has_only_commit_pending(peer) {
             return None;
         }
-        transmit = raft.poll_transmit(now, peer, frame);
+        *transmit = raft.poll_transmit(now, peer, frame);
         Some(raft.has_more(peer))
     });
     let Some(has_more) = polled else { return (ReplicatorNeed::Pause, true) };
-    let need = match &transmit {
+    let need = match &*transmit {
         None => ReplicatorNeed::Nothing,
         Some(Transmit::Frame(len)) => ReplicatorNeed::Send(*len),
         Some(Transmit::FromRing(batch)) => {
             copy_from_ring(front, batch, frame).map_or(ReplicatorNeed::Nothing, ReplicatorNeed::Send)
         }
-        Some(Transmit::FromStore(batch)) => ReplicatorNeed::Entries(*batch),
-        Some(Transmit::FromSnapshot(batch)) => ReplicatorNeed::Chunk(*batch),
+        Some(Transmit::FromStore(batch)) => ReplicatorNeed::Entries(batch),
+        Some(Transmit::FromSnapshot(batch)) => ReplicatorNeed::Chunk(batch),
     };
     (need, has_more)
 }

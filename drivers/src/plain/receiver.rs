@@ -44,7 +44,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                     break;
                 }
             }
-            self.incoming.need = self.receiver.handle_frame(&mut self.front, self.incoming.len)?;
+            self.receiver.handle_frame(&mut self.front, self.incoming.len, &mut self.incoming.need)?;
         }
         self.front.due.round = true;
         Ok(None)

@@ -109,13 +109,14 @@ fn next_frame(
         return Ok(None);
     }
     front.due.peers.remove(peer);
-    let (need, has_more) = replicator::poll(front, peer, frame, lone_commit);
+    let mut transmit = None;
+    let (need, has_more) = replicator::poll(front, peer, frame, lone_commit, &mut transmit);
     if has_more {
         front.due.peers.insert(peer);
     }
-    let len = match &need {
+    let len = match need {
         ReplicatorNeed::Nothing | ReplicatorNeed::Pause => None,
-        ReplicatorNeed::Send(len) => Some(*len),
+        ReplicatorNeed::Send(len) => Some(len),
         ReplicatorNeed::Entries(_) | ReplicatorNeed::Chunk(_) if !store.is_free() => return Ok(None),
         ReplicatorNeed::Entries(batch) => {
             let mut reader = BatchReader::new(batch, frame);

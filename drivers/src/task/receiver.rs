@@ -78,12 +78,13 @@ impl<'a, P: Platform> Receiver<'a, P> {
     }
 
     async fn handle_frame(&mut self, len: usize) -> Result<(), Halt> {
+        let mut need = None;
         loop {
-            match &self.receiver.handle_frame(&mut self.shared, len) {
-                Ok(None) => return Ok(()),
-                Ok(Some(ReceiverNeed::Header(index))) => self.read_header(*index).await?,
-                Ok(Some(ReceiverNeed::Write(chunk))) => return self.write_chunk(chunk).await,
-                Err(halt) => return Err(*halt),
+            self.receiver.handle_frame(&mut self.shared, len, &mut need)?;
+            match &need {
+                None => return Ok(()),
+                Some(ReceiverNeed::Header(index)) => self.read_header(*index).await?,
+                Some(ReceiverNeed::Write(chunk)) => return self.write_chunk(chunk).await,
             }
         }
     }

@@ -3,7 +3,7 @@
 use core::fmt;
 use core::future::pending;
 
-use quoring_core::{ChunkBatch, NodeId, StoreBatch};
+use quoring_core::{ChunkBatch, NodeId, StoreBatch, Transmit};
 use quoring_ports::{LogStore, Transport};
 use quoring_ring::Expected;
 
@@ -86,14 +86,15 @@ impl<'a, P: Platform> Replicator<'a, P> {
         loop {
             until::<S>(&doorbell.task, move || doorbell.flag.is_raised() || shared.is_halted()).await;
             shared.check_halted()?;
-            let len = match &self.poll(peer, doorbell, lone_commit) {
+            let mut transmit = None;
+            let len = match self.poll(peer, doorbell, lone_commit, &mut transmit) {
                 ReplicatorNeed::Nothing => None,
                 ReplicatorNeed::Pause => {
                     S::await_next_entry(shared).await;
                     lone_commit = LoneCommit::Send;
                     continue;
                 }
-                ReplicatorNeed::Send(len) => Some(*len),
+                ReplicatorNeed::Send(len) => Some(len),
                 ReplicatorNeed::Entries(batch) => self.read_entries(&doorbell.task.wake, batch).await?,
                 ReplicatorNeed::Chunk(batch) => self.read_chunk(&doorbell.task.wake, batch).await?,
             };
@@ -115,12 +116,18 @@ impl<'a, P: Platform> Replicator<'a, P> {
 
     /// Asks the engine for the next frame. The doorbell stays on if there is more.
     #[inline(always)]
-    fn poll(&mut self, peer: NodeId, doorbell: &Doorbell<P::Mutex>, lone_commit: LoneCommit) -> ReplicatorNeed {
+    fn poll<'t>(
+        &mut self,
+        peer: NodeId,
+        doorbell: &Doorbell<P::Mutex>,
+        lone_commit: LoneCommit,
+        transmit: &'t mut Option<Transmit>,
+    ) -> ReplicatorNeed<'t> {
         // The transport may need the rest.
         let limit = frame_limit::<P>(self.frame.len());
         let frame = self.frame.get_mut(..limit).expected().unwrap_or_default();
         doorbell.flag.lower();
-        let (need, has_more) = replicator::poll(&mut self.shared, peer, frame, lone_commit);
+        let (need, has_more) = replicator::poll(&mut self.shared, peer, frame, lone_commit, transmit);
         if has_more {
             doorbell.flag.raise();
         }
