@@ -58,6 +58,11 @@ static void a_wrong_configuration_is_named(void)
     EXPECT(quoring_start(&started, more, quoring_memory(&boards[0].config) - 8, &boards[0].config), QUORING_E_MEMORY);
     boards[0].config.key = blank_key;
     EXPECT(quoring_start(&started, more, sizeof more, &boards[0].config), QUORING_E_KEY);
+    boards[0].config.key = KEY;
+    EXPECT(quoring_start_without_key(&started, more, sizeof more, &boards[0].config), QUORING_E_KEY);
+    EXPECT(quoring_start_holding_without_key(&started, more, sizeof more, &boards[0].config), QUORING_E_KEY);
+    boards[0].config.key = NULL;
+    EXPECT(quoring_start_without_key(&started, more, sizeof more, &boards[0].config), QUORING_OK);
 }
 
 static void a_wrong_flash_is_named_and_left_as_it_is(void)

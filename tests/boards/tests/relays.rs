@@ -111,3 +111,21 @@ fn the_macros_of_the_header_bound_the_memory_of_a_node() -> Result<()> {
     println!("the least values: {:#?}", c::measure(&image, &[])?);
     Ok(())
 }
+
+#[test]
+#[ignore = "needs QEMU, CMake and arm-none-eabi-gcc"]
+fn a_program_links_only_what_it_calls() -> Result<()> {
+    let names = |image: &str| -> Result<String> {
+        Ok(String::from_utf8_lossy(&std::fs::read(c::for_test(image)?)?).into_owned())
+    };
+    let least = names("least")?;
+    let relays = names("relays")?;
+    for part in ["siphash", "the flash is worn out", "stepped down"] {
+        assert!(relays.contains(part), "`relays` lacks `{part}`");
+        assert!(!least.contains(part), "`least` has `{part}`");
+    }
+    for part in ["advance_members", "advance_transfer", "advance_read", "stale_response"] {
+        assert!(!least.contains(part), "`least` has `{part}`");
+    }
+    Ok(())
+}
