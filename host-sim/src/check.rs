@@ -119,7 +119,7 @@ fn draw(options: &Options, version: u8, seed: u64) -> io::Result<PathBuf> {
         0 => format!("quoring_sim::check(application, command, [{seed}])"),
         _ => format!("quoring_sim::check_update(application, {version}, command, [{seed}])"),
     };
-    let picture = RunPicture { command, ..RunPicture::of(&outcome, events.try_iter().collect()) };
+    let picture = RunPicture::of(command, &outcome, events.try_iter().collect());
     let page = env::temp_dir().join(format!("quoring-seed-{seed}.html"));
     fs::write(&page, picture.html())?;
     Ok(page)

@@ -15,6 +15,7 @@ mod snapshot;
 mod state_machine;
 mod status;
 mod stream;
+mod submission;
 #[cfg(test)]
 mod tests;
 mod witness;
@@ -22,7 +23,7 @@ mod witness;
 use std::fmt;
 
 use quoring_core::wire::{Append, Frame, Message};
-use quoring_core::{EntryId, Members, RequestId, Role, Snapshot, Status};
+use quoring_core::{EntryId, Members, Refused, RequestId, Role, Snapshot, Status};
 use quoring_ring::{Kind, Records};
 
 pub(crate) use self::boards::RemovedBoard;
@@ -37,6 +38,7 @@ use self::session::SessionChecker;
 use self::state_machine::StateMachineChecker;
 use self::status::CompletenessChecker;
 use self::stream::StreamChecker;
+use self::submission::SubmissionChecker;
 use self::witness::WitnessChecker;
 use crate::node::id_of;
 use crate::node::{Command, DurableRecord, Op, PendingWrite, RecoveredState, RecoveryResult, Reply, Route, SubmitMode};
@@ -72,7 +74,8 @@ named_enum! {
         Leases = "leases",
         /// The clients' commands and reads are linearizable.
         Linearizability = "linearizability",
-        /// A command of a session takes effect once, and all responses to it are equal.
+        /// A command of a session takes effect once, and all responses to it are equal. A
+        /// submission to a plain node takes effect at most once, and not if it is refused.
         Sessions = "sessions",
         /// The items of a stream that take effect are a prefix, and each has its own response.
         Streams = "streams",
@@ -141,6 +144,7 @@ pub(crate) struct Checkers {
     pub(crate) linearizability: LinearizabilityChecker,
     pub(crate) sessions: SessionChecker,
     pub(crate) streams: StreamChecker,
+    pub(crate) submissions: SubmissionChecker,
     pub(crate) witness: WitnessChecker,
     pub(crate) nodes: Vec<WatchedNode>,
     /// Whether blank boards get new generations. They then vote and acknowledge without a seat.
@@ -362,7 +366,7 @@ impl Checkers {
         let route = command.map(|command| command.route);
         let entry = match request {
             Some(request) => {
-                let kind = if route == Some(Route::Session) { Kind::Session } else { Kind::Stream };
+                let kind = if let Some(Route::Stream { .. }) = route { Kind::Stream } else { Kind::Session };
                 EntryDigest::new(term, kind, &[&request.encode(), bytes].concat())
             }
             None => EntryDigest::new(term, Kind::Command, bytes),
@@ -372,10 +376,13 @@ impl Checkers {
         if !self.linearizability.is_new(index) {
             return;
         }
-        if let (Some(Route::Session), Some(request)) = (route, request) {
-            report.check(Checker::Sessions, self.sessions.check_apply(index, &request));
-        } else if let Some(Route::Stream { stream, item }) = route {
+        if let Some(Route::Stream { stream, item }) = route {
             report.check(Checker::Streams, self.streams.check_apply(stream, item));
+        } else if let Some(request) = request {
+            report.check(Checker::Sessions, self.sessions.check_apply(index, &request));
+        }
+        if let Some(Route::Submission(ticket)) = route {
+            report.check(Checker::Sessions, self.submissions.check_apply(ticket, index));
         }
         let is_strict = |leader| self.lax_nodes >> leader & 1 == 0;
         let is_forbidden = command.is_some_and(|command| command.op == Op::Forbidden);
@@ -401,11 +408,20 @@ impl Checkers {
                 (Checker::Sessions, self.sessions.check_response(session, number, claimed))
             }
             SubmitMode::StreamItem { stream, item } => (Checker::Streams, self.streams.check_response(stream, item)),
+            SubmitMode::Submission(ticket) => (Checker::Sessions, self.submissions.check_response(ticket, claimed)),
         };
         report.check(checker, result);
         if let Some((index, reply)) = index.zip(reply) {
             report.check(checker, self.linearizability.check_response(index, command, reply));
         }
+    }
+
+    /// A plain node refuses a submission. A rejection is final only if all nodes are equally strict.
+    pub(crate) fn check_refusal(&mut self, ticket: u32, refused: Refused) -> CheckResult {
+        if matches!(refused, Refused::Rejected(_)) && self.lax_nodes != 0 {
+            return Ok(());
+        }
+        self.submissions.check_refusal(ticket)
     }
 
     /// Checks that a read that had to wait for entry `wanted` sees it, if the application has

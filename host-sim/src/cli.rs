@@ -33,7 +33,7 @@ use self::serve::{ClientCommand, Serve};
 use self::sweep::{Sweep, run_demo};
 use self::wear::Wear;
 use crate::dump::ADDRESS_LIMIT;
-use crate::{FaultSet, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run};
+use crate::{FaultSet, FrontEnds, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run_with};
 
 /// Runs clusters of real Quoring nodes on simulated hardware, with random faults, and checks that
 /// nothing goes wrong. Without a command, it shows a demonstration.
@@ -90,7 +90,7 @@ struct RunOptions {
     #[arg(long, value_name = "S", default_value_t = 1)]
     seed: u64,
     /// Replicate the lines of this file instead of random commands.
-    #[arg(long, value_name = "FILE", conflicts_with = "entries")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["entries", "front_ends"])]
     lines: Option<PathBuf>,
     #[command(flatten)]
     cluster: ClusterOptions,
@@ -134,6 +134,10 @@ struct ClusterOptions {
     /// some, all or none.
     #[arg(long, value_name = "SEEDS", default_value = "some")]
     witness: WitnessRuns,
+    /// How the nodes run: asynchronous (as tasks), plain (in a main loop), mixed (each start of a
+    /// node draws one of the two), or seed (the seed chooses one of these three).
+    #[arg(long = "front-end", value_name = "KIND", default_value = "seed")]
+    front_ends: FrontEnds,
 }
 
 /// Runs the command of this process.
@@ -176,20 +180,29 @@ pub fn main() -> ExitCode {
 /// Runs a simulation and prints the report. Returns whether everything is right.
 fn run_once(arguments: &RunOptions, json: bool) -> Result<bool> {
     let (options, history) = (&arguments.read()?, arguments.open_history()?);
+    let front_ends = arguments.cluster.front_ends;
     let outcome = if json {
-        run(options, Outputs { history, ..Outputs::default() })?
+        run_with(options, front_ends, Outputs { history, ..Outputs::default() })?
     } else {
-        print(format_args!("quoring run {options}"));
-        run_with_bar(options, history)?
+        print(format_args!("quoring run {options}{}", front_ends.argument()));
+        run_with_bar(options, front_ends, history)?
     };
-    print(if json { format!("{:#}", run_json(&outcome)) } else { run_text(&outcome) });
+    print(if json { format!("{:#}", run_json(&outcome, front_ends)) } else { run_text(&outcome, front_ends) });
     Ok(outcome.is_clean())
 }
 
-pub(crate) fn run_with_bar(options: &Options, history: Option<Box<dyn Write + Send>>) -> io::Result<Outcome> {
+pub(crate) fn run_with_bar(
+    options: &Options,
+    front_ends: FrontEnds,
+    history: Option<Box<dyn Write + Send>>,
+) -> io::Result<Outcome> {
     let unit = if let Workload::Lines(_) = options.workload { "lines" } else { "commands" };
     let bar = progress_bar(options.workload.entries(), unit);
-    run(options, Outputs { history, progress: Some(&mut |done| bar.set_position(done)), ..Outputs::default() })
+    run_with(
+        options,
+        front_ends,
+        Outputs { history, progress: Some(&mut |done| bar.set_position(done)), ..Outputs::default() },
+    )
 }
 
 /// Prints to standard output. Errors are ignored: the reader may have closed its end.
@@ -245,7 +258,7 @@ impl RunOptions {
 
 impl ClusterOptions {
     fn with_seed(self, seed: u64) -> Options {
-        let Self { nodes, entries, faults, ring, witness } = self;
+        let Self { nodes, entries, faults, ring, witness, .. } = self;
         Options { faults, ring, witness, ..Options::new(seed, nodes.into(), Workload::Registers(entries)) }
     }
 }

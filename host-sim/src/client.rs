@@ -3,11 +3,13 @@
 //! A client submits its commands as proposals, in a session or in a stream, and repeats each until
 //! it is applied. Between commands it reads. `workload` says what the commands are, and `history`
 //! records what each client did and saw. The `operator` changes the members of the cluster.
+//! `submission` says what a client does at a plain node.
 
 mod history;
 mod operator;
 mod session;
 mod stream;
+mod submission;
 mod workload;
 
 use std::cell::{Cell, RefCell};
@@ -66,6 +68,8 @@ pub(crate) struct Client {
     shared: Rc<ClientContext>,
     id: u8,
     kind: ClientKind,
+    /// Its kind at asynchronous nodes.
+    usual_kind: ClientKind,
     session: ClientSession,
     stream: Option<ClientStream>,
     /// The number of its next command.
@@ -95,6 +99,8 @@ enum ClientKind {
     Session,
     /// In a stream through any node.
     Stream,
+    /// As submissions to any plain node.
+    Submitter,
 }
 
 struct PendingCommand {
@@ -147,6 +153,7 @@ impl Clients {
                 shared: Rc::clone(&shared),
                 id: id as u8,
                 kind,
+                usual_kind: kind,
                 session: ClientSession::default(),
                 stream: None,
                 next: 0,
@@ -218,7 +225,8 @@ impl Client {
                 (_, ClientKind::Proposer) => self.propose(position),
                 (_, ClientKind::Session) => self.send_in_session(position),
                 (_, ClientKind::Stream) if self.send_in_stream(position) => {}
-                (_, ClientKind::Stream) => break,
+                (_, ClientKind::Submitter) if self.may_submit(position) => self.submit(position),
+                (_, ClientKind::Stream | ClientKind::Submitter) => break,
             }
         }
         let expiries = self.window.iter().filter_map(PendingCommand::expiry);
@@ -234,9 +242,10 @@ impl Client {
     fn begin(&mut self) -> Option<Micros> {
         let (world, shared, id) = (Rc::clone(&self.world), Rc::clone(&self.shared), self.id);
         // The request id takes space in the entry, and a longer frame would be lost.
-        let head = if self.kind == ClientKind::Proposer { 0 } else { RequestId::SIZE + ITEM_SIZE };
+        let only_proposes = self.kind == ClientKind::Proposer && !world.variant.has_plain_nodes();
+        let head = if only_proposes { 0 } else { RequestId::SIZE + ITEM_SIZE };
         let limit = (world.size.command - head).min(world.network.borrow().longest_frame - COMMAND_OVERHEAD);
-        while self.window.len() < if self.kind == ClientKind::Session { 1 } else { shared.window } {
+        while self.window.len() < if self.usual_kind == ClientKind::Session { 1 } else { shared.window } {
             let (sequence, number) = (self.next, u64::from(self.next) * shared.count + u64::from(id));
             let entries = shared.workload.entries();
             let start = (number < entries).then(|| start_time(number, entries, shared.span_and_burst))?;
@@ -329,6 +338,8 @@ impl Client {
             |sent: &PendingCommand| (sent.sequence, sent.attempts) == (sequence, attempt) && sent.expiry().is_some();
         let Some(position) = self.window.iter().position(is_meant) else { return };
         let verdict = match self.kind {
+            _ if response.outcome == RequestOutcome::OtherFrontEnd => self.change_front_end(response.node),
+            ClientKind::Submitter => self.receive_submission(position, response),
             ClientKind::Proposer => self.receive_proposal(position, response),
             ClientKind::Session => self.receive_in_session(position, response.outcome),
             ClientKind::Stream => self.receive_in_stream(response.outcome),

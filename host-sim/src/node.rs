@@ -9,6 +9,7 @@
 //! | `application`, `snapshots` | the application |
 //! | `subject` | a user's application, which runs beside it |
 //! | `inbox`, `requests`, `streams` | the service for clients |
+//! | `plain` | a node with a main loop in place of the tasks, with the same devices |
 //! | `witness` | a node that is a witness, with the same devices |
 
 mod application;
@@ -18,6 +19,7 @@ mod clock;
 mod config;
 mod executor;
 mod inbox;
+mod plain;
 mod requests;
 mod snapshots;
 mod store;
@@ -26,6 +28,7 @@ mod subject;
 mod variant;
 mod witness;
 
+use std::fmt::Debug;
 use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::rc::Rc;
@@ -33,7 +36,10 @@ use std::task::Poll;
 
 use allocation_counter::measure;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::{Committed, Config, ConfigError, Entry, EntryId, Event, Halt, NodeId, Runner, StartError, Step};
+use quoring::{
+    CommandContext, Committed, Config, ConfigError, Entry, EntryId, Event, Halt, Instant, NodeId, Runner, StartError,
+    Status, Step, Term, Timestamp,
+};
 
 pub(crate) use self::application::*;
 pub(crate) use self::bus::*;
@@ -42,14 +48,15 @@ pub(crate) use self::clock::*;
 pub(crate) use self::config::*;
 pub(crate) use self::executor::*;
 pub(crate) use self::inbox::*;
+pub(crate) use self::plain::run_plain;
 use self::requests::*;
 use self::snapshots::*;
 pub(crate) use self::store::*;
 use self::streams::*;
 pub use self::subject::Subject;
 pub(crate) use self::subject::Subjects;
-pub(crate) use self::variant::Variant;
 use self::variant::{CorePath, Scheduler};
+pub(crate) use self::variant::{FrontEnd, Variant};
 pub(crate) use self::witness::*;
 use crate::faults::NEW;
 use crate::log_memory::LogMemory;
@@ -108,23 +115,12 @@ async fn run_node<const RING: usize, const ENTRIES: usize, const PEERS: usize, c
     let mut resources = NodeMemory::<RING, ENTRIES, PEERS, FRAME>::new();
     let (store, transport) = (SimStore::new(&spec, &memory), SimLink::new(world, id, &spec.config));
     let clock = SimClock { world: Rc::clone(world), node: id, seed: 0 };
-    match quoring::new(spec.config, store, transport, clock, &mut resources).await {
-        Ok(_) if spec.is_misconfigured => {
-            world.report_failure(id, "started although its configuration lacks a member that its log names");
-        }
-        Ok((node, committed, runner)) => {
-            if spec.world.variant.core_path == CorePath::GeneralRules {
-                quoring::parts::use_general_rules(node);
-            }
-            run_tasks(&spec, node, committed, spawn_drivers(&spec, runner)).await;
-        }
-        Err(StartError::Config(ConfigError::Members { .. } | ConfigError::Witness)) if spec.is_misconfigured => {
-            world.count_fault(Fault::WrongVoters);
-        }
-        // The recovery checker decides whether the node had a reason.
-        Err(StartError::Store(_) | StartError::Recovery(_)) => {}
-        Err(error) => world.report_failure(id, format!("did not start: {error:?}")),
+    let started = quoring::new(spec.config, store, transport, clock, &mut resources).await;
+    let Some((node, committed, runner)) = spec.check_start(started) else { return };
+    if world.variant.core_path == CorePath::GeneralRules {
+        quoring::parts::use_general_rules(node);
     }
+    run_tasks(&spec, node, committed, spawn_drivers(&spec, runner)).await;
 }
 
 /// Returns an executor with the tasks of the drivers.
@@ -149,9 +145,7 @@ fn spawn_drivers<'a, const PEERS: usize>(spec: &NodeSpec, runner: Runner<'a, Sim
 /// once.
 async fn run_tasks<'a>(spec: &NodeSpec, node: SimNode<'a>, committed: Committed<'a, Sim<'a>>, drivers: Executor<'a>) {
     let (world, id) = (&spec.world, spec.node);
-    world.observe(id, |checkers| checkers.on_start(id, &node.status()));
-    world.network.borrow_mut().set_open(id, true);
-    world.slots[id].inbox.borrow_mut().is_open |= !spec.is_quarantined;
+    spec.connect(&node.status());
 
     let (workers, items, detached) = (Workers::default(), SentItems::default(), Detached::new());
     let mut tasks = drivers;
@@ -186,20 +180,9 @@ fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Execut
     let Some((Some((name, halt)), status, lease)) = seen else { return };
     world.record_poll(id, name, allocated);
     while let Some(event) = node.poll_event() {
-        match event {
-            Event::BecameLeader { term } => {
-                world.check(Checker::ElectionSafety, id, |checkers| checkers.election.check_leader(id, term.0));
-            }
-            Event::SnapshotSaved { .. } => world.snapshots_saved.update(|count| count + 1),
-            Event::SnapshotInstalled { .. } => world.count_fault(Fault::SnapshotsInstalled),
-            _ => {}
-        }
-        world.trace(id, "event", event);
+        spec.show_event(event);
     }
-    world.trace_status(id, world.slots[id].status.replace(Some(status)), &status);
-    world.slots[id].lease.set(lease.map(|end| (status.term, end)));
-    world.observe(id, |checkers| checkers.on_status(id, &status));
-    world.check_leases();
+    spec.show_status(&status, lease);
     world.slots[id].halt.update(|before| halt.or(before));
 }
 
@@ -215,10 +198,8 @@ async fn run_steps<'a>(spec: &NodeSpec, mut steps: Committed<'a, Sim<'a>>, saves
             Ok(Step::Save(step)) => save(spec, step, saves, &mut prng).await,
             Ok(Step::Restore(step)) => restore(world, id, step, &mut prng).await,
             Ok(Step::Timer(now)) => {
-                world.count_action(Action::Timers);
-                world.trace(id, "timer", format_args!("at {} us", now.0));
-                if let Err(difference) = uncounted(|| world.handle_deadlines(id, now)) {
-                    world.report(Checker::StateMachineSafety, id, difference);
+                spec.fire_timer(now);
+                if !world.is_clean() {
                     // The run ends here. The same timer might fire for ever.
                     return std::future::pending().await;
                 }
@@ -237,7 +218,7 @@ async fn apply(spec: &NodeSpec, entry: Entry<'_, '_, Sim<'_>>, previous: &mut [u
         300 if world.has_planted(PlantedFault::SkipEntry) => return,
         _ => {}
     }
-    if world.faulting.get().is_some_and(|(first, until)| index >= first && world.now() < until) {
+    if world.is_faulting(index) {
         world.slots[id].has_faulted.set(true);
         return std::future::pending().await;
     }
@@ -245,37 +226,112 @@ async fn apply(spec: &NodeSpec, entry: Entry<'_, '_, Sim<'_>>, previous: &mut [u
         world.count_fault(Fault::SlowApply);
         world.sleep_until(world.now() + prng.octaves(10, 20_000)).await;
     }
-    if Command::has_new_form(entry.command()) {
-        world.count_action(Action::NewCommands);
-        if spec.config.command_version < NEW {
-            world.report_failure(id, "applied a command that its firmware does not know");
-        }
-    }
-    let Some(response) = uncounted(|| world.apply(id, &entry).map(Reply::encode)) else { return };
+    let place = EntryId { index: entry.index(), term: entry.term() };
+    world.observe(id, |checkers| checkers.on_apply(id, place, entry.request(), entry.command()));
+    let Some(response) = uncounted(|| spec.apply(entry.term(), entry.context(), entry.command())) else { return };
     let previous = std::mem::replace(previous, response);
-    // Sometimes the application gives no response. The client must get an outcome all the same.
-    // All nodes do alike, because the response to a session command is replicated state.
-    if digest(index, b"answers") % 1_000_000 >= u64::from(world.rates.slow_apply / 4) {
+    if world.has_response(index) {
         entry.respond(if world.has_planted(PlantedFault::WrongResponse) { &previous } else { &response });
     }
 }
 
+// What the nodes of both front ends do alike.
+impl NodeSpec {
+    /// Checks the result of a start. Returns the node if it shall run.
+    fn check_start<N>(&self, started: Result<N, StartError<impl Debug>>) -> Option<N> {
+        let (world, id) = (&self.world, self.node);
+        match started {
+            Ok(_) if self.is_misconfigured => {
+                world.report_failure(id, "started although its configuration lacks a member that its log names");
+            }
+            Ok(node) => return Some(node),
+            Err(StartError::Config(ConfigError::Members { .. } | ConfigError::Witness)) if self.is_misconfigured => {
+                world.count_fault(Fault::WrongVoters);
+            }
+            // The recovery checker decides whether the node had a reason.
+            Err(StartError::Store(_) | StartError::Recovery(_)) => {}
+            Err(error) => world.report_failure(id, format!("did not start: {error:?}")),
+        }
+        None
+    }
+
+    /// Shows a node that has started to the checkers, and lets frames and requests reach it.
+    fn connect(&self, status: &Status) {
+        let (world, id) = (&self.world, self.node);
+        world.observe(id, |checkers| checkers.on_start(id, status));
+        world.network.borrow_mut().set_open(id, true);
+        world.slots[id].inbox.borrow_mut().is_open |= !self.is_quarantined;
+    }
+
+    fn show_event(&self, event: Event) {
+        let (world, id) = (&self.world, self.node);
+        match event {
+            Event::BecameLeader { term } => {
+                world.check(Checker::ElectionSafety, id, |checkers| checkers.election.check_leader(id, term.0));
+            }
+            Event::SnapshotSaved { .. } => world.snapshots_saved.update(|count| count + 1),
+            Event::SnapshotInstalled { .. } => world.count_fault(Fault::SnapshotsInstalled),
+            Event::StateDiffers { .. } => world.report(Checker::StateMachineSafety, id, event),
+            _ => {}
+        }
+        world.trace(id, "event", event);
+    }
+
+    fn show_status(&self, status: &Status, lease: Option<Instant>) {
+        let (world, id) = (&self.world, self.node);
+        world.trace_status(id, world.slots[id].status.replace(Some(*status)), status);
+        world.slots[id].lease.set(lease.map(|end| (status.term, end)));
+        world.observe(id, |checkers| checkers.on_status(id, status));
+        world.check_leases();
+    }
+
+    fn fire_timer(&self, now: Timestamp) {
+        let (world, id) = (&self.world, self.node);
+        world.count_action(Action::Timers);
+        world.trace(id, "timer", format_args!("at {} us", now.0));
+        if let Err(difference) = uncounted(|| world.handle_deadlines(id, now)) {
+            world.report(Checker::StateMachineSafety, id, difference);
+        }
+    }
+
+    /// Applies a command, and returns the encoded reply.
+    fn apply(&self, term: Term, context: CommandContext, command: &[u8]) -> Option<[u8; REPLY_SIZE]> {
+        let (world, id) = (&self.world, self.node);
+        if Command::has_new_form(command) {
+            world.count_action(Action::NewCommands);
+            if self.config.command_version < NEW {
+                world.report_failure(id, "applied a command that its firmware does not know");
+            }
+        }
+        world.apply(id, term, context, command).map(Reply::encode)
+    }
+}
+
 impl World {
-    fn apply(&self, node: usize, entry: &Entry<'_, '_, Sim<'_>>) -> Option<Reply> {
+    /// Whether the command in this entry resets a node that applies it now.
+    fn is_faulting(&self, index: u64) -> bool {
+        self.faulting.get().is_some_and(|(first, until)| index >= first && self.now() < until)
+    }
+
+    /// Whether the application responds to this entry. The client must get an outcome in any case.
+    /// All nodes do alike, because the response to a session command is replicated state.
+    fn has_response(&self, index: u64) -> bool {
+        digest(index, b"answers") % 1_000_000 >= u64::from(self.rates.slow_apply / 4)
+    }
+
+    fn apply(&self, node: usize, term: Term, context: CommandContext, command: &[u8]) -> Option<Reply> {
         let application = &mut *self.slots[node].application.borrow_mut();
-        let (index, term, command) = (entry.index().0, entry.term().0, entry.command());
-        let id = EntryId { index: entry.index(), term: entry.term() };
-        self.observe(node, |checkers| checkers.on_apply(node, id, entry.request(), command));
+        let index = context.index().0;
         let reply = application.apply(index, command);
         if let Some(subjects) = &mut *self.subjects.borrow_mut()
             && let Some(Reply { effect: Effect::Applied(_), .. }) = reply
             && let Some(Command { op: Op::Line(line), .. }) = Command::decode(command)
         {
             // The state of the application under test takes the place of the text in snapshots.
-            let state = subjects.apply(node, entry.context(), line);
+            let state = subjects.apply(node, context, line);
             self.check(Checker::StateMachineSafety, node, |_| state.map(|state| application.text = state));
         }
-        application.note(entry.time(), entry.command_version());
+        application.note(context.time().unwrap_or(Timestamp(0)), context.command_version());
         self.check(Checker::StateMachineSafety, node, |all| all.state_machine.check_state(index, application.digest()));
         if let Some(Reply { client, sequence, effect, .. }) = reply {
             let what = format_args!("entry {index} of term {term}, command {sequence} of c{client}: {effect:?}");

@@ -56,6 +56,32 @@ named_enum! {
     const ALL: [Self; 3];
 }
 
+named_enum! {
+    /// The front ends that the nodes of a run have. A witness is always asynchronous, and so are
+    /// nodes that replicate [lines](Workload::Lines).
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[non_exhaustive]
+    pub enum FrontEnds {
+        /// Half of the seeds are asynchronous, a quarter plain and a quarter mixed. Runs with a
+        /// planted fault are asynchronous.
+        Seed = "seed",
+        /// All nodes are a [`quoring::Node`].
+        Asynchronous = "asynchronous",
+        /// All nodes are a [`quoring::plain::Node`].
+        Plain = "plain",
+        /// Each start of a node draws one of the two.
+        Mixed = "mixed",
+    }
+    const ALL: [Self; 4];
+}
+
+impl FrontEnds {
+    /// Returns what a command line needs after the other options; nothing for the default.
+    pub(crate) fn argument(self) -> String {
+        if self == Self::Seed { String::new() } else { format!(" --front-end {}", self.name()) }
+    }
+}
+
 macro_rules! parse_by_name {
     ($enum:ident, $advice:literal) => {
         impl FromStr for $enum {
@@ -69,6 +95,7 @@ macro_rules! parse_by_name {
 }
 
 parse_by_name!(FaultSet, "choose none, net, crash, leader or all");
+parse_by_name!(FrontEnds, "choose seed, asynchronous, plain or mixed");
 parse_by_name!(RingSize, "choose small, medium or wide");
 parse_by_name!(WitnessRuns, "choose some, all or none");
 

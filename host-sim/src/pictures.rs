@@ -38,8 +38,8 @@ pub(crate) struct RunPicture {
 }
 
 impl RunPicture {
-    /// Returns the picture of a simulated run with these events.
-    pub(crate) fn of(outcome: &Outcome, mut events: Vec<RunEvent>) -> Self {
+    /// Returns the picture of a simulated run with these events. `command` repeats it.
+    pub(crate) fn of(command: String, outcome: &Outcome, mut events: Vec<RunEvent>) -> Self {
         // From the end, so that a frame that its receiver did not take is known when it is sent.
         let mut lost = HashSet::new();
         for RunEvent { micros, what } in events.iter_mut().rev() {
@@ -57,7 +57,7 @@ impl RunPicture {
         }));
         let (options, is_clean) = (&outcome.options, outcome.is_clean());
         let result = if is_clean { "No check failed".into() } else { outcome.first_violation() };
-        Self { command: format!("quoring replay {options}"), result, is_clean, nodes: options.nodes, events }
+        Self { command, result, is_clean, nodes: options.nodes, events }
     }
 
     /// Returns the page of the run: a lane for each node, and the frames between them.

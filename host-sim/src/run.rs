@@ -13,7 +13,7 @@ use quoring_core::{Members, Status};
 use crate::client::HistoryWriter;
 use crate::simulation::Simulation;
 use crate::world::Trace;
-use crate::{Checker, Counts, Options, RunEvent, Violation};
+use crate::{Checker, Counts, FrontEnds, Options, RunEvent, Violation};
 
 /// Size in bytes of the thread's stack. Debug builds move whole nodes on it.
 const STACK: usize = 64 << 20;
@@ -38,15 +38,25 @@ pub struct Outputs<'v> {
 /// # Errors
 /// The trace cannot be written, or the system cannot create a thread.
 pub fn run(options: &Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
+    run_with(options, FrontEnds::Seed, outputs)
+}
+
+/// Does the same as [`run`] with these front ends.
+///
+/// # Errors
+/// Those of [`run`].
+pub fn run_with(options: &Options, front_ends: FrontEnds, outputs: Outputs<'_>) -> io::Result<Outcome> {
     thread::scope(|scope| {
-        let run = thread::Builder::new().stack_size(STACK).spawn_scoped(scope, || simulate(options, outputs))?;
+        let run =
+            thread::Builder::new().stack_size(STACK).spawn_scoped(scope, || simulate(options, front_ends, outputs))?;
         run.join().unwrap_or_else(|panic| panic::resume_unwind(panic))
     })
 }
 
-fn simulate(options: &Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
+fn simulate(options: &Options, front_ends: FrontEnds, outputs: Outputs<'_>) -> io::Result<Outcome> {
     let Outputs { trace, events, images, history, mut progress } = outputs;
-    let mut simulation = Simulation::new(options.clone(), Trace::new(trace, events)?, HistoryWriter::new(history));
+    let mut simulation =
+        Simulation::new(options.clone(), front_ends, Trace::new(trace, events)?, HistoryWriter::new(history));
     let result = catch_panic(|| simulation.run(&mut |done| progress.iter_mut().for_each(|progress| progress(done))));
     let mut outcome = simulation.finish();
     if let Some(folder) = images {
@@ -121,7 +131,7 @@ pub struct Outcome {
     pub most_erases: u32,
     /// The virtual duration in microseconds.
     pub virtual_micros: u64,
-    /// Size in bytes of a node's memory.
+    /// Size in bytes of an asynchronous node's memory.
     pub ram_bytes_per_node: usize,
     /// The number of allocations of all nodes after their start.
     pub allocations: u64,

@@ -28,7 +28,7 @@ use crate::faults::{FaultPlan, Injection, MembershipPlan, choose_witness};
 use crate::node::{Chip, NodeFuture, ReadySet};
 use crate::prng::Prng;
 use crate::world::{Micros, SimEvent, SlowLink, Source, Trace, World};
-use crate::{Fault, FaultSet, Options, Workload};
+use crate::{Fault, FaultSet, FrontEnds, Options, Workload};
 
 /// The duration of the faults, for each command and within these bounds.
 const FAULT_SPAN_PER_ENTRY: Micros = 10_000;
@@ -97,11 +97,11 @@ enum Phase {
 }
 
 impl Simulation {
-    pub(crate) fn new(options: Options, trace: Trace, history: HistoryWriter) -> Self {
+    pub(crate) fn new(options: Options, front_ends: FrontEnds, trace: Trace, history: HistoryWriter) -> Self {
         let Options { seed, nodes, faults, ref workload, .. } = options;
         let plan = FaultPlan::new(seed, faults, nodes);
         let membership = MembershipPlan::new(seed, faults, nodes, choose_witness(&options));
-        let world = Rc::new(World::new(&options, &plan, membership.first_voters, trace));
+        let world = Rc::new(World::new(&options, front_ends, &plan, membership.first_voters, trace));
         let mut prng = Prng::new(seed, "cluster");
         let span = (workload.entries() * FAULT_SPAN_PER_ENTRY).clamp(FAULT_SPAN.0, FAULT_SPAN.1);
         let span = if faults == FaultSet::None { 0 } else { span };

@@ -3,13 +3,14 @@
 //! | module | contents |
 //! |---|---|
 //! | `timeline` | virtual time and scheduled events |
-//! | `network`, `hardware` | links and flash chips |
+//! | `network`, `polled_link`, `hardware` | links and flash chips |
 //! | `attacker` | sealed links, and an attacker on them |
 //! | `trace` | what is shown of a run |
 
 mod attacker;
 mod hardware;
 mod network;
+mod polled_link;
 mod timeline;
 mod trace;
 
@@ -23,13 +24,14 @@ use quoring::{Bootstrap, ClusterId, Halt, Instant, NodeSet, Status, Term};
 pub(crate) use self::attacker::{Attacker, SimLink, unsealed};
 pub(crate) use self::hardware::{Hardware, LOG_PAGES};
 pub(crate) use self::network::{Delivery, LinkError, LinkProfile, Network, SimTransport, SlowLink};
+pub(crate) use self::polled_link::PolledLink;
 pub(crate) use self::timeline::{Micros, SimEvent, Timeline};
 pub(crate) use self::trace::{Source, Trace, decode_frame};
 use crate::checker::{CheckResult, Checkers};
 use crate::faults::{FaultPlan, FaultRates, choose_witness};
 use crate::node::{Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects, Variant};
 use crate::simulation::IdConflict;
-use crate::{Action, Checker, Counts, Fault, FurtherFault, Options, PlantedFault, Workload};
+use crate::{Action, Checker, Counts, Fault, FrontEnds, FurtherFault, Options, PlantedFault, Workload};
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(0x5155_4F52);
 
@@ -99,7 +101,13 @@ pub(crate) fn uncounted<T>(action: impl FnOnce() -> T) -> T {
 }
 
 impl World {
-    pub(crate) fn new(options: &Options, plan: &FaultPlan, voters: NodeSet, trace: Trace) -> Self {
+    pub(crate) fn new(
+        options: &Options,
+        front_ends: FrontEnds,
+        plan: &FaultPlan,
+        voters: NodeSet,
+        trace: Trace,
+    ) -> Self {
         let (seed, slots, size) = (options.seed, options.nodes + 1, options.node_size());
         let (hardware, witness) = (Hardware::new(options, size.frame), choose_witness(options));
         let state = Application::new(hardware.journal).digest();
@@ -111,7 +119,7 @@ impl World {
             network: Network::new(slots, seed, plan.fair_links(), longest.unwrap_or(usize::MAX)).into(),
             attacker: Attacker::new(options).map(RefCell::new),
             hardware,
-            variant: Variant::of(seed),
+            variant: Variant::of(options, front_ends),
             witness,
             bootstrap: is_provisioned.then_some(Bootstrap { id: seed as u32 | 1, voters }),
             size,

@@ -9,7 +9,7 @@ use clap::Args;
 
 use super::{RunOptions, print, run_text, save};
 use crate::pictures::RunPicture;
-use crate::{Outputs, Repetition, repeat, run};
+use crate::{Outputs, Repetition, repeat, run_with};
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Replay {
@@ -41,14 +41,19 @@ impl Replay {
             return self.repeat_boards();
         }
         let (options, history) = (&self.options.read()?, self.options.open_history()?);
-        let command = format!("quoring replay {options}");
-        print(if self.trace { format!("# {command} --trace") } else { command });
+        let front_ends = self.options.cluster.front_ends;
+        let command = format!("quoring replay {options}{}", front_ends.argument());
+        print(if self.trace { format!("# {command} --trace") } else { command.clone() });
         let trace = self.trace.then(|| Box::new(BufWriter::with_capacity(1 << 16, io::stdout())) as _);
         let (sender, receiver) = mpsc::channel();
         let events = (self.timeline.is_some() || self.perfetto.is_some()).then_some(sender);
-        let outcome = run(options, Outputs { trace, history, events, images: self.images.clone(), progress: None })?;
-        print(run_text(&outcome));
-        self.draw(&RunPicture::of(&outcome, receiver.try_iter().collect()))?;
+        let outcome = run_with(
+            options,
+            front_ends,
+            Outputs { trace, history, events, images: self.images.clone(), progress: None },
+        )?;
+        print(run_text(&outcome, front_ends));
+        self.draw(&RunPicture::of(command, &outcome, receiver.try_iter().collect()))?;
         Ok(outcome.is_clean())
     }
 

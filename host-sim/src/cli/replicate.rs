@@ -9,7 +9,7 @@ use clap::Args;
 use super::{print, run_text, run_with_bar};
 use crate::client::line_limit;
 use crate::dump::read_file;
-use crate::{FaultSet, Options, RingSize, Workload};
+use crate::{FaultSet, FrontEnds, Options, RingSize, Workload};
 
 /// The most bytes and lines of a file. Each simulated node holds a copy in memory.
 const TEXT_LIMIT: u64 = 64 << 20;
@@ -44,7 +44,7 @@ impl Replicate {
         let (file, out, faults) = (self.file.display(), self.out.display(), self.faults.name());
         let Self { nodes, seed, .. } = self;
         print(format_args!("quoring replicate {file} --nodes {nodes} --seed {seed} --faults {faults} --out {out}"));
-        let outcome = run_with_bar(&options, None)?;
+        let outcome = run_with_bar(&options, FrontEnds::Seed, None)?;
 
         let mut identical = true;
         for (id, node) in outcome.nodes.iter().enumerate() {
@@ -56,7 +56,7 @@ impl Replicate {
                 eprintln!("error: {path} differs from {file}: it has {found} bytes instead of {sent}");
             }
         }
-        print(run_text(&outcome));
+        print(run_text(&outcome, FrontEnds::Seed));
         Ok(identical && outcome.is_clean())
     }
 }

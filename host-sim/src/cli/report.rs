@@ -2,22 +2,24 @@
 
 use serde_json::{Value, json};
 
-use crate::{Action, Fault, FaultSet, FurtherFault, NodeRole, NodeState, Options, Outcome, Violation};
+use crate::{Action, Fault, FaultSet, FrontEnds, FurtherFault, NodeRole, NodeState, Options, Outcome, Violation};
 
-fn replay_command(options: &Options) -> String {
-    format!("quoring replay {options} --trace")
+fn replay_command(options: &Options, front_ends: FrontEnds) -> String {
+    format!("quoring replay {options}{} --trace", front_ends.argument())
 }
 
-pub(crate) fn run_text(outcome: &Outcome) -> String {
+pub(crate) fn run_text(outcome: &Outcome, front_ends: FrontEnds) -> String {
     let Outcome { options, committed, last_index, elections, counts, .. } = outcome;
     let Outcome { ram_bytes_per_node: ram, allocations, allocated_bytes: bytes, .. } = outcome;
     let Outcome { snapshots_saved, purged_pages, erases, most_erases, .. } = outcome;
-    let (json, entries, seconds) = (run_json(outcome), options.workload.entries(), outcome.virtual_micros as f64 / 1e6);
+    let json = run_json(outcome, front_ends);
+    let entries = options.workload.entries();
+    let seconds = outcome.virtual_micros as f64 / 1e6;
     let nodes: String = (0..options.nodes).map(|id| format!("{id:>4}  {}\n", node_text(outcome, id))).collect();
     let witness = outcome.witness.map_or(String::new(), |_| witness_text(&json));
     let violations: String = outcome.violations.iter().map(|violation| format!("violation {violation}\n")).collect();
     let result = if !outcome.is_clean() {
-        &format!("FAILED; to see all events: {}", replay_command(options))
+        &format!("FAILED; to see all events: {}", replay_command(options, front_ends))
     } else if counts.total() == 0 && options.faults != FaultSet::None {
         "OK, but no fault took effect"
     } else {
@@ -59,7 +61,7 @@ fn counts_text(result: &Value) -> String {
     list("clients", &Action::ALL.map(Action::name)) + &list("faults", &Vec::from_iter(faults))
 }
 
-pub(crate) fn run_json(outcome: &Outcome) -> Value {
+pub(crate) fn run_json(outcome: &Outcome, front_ends: FrontEnds) -> Value {
     let Outcome { options, counts, .. } = outcome;
     let (mut clients, mut faults) = (json!({}), json!({}));
     Action::ALL.iter().for_each(|&action| clients[action.name()] = counts.action(action).into());
@@ -67,7 +69,8 @@ pub(crate) fn run_json(outcome: &Outcome) -> Value {
     FurtherFault::all().for_each(|fault| faults[fault.name()] = counts.further(fault).into());
     json!({
         "seed": options.seed, "nodes": options.nodes, "entries": options.workload.entries(),
-        "fault_set": options.faults.name(), "ring": options.ring.name(), "replay_command": replay_command(options),
+        "fault_set": options.faults.name(), "ring": options.ring.name(),
+        "replay_command": replay_command(options, front_ends),
         "committed": outcome.committed, "applied_min": outcome.applied_min, "last_index": outcome.last_index,
         "elections": outcome.elections, "replaced_entries": outcome.replaced_entries,
         "witness_commits": outcome.witness_commits,
@@ -86,7 +89,7 @@ fn violation(violation: &Violation) -> Value {
     json!({ "checker": checker.name(), "virtual_us": micros, "node": node, "message": what })
 }
 
-pub(crate) fn sweep_text(sum: &Value, failed: &[Outcome]) -> String {
+pub(crate) fn sweep_text(sum: &Value, failed: &[Outcome], front_ends: FrontEnds) -> String {
     let [runs, entries, elections, allocated] = ["runs", "committed", "elections", "allocations"].map(|key| &sum[key]);
     let minutes = sum["virtual_ms"].as_f64().unwrap_or(0.0) / 60e3;
     let mut text = format!("runs      {runs}: {entries} commands committed, {elections} elections in {minutes:.1} ");
@@ -94,7 +97,7 @@ pub(crate) fn sweep_text(sum: &Value, failed: &[Outcome]) -> String {
     text += &(witness_text(sum) + &counts_text(sum));
     for outcome in failed {
         text += &format!("failed    seed {}: {}\n", outcome.options.seed, outcome.first_violation());
-        text += &format!("          to see all events: {}\n", replay_command(&outcome.options));
+        text += &format!("          to see all events: {}\n", replay_command(&outcome.options, front_ends));
     }
     match failed.len() {
         0 => format!("{text}result    OK: no check failed in {runs} runs"),
@@ -104,8 +107,8 @@ pub(crate) fn sweep_text(sum: &Value, failed: &[Outcome]) -> String {
 
 /// Returns the counts of a sweep with one seed. Each run counts whole milliseconds, so that the sum
 /// does not depend on how the seeds are divided.
-pub(crate) fn sweep_json(outcome: &Outcome) -> Value {
-    let (mut run, seed) = (run_json(outcome), outcome.options.seed);
+pub(crate) fn sweep_json(outcome: &Outcome, front_ends: FrontEnds) -> Value {
+    let (mut run, seed) = (run_json(outcome, front_ends), outcome.options.seed);
     let mut sweep = json!({ "first_seed": seed, "last_seed": seed, "runs": 1 });
     for key in ["committed", "elections", "witness_commits", "virtual_ms", "allocations", "clients", "faults"] {
         sweep[key] = run[key].take();

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::merge::add;
 use super::report::{run_json, run_text, sweep_json, sweep_text};
 use super::{ClusterOptions, print, progress_bar, run_with_bar};
-use crate::{Options, Outcome, Outputs, Workload, run};
+use crate::{FrontEnds, Options, Outcome, Outputs, Workload, run_with};
 
 type Seeds = RangeInclusive<u64>;
 
@@ -43,7 +43,7 @@ impl Sweep {
             print(format_args!("{} --jobs {jobs}", command(&seeds, cluster)));
         }
         let (sum, failed) = sweep(seeds, cluster, jobs)?;
-        print(if json { format!("{sum:#}") } else { sweep_text(&sum, &failed) });
+        print(if json { format!("{sum:#}") } else { sweep_text(&sum, &failed, cluster.front_ends) });
         Ok(failed.is_empty())
     }
 }
@@ -52,7 +52,8 @@ impl Sweep {
 fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> Result<(Value, Vec<Outcome>)> {
     let (bar, seeds) = (progress_bar((seeds.end() - seeds.start()).saturating_add(1), "seeds"), Mutex::new(seeds));
     let next = || seeds.lock().ok()?.next();
-    let runs = || iter::from_fn(next).map(|seed| run(&cluster.with_seed(seed), Outputs::default()));
+    let runs =
+        || iter::from_fn(next).map(|seed| run_with(&cluster.with_seed(seed), cluster.front_ends, Outputs::default()));
     let ((sender, results), mut sum, mut failed) = (mpsc::channel(), json!({}), Vec::<Outcome>::new());
     thread::scope(|scope| {
         for sender in iter::repeat_n(sender, jobs) {
@@ -61,20 +62,21 @@ fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> Result<(Value, V
         for outcome in results {
             let outcome = outcome?;
             bar.inc(1);
-            add("", &mut sum, sweep_json(&outcome))?;
+            add("", &mut sum, sweep_json(&outcome, cluster.front_ends))?;
             if !outcome.is_clean() {
                 let seed = outcome.options.seed;
                 bar.suspend(|| eprintln!("seed {seed} failed: {}", outcome.first_violation()));
                 failed.insert(failed.partition_point(|other| other.options.seed < seed), outcome);
             }
         }
-        sum["failed"] = failed.iter().map(run_json).collect();
+        sum["failed"] = failed.iter().map(|outcome| run_json(outcome, cluster.front_ends)).collect();
         Ok((sum, failed))
     })
 }
 
 fn command(seeds: &Seeds, cluster: ClusterOptions) -> String {
-    format!("quoring sweep --seeds {}..{} {}", seeds.start(), seeds.end(), cluster.with_seed(0).arguments())
+    let options = cluster.with_seed(0).arguments() + &cluster.front_ends.argument();
+    format!("quoring sweep --seeds {}..{} {options}", seeds.start(), seeds.end())
 }
 
 fn parse_seeds(text: &str) -> Result<Seeds, String> {
@@ -116,8 +118,8 @@ pub(crate) fn run_demo() -> Result<bool> {
     let options = Options { file: Some(FILE.into()), ..Options::new(SEED, NODES.into(), Workload::lines(TEXT)) };
     let text = format!("the {} lines of {FILE}", options.workload.entries());
     print(format_args!("{NODES} simulated nodes replicate {text}, with all kinds of faults (seed {SEED}):"));
-    let outcome = run_with_bar(&options, None)?;
-    print(run_text(&outcome));
+    let outcome = run_with_bar(&options, FrontEnds::Seed, None)?;
+    print(run_text(&outcome, FrontEnds::Seed));
     let identical = outcome.nodes.iter().all(|node| node.text == TEXT);
     print(if identical {
         "Every node has received exactly this text."
@@ -126,10 +128,10 @@ pub(crate) fn run_demo() -> Result<bool> {
     });
 
     let Options { faults, ring, witness, .. } = options;
-    let cluster = ClusterOptions { nodes: NODES, entries: 2000, faults, ring, witness };
+    let cluster = ClusterOptions { nodes: NODES, entries: 2000, faults, ring, witness, front_ends: FrontEnds::Seed };
     print(format_args!("\nNow other seeds with random commands: {}", command(&SEEDS, cluster)));
     let (sum, failed) = sweep(SEEDS, cluster, cores())?;
-    print(sweep_text(&sum, &failed));
+    print(sweep_text(&sum, &failed, cluster.front_ends));
     Ok(identical && outcome.is_clean() && failed.is_empty())
 }
 

@@ -48,7 +48,9 @@ impl Client {
                 self.session.number += 1;
             }
         }
-        let command = Command::with_route(&self.window[position].command, Route::Session).into();
+        // If the client may repeat the command at a plain node, the application must recognize it.
+        let route = if self.world.variant.has_plain_nodes() { Route::Proposal } else { Route::Session };
+        let command = Command::with_route(&self.window[position].command, route).into();
         self.send(position, node, apply(self.session.number, command), cancel_after);
     }
 

@@ -9,6 +9,7 @@
 //! ```text
 //!   command   client u8 | sequence u32 | route u4, operation u4 | arguments | filler
 //!             in a stream, before the arguments: stream u32 | item u32
+//!             in a submission, before the arguments: ticket u32
 //!             arguments of put: register u8, value u64
 //!                          get: register u8
 //!                          compare-and-set: register u8, expected u64, value u64
@@ -37,6 +38,8 @@ pub(crate) const MAX_JOURNAL: usize = 1024;
 
 /// Size in bytes of the stream and item numbers in a command.
 pub(crate) const ITEM_SIZE: usize = 8;
+/// Size in bytes of the ticket in a command.
+const TICKET_SIZE: usize = 4;
 /// Offset in a command of the byte with its route and operation.
 const OP_OFFSET: usize = COMMAND_HEADER - 1;
 const FORBIDDEN: u8 = 5;
@@ -55,13 +58,15 @@ pub(crate) struct Command<'b> {
 /// The way by which a command reached the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Route {
-    /// Proposed at the leader.
+    /// Proposed at the leader, or sent in a session that its client may have to leave.
     Proposal,
     /// Sent in a session. The application applies it without checking its number.
     Session,
     /// Sent as an item of a stream. Streams are numbered over the whole simulation, items within
     /// their stream. A command that is sent again in another stream is another item.
     Stream { stream: u32, item: u32 },
+    /// Submitted to a plain node, with a ticket that no other attempt has.
+    Submission(u32),
 }
 
 /// A question about the application's state.
@@ -266,6 +271,7 @@ impl<'b> Command<'b> {
             0 => (Route::Proposal, rest),
             1 => (Route::Session, rest),
             2 => (Route::Stream { stream: number(0)?, item: number(4)? }, &rest[ITEM_SIZE..]),
+            3 => (Route::Submission(number(0)?), &rest[TICKET_SIZE..]),
             _ => return None,
         };
         let word = |at: usize| Some(u64::from_le_bytes(*rest.get(at..)?.first_chunk()?));
@@ -287,6 +293,7 @@ impl<'b> Command<'b> {
             Route::Proposal => (0, &[]),
             Route::Session => (1, &[]),
             Route::Stream { stream, item } => (2, &[stream.to_le_bytes(), item.to_le_bytes()]),
+            Route::Submission(ticket) => (3, &[ticket.to_le_bytes()]),
         };
         let (head, rest) = (&bytes[..OP_OFFSET], &bytes[COMMAND_HEADER..]);
         [head, &[code << 4 | bytes[OP_OFFSET]], numbers.as_flattened(), rest].concat()
@@ -313,7 +320,12 @@ impl<'b> Command<'b> {
     pub(crate) fn identity(bytes: &[u8]) -> u64 {
         let (head, rest) = bytes.split_at(COMMAND_HEADER.min(bytes.len()));
         let op = head.get(OP_OFFSET).copied().unwrap_or(0);
-        let rest = if op >> 4 == 2 { rest.get(ITEM_SIZE..).unwrap_or_default() } else { rest };
+        let numbers = match op >> 4 {
+            2 => ITEM_SIZE,
+            3 => TICKET_SIZE,
+            _ => 0,
+        };
+        let rest = rest.get(numbers..).unwrap_or_default();
         digest(digest(u64::from(op & OP), head.get(..OP_OFFSET).unwrap_or_default()), rest)
     }
 }

@@ -1,6 +1,8 @@
 //! The connection between a node's log and its chip.
 
+use std::cell::Cell;
 use std::rc::Rc;
+use std::task::Poll;
 
 use quoring::store::medium::{Geometry, Medium};
 use quoring::store::mock;
@@ -8,17 +10,36 @@ use quoring::store::paged::Owner;
 
 use super::{ChipError, ChipOperation, id_of};
 use crate::log_memory::{FlashLog, LogMemory};
-use crate::world::{CLUSTER, World, uncounted};
+use crate::world::{CLUSTER, Micros, World, uncounted};
 use crate::{Checker, Fault, PlantedFault};
 
 pub(crate) struct Bus {
-    pub(crate) world: Rc<World>,
-    pub(crate) node: usize,
+    world: Rc<World>,
+    node: usize,
     /// Whether operations take no time and never fail. The checkers and the simulator use this.
-    pub(crate) is_instant: bool,
+    is_instant: bool,
+    /// Whether the log spins until a polled operation is done. No time can pass then.
+    pub(super) is_blocking: Cell<bool>,
+    wait: Cell<Option<Wait>>,
+}
+
+/// What a polled operation waits for.
+#[derive(Clone, Copy)]
+enum Wait {
+    /// The end of the time that the chip needs.
+    Until(Micros),
+    EndOfHang,
 }
 
 impl Bus {
+    pub(crate) fn new(world: &Rc<World>, node: usize) -> Self {
+        Self { world: Rc::clone(world), node, is_instant: false, is_blocking: Cell::new(false), wait: Cell::new(None) }
+    }
+
+    pub(crate) fn instant(world: &Rc<World>, node: usize) -> Self {
+        Self { is_instant: true, ..Self::new(world, node) }
+    }
+
     pub(crate) fn open(self, memory: &LogMemory) -> FlashLog<'_, Self> {
         let (owner, world) = (Owner { cluster: CLUSTER, node: id_of(self.node) }, Rc::clone(&self.world));
         memory.open(self, owner, world.hardware.layout, world.size.frame).expect("the hardware has space for a log")
@@ -45,25 +66,68 @@ impl Bus {
         }
         if !self.is_instant {
             self.wait_until_done().await;
-            if chip.borrow().is_writing {
-                self.fail_write_if_due()?;
+        }
+        self.finish_now()
+    }
+
+    /// Does the same without a waker. Reads alone take no time here.
+    pub(super) fn poll_finish(&self) -> Poll<Result<(), ChipError>> {
+        let chip = &self.world.chips[self.node];
+        if self.is_blocking.get() || chip.borrow().operations.is_empty() {
+            return Poll::Ready(self.finish_now());
+        }
+        let now = self.world.now();
+        let wait = match self.wait.take().unwrap_or_else(|| Wait::Until(self.begin_wait())) {
+            Wait::Until(end) if now < end => Wait::Until(end),
+            _ if !chip.borrow().is_hanging(now) => return Poll::Ready(self.finish_now()),
+            Wait::Until(_) => {
+                self.count_hang();
+                Wait::EndOfHang
             }
+            Wait::EndOfHang => Wait::EndOfHang,
+        };
+        self.wait.set(Some(wait));
+        Poll::Pending
+    }
+
+    /// Begins an operation, or continues it.
+    fn poll_operation(&self, operation: ChipOperation) -> Poll<Result<(), ChipError>> {
+        if self.wait.get().is_none() {
+            self.queue(|| operation);
+        }
+        self.poll_finish()
+    }
+
+    /// Performs the queued operations.
+    pub(super) fn finish_now(&self) -> Result<(), ChipError> {
+        let chip = &self.world.chips[self.node];
+        if chip.borrow().is_writing {
+            self.fail_write_if_due()?;
         }
         uncounted(|| chip.borrow_mut().finish()).map_err(|error| self.report_misuse(error))
+    }
+
+    /// Begins to wait for the queued operations. Returns when they are done, unless the chip hangs.
+    fn begin_wait(&self) -> Micros {
+        self.begin();
+        let chip = &mut *self.world.chips[self.node].borrow_mut();
+        if chip.slowness >= 10 {
+            self.world.count_fault(Fault::StoreSlowdowns);
+        }
+        chip.completion_time(self.world.now())
+    }
+
+    fn count_hang(&self) {
+        self.world.count_fault(Fault::StoreStalls);
+        self.world.trace(self.node, "store hangs", "");
     }
 
     /// Waits for the time that the chip needs, and while it hangs.
     async fn wait_until_done(&self) {
         let (world, chip) = (&self.world, &self.world.chips[self.node]);
-        self.begin();
-        if chip.borrow().slowness >= 10 {
-            world.count_fault(Fault::StoreSlowdowns);
-        }
-        let usual = chip.borrow_mut().completion_time(world.now());
-        world.sleep_until(usual).await;
-        if chip.borrow().stalled_until > world.now() {
-            world.count_fault(Fault::StoreStalls);
-            world.trace(self.node, "store hangs", "");
+        world.sleep_until(self.begin_wait()).await;
+        if chip.borrow().is_hanging(world.now()) {
+            self.count_hang();
         }
         // The simulator may extend the hang in the meantime.
         while chip.borrow().stalled_until > world.now() {
@@ -126,5 +190,13 @@ impl Medium for Bus {
     async fn sync(&mut self) -> Result<(), ChipError> {
         self.queue(|| ChipOperation::Sync);
         self.finish().await
+    }
+
+    fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), ChipError>> {
+        self.poll_operation(ChipOperation::Erase { offset })
+    }
+
+    fn poll_sync(&mut self) -> Poll<Result<(), ChipError>> {
+        self.poll_operation(ChipOperation::Sync)
     }
 }

@@ -44,7 +44,7 @@ pub(crate) struct Chip {
     outside_changes: u64,
     pub(crate) operations: Vec<ChipOperation>,
     /// The number of reads that have not taken time yet.
-    reads: u64,
+    pub(super) reads: u64,
     /// Whether a task waits for writes or erases.
     pub(crate) is_writing: bool,
     /// Whether the chip hangs until its power is cut.

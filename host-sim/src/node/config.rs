@@ -25,6 +25,9 @@ pub(crate) struct NodeSize {
     pub(crate) command: usize,
     /// Size in bytes of the largest frame.
     pub(crate) frame: usize,
+    /// The parameters `RING` and `ENTRIES` of the memory.
+    pub(crate) ring: usize,
+    pub(crate) entries: usize,
     /// Size in bytes of all memory of one node.
     pub(crate) ram: usize,
     pub(crate) run: fn(NodeSpec) -> NodeFuture,
@@ -45,6 +48,8 @@ impl NodeSize {
         Self {
             command: quoring_core::command_limit(RING * quoring_ring::UNIT, FRAME).unwrap_or(0),
             frame: FRAME,
+            ring: RING,
+            entries: ENTRIES,
             ram: size_of::<NodeMemory<'_, RING, ENTRIES, PEERS, FRAME>>() + buffers,
             run: |spec| Box::pin(run_node::<RING, ENTRIES, PEERS, FRAME>(spec)),
         }

@@ -71,6 +71,8 @@ pub(crate) enum SubmitMode {
         stream: u32,
         item: u32,
     },
+    /// With this ticket, to a plain node.
+    Submission(u32),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -106,6 +108,8 @@ pub(crate) enum RequestOutcome {
     Disconnected,
     /// The command is too large or forbidden. It was not stored.
     Refused,
+    /// Only a node with the other front end serves such requests.
+    OtherFrontEnd,
 }
 
 #[derive(Default)]
@@ -131,6 +135,12 @@ pub(crate) enum QueueKind {
 }
 
 impl Inbox {
+    pub(super) fn wake_on_arrival(&mut self, waker: &Waker) {
+        for queue in &mut self.queues {
+            queue.waker.get_or_insert_with(|| waker.clone());
+        }
+    }
+
     /// Whether no client waits for a response.
     pub(crate) fn is_idle(&self) -> bool {
         self.in_progress.is_empty() && self.queues.iter().all(|queue| queue.requests.is_empty())

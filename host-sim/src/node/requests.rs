@@ -47,10 +47,9 @@ pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, wo
         // once.
         let pending = match &request.body {
             RequestBody::Apply(SubmitMode::Proposal, command) if request.cancel_after.is_none() => {
-                let (proposal, len) = (node.try_propose(&in_newest_form(node, command)), command.len());
-                if proposal.is_ok() && len > world.size.command {
-                    let what = format_args!("accepted a command of {len} bytes, above its limit");
-                    world.report(Checker::Contracts, id, what);
+                let proposal = node.try_propose(&in_newest_form(node, command));
+                if proposal.is_ok() {
+                    world.check_accepted_size(id, command.len());
                 }
                 proposal.map(Some)
             }
@@ -105,6 +104,7 @@ async fn execute(spec: &NodeSpec, node: SimNode<'_>, request: &Request) -> Reque
                 Err(error) => world.fail_command(id, Some((*session, *number)), error),
             }
         }
+        RequestBody::Apply(SubmitMode::Submission(_), _) => RequestOutcome::OtherFrontEnd,
         RequestBody::Apply(_, command) => match node.propose(&in_newest_form(node, command)).await {
             Ok(response) => world.acknowledge(id, body, None, response),
             Err(ProposeError::Lost(_)) => RequestOutcome::Unknown,
@@ -165,14 +165,7 @@ async fn read(spec: &NodeSpec, node: SimNode<'_>, query: Query, read: (u8, u32))
     if by_lease && is_leader {
         world.count_action(Action::LeaseReads);
     }
-    let application = world.slots[id].application.borrow();
-    let (value, applied) = (application.machine.query(query), application.applied);
-    world.trace(id, "read", format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required"));
-    world.check(Checker::Linearizability, id, |checkers| {
-        checkers.check_read_index(wanted, applied)?;
-        checkers.linearizability.check_read(read, applied.max(wanted), query, value)
-    });
-    RequestOutcome::Read { value, index: applied.max(wanted) }
+    world.read_state(id, query, read, wanted)
 }
 
 impl World {
@@ -182,11 +175,37 @@ impl World {
         if let Either::First(result) = select(work, cancelled).await {
             return Some(result);
         }
-        // The normal request timeout is not an injected fault.
-        if request.cancel_after < Some(REQUEST_TIMEOUT) {
+        self.count_cancellation(request);
+        None
+    }
+
+    /// Counts a request that was cancelled early. The normal timeout is not an injected fault.
+    pub(super) fn count_cancellation(&self, request: &Request) {
+        if request.cancel_after.is_some_and(|span| span < REQUEST_TIMEOUT) {
             self.count_fault(Fault::Cancelled);
         }
-        None
+    }
+
+    pub(super) fn check_accepted_size(&self, id: usize, len: usize) {
+        if len > self.size.command {
+            self.report(Checker::Contracts, id, format_args!("accepted a command of {len} bytes, above its limit"));
+        }
+    }
+
+    /// Answers a read from the application's state, which must have reached entry `wanted`.
+    pub(super) fn read_state(&self, id: usize, query: Query, read: (u8, u32), wanted: u64) -> RequestOutcome {
+        let application = self.slots[id].application.borrow();
+        let (value, applied) = (application.machine.query(query), application.applied);
+        self.trace(
+            id,
+            "read",
+            format_args!("{query:?} is {value:?} after entry {applied}; entry {wanted} was required"),
+        );
+        self.check(Checker::Linearizability, id, |checkers| {
+            checkers.check_read_index(wanted, applied)?;
+            checkers.linearizability.check_read(read, applied.max(wanted), query, value)
+        });
+        RequestOutcome::Read { value, index: applied.max(wanted) }
     }
 
     /// Reports an applied command to the checkers, and returns the outcome for the client.

@@ -91,7 +91,7 @@ pub(super) async fn restore(world: &World, node: usize, mut restore: Restore<'_,
 
 impl World {
     /// Encodes the state of a node's application, and shows it to the checkers.
-    fn encode_state(&self, node: usize, index: u64) -> Vec<u8> {
+    pub(super) fn encode_state(&self, node: usize, index: u64) -> Vec<u8> {
         self.slots[node].saving_up_to.set(Some(index));
         let application = self.slots[node].application.borrow();
         let (state, digest) = (application.save(), application.digest());
@@ -104,7 +104,7 @@ impl World {
         state
     }
 
-    fn restore_state(&self, node: usize, index: u64, state: &[u8]) {
+    pub(super) fn restore_state(&self, node: usize, index: u64, state: &[u8]) {
         self.trace(node, "restore", format_args!("the state after entry {index}"));
         let application = Application::restore(self.hardware.journal, state);
         let restored = (application.as_ref().map(Application::digest), state);

@@ -1,6 +1,8 @@
 //! The log store of a simulated node: the flash log that firmware uses, on a simulated chip. It
 //! tells the checkers which records become durable.
 
+mod polled;
+
 use std::fmt;
 use std::rc::Rc;
 
@@ -10,6 +12,7 @@ use quoring::{Capacity, LogStore, SnapshotError};
 use quoring_core::{Bootstrap, EntryId, HardState, LogIndex, Recovered, Recovery, Snapshot, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record, Records, extend};
 
+use self::polled::WriteStage;
 use super::{Bus, ChipError, NodeSpec, id_of};
 use crate::checker::{EntryDigest, vote_for};
 use crate::log_memory::{FlashLog, LogMemory};
@@ -56,31 +59,53 @@ pub(crate) struct SimStore<'a> {
     log: FlashLog<'a, Bus>,
     /// The batch that [`PlantedFault::EarlyDurability`] has reported as durable and not written.
     delayed_batch: Vec<u8>,
+    stage: WriteStage,
 }
 
 impl<'a> SimStore<'a> {
     pub(super) fn new(&NodeSpec { ref world, node, choice, .. }: &NodeSpec, memory: &'a LogMemory) -> Self {
-        let log = Bus { world: Rc::clone(world), node, is_instant: false }.open(memory).with_salt(choice as u32);
-        Self { world: Rc::clone(world), node, log, delayed_batch: Vec::new() }
+        let log = Bus::new(world, node).open(memory).with_salt(choice as u32);
+        Self { world: Rc::clone(world), node, log, delayed_batch: Vec::new(), stage: WriteStage::Idle }
     }
 
     async fn write(&mut self, batch: &[u8]) -> Result<(), Error> {
         let (world, node) = (Rc::clone(&self.world), self.node);
-        world.slots[node].pending_write.borrow_mut().batch = uncounted(|| batch.to_vec());
-        world.trace(node, "write", format_args!("{} bytes", batch.len()));
-        world.chips[node].borrow_mut().is_appending = true;
+        world.begin_append(node, batch);
         let written = self.log.append(batch).await;
         world.chips[node].borrow_mut().is_appending = false;
         // The store refuses records that do not continue the log. Show them to the checkers all the
         // same: the node should not have tried.
         if matches!(written, Ok(()) | Err(Error::Record(_))) {
-            world.slots[node].pending_write.borrow_mut().batch.clear();
-            world.record_durable(node, batch);
+            world.end_append(node, batch);
         }
         if written.is_ok() {
             world.record_purge(node, &self.log.capacity());
         }
         written
+    }
+
+    /// Prepares the chip. Returns the highest count of its changes that recovery may leave.
+    fn begin_recovery(&self) -> u64 {
+        let (world, node) = (&self.world, self.node);
+        world.provision(node);
+        if world.has_planted(PlantedFault::LostLastRecord) {
+            world.chips[node].borrow_mut().spoil_last_word();
+        } else if world.has_planted(PlantedFault::InventedRecord) {
+            world.append_unseen(node, |last| encode_record(Kind::NoOp, (u32::MAX, last as u32 + 1), 0, &[]));
+        }
+        // The store may write one word to a blank chip: it marks the chip as used.
+        let chip = world.chips[node].borrow();
+        chip.changes() + u64::from(chip.is_blank())
+    }
+
+    fn end_recovery(&self, recovered: Result<(), Error>, allowed_changes: u64) -> Result<(), Error> {
+        let (world, node) = (&self.world, self.node);
+        let has_written = world.chips[node].borrow().changes() > allowed_changes;
+        if recovered.is_ok() || !world.chips[node].borrow().has_failed {
+            let found = world.recovered_state(node);
+            world.observe(node, |checkers| checkers.on_recovery(node, &found, has_written));
+        }
+        recovered.map_err(|error| self.report(error))
     }
 
     /// Waits as long as the chip needs for the reads and writes so far.
@@ -90,7 +115,7 @@ impl<'a> SimStore<'a> {
     }
 
     /// Counts and traces an error, and returns it.
-    fn report(&self, error: Error) -> Error {
+    fn report<E: fmt::Debug>(&self, error: E) -> E {
         self.world.count_fault(Fault::StoreFailures);
         self.world.trace(self.node, "store error", format_args!("{error:?}"));
         error
@@ -101,23 +126,10 @@ impl LogStore for SimStore<'_> {
     type Error = Error;
 
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
-        let (world, node) = (Rc::clone(&self.world), self.node);
-        world.provision(node);
-        if world.has_planted(PlantedFault::LostLastRecord) {
-            world.chips[node].borrow_mut().spoil_last_word();
-        } else if world.has_planted(PlantedFault::InventedRecord) {
-            world.append_unseen(node, |last| encode_record(Kind::NoOp, (u32::MAX, last as u32 + 1), 0, &[]));
-        }
-        let (before, blank) = (world.chips[node].borrow().changes(), world.chips[node].borrow().is_blank());
+        let allowed_changes = self.begin_recovery();
         let recovered = self.log.recover(log).await;
         let recovered = self.settle(recovered).await;
-        // The store may write one word to a blank chip: it marks the chip as used.
-        let has_written = world.chips[node].borrow().changes() - before > u64::from(blank);
-        if recovered.is_ok() || !world.chips[node].borrow().has_failed {
-            let found = world.recovered_state(node);
-            world.observe(node, |checkers| checkers.on_recovery(node, &found, has_written));
-        }
-        recovered.map_err(|error| self.report(error))
+        self.end_recovery(recovered, allowed_changes)
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {
@@ -174,17 +186,16 @@ impl LogStore for SimStore<'_> {
         if self.world.has_planted(PlantedFault::UnfinishedSnapshot) {
             return Ok(());
         }
-        let (world, node, Snapshot { last: EntryId { index, term }, length, .. }) = (&self.world, self.node, snapshot);
+        let (world, node) = (&self.world, self.node);
         world.slots[node].pending_write.borrow_mut().snapshot = Some(*snapshot);
         // A snapshot that the node made itself can be overtaken by one from the leader. The store
         // then refuses it, so there is nothing to check yet.
-        if world.slots[node].saving_up_to.get() != Some(index.0) {
+        if world.slots[node].saving_up_to.get() != Some(snapshot.last.index.0) {
             world.observe(node, |checkers| checkers.on_snapshot_finish(node, snapshot));
         }
         let finished = self.log.finish_snapshot(snapshot).await;
-        if world.slots[node].pending_write.borrow_mut().snapshot.take_if(|_| finished.is_ok()).is_some() {
-            world.observe(node, |checkers| checkers.on_snapshot_durable(node, snapshot));
-            world.trace(node, "durable", format_args!("snapshot up to entry {index} of term {term}, {length} bytes"));
+        if finished.is_ok() {
+            world.record_snapshot(node, snapshot);
         }
         finished.map_err(|error| error.map_store(|error| self.report(error)))
     }
@@ -205,7 +216,7 @@ impl World {
         let (_, recovered) = known.unwrap_or_else(|| {
             // The store marks a blank chip. Undo that: looking at a chip must not change it.
             let blank = Some(self.chips[node].borrow()).filter(|chip| chip.is_blank()).map(|chip| chip.flash.clone());
-            let recovered = Rc::new(RecoveredState::of(Bus { world: Rc::clone(self), node, is_instant: true }));
+            let recovered = Rc::new(RecoveredState::of(Bus::instant(self, node)));
             if let Some(blank) = blank {
                 self.chips[node].borrow_mut().flash = blank;
             }
@@ -242,8 +253,26 @@ impl World {
     /// Appends records to the log on a chip, without its node. `batch` gets the last index.
     fn append_unseen(self: &Rc<Self>, node: usize, batch: impl FnOnce(u64) -> Vec<u8>) -> bool {
         let (memory, mut recovery) = (LogMemory::default(), Recovery::new(CLUSTER, DEFAULT_CRC32C));
-        let mut log = Bus { world: Rc::clone(self), node, is_instant: true }.open(&memory);
+        let mut log = Bus::instant(self, node).open(&memory);
         block_on(log.recover(&mut recovery)).is_ok() && block_on(log.append(&batch(recovery.last().0))).is_ok()
+    }
+
+    fn begin_append(&self, node: usize, batch: &[u8]) {
+        self.slots[node].pending_write.borrow_mut().batch = uncounted(|| batch.to_vec());
+        self.trace(node, "write", format_args!("{} bytes", batch.len()));
+        self.chips[node].borrow_mut().is_appending = true;
+    }
+
+    fn end_append(&self, node: usize, batch: &[u8]) {
+        self.slots[node].pending_write.borrow_mut().batch.clear();
+        self.record_durable(node, batch);
+    }
+
+    fn record_snapshot(&self, node: usize, snapshot: &Snapshot) {
+        let Snapshot { last: EntryId { index, term }, length, .. } = snapshot;
+        self.slots[node].pending_write.borrow_mut().snapshot = None;
+        self.observe(node, |checkers| checkers.on_snapshot_durable(node, snapshot));
+        self.trace(node, "durable", format_args!("snapshot up to entry {index} of term {term}, {length} bytes"));
     }
 
     fn record_durable(&self, node: usize, batch: &[u8]) {

@@ -1,13 +1,22 @@
-//! The ways in which programs run a node. The seed chooses one for all nodes of a run.
+//! The ways in which programs run a node. The seed chooses among them.
 
 use std::fmt;
 
 use quoring_core::Planted;
 
-use crate::Options;
 use crate::prng::Prng;
+use crate::{FrontEnds, Options, Workload};
 
-/// How the tasks of a node are polled.
+named_enum! {
+    /// The interface through which a program runs a node.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub(crate) enum FrontEnd {
+        Asynchronous = "asynchronous",
+        Plain = "plain",
+    }
+}
+
+/// How the tasks of an asynchronous node are polled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Scheduler {
     /// `Runner::run` polls all of them in one future.
@@ -28,16 +37,36 @@ pub(crate) enum CorePath {
 /// The way in which the nodes of a run are run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Variant {
+    /// The front end of all nodes; `None` if each start draws one.
+    front_end: Option<FrontEnd>,
     pub(crate) scheduler: Scheduler,
     pub(crate) core_path: CorePath,
 }
 
 impl Variant {
-    pub(crate) fn of(seed: u64) -> Self {
-        let mut prng = Prng::new(seed, "variant");
+    pub(crate) fn of(options: &Options, front_ends: FrontEnds) -> Self {
+        let mut prng = Prng::new(options.seed, "variant");
         let scheduler = if prng.below(2) == 0 { Scheduler::OneFuture } else { Scheduler::SeparateTasks };
         let core_path = if prng.below(2) == 0 { CorePath::GeneralRules } else { CorePath::SteadyState };
-        Self { scheduler, core_path }
+        let front_end = match (front_ends, prng.below(4)) {
+            // A line may be too long for a session, and a text for snapshots in small pieces.
+            _ if matches!(options.workload, Workload::Lines(_)) => Some(FrontEnd::Asynchronous),
+            // Many planted faults are in streams, proposals or the asynchronous application.
+            (FrontEnds::Seed, _) if options.planted.is_some() => Some(FrontEnd::Asynchronous),
+            (FrontEnds::Plain, _) | (FrontEnds::Seed, 0) => Some(FrontEnd::Plain),
+            (FrontEnds::Mixed, _) | (FrontEnds::Seed, 1) => None,
+            (FrontEnds::Asynchronous | FrontEnds::Seed, _) => Some(FrontEnd::Asynchronous),
+        };
+        Self { front_end, scheduler, core_path }
+    }
+
+    pub(crate) fn has_plain_nodes(self) -> bool {
+        self.front_end != Some(FrontEnd::Asynchronous)
+    }
+
+    /// Returns the front end for a start of a node.
+    pub(crate) fn draw_front_end(self, prng: &mut Prng) -> FrontEnd {
+        self.front_end.unwrap_or_else(|| if prng.below(2) == 0 { FrontEnd::Asynchronous } else { FrontEnd::Plain })
     }
 }
 
@@ -62,6 +91,10 @@ impl fmt::Display for Variant {
             CorePath::GeneralRules => "the core as on a microcontroller",
             CorePath::SteadyState => "the core as on a host",
         };
-        write!(f, "{scheduler}; {core_path}")
+        match self.front_end {
+            Some(FrontEnd::Asynchronous) => write!(f, "asynchronous nodes; {scheduler}; {core_path}"),
+            Some(FrontEnd::Plain) => write!(f, "plain nodes; {core_path}"),
+            None => write!(f, "mixed front ends; {scheduler}; {core_path}"),
+        }
     }
 }

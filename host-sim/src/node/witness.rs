@@ -3,7 +3,6 @@
 
 use std::future::{pending, poll_fn};
 use std::pin::pin;
-use std::rc::Rc;
 use std::task::Poll;
 
 use allocation_counter::measure;
@@ -20,7 +19,7 @@ pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) 
     world.chips[node].borrow_mut().is_appending = true;
     // A read may fail only while there is a second copy.
     world.chips[node].borrow_mut().fails_next &= first == second;
-    let medium = Bus { world: Rc::clone(&world), node, is_instant: false };
+    let medium = Bus::new(&world, node);
     let transport = SimLink::new(&world, node, &config);
     let mut witness = match Witness::new(&config, transport, medium).await {
         Ok(witness) => witness,

@@ -6,7 +6,9 @@ use quoring::Halt;
 
 use super::Simulation;
 use crate::checker::Corruption;
-use crate::node::{Application, LocalClock, NodeSpec, ReadySet, describe_recovery, run_witness};
+use crate::node::{
+    Application, FrontEnd, LocalClock, NodeFuture, NodeSpec, ReadySet, describe_recovery, run_plain, run_witness,
+};
 use crate::prng::Prng;
 use crate::world::{Micros, SimEvent};
 use crate::{Checker, Fault, NodeRole};
@@ -20,7 +22,9 @@ impl Simulation {
         let (world, now, ready) = (Rc::clone(&self.world), self.world.now(), ReadySet::default());
         slot.starts += 1;
         (slot.is_repair_planned, slot.paused_until) = (false, 0);
-        world.trace(node, "start", format_args!("number {}", slot.starts));
+        let is_witness = world.witness == Some(world.node_id(node));
+        let front_end = if is_witness { FrontEnd::Asynchronous } else { world.variant.draw_front_end(&mut self.prng) };
+        world.trace(node, "start", format_args!("number {}, {}", slot.starts, front_end.name()));
         world.record_without_log(node, NodeRole::Starting, 0);
         let start_alike = self.plan.boards.start_alike;
         let origin = self.prng.below(1 << 40) * u64::from(!start_alike);
@@ -32,7 +36,7 @@ impl Simulation {
         world.reset_subject(node);
         world.slots[node].halt.set(None);
         let mut config = self.options.config(world.node_id(node), &world.hardware, &self.plan, &mut self.prng);
-        let (choice, is_witness) = (config.seed, config.witness == Some(config.id));
+        let choice = config.seed;
         // A witness does not start without a random number.
         config.seed *= u64::from(!start_alike || is_witness);
         config.time_stamps = self.plan.firmware.has_time_stamps || self.options.subject.is_some();
@@ -47,7 +51,11 @@ impl Simulation {
         waker.wake_by_ref();
         let spec = NodeSpec { world, node, config, choice, is_misconfigured, is_quarantined, ready, prng, start_count };
         let ready = spec.ready.clone();
-        let future = if is_witness { Box::pin(run_witness(spec)) } else { (self.world.size.run)(spec) };
+        let future: NodeFuture = match front_end {
+            _ if is_witness => Box::pin(run_witness(spec)),
+            FrontEnd::Asynchronous => (self.world.size.run)(spec),
+            FrontEnd::Plain => Box::pin(run_plain(spec)),
+        };
         self.slots[node].running = Some((future, ready, waker));
         self.schedule_reset(node);
     }

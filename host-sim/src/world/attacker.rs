@@ -157,27 +157,18 @@ pub(crate) fn unsealed(frame: &[u8]) -> Option<&[u8]> {
     if frame.len() == HELLO { None } else { frame.get(..frame.len().saturating_sub(TRAILER)) }
 }
 
+pub(super) type SealedLink<T> = Box<Sealed<NoopRawMutex, T, SimClock, { NodeId::COUNT - 1 }>>;
+
 /// The transport of a node: sealed if there is an attacker.
 pub(crate) struct SimLink {
     open: SimTransport,
-    sealed: Option<Box<Sealed<NoopRawMutex, SimTransport, SimClock, { NodeId::COUNT - 1 }>>>,
+    sealed: Option<SealedLink<SimTransport>>,
 }
 
 impl SimLink {
     pub(crate) fn new(world: &Rc<World>, node: usize, config: &Config) -> Self {
         let open = || SimTransport { world: Rc::clone(world), node };
-        let sealed = world.attacker.as_ref().map(|attacker| {
-            let Attacker { nodes, prng, hides_restarts, .. } = &mut *attacker.borrow_mut();
-            nodes[node] = Endpoint { started_at: world.now(), renewed_at: world.now(), ..Endpoint::default() };
-            let seed = if *hides_restarts { prng.next() | 1 } else { 0 };
-            let clock = SimClock { world: Rc::clone(world), node, seed };
-            Box::new(Sealed::new(open(), clock, config, SipMac, *b"key of all nodes").expect("a valid key"))
-        });
-        Self { open: open(), sealed }
-    }
-
-    fn attacker(&self) -> RefMut<'_, Attacker> {
-        self.open.world.attacker.as_ref().expect("only runs with an attacker have sealed links").borrow_mut()
+        Self { open: open(), sealed: world.seal_link(node, config, open()) }
     }
 }
 
@@ -190,7 +181,7 @@ impl Transport for SimLink {
 
     fn set_incarnation(&self, incarnation: u32) {
         let Some(sealed) = &self.sealed else { return };
-        self.attacker().nodes[self.open.node].renewed_at = self.open.world.now();
+        self.open.world.note_incarnation(self.open.node);
         sealed.set_incarnation(incarnation);
     }
 
@@ -210,22 +201,47 @@ impl Transport for SimLink {
             let mut receiving = pin!(sealed.receive(&mut frame));
             let received = poll_fn(|cx| {
                 let polled = receiving.as_mut().poll(cx);
-                let result = uncounted(|| self.attacker().check_session(world.now(), node, sealed.counts().sessions));
-                // A second board with the id of an idle node may take its place for a while.
-                if let (Err(what), None) = (result, world.conflict.get()) {
-                    world.report(Checker::Seals, node, what);
-                }
+                world.check_sealed_session(node, sealed.counts().sessions);
                 polled
             });
             received.await?
         };
-        world.check(Checker::Seals, node, |_| self.attacker().check(world.now(), node));
+        world.check_opened_frame(node);
         buffer[..len].copy_from_slice(&frame[..len]);
         Ok(len)
     }
 }
 
 impl World {
+    /// Seals the link of a node that starts, if there is an attacker.
+    pub(super) fn seal_link<T>(self: &Rc<Self>, node: usize, config: &Config, link: T) -> Option<SealedLink<T>> {
+        let Attacker { nodes, prng, hides_restarts, .. } = &mut *self.attacker.as_ref()?.borrow_mut();
+        nodes[node] = Endpoint { started_at: self.now(), renewed_at: self.now(), ..Endpoint::default() };
+        let seed = if *hides_restarts { prng.next() | 1 } else { 0 };
+        let clock = SimClock { world: Rc::clone(self), node, seed };
+        Some(Box::new(Sealed::new(link, clock, config, SipMac, *b"key of all nodes").expect("a valid key")))
+    }
+
+    pub(super) fn note_incarnation(&self, node: usize) {
+        self.attacker().nodes[node].renewed_at = self.now();
+    }
+
+    pub(super) fn check_sealed_session(&self, node: usize, sessions: u32) {
+        let result = uncounted(|| self.attacker().check_session(self.now(), node, sessions));
+        // A second board with the id of an idle node may take its place for a while.
+        if let (Err(what), None) = (result, self.conflict.get()) {
+            self.report(Checker::Seals, node, what);
+        }
+    }
+
+    pub(super) fn check_opened_frame(&self, node: usize) {
+        self.check(Checker::Seals, node, |_| self.attacker().check(self.now(), node));
+    }
+
+    fn attacker(&self) -> RefMut<'_, Attacker> {
+        self.attacker.as_ref().expect("only runs with an attacker have sealed links").borrow_mut()
+    }
+
     pub(crate) fn note_delivery(&self, node: usize, frame: &[u8]) {
         let Some(mut attacker) = self.attacker.as_ref().map(RefCell::borrow_mut) else { return };
         let from = frame.get(6).map_or(0, |id| usize::from(*id) % NodeId::COUNT).min(self.nodes());

@@ -18,6 +18,9 @@ use crate::{Checker, Fault, FurtherFault, Happening, SentFrame};
 const BACKLOG: usize = 64;
 /// The longest time for which a frame waits for a slow link. Later ones are lost, as in a gateway.
 const SLOW_QUEUE: Micros = 150_000;
+/// The place of version and kind in a frame, and their value in a digest, which is no `Message`.
+const KIND_OFFSET: usize = 4;
+const STATE_DIGEST: u8 = 0x58;
 
 /// The delays and faults of all links. Rates are per million frames.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -115,6 +118,20 @@ impl Network {
         self.ports[node] = Port { is_open, chunk: self.ports[node].chunk, ..Port::default() };
     }
 
+    pub(crate) fn wake_on_arrival(&mut self, node: usize, waker: &Waker) {
+        self.ports[node].waker = Some(waker.clone());
+    }
+
+    /// Decides whether a call of a link fails.
+    pub(super) fn draw_error(&mut self) -> bool {
+        self.prng.chance(self.profile.io_errors)
+    }
+
+    /// Decides how long a frame waits until its link takes it.
+    pub(super) fn draw_wait(&mut self) -> Micros {
+        if self.prng.chance(self.profile.congestion) { self.prng.octaves(10, 5_000) } else { 0 }
+    }
+
     /// Sends a frame. Returns the copies that will arrive, up to two, with their times of arrival.
     fn send(&mut self, now: Micros, link: (usize, usize), frame: &[u8]) -> Vec<(Micros, Delivery)> {
         let mut copies = Vec::new();
@@ -166,7 +183,7 @@ impl Network {
     }
 
     /// Takes the next frame for `node` that fits the buffer, or stores the waker.
-    fn receive(&mut self, node: usize, buffer: &mut [u8], waker: &Waker) -> Poll<usize> {
+    pub(super) fn receive(&mut self, node: usize, buffer: &mut [u8], waker: &Waker) -> Poll<usize> {
         let port = &mut self.ports[node];
         while let Some(frame) = port.frames.pop_front() {
             if let Some(buffer) = buffer.get_mut(..frame.len()) {
@@ -238,13 +255,9 @@ impl Transport for SimTransport {
 
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), LinkError> {
         let world = &self.world;
-        let LinkProfile { io_errors, congestion, .. } = world.network.borrow().profile;
-        let chance = |rate| world.network.borrow_mut().prng.chance(rate);
-        let refused = chance(io_errors);
-        if chance(congestion) {
-            let wait = world.network.borrow_mut().prng.octaves(10, 5_000);
-            world.sleep_until(world.now() + wait).await;
-        }
+        let refused = world.network.borrow_mut().draw_error();
+        let wait = world.network.borrow_mut().draw_wait();
+        world.sleep_until(world.now() + wait).await;
         if refused {
             world.count_fault(Fault::LinkErrors);
             return Err(LinkError);
@@ -257,8 +270,7 @@ impl Transport for SimTransport {
         let world = &self.world;
         let len = poll_fn(|cx| world.network.borrow_mut().receive(self.node, buffer, cx.waker())).await;
         world.note_delivery(self.node, &buffer[..len]);
-        let network = &mut *world.network.borrow_mut();
-        if network.prng.chance(network.profile.io_errors) {
+        if world.network.borrow_mut().draw_error() {
             world.count_fault(Fault::LinkErrors);
             return Err(LinkError);
         }
@@ -268,7 +280,7 @@ impl Transport for SimTransport {
 
 impl World {
     /// Shows a frame to the checkers and to the attacker, and sends it.
-    fn transmit(&self, from: usize, to: usize, frame: &[u8]) {
+    pub(super) fn transmit(&self, from: usize, to: usize, frame: &[u8]) {
         let shown = if self.attacker.is_some() { unsealed(frame) } else { Some(frame) };
         let traced = shown.and_then(|shown| self.show_frame(from, to, shown));
         self.attack(to, frame);
@@ -307,6 +319,10 @@ impl World {
 
     /// Shows a frame of the core to the checkers. Returns what the trace records of it.
     fn show_frame(&self, from: usize, to: usize, bytes: &[u8]) -> Option<SentFrame> {
+        if bytes.get(KIND_OFFSET) == Some(&STATE_DIGEST) {
+            self.trace_line(from.into(), "send", &format_args!("to {to}, a digest of the state"));
+            return None;
+        }
         let id = self.node_id(from);
         let frame = check_sender(id, bytes).map_err(|what| self.report(Checker::SentIsDurable, from, what)).ok()?;
         if self.witness == Some(from) {

@@ -127,7 +127,7 @@ impl World {
         let state = NodeState::from(status);
         if self.trace.is_on() && before.as_ref().map(NodeState::from) != Some(state) {
             let NodeState { role, term, accepted, flushed, committed, applied } = state;
-            let detail = format!("{}, term {term}: {accepted} / {flushed} / {committed} / {applied}", role.name());
+            let detail = format_args!("{}, term {term}: {accepted} / {flushed} / {committed} / {applied}", role.name());
             self.trace_line(node.into(), "status", &detail);
             self.record(|| Happening::State { node, state });
         }

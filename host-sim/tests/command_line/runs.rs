@@ -76,13 +76,26 @@ fn a_replay_has_the_same_trace_and_another_seed_has_not() {
 }
 
 #[test]
-fn the_seed_chooses_the_scheduler_and_the_path_of_the_core() {
+fn the_seed_chooses_the_front_ends_the_scheduler_and_the_path_of_the_core() {
     let trace = |seed| quoring(format!("replay --seed {seed} --nodes 1 --entries 1 --faults none --trace")).text(0);
     let traces: String = (1..=20).map(trace).collect();
     for scheduler in ["all tasks in one future", "separate tasks"] {
         for machine in ["microcontroller", "host"] {
             contains(&traces, &format!("{scheduler}; the core as on a {machine}"));
         }
+    }
+    for front_ends in ["asynchronous nodes;", "plain nodes;", "mixed front ends;"] {
+        contains(&traces, front_ends);
+    }
+}
+
+#[test]
+fn a_chosen_front_end_is_used_and_is_part_of_the_command_that_repeats_the_run() {
+    for front_end in ["asynchronous", "plain"] {
+        let options = format!("--seed 1 --nodes 1 --entries 1 --faults none --front-end {front_end}");
+        let replay = format!("replay {options} --trace");
+        contains(&quoring(format!("run {options} --json")).text(0), &replay);
+        contains(&quoring(replay).text(0), &format!("number 1, {front_end}"));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use quoring_core::Planted as Core;
 use quoring_sim::PlantedFault::Core as InCore;
-use quoring_sim::{Checker, Options, Outputs, PlantedFault, RingSize, WitnessRuns, Workload, run};
+use quoring_sim::{Checker, FrontEnds, Options, Outputs, PlantedFault, RingSize, WitnessRuns, Workload, run, run_with};
 
 /// How many seeds are tried at most. The rarest fault shows in about one of a thousand, and any
 /// change of the drivers changes in which.
@@ -129,6 +129,26 @@ fn every_planted_fault_is_found_by_its_checker() {
             let seed = (1..=SEEDS).find(|&seed| is_found(planted, checkers, seed));
             println!("{planted:?}: {}", seed.unwrap_or_else(|| panic!("{checkers:?} do not find {planted:?}")));
         }
+    }
+}
+
+#[test]
+fn faults_are_found_in_plain_nodes_too() {
+    for (fault, checker) in [
+        (Core::AcknowledgeUnflushed, Checker::SentIsDurable),
+        (Core::ApplyAccepted, Checker::StateMachineSafety),
+        (Core::SkipRestore, Checker::StateMachineSafety),
+        (Core::ApplyTwice, Checker::Sessions),
+        (Core::StaleLease, Checker::Linearizability),
+        (Core::KeepLease, Checker::Leases),
+        (Core::NoWindow, Checker::Seals),
+    ] {
+        let is_found = |seed| {
+            let options = Options { planted: Some(InCore(fault)), ..Options::new(seed, 3, Workload::Registers(600)) };
+            let outcome = run_with(&options, FrontEnds::Plain, Outputs::default()).unwrap();
+            outcome.violations.iter().any(|violation| violation.checker == checker)
+        };
+        assert!((1..=500).any(is_found), "{checker:?} does not find {fault:?}");
     }
 }
 
