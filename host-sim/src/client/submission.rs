@@ -42,7 +42,6 @@ impl Client {
 
     pub(super) fn receive_submission(&mut self, position: usize, response: &Response) -> Verdict {
         let verdict = self.receive_proposal(position, response);
-        // A node that was removed stays busy with the commands that it has taken.
         if matches!(verdict, Verdict::Again(_)) || self.prng.chance(self.world.rates.reopen) {
             self.node = self.any_node();
         }

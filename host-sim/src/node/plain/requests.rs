@@ -144,5 +144,9 @@ fn refuse(spec: &NodeSpec, body: &RequestBody, refused: Refused) -> RequestOutco
     if let RequestBody::Apply(SubmitMode::Submission(ticket), _) = *body {
         spec.world.check(Checker::Sessions, spec.node, |checkers| checkers.check_refusal(ticket, refused));
     }
-    spec.world.refuse(spec.node, refused)
+    match refused {
+        // A removed node keeps its requests until it is added again, so the client must try another.
+        Refused::TooManyPending => RequestOutcome::NotLeader(None),
+        _ => spec.world.refuse(spec.node, refused),
+    }
 }
