@@ -416,7 +416,7 @@ impl Checkers {
         }
     }
 
-    /// A plain node refuses a submission. A rejection is final only if all nodes are equally strict.
+    /// A plain node refuses a submission. A rejection is final only if no node is lax.
     pub(crate) fn check_refusal(&mut self, ticket: u32, refused: Refused) -> CheckResult {
         if matches!(refused, Refused::Rejected(_)) && self.lax_nodes != 0 {
             return Ok(());

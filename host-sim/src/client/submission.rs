@@ -1,7 +1,7 @@
 //! Clients of plain nodes, which have neither proposals, streams nor sessions to resume.
 //!
-//! A client that meets a plain node submits its commands there, and returns to its usual way when it
-//! meets an asynchronous one. The application recognizes the commands that it has applied.
+//! A client that meets a plain node submits its commands there, and returns to its usual way when
+//! it meets an asynchronous one. The application recognizes the commands that it has applied.
 
 use std::rc::Rc;
 

@@ -117,7 +117,7 @@ impl MainLoop<'_, '_> {
         None
     }
 
-    /// Waits until the node's clock shows `next`, a frame or a request arrives, or a client gives up.
+    /// Waits until its clock shows `next`, a frame or a request arrives, or a client gives up.
     async fn wait(&mut self, next: Option<Instant>) {
         let (world, id) = (&self.spec.world, self.spec.node);
         let next = next.map_or(Micros::MAX, |next| world.slots[id].clock.borrow().world_time(next.0));

@@ -136,7 +136,7 @@ fn every_planted_fault_is_found_by_its_checker() {
 fn faults_are_found_in_plain_nodes_too() {
     for (fault, checker) in [
         (Core::AcknowledgeUnflushed, Checker::SentIsDurable),
-        (Core::ApplyAccepted, Checker::StateMachineSafety),
+        (Core::ApplyAccepted, Checker::Watermarks),
         (Core::SkipRestore, Checker::StateMachineSafety),
         (Core::ApplyTwice, Checker::Sessions),
         (Core::StaleLease, Checker::Linearizability),

@@ -1,4 +1,4 @@
-//! The service of a plain node for clients. It takes submissions, reads and the operator's requests.
+//! The service of a plain node for clients: submissions, reads and the operator's requests.
 
 use std::task::Poll;
 
@@ -145,7 +145,7 @@ fn refuse(spec: &NodeSpec, body: &RequestBody, refused: Refused) -> RequestOutco
         spec.world.check(Checker::Sessions, spec.node, |checkers| checkers.check_refusal(ticket, refused));
     }
     match refused {
-        // A removed node keeps its requests until it is added again, so the client must try another.
+        // A removed node keeps its requests until it is added again, so try another one.
         Refused::TooManyPending => RequestOutcome::NotLeader(None),
         _ => spec.world.refuse(spec.node, refused),
     }
