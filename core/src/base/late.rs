@@ -13,8 +13,6 @@ pub enum Late<T> {
 
 impl<T> Late<T> {
     /// Stores the value.
-    // A call would need the whole value on the stack.
-    #[inline(always)]
     pub fn fill(&mut self, value: T) -> &mut T {
         // There is no old value to drop. Code that drops it would take flash.
         core::mem::forget(core::mem::replace(self, Self::Filled(value)));
