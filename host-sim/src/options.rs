@@ -67,7 +67,7 @@ named_enum! {
         Seed = "seed",
         /// All nodes are a [`quoring::Node`].
         Asynchronous = "asynchronous",
-        /// All nodes are a [`quoring::plain::Node`].
+        /// All nodes are a [`quoring::plain::PlainNode`].
         Plain = "plain",
         /// Each start of a node draws one of the two.
         Mixed = "mixed",

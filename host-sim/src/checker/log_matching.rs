@@ -135,7 +135,7 @@ impl DurableLog {
     }
 
     /// Returns the highest durable term.
-    pub(super) fn term(&self) -> u32 {
+    pub(crate) fn term(&self) -> u32 {
         self.term.max(self.snapshot.map_or(0, |snapshot| snapshot.last.term.0))
     }
 

@@ -1,4 +1,4 @@
-//! A simulated node with the plain front end: one main loop around `quoring::plain::Node`.
+//! A simulated node with the plain front end: one main loop around `quoring::plain::PlainNode`.
 //!
 //! The loop polls only at the time that the node has asked for, when a frame arrives, and after a
 //! request. Neither the chip nor a busy link wakes it.
@@ -14,7 +14,7 @@ use allocation_counter::measure;
 use embassy_futures::select::select;
 use embassy_futures::yield_now;
 use quoring::parts::{Parts, Sizes};
-use quoring::plain::{Link, Node};
+use quoring::plain::{Link, PlainNode};
 use quoring::{Instant, OnDifference, UpdateError};
 
 use self::requests::Requests;
@@ -30,11 +30,11 @@ const MAX_POLLS_AT_ONCE: u32 = 1_000;
 /// The number of entries between two comparisons of the state.
 const DIGEST_INTERVAL: u32 = 16;
 
-type PlainNode<'a, 'm> = Node<'a, SimStore<'m>, PolledLink, SimClock>;
+type SimPlainNode<'a, 'm> = PlainNode<'a, SimStore<'m>, PolledLink, SimClock>;
 
 struct MainLoop<'a, 'm> {
     spec: &'a NodeSpec,
-    node: PlainNode<'a, 'm>,
+    node: SimPlainNode<'a, 'm>,
     state: State<'a>,
     requests: Requests<'a>,
     polls_at_once: u32,
@@ -61,7 +61,7 @@ pub(crate) async fn run_plain(spec: NodeSpec) {
         parallel: if world.nodes() < SESSIONS { prng.between(1, 2) as usize } else { 1 },
     };
     let parts = Parts::take(&sizes, &mut &memory).expect("the memory grows");
-    let started = Node::start_in(&spec.config, &mut store, &mut link, clock, parts);
+    let started = PlainNode::start_in(&spec.config, &mut store, &mut link, clock, parts);
     let Some(mut node) = spec.check_start(started) else { return };
     if world.variant.core_path == CorePath::GeneralRules {
         node.use_general_rules();

@@ -5,7 +5,7 @@ use std::task::Poll;
 use quoring::plain::{self, RequestError};
 use quoring::{Lost, Refused, Response, Role, Status};
 
-use super::PlainNode;
+use super::SimPlainNode;
 use crate::client::REQUEST_TIMEOUT;
 use crate::faults::NEW;
 use crate::node::{CLIENTS, Command, NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SubmitMode, id_of};
@@ -32,7 +32,7 @@ impl<'s> Requests<'s> {
     }
 
     /// Hands the node all requests in the inbox.
-    pub(super) fn begin_new(&mut self, node: &mut PlainNode<'_, '_>) {
+    pub(super) fn begin_new(&mut self, node: &mut SimPlainNode<'_, '_>) {
         let (world, id) = (&self.spec.world, self.spec.node);
         let take = |kind| world.take_if(id, kind, |_| true);
         while let Some(request) = take(QueueKind::Others).or_else(|| take(QueueKind::Streams)) {
@@ -43,7 +43,7 @@ impl<'s> Requests<'s> {
         }
     }
 
-    fn begin(&self, node: &mut PlainNode<'_, '_>, body: &RequestBody) -> Result<plain::Request, RequestOutcome> {
+    fn begin(&self, node: &mut SimPlainNode<'_, '_>, body: &RequestBody) -> Result<plain::Request, RequestOutcome> {
         let begun = match body {
             RequestBody::Apply(SubmitMode::Submission(ticket), command) => self.submit(node, *ticket, command),
             RequestBody::Read(..) => node.read(),
@@ -54,7 +54,7 @@ impl<'s> Requests<'s> {
         begun.map_err(|refused| refuse(self.spec, body, refused))
     }
 
-    fn submit(&self, node: &mut PlainNode<'_, '_>, ticket: u32, command: &[u8]) -> Result<plain::Request, Refused> {
+    fn submit(&self, node: &mut SimPlainNode<'_, '_>, ticket: u32, command: &[u8]) -> Result<plain::Request, Refused> {
         let (world, id) = (&self.spec.world, self.spec.node);
         if self.keeps_order {
             world.observe(id, |checkers| checkers.submissions.on_queued(ticket, (id, self.spec.start_count)));
@@ -66,7 +66,7 @@ impl<'s> Requests<'s> {
     }
 
     /// Answers the requests that have a result, and forgets those whose clients give up.
-    pub(super) fn answer(&mut self, node: &mut PlainNode<'_, '_>, status: &Status) {
+    pub(super) fn answer(&mut self, node: &mut SimPlainNode<'_, '_>, status: &Status) {
         let (world, id) = (&self.spec.world, self.spec.node);
         self.open.retain(|open| {
             let outcome = match node.result(open.handle) {

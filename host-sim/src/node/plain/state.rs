@@ -1,6 +1,6 @@
 //! The replicated application as the state machine of a plain node.
 
-use quoring::plain::{Entry, SnapshotContext, StateMachine, StateRefused};
+use quoring::plain::{PlainEntry, SnapshotContext, StateMachine, StateRefused};
 use quoring::{DigestWriter, EntryId, RequestId, Response, Timestamp};
 
 use crate::Fault;
@@ -36,7 +36,7 @@ impl<'s> State<'s> {
 }
 
 impl StateMachine for State<'_> {
-    fn apply(&mut self, entry: &Entry<'_>) -> Response {
+    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
         let (world, node) = (&self.spec.world, self.spec.node);
         let id = EntryId { index: entry.context().index(), term: entry.term() };
         if world.is_faulting(id.index.0) {
