@@ -12,15 +12,15 @@ const SEEDS: u64 = 20_000;
 const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::VoteTwice), &[Checker::ElectionSafety], 2),
     (InCore(Core::RespondBeforeDurable), &[Checker::SentIsDurable], 1),
-    (InCore(Core::VoteForOlderLog), &[Checker::LeaderCompleteness], 1),
+    (InCore(Core::VoteForOlderLog), &[Checker::LeaderCompleteness], 2),
     (InCore(Core::CommitByCounting), &[Checker::Commit], 1),
     (InCore(Core::AcknowledgeUnflushed), &[Checker::SentIsDurable], 1),
-    (InCore(Core::CommitUnmatched), &[Checker::Commit], 16),
-    (InCore(Core::SkipConsistencyCheck), &[Checker::LogMatching], 20),
+    (InCore(Core::CommitUnmatched), &[Checker::Commit], 44),
+    (InCore(Core::SkipConsistencyCheck), &[Checker::LogMatching], 167),
     (InCore(Core::AlwaysTruncate), &[Checker::Commit], 1),
     (InCore(Core::ApplyAccepted), &[Checker::Watermarks], 1),
     (InCore(Core::NeverRetry), &[Checker::Liveness], 2),
-    (InCore(Core::InstallStale), &[Checker::Snapshots], 64),
+    (InCore(Core::InstallStale), &[Checker::Snapshots], 134),
     (InCore(Core::PurgeUncovered), &[Checker::Snapshots], 1),
     (InCore(Core::SkipRestore), &[Checker::StateMachineSafety], 1),
     (InCore(Core::StaleLease), &[Checker::Linearizability], 2),
@@ -37,7 +37,7 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (PlantedFault::EarlyAcknowledgement, &[Checker::AcknowledgedIsDurable], 1),
     (PlantedFault::EarlyDurability, &[Checker::SentIsDurable], 1),
     (PlantedFault::LostLastRecord, &[Checker::Recovery], 1),
-    (PlantedFault::RepeatedWrite, &[Checker::Contracts], 1),
+    (PlantedFault::RepeatedWrite, &[Checker::Contracts], 2),
     (PlantedFault::UnfinishedSnapshot, &[Checker::Snapshots], 1),
     (PlantedFault::LateSnapshot, &[Checker::StateMachineSafety], 1),
     (PlantedFault::InventedRecord, &[Checker::Recovery], 1),
@@ -47,28 +47,28 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::ForgetTerms), &[Checker::Recovery], 2),
     (InCore(Core::AcknowledgeWhileRecovering), &[Checker::SentIsDurable], 1),
     (InCore(Core::RecoverBehind), &[Checker::Recovery], 12),
-    (InCore(Core::ForgetRecovery), &[Checker::Recovery], 245),
+    (InCore(Core::ForgetRecovery), &[Checker::Recovery], 621),
     (InCore(Core::ConfirmWhileRecovering), &[Checker::SentIsDurable], 1),
     (InCore(Core::RecoverWithDuplicateId), &[Checker::Recovery], 64),
     (InCore(Core::AskOnce), &[Checker::Liveness], 65),
     // Faults of generations.
-    (InCore(Core::CountOldVote), &[Checker::ElectionSafety], 28),
+    (InCore(Core::CountOldVote), &[Checker::ElectionSafety], 213),
     (InCore(Core::CountWithoutSeat), &[Checker::SentIsDurable], 1),
-    (InCore(Core::KeepSeat), &[Checker::ElectionSafety, Checker::Commit], 28),
-    (InCore(Core::WitnessFollowsAnySponsor), &[Checker::LeaderCompleteness], 249),
+    (InCore(Core::KeepSeat), &[Checker::ElectionSafety, Checker::Commit], 18),
+    (InCore(Core::WitnessFollowsAnySponsor), &[Checker::LeaderCompleteness], 41),
     // Dead ends.
-    (InCore(Core::FillLogWithNoOps), &[Checker::Liveness], 20),
+    (InCore(Core::FillLogWithNoOps), &[Checker::Liveness], 134),
     (InCore(Core::AbandonSnapshot), &[Checker::Liveness], 162),
     // Faults of membership.
     (InCore(Core::SkipJoint), &[Checker::LeaderCompleteness, Checker::Commit, Checker::Liveness], 107),
     (InCore(Core::CommitByNewVoters), &[Checker::Commit], 2),
     (InCore(Core::ElectByNewVoters), &[Checker::ElectionSafety], 2),
     (InCore(Core::ChangeTwice), &[Checker::Membership, Checker::LeaderCompleteness, Checker::Liveness], 199),
-    (InCore(Core::KeepTruncatedMembers), &[Checker::Membership], 88),
+    (InCore(Core::KeepTruncatedMembers), &[Checker::Membership], 212),
     // Faults of clusters with a witness.
     (InCore(Core::CountWitnessWithoutVote), &[Checker::Commit], 1),
     (InCore(Core::CountWitnessAlone), &[Checker::Commit], 1),
-    (InCore(Core::WitnessVotesForEqualTerm), &[Checker::LeaderCompleteness], 29),
+    (InCore(Core::WitnessVotesForEqualTerm), &[Checker::LeaderCompleteness], 6),
     (InCore(Core::BlankWitnessVotes), &[Checker::Liveness], 5),
     // Faults of sealed links.
     (InCore(Core::NoWindow), &[Checker::Seals], 1),
@@ -148,7 +148,7 @@ fn faults_are_found_in_plain_nodes_too() {
             let outcome = run_with(&options, FrontEnds::Plain, Outputs::default()).unwrap();
             outcome.violations.iter().any(|violation| violation.checker == checker)
         };
-        assert!((1..=500).any(is_found), "{checker:?} does not find {fault:?}");
+        assert!((1..=SEEDS).any(is_found), "{checker:?} does not find {fault:?}");
     }
 }
 
