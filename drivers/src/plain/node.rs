@@ -229,6 +229,9 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
 
     /// Changes the members, as [`crate::Node::set_members`] does. Works on the leader only.
     ///
+    /// Changes and transfers are made one after the other. But a change that waits for a silent
+    /// node is replaced by the next one: to cancel it, ask for the previous members.
+    ///
     /// Replace or erase no board until the change has succeeded. Otherwise the cluster can stop:
     /// see [known limits](crate::guide::limits).
     ///

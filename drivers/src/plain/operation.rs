@@ -1,6 +1,6 @@
 //! The requests that are not commands: reads, and changes of the leader and of the members.
 
-use quoring_core::{Instant, Lost, Members, MembersError, NodeId, Refused, TransferError};
+use quoring_core::{Instant, Lost, Members, MembersError, NodeId, Refused, TransferError, Wait};
 
 use super::requests::{RequestError, is_final};
 use crate::engine::Core;
@@ -11,7 +11,13 @@ use crate::engine::clients::{ChangeOfMembers, Read, Transfer};
 pub(super) enum Operation {
     Read(Read, Advance<Read>),
     Transfer(Transfer, Advance<Transfer>),
-    Members(ChangeOfMembers, Advance<ChangeOfMembers>),
+    Members(WatchedChange, Advance<WatchedChange>),
+}
+
+pub(super) struct WatchedChange {
+    change: ChangeOfMembers,
+    /// Whether it waits for a new voter that is silent. Only a later change can end that.
+    is_stuck: bool,
 }
 
 type Advance<T> = fn(&mut T, &mut Core<'_>, Instant) -> Progress;
@@ -33,7 +39,7 @@ impl Operation {
     }
 
     pub(super) const fn set_members(members: Members) -> Self {
-        Self::Members(ChangeOfMembers::new(members), advance_members)
+        Self::Members(WatchedChange { change: ChangeOfMembers::new(members), is_stuck: false }, advance_members)
     }
 
     pub(super) fn poll(&mut self, raft: &mut Core<'_>, now: Instant) -> Progress {
@@ -44,8 +50,9 @@ impl Operation {
         }
     }
 
-    pub(super) const fn is_change(&self) -> bool {
-        !matches!(self, Self::Read(..))
+    /// Returns whether it waits for earlier changes, and later ones wait for it.
+    pub(super) const fn is_in_line(&self) -> bool {
+        !matches!(self, Self::Read(..) | Self::Members(WatchedChange { is_stuck: true, .. }, _))
     }
 
     /// Returns whether other nodes may complete it without this one.
@@ -53,7 +60,7 @@ impl Operation {
         match self {
             Self::Read(..) => false,
             Self::Transfer(transfer, _) => matches!(transfer, Transfer::Begun(_)),
-            Self::Members(change, _) => change.has_begun(),
+            Self::Members(watched, _) => watched.change.has_begun(),
         }
     }
 }
@@ -78,9 +85,13 @@ fn advance_transfer(transfer: &mut Transfer, raft: &mut Core<'_>, now: Instant) 
     }
 }
 
-fn advance_members(change: &mut ChangeOfMembers, raft: &mut Core<'_>, now: Instant) -> Progress {
+fn advance_members(watched: &mut WatchedChange, raft: &mut Core<'_>, now: Instant) -> Progress {
+    let WatchedChange { change, is_stuck } = watched;
     match change.poll(raft, now) {
-        None => Progress::Pending,
+        None => {
+            *is_stuck = change.has_begun() && matches!(raft.waits_for(now), Some(Wait::NewVoters { .. }));
+            Progress::Pending
+        }
         // The next leader may complete a change that this one has begun.
         Some(Err(MembersError::Refused(_))) if change.has_begun() && raft.leads().is_none() => {
             Progress::Done(Err(RequestError::Lost(Lost::LeadershipLost)))

@@ -201,8 +201,8 @@ impl<'a> Requests<'a> {
 
     fn poll_operation(&mut self, raft: &mut Core<'_>, now: Instant, position: usize) -> Option<()> {
         // Changes of the leader and of the members are made one after the other.
-        let is_change = |stage: &Stage| matches!(stage, Stage::Operation(operation) if operation.is_change());
-        if is_change(&self.slots.get(position)?.stage) && self.oldest(is_change) != Some(position) {
+        let is_in_line = |stage: &Stage| matches!(stage, Stage::Operation(operation) if operation.is_in_line());
+        if is_in_line(&self.slots.get(position)?.stage) && self.oldest(is_in_line) != Some(position) {
             return None;
         }
         let RequestSlot { stage: Stage::Operation(operation), is_paused: false, .. } = self.slots.get_mut(position)?

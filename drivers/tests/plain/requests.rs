@@ -3,7 +3,7 @@
 use std::task::Poll;
 
 use quoring::plain::RequestError;
-use quoring::{Halt, Instant, Lost, Members, NodeSet, Refused, Response, UpdateError};
+use quoring::{Halt, Instant, Lost, Members, MembersError, NodeSet, Refused, Response, UpdateError};
 
 use crate::rig::{NOW, Node, REQUESTS, Rig, SESSIONS};
 
@@ -93,6 +93,21 @@ fn changes_are_made_one_after_the_other() {
     assert_eq!(rig.boards[0].node.result(change), Poll::Ready(Ok(Response::EMPTY)));
     rig.run_until(|boards| boards[0].node.status().leader == Some(successor));
     assert_eq!(rig.boards[1].node.members(), pair);
+}
+
+#[test]
+fn a_change_that_waits_for_a_dead_node_can_be_cancelled() {
+    let mut rig = Rig::elect();
+    let pair = Members::voters(NodeSet::first(3).without(rig.id(2)));
+    let removal = rig.boards[0].node.set_members(pair).unwrap();
+    rig.result(0, removal).unwrap();
+    rig.boards[2].is_on = false;
+    rig.run(3000);
+    let addition = rig.boards[0].node.set_members(Members::voters(NodeSet::first(3))).unwrap();
+    rig.run(3000);
+    let cancellation = rig.boards[0].node.set_members(pair).unwrap();
+    assert_eq!(rig.result(0, cancellation), Ok(Response::EMPTY));
+    assert_eq!(rig.result(0, addition), Err(RequestError::Members(MembersError::Replaced)));
 }
 
 #[test]
