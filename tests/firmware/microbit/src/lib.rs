@@ -40,6 +40,8 @@ impl Board {
     #[must_use]
     pub fn take() -> Self {
         let (receiver, sender) = uart::start();
-        Self { identity: Identity::read(), seed: random::number(), flash: Flash::take(), receiver, sender }
+        // SAFETY: in `memory.x`, the program ends before these pages.
+        let flash = unsafe { Flash::take() };
+        Self { identity: Identity::read(), seed: random::number(), flash, receiver, sender }
     }
 }

@@ -1,0 +1,48 @@
+//! What stands in for a CAN controller: it exchanges frames with the bus on the host.
+
+use core::sync::atomic::{AtomicU8, Ordering::Relaxed};
+use core::task::{Context, Poll};
+
+use quoring::transport::can::{BusState, CanFrame, CanPort, Id};
+
+use crate::host;
+
+/// The frames that a board can send in a step. A bus of 250 kbit/s carries those of three boards.
+const MAILBOXES: u8 = 3;
+
+static FREE_MAILBOXES: AtomicU8 = AtomicU8::new(0);
+static UNREAD_FRAMES: AtomicU8 = AtomicU8::new(0);
+
+pub(crate) struct Controller;
+
+/// Notes that the frames of the last step have left, and that this many have arrived.
+pub(crate) fn begin_step(frames: u8) {
+    FREE_MAILBOXES.store(MAILBOXES, Relaxed);
+    UNREAD_FRAMES.store(frames, Relaxed);
+}
+
+pub(crate) fn has_frames() -> bool {
+    UNREAD_FRAMES.load(Relaxed) > 0
+}
+
+impl CanPort for Controller {
+    fn poll_send(&mut self, _: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
+        let Some(free) = FREE_MAILBOXES.load(Relaxed).checked_sub(1) else { return Poll::Pending };
+        FREE_MAILBOXES.store(free, Relaxed);
+        if let Id::Standard(id) = frame.id() {
+            host::send_frame(id, frame.data());
+        }
+        Poll::Ready(())
+    }
+
+    fn poll_receive(&mut self, _: &mut Context<'_>) -> Poll<CanFrame> {
+        let Some(unread) = UNREAD_FRAMES.load(Relaxed).checked_sub(1) else { return Poll::Pending };
+        UNREAD_FRAMES.store(unread, Relaxed);
+        host::receive_frame().map_or(Poll::Pending, Poll::Ready)
+    }
+
+    fn state(&mut self) -> BusState {
+        // The compiler must keep the code for bus-off, which a real controller needs.
+        core::hint::black_box(BusState::Active)
+    }
+}
