@@ -5,12 +5,17 @@ use std::sync::Mutex;
 
 use crate::*;
 
+const CORTEX_M0: &str = "thumbv6m-none-eabi";
+const CORTEX_M3: &str = "thumbv7m-none-eabi";
+
 /// A firmware image: a package of the workspace `tests/firmware` with a target and features.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Firmware {
     package: &'static str,
     target: &'static str,
     features: &'static str,
+    /// The folder in which cargo runs, and finds its settings.
+    directory: &'static str,
     is_unmerged: bool,
 }
 
@@ -22,17 +27,25 @@ impl Firmware {
     /// that only the holder of the output lease drives.
     pub const MPS2_EXTRAS: Self = Self::MPS2.with("members,output,recording,udp");
 
-    pub const MICROBIT: Self = Self::new("quoring-microbit", "thumbv6m-none-eabi");
+    pub const MICROBIT: Self = Self::new("quoring-microbit", CORTEX_M0);
 
-    pub const WITNESS: Self = Self::new("quoring-witness", "thumbv6m-none-eabi");
+    pub const WITNESS: Self = Self::new("quoring-witness", CORTEX_M0);
+
+    /// The plain node on CAN for a chip with 128 KiB.
+    pub const SMALL: Self = Self { directory: "tests/firmware/small", ..Self::new("quoring-small", CORTEX_M0) };
 
     /// Returns the image of a package without features.
     pub const fn new(package: &'static str, target: &'static str) -> Self {
-        Self { package, target, features: "", is_unmerged: false }
+        Self { package, target, features: "", directory: "tests/firmware", is_unmerged: false }
     }
 
     pub const fn cortex_m3(package: &'static str) -> Self {
-        Self::new(package, "thumbv7m-none-eabi")
+        Self::new(package, CORTEX_M3)
+    }
+
+    /// Returns the same image for a Cortex-M3.
+    pub const fn for_cortex_m3(self) -> Self {
+        Self { target: CORTEX_M3, ..self }
     }
 
     /// Returns the same image with these features, separated by commas.
@@ -55,9 +68,10 @@ impl Firmware {
     /// Builds the image, once in a process, and returns its path.
     pub fn build(self) -> Result<PathBuf> {
         static BUILT: Mutex<Vec<Firmware>> = Mutex::new(Vec::new());
-        let Self { package, target, features, is_unmerged } = self;
+        let Self { package, target, features, directory, is_unmerged } = self;
         let folder = setup::built("firmware");
-        let image = folder.join(format!("{package}-{features}{}.elf", if is_unmerged { "-unmerged" } else { "" }));
+        let suffix = if is_unmerged { "-unmerged" } else { "" };
+        let image = folder.join(format!("{package}-{target}-{features}{suffix}.elf"));
         if BUILT.lock().unwrap().contains(&self) {
             return Ok(image);
         }
@@ -65,7 +79,7 @@ impl Firmware {
         fs::create_dir_all(&folder)?;
         let lock = File::create(folder.join("images.lock"))?;
         lock.lock()?;
-        let mut cargo = setup::cargo("rustc", "tests/firmware", target, &folder)?;
+        let mut cargo = setup::cargo("rustc", directory, target, &folder)?;
         cargo.args(["--package", package, "--bin", package, "--features", features]);
         if is_unmerged {
             cargo.args(["--", "-C", "opt-level=s", "-C", "llvm-args=-enable-tail-merge=0"]);

@@ -30,6 +30,7 @@ mod probe;
 mod qemu;
 mod serial;
 pub mod setup;
+mod small;
 pub mod switch;
 pub mod wait;
 
@@ -47,6 +48,7 @@ use anyhow::{Context, Result, bail, ensure};
 use fastrand::Rng;
 use tempfile::{NamedTempFile, TempDir};
 
+pub use self::small::{SmallBoard, SmallCluster};
 pub use self::switch::{Faults, Switch};
 use self::wait::TIMEOUT;
 pub use self::{answer::*, board::*, cluster::*, disassembly::*, firmware::*, history::*, image::*, line::*};

@@ -201,11 +201,9 @@ impl MicrobitCluster {
         &mut self.boards[node].line
     }
 
-    /// Returns how many bytes of a board's RAM were never used. The stack was painted at the start,
-    /// so its unused part still has that pattern. Statics lie below the stack.
+    /// Returns how many bytes of a board's RAM were never used.
     pub fn unused_memory(&mut self, node: usize) -> Result<u64> {
-        let memory = self.boards[node].qemu.memory(0x2000_0000, RAM_SIZE)?;
-        Ok(memory.as_chunks().0.split(|word| *word != [0xCC; 4]).map(<[_]>::len).max().unwrap_or_default() as u64 * 4)
+        unused_memory(&mut self.boards[node].qemu)
     }
 
     fn wait_for_boards(&mut self) -> Result<()> {
@@ -235,4 +233,11 @@ impl Microbit {
     const fn answers(&self) -> bool {
         !self.is_lost && !self.is_witness
     }
+}
+
+/// Returns how many bytes of a micro:bit's RAM were not used since its stack was painted. They
+/// still have that pattern. Statics lie below the stack.
+pub(crate) fn unused_memory(qemu: &mut Qemu) -> Result<u64> {
+    let memory = qemu.memory(0x2000_0000, RAM_SIZE)?;
+    Ok(memory.as_chunks().0.split(|word| *word != [0xCC; 4]).map(<[_]>::len).max().unwrap_or_default() as u64 * 4)
 }

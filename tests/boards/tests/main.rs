@@ -23,6 +23,7 @@ mod priorities;
 mod recording;
 mod relays;
 mod riscv;
+mod small;
 mod updates;
 mod witness;
 

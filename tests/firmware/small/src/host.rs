@@ -1,16 +1,17 @@
-//! The messages between the board and the host. `tests/boards/src/small/board.rs` is the other side.
+//! The messages between board and host. `tests/boards/src/small/board.rs` is the other side.
 //!
 //! The time passes in steps that the host begins, so its speed has no effect on what a board does.
 //! Each message of the board begins with a letter. Numbers are little-endian.
 //!
 //! ```text
-//! the board sends                         the host answers
-//! H                            hello      node (1), id of the chip (8), random number (8)
-//! S                            started    any byte, when it has measured the stack; then a step
-//! F frame                      to the bus
-//! R length (1), bytes          response
-//! E state (8), applied (4), lease (1)     the next step
-//! X reason (1)                 failed
+//! message           its bytes                             the host answers
+//! hello             H                                     node (1), chip (8), random number (8)
+//! started           S                                     any byte, when it has read the stack
+//! main loop         L                                     the first step
+//! frame             F frame
+//! response          R length (1), bytes
+//! end of the step   E state (8), applied (4), lease (1)   the next step
+//! failure           X reason (1)
 //!
 //! step:  command or 0 (1), number of frames (1), frames
 //! frame: identifier (2), length (1), up to 8 bytes
@@ -74,6 +75,11 @@ pub(crate) fn connect() -> Identity {
 pub(crate) fn report_start() {
     uart::write(b"S");
     receive::<1>();
+}
+
+/// Says that the main loop begins.
+pub(crate) fn report_loop() {
+    uart::write(b"L");
 }
 
 /// Sleeps until the next step begins.

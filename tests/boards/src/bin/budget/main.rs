@@ -1,14 +1,15 @@
 //! Measures the costs of a node on a chip: the size of the mps2 image, and the instructions of
-//! three emulated boards. Also measures the size of a witness. Run it with `cargo run --release -p
-//! quoring-boards --bin budget`.
+//! three emulated boards. Also measures a witness, and a node in a chip with 128 KiB. Run it with
+//! `cargo run --release -p quoring-boards --bin budget`.
 //!
 //! ```text
-//! budget               measures, and prints the table of benches/RESULTS.md
-//! budget --check       fails if a number is more than 5 % above that table;
+//! budget               measures, and prints two tables of benches/RESULTS.md
+//! budget --check       fails if a number is more than 5 % above those tables;
 //!                      without QUORING_LONG=1, it leaves out most sizes of optional features
-//! budget --write       puts the numbers into that table
+//! budget --write       puts the numbers into those tables
 //! budget --functions   prints the instructions per entry and the code by function, and the
 //!                      longest steps
+//! budget small         measures only the node in 128 KiB; also with --check or --write
 //! budget c             measures a node in C, which has its own table; also with --check or --write
 //! ```
 
@@ -24,6 +25,8 @@ mod profile;
 mod run;
 #[cfg(unix)]
 mod rust;
+#[cfg(unix)]
+mod small;
 #[cfg(unix)]
 mod table;
 
@@ -47,9 +50,16 @@ fn main() -> Result<()> {
     let arguments: Vec<_> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["--functions"] => functions::print(&rust::open_run()?),
-        ref flag @ ([] | ["--check" | "--write"]) => measure("budget", rust::rows, flag),
+        ref flag @ ([] | ["--check" | "--write"]) => {
+            measure("budget", rust::rows, flag)?;
+            println!();
+            measure("budget small", small::rows, flag)
+        }
+        ["small", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => {
+            measure("budget small", small::rows, flag)
+        }
         ["c", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => measure("budget c", c::rows, flag),
-        _ => bail!("usage: budget [--check | --write | --functions], or budget c [--check | --write]"),
+        _ => bail!("usage: budget [--check | --write | --functions], or budget (c | small) [--check | --write]"),
     }
 }
 

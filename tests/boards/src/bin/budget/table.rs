@@ -4,21 +4,28 @@ use quoring_results::{ALLOWED_GROWTH, figure, has_grown, number, row};
 
 use crate::*;
 
-/// A measured number. Smaller is better.
+/// A measured number.
 pub(crate) struct Row {
     name: String,
     value: u64,
+    may_grow: bool,
 }
 
 impl Row {
+    /// Returns the row of a cost. Smaller is better.
     pub(crate) fn new(name: impl Into<String>, value: u64) -> Self {
-        Self { name: name.into(), value }
+        Self { name: name.into(), value, may_grow: false }
+    }
+
+    /// Returns the row of what the costs in other rows leave over.
+    pub(crate) fn remainder(name: &str, value: u64) -> Self {
+        Self { may_grow: true, ..Self::new(name, value) }
     }
 }
 
 /// Returns the table of these rows, with its head.
 pub(crate) fn cells(rows: &[Row]) -> Vec<Vec<String>> {
-    let rows = rows.iter().map(|Row { name, value }| row(name, [figure(*value as f64)]));
+    let rows = rows.iter().map(|Row { name, value, .. }| row(name, [figure(*value as f64)]));
     [row("", [""])].into_iter().chain(rows).collect()
 }
 
@@ -26,9 +33,9 @@ pub(crate) fn cells(rows: &[Row]) -> Vec<Vec<String>> {
 pub(crate) fn check(rows: &[Row], table: &[Vec<String>], extent: Extent) -> Result<()> {
     let mut stated = BTreeMap::from_iter(table.iter().map(|row| (&row[0], number(&row[1]) as u64)));
     let mut faults = Vec::new();
-    for Row { name, value } in rows {
+    for Row { name, value, may_grow } in rows {
         faults.push(match stated.remove(name) {
-            Some(old) if has_grown(*value, old) => {
+            Some(old) if !may_grow && has_grown(*value, old) => {
                 format!("{name}: {value} is over {ALLOWED_GROWTH} % above {old} in RESULTS.md")
             }
             Some(_) => continue,
@@ -50,6 +57,12 @@ mod tests {
         let rows = |value| [Row::new("code", value)];
         let passes = |new| check(&rows(new), &cells(&rows(1000))[1..], Extent::All).is_ok();
         assert_eq!([1, 1050, 1051].map(passes), [true, true, false]);
+    }
+
+    #[test]
+    fn a_remainder_may_grow() {
+        let rows = |value| [Row::remainder("left", value)];
+        assert!(check(&rows(2000), &cells(&rows(1000))[1..], Extent::All).is_ok());
     }
 
     #[test]
