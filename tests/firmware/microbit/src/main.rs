@@ -75,7 +75,9 @@ fn start(config: Config, flash: Flash, mut line: &'static Line, clock: Timer) ->
 
 #[inline(never)]
 fn open(id: NodeId, flash: Flash) -> Log {
-    let log = PagedLog::new(Nor::new(flash).with_ordered_writes(), Owner { cluster: CLUSTER, node: id }, LAYOUT);
+    // The compiler must not remove this check: a test expects that its search finds this panic.
+    let layout = core::hint::black_box(LAYOUT);
+    let log = PagedLog::new(Nor::new(flash).with_ordered_writes(), Owner { cluster: CLUSTER, node: id }, layout);
     log.expect("the layout fits this flash")
 }
 
