@@ -8,6 +8,7 @@ use quoring_core::{Duration, Generations, NodeId, NodeSet, Role, Status, Term};
 
 use super::CheckResult;
 use super::commit::is_quorum_with;
+use crate::node::id_of;
 
 /// A node, and the generation for which it got its seat.
 pub(super) type Voter = (usize, u8);
@@ -27,6 +28,8 @@ pub(crate) struct ElectionChecker {
     pub(super) excused: NodeSet,
     /// The nodes whose last recovery request asked for a seat. The votes of others count fully.
     asking: NodeSet,
+    /// The votes in `seatless` that were granted before the board began to ask for a seat.
+    before_asking: HashSet<(usize, u32, usize)>,
     /// The terms whose leaders had the votes of a quorum.
     elected: HashSet<u32>,
     /// The term in which each node has recovered. In this term its vote counts as given to itself,
@@ -82,7 +85,9 @@ impl ElectionChecker {
         let what = format_args!("became leader of term {term} with the votes of nodes {voters}");
         let has_responded = |&id: &NodeId| self.seatless.contains(&(id.get().into(), term, node));
         let seatless: NodeSet = members.electorate().iter().filter(has_responded).collect();
-        let voters = voters.union(seatless.difference(self.asking));
+        let counts_fully =
+            |&id: &NodeId| !self.asking.contains(id) || self.before_asking.contains(&(id.get().into(), term, node));
+        let voters = voters.union(seatless.iter().filter(counts_fully).collect());
         require!(is_quorum_with(&members, voters, seatless.union(self.excused)), "{what}; the members are: {members}")
     }
 
@@ -110,7 +115,10 @@ impl ElectionChecker {
 
     /// A board without a seat grants its vote in the name of `node`.
     pub(super) fn on_seatless_response(&mut self, node: usize, term: u32, candidate: usize) {
-        self.seatless.insert((node, term, candidate));
+        let is_new = self.seatless.insert((node, term, candidate));
+        if is_new && !self.asking.contains(id_of(node)) {
+            self.before_asking.insert((node, term, candidate));
+        }
     }
 
     /// A vote is durable. `flags` name the candidate; 0 means no vote.

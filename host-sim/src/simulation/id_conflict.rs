@@ -17,8 +17,9 @@ use crate::world::{Micros, SimEvent};
 use crate::{Checker, Fault};
 
 /// The time in which the second board must stop. It stops when both boards were heard in 64
-/// heartbeat intervals, which need not be consecutive.
-const STOP_TIMEOUT: Micros = 150 * HEARTBEAT.0;
+/// heartbeat intervals, and an idle leader is heard in every second one. The count begins when
+/// the last delayed frame of an earlier start has arrived, which may take 64 intervals, too.
+const STOP_TIMEOUT: Micros = (64 + 2 * 64) * HEARTBEAT.0;
 /// A node that sends nothing for longer may be considered gone.
 const MAX_SILENCE: Micros = HEARTBEAT.0 * 5 / 2;
 
