@@ -152,8 +152,9 @@ impl From<Refused> for Code {
 impl From<RequestError> for Code {
     fn from(error: RequestError) -> Self {
         match error {
-            RequestError::Refused(refused) => refused.into(),
+            RequestError::Refused(refused) | RequestError::Members(MembersError::Refused(refused)) => refused.into(),
             RequestError::Members(MembersError::UnknownNodes(_) | MembersError::NoVoters) => Self::E_REFUSED,
+            RequestError::Members(MembersError::Replaced) => Self::E_UNKNOWN,
             RequestError::Members(_) | RequestError::Transfer(_) => Self::E_TRY_AGAIN,
             RequestError::NotFound => Self::E_REQUEST,
             _ => Self::E_UNKNOWN,

@@ -15,7 +15,8 @@ pub trait Link {
 
     /// Copies the next frame into `buffer`. A frame that is longer is dropped or cut.
     ///
-    /// The node calls this again after it has sent frames, so the link can do its own work here.
+    /// The node calls this again after it has sent frames, so the link can do its own work here. It
+    /// does not while the last frame waits for the store, at most for a few writes or erases.
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received;
 
     /// See [`Transport::TRAILER`]. The value never changes.

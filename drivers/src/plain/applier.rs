@@ -41,7 +41,9 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                 return Ok(());
             }
             #[cfg(feature = "time")]
-            self.applier.follow_deadline(&mut self.front, state.next_deadline())?;
+            if !self.is_restoring {
+                self.applier.follow_deadline(&mut self.front, state.next_deadline())?;
+            }
             match self.copying {
                 Copying::None => {
                     if self.step(state)?.is_pending() {

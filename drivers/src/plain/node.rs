@@ -186,6 +186,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         Ok(Some(next).filter(|next| *next > now))
     }
 
+    #[inline(never)]
     fn advance_requests(&mut self, now: Instant) {
         let front = &mut self.front;
         #[cfg(feature = "time")]
@@ -197,8 +198,8 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     }
 
     /// Sends a command from any node, again after each change of leader, until it has taken effect.
-    /// It takes effect at most once, and after the earlier commands of this node. Without a
-    /// majority, it waits for as long as that lasts. The command is copied.
+    /// It takes effect at most once and, if `PARALLEL` is 1, after this node's earlier commands.
+    /// Without a majority, it waits for as long as that lasts. The command is copied.
     ///
     /// # Errors
     /// [`Refused::TooLarge`], [`Refused::TooManyPending`] and [`Refused::Halted`].

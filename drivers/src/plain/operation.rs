@@ -86,6 +86,9 @@ fn advance_transfer(transfer: &mut Transfer, raft: &mut Core<'_>, now: Instant) 
 }
 
 fn advance_members(watched: &mut WatchedChange, raft: &mut Core<'_>, now: Instant) -> Progress {
+    if !cfg!(feature = "membership") {
+        return Progress::Done(Err(RequestError::Refused(Refused::Unsupported)));
+    }
     let WatchedChange { change, is_stuck } = watched;
     match change.poll(raft, now) {
         None => {
@@ -96,7 +99,7 @@ fn advance_members(watched: &mut WatchedChange, raft: &mut Core<'_>, now: Instan
         Some(Err(MembersError::Refused(_))) if change.has_begun() && raft.leads().is_none() => {
             Progress::Done(Err(RequestError::Lost(Lost::LeadershipLost)))
         }
-        Some(Err(MembersError::Refused(refused))) => refusal(raft, refused),
+        Some(Err(MembersError::Refused(refused))) if !change.has_begun() => refusal(raft, refused),
         Some(result) => Progress::Done(result.map_err(RequestError::Members)),
     }
 }

@@ -36,7 +36,8 @@ pub enum RequestError {
     Lost(Lost),
     /// Leadership was not transferred.
     Transfer(TransferError),
-    /// The members were not changed.
+    /// The change of members was not completed. If it had begun, its new nodes may be learners, and
+    /// the leader may still complete it: ask for the members that you want.
     Members(MembersError),
     /// There is no such request. Its result was fetched, or it was forgotten.
     NotFound,

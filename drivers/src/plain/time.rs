@@ -66,7 +66,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
 
     /// Does what [`LocalTimer::update`] does for an asynchronous node. Call it after each poll.
     ///
-    /// From the first call on, the node makes one read in each heartbeat interval, to find out how
+    /// From the next poll on, the node makes one read in each heartbeat interval, to find out how
     /// old the commands are that it applies.
     #[must_use]
     pub fn update_local_timer(&mut self, timer: &mut LocalTimer, deadline: Option<Timestamp>) -> Instant {

@@ -34,6 +34,7 @@ pub(crate) struct Journal {
     pub(crate) bytes: Vec<u8>,
     pub(crate) open_until: Option<Timestamp>,
     pub(crate) refuses_snapshots: bool,
+    is_half_replaced: bool,
 }
 
 pub(crate) struct Board {
@@ -147,12 +148,14 @@ impl StateMachine for Journal {
     }
 
     fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
+        self.is_half_replaced = !piece.is_empty();
         self.bytes.truncate(offset);
         self.bytes.extend(piece);
         if self.refuses_snapshots { Err(StateRefused) } else { Ok(()) }
     }
 
     fn next_deadline(&self) -> Option<Timestamp> {
+        assert!(!self.is_half_replaced, "the node looks at an incomplete state");
         self.open_until
     }
 

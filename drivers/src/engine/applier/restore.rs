@@ -21,7 +21,7 @@ pub(crate) struct Restoring {
     offset: u64,
     /// The checksum of these bytes.
     checksum: u32,
-    /// How many of them belong to the current part.
+    /// How many of them belong to the current part. It has no meaning after the table.
     collected: usize,
     /// The number of sessions that are still to come; `None` before the head is read.
     sessions_left: Option<u16>,

@@ -31,6 +31,7 @@ impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
         Sending::Failed
     }
 
+    #[inline(never)] // In the loop of a node, it would take 500 bytes more on a Cortex-M0.
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
         self.try_receive_with(buffer, &|_| None)
     }
