@@ -82,7 +82,9 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let sealed_ram = kb("with sealed links: all RAM, the deepest stack included");
     let sealed_leader = first("with sealed links: instructions per entry, leader");
     let failover = first("from the kill of the leader to a write, ms") / 1000.0;
+    let small = kb("all flash, on a Cortex-M0");
     vec![
+        ("README.md", "main loop takes # kB", small),
         ("README.md", "in Rust takes # kB", flash),
         ("README.md", "in C with keys # kB", relays),
         ("README.md", "drivers included | # kB", flash),
@@ -93,12 +95,21 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("README.md", "and # | | bytes", nth("64 clients: writes per second", 5)),
         ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
         ("drivers/guide/c.md", "takes about # kB of flash", relays),
-        ("drivers/guide/c.md", "or # kB of flash", small_relays),
+        ("drivers/guide/c.md", "down to # kB of flash", small_relays),
+        (
+            "drivers/guide/c.md",
+            "has # kB of flash",
+            kb("five functions and `QUORING_NO_KEY`, library with both: all flash"),
+        ),
+        ("drivers/guide/c.md", "or # kB with a key", kb("with a key: deepest stack of `quoring_start`")),
         ("drivers/guide/c.md", "about # kB of RAM", kb("`quoring_memory`")),
         ("drivers/guide/c.md", "and # kB of stack", kb("deepest stack of `quoring_start`")),
         ("drivers/guide/clients.md", "about # kB of flash", first("`session-guard`")),
         ("drivers/guide/control.md", "takes # instructions", first("`OutputLease::holds`")),
         ("drivers/guide/flash.md", "about # instructions", first("reading back")),
+        ("drivers/guide/main-loop.md", "about # kB of flash", small),
+        ("drivers/guide/main-loop.md", "and # kB of RAM", kb("statics") + kb("deepest stack of the start")),
+        ("drivers/guide/main-loop.md", "has # kB left", kb("left of 128 KiB, beside a log of 12 KiB")),
         ("drivers/guide/members.md", "feature takes about # kB of flash", members - flash),
         ("drivers/guide/members.md", "program takes about # kB of flash", witness),
         ("drivers/guide/members.md", "and # kB of RAM", witness_ram),
