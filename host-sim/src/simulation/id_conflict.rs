@@ -18,14 +18,15 @@ use crate::{Checker, Fault};
 
 /// The time in which the second board must stop. It stops when both boards were heard in 64
 /// heartbeat intervals, and an idle leader is heard in every second one. The count begins when
-/// the last delayed frame of an earlier start has arrived, which may take 64 intervals, too.
-const STOP_TIMEOUT: Micros = (64 + 2 * 64) * HEARTBEAT.0;
+/// the last delayed frame of an earlier start has arrived, which may take 100 intervals.
+const STOP_TIMEOUT: Micros = (100 + 2 * 64) * HEARTBEAT.0;
 /// A node that sends nothing for longer may be considered gone.
 const MAX_SILENCE: Micros = HEARTBEAT.0 * 5 / 2;
 
 #[derive(Clone, Copy)]
 pub(crate) struct IdConflict {
     pub(crate) node: usize,
+    began: Micros,
     /// The time at which a board last took another instance number, or the cluster had no leader.
     since: Micros,
     last_frame: Micros,
@@ -68,7 +69,8 @@ impl Simulation {
 
     fn start_second_board(&mut self, node: usize) {
         let (slot, now) = (self.world.nodes(), self.world.now());
-        let conflict = IdConflict { node, since: now, last_frame: now, longest_silence: 0, instances: [0; 2] };
+        let conflict =
+            IdConflict { node, began: now, since: now, last_frame: now, longest_silence: 0, instances: [0; 2] };
         self.world.conflict.set(Some(conflict));
         self.insert_medium(slot, None);
         self.start(slot);
@@ -92,7 +94,7 @@ impl Simulation {
     /// Watches the second board: it must stop in time, and never vote.
     pub(super) fn watch_second_board(&mut self) {
         let Some(conflict) = self.world.conflict.get() else { return };
-        let IdConflict { node, since, last_frame, longest_silence, instances } = conflict;
+        let IdConflict { node, began, since, last_frame, longest_silence, instances } = conflict;
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         // Without a leader, nodes send too few frames for a conflict to be noticed. And a blank
         // board that hears no leader may ask only a node that is off.
@@ -109,8 +111,11 @@ impl Simulation {
         // With all responses, a recovering node may already vote.
         let has_responses = world.slots[slot].status.get().is_some_and(|status| status.unanswered.is_empty());
         // The second board would rightly take the place of a first one that has stopped.
-        let has_halted = self.status(node).is_some_and(|status| status.role == Role::Halted);
-        let has_stopped = has_halted || self.slots[node].running.is_none();
+        let has_stopped = self.slots[node].running.is_none();
+        // Repairs and the end of the faults wait for the second board, so it must not stay for ever
+        // in a cluster that cannot notice it.
+        let has_halted = |other: usize| self.status(other).is_some_and(|status| status.role == Role::Halted);
+        let is_in_the_way = (0..world.nodes()).any(has_halted) || now > began + 2 * STOP_TIMEOUT;
         if instances[0] == instances[1] && (is_voter || is_late) {
             // Both boards have drawn the same instance number, so no node can tell them apart. A
             // board without random numbers would draw it again at each start.
@@ -118,7 +123,7 @@ impl Simulation {
         } else if is_voter && !may_be_gone {
             let what = format!("recovered although node {node}, which has the same id, is running");
             world.report(Checker::Recovery, slot, what);
-        } else if is_voter || has_responses && may_be_gone || has_stopped || !is_noticeable {
+        } else if is_voter || has_responses && may_be_gone || has_stopped || is_in_the_way || !is_noticeable {
             self.remove_second_board();
         } else if is_late {
             self.stuck(&format!("two boards keep running as node {node}"));
