@@ -49,7 +49,7 @@ use self::page::PageState;
 use self::pages::Pages;
 use self::read_positions::ReadPositions;
 use self::snapshots::Snapshots;
-use self::steps::{Progress, Step};
+use self::steps::{Step, StepProgress};
 pub use self::wear::WearEstimate;
 
 /// A log and two snapshots on a [`Medium`], in constant memory.
@@ -107,7 +107,7 @@ pub struct PagedLog<
     erase_from: EraseFrom,
     /// The offset of the next batch in the newest page.
     tail: u32,
-    progress: Progress,
+    progress: StepProgress,
     last: EntryId,
     hard_state: HardState,
     /// The payload of the newest vote record that has one; 0 for none.

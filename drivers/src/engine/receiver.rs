@@ -23,8 +23,8 @@ pub(crate) enum ReceiverNeed {
     /// Read the header of this entry, call [`handle_header`], and handle the frame again. That ends
     /// after a while: with each header, the core gets past one entry of the frame.
     Header(LogIndex),
-    /// Write the [`piece`](ReceiverState::piece) of this chunk, and call [`handle_written`]. That is all
-    /// for this frame.
+    /// Write the [`piece`](ReceiverState::piece) of this chunk, and call [`handle_written`].
+    /// That is all for this frame.
     Write(Chunk),
 }
 

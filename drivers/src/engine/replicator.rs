@@ -67,6 +67,9 @@ pub(crate) fn poll<'a, 't>(
 /// Copies entries from the ring into the frame, and returns its length. Returns `None` if they have
 /// left the ring, or if this node no longer leads in their term.
 fn copy_from_ring<'a>(front: &mut impl FrontEnd<'a>, batch: &RingBatch, frame: &mut [u8]) -> Option<usize> {
+    // Other threads may run between the plan and the copy. A test does so from its clock.
+    #[cfg(feature = "planted-faults")]
+    let _ = front.now();
     let records = frame.get_mut(batch.offset..batch.len).expected()?;
     if front.common().ring.copy_span(batch.start, records).is_err() {
         let now = front.now();

@@ -24,7 +24,7 @@ use crate::engine::start;
 /// | `FRAME` | the size of the largest frame in bytes |
 /// | `REQUESTS` | how many requests may wait for their results; each takes a frame |
 /// | `SESSIONS` | the sum of `PARALLEL` of all nodes, or more; the same on all nodes |
-/// | `PARALLEL` | commands on their way at a time. With more than 1, they take effect in any order |
+/// | `PARALLEL` | commands on their way at a time. If more than 1, they take effect in any order |
 ///
 /// [Tuning](crate::guide::tuning) says how to choose the first four.
 pub struct PlainResources<
@@ -141,8 +141,8 @@ impl<
 }
 
 impl<'a> Parts<'a> {
-    /// Takes all parts from `memory`. The sizes must be such as [`PlainResources`] accepts, and `frame`
-    /// a multiple of 8.
+    /// Takes all parts from `memory`. The sizes must be such as [`PlainResources`] accepts, and
+    /// `frame` a multiple of 8.
     pub fn take(sizes: &Sizes, memory: &mut impl Memory<'a>) -> Option<Self> {
         let command = sizes.command_limit();
         let bytes = memory.take_bytes((4 + sizes.peers) * sizes.frame + sizes.requests * command);

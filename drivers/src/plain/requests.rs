@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// The highest number of a request. It fits into a signed integer, for the C library.
 const MAX_NUMBER: u32 = i32::MAX.cast_unsigned();
 
-/// The number of a request, from 1 to 2^31 - 1. Ask [`PlainNode::result`](super::PlainNode::result) for its
+/// The number of a request, from 1 to 2^31 - 1. Ask [`result`](super::PlainNode::result) for its
 /// outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]

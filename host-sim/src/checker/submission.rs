@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use super::CheckResult;
 
 /// A node that sends one command after the other, and the number of its start.
-type Queue = (usize, u64);
+type OrderedSender = (usize, u64);
 
 #[derive(Default)]
 pub(crate) struct SubmissionChecker {
@@ -15,12 +15,12 @@ pub(crate) struct SubmissionChecker {
     /// The number of submissions in all queues so far.
     queued: u64,
     /// For each queue, the place of the last submission that took effect.
-    last_applied: HashMap<Queue, u64>,
+    last_applied: HashMap<OrderedSender, u64>,
 }
 
 #[derive(Default)]
 struct Submission {
-    place: Option<(Queue, u64)>,
+    place: Option<(OrderedSender, u64)>,
     /// The entry at which it took effect.
     index: Option<u64>,
     is_refused: bool,
@@ -33,7 +33,7 @@ impl SubmissionChecker {
     }
 
     /// The submission must not take effect after a later one of this queue.
-    pub(crate) fn on_queued(&mut self, ticket: u32, queue: Queue) {
+    pub(crate) fn on_queued(&mut self, ticket: u32, queue: OrderedSender) {
         self.queued += 1;
         self.each[ticket as usize].place = Some((queue, self.queued));
     }

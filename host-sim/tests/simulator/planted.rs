@@ -63,7 +63,7 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::SkipJoint), &[Checker::LeaderCompleteness, Checker::Commit, Checker::Liveness], 107),
     (InCore(Core::CommitByNewVoters), &[Checker::Commit], 2),
     (InCore(Core::ElectByNewVoters), &[Checker::ElectionSafety], 2),
-    (InCore(Core::ChangeTwice), &[Checker::Membership, Checker::LeaderCompleteness, Checker::Liveness], 199),
+    (InCore(Core::ChangeTwice), &[Checker::Commit, Checker::LeaderCompleteness, Checker::Liveness], 274),
     (InCore(Core::KeepTruncatedMembers), &[Checker::Membership], 212),
     // Faults of clusters with a witness.
     (InCore(Core::CountWitnessWithoutVote), &[Checker::Commit], 1),
@@ -113,6 +113,8 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
         InCore(Core::WitnessFollowsAnySponsor) => (5, WitnessRuns::All),
         // With more nodes, a third one mostly has the entry that is lost.
         InCore(Core::AskOnce) => (2, WitnessRuns::None),
+        // With five nodes, it shows in less than one of a thousand runs.
+        InCore(Core::ChangeTwice) => (3, WitnessRuns::None),
         _ => (5, WitnessRuns::None),
     };
     let options = Options { ring, witness, ..Options::new(seed, nodes, Workload::Registers(600)) };

@@ -4,13 +4,12 @@
 use std::cell::Cell;
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Poll, Waker};
 
 use embassy_futures::{block_on, poll_once};
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{Config, Halt, LogIndex, Node, Platform, Resources, Role, Tasks, Term, Transport};
+use quoring::{Clock, Config, Halt, Instant, LogIndex, Node, Platform, Resources, Role, Tasks, Term, Transport};
 use quoring_core::wire::{Append, AppendRefusal, Message, VoteResponse};
 use quoring_core::{Bootstrap, Fingerprint};
 use quoring_kit::{Fault, Store, VirtualClock, clock, leak, log, ms, reset_time, sleep};
@@ -28,7 +27,7 @@ impl Platform for TestPlatform {
     type Mutex = NoopRawMutex;
     type Store = Store;
     type Transport = MemoryTransport<'static, NoopRawMutex, FRAME, 64>;
-    type Clock = VirtualClock;
+    type Clock = PreemptingClock;
 }
 
 /// A task of node 0. It is `None` while it is polled and after it has ended.
@@ -39,16 +38,24 @@ fn task(future: impl Future<Output = Halt> + 'static) -> Task {
 }
 
 thread_local! {
-    /// A function that runs when the next task wakes another one.
+    /// A function that runs when the clock has been read `READINGS_LEFT` more times.
     static INTERRUPT: Cell<Option<Box<dyn FnOnce()>>> = const { Cell::new(None) };
+    static READINGS_LEFT: Cell<u32> = const { Cell::new(0) };
 }
 
-/// A waker that runs the interrupt at once, as an executor with preemption would.
-struct PreemptingWaker;
+/// A clock that runs the interrupt, as an executor with preemption would.
+struct PreemptingClock(VirtualClock);
 
-impl Wake for PreemptingWaker {
-    fn wake(self: Arc<Self>) {
-        INTERRUPT.take().into_iter().for_each(|interrupt| interrupt());
+impl Clock for PreemptingClock {
+    fn now(&self) -> Instant {
+        if READINGS_LEFT.replace(READINGS_LEFT.get().saturating_sub(1)) == 1 {
+            INTERRUPT.take().into_iter().for_each(|interrupt| interrupt());
+        }
+        self.0.now()
+    }
+
+    async fn sleep_until(&self, deadline: Instant) {
+        self.0.sleep_until(deadline).await;
     }
 }
 
@@ -75,7 +82,7 @@ impl TestNode {
         store.write(&Vec::from_iter(bootstrap.into_iter().chain(entries)));
         let resources = leak(Resources::<TestPlatform, 128, 64, 2, FRAME>::new());
         let (config, transport) = (Config::new(node(0), CLUSTER, THREE.voters), network.endpoint(node(0)).unwrap());
-        let started = block_on(quoring::new(config, store.clone(), transport, clock(), resources));
+        let started = block_on(quoring::new(config, store.clone(), transport, PreemptingClock(clock()), resources));
         let (node, mut committed, runner) = started.unwrap_or_else(|error| panic!("{error}"));
         let Tasks { log_writer, replicators: [first, second], receiver, ticker } = runner.split();
         let application = async move {
@@ -102,7 +109,7 @@ impl TestNode {
 
     fn poll(&self, task: &Task) {
         let Some(mut running) = task.take() else { return };
-        match running.as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::new(PreemptingWaker)))) {
+        match running.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(halt) => self.halt.set(Some(halt)),
             Poll::Pending => task.set(Some(running)),
         }
@@ -177,8 +184,10 @@ impl TestNode {
         (0..5).for_each(|command| test.propose(command));
         let copy = test.clone();
         INTERRUPT.set(Some(Box::new(move || interrupt(copy))));
+        // The replicator reads the clock before each plan and before each copy.
+        READINGS_LEFT.set(4);
         test.poll(&test.tasks[1]);
-        assert!(INTERRUPT.take().is_none(), "the core should wake the replicator again before it copies");
+        assert!(INTERRUPT.take().is_none(), "the replicator should have come to its second copy");
         test.run_tasks();
         test
     }

@@ -11,7 +11,7 @@ use super::page::Page;
 use super::pages::Pages;
 use super::read_positions::ReadPositions;
 use super::snapshots::Snapshots;
-use super::steps::Progress;
+use super::steps::StepProgress;
 use super::{EraseFrom, Layout, LayoutError, Owner, PagedLog, Phase};
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
@@ -62,7 +62,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             pages: Pages::new(table, order, layout.log_pages),
             snapshots: Snapshots::NONE,
             phase: Phase::Opened,
-            progress: Progress::NEW,
+            progress: StepProgress::NEW,
             tail: 0,
             erase_from: EraseFrom::NEVER,
             has_new_page: false,

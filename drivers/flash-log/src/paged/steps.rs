@@ -17,7 +17,7 @@ pub(super) type Step<E> = Result<Option<Operation>, E>;
 
 /// The state of a write or a recovery between two of its steps.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Progress {
+pub(super) struct StepProgress {
     stage: Stage,
     /// The operation that a polled write waits for.
     pub(super) pending: Option<Operation>,
@@ -39,7 +39,7 @@ enum Stage {
     Checking,
 }
 
-impl Progress {
+impl StepProgress {
     pub(super) const NEW: Self =
         Self { stage: Stage::New, pending: None, durable: 0, written: 0, last: EntryId::ZERO, only_extends: false };
 
