@@ -289,6 +289,12 @@ impl Raft<'_> {
             // Ignore a delayed request of an earlier incarnation or round.
             let rounds_behind = earlier.read.round.wrapping_sub(read.round).cast_signed();
             if (earlier.read.incarnation, rounds_behind) > (read.incarnation, 0) {
+                // A new board may have a lower incarnation than the one that it replaces. So forget
+                // an answered request, which may be a late one: a running board asks again.
+                let is_settled = earlier.round == PeerRead::ANSWERED && earlier.read.incarnation != read.incarnation;
+                if is_settled && let Some(peer) = self.peer(from) {
+                    peer.pending_read = None;
+                }
                 return self.count_stale();
             }
         }
