@@ -264,3 +264,11 @@ fn only_the_leader_can_tell_a_follower_the_read_index() {
         assert_eq!(cluster.clients.completed, completed, "node {from}");
     }
 }
+
+#[test]
+fn a_late_request_of_a_replaced_board_does_not_block_the_reads_of_the_new_one() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.forge((1, 0), 1, &Message::ReadIndex(ReadIndexRequest { incarnation: 0xD000_0000, round: 8 }));
+    cluster.settle();
+    assert_eq!(reads(&mut cluster, "read 1; run 500").0, 1);
+}
