@@ -35,8 +35,8 @@ impl<'a, P: Platform, const PEERS: usize> Runner<'a, P, PEERS> {
     /// This works also with a store that blocks while it writes, such as a log in a file. The node
     /// then receives nothing during a write, so the election timeout must be longer than the
     /// longest write.
-    pub fn run(self) -> impl Future<Output = Halt> {
-        one_loop::run(self.tasks)
+    pub async fn run(self) -> Halt {
+        one_loop::run(self.tasks).await
     }
 
     /// Returns the tasks one by one.
