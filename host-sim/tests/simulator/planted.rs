@@ -50,7 +50,6 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::ForgetRecovery), &[Checker::Recovery], 621),
     (InCore(Core::ConfirmWhileRecovering), &[Checker::SentIsDurable], 1),
     (InCore(Core::RecoverWithDuplicateId), &[Checker::Recovery], 64),
-    (InCore(Core::AskOnce), &[Checker::Liveness], 65),
     // Faults of generations.
     (InCore(Core::CountOldVote), &[Checker::ElectionSafety], 213),
     (InCore(Core::CountWithoutSeat), &[Checker::SentIsDurable], 1),
@@ -90,7 +89,9 @@ const OF_LOST_COPIES: [Core; 4] =
 /// Faults that are too rare for a few hundred seeds. Models and scenarios with denser schedules
 /// must find them: `output_lease.rs` and `lost_log.rs` in `tests/tests/raft` have one for each
 /// fault of leases and recovery.
-const TOO_RARE: [Core; 10] = [
+const TOO_RARE: [Core; 11] = [
+    // `exploration.rs` finds this one.
+    Core::AskOnce,
     Core::ConfirmUncommitted,
     Core::AnnounceEarly,
     Core::EndChangeEarly,
@@ -111,8 +112,6 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
     let (nodes, witness) = match planted {
         InCore(core) if Core::OF_WITNESS.contains(&core) => (3, WitnessRuns::All),
         InCore(Core::WitnessFollowsAnySponsor) => (5, WitnessRuns::All),
-        // With more nodes, a third one mostly has the entry that is lost.
-        InCore(Core::AskOnce) => (2, WitnessRuns::None),
         // With five nodes, it shows in less than one of a thousand runs.
         InCore(Core::ChangeTwice) => (3, WitnessRuns::None),
         _ => (5, WitnessRuns::None),
