@@ -175,7 +175,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         if round || requests || applier && self.store.is_free() {
             return Ok(None);
         }
-        let retry = (self.replicators.wait_for_link() || !self.store.is_free()).then(|| now + BUSY_INTERVAL);
+        let retry = (self.replicators.is_link_busy() || !self.store.is_free()).then(|| now + BUSY_INTERVAL);
         let mut next = self.front.raft.poll_timeout().unwrap_or(now);
         let mut not_after = |deadline: Option<Instant>| next = deadline.map_or(next, |deadline| deadline.min(next));
         not_after(link_deadline);

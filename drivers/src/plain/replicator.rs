@@ -86,7 +86,7 @@ impl<'a> Replicators<'a> {
         Self { each, frame_limit, first: 0, waiting: NodeSet::EMPTY }
     }
 
-    pub(super) const fn wait_for_link(&self) -> bool {
+    pub(super) const fn is_link_busy(&self) -> bool {
         !self.waiting.is_empty()
     }
 }

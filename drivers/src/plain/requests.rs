@@ -182,36 +182,36 @@ impl<'a> Requests<'a> {
         self.open < open
     }
 
-    fn poll_sender(&mut self, raft: &mut Core<'_>, now: Instant, number: usize) -> Option<()> {
-        let position = match self.senders.get(number)?.slot {
-            Some(position) => position.into(),
-            None => self.oldest(|stage| matches!(stage, Stage::Queued))?,
-        };
-        let sender = self.senders.get_mut(number)?;
-        let slot = self.slots.get_mut(position).filter(|slot| !slot.is_paused)?;
+    fn poll_sender(&mut self, raft: &mut Core<'_>, now: Instant, number: usize) {
+        let taken = self.senders.get(number).and_then(|sender| sender.slot).map(usize::from);
+        let Some(position) = taken.or_else(|| self.oldest(|stage| matches!(stage, Stage::Queued))) else { return };
+        let Some(sender) = self.senders.get_mut(number).expected() else { return };
+        let Some(slot) = self.slots.get_mut(position).filter(|slot| !slot.is_paused) else { return };
         sender.slot = Some(position as u8);
         slot.stage = Stage::Sending;
-        let error = match sender.poll(raft, now, self.session_limit, slot.buffer.get(..slot.len.into())?).err()? {
-            ProposeError::Refused(refused) if !is_final(refused) => return self.pause(position, now),
-            ProposeError::Refused(refused) => RequestError::Refused(refused),
-            ProposeError::Lost(lost) => RequestError::Lost(lost),
+        let Some(command) = slot.buffer.get(..slot.len.into()).expected() else { return };
+        let error = match sender.poll(raft, now, self.session_limit, command) {
+            Ok(()) => return,
+            Err(ProposeError::Refused(refused)) if !is_final(refused) => return self.pause(position, now),
+            Err(ProposeError::Refused(refused)) => RequestError::Refused(refused),
+            Err(ProposeError::Lost(lost)) => RequestError::Lost(lost),
         };
         sender.slot = None;
-        self.finish(position, Err(error))
+        self.finish(position, Err(error));
     }
 
-    fn poll_operation(&mut self, raft: &mut Core<'_>, now: Instant, position: usize) -> Option<()> {
+    fn poll_operation(&mut self, raft: &mut Core<'_>, now: Instant, position: usize) {
         // Changes of the leader and of the members are made one after the other.
         let is_in_line = |stage: &Stage| matches!(stage, Stage::Operation(operation) if operation.is_in_line());
-        if is_in_line(&self.slots.get(position)?.stage) && self.oldest(is_in_line) != Some(position) {
-            return None;
+        if self.slots.get(position).is_some_and(|slot| is_in_line(&slot.stage))
+            && self.oldest(is_in_line) != Some(position)
+        {
+            return;
         }
-        let RequestSlot { stage: Stage::Operation(operation), is_paused: false, .. } = self.slots.get_mut(position)?
-        else {
-            return None;
-        };
+        let Some(slot) = self.slots.get_mut(position).filter(|slot| !slot.is_paused) else { return };
+        let Stage::Operation(operation) = &mut slot.stage else { return };
         match operation.poll(raft, now) {
-            Progress::Pending => None,
+            Progress::Pending => {}
             Progress::TryAgain => self.pause(position, now),
             Progress::Done(result) => self.finish(position, result.map(|()| &Response::EMPTY)),
         }
@@ -268,18 +268,17 @@ impl<'a> Requests<'a> {
         oldest.map(|(position, _)| position)
     }
 
-    fn pause(&mut self, position: usize, now: Instant) -> Option<()> {
-        self.slots.get_mut(position)?.is_paused = true;
+    fn pause(&mut self, position: usize, now: Instant) {
+        let Some(slot) = self.slots.get_mut(position).expected() else { return };
+        slot.is_paused = true;
         self.retry_at.get_or_insert(now + PAUSE);
-        Some(())
     }
 
     #[inline(never)]
-    fn finish(&mut self, position: usize, result: Result<&Response, RequestError>) -> Option<()> {
-        let slot = self.slots.get_mut(position)?;
+    fn finish(&mut self, position: usize, result: Result<&Response, RequestError>) {
+        let Some(slot) = self.slots.get_mut(position).expected() else { return };
         slot.stage = if slot.is_forgotten { Stage::Free } else { Stage::Done(result.copied()) };
         self.open -= 1;
-        Some(())
     }
 }
 

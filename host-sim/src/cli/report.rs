@@ -108,7 +108,8 @@ pub(crate) fn sweep_text(sum: &Value, failed: &[Outcome], front_ends: FrontEnds)
 /// Returns the counts of a sweep with one seed. Each run counts whole milliseconds, so that the sum
 /// does not depend on how the seeds are divided.
 pub(crate) fn sweep_json(outcome: &Outcome, front_ends: FrontEnds) -> Value {
-    let (mut run, seed) = (run_json(outcome, front_ends), outcome.options.seed);
+    let mut run = run_json(outcome, front_ends);
+    let seed = outcome.options.seed;
     let mut sweep = json!({ "first_seed": seed, "last_seed": seed, "runs": 1 });
     for key in ["committed", "elections", "witness_commits", "virtual_ms", "allocations", "clients", "faults"] {
         sweep[key] = run[key].take();

@@ -153,7 +153,8 @@ impl Raft<'_> {
             && is_free
             && self.state.leader.is_none()
             && self.can_vote_for(request);
-        let (is_new, instance) = (self.state.hard.vote != Some(from), self.state.candidate_instance);
+        let is_new = self.state.hard.vote != Some(from);
+        let instance = self.state.candidate_instance;
         // A repeated vote names the same instance: two nodes with one id must not both count it.
         if let Some(peer) = self.peer(from).filter(|peer| is_new || peer.vote_instance == 0) {
             peer.vote_instance = instance;

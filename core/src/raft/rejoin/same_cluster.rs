@@ -79,7 +79,8 @@ impl Raft<'_> {
     /// Gives up the cluster with a log if no node of it was heard for a long time. A blank node may
     /// then join another one. Returns whether all nodes must be asked again.
     pub(super) fn forget_silent_cluster(&mut self) -> bool {
-        let (silence, timeout) = (self.now - self.state.recovering.log_heard_at, self.config.election_timeout);
+        let silence = self.now - self.state.recovering.log_heard_at;
+        let timeout = self.config.election_timeout;
         if !self.has_heard_log() || silence <= timeout.times(LOG_TIMEOUTS) {
             return self.has_heard_log() && silence > timeout.times(LOG_TIMEOUTS / 2);
         }

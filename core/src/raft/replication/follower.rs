@@ -463,7 +463,8 @@ impl Raft<'_> {
 
     /// Returns the rejection of an append, or the progress of a snapshot.
     fn poll_rare_response(&mut self) -> Option<Message<'static>> {
-        let (pipeline, last) = (self.state.following.pipeline, self.last());
+        let pipeline = self.state.following.pipeline;
+        let last = self.last();
         if let Some(prev) = self.state.following.take_mismatch() {
             let hint = self.state.terms.last_at_most(prev.index.min(last), prev.term);
             // Committed entries match, so the search never goes below them. Their term may be

@@ -161,7 +161,8 @@ impl Raft<'_> {
     /// counts like any other voter.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn advance_commit(&mut self, index: LogIndex) {
-        let (committed, ahead) = (self.committed(), self.state.leading.ahead);
+        let committed = self.committed();
+        let ahead = self.state.leading.ahead;
         if index <= committed {
             return;
         }

@@ -77,7 +77,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     fn fitting_length(&self, batch: &[u8]) -> usize {
         let format = &self.io.format;
         let Some(head) = self.pages.newest() else { return 0 };
-        let (room, open) = (format.page().saturating_sub(self.tail), self.can_open());
+        let room = format.page().saturating_sub(self.tail);
+        let open = self.can_open();
         if open && batch.len() <= MAX_BATCH_BODY as usize && format.extent(batch.len() as u32) <= room {
             return batch.len();
         }

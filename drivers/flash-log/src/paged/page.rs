@@ -147,6 +147,7 @@ impl Page {
     /// Removes all entries and records.
     pub(super) const fn clear(&mut self) {
         (self.begin, self.end) = (LogIndex(1), LogIndex::ZERO);
-        (self.live, self.needs_recount) = (0, false);
+        self.live = 0;
+        self.needs_recount = false;
     }
 }

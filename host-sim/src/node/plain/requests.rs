@@ -94,7 +94,8 @@ impl OpenRequest {
         self.request.cancel_after.map_or(Micros::MAX, |span| self.began_at + span)
     }
 
-    /// A read waits for a leader, of whom a removed node never hears. Any other read must end.
+    /// Returns whether the client gives up. A removed node hears no leader, so a read on a node
+    /// without a leader has a timeout. All other reads must end by themselves.
     fn is_given_up(&self, now: Micros, status: &Status) -> bool {
         let lacks_leader = matches!(self.request.body, RequestBody::Read(..)) && status.leader.is_none();
         now >= self.timeout() || lacks_leader && now >= self.began_at + REQUEST_TIMEOUT

@@ -150,7 +150,9 @@ impl CanLink<'_> {
         let first = self.waiting(index, 0)?.message;
         out.push(&[0; RECORDS])?;
         self.peers.get(index)?.sent.end().shorten(first.get(APPEND_HEADER..)?, out)?;
-        let (end, commit, respond) = (out.len(), COMMIT.low().get(first) as u8, FLAGS.get(first) as u8 & RESPOND);
+        let end = out.len();
+        let commit = COMMIT.low().get(first) as u8;
+        let respond = FLAGS.get(first) as u8 & RESPOND;
         let (mut receivers, mut acknowledged) = (0, 0);
         for (other, peer) in self.peers.iter().enumerate().filter(|(other, _)| self.is_common(*other, first)) {
             let own = self.waiting(other, 0)?;
@@ -172,7 +174,8 @@ impl CanLink<'_> {
 
     /// Writes the changes from the last message of the same group, if they are shorter.
     fn write_changes(&self, trial: &mut Trial<'_>, index: usize, out: &mut Cursor<'_>) -> Option<u8> {
-        let (peer, own) = (self.peers.get(index)?, self.waiting(index, 0)?);
+        let peer = self.peers.get(index)?;
+        let own = self.waiting(index, 0)?;
         let group = Group::of(MessageKind::of(own.message))?;
         let head = [MessageHead::Changes { receiver: peer.id, group }.encode()];
         out.push(&head)?;
@@ -272,7 +275,8 @@ fn response_indexes(response: &[u8]) -> (u32, u32) {
 }
 
 fn response_forms(response: &[u8]) -> [ShortForm<'static>; 2] {
-    let ((matched, received), credit) = (response_indexes(response), CREDIT.get(response));
+    let (matched, received) = response_indexes(response);
+    let credit = CREDIT.get(response);
     let credit_units = Some(credit / ALIGN as u32);
     [ShortForm::Response { matched, received, credit_units }, ShortForm::Durable { matched, credit }]
 }

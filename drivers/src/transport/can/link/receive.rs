@@ -179,7 +179,8 @@ impl CanLink<'_> {
         if self.uses_tags() && number <= history.number && !self.has_fault(CanFault::OldNumbers) {
             return Err(NotRebuilt::Repeated);
         }
-        let (mut check, tag_of) = (if self.uses_tags() { 0 } else { (self.sums.crc)(0, short.head) }, to.tag_of);
+        let mut check = if self.uses_tags() { 0 } else { (self.sums.crc)(0, short.head) };
+        let tag_of = to.tag_of;
         let rebuild = |form, number: u32, buffer: &mut [u8], check: &mut u32| {
             let len = history.rebuild(form, &self.sums, buffer)?;
             if !self.uses_tags() {
@@ -218,7 +219,8 @@ impl CanLink<'_> {
                     count(&mut self.status.wrong_tags);
                     self.tag_limit.add(to.now);
                 }
-                let (asks, bit) = (peer.not_rebuilt.is_multiple_of(REPEAT_HELLO), peer.bit);
+                let asks = peer.not_rebuilt.is_multiple_of(REPEAT_HELLO);
+                let bit = peer.bit;
                 (peer.received, peer.not_rebuilt) = (History::EMPTY, peer.not_rebuilt.wrapping_add(1));
                 if asks {
                     self.schedule_hello(bit, 0);

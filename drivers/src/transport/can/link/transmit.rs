@@ -38,7 +38,8 @@ impl CanLink<'_> {
                 self.put_frame(self.segmenter.priority, segment.get(..len).unwrap_or_default());
             } else if self.hello.is_due {
                 let NextHello { forgotten, asked, .. } = core::mem::take(&mut self.hello);
-                let (uses_tags, wants_full) = (self.uses_tags(), self.refuses_short_tags(now));
+                let uses_tags = self.uses_tags();
+                let wants_full = self.refuses_short_tags(now);
                 self.put_frame(Priority::Election, &Greeting { uses_tags, wants_full, forgotten, asked }.encode());
             } else {
                 let index = self.next_peer(now)?;
