@@ -169,7 +169,7 @@ pub(crate) struct WatchedNode {
     pub(crate) acknowledged: ((usize, u32), u64),
     /// The number of boards that have got the seat of this id.
     seats: u32,
-    /// The highest generation of this id that any log has had, committed or not.
+    /// The highest generation of this id that any log has had, even if only in RAM.
     newest_generation: u8,
     /// The number of seats when an old board last returned.
     returned_at: Option<u32>,
@@ -298,8 +298,7 @@ impl Checkers {
             DurableRecord::Entry { index, term, kind, payload } => {
                 let entry = EntryDigest::new(term, kind, payload);
                 if let Some(raised) = entry.generation {
-                    let newest = &mut nodes[usize::from(raised.node.get())].newest_generation;
-                    *newest = raised.generation.max(*newest);
+                    nodes[usize::from(raised.node.get())].note_generation(raised.generation);
                 }
                 report.check(Checker::Commit, commit.check_write(&logs[node], index, &entry));
                 report.check(Checker::LogMatching, logs.append_entry(node, index, entry));

@@ -269,6 +269,9 @@ impl NodeSpec {
             Event::BecameLeader { term } => {
                 world.check(Checker::ElectionSafety, id, |checkers| checkers.election.check_leader(id, term.0));
             }
+            Event::NewGeneration { node, generation } => {
+                world.checkers.borrow_mut().nodes[usize::from(node.get())].note_generation(generation);
+            }
             Event::SnapshotSaved { .. } => world.snapshots_saved.update(|count| count + 1),
             Event::SnapshotInstalled { .. } => world.count_fault(Fault::SnapshotsInstalled),
             Event::StateDiffers { .. } => world.report(Checker::StateMachineSafety, id, event),

@@ -3,7 +3,7 @@
 
 use quoring_core::{Members, NodeId, Term};
 
-use super::{Checkers, DurableLog};
+use super::{Checkers, DurableLog, WatchedNode};
 use crate::node::id_of;
 
 /// A board or a witness that was removed while it had a seat.
@@ -20,6 +20,13 @@ impl RemovedBoard {
     /// Returns the members in its log; none for a witness.
     pub(crate) fn members(&self) -> Members {
         self.log.members_after_restart().unwrap_or_default()
+    }
+}
+
+impl WatchedNode {
+    /// Notes that a log names this generation for the node.
+    pub(crate) fn note_generation(&mut self, generation: u8) {
+        self.newest_generation = self.newest_generation.max(generation);
     }
 }
 

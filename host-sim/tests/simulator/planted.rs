@@ -51,10 +51,10 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::ConfirmWhileRecovering), &[Checker::SentIsDurable], 1),
     (InCore(Core::RecoverWithDuplicateId), &[Checker::Recovery], 64),
     // Faults of generations.
-    (InCore(Core::CountOldVote), &[Checker::ElectionSafety], 213),
+    (InCore(Core::CountOldVote), &[Checker::ElectionSafety], 170),
     (InCore(Core::CountWithoutSeat), &[Checker::SentIsDurable], 1),
     (InCore(Core::KeepSeat), &[Checker::ElectionSafety, Checker::Commit], 18),
-    (InCore(Core::WitnessFollowsAnySponsor), &[Checker::LeaderCompleteness], 41),
+    (InCore(Core::WitnessFollowsAnySponsor), &[Checker::LeaderCompleteness], 61),
     // Dead ends.
     (InCore(Core::FillLogWithNoOps), &[Checker::Liveness], 134),
     (InCore(Core::AbandonSnapshot), &[Checker::Liveness], 162),
@@ -63,7 +63,7 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::CommitByNewVoters), &[Checker::Commit], 2),
     (InCore(Core::ElectByNewVoters), &[Checker::ElectionSafety], 2),
     (InCore(Core::ChangeTwice), &[Checker::Commit, Checker::LeaderCompleteness, Checker::Liveness], 274),
-    (InCore(Core::KeepTruncatedMembers), &[Checker::Membership], 212),
+    (InCore(Core::KeepTruncatedMembers), &[Checker::Membership], 109),
     // Faults of clusters with a witness.
     (InCore(Core::CountWitnessWithoutVote), &[Checker::Commit], 1),
     (InCore(Core::CountWitnessAlone), &[Checker::Commit], 1),

@@ -106,6 +106,50 @@ fn elections_do_not_fill_an_almost_full_log_while_no_snapshot_is_saved() {
     assert_way_out(&mut cluster);
 }
 
+/// The leader saves no snapshot while the blank node gets the last one.
+#[test]
+fn elections_do_not_fill_an_almost_full_log_while_a_blank_node_catches_up() {
+    let mut cluster = with_commands(THREE, &[]);
+    cluster.play("save 0 2000 bytes; purge 0; save 1 2000 bytes; purge 1");
+    for _ in 0..30 {
+        (0..2).for_each(|id| reset(&mut cluster, id, TOTAL / 5));
+        cluster.play("replace 2");
+        while cluster[2].raft().snapshot().is_none() {
+            cluster.step();
+        }
+        cluster.play("release application; settle");
+    }
+    assert_eq!(longest_log(&cluster), 11 + 8 + 1, "eight no-ops and a provisional one:{cluster}");
+}
+
+/// Returns a cluster with half-full logs, whose nodes have reset 30 times right after they applied
+/// the commands. They have just applied them once more.
+fn with_half_full_logs_after_resets() -> Cluster {
+    let mut cluster = with_commands(THREE, &[]);
+    for _ in 0..30 {
+        (0..3).for_each(|id| reset(&mut cluster, id, TOTAL / 3));
+        while cluster.leader().is_none() {
+            cluster.step();
+        }
+        cluster.play("release application; settle");
+    }
+    cluster
+}
+
+#[test]
+fn elections_do_not_fill_a_half_full_log_while_the_nodes_reset_after_applying() {
+    let cluster = with_half_full_logs_after_resets();
+    assert!(longest_log(&cluster) <= 11 + 8, "{cluster}");
+    assert!(cluster.running().all(|node| node.raft().wants_snapshot()), "{cluster}");
+}
+
+#[test]
+fn a_leader_with_a_half_full_log_commits_its_no_op_even_without_a_snapshot() {
+    let mut cluster = with_half_full_logs_after_resets();
+    cluster.run(2000);
+    assert_eq!(cluster[0].status().committed.0, longest_log(&cluster));
+}
+
 /// Node 1 remembers only the last two changes, and has no space for the entries before the no-op.
 #[test]
 fn a_follower_with_a_full_log_can_save_a_snapshot_after_several_changes() {

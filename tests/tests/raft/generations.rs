@@ -299,6 +299,28 @@ fn the_voters_can_change_while_the_witness_is_dead() {
     cluster.play("cut 4; change-to 0 1 4; work");
 }
 
+/// The board has reported its recovery, so the technician may already replace the next one.
+#[test]
+fn late_frames_of_a_board_do_not_take_its_seat_again() {
+    let mut cluster = Cluster::with_leader(THREE);
+    let mut response = Vec::new();
+    let mut request = Vec::new();
+    cluster.play("replace 2");
+    while cluster[2].status().is_recovering {
+        response = cluster.frames("2>0 append-ok").pop().map_or(response, |frame| frame.bytes);
+        request = cluster.frames("2>0 recover").pop().map_or(request, |frame| frame.bytes);
+        cluster.step();
+    }
+    // The leader hears of the seat only by a confirmation, and then nothing but the late frames.
+    cluster.play("drop 2>0; read 0; run 200 losing 2>0 append-ok; cut 2");
+    for _ in 0..10 {
+        cluster.receive(0, &response);
+        cluster.receive(0, &request);
+        cluster.run(200);
+    }
+    assert_eq!(generations(&cluster, 0), [0, 0, 1]);
+}
+
 /// A new generation would take the seat from the witness while the leader may need its vote.
 #[test]
 fn a_late_response_of_a_blank_witness_begins_no_generation() {

@@ -10,8 +10,8 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::clients::admission::{ClientLimit, FairShare};
 use crate::raft::members::member_change::MemberChange;
-use crate::raft::pending::Pending;
 use crate::raft::rejoin::seat::Signer;
+use crate::raft::rejoin::support::SeatRequest;
 use crate::raft::updates::reports::Reports;
 use crate::report::event::{Event, Role, StepDownReason, count};
 use crate::wire::{AppendRefusal, AppendResponse, sign, signature};
@@ -98,6 +98,7 @@ impl Raft<'_> {
         }
         #[cfg(feature = "witness")]
         self.tick_witness();
+        self.state.leading.count_tick();
         self.confirm_no_op();
         self.tick_catch_up();
         self.tick_reservation();
@@ -288,6 +289,11 @@ impl Raft<'_> {
         let Some(peer) = self.responding_peer(from, sign(response.pipeline, signature)) else { return };
         let was_probing = peer.mode == ReplicationMode::Probe;
         peer.record_received(response.received, response.credit, interval);
+        let may_have_taken_seat = peer.seat == SeatRequest::Raised && signer != Signer::Seatless;
+        if may_have_taken_seat {
+            // The board's late responses must not ask for another seat.
+            peer.probe_again(peer.responded_at);
+        }
         peer.record_seat(signer == Signer::Seatless);
         let has_progress = signer == Signer::Seated && response.matched > peer.matched;
         if has_progress {
@@ -302,7 +308,7 @@ impl Raft<'_> {
         #[cfg(feature = "witness")]
         let follows = peer.follows();
         let is_sending_snapshot = peer.mode == ReplicationMode::Snapshot;
-        if peer.is_behind(last, committed) {
+        if may_have_taken_seat || peer.is_behind(last, committed) {
             self.state.changes.peers.insert(from);
         }
         if is_sending_snapshot {
@@ -329,8 +335,7 @@ impl Raft<'_> {
     /// Begins a new pipeline to each peer. Only its response shows again that the peer follows.
     pub(crate) fn probe_all(&mut self) {
         for peer in self.peers.iter_mut().filter(|peer| peer.mode != ReplicationMode::Snapshot) {
-            peer.start_probe(peer.next, self.now);
-            peer.pending.set(Pending::HEARTBEAT);
+            peer.probe_again(self.now);
         }
         self.notify_peers();
     }

@@ -14,6 +14,8 @@ pub(crate) struct Leading {
     /// them since may still be among them.
     pub(super) ahead: NodeSet,
     pub(super) ticks_without_commit: u16,
+    /// The heartbeat ticks since the election, up to 255.
+    pub(super) ticks_in_office: u8,
     /// The position up to which the leader's own log was durable at the last tick.
     last_flushed: Position,
     /// When that position last moved.
@@ -38,6 +40,10 @@ impl Leading {
             no_transfer_before: self.no_transfer_before,
             ..Self::default()
         };
+    }
+
+    pub(super) const fn count_tick(&mut self) {
+        self.ticks_in_office = self.ticks_in_office.saturating_add(1);
     }
 
     /// Counts a tick in which entries wait to be committed, or starts to count again.
@@ -68,6 +74,7 @@ impl Leading {
     pub(crate) const fn normalize(&mut self, now: Instant, transfer_deadline: Instant) {
         self.flush_moved_at = now;
         self.ticks_without_commit = 0;
+        self.ticks_in_office = 0;
         self.transfer_deadline = transfer_deadline;
         self.no_transfer_before = Instant(0);
     }

@@ -38,15 +38,19 @@ use crate::report::event::Role;
 /// No-ops are provisional if the log has entries of this many terms that are not committed.
 const TERMS: usize = 8;
 
+/// The heartbeat ticks for which a leader with a half-full log waits for a snapshot. Some stores
+/// have none.
+const SNAPSHOT_TICKS: u8 = 16;
+
 impl Raft<'_> {
+    /// Returns whether the log ends with a no-op that the next leader may replace.
+    pub(crate) fn ends_provisionally(&self) -> bool {
+        self.last() > self.committed() && self.state.terms.is_provisional(self.last()) == Some(true)
+    }
+
     /// Returns the last entry that this node keeps when it becomes the leader.
     pub(super) fn last_to_keep(&self) -> LogIndex {
-        let last = self.last();
-        if last > self.committed() && self.state.terms.is_provisional(last) == Some(true) {
-            last.previous()
-        } else {
-            last
-        }
+        if self.ends_provisionally() { self.last().previous() } else { self.last() }
     }
 
     /// Appends the no-op of a new leader.
@@ -79,13 +83,25 @@ impl Raft<'_> {
     /// shown that it can free the log. Reads, leases and changes of the members wait for it.
     pub(crate) fn confirm_no_op(&mut self) {
         if self.state.role == Role::Leader
-            && self.last_to_keep() < self.last()
+            && self.ends_provisionally()
             && self.applied().next() == self.last()
             && self.fits_commands(HEADER)
-            && !(self.state.store.fill() == Fill::AlmostFull && self.wants_snapshot())
+            && !self.needs_snapshot_first()
         {
             // If the ring is full, the next tick tries again.
             let _ = self.append_in_term(Kind::NoOp, &[]);
         }
+    }
+
+    /// Returns whether the log must not grow before the next snapshot, because a board may reset
+    /// right after it has applied a command. That begins with a half-full log: stores free whole
+    /// pages, so the log of a follower may be much fuller than this one.
+    fn needs_snapshot_first(&self) -> bool {
+        let is_short_of_space = match self.state.store.fill() {
+            Fill::Low => false,
+            Fill::Half => self.state.leading.ticks_in_office < SNAPSHOT_TICKS,
+            Fill::AlmostFull => true,
+        };
+        is_short_of_space && self.entries_since_snapshot() > 0
     }
 }

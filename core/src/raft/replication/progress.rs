@@ -188,6 +188,12 @@ impl Progress {
         self.in_flight.clear();
     }
 
+    /// Starts a new pipeline where the old one stands, and asks for a response.
+    pub(super) fn probe_again(&mut self, now: Instant) {
+        self.start_probe(self.next, now);
+        self.pending.set(Pending::HEARTBEAT);
+    }
+
     /// Starts to send the snapshot up to `last`, because entries that the peer needs were purged.
     /// If the peer has a part of it, its first response says where to continue.
     pub(crate) fn start_snapshot(&mut self, last: LogIndex, now: Instant) {

@@ -62,9 +62,9 @@ impl Raft<'_> {
     /// earlier if the log is half full. Not while a snapshot is being sent or received, and not
     /// right after the application declined.
     ///
-    /// If the log is almost full, a snapshot is wanted at once, unless a follower is catching up.
-    /// But if the application lags behind, it applies more entries first: a snapshot frees only
-    /// applied ones.
+    /// If the log is almost full, or half full after many elections, a snapshot is wanted at once,
+    /// unless a follower is catching up. But if the application lags behind, it applies more
+    /// entries first: a snapshot frees only applied ones.
     pub fn wants_snapshot(&self) -> bool {
         let since = self.entries_since_snapshot();
         // Most calls end here, so the other checks are in a function of their own.
@@ -80,7 +80,7 @@ impl Raft<'_> {
 
     /// Returns how many entries were applied since the last snapshot, or since the application
     /// declined to make one.
-    fn entries_since_snapshot(&self) -> u32 {
+    pub(crate) fn entries_since_snapshot(&self) -> u32 {
         entries_between(self.covered().index.max(self.state.snapshots.declined_at), self.applied())
     }
 
@@ -103,7 +103,8 @@ impl Raft<'_> {
             return false;
         }
         let soon = every.div_ceil(4);
-        if fill == Fill::AlmostFull
+        let is_urgent = fill == Fill::AlmostFull || fill == Fill::Half && self.ends_provisionally();
+        if is_urgent
             && (applied >= self.committed().min(self.state.durable)
                 || entries_between(self.covered().index, applied) >= soon)
         {
