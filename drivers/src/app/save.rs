@@ -28,6 +28,8 @@ pub struct Save<'s, 'a, P: Platform> {
     saving: Saving,
     /// The size in bytes of the largest piece that is written at once.
     piece_limit: usize,
+    /// The outcome of the writes so far. After an error the state lacks bytes.
+    written: Result<(), SaveError>,
     #[cfg(feature = "versions")]
     command_version: u8,
 }
@@ -40,6 +42,7 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
             shared: committed.shared,
             saving: Saving::new(&mut committed.shared, &committed.applier, snapshot),
             piece_limit: committed.applier.buffer.len().max(1),
+            written: Ok(()),
             #[cfg(feature = "versions")]
             command_version: committed.applier.command_version(),
             committed: Some(committed),
@@ -85,6 +88,7 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
             shared: self.shared,
             saving: self.saving,
             piece_limit: self.piece_limit,
+            written: self.written,
             #[cfg(feature = "versions")]
             command_version: self.command_version,
         })
@@ -93,14 +97,16 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
     /// Writes the next bytes of the state.
     ///
     /// # Errors
-    /// See [`SaveError`]. The snapshot can no longer be finished.
+    /// See [`SaveError`]. Further writes and [`finish`](Self::finish) then return the same error.
     pub async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError> {
-        self.write_sessions().await?;
+        self.written?;
+        self.written = self.write_sessions().await;
         // In pieces, because the log writer must wait for the store during each of them.
         for piece in bytes.chunks(self.piece_limit) {
-            write_piece(self.shared, &mut self.saving, piece).await?;
+            self.written?;
+            self.written = write_piece(self.shared, &mut self.saving, piece).await;
         }
-        Ok(())
+        self.written
     }
 
     /// Makes the snapshot durable. The node may then purge the entries that it covers.
@@ -108,6 +114,7 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
     /// # Errors
     /// See [`SaveError`]. The last snapshot stays the newest one.
     pub async fn finish(mut self) -> Result<(), SaveError> {
+        self.written?;
         self.write_sessions().await?;
         write_piece(self.shared, &mut self.saving, &[]).await?;
         if let Some(committed) = &mut self.committed {
@@ -116,7 +123,7 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
         Ok(())
     }
 
-    /// Writes the table of sessions, which precedes the application's state.
+    /// Writes what is left of the table of sessions, which precedes the application's state.
     async fn write_sessions(&mut self) -> Result<(), SaveError> {
         let Some(committed) = &mut self.committed else { return Ok(()) };
         loop {

@@ -167,6 +167,28 @@ fn a_state_may_fill_the_limit_of_a_snapshot_but_not_exceed_it() {
     assert_eq!((&outcomes.borrow()[..], node.halted()), (&[Err(true), Ok(())][..], None));
 }
 
+/// The snapshot would lack a part of the state, and its entries would be purged.
+#[test]
+fn a_snapshot_cannot_be_finished_after_an_ignored_error() {
+    let outcomes = shared::<RefCell<Vec<_>>>();
+    let setup = Setup::small().nodes(1).program(async move |_, mut committed| {
+        loop {
+            let Ok(Step::Save(mut save)) = committed.next().await else { continue };
+            let too_large = vec![7; save.limit() as usize + 1];
+            let steps = [save.write(&too_large).await, save.write(&[7]).await, save.finish().await];
+            outcomes.borrow_mut().extend(steps);
+        }
+    });
+    let node = setup.start().leader();
+    while outcomes.borrow().is_empty() {
+        node.commit(b"more");
+        sleep(ms(100));
+    }
+    node.kill();
+    assert_eq!(node.store.snapshot(), None);
+    assert!(outcomes.borrow().iter().all(|outcome| matches!(outcome, Err(SaveError::TooLarge(_)))), "{outcomes:?}");
+}
+
 /// The application saves no bytes, but the snapshot must still have the sessions.
 #[test]
 fn an_empty_state_is_saved_with_its_sessions() {
