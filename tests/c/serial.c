@@ -32,6 +32,7 @@ static void frames_arrive_after_noise_and_damaged_ones_do_not(void)
         serial.buffer = malloc(serial.size = QUORING_SERIAL_BUFFER(size));
         for (i = 0; i < size; i++) frame[i] = random_below(zeros) ? (uint8_t)(1 + random_below(255)) : 0;
         count = quoring_serial_encode(frame, size, line);
+        CHECK(count % 64 != 0); /* the last packet of USB is short */
         for (i = random_below(1000); i > 0; i--) CHECK(!quoring_serial_decode(&serial, (uint8_t)random_below(256)));
         CHECK(decode(&serial, line, count) == size && memcmp(serial.buffer, frame, size) == 0);
         serial.size--;

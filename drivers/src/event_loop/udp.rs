@@ -13,7 +13,7 @@ use super::inbox::Datagrams;
 use super::source::{Source, Sources};
 use super::{EventLoop, lock};
 use crate::transport::Transport;
-use crate::transport::udp::{Error, Routes, is_about_a_sent_frame};
+use crate::transport::udp::{Error, Routes, is_about_a_sent_frame, with_any_port};
 
 /// A transport over UDP sockets of an [`EventLoop`].
 ///
@@ -51,7 +51,7 @@ impl LoopUdp {
 
     /// Sets the address of `peer`. A running node sends its next frame there.
     pub fn set_peer(&self, peer: NodeId, address: SocketAddr) {
-        self.peers.set(peer, address, || open(&self.sources, (self.local_address()?.ip(), 0).into()));
+        self.peers.set(peer, address, || open(&self.sources, with_any_port(self.local_address()?)));
     }
 
     /// Returns the address at which this transport receives.

@@ -24,7 +24,7 @@ use super::{DroppedFrames, Transport, fill};
 /// Bytes of the checksum after a frame.
 const SUM: usize = 4;
 
-/// The number of bytes that are read or written at once.
+/// The number of bytes that are read or written at once: a full packet of USB.
 const CHUNK: usize = 64;
 
 /// A transport over a serial line: to one peer, to a switch, or on a bus.
@@ -175,14 +175,11 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Transport for Serial<M, R, W
         // chips have no division. This is enough for frames of up to 32 kB.
         let guard = self.access.begin(frame.len() + 8 + frame.len() / 256).await;
         let mut writer = self.output.lock().await;
-        let mut chunk = [0; CHUNK];
         loop {
-            let len = fill(&mut chunk, &mut bytes);
-            if len == 0 {
-                writer.flush().await.map_err(Error::Write)?;
-                self.access.finish(guard).await;
-                return Ok(());
-            }
+            // USB holds a full packet back until a shorter one follows. So if the frame has ended
+            // with a full chunk, one more delimiter is sent.
+            let mut chunk = [DELIMITER; CHUNK];
+            let len = fill(&mut chunk, &mut bytes).max(1);
             let mut rest = chunk.get(..len).expected().unwrap_or_default();
             while !rest.is_empty() {
                 match writer.write(rest).await.map_err(Error::Write)? {
@@ -190,7 +187,13 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Transport for Serial<M, R, W
                     written => rest = rest.get(written..).unwrap_or_default(),
                 }
             }
+            if len < CHUNK {
+                break;
+            }
         }
+        writer.flush().await.map_err(Error::Write)?;
+        self.access.finish(guard).await;
+        Ok(())
     }
 
     // Cancel-safe: a frame that was being received is lost.

@@ -65,7 +65,7 @@ impl UdpTransport {
 
     /// Sets the address of `peer`. A running node sends its next frame there.
     pub fn set_peer(&self, peer: NodeId, address: SocketAddr) {
-        self.peers.set(peer, address, || Async::<UdpSocket>::bind((self.local_address()?.ip(), 0)));
+        self.peers.set(peer, address, || Async::<UdpSocket>::bind(with_any_port(self.local_address()?)));
     }
 
     /// Returns the address at which this transport receives.
@@ -116,6 +116,13 @@ impl<S> Routes<S> {
         let address = *peer.address.lock().unwrap_or_else(PoisonError::into_inner);
         Ok((peer.socket.get().and_then(Option::as_ref), address.ok_or(Error::UnknownPeer(id))?))
     }
+}
+
+/// Returns the address for a socket that sends. It keeps the scope, without which a link-local
+/// address of IPv6 cannot be bound.
+pub(crate) const fn with_any_port(mut address: SocketAddr) -> SocketAddr {
+    address.set_port(0);
+    address
 }
 
 /// Returns whether the error is about a frame that was sent earlier: the host of a dead peer
@@ -180,6 +187,11 @@ mod tests {
             from
         });
         assert_ne!(moved, other);
+    }
+
+    #[test]
+    fn the_sockets_that_send_keep_the_scope_of_a_link_local_address() {
+        assert_eq!(with_any_port("[fe80::1%3]:7000".parse().unwrap()), "[fe80::1%3]:0".parse().unwrap());
     }
 
     /// The socket is connected, because only then every system reports that the peer is dead. The

@@ -339,3 +339,14 @@ fn all_lines_use_the_function_for_checksums_that_they_are_given() {
     send(&second, 0, b"with the usual checksum");
     assert_eq!(receive(&node, 256), None);
 }
+
+/// A host gets the packets of 64 bytes only when a shorter one follows them.
+#[test]
+fn no_frame_ends_with_a_full_packet_of_usb() {
+    for len in 0..1100 {
+        let frame = vec![7; len];
+        let line = written(&[&frame]);
+        assert!(!line.len().is_multiple_of(64), "{len} bytes");
+        assert_eq!(read(&[&line], len), (vec![frame], DroppedFrames::default()));
+    }
+}
