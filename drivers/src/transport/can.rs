@@ -70,7 +70,7 @@ pub struct Can<'b, M: RawMutex, P, C> {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum CanError {
-    /// The first identifier is too large or not a multiple of 32, or the bit rate is 0.
+    /// The first identifier is too large or not a multiple of 32, or a bit rate is 0.
     Config,
     /// This node has an id above 7, or is not a peer.
     NodeId(NodeId),
@@ -78,6 +78,8 @@ pub enum CanError {
     Peers,
     /// The message has this many bytes, more than `FRAME`. Use the same size for the node.
     TooLarge(usize),
+    /// The share of the bus is above 100, or below this percentage, which the timeouts need.
+    Share(u8),
 }
 
 impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
@@ -92,13 +94,14 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
         bus: CanConfig,
         buffers: &'b mut CanBuffers<FRAME, PEERS>,
     ) -> Result<Self, CanError> {
+        let bus = port.data_bit_rate().map_or(bus, |rate| bus.with_data_bit_rate(rate));
         let link = CanLink::new(node, bus, buffers, P::KEEPS_ORDER)?;
         Ok(Self { clock, pump: Mutex::new(RefCell::new(Pump::new(port, link))) })
     }
 
     /// Returns the state of the bus, and the counters.
     pub fn status(&self) -> CanStatus {
-        self.with(|pump, now| CanStatus { bus: pump.port.state(), ..pump.link.status(now) })
+        self.with(|pump, now| pump.status(now))
     }
 
     /// Leaves out a rule, for the project's own tests.
@@ -211,6 +214,9 @@ impl fmt::Display for CanError {
             Self::NodeId(node) => write!(f, "node {node} is not on this bus: use the ids 0 to 7"),
             Self::Peers => f.write_str("the cluster has more nodes than `PEERS` allows: use larger `CanBuffers`"),
             Self::TooLarge(size) => write!(f, "a message of {size} bytes is too large: use larger `CanBuffers`"),
+            Self::Share(least) => {
+                write!(f, "these timeouts need a share of {least} to 100 % of the bus: state that, or lengthen them")
+            }
         }
     }
 }

@@ -19,10 +19,16 @@ pub struct Setup {
     pub first_id: Option<u32>,
     /// The share of the bus that other devices use, in percent.
     pub foreign: u64,
+    /// The share of the bus that the cluster states.
+    pub share: Option<u8>,
+    /// Whether the cluster states the bit rate for the data of CAN FD.
+    pub states_data_rate: bool,
     pub lease: bool,
     /// The election timeout in milliseconds, if it is not the default. It has five heartbeats.
     pub timeout: Option<u64>,
     pub snapshot_after: Option<u32>,
+    /// The bytes of each log. A peer gets a snapshot only if its entries had to make room.
+    pub log: usize,
     /// Whether node 2 is a witness.
     pub has_witness: bool,
     /// Whether each node is one future. Its tasks then take turns in another order.
@@ -41,9 +47,12 @@ pub const CLASSIC: Setup = Setup {
     is_extended: false,
     first_id: None,
     foreign: 0,
+    share: None,
+    states_data_rate: true,
     lease: false,
     timeout: None,
     snapshot_after: None,
+    log: 256 * 1024,
     has_witness: false,
     is_one_future: false,
     is_sealed: false,
@@ -63,6 +72,15 @@ pub const FOLLOWER_COMMAND_FRAMES: f64 = 14.0;
 impl Setup {
     pub const fn with_lease(self) -> Self {
         Self { lease: true, ..self }
+    }
+
+    pub const fn without_pauses(self) -> Self {
+        Self { share: Some(100), ..self }
+    }
+
+    /// Returns a cluster in which a node that misses 600 commands needs a snapshot.
+    pub const fn with_short_log(self) -> Self {
+        Self { snapshot_after: Some(120), log: 16 * 1024, ..self }
     }
 
     pub const fn sealed(self) -> Self {
@@ -101,7 +119,12 @@ impl Setup {
         } else {
             CanConfig::standard(self.first_id.unwrap_or(0x680) as u16, self.bit_rate)
         };
-        if self.format == Format::Classic { config } else { config.with_fd() }
+        let config = self.share.map_or(config, |share| config.with_share(share));
+        match self.format {
+            Format::Classic => config,
+            Format::Fd(rate) if self.states_data_rate => config.with_fd().with_data_bit_rate(rate as u32),
+            Format::Fd(_) => config.with_fd(),
+        }
     }
 
     /// Returns the identifiers of the cluster.
@@ -134,7 +157,7 @@ impl Setup {
             links[node].set(Some(link));
             link.checked(sent)
         });
-        let nodes = nodes.nodes(self.nodes).logs(256 * 1024, 64 * 1024);
+        let nodes = nodes.nodes(self.nodes).logs(self.log, 64 * 1024);
         let nodes = nodes.tune(move |config| *config = self.config(config.id.get().into()));
         let cluster = if self.is_one_future { nodes.in_one_future() } else { nodes }.start();
         Bench { setup: self, bus, sent, links, cluster }

@@ -27,6 +27,8 @@ pub enum Order {
     IdThenAge,
     /// The lowest identifier; of equal ones that in the first mailbox. FDCAN does so by default.
     IdThenMailbox,
+    /// That in the last mailbox, as the MCP2515.
+    LastMailbox,
 }
 
 /// A controller with its driver.
@@ -69,12 +71,17 @@ impl Controller {
         }
     }
 
+    pub const fn is_sending(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
     /// Returns the place of the frame that it tries to send.
     fn next(&self) -> Option<usize> {
         let key = |at: &usize| match (self.order, &self.waiting[*at]) {
             (Order::Fifo, _) => (None, *at),
             (Order::IdThenAge, (_, frame, _)) => (Some(frame.id()), *at),
             (Order::IdThenMailbox, (mailbox, frame, _)) => (Some(frame.id()), *mailbox),
+            (Order::LastMailbox, (mailbox, ..)) => (None, usize::MAX - mailbox),
         };
         (0..self.waiting.len()).min_by_key(key).filter(|_| self.state() != BusState::Off)
     }
@@ -115,6 +122,8 @@ pub struct Wires {
     traffic: Traffic,
     /// How often two controllers sent different data with one identifier.
     pub collisions: u32,
+    /// Whether all frames of other devices have a higher priority than those of the cluster.
+    pub is_foreign_first: bool,
     /// The frames of other devices that wait for the bus.
     foreign: Vec<CanFrame>,
 }
@@ -193,7 +202,8 @@ impl Bus {
     /// Adds a frame of 8 random bytes, and returns the time until the next one.
     fn add_foreign_frame(&self) -> Duration {
         let random = &mut *self.random.borrow_mut();
-        let id = [0x100, 0x700][random.below(2)] + random.below(0xF0) as u16;
+        let blocks = if self.wires().is_foreign_first { [0x100, 0x200] } else { [0x100, 0x700] };
+        let id = blocks[random.below(2)] + random.below(0xF0) as u16;
         let frame = CanFrame::new(standard(id), &random.bytes(8));
         let mean = nanoseconds(&frame, Format::Classic, self.bit_rate) / 10 / self.foreign;
         self.wires().foreign.push(frame);

@@ -1,9 +1,10 @@
 //! A controller that leaves the bus, and comes back.
 
+use quoring::Transport;
 use quoring::transport::can::BusState;
-use quoring_kit::{ms, reset_time, sleep};
+use quoring_kit::{Drive, ms, reset_time, sleep};
 
-use crate::pair::{End, Ends, PAIR, append, confirm};
+use crate::pair::{End, Ends, PAIR, Queues, append, confirm};
 
 /// Sets the state of a controller, and lets its transport see it.
 fn set_state(end: &End, state: BusState) {
@@ -59,4 +60,34 @@ fn a_node_that_was_off_the_bus_while_it_listened_listens_again() {
     end.controls().state = BusState::Active;
     assert!(end.send(&[]).is_empty());
     assert!(end.status().is_listening);
+}
+
+/// Linux may not say that the fault is over, and all peers may wait for a frame, too.
+#[test]
+fn a_node_without_messages_tries_a_frame_now_and_then_during_a_fault() {
+    for state in [BusState::Off, BusState::Failed] {
+        reset_time();
+        let port = Queues::default();
+        let can = PAIR.can(0, port.clone());
+        can.receive(&mut [0; 272]).within(ms(1000));
+        port.controls().sent.clear();
+        port.controls().state = state;
+        can.receive(&mut [0; 272]).within(ms(10_000));
+        let frames = port.controls().sent.len();
+        assert!((10..=25).contains(&frames), "{state:?}: {frames} frames in ten seconds");
+    }
+}
+
+#[test]
+fn a_controller_that_takes_no_frames_shows_in_the_status_until_it_does() {
+    let ends = Ends::running(PAIR);
+    let node = &ends.ends[0];
+    node.controls().space = Some(0);
+    node.send(&[confirm(1, 5)]);
+    assert!(!node.status().is_blocked);
+    sleep(ms(1000));
+    assert!(node.status().is_blocked);
+    node.controls().space = None;
+    node.send(&[]);
+    assert!(!node.status().is_blocked);
 }

@@ -29,7 +29,7 @@ fn disturb(setup: Setup) -> (usize, u32) {
 #[test]
 fn a_node_receives_only_what_was_sent() {
     let (mut commands, mut not_rebuilt) = (0, 0);
-    for seed in 1..=short_or_full(18, 1000) {
+    for seed in 1..=short_or_full(28, 1000) {
         let setup = if seed % 4 == 0 { FD } else { Setup { bit_rate: 250_000, ..CLASSIC } };
         let setup = Setup { seed, foreign: 10, lease: seed % 2 == 0, is_extended: seed % 5 == 0, ..setup };
         let counts = disturb(Setup { snapshot_after: (seed % 7 < 2).then_some(60), is_sealed: seed % 3 == 0, ..setup });
@@ -47,7 +47,7 @@ fn without_the_checksum_a_node_receives_what_was_never_sent() {
 /// Such a controller breaks the contract of a port. It must show in the status.
 #[test]
 fn a_controller_that_changes_the_order_causes_no_wrong_message() {
-    let bench = FD.start();
+    let bench = FD.without_pauses().start();
     (0..3).for_each(|node| bench.bus.controller(node).order = Order::IdThenMailbox);
     let leader = bench.leader();
     for number in 0..20 {

@@ -194,6 +194,8 @@ impl Fdcan {
 
     pub fn try_write(&self, FdFrame(header, frame): FdFrame) -> Result<(), &'static str> {
         let format = match self.port.format {
+            // The driver ignores the request for delay compensation.
+            Format::Fd(3_000_001..) if header.switches_rate => panic!("the controller sees a bit error in each frame"),
             Format::Fd(_) if header.is_fd && !header.switches_rate => Format::Fd(self.port.bus.bit_rate),
             format if header.is_fd => format,
             _ => Format::Classic,

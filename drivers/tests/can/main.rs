@@ -15,8 +15,10 @@ pub mod can;
 mod faults;
 mod foreign;
 mod format;
+mod gateways;
 mod link;
 mod losses;
+mod neighbours;
 mod numbers;
 mod pair;
 mod plain;
@@ -25,7 +27,9 @@ mod rules;
 mod same_id;
 #[cfg(target_os = "linux")]
 mod socket;
+mod strangers;
 mod tags;
+mod timeouts;
 mod timing;
 mod update;
 

@@ -7,14 +7,14 @@ use crate::*;
 
 /// Checks that the guide has a table with this head, and rows with these names and cells. Figures
 /// may differ by `factor`.
-fn publish(head: &str, factor: f64, rows: impl IntoIterator<Item = (&'static str, Vec<String>)>) {
+pub fn publish(head: &str, factor: f64, rows: impl IntoIterator<Item = (&'static str, Vec<String>)>) {
     let line = "|--:".repeat(head.matches('|').count() - 2);
     let rows = rows.into_iter().map(|(name, cells)| format!("| {name} | {} |\n", cells.join(" | ")));
     let table = format!("{head}\n|---{line}|\n{}", String::from_iter(rows));
     assert_figures_published(include_str!("../../guide/can.md"), &table, factor);
 }
 
-const RATES: [(&str, Setup); 4] = [
+pub const RATES: [(&str, Setup); 4] = [
     ("125 kbit/s", Setup { bit_rate: 125_000, ..CLASSIC }),
     ("250 kbit/s", Setup { bit_rate: 250_000, ..CLASSIC }),
     ("500 kbit/s", CLASSIC),
@@ -63,18 +63,18 @@ fn an_idle_cluster_takes_little_of_the_bus() {
 
 #[test]
 fn commands_are_fast_beside_other_traffic() {
-    // Commands a second on the free bus and on the busy one: about nine tenths of the guide's.
+    // Commands a second without pauses, on the free bus and on the busy one.
     let least = [[165.0, 100.0], [330.0, 200.0], [660.0, 400.0], [2000.0, 1000.0]];
     let rows = RATES.into_iter().zip(least).map(|((name, quiet), least)| {
         let busy = Setup { foreign: 60, ..quiet };
-        let speeds = [quiet.start().speed::<1>(), busy.start().speed::<1>()];
-        assert!(speeds[0] >= least[0] && speeds[1] >= least[1], "{name}: {speeds:?}");
-        let fragments = busy.start_with(Setup::fragment_link).speed::<1>();
-        let others = [busy.start().speed::<8>(), busy.sealed().start().speed::<1>(), fragments];
-        (name, speeds.iter().chain(&others).map(|speed| format!("{speed:.0}")).collect())
+        let unpaced = [quiet, busy].map(|setup| setup.without_pauses().start().speed::<1>());
+        assert!(unpaced[0] >= least[0] && unpaced[1] >= least[1], "{name}: {unpaced:?}");
+        let [free, beside_others, sealed] = [quiet, busy, busy.sealed()].map(|setup| setup.start().speed::<1>());
+        assert!(beside_others >= least[0] / 5.0, "{name}: {beside_others}");
+        let speeds = [free, beside_others, busy.start().speed::<8>(), sealed, unpaced[0]];
+        (name, speeds.iter().map(|speed| format!("{speed:.0}")).collect())
     });
-    let head =
-        "| commands a second | free bus | 60 % in use | 60 %, 8 at once | 60 %, authenticated | 60 %, `fragment` |";
+    let head = "| commands a second | free bus | 60 % in use | 60 %, 8 at once | 60 %, authenticated | free bus, share of 100 |";
     publish(head, STEADY, rows);
 }
 

@@ -9,7 +9,7 @@ use quoring_ring::Kind;
 use crate::*;
 
 /// A leader and one follower.
-pub const PAIR: Setup = Setup { nodes: 2, ..CLASSIC };
+pub const PAIR: Setup = Setup { nodes: 2, ..CLASSIC.without_pauses() };
 
 /// A controller that a test operates.
 #[derive(Default)]
@@ -58,10 +58,10 @@ pub struct End {
 }
 
 impl End {
-    /// Creates a transport that has begun to listen.
+    /// Creates a transport that has begun to listen. It sends while the time stands.
     pub fn listening(setup: Setup, node: usize, incarnation: u32) -> Self {
         let queues = Queues::default();
-        let end = Self { link: setup.link(node, queues.clone()), queues };
+        let end = Self { link: setup.without_pauses().link(node, queues.clone()), queues };
         end.link.transport.set_incarnation(incarnation);
         end.receive(&[]);
         end

@@ -161,3 +161,30 @@ impl CanPort for WithoutInterrupts {
         self.0.state()
     }
 }
+
+#[test]
+fn a_link_keeps_its_share_and_says_when_its_pause_ends() {
+    let mut pair = Pair::new(PAIR, |port| Setup { share: None, ..PAIR }.can(0, port));
+    let entries = append(1, 1, 9, 9, &[&[7; 170]]);
+    assert_eq!(pair.offer(&entries), Sending::Taken);
+    let begin = now();
+    while let Received::NothingUntil(end) = pair.leader.try_receive(&mut [0; 272]) {
+        sleep(end - now());
+    }
+    let frames = std::mem::take(&mut pair.queues.controls().sent);
+    assert_eq!(pair.follower.receive(&frames), [entries]);
+    // A quarter of this bus is about a frame in each millisecond.
+    assert!((now() - begin).0.abs_diff(1000 * frames.len() as u64) < 6000, "{:?}", now() - begin);
+}
+
+#[test]
+fn a_link_that_is_polled_late_catches_up() {
+    let mut pair = Pair::new(PAIR, |port| Setup { share: None, ..PAIR }.can(0, WithoutInterrupts(port)));
+    pair.queues.controls().sent.clear();
+    assert_eq!(pair.offer(&append(1, 1, 9, 9, &[&[7; 170]])), Sending::Taken);
+    for _ in 0..6 {
+        sleep(Duration::from_millis(5));
+        pair.poll();
+    }
+    assert!(pair.queues.controls().sent.len() >= 24);
+}

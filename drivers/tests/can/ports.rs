@@ -17,7 +17,8 @@ fn the_port_for_fdcan_works_on_classic_can_and_with_29_bits() {
 
 #[test]
 fn the_port_of_the_stm32g474_runs_on_a_model_of_its_driver() {
-    let (setup, usual) = (Setup { foreign: 30, is_one_future: true, ..FD }, FD.sealed().start().idle().1);
+    let (setup, usual) =
+        (Setup { foreign: 30, is_one_future: true, states_data_rate: false, ..FD }, FD.sealed().start().idle().1);
     let example = include_str!("../../examples/chips/stm32g474/src/main.rs");
     assert_eq!(setup.can_config(), CanConfig::standard(0x680, 500_000).with_fd());
     assert!(example.contains("CanConfig::standard(0x680, 500_000).with_fd()") && example.contains("BUS, 2_000_000)"));
@@ -56,4 +57,14 @@ fn a_port_that_wakes_no_sender_is_almost_as_fast() {
     }
     assert_frames(bench.idle().0, bench.setup.idle_frames());
     assert!(bench.speed::<1>() > 0.7 * bench.setup.start().speed::<1>());
+}
+
+#[test]
+fn the_port_for_fdcan_works_on_a_bus_that_needs_delay_compensation() {
+    let bench = Setup { format: Format::Fd(5_000_000), ..FD }.start_with(|setup, node, port| {
+        let port = fdcan::Port::start(can::Fdcan::new(port), leak(fdcan::queues()), setup.can_config(), 5_000_000);
+        setup.link(node, port)
+    });
+    let share = crate::neighbours::disturbance(&bench, crate::neighbours::flood).share;
+    assert!(share <= 25.0, "{share} % of the bus");
 }

@@ -20,6 +20,7 @@ fn the_first_append_that_arrives_of_a_pipeline_is_in_full() {
     for (fault, pipeline) in [(None, 2), (Some(CanFault::AnyPipeline), 1)] {
         let ends = Ends::running(Setup { fault, ..PAIR });
         let _lost = ends.ends[0].send(&[append(1, 2, 9, 9, &[])]);
+        sleep(ms(100));
         assert_eq!(ends.carry(0, &[append(1, 2, 9, 9, &[])])[1], [append(1, pipeline, 9, 9, &[])]);
     }
 }
@@ -167,10 +168,40 @@ fn wrong_settings_are_refused() {
     for bus in wrong.into_iter().chain([CanConfig::extended(1 << 29, 1)]) {
         assert_eq!(create(&config, bus).err(), Some(CanError::Config));
     }
+    assert_eq!(create(&config, bus.with_fd().with_data_bit_rate(0)).err(), Some(CanError::Config));
+    let Some(CanError::Share(least)) = create(&config, bus.with_share(0)).err() else { panic!("a share of 0") };
+    for (share, is_valid) in [(least - 1, false), (least, true), (100, true), (101, false)] {
+        assert_eq!(create(&config, bus.with_share(share)).is_ok(), is_valid, "{share} %");
+    }
     let of = |ids: &[usize]| Config::new(node_id(0), CLUSTER, ids.iter().copied().map(node_id).collect::<NodeSet>());
     assert_eq!(create(&of(&[0, 1, 8]), bus).err(), Some(CanError::NodeId(node_id(8))));
     assert_eq!(create(&of(&[0, 1, 2, 3]), bus).err(), Some(CanError::Peers));
     let can = create(&config, bus).unwrap();
     assert_eq!(can.send(node_id(1), &[0; 145]).wait(), Err(CanError::TooLarge(145)));
     assert_eq!(can.send(node_id(5), &[0; 20]).wait(), Err(CanError::NodeId(node_id(5))));
+}
+
+#[test]
+fn a_single_frame_overtakes_only_the_messages_for_other_peers() {
+    let ends = Ends::running(CLASSIC);
+    let leader = &ends.ends[0];
+    let entries = append(1, 1, 9, 9, &[&[7; 100]]);
+    leader.controls().space = Some(2);
+    let mut frames = leader.send(std::slice::from_ref(&entries));
+    leader.controls().space = None;
+    frames.extend(leader.send(&[confirm(1, 5), confirm(2, 5)]));
+    assert_eq!(ends.ends[2].receive(&frames[..4]), [confirm(2, 5)]);
+    assert_eq!(ends.ends[1].receive(&frames), [entries, confirm(1, 5)]);
+}
+
+#[test]
+fn a_request_is_repeated_only_after_a_response_or_some_time() {
+    let ends = Ends::running(PAIR);
+    let request = [message(1, [0, 1], &[8, 0, 0, 0])];
+    ends.check(0, &request);
+    assert!(ends.ends[0].send(&request).is_empty());
+    ends.check(1, &[message(3, [1, 0], &[8, 0])]);
+    ends.check(0, &request);
+    sleep(ms(100));
+    ends.check(0, &request);
 }

@@ -119,6 +119,15 @@ fn a_received_frame_ends_bus_off_but_not_the_passive_state() {
 }
 
 #[test]
+fn a_write_that_fails_is_counted_and_shows_in_the_state() {
+    let (mut port, kernel) = classic_port();
+    drop(kernel);
+    block_on(poll_fn(|cx| port.poll_send(cx, &CanFrame::new(standard(0x680), &[7; 8]))));
+    assert_eq!(port.state(), BusState::Failed);
+    assert_eq!(port.failed_writes(), 1);
+}
+
+#[test]
 fn the_port_skips_remote_frames() {
     let (mut port, kernel) = classic_port();
     kernel.send(&classic_frame(REMOTE_FLAG | 0x680, [0; 8])).unwrap();
@@ -142,6 +151,9 @@ impl embedded_can::nb::Can for Driver {
     type Error = embedded_can::ErrorKind;
 
     fn transmit(&mut self, frame: &Self::Frame) -> nb::Result<Option<Self::Frame>, Self::Error> {
+        if self.0.bus.controller(self.0.place).is_broken {
+            return Err(nb::Error::Other(embedded_can::ErrorKind::Other));
+        }
         let sent = self.0.poll_send(&mut Context::from_waker(Waker::noop()), &CanFrame::new(frame.id(), frame.data()));
         sent.is_ready().then_some(None).ok_or(nb::Error::WouldBlock)
     }
@@ -162,7 +174,7 @@ pub fn polled(setup: Setup, node: usize, port: Port) -> Link {
 /// As bxCAN: the lowest identifier leaves first, and three received frames can wait.
 #[test]
 fn a_driver_without_interrupts_loses_nothing() {
-    let setup = Setup { bit_rate: 125_000, timeout: Some(250), ..CLASSIC };
+    let setup = Setup { bit_rate: 125_000, timeout: Some(250), ..CLASSIC.without_pauses() };
     let bench = setup.start_with(polled);
     for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
         (controller.order, controller.depth) = (Order::IdThenAge, 3);
@@ -172,6 +184,52 @@ fn a_driver_without_interrupts_loses_nothing() {
     for (node, status) in bench.each(|node| (node.number, bench.can_status(node))) {
         assert_eq!((bench.bus.controller(node).overruns, status.incomplete, status.not_rebuilt), (0, 0, 0));
     }
+}
+
+/// Starts nodes on the MCP2515, and lets them commit long commands. Returns the losses of those.
+fn losses_on_mcp2515(foreign: u64, link: fn(Setup, usize, Port) -> Link) -> u32 {
+    let bench = Setup { bit_rate: 125_000, foreign, ..CLASSIC }.start_with(link);
+    for mut controller in (0..3).map(|node| bench.bus.controller(node)) {
+        controller.order = Order::LastMailbox;
+        controller.depth = 2;
+    }
+    let leader = bench.leader();
+    let incomplete = || bench.iter().map(|node| bench.can_status(node).incomplete).sum::<u32>();
+    sleep(ms(1000));
+    let of_election = incomplete();
+    (0..30).for_each(|number| _ = leader.commit(&[number; 100]));
+    bench.agree_with(leader);
+    incomplete() - of_election
+}
+
+#[test]
+fn the_mcp2515_loses_nothing_on_a_free_bus_and_works_on_a_busy_one() {
+    assert_eq!(losses_on_mcp2515(0, polled), 0);
+    assert!(losses_on_mcp2515(60, polled) > 0);
+}
+
+#[test]
+fn with_one_frame_at_a_time_the_mcp2515_loses_nothing_on_a_busy_bus() {
+    let link = |setup: Setup, node, port| {
+        let port = PolledPort::new(Driver(port), |driver| driver.0.state());
+        setup.link(node, port.one_at_a_time(|Driver(port)| port.bus.controller(port.place).is_sending()))
+    };
+    assert_eq!(losses_on_mcp2515(60, link), 0);
+}
+
+#[test]
+fn errors_of_a_driver_show_in_the_status_until_it_works_again() {
+    let bench = Setup { bit_rate: 125_000, ..CLASSIC }.start_with(polled);
+    let [leader, node, _] = bench.roles();
+    until(|| !bench.bus.controller(node.number).is_sending());
+    bench.bus.controller(node.number).is_broken = true;
+    sleep(ms(5000));
+    assert_eq!(bench.can_status(node).bus, BusState::Failed);
+    assert!(bench.can_status(node).failed_writes > 0);
+    bench.bus.controller(node.number).is_broken = false;
+    leader.commit(b"on");
+    bench.agree_with(leader);
+    assert_eq!(bench.can_status(node).bus, BusState::Active);
 }
 
 /// A driver that receives nothing but remote frames.

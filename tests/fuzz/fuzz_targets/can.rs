@@ -89,7 +89,9 @@ fn message(from: usize, kind: u8, words: u8, bytes: &[(u8, u8)]) -> Vec<u8> {
 
 fuzz_target!(|input: (bool, Vec<Step<'_>>)| {
     let (bus, mut buffers) = (Bus::default(), [CanBuffers::<128, 1>::new(), CanBuffers::new()]);
-    let (classic, mut ids) = (CanConfig::standard(0x680, 250_000), 0..);
+    // Without pauses, a message arrives while the time stands.
+    let classic = CanConfig::standard(0x680, 250_000).with_share(100);
+    let mut ids = 0..;
     let nodes = buffers.each_mut().map(|buffers| {
         let board = Board(&bus, ids.next().expect("another id"));
         let config = Config::new(id(board.1), ClusterId(7), NodeSet::first(2));
@@ -100,6 +102,7 @@ fuzz_target!(|input: (bool, Vec<Step<'_>>)| {
     bus.now.set(Instant(1_000_000));
     run(&nodes);
     let mut is_disturbed = false;
+    let mut sent = Vec::new();
     for step in &input.1 {
         match *step {
             Step::Frame { to, id, data } => {
@@ -112,7 +115,9 @@ fuzz_target!(|input: (bool, Vec<Step<'_>>)| {
                 let message = message(from.into(), kind, words, bytes);
                 let _ = poll_once(nodes[usize::from(from)].send(id(usize::from(!from)), &message));
                 let received = run(&nodes);
-                assert!(is_disturbed || received == [message]);
+                let is_dropped_repeat = received.is_empty() && sent.contains(&message);
+                sent.push(message.clone());
+                assert!(is_disturbed || is_dropped_repeat || received == [message]);
             }
             Step::Time(millis) => {
                 bus.now.set(bus.now.get() + Duration::from_millis(10 * u64::from(millis)));

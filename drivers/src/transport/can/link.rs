@@ -6,9 +6,12 @@ pub(super) mod config;
 mod duplicate_id;
 pub(super) mod fault;
 pub(super) mod outbox;
+mod pace;
 mod peer;
 pub(super) mod pump;
 pub(super) mod receive;
+mod repeats;
+mod share;
 pub(super) mod status;
 mod transmit;
 
@@ -20,7 +23,9 @@ use self::config::{CanConfig, NODES};
 use self::duplicate_id::IdWatch;
 use self::fault::CanFault;
 use self::outbox::{Outbox, Payload};
+use self::pace::Pace;
 use self::peer::CanPeer;
+use self::share::BusShare;
 use self::status::count;
 use super::codec::history::{Checksums, Excerpt};
 use super::codec::layout::{MessageKind, is_commit_only};
@@ -50,6 +55,8 @@ pub(crate) struct CanLink<'b> {
     pub(super) gathering: u8,
     /// The followers that have got entries since the last commit index.
     await_commit: u8,
+    /// The peers that get the message whose segments are being sent; 0 between messages.
+    pub(super) receivers: u8,
     hello: NextHello,
     /// A node that was heard, and that the configuration does not list.
     pub(super) unlisted: Option<NodeId>,
@@ -71,6 +78,7 @@ pub(crate) struct CanLink<'b> {
     id_watch: IdWatch,
     asked_at: Instant,
     tag_limit: TagLimit,
+    pace: Pace,
 
     /// The frame that the controller has not taken yet.
     ready: Option<CanFrame>,
@@ -106,6 +114,7 @@ impl<'b> CanLink<'b> {
         let (peers, bytes, outgoing) = buffers.split();
         let peers = peers.get_mut(..ids.len() as usize).ok_or(CanError::Peers)?;
         peers.iter_mut().zip(ids.iter()).for_each(|(peer, id)| peer.reset(id.get()));
+        let share = BusShare::new(node, &config, ids.len(), bytes.longest() as u32)?;
         Ok(Self {
             own: node.id,
             cluster: node.cluster,
@@ -120,6 +129,7 @@ impl<'b> CanLink<'b> {
             bytes,
             status: CanStatus::default(),
             tag_limit: TagLimit::default(),
+            pace: Pace::new(share, node),
             id_watch: IdWatch::default(),
             ready: None,
             outgoing,
@@ -127,6 +137,7 @@ impl<'b> CanLink<'b> {
             turn: 0,
             gathering: 0,
             await_commit: 0,
+            receivers: 0,
             hello: NextHello::default(),
             asked_at: Instant(0),
             unlisted: None,
@@ -138,13 +149,19 @@ impl<'b> CanLink<'b> {
     /// if the node may not send until then.
     pub(super) fn update(&mut self, now: Instant, bus: BusState) -> Option<Instant> {
         let was_off = core::mem::replace(&mut self.status.bus, bus) == BusState::Off;
+        if bus == BusState::Off && !was_off {
+            count(&mut self.status.bus_offs);
+            self.drop_messages();
+            self.id_watch.interrupt();
+            self.hello.is_due = false;
+            self.asked_at = now;
+        }
+        if bus.is_fault() {
+            // Some drivers notice that the fault is over only when a frame gets through.
+            self.ask_absent_peers(now, HELLO_INTERVAL);
+        }
         if bus == BusState::Off {
-            if !was_off {
-                count(&mut self.status.bus_offs);
-                self.drop_messages();
-                self.id_watch.interrupt();
-            }
-            return Some(now + self.heartbeat);
+            return None;
         }
         if was_off {
             self.greet_all(now);
@@ -176,13 +193,19 @@ impl<'b> CanLink<'b> {
         let is_message = payload == Payload::Message;
         if is_message {
             self.id_watch.observe(frame);
+            if cfg!(feature = "sealed") && self.id_watch.is_sealed && !self.uses_tags {
+                self.expect_full_messages();
+            }
         }
         if self.status.bus == BusState::Off {
             count(&mut self.status.unsent);
             return Some(());
         }
         let is_silent = self.id_watch.is_listening();
-        if is_silent || is_message && (!self.reaches(now, index) || self.is_redundant(index, frame)) {
+        if is_silent || is_message && !self.reaches(now, index) {
+            return Some(());
+        }
+        if is_message && (self.is_early_repeat(now, index, frame) || self.is_redundant(index, frame)) {
             return Some(());
         }
         let is_first = self.peers.iter().all(|peer| peer.outbox.len() == 0);
@@ -192,6 +215,7 @@ impl<'b> CanLink<'b> {
         if is_message {
             peer.absent_at.get_or_insert(after(now, SILENCE, self.election_timeout));
             self.gathering = if is_first { GATHERING_ROUNDS } else { self.gathering };
+            self.watch_lease(now, frame);
         }
         Some(())
     }
@@ -239,6 +263,7 @@ impl<'b> CanLink<'b> {
     pub(super) fn drop_messages(&mut self) {
         self.ready = None;
         self.segmenter.cancel();
+        self.receivers = 0;
         for peer in self.peers.iter_mut() {
             self.status.unsent = self.status.unsent.wrapping_add(peer.outbox.len() as u32);
             peer.outbox = Outbox::EMPTY;
@@ -251,6 +276,7 @@ impl<'b> CanLink<'b> {
         let present = self.peers.iter().filter(|peer| peer.is_present(now));
         CanStatus {
             peers: present.filter_map(|peer| NodeId::new(peer.id)).collect::<NodeSet>(),
+            share: self.pace.share.usual,
             is_listening: self.id_watch.is_listening(),
             refuses_short_tags: self.refuses_short_tags(now),
             ..self.status
@@ -269,8 +295,13 @@ impl<'b> CanLink<'b> {
     /// Returns the message in a peer's outbox that has `position` others before it.
     #[inline(never)]
     pub(super) fn waiting(&self, index: usize, position: usize) -> Option<Unsealed<'_>> {
+        self.waiting_frame(index, position).map(|frame| self.unseal(frame))
+    }
+
+    /// Returns the same with its seal.
+    fn waiting_frame(&self, index: usize, position: usize) -> Option<&[u8]> {
         let (payload, frame) = self.peers.get(index)?.outbox.get(self.bytes.outbox(index), position)?;
-        (payload == Payload::Message).then(|| self.unseal(frame))
+        (payload == Payload::Message).then_some(frame)
     }
 
     pub(super) fn unseal<'m>(&self, frame: &'m [u8]) -> Unsealed<'m> {

@@ -20,11 +20,13 @@ use crate::transport::copy;
 ///    See also [`KEEPS_ORDER`](Self::KEEPS_ORDER).
 /// 2. **No echo**: frames that this port has sent are not received.
 /// 3. **No errors**: the controller repeats a frame after a bus error. Frames may be lost or arrive
-///    twice. After bus-off, the port or its controller starts the recovery.
+///    twice. After bus-off, the port or its controller starts the recovery. Meanwhile the
+///    transport offers a frame now and then, which the port may drop or refuse.
 /// 4. **Never blocks**: the transport calls it while it holds its mutex.
 pub trait CanPort {
     /// Whether frames with different identifiers leave in order, too. Set it to `false` if the
-    /// controller sends the lowest identifier first. The node then uses only one identifier.
+    /// controller sends the lowest identifier first. The node then uses only one identifier, and
+    /// pauses after each frame.
     const KEEPS_ORDER: bool = true;
 
     /// Whether [`poll_receive`](Self::poll_receive) wakes the task when a frame arrives. If not,
@@ -43,6 +45,17 @@ pub trait CanPort {
 
     /// Returns the error state of the controller.
     fn state(&mut self) -> BusState;
+
+    /// Returns how many frames the driver has refused with an error. The counter wraps.
+    fn failed_writes(&self) -> u32 {
+        0
+    }
+
+    /// Returns the bit rate with which it sends the data of CAN FD, if it knows it. That replaces
+    /// the one of [`CanConfig::with_data_bit_rate`](super::CanConfig::with_data_bit_rate).
+    fn data_bit_rate(&self) -> Option<u32> {
+        None
+    }
 }
 
 /// The error state of a CAN controller.
@@ -58,6 +71,16 @@ pub enum BusState {
     Passive,
     /// Bus-off: the controller neither sends nor receives until it has recovered.
     Off,
+    /// The driver reports errors: its interface is down or gone, its chip does not respond, or it
+    /// cannot send CAN FD. The state ends when it takes a frame again.
+    Failed,
+}
+
+impl BusState {
+    /// Returns whether no frames leave.
+    pub(super) const fn is_fault(self) -> bool {
+        matches!(self, Self::Off | Self::Failed)
+    }
 }
 
 /// A data frame of CAN or CAN FD.

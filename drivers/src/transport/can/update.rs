@@ -53,6 +53,7 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock, const FRAGMENT: usize, const FRAME: 
         assemblies: &'b mut Assemblies<FRAME, NODES>,
     ) -> Self {
         const { assert!(FRAGMENT <= 64, "FRAGMENT must be 64 or less") };
+        can.with(|pump, _| pump.link.expect_full_messages());
         let (own, crc) = can.with(|pump, _| (pump.link.own, pump.link.sums.crc));
         Self { can, id, fragments: Fragments::new(own, FragmentLink { can, own, id }, assemblies).with_crc(crc) }
     }

@@ -102,6 +102,7 @@ pub(crate) enum MessageHead {
 }
 
 impl<'f> Content<'f> {
+    /// Returns `None` if no node sends such a frame. Ignores the padding of a driver or a gateway.
     pub(crate) fn decode(data: &'f [u8]) -> Option<Self> {
         let (&first, rest) = data.split_first()?;
         let word = first.into();
@@ -109,11 +110,11 @@ impl<'f> Content<'f> {
             return Some(Self::Segment(first, rest));
         }
         match *rest {
-            [VERSION, forgotten, asked] if first & 0xF == HELLO => {
+            [VERSION, forgotten, asked, ..] if first & 0xF == HELLO => {
                 let (uses_tags, wants_full) = (USES_TAGS.is_set(word), WANTS_FULL.is_set(word));
                 Some(Self::Hello(Greeting { uses_tags, wants_full, forgotten, asked }))
             }
-            [b, c, d, e, f, g, h] if first & 0xF != HELLO => {
+            [b, c, d, e, f, g, h, ..] if first & 0xF != HELLO => {
                 Some(Self::Single([first, b, c, d], u32::from_le_bytes([e, f, g, h])))
             }
             _ => None,

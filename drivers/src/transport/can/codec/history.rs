@@ -76,7 +76,9 @@ impl Group {
         match kind {
             MessageKind::EmptyAppend | MessageKind::Entries | MessageKind::AppendResponse => Some(Self::Replication),
             MessageKind::Confirm | MessageKind::ConfirmResponse => Some(Self::Confirmation),
-            MessageKind::Election | MessageKind::Forward | MessageKind::Other => Some(Self::Other),
+            MessageKind::Election | MessageKind::Recovery | MessageKind::Forward | MessageKind::Other => {
+                Some(Self::Other)
+            }
             MessageKind::Snapshot => None,
         }
     }

@@ -102,6 +102,8 @@ pub(crate) enum MessageKind {
     Confirm,
     ConfirmResponse,
     Election,
+    /// A question of a blank node, or its response.
+    Recovery,
     Forward,
     Snapshot,
     /// Any other bytes, also encrypted ones.
@@ -119,6 +121,7 @@ impl MessageKind {
             (10, 28) => Self::Confirm,
             (11, 28) => Self::ConfirmResponse,
             (1..=4 | 14 | 15 | 23, HEADER..) => Self::Election,
+            (18 | 19, HEADER..) => Self::Recovery,
             (16, FORWARD_HEADER..) => Self::Forward,
             (8, HEADER..) => Self::Snapshot,
             _ => Self::Other,

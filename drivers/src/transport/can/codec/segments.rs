@@ -61,6 +61,11 @@ impl Segmenter {
         Some(1 + len)
     }
 
+    /// Returns whether all segments have been written.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.rest.is_empty()
+    }
+
     /// Drops the rest of the message.
     pub(crate) const fn cancel(&mut self) {
         self.rest = 0..0;

@@ -34,6 +34,7 @@ enum Share {
 
 impl CanLink<'_> {
     /// Sends the first message for a peer in a short form, with others that can leave with it.
+    /// Between the segments of a message, that can only be a single frame for other peers.
     pub(crate) fn shorten(&mut self, now: Instant, index: usize, scratch: &mut [u8]) -> Option<()> {
         let trial = &mut Trial { now, scratch };
         let first = self.waiting(index, 0)?.message;
@@ -53,7 +54,7 @@ impl CanLink<'_> {
             MessageKind::AppendResponse => {
                 response_forms(first).iter().find_map(|form| self.send_single(trial, index, None, Some(*form)))
             }
-            MessageKind::Election | MessageKind::Forward | MessageKind::Other => None,
+            MessageKind::Election | MessageKind::Recovery | MessageKind::Forward | MessageKind::Other => None,
         };
         sent.or_else(|| self.send_written(trial, index, Self::write_changes))
     }
@@ -196,6 +197,9 @@ impl CanLink<'_> {
         index: usize,
         write: fn(&Self, &mut Trial<'_>, usize, &mut Cursor<'_>) -> Option<u8>,
     ) -> Option<()> {
+        if self.receivers != 0 {
+            return None;
+        }
         let kind = MessageKind::of(self.waiting(index, 0)?.message);
         let outgoing = core::mem::take(&mut self.outgoing);
         // No more than the receivers have space for.
@@ -205,7 +209,7 @@ impl CanLink<'_> {
         let len = out.len();
         self.outgoing = outgoing;
         let receivers = written?;
-        self.put_message(kind, len);
+        self.put_message(kind, len, receivers);
         self.remove_shortened(receivers);
         Some(())
     }
@@ -223,7 +227,8 @@ impl CanLink<'_> {
         let last = peer.sent.number;
         let knows_number =
             !self.uses_tags() || number > last && extend(last.into(), number, NUMBER_BITS) == number.into();
-        let is_possible = trial.now >= peer.short_from && knows_pipeline && knows_number;
+        let has_history = self.receivers & peer.bit == 0;
+        let is_possible = trial.now >= peer.short_from && has_history && knows_pipeline && knows_number;
         let rebuilt = if is_possible { peer.sent.rebuild(form, &self.sums, trial.scratch) } else { None };
         rebuilt.is_some_and(|len| trial.scratch.get(..len) == Some(message) || self.has_fault(CanFault::NoComparison))
     }

@@ -1,4 +1,4 @@
-//! The settings of a bus: identifiers, bit rate and frame format.
+//! The settings of a bus: identifiers, bit rates, frame format and share.
 
 use embedded_can::{ExtendedId, Id, StandardId};
 use quoring_core::Duration;
@@ -12,6 +12,18 @@ const IDENTIFIERS: u32 = 32;
 /// The bits of a classic frame with 8 bytes, with typical stuff bits and the pause after it.
 const FRAME_BITS: u32 = 130;
 
+/// Those of them that CAN FD sends with the nominal bit rate.
+const NOMINAL_BITS: u32 = 32;
+
+/// The bits that an identifier of 29 bits adds.
+const EXTENDED_BITS: u32 = 24;
+
+/// The bits that CAN FD adds, for its longer checksum.
+const FD_BITS: u32 = 16;
+
+/// The most bits that a byte takes.
+const BYTE_BITS: u32 = 10;
+
 /// The settings of a bus. All nodes of a cluster use the same.
 ///
 /// A cluster takes 32 identifiers in a row. The first one is a multiple of 32, so that one filter
@@ -22,7 +34,9 @@ pub struct CanConfig {
     first: u32,
     is_extended: bool,
     is_fd: bool,
+    share: Option<u8>,
     bit_rate: u32,
+    data_bit_rate: u32,
 }
 
 /// The priority of a frame on the bus. The first one wins.
@@ -43,19 +57,36 @@ impl CanConfig {
     /// `bit_rate` is the nominal one, in bit/s.
     #[must_use]
     pub const fn standard(first: u16, bit_rate: u32) -> Self {
-        Self { first: first as u32, is_extended: false, is_fd: false, bit_rate }
+        Self { first: first as u32, is_extended: false, is_fd: false, share: None, bit_rate, data_bit_rate: bit_rate }
     }
 
     /// Returns the same for identifiers of 29 bits.
     #[must_use]
     pub const fn extended(first: u32, bit_rate: u32) -> Self {
-        Self { first, is_extended: true, is_fd: false, bit_rate }
+        Self { first, is_extended: true, ..Self::standard(0, bit_rate) }
     }
 
     /// Uses the frames of CAN FD, with up to 64 bytes.
     #[must_use]
     pub const fn with_fd(self) -> Self {
         Self { is_fd: true, ..self }
+    }
+
+    /// States the bit rate for the data of CAN FD, if [the port](super::super::CanPort) does not
+    /// know it. Otherwise the pauses are those for the nominal bit rate, and longer than needed.
+    #[must_use]
+    pub const fn with_data_bit_rate(self, data_bit_rate: u32) -> Self {
+        Self { data_bit_rate, ..self }
+    }
+
+    /// Sets how much of the time of the bus all nodes together may take, in percent. With 100 they
+    /// make no pauses, which suits only a bus without other devices.
+    ///
+    /// The default is 25, or up to 90 if the timeouts need more.
+    /// [The guide](crate::guide::can#the-share-of-the-bus) says how to choose.
+    #[must_use]
+    pub const fn with_share(self, percent: u8) -> Self {
+        Self { share: Some(percent), ..self }
     }
 
     /// Returns the first identifier of the cluster.
@@ -82,8 +113,14 @@ impl CanConfig {
         self.bit_rate
     }
 
+    /// Returns the share that the program has stated.
+    pub(crate) const fn share(&self) -> Option<u8> {
+        self.share
+    }
+
     pub(crate) fn is_valid(&self) -> bool {
-        self.first.is_multiple_of(IDENTIFIERS) && id(self.first, self.is_extended).is_some() && self.bit_rate > 0
+        let has_rates = self.bit_rate > 0 && self.data_bit_rate > 0;
+        self.first.is_multiple_of(IDENTIFIERS) && id(self.first, self.is_extended).is_some() && has_rates
     }
 
     /// Returns the largest number of bytes in a frame.
@@ -91,9 +128,19 @@ impl CanConfig {
         if self.is_fd { 64 } else { 8 }
     }
 
-    /// Returns about the time that a frame takes.
+    /// Returns about the time that a classic frame takes.
     pub(crate) fn frame_time(&self) -> Duration {
-        Duration((FRAME_BITS * 1_000_000).checked_div(self.bit_rate).unwrap_or(0).max(2).into())
+        Duration(micros(FRAME_BITS, self.bit_rate).max(2).into())
+    }
+
+    /// Returns about the microseconds of a frame with `len` bytes. A driver may pad it to 8.
+    pub(crate) fn micros_of_frame(&self, len: usize) -> u32 {
+        let identifier = if self.is_extended { EXTENDED_BITS } else { 0 };
+        if !self.is_fd {
+            return micros(FRAME_BITS + identifier, self.bit_rate);
+        }
+        let data = FRAME_BITS - NOMINAL_BITS + FD_BITS + BYTE_BITS * len.saturating_sub(8) as u32;
+        micros(NOMINAL_BITS + identifier, self.bit_rate) + micros(data, self.data_bit_rate)
     }
 
     /// Returns the identifier for frames of a node.
@@ -106,6 +153,10 @@ impl CanConfig {
         let (raw, is_extended) = raw(id);
         (raw & Self::MASK == self.first && is_extended == self.is_extended).then_some(raw as u8 % NODES)
     }
+}
+
+fn micros(bits: u32, bit_rate: u32) -> u32 {
+    (bits * 1_000_000).checked_div(bit_rate).unwrap_or(0)
 }
 
 /// Returns the identifier with this number; `None` if it is too large.

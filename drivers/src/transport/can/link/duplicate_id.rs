@@ -9,6 +9,11 @@
 //! ```
 //!
 //! In (2), a node that has just joined the cluster gives way sooner than one that belongs to it.
+//!
+//! Any device can silence a node in this way, but only another node makes it halt. A silent node
+//! lacks the history to verify a checksum, so it relies on its peers: they exchange single frames
+//! with the other one, and would say in a hello if they could not rebuild them.
+//!
 //! Anybody on the bus can send such frames, so a node with sealed links leaves out (2), and sends
 //! after (3). Its peers then tell it whether it must halt.
 
@@ -19,6 +24,7 @@ use super::CanLink;
 use super::fault::CanFault;
 use super::status::count;
 use crate::transport::after;
+use crate::transport::can::codec::format::{Content, Single};
 use crate::transport::can::codec::layout;
 use crate::transport::can::codec::tags::is_sealed_hello;
 
@@ -31,6 +37,10 @@ const PROOF: u8 = 16;
 /// The same for (2) in a node that has just joined.
 const PROOF_FOR_NEWCOMER: u8 = 4;
 
+/// How many single frames of the other one the peers must accept for (3). They complain about every
+/// fourth that is wrong, and a complaint may be lost.
+const EXCHANGES: u8 = 16;
+
 /// For how many election timeouts a node counts as having just joined.
 const NEWCOMER: u8 = 2;
 
@@ -40,13 +50,17 @@ pub(crate) struct IdWatch {
     phase: Phase,
     /// In how many more heartbeat intervals it must hear the other node.
     missing: u8,
-    /// When it last counted one. It starts again after an election timeout without any.
+    /// The peers that have sent a single frame to this id since the other node sent one.
+    partners: u8,
+    /// How many single frames in a row the other node has sent to such peers, without a complaint.
+    exchanges: u8,
+    /// When it last counted an interval. It starts again after an election timeout without any.
     counted_at: Option<Instant>,
     /// When it found its first peer, after it had none.
     pub(crate) joined_at: Instant,
     /// The instance number in the node's last message.
     instance: Option<u8>,
-    is_sealed: bool,
+    pub(super) is_sealed: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -63,6 +77,16 @@ impl IdWatch {
     pub(crate) fn observe(&mut self, frame: &[u8]) {
         self.instance = Some(layout::INSTANCE.get(frame) as u8);
         self.is_sealed |= is_sealed_hello(frame);
+    }
+
+    /// Notes a single frame for this id, from the peer with this bit.
+    pub(super) const fn hear_single_frame(&mut self, peer: u8) {
+        self.partners |= peer;
+    }
+
+    /// Handles a sign that the frames with this id are not those of a node.
+    pub(super) const fn doubt(&mut self) {
+        self.exchanges = 0;
     }
 
     /// Handles that the controller is off the bus.
@@ -84,7 +108,9 @@ impl CanLink<'_> {
             Phase::Deaf if !self.has_fault(CanFault::NoListening) => Some(self.listen(now)),
             Phase::ListeningUntil(end) if now < end => Some(end),
             Phase::Deaf | Phase::ListeningUntil(_) => {
-                (self.id_watch.phase, self.id_watch.counted_at) = (Phase::Sending, None);
+                self.id_watch.phase = Phase::Sending;
+                self.id_watch.counted_at = None;
+                self.id_watch.exchanges = 0;
                 self.greet_all(now);
                 None
             }
@@ -94,11 +120,19 @@ impl CanLink<'_> {
 
     /// Handles a frame with this node's identifier. Returns the length of the message in `buffer`
     /// that tells the node to halt, if it must. Sealed links refuse that message.
-    pub(crate) fn handle_own_identifier(&mut self, now: Instant, buffer: &mut [u8]) -> Option<usize> {
+    pub(crate) fn handle_own_identifier(
+        &mut self,
+        now: Instant,
+        content: Option<Content<'_>>,
+        buffer: &mut [u8],
+    ) -> Option<usize> {
         count(&mut self.status.duplicate_id_frames);
         let is_proven = self.count_interval(now);
         let IdWatch { instance, is_sealed, .. } = self.id_watch;
         if !self.id_watch.is_listening() {
+            if self.has_sealed_twin(now) {
+                self.wait_for_twin(now);
+            }
             if is_proven && !is_sealed {
                 self.drop_messages();
                 self.id_watch.counted_at = None;
@@ -106,7 +140,8 @@ impl CanLink<'_> {
             }
             return None;
         }
-        let Some(instance) = instance.filter(|_| is_proven) else {
+        let is_node = self.count_exchange(content);
+        let Some(instance) = instance.filter(|_| is_proven && (is_node || is_sealed)) else {
             self.listen(now);
             return None;
         };
@@ -114,6 +149,12 @@ impl CanLink<'_> {
         let node = NodeId::new(self.peers.first()?.id)?;
         let envelope = Envelope { cluster: self.cluster, bootstrap_id: 0, node, instance, crc: self.sums.crc };
         envelope.encode(self.own, Term::ZERO, &Message::DuplicateId(instance), buffer)
+    }
+
+    /// Returns whether this node is sealed, and so goes on sending although it hears another one.
+    pub(super) fn has_sealed_twin(&self, now: Instant) -> bool {
+        let is_sealed = cfg!(feature = "sealed") && self.id_watch.is_sealed;
+        is_sealed && self.id_watch.counted_at.is_some_and(|last| now < last + self.election_timeout)
     }
 
     /// Counts this heartbeat interval, once. Returns whether there were enough.
@@ -128,6 +169,22 @@ impl CanLink<'_> {
         }
         (watch.missing, watch.counted_at) = (watch.missing.saturating_sub(1), Some(now));
         watch.missing == 0
+    }
+
+    /// Counts a frame of the other one if it is part of an exchange with a peer. Returns whether
+    /// there were enough.
+    fn count_exchange(&mut self, content: Option<Content<'_>>) -> bool {
+        let peers = self.peers.iter().fold(0, |set, peer| set | peer.bit);
+        let watch = &mut self.id_watch;
+        if let Some(Content::Single(head, _)) = content {
+            let receivers = Single::decode(head).receivers;
+            if receivers & !peers != 0 {
+                watch.doubt();
+            } else if receivers & core::mem::take(&mut watch.partners) != 0 {
+                watch.exchanges = watch.exchanges.saturating_add(1);
+            }
+        }
+        watch.exchanges >= EXCHANGES
     }
 
     fn listen(&mut self, now: Instant) -> Instant {

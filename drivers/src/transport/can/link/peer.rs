@@ -5,6 +5,7 @@ use core::task::Waker;
 use quoring_core::Instant;
 
 use super::outbox::Outbox;
+use super::repeats::Unanswered;
 use crate::transport::can::codec::history::History;
 use crate::transport::can::codec::layout::{MessageKind, RESPONSE_PIPELINE, TERM, UNSIGNED};
 use crate::transport::can::codec::segments::Reassembly;
@@ -30,6 +31,7 @@ pub(crate) struct CanPeer {
     pub(crate) short_from: Instant,
     /// The term and the pipeline of its last response to an append.
     pub(crate) responded: Option<(u32, u32)>,
+    pub(super) unanswered: Unanswered,
     /// When the last message entered the outbox.
     pub(crate) queued_at: Instant,
     /// The tasks that wait for space in the outbox: the replicator, and the receiver with a hello
@@ -54,6 +56,7 @@ impl CanPeer {
             received: History::EMPTY,
             reassembly: Reassembly::EMPTY,
             outbox: Outbox::EMPTY,
+            unanswered: Unanswered::NONE,
             queued_at: Instant(0),
             senders: [None, None],
         }
@@ -80,6 +83,7 @@ impl CanPeer {
 
     /// Adds one of its messages to the history.
     pub(crate) fn add_received(&mut self, unsealed @ Unsealed { message, .. }: Unsealed<'_>) {
+        self.unanswered = Unanswered::NONE;
         self.received.add(unsealed);
         if MessageKind::of(message) == MessageKind::AppendResponse {
             self.responded = Some((TERM.get(message), RESPONSE_PIPELINE.get(message) & UNSIGNED));
@@ -89,6 +93,7 @@ impl CanPeer {
     /// Forgets what was sent, so that the next message of each group is sent in full.
     pub(crate) const fn forget_sent(&mut self) {
         self.sent = History::EMPTY;
+        self.unanswered = Unanswered::NONE;
         self.responded = None;
         self.has_early_heartbeat = false;
     }

@@ -9,7 +9,7 @@ use super::CanLink;
 use super::outbox::Payload;
 use super::receive::Delivery;
 use super::transmit::NoFrame;
-use crate::transport::can::{CanFrame, CanPort};
+use crate::transport::can::{CanFrame, CanPort, CanStatus};
 
 /// How many frames are received, and how many sent, before the other tasks run.
 const BURST: usize = 16;
@@ -70,6 +70,9 @@ impl<'b, P: CanPort> Pump<'b, P> {
                     PumpResult::WaitUntil(end) if !P::WAKES => {
                         PumpResult::WaitUntil(end.min(to.now + self.half_frame()))
                     }
+                    PumpResult::WaitUntil(end) if self.link.status.bus.is_fault() => {
+                        PumpResult::WaitUntil(end.min(to.now + self.link.heartbeat))
+                    }
                     next => next,
                 };
             };
@@ -82,6 +85,15 @@ impl<'b, P: CanPort> Pump<'b, P> {
             }
         }
         PumpResult::Yield
+    }
+
+    pub(crate) fn status(&mut self, now: Instant) -> CanStatus {
+        CanStatus {
+            bus: self.port.state(),
+            is_blocked: self.full_since.is_some_and(|since| now >= self.link.gives_up_at(since)),
+            failed_writes: self.port.failed_writes(),
+            ..self.link.status(now)
+        }
     }
 
     fn transmit(&mut self, cx: &mut Context<'_>, to: &mut Delivery<'_>) -> PumpResult {
@@ -102,7 +114,9 @@ impl<'b, P: CanPort> Pump<'b, P> {
                 let pause = Duration(waited.0 / 4).min(self.link.heartbeat).max(self.half_frame());
                 return PumpResult::WaitUntil(now + pause);
             }
-            (self.link.ready, self.full_since) = (None, None);
+            let len = frame.data().len();
+            self.link.ready = None;
+            self.link.book_sent(now, len, self.full_since.take());
         }
         PumpResult::Yield
     }

@@ -22,6 +22,9 @@ const REPEAT_HELLO: u8 = 4;
 /// The size in bytes of a number and a tag at the end of a message in segments.
 const TRAILER: usize = 5;
 
+/// When a peer with another kind of short forms accepts those of this node.
+const NEVER: Instant = Instant(u64::MAX);
+
 /// The time, and where a received message goes.
 pub(crate) struct Delivery<'d> {
     pub(crate) now: Instant,
@@ -56,16 +59,23 @@ type Rebuilt = Result<(usize, Excerpt), NotRebuilt>;
 impl CanLink<'_> {
     /// Handles a frame of the node `sender`. Returns the length of the message that it completes.
     pub(crate) fn handle_frame(&mut self, sender: u8, frame: &CanFrame, to: &mut Delivery<'_>) -> Option<usize> {
+        let content = Content::decode(frame.data());
         if sender == self.own.get() {
-            return self.handle_own_identifier(to.now, to.buffer);
+            return self.handle_own_identifier(to.now, content, to.buffer);
         }
-        let content = Content::decode(frame.data())?;
-        let Some(index) = self.index(sender) else {
+        let index = self.index(sender);
+        if content.is_some() && index.is_none() {
             self.unlisted = NodeId::new(sender);
+        }
+        let (Some(content), Some(index)) = (content, index) else {
+            count(&mut self.status.foreign_frames);
             return None;
         };
+        self.book_heard(to.now, frame.data().len());
         let peer = self.peers.get_mut(index)?;
-        (peer.is_present, peer.absent_at) = (peer.is_present(to.now), None);
+        let sender = peer.bit;
+        peer.is_present = peer.is_present(to.now);
+        peer.absent_at = None;
         if !peer.is_present && !matches!(content, Content::Hello(_)) {
             self.ask_absent_peers(to.now, 1);
         }
@@ -74,6 +84,7 @@ impl CanLink<'_> {
             Content::Single(head, check) => {
                 let single = Single::decode(head);
                 let first = single.form(0).filter(|_| single.receivers & self.bit() != 0)?;
+                self.id_watch.hear_single_frame(sender);
                 let short = Shortened { first, second: single.form(1), head: &head, number: single.number, check };
                 self.rebuild(index, &short, to)
             }
@@ -81,6 +92,8 @@ impl CanLink<'_> {
                 let progress = self.peers.get_mut(index)?.reassembly.add(self.bytes.incoming_mut(index), head, bytes);
                 if progress.is_lost {
                     count(&mut self.status.incomplete);
+                    // The question makes the sender slow down.
+                    self.schedule_hello(0, sender);
                 }
                 self.handle_message(index, progress.message?, to)?
             }
@@ -105,16 +118,26 @@ impl CanLink<'_> {
         peer.is_present = true;
         // The sender may count its segments from 0 again. It sends no hello within a message.
         peer.reassembly = Reassembly::EMPTY;
+        // This would end the short forms for good, so the peer must confirm that it has said so.
+        let doubted = (hello.uses_tags != uses_tags && peer.short_from != NEVER).then_some(peer.bit);
         peer.short_from = match hello {
-            _ if hello.uses_tags != uses_tags => Instant(u64::MAX),
+            _ if hello.uses_tags != uses_tags => NEVER,
             Greeting { wants_full: true, .. } => now + PERIOD,
             _ => now,
         };
         if hello.forgotten & own != 0 {
             peer.forget_sent();
+            self.id_watch.doubt();
+        }
+        if let Some(peer) = doubted {
+            self.schedule_hello(0, peer);
         }
         if hello.asked & own != 0 {
             self.schedule_hello(0, 0);
+            // A node asks all when it joins the bus. Otherwise it misses frames of this one.
+            if hello.asked != u8::MAX {
+                self.pace.slow_down(now);
+            }
         }
         Some(())
     }

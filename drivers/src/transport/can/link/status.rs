@@ -13,6 +13,12 @@ pub struct CanStatus {
     pub bus: BusState,
     /// How often the controller was found in bus-off.
     pub bus_offs: u32,
+    /// Whether the controller has taken no frame for an election timeout.
+    pub is_blocked: bool,
+    /// Frames that the driver has refused with an error. See [`BusState::Failed`].
+    pub failed_writes: u32,
+    /// How much of the time of the bus the cluster may take, in percent.
+    pub share: u8,
     /// The peers that are known to be on the bus. The others get no messages.
     pub peers: NodeSet,
     /// Whether the node sends nothing, because it listens for another node with its id. It does so
@@ -21,6 +27,9 @@ pub struct CanStatus {
     /// Frames of another device with this node's identifiers: two nodes have one id, or the
     /// identifiers are not free.
     pub duplicate_id_frames: u32,
+    /// Frames with other identifiers of the cluster that are not from a peer: no node sends such
+    /// bytes, or the configuration does not list the sender.
+    pub foreign_frames: u32,
     /// Messages that were sent in a short form, once for each receiver.
     pub sent_short: u32,
     /// Messages that were sent in full.

@@ -11,12 +11,15 @@ use crate::transport::after;
 use crate::transport::can::CanFrame;
 use crate::transport::can::codec::cursor::Cursor;
 use crate::transport::can::codec::format::{Greeting, MessageHead};
-use crate::transport::can::codec::layout::{CommonPart, MessageKind, is_commit_only};
+use crate::transport::can::codec::layout::{CommonPart, MessageKind, TERM, is_commit_only};
 use crate::transport::can::codec::segments::MESSAGE_OFFSET;
-use crate::transport::can::codec::tags::Unsealed;
+use crate::transport::can::codec::tags::{Unsealed, is_sealed_hello};
 
 /// For how many frame times a new commit index waits for the responses of other followers.
 const COMMIT_DELAY: u8 = 3;
+
+/// By how many entries a follower may be behind, so that the others still wait for it.
+const SMALL_LAG: u32 = 4;
 
 /// The reason why there is no frame to send.
 pub(crate) enum NoFrame {
@@ -31,11 +34,21 @@ impl CanLink<'_> {
     /// Returns the frame to send next. It stays the same until [`ready`](Self::ready) is cleared.
     /// `scratch` has space for a message.
     pub(crate) fn next_frame(&mut self, now: Instant, scratch: &mut [u8]) -> Result<&CanFrame, NoFrame> {
+        if let Some(end) = self.pauses_until(now) {
+            return Err(NoFrame::Until(end));
+        }
+        if self.ready.is_none() && self.receivers != 0 {
+            // Single frames for other peers do not wait for the end of a long message.
+            (0..self.peers.len()).find_map(|index| self.shorten(now, index, scratch));
+        }
         while self.ready.is_none() {
             let mut segment = [0; 64];
             let segment = segment.get_mut(..self.config.frame_size()).unwrap_or_default();
             if let Some(len) = self.segmenter.next(self.outgoing, segment) {
                 self.put_frame(self.segmenter.priority, segment.get(..len).unwrap_or_default());
+                if self.segmenter.is_idle() {
+                    self.receivers = 0;
+                }
             } else if self.hello.is_due {
                 let NextHello { forgotten, asked, .. } = core::mem::take(&mut self.hello);
                 let uses_tags = self.uses_tags();
@@ -43,13 +56,30 @@ impl CanLink<'_> {
                 self.put_frame(Priority::Election, &Greeting { uses_tags, wants_full, forgotten, asked }.encode());
             } else {
                 let index = self.next_peer(now)?;
-                self.turn = index + 1;
-                if self.shorten(now, index, scratch).is_none() {
-                    self.send_unchanged(index);
-                }
+                self.begin_message(now, index, scratch);
             }
         }
         self.ready.as_ref().ok_or(NoFrame::Empty)
+    }
+
+    /// Returns whether anything waits to be sent.
+    pub(super) fn has_frames(&self) -> bool {
+        let has_messages = self.peers.iter().any(|peer| peer.outbox.len() > 0);
+        has_messages || self.ready.is_some() || self.hello.is_due || self.receivers != 0
+    }
+
+    /// Begins to send the first message for a peer.
+    fn begin_message(&mut self, now: Instant, index: usize, scratch: &mut [u8]) {
+        let frame = self.waiting_frame(index, 0).unwrap_or_default();
+        let checksum = (self.sums.crc)(0, self.unseal(frame).message);
+        self.pace.is_urgent = is_urgent(frame);
+        if self.shorten(now, index, scratch).is_none() {
+            self.send_unchanged(index);
+        }
+        self.turn = index + 1;
+        if self.receivers != 0 {
+            self.await_response(now, index, checksum);
+        }
     }
 
     /// Returns the peer whose first message leaves next. The peers take turns.
@@ -63,7 +93,7 @@ impl CanLink<'_> {
         for index in (self.turn..self.peers.len()).chain(0..self.turn).filter(waits) {
             match self.delayed_until(index).filter(|end| now < *end) {
                 Some(end) => reason = NoFrame::Until(end),
-                None => return Ok(self.peer_behind(index).unwrap_or(index)),
+                None => return Ok(self.peer_out_of_step(index).or_else(|| self.peer_behind(index)).unwrap_or(index)),
             }
         }
         Err(reason)
@@ -76,6 +106,21 @@ impl CanLink<'_> {
         let is_awaited = self.peers.iter().any(|other| self.await_commit & other.bit != 0 && other.outbox.len() == 0);
         let end = after(peer.queued_at, COMMIT_DELAY, self.config.frame_time());
         (is_awaited && is_commit_only(self.waiting(index, 0)?.message)).then_some(end)
+    }
+
+    /// Returns a follower that is a little behind one whose entries are next. Once it is in step
+    /// again, one message serves both.
+    fn peer_out_of_step(&self, index: usize) -> Option<usize> {
+        let progress = |index| {
+            let has_entries = MessageKind::of(self.waiting(index, 0)?.message) == MessageKind::Entries;
+            Some((self.peers.get(index)?.sent.end().index as u32, has_entries))
+        };
+        let (end, true) = progress(index)? else { return None };
+        let is_behind = |(other_end, has_entries): (u32, bool)| match end.wrapping_sub(other_end) {
+            0 => !has_entries,
+            lag => lag <= SMALL_LAG,
+        };
+        (0..self.peers.len()).find(|other| progress(*other).is_some_and(is_behind))
     }
 
     /// Returns another peer that will get the first message of this one too, but after others.
@@ -108,7 +153,7 @@ impl CanLink<'_> {
         let sum = (self.sums.crc)(0, out.written(0));
         out.push(&sum.to_le_bytes());
         let len = out.len();
-        self.put_message(kind, len);
+        self.put_message(kind, len, peer.bit);
         count(&mut self.status.sent_full);
         self.remove_first(index)
     }
@@ -133,12 +178,13 @@ impl CanLink<'_> {
     }
 
     /// Begins to send the message of `len` bytes in [`outgoing`](Self::outgoing).
-    pub(crate) fn put_message(&mut self, kind: MessageKind, len: usize) {
+    pub(crate) fn put_message(&mut self, kind: MessageKind, len: usize, receivers: u8) {
         let priority = match kind {
             MessageKind::Election => Priority::Election,
             MessageKind::Snapshot => Priority::Snapshot,
             _ => Priority::Entries,
         };
+        self.receivers = receivers;
         self.segmenter.begin(self.outgoing, len, priority);
     }
 
@@ -146,5 +192,15 @@ impl CanLink<'_> {
     pub(crate) fn put_frame(&mut self, priority: Priority, data: &[u8]) {
         let priority = if self.uses_priorities { priority } else { Priority::Entries };
         self.ready = self.config.id(priority, self.own.get()).map(|id| CanFrame::new(id, data));
+    }
+}
+
+/// Returns whether a message may exceed the share of the bus. All nodes send such messages to all
+/// others while the cluster has no leader, and repeat them in each heartbeat interval.
+fn is_urgent(frame: &[u8]) -> bool {
+    match MessageKind::of(frame) {
+        MessageKind::Election => true,
+        MessageKind::Recovery => TERM.get(frame) == 0,
+        _ => cfg!(feature = "sealed") && is_sealed_hello(frame),
     }
 }

@@ -15,6 +15,10 @@
 /// `start` sets the order of frames, the filter and the bit rates. Its last argument is the bit
 /// rate for the data of CAN FD. The program must give the controller a clock from which the driver
 /// can derive these rates, or the driver panics.
+///
+/// Above 3 Mbit/s, a controller can send only if it compensates the delay of its transceiver, and
+/// this driver does not switch that on. The port then receives at that rate, but sends its own data
+/// at the nominal one.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __fdcan_port {
@@ -29,6 +33,9 @@ macro_rules! __fdcan_port {
             use ::embassy_stm32::can::{BufferedCanFd, CanConfigurator, RxFdBuf, TxFdBuf};
             use $crate::transport::can::{BusState, CanConfig, CanFrame, CanPort};
 
+            /// The highest bit rate at which a controller sends without delay compensation.
+            const UNCOMPENSATED: u32 = 3_000_000;
+
             /// The driver's queues of frames.
             pub type Queues = (TxFdBuf<2>, RxFdBuf<16>);
 
@@ -40,7 +47,9 @@ macro_rules! __fdcan_port {
             /// The port on an FDCAN controller.
             pub struct Port {
                 can: BufferedCanFd<'static, 2, 16>,
-                is_fd: bool,
+                bus: CanConfig,
+                /// The bit rate for the data that it sends, unless that is the nominal one.
+                fast_rate: Option<u32>,
             }
 
             impl Port {
@@ -66,16 +75,19 @@ macro_rules! __fdcan_port {
                     if bus.is_fd() {
                         can.set_fd_data_bitrate(data_bit_rate, true);
                     }
-                    Self { can: can.into_normal_mode().buffered_fd(tx, rx), is_fd: bus.is_fd() }
+                    let fast_rate = (bus.is_fd() && data_bit_rate <= UNCOMPENSATED).then_some(data_bit_rate);
+                    Self { can: can.into_normal_mode().buffered_fd(tx, rx), bus, fast_rate }
                 }
             }
 
             impl CanPort for Port {
                 fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
                     let (id, len) = (frame.id(), frame.data().len() as u8);
-                    // Only the first header switches to the bit rate for data.
-                    let header =
-                        if self.is_fd { Header::new_fd(id, len, false, true) } else { Header::new(id, len, false) };
+                    let header = if self.bus.is_fd() {
+                        Header::new_fd(id, len, false, self.fast_rate.is_some())
+                    } else {
+                        Header::new(id, len, false)
+                    };
                     let Ok(frame) = FdFrame::new(header, frame.data()) else { return Poll::Ready(()) };
                     while self.can.writer().try_write(frame).is_err() {
                         ready!(self.can.writer().poll_ready_to_send(cx));
@@ -98,6 +110,10 @@ macro_rules! __fdcan_port {
                         BusErrorMode::ErrorPassive => BusState::Passive,
                         BusErrorMode::BusOff => BusState::Off, // the driver recovers
                     }
+                }
+
+                fn data_bit_rate(&self) -> Option<u32> {
+                    Some(self.fast_rate.unwrap_or(self.bus.bit_rate()))
                 }
             }
         }

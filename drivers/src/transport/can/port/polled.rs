@@ -16,17 +16,33 @@ const SKIPPED: usize = 4;
 /// The transport asks the driver twice in the time of a frame, so the clock must tick that fast.
 /// Such drivers send the lowest identifier first, so the node uses only one. While another task
 /// blocks, for instance to erase flash, the controller can overflow; the nodes repeat what is lost.
+///
+/// For the MCP2515, add [`one_at_a_time`](Self::one_at_a_time).
 #[derive(Debug)]
 pub struct PolledPort<D> {
     driver: D,
     state: fn(&mut D) -> BusState,
+    is_sending: fn(&mut D) -> bool,
+    /// Whether the driver has refused the last frame with an error.
+    has_failed: bool,
+    failed_writes: u32,
 }
 
 impl<D> PolledPort<D> {
     /// Creates the port. `state` returns the error state of the controller, and starts the recovery
     /// from bus-off if the controller does not do so itself.
     pub const fn new(driver: D, state: fn(&mut D) -> BusState) -> Self {
-        Self { driver, state }
+        Self { driver, state, is_sending: |_| false, has_failed: false, failed_writes: 0 }
+    }
+
+    /// Gives the controller no frame while `is_sending` says that another one waits in it.
+    ///
+    /// This is for controllers that change the order of frames with the same identifier, such as
+    /// the MCP2515. Without it, they lose a message whenever the bus holds up its frames.
+    #[must_use]
+    pub const fn one_at_a_time(mut self, is_sending: fn(&mut D) -> bool) -> Self {
+        self.is_sending = is_sending;
+        self
     }
 }
 
@@ -36,11 +52,16 @@ impl<D: embedded_can::nb::Can> CanPort for PolledPort<D> {
     const WAKES: bool = false;
 
     fn poll_send(&mut self, _: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
-        match D::Frame::new(frame.id(), frame.data()).map(|frame| self.driver.transmit(&frame)) {
-            Some(Err(nb::Error::WouldBlock)) => Poll::Pending,
-            // After an error the frame is lost.
-            _ => Poll::Ready(()),
+        if (self.is_sending)(&mut self.driver) {
+            return Poll::Pending;
         }
+        self.has_failed = match D::Frame::new(frame.id(), frame.data()).map(|frame| self.driver.transmit(&frame)) {
+            Some(Err(nb::Error::WouldBlock)) => return Poll::Pending,
+            Some(Ok(_)) => false,
+            Some(Err(nb::Error::Other(_))) | None => true,
+        };
+        self.failed_writes = self.failed_writes.wrapping_add(self.has_failed.into());
+        Poll::Ready(())
     }
 
     fn poll_receive(&mut self, _: &mut Context<'_>) -> Poll<CanFrame> {
@@ -55,6 +76,11 @@ impl<D: embedded_can::nb::Can> CanPort for PolledPort<D> {
     }
 
     fn state(&mut self) -> BusState {
-        (self.state)(&mut self.driver)
+        let state = (self.state)(&mut self.driver);
+        if self.has_failed && state == BusState::Active { BusState::Failed } else { state }
+    }
+
+    fn failed_writes(&self) -> u32 {
+        self.failed_writes
     }
 }

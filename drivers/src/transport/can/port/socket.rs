@@ -3,8 +3,11 @@
 use core::task::{Context, Poll, ready};
 use std::io::{self, ErrorKind};
 use std::os::fd::OwnedFd;
+use std::string::String;
+use std::{format, fs};
 
 use async_io::Async;
+use nix::libc::{CAN_MTU, ENOBUFS, ENODEV, ENXIO};
 use socketcan::errors::ControllerProblems;
 use socketcan::id::{CAN_EFF_FLAG, CAN_RTR_FLAG, FdFlags};
 use socketcan::{CanAnyFrame, CanDataFrame, CanFdFrame, CanFdSocket, EmbeddedFrame, Socket, SocketOptions};
@@ -15,33 +18,46 @@ use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort};
 /// `CAN_ERR_CRTL`, `CAN_ERR_BUSOFF` and `CAN_ERR_RESTARTED`.
 const STATE_CHANGES: u32 = 0x004 | 0x040 | 0x100;
 
-/// The error number `ENOBUFS`: the queue of the interface is full.
-const QUEUE_FULL: i32 = 105;
-
 /// A port on a CAN interface of Linux. It works on any executor.
 ///
 /// The system sets the bit rates, and restarts the controller after bus-off if it is told so:
 /// `ip link set can0 up type can bitrate 250000 restart-ms 100`.
+///
+/// While the interface is down or its adapter is unplugged, the state is [`BusState::Failed`]. The
+/// port goes on when an interface with the same name is up again.
 #[derive(Debug)]
 pub struct SocketCan {
     socket: Async<CanFdSocket>,
-    is_fd: bool,
+    /// The name of the interface, unless the program has opened the socket.
+    interface: Option<String>,
+    bus: CanConfig,
     state: BusState,
+    failed_writes: u32,
 }
 
 impl SocketCan {
     /// Opens an interface, such as `can0`, for the identifiers of a cluster.
     ///
     /// # Errors
-    /// There is no such interface, or the system has no SocketCAN.
+    /// There is no such interface, or the system has no SocketCAN. Or the cluster uses CAN FD, and
+    /// the interface is up without it.
     pub fn open(interface: &str, bus: CanConfig) -> io::Result<Self> {
         let socket = CanFdSocket::open(interface)?;
         socket.set_filters(&[filter(bus)])?;
         socket.set_error_filter(STATE_CHANGES)?;
-        Self::new(socket, bus)
+        // An interface that is down does not tell its carrier, and may still get other settings.
+        let carrier = attribute(interface, "carrier");
+        if bus.is_fd() && carrier.is_some() && attribute(interface, "mtu") == Some(CAN_MTU) {
+            let advice = format!("{interface} has no CAN FD: set it up with `fd on`, or leave out `with_fd`");
+            return Err(io::Error::new(ErrorKind::Unsupported, advice));
+        }
+        // No error frame tells of a bus-off that has begun earlier.
+        let state = if carrier == Some(0) { BusState::Off } else { BusState::Active };
+        Ok(Self { interface: Some(interface.into()), state, ..Self::new(socket, bus)? })
     }
 
-    /// Takes a raw CAN socket that is bound, for instance one with filters of your own.
+    /// Takes a raw CAN socket that is bound, for instance one with filters of your own. The port
+    /// cannot open it again, so it stays [`BusState::Failed`] after its adapter was unplugged.
     ///
     /// # Errors
     /// The system cannot watch the socket.
@@ -50,7 +66,39 @@ impl SocketCan {
     }
 
     fn new(socket: CanFdSocket, bus: CanConfig) -> io::Result<Self> {
-        Ok(Self { socket: Async::new(socket)?, is_fd: bus.is_fd(), state: BusState::Active })
+        Ok(Self { socket: Async::new(socket)?, interface: None, bus, state: BusState::Active, failed_writes: 0 })
+    }
+
+    fn poll_write(&self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<io::Result<()>> {
+        let socket = self.socket.get_ref();
+        loop {
+            let written = if self.bus.is_fd() {
+                CanFdFrame::with_flags(frame.id(), frame.data(), FdFlags::BRS).map(|frame| socket.write_frame(&frame))
+            } else {
+                CanDataFrame::new(frame.id(), frame.data()).map(|frame| socket.write_frame(&frame))
+            };
+            match written.ok_or(ErrorKind::InvalidInput)? {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => ready!(self.socket.poll_writable(cx))?,
+                // The queue of the interface is full. The socket counts as writable meanwhile, so
+                // the transport must use its clock.
+                Err(error) if error.raw_os_error() == Some(ENOBUFS) => return Poll::Pending,
+                result => return Poll::Ready(result),
+            }
+        }
+    }
+
+    /// Handles an error of the socket. The transport must look at the new state.
+    fn fail(&mut self, cx: &Context<'_>) {
+        if core::mem::replace(&mut self.state, BusState::Failed) != BusState::Failed {
+            cx.waker().wake_by_ref();
+        }
+    }
+
+    /// Takes a new socket if the interface is back. Linux unbinds the old one for good.
+    fn reopen(&mut self) {
+        if let Some(Ok(port)) = self.interface.as_deref().map(|interface| Self::open(interface, self.bus)) {
+            self.socket = port.socket;
+        }
     }
 
     fn handle_error(&mut self, error: &socketcan::CanError) {
@@ -74,6 +122,11 @@ impl SocketCan {
     }
 }
 
+/// Returns a number that Linux tells about an interface.
+fn attribute(interface: &str, name: &str) -> Option<usize> {
+    fs::read_to_string(format!("/sys/class/net/{interface}/{name}")).ok()?.trim().parse().ok()
+}
+
 /// Returns the identifier and the mask that accept the data frames of a cluster.
 const fn filter(bus: CanConfig) -> (u32, u32) {
     let id = bus.first_id() | if bus.is_extended() { CAN_EFF_FLAG } else { 0 };
@@ -82,25 +135,19 @@ const fn filter(bus: CanConfig) -> (u32, u32) {
 
 impl CanPort for SocketCan {
     fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
-        let (id, data) = (frame.id(), frame.data());
-        loop {
-            let socket = self.socket.get_ref();
-            let written = if self.is_fd {
-                CanFdFrame::with_flags(id, data, FdFlags::BRS).map(|frame| socket.write_frame(&frame))
-            } else {
-                CanDataFrame::new(id, data).map(|frame| socket.write_frame(&frame))
-            };
-            match written {
-                Some(Err(error)) if error.kind() == ErrorKind::WouldBlock => {}
-                // The socket counts as writable meanwhile, so the transport must use its clock.
-                Some(Err(error)) if error.raw_os_error() == Some(QUEUE_FULL) => return Poll::Pending,
-                // After any other error the frame is lost, as when the interface is down.
-                _ => return Poll::Ready(()),
-            }
-            if ready!(self.socket.poll_writable(cx)).is_err() {
-                return Poll::Ready(());
+        match ready!(self.poll_write(cx, frame)) {
+            Ok(()) if self.state == BusState::Failed => self.state = BusState::Active,
+            // This does not end bus-off, in which Linux takes frames and drops them.
+            Ok(()) => {}
+            Err(error) => {
+                self.failed_writes = self.failed_writes.wrapping_add(1);
+                self.fail(cx);
+                if matches!(error.raw_os_error(), Some(ENODEV | ENXIO)) {
+                    self.reopen();
+                }
             }
         }
+        Poll::Ready(())
     }
 
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<CanFrame> {
@@ -115,8 +162,11 @@ impl CanPort for SocketCan {
                     cx.waker().wake_by_ref();
                     return Poll::Pending;
                 }
-                // Any other error is reported once, as when the interface goes down.
-                Err(_) => {
+                Err(error) => {
+                    // Linux reports once that the interface is down or gone.
+                    if error.kind() == ErrorKind::NetworkDown || error.raw_os_error() == Some(ENODEV) {
+                        self.fail(cx);
+                    }
                     if ready!(self.socket.poll_readable(cx)).is_err() {
                         return Poll::Pending;
                     }
@@ -127,6 +177,10 @@ impl CanPort for SocketCan {
 
     fn state(&mut self) -> BusState {
         self.state
+    }
+
+    fn failed_writes(&self) -> u32 {
+        self.failed_writes
     }
 }
 

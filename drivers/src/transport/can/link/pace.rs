@@ -1,0 +1,181 @@
+//! The pauses between frames, which leave the rest of the bus to other devices.
+//!
+//! Each frame of the cluster books its own time and a pause. A node books the frames that it hears
+//! like those that it sends, so the share holds for all nodes together. With a quarter of the bus:
+//!
+//! ```text
+//!   idle      a burst                 # a frame of any node
+//! ............######..#...#...#...#...#...#...
+//! ```
+//!
+//! A frame that waits keeps its turn while others are booked. So nodes that send at once take
+//! turns, whatever their identifiers are.
+//!
+//! *Urgent* messages have shorter pauses, because leader or lease depend on them. After a loss, all
+//! pauses are longer for a while.
+
+use quoring_core::{Config, Duration, Instant};
+
+use super::CanLink;
+use super::config::NODES;
+use super::share::{BusShare, LARGEST_DEFAULT, WHOLE_BUS};
+use crate::transport::after;
+use crate::transport::can::codec::layout::{MessageKind, ROUND};
+
+/// For how many frames a node can save time. A short command then needs no pause, and a node that
+/// is polled late catches up.
+const SAVED_FRAMES: u32 = 4;
+
+/// After so many frames in a row have found the controller full, the bus has less than the share
+/// left. The node then waits until the controller has run empty.
+const CROWDED: u8 = 16;
+
+/// For the time of how many frames it waits then.
+const DRAINING: u8 = 8;
+
+/// For how many turns a node waits after a frame with its own identifier.
+const TWIN_TURNS: u8 = 3;
+
+/// The *stretch* is the factor from the time of a frame to the time that it books. This is 1.
+const UNSTRETCHED: u32 = 256;
+
+/// After a loss, each frame shortens the pauses again by one part in so many.
+const RECOVERY: u32 = 256;
+
+/// For how long a node sends no bursts after a loss.
+const NO_BURSTS: Duration = Duration::from_millis(60_000);
+
+/// When a node may send.
+pub(super) struct Pace {
+    pub(super) share: BusShare,
+    /// Whether the newest message is urgent. Its share is then at least [`LARGEST_DEFAULT`].
+    pub(super) is_urgent: bool,
+    /// Whether there was nothing to send at the last look.
+    is_idle: bool,
+    /// How many frames in a row have found the controller full.
+    crowded: u8,
+    /// The low bits of the newest round in which the lease is renewed.
+    round: u8,
+    /// The least stretch, because of losses.
+    slowdown: u32,
+    /// The end of the time that is booked.
+    booked_until: Instant,
+    /// When the frame that waits may leave.
+    turn: Option<Instant>,
+    /// From when on the node may use time that it has saved while it was idle.
+    bursts_from: Instant,
+    /// When the next round is overdue; `None` without a lease.
+    overdue_at: Option<Instant>,
+}
+
+impl Pace {
+    pub(super) fn new(share: BusShare, node: &Config) -> Self {
+        Self {
+            share,
+            is_urgent: false,
+            is_idle: true,
+            crowded: 0,
+            round: 0,
+            slowdown: 0,
+            booked_until: Instant(0),
+            turn: None,
+            bursts_from: Instant(0),
+            overdue_at: node.lease_drift.map(|_| Instant(0)),
+        }
+    }
+
+    /// Handles that a peer misses frames. They may be too fast for a gateway or for its controller.
+    pub(super) fn slow_down(&mut self, now: Instant) {
+        self.slowdown = (2 * self.slowdown.max(UNSTRETCHED)).min(stretch_for(self.share.least));
+        self.bursts_from = now + NO_BURSTS;
+    }
+
+    /// Returns the time that frames of so many microseconds book.
+    fn stretched(&self, micros: u32) -> Duration {
+        let share = if self.is_urgent { self.share.usual.max(LARGEST_DEFAULT) } else { self.share.usual };
+        let stretch = stretch_for(share).max(self.slowdown);
+        Duration((micros.saturating_mul(stretch) / UNSTRETCHED).into())
+    }
+}
+
+impl CanLink<'_> {
+    /// Returns until when the next frame must wait; `None` if there is none, or it may leave.
+    pub(super) fn pauses_until(&mut self, now: Instant) -> Option<Instant> {
+        let is_idle = !self.has_frames();
+        let pace = &mut self.pace;
+        let was_idle = core::mem::replace(&mut pace.is_idle, is_idle);
+        if is_idle || pace.share.usual == WHOLE_BUS {
+            return None;
+        }
+        // A controller that sorts its frames may also change the order of those in a burst.
+        if was_idle && (now < pace.bursts_from || !self.uses_priorities) {
+            pace.booked_until = pace.booked_until.max(now);
+        }
+        Some(*pace.turn.get_or_insert(pace.booked_until)).filter(|turn| now < *turn)
+    }
+
+    /// Books a frame of `len` bytes that the controller has taken, after a wait if it was full.
+    pub(super) fn book_sent(&mut self, now: Instant, len: usize, full_since: Option<Instant>) {
+        if self.has_sealed_twin(now) {
+            // That explains the losses, and slower messages would only meet more often.
+            self.pace.slowdown = 0;
+            self.pace.is_urgent = true;
+        }
+        self.pace.is_urgent |= self.pace.overdue_at.is_some_and(|overdue_at| now >= overdue_at);
+        self.book(now, len);
+        let pace = &mut self.pace;
+        pace.turn = None;
+        pace.slowdown -= pace.slowdown / RECOVERY;
+        pace.crowded = if full_since.is_some() { pace.crowded + 1 } else { 0 };
+        if pace.crowded == CROWDED {
+            pace.crowded = 0;
+            pace.booked_until = pace.booked_until.max(after(now, DRAINING, self.config.frame_time()));
+        }
+    }
+
+    /// Books a frame of a peer, unless a turn of each node is booked already. So a peer that makes
+    /// no pauses, as those of version 0.1.1, cannot silence this node.
+    pub(super) fn book_heard(&mut self, now: Instant, len: usize) {
+        if self.pace.booked_until < after(now, NODES, self.time_to_book(self.config.frame_size())) {
+            self.book(now, len);
+        }
+    }
+
+    /// Lets another node with this id end its message. The peers cannot tell the segments of both
+    /// apart, and must read those of a sealed node to stop it.
+    pub(super) fn wait_for_twin(&mut self, now: Instant) {
+        self.pace.turn = Some(after(now, TWIN_TURNS, self.time_to_book(self.config.frame_size())));
+    }
+
+    /// Learns from a message of the node whether the lease is renewed in time. If it is not, all
+    /// messages are urgent: the renewal waits behind them.
+    pub(super) fn watch_lease(&mut self, now: Instant, frame: &[u8]) {
+        let kind = MessageKind::of(self.unseal(frame).message);
+        let round = ROUND.get(frame) as u8;
+        let is_new = matches!(kind, MessageKind::Confirm | MessageKind::ConfirmResponse) && round != self.pace.round;
+        if is_new && let Some(overdue_at) = &mut self.pace.overdue_at {
+            self.pace.round = round;
+            *overdue_at = now + self.heartbeat + Duration(self.election_timeout.0 / 8);
+        }
+    }
+
+    /// Raises the default share for heartbeats without short forms, which are ten times as long.
+    pub(crate) fn expect_full_messages(&mut self) {
+        let usual = self.config.share().unwrap_or(LARGEST_DEFAULT);
+        self.pace.share = BusShare { usual, least: usual };
+    }
+
+    fn book(&mut self, now: Instant, len: usize) {
+        let saved = self.pace.stretched(SAVED_FRAMES * self.config.micros_of_frame(8));
+        let begin = self.pace.booked_until.max(Instant(now.0.saturating_sub(saved.0)));
+        self.pace.booked_until = begin + self.time_to_book(len);
+    }
+
+    fn time_to_book(&self, len: usize) -> Duration {
+        self.pace.stretched(self.config.micros_of_frame(len))
+    }
+}
+
+fn stretch_for(share: u8) -> u32 {
+    UNSTRETCHED * u32::from(WHOLE_BUS) / u32::from(share.max(1))
+}

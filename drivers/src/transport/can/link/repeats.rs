@@ -1,0 +1,61 @@
+//! Messages that a node repeats in each heartbeat interval until it gets a response.
+//!
+//! On a bus that is slow for the timeouts, the repeats of the node with the lowest identifier would
+//! keep the responses off the bus, and elections would not end. So the link drops a repeat while
+//! the first message waits, and while its response may still wait.
+
+use quoring_core::{Duration, Instant};
+
+use super::CanLink;
+use super::config::Priority;
+use crate::transport::can::codec::layout::MessageKind;
+use crate::transport::can::codec::tags::is_sealed_hello;
+
+/// For how many frames of each peer a response may have to wait.
+const FRAMES_BEFORE_RESPONSE: u32 = 64;
+
+/// The last messages in segments that a peer has got since it sent one.
+pub(super) struct Unanswered {
+    checksums: [u32; 2],
+    /// When they may be repeated.
+    end: Instant,
+}
+
+impl Unanswered {
+    pub(super) const NONE: Self = Self { checksums: [0; 2], end: Instant(0) };
+}
+
+impl CanLink<'_> {
+    /// Returns whether this message for a peer is a repeat that comes too early.
+    pub(super) fn is_early_repeat(&self, now: Instant, index: usize, frame: &[u8]) -> bool {
+        let mut waiting = (0..).map_while(|position| self.waiting_frame(index, position));
+        if cfg!(feature = "sealed") && is_sealed_hello(frame) {
+            return waiting.any(|other| other == frame);
+        }
+        let message = self.unseal(frame).message;
+        let kind = MessageKind::of(message);
+        let is_repeated = !matches!(kind, MessageKind::AppendResponse | MessageKind::Other);
+        let Some(peer) = self.peers.get(index).filter(|_| is_repeated) else {
+            return false;
+        };
+        // A peer gets one chunk at a time, and a repeat may be shorter than the first one.
+        let gets_chunk = self.receivers == peer.bit && self.segmenter.priority == Priority::Snapshot;
+        if kind == MessageKind::Snapshot && gets_chunk {
+            return true;
+        }
+        let was_sent = now < peer.unanswered.end && peer.unanswered.checksums.contains(&(self.sums.crc)(0, message));
+        was_sent || waiting.any(|other| self.unseal(other).message == message)
+    }
+
+    /// Notes that the message with this checksum leaves for a peer, in segments.
+    pub(super) fn await_response(&mut self, now: Instant, index: usize, checksum: u32) {
+        let frames = FRAMES_BEFORE_RESPONSE * self.peers.len() as u32;
+        let on_bus = Duration(frames.saturating_mul(self.config.micros_of_frame(8)).into());
+        let end = now + on_bus.min(Duration(self.election_timeout.0 / 2));
+        if let Some(peer) = self.peers.get_mut(index) {
+            let [_, last] = peer.unanswered.checksums;
+            let other = if now < peer.unanswered.end { last } else { checksum };
+            peer.unanswered = Unanswered { checksums: [other, checksum], end };
+        }
+    }
+}
