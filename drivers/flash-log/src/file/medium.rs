@@ -1,6 +1,5 @@
 //! The file of a log as a medium.
 
-use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::vec::Vec;
@@ -57,8 +56,11 @@ impl FileMedium {
 
     /// Starts a thread, which takes the syncs for which `is_wanted` returns `true`.
     pub(super) fn start_sync_thread(&mut self, is_wanted: fn() -> bool) -> Result<(), IoError> {
-        let start = |file: File| SyncThread::start(move || file.sync_data(), is_wanted);
-        self.thread = Some(self.file.with_path("start a thread for", self.file.file.try_clone().and_then(start))?);
+        // The system tells each open file of an error once. With a clone, a sync that nobody waits
+        // for could take the error away from the next one.
+        let again = self.file.open_again()?;
+        let started = SyncThread::start(move || again.file.sync_data(), is_wanted);
+        self.thread = Some(self.file.with_path("start a thread for", started)?);
         Ok(())
     }
 

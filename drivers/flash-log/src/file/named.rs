@@ -4,7 +4,7 @@ use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io;
 #[cfg(unix)]
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -50,6 +50,22 @@ impl NamedFile {
             Ok(file) => Ok(Self { file, path }),
             Err(cause) => Err(IoError { action: "open", path, cause }),
         }
+    }
+
+    /// Opens this file a second time. Fails if its path leads to another file by now.
+    pub(super) fn open_again(&self) -> Result<Self, IoError> {
+        let again = Self::open_existing(Arc::clone(&self.path))?;
+        #[cfg(unix)]
+        if again.identity()? != self.identity()? {
+            return self.with_path("open", Err(io::Error::other("another file has taken its place")));
+        }
+        Ok(again)
+    }
+
+    /// Returns the numbers of the device and of the inode.
+    #[cfg(unix)]
+    fn identity(&self) -> Result<(u64, u64), IoError> {
+        self.with_path("examine", self.file.metadata()).map(|data| (data.dev(), data.ino()))
     }
 
     /// Returns the length of the file in bytes.

@@ -51,7 +51,7 @@ impl SyncThread {
 }
 
 impl Drop for SyncThread {
-    // The file of the thread shares the lock of the log, so the log could not be opened again yet.
+    // No sync of this log may still run when the log is opened again.
     fn drop(&mut self) {
         // The thread ends when its queue has no sender.
         self.requests = mpsc::channel().0;

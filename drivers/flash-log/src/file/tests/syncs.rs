@@ -1,6 +1,6 @@
 //! Syncs of a file that last long or fail, with and without a thread for them.
 
-use std::io;
+use std::io::{self, Seek};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -157,4 +157,23 @@ fn writes_that_the_file_has_refused_are_repeated_by_the_next_sync() {
     medium.file = NamedFile::open_existing(scratch.log()).unwrap();
     block_on(medium.sync()).unwrap();
     assert_eq!(scratch.bytes()[RESERVED as usize..][..16], [7; 16]);
+}
+
+/// A clone would share its position with the original, as it shares the errors of syncs.
+#[test]
+fn the_file_of_the_thread_is_no_clone() {
+    let scratch = Scratch::with_log();
+    let mut medium = scratch.medium();
+    medium.file.open_again().unwrap().file.seek(io::SeekFrom::Start(7)).unwrap();
+    assert_ne!(medium.file.file.stream_position().unwrap(), 7);
+}
+
+#[cfg(unix)]
+#[test]
+fn no_thread_syncs_a_file_that_has_taken_the_place_of_the_log() {
+    let scratch = Scratch::with_log();
+    let mut medium = scratch.medium();
+    std::fs::remove_file(scratch.log()).unwrap();
+    std::fs::write(scratch.log(), b"other").unwrap();
+    assert!(medium.start_sync_thread(|| true).is_err());
 }

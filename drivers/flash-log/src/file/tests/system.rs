@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::num::NonZeroU32;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::{MetadataExt, symlink};
+use std::path::Path;
 
 use embassy_futures::block_on;
 use quoring_ports::{LogStore, Medium};
@@ -15,6 +16,7 @@ fn a_sync_reaches_the_system_with_and_without_the_thread() {
     for is_wanted in [None, Some((|| false) as fn() -> bool), Some(|| true)] {
         let mut medium = Scratch::with_log().medium();
         let (_reader, pipe) = std::io::pipe().unwrap();
+        medium.file.path = Path::new(&std::format!("/proc/self/fd/{}", pipe.as_raw_fd())).into();
         medium.file.file = OwnedFd::from(pipe).into();
         if let Some(is_wanted) = is_wanted {
             medium.start_sync_thread(is_wanted).unwrap();
