@@ -7,34 +7,57 @@
 /// | STM32G4, STM32L4, STM32WB, STM32WL | `guard_stm32_flash!(interrupt)` |
 /// | STM32H7 | `guard_stm32_flash!(bus_fault)` |
 ///
-/// The first form also defines the handler of the non-maskable interrupt.
+/// The first form also defines the handler of the non-maskable interrupt. If that has another
+/// cause, such as a failed crystal, the handler resets the board. With
+/// `guard_stm32_flash!(interrupt, otherwise = function)`, it calls your `fn()` instead.
+///
+/// If the data cache of an STM32H7 is on, the second form cleans and empties it before each read.
 ///
 /// The program needs the crates `cortex-m`, `cortex-m-rt`, and `embassy-stm32` with its feature
 /// `unstable-pac`.
 #[macro_export]
 macro_rules! guard_stm32_flash {
     (interrupt) => {
-        /// Whether the flash has rejected a word since the last read began.
+        $crate::guard_stm32_flash!(interrupt, otherwise = ::cortex_m::peripheral::SCB::sys_reset);
+    };
+    (interrupt, otherwise = $otherwise:path) => {
+        /// Whether the flash has rejected a word in the current read.
         static REJECTED: ::core::sync::atomic::AtomicBool = ::core::sync::atomic::AtomicBool::new(false);
 
         /// The flash raises this interrupt for each word that its error correction rejects.
         #[::cortex_m_rt::exception]
         unsafe fn NonMaskableInt() {
-            ::embassy_stm32::pac::FLASH.eccr().modify(|_| ()); // writing a flag back clears it
-            REJECTED.store(true, ::core::sync::atomic::Ordering::Relaxed);
+            // ECCD, and ECCD2 of the chips that read two words at once.
+            const DETECTED: u32 = 1 << 31 | 1 << 29;
+            let register = ::embassy_stm32::pac::FLASH.eccr();
+            let flags = register.read();
+            if flags.0 & DETECTED != 0 {
+                register.write_value(flags); // writing a flag back clears it
+                ::cortex_m::asm::dsb();
+                REJECTED.store(true, ::core::sync::atomic::Ordering::Relaxed);
+            } else if !REJECTED.load(::core::sync::atomic::Ordering::Relaxed) {
+                // Nor is it a second interrupt for a flag that the first one has cleared.
+                $otherwise();
+            }
         }
 
         /// Reads flash, and returns whether it has rejected no word.
         fn flash_guard(read: &mut dyn FnMut()) -> bool {
             let control = ::embassy_stm32::pac::FLASH.acr();
+            let has_cache = control.read().dcen();
+            // While the flag of a corrected error is set, the flash reports no other error.
+            ::embassy_stm32::pac::FLASH.eccr().modify(|_| ());
             REJECTED.store(false, ::core::sync::atomic::Ordering::Relaxed);
             // The data cache would return a rejected word without another interrupt.
             control.modify(|w| w.set_dcen(false));
             read();
             // The interrupt comes before the next line.
             ::cortex_m::asm::dsb();
-            control.modify(|w| w.set_dcen(true));
-            !REJECTED.load(::core::sync::atomic::Ordering::Relaxed)
+            ::cortex_m::asm::isb();
+            control.modify(|w| w.set_dcen(has_cache));
+            let is_rejected = REJECTED.load(::core::sync::atomic::Ordering::Relaxed);
+            REJECTED.store(false, ::core::sync::atomic::Ordering::Relaxed);
+            !is_rejected
         }
     };
     (bus_fault) => {
@@ -42,15 +65,23 @@ macro_rules! guard_stm32_flash {
         fn flash_guard(read: &mut dyn FnMut()) -> bool {
             // BFHFNMIGN: code that runs with all faults masked goes on after a bus fault.
             const IGNORE: u32 = 1 << 8;
+            if ::cortex_m::peripheral::SCB::dcache_enabled() {
+                // SAFETY: the handles have no bytes, and cleaning the cache changes no value. Unlike
+                // `steal`, this leaves `Peripherals::take` to the program.
+                let mut handles: ::cortex_m::Peripherals = unsafe { ::core::mem::zeroed() };
+                // The cache would show what the flash held before its last erase or write.
+                handles.SCB.clean_invalidate_dcache(&mut handles.CPUID);
+            }
             // SAFETY: the register exists on each Cortex-M7, and no interrupt changes it.
             let control = unsafe { &(*::cortex_m::peripheral::SCB::PTR).ccr };
             // SAFETY: the flash driver neither waits for an interrupt nor raises another fault.
             unsafe {
                 control.modify(|value| value | IGNORE);
-                ::core::arch::asm!("cpsid f");
+                ::core::arch::asm!("cpsid f", "dsb", "isb");
                 read();
                 ::core::arch::asm!("dsb", "cpsie f");
                 control.modify(|value| value & !IGNORE);
+                ::core::arch::asm!("dsb", "isb");
             }
             let mut is_right = true;
             for bank in [0, 1] {
