@@ -3,6 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use quoring::store::paged::WearEstimate;
+use quoring::{ClusterId, Config, NodeId, NodeSet};
 use quoring_ring::record_size;
 use serde_json::json;
 
@@ -41,7 +42,8 @@ pub struct Wear {
     /// The size of a snapshot.
     #[arg(long, value_name = "BYTES", requires = "snapshot_every", value_parser = snapshot_size)]
     snapshot_bytes: Option<u32>,
-    /// The number of commands from one snapshot to the next.
+    /// The number of commands from one snapshot to the next. Without it, snapshots are as frequent
+    /// as on a node with the default settings.
     #[arg(long, value_name = "COMMANDS", requires = "snapshot_bytes", value_parser = clap::value_parser!(u32).range(1..))]
     snapshot_every: Option<u32>,
     /// Print the result as a JSON object.
@@ -111,15 +113,13 @@ impl Wear {
         let entries_until_full = entries * f64::from(self.pages) / cycle.pages as f64;
         let started = f64::from(plan.start_bytes()) / f64::from(self.page - plan.page_overhead());
         let log_erases = a_day / entries_until_full + self.starts * started / f64::from(self.pages);
-        let mut bytes_per_entry = cycle.programmed as f64 / entries;
-        let mut snapshot = None;
-        if let (Some(bytes), Some(every)) = (self.snapshot_bytes, self.snapshot_every) {
-            let programmed = plan.page_header_bytes() / 2 + bytes.next_multiple_of(self.word);
-            bytes_per_entry += f64::from(programmed) / f64::from(every);
-            // Two snapshots are written in turn.
-            snapshot = Some((programmed.div_ceil(self.page), a_day / f64::from(every) / 2.0));
-        }
-        let most = snapshot.map_or(log_erases, |(_, erases)| log_erases.max(erases));
+        let every = self.snapshot_every.map_or_else(|| usual_interval(pages, entries / cycle.pages as f64), f64::from);
+        let programmed = plan.page_header_bytes() / 2 + self.snapshot_bytes.unwrap_or(0).next_multiple_of(word);
+        let bytes_per_entry = cycle.programmed as f64 / entries + f64::from(programmed) / every;
+        let snapshot_pages = programmed.div_ceil(page);
+        // Two snapshots are written in turn.
+        let snapshot_erases = a_day / every / 2.0;
+        let most = log_erases.max(snapshot_erases);
         let (amplification, days) = (bytes_per_entry / f64::from(entry.max(1)), f64::from(self.endurance) / most);
         let (erases, years) = (1000.0 * cycle.pages as f64 / entries, days / YEAR);
         if self.json {
@@ -128,25 +128,39 @@ impl Wear {
                 "record_bytes": record, "bytes_per_entry": bytes_per_entry, "write_amplification": amplification,
                 "entries_until_full": entries_until_full, "erases_per_1000_entries": erases,
                 "log": area(pages.into(), log_erases),
-                "snapshots": snapshot.map(|(pages, erases)| area(2 * pages, erases)),
+                "snapshots": area(2 * snapshot_pages, snapshot_erases),
                 "days": days, "years": years,
             }));
             return Ok(true);
         }
-        let snapshots = snapshot.map_or(String::new(), |(pages, erases)| {
-            format!("erases per day, snapshot page   {erases:>12.3}   2 snapshots of {pages} pages\n")
-        });
+        let advice = if snapshot_erases > log_erases {
+            "\n\nThe pages of the snapshots wear out first. A higher `snapshot_after` spares them, if the log has space."
+        } else {
+            ""
+        };
         let starts = if starts > 0.0 { format!(" and {starts} starts per day") } else { String::new() };
         print(format_args!(
             "{pages} pages of {page} bytes, words of {word} bytes; \
              commands of {entry} bytes in records of {record} bytes, {batch} at a time\n\n\
              bytes written per command       {bytes_per_entry:>12.1}   {amplification:.2} for each byte of a command\n\
              commands until the log is full  {entries_until_full:>12.1}   {erases:.1} erases per 1000 commands\n\
-             erases per day, log page        {log_erases:>12.3}\n{snapshots}\
-             days until a page wears out     {days:>12.1}   {years:.2} years at a rate of {rate} per second{starts}"
+             erases per day, log page        {log_erases:>12.3}\n\
+             erases per day, snapshot page   {snapshot_erases:>12.3}   \
+             2 snapshots of {snapshot_pages} pages, one every {every:.0} commands\n\
+             days until a page wears out     {days:>12.1}   {years:.2} years at a rate of {rate} per second{starts}\
+             {advice}"
         ));
         Ok(true)
     }
+}
+
+/// Returns the commands between two snapshots with the default `snapshot_after`. A quarter of them
+/// is enough if the log is half full, and any number if it is three quarters full.
+fn usual_interval(pages: u16, entries_per_page: f64) -> f64 {
+    let after = f64::from(Config::new(NodeId::default(), ClusterId(0), NodeSet::first(1)).snapshot_after);
+    // One page stays free, and a snapshot frees whole pages.
+    let entries_in = |share: f64| (share * f64::from(pages - 1)).floor() * entries_per_page;
+    entries_in(0.5).clamp(after / 4.0, after).min(entries_in(0.75))
 }
 
 /// Returns the size in bytes of the smallest page for records of this size. One record, an empty

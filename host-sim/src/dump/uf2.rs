@@ -7,10 +7,12 @@
 //!  +-------+-------+---------+------+--------+-------+--------+-------------+-------+
 //! ```
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
 use memchr::memmem;
+use quoring::DEFAULT_CRC32C;
+use quoring::store::paged::PageHeader;
 
 use super::{Dump, DumpFormat};
 
@@ -26,40 +28,73 @@ const NOT_FLASH: u32 = 0x0001 | 0x1000;
 /// The flag of blocks that name a family of chips.
 const HAS_FAMILY: u32 = 0x2000;
 
-/// Whether a file has blocks near both ends. A raw dump may have them only at its beginning.
-pub(crate) fn is_uf2(file: &[u8]) -> bool {
-    let near = file.len().min(3 * BLOCK);
-    [&file[..near], &file[file.len() - near..]].iter().all(|end| memmem::find(end, START).is_some())
+/// The blocks for one family of chips.
+struct Family {
+    dump: Dump,
+    found: u32,
+    announced: u32,
 }
 
-/// Reads a file, or several that were joined.
+/// Whether a file has blocks near both ends, or blocks and no log between them. A raw dump may
+/// contain blocks beside its log.
+pub(crate) fn is_uf2(file: &[u8]) -> bool {
+    let near = file.len().min(3 * BLOCK);
+    let has_both_ends =
+        [&file[..near], &file[file.len() - near..]].iter().all(|end| memmem::find(end, START).is_some());
+    let mut foreign = file.chunks(BLOCK).filter(|block| !block.starts_with(START));
+    has_both_ends || file.chunks(BLOCK).any(|block| block.starts_with(START)) && !foreign.any(has_page_header)
+}
+
+/// Reads a file, or several that were joined. Of several families, it takes those with a log, or
+/// else the largest one.
 pub(crate) fn read_uf2(file: &[u8]) -> Result<Dump> {
-    let mut dump = Dump::empty(DumpFormat::Uf2(None));
-    // For each family, the number of blocks that were found and that were announced.
-    let mut families: HashMap<Option<u32>, (u32, u32)> = HashMap::new();
     let (blocks, rest) = file.as_chunks::<BLOCK>();
-    for (position, block) in blocks.iter().enumerate() {
-        let (numbers, _) = block.as_chunks();
-        let [flags, address, size, count, family] = [2, 3, 4, 6, 7].map(|field| u32::from_le_bytes(numbers[field]));
-        let is_valid = block.starts_with(START) && block.ends_with(END) && size as usize <= BLOCK - HEADER - END.len();
-        let advice = "copy the file or read the memory again";
-        ensure!(is_valid, "the block at byte {} of the UF2 file is damaged; {advice}", position * BLOCK);
-        let (found, announced) = families.entry((flags & HAS_FAMILY != 0).then_some(family)).or_default();
-        (*found, *announced) = (*found + 1, count.max(*announced));
-        if flags & NOT_FLASH == 0 {
-            dump.add(address.into(), &block[HEADER..][..size as usize])?;
-        }
+    let mut families = read_families(blocks)?;
+    families.sort_by_cached_key(|family| (has_page_header(family.dump.bytes()), family.found));
+    let Family { mut dump, found, announced } = families.pop().unwrap_or_else(|| Family::new(None));
+    for other in families.iter().filter(|other| has_page_header(other.dump.bytes())) {
+        other.dump.segments().try_for_each(|(address, bytes)| dump.add(address as u64, bytes))?;
     }
-    // Files for the RP2350 have a single block of another family, which announces two.
-    let families = families.into_iter().map(|(family, counts)| (counts, family));
-    let ((found, announced), family) = families.max().unwrap_or_default();
-    dump.format = DumpFormat::Uf2(family);
     if found < announced {
         dump.defect = Some(format!("the UF2 file has only {found} of its {announced} blocks"));
-    } else if !rest.is_empty() {
+    } else if rest.starts_with(START) {
         dump.defect = Some("the UF2 file is cut off within a block".into());
     }
     Ok(dump)
+}
+
+/// Sorts the blocks by their families. Like a boot loader, it skips what is no block at all.
+fn read_families(blocks: &[[u8; BLOCK]]) -> Result<Vec<Family>> {
+    let mut families = BTreeMap::new();
+    for (position, block) in blocks.iter().enumerate() {
+        if [START, END].iter().all(|magic| memmem::find(block, magic).is_none()) {
+            continue;
+        }
+        let (numbers, _) = block.as_chunks();
+        let [flags, address, size, count, id] = [2, 3, 4, 6, 7].map(|field| u32::from_le_bytes(numbers[field]));
+        let is_valid = block.starts_with(START) && block.ends_with(END) && size as usize <= BLOCK - HEADER - END.len();
+        let advice = "copy the file or read the memory again";
+        ensure!(is_valid, "the block at byte {} of the UF2 file is damaged; {advice}", position * BLOCK);
+        let id = (flags & HAS_FAMILY != 0).then_some(id);
+        let family = families.entry(id).or_insert_with(|| Family::new(id));
+        family.found += 1;
+        family.announced = family.announced.max(count);
+        if flags & NOT_FLASH == 0 {
+            family.dump.add(address.into(), &block[HEADER..][..size as usize])?;
+        }
+    }
+    Ok(families.into_values().collect())
+}
+
+impl Family {
+    const fn new(id: Option<u32>) -> Self {
+        Self { dump: Dump::empty(DumpFormat::Uf2(id)), found: 0, announced: 0 }
+    }
+}
+
+fn has_page_header(bytes: &[u8]) -> bool {
+    let mut candidates = memmem::find_iter(bytes, b"QPL").filter_map(|at| bytes[at..].first_chunk());
+    candidates.any(|header| PageHeader::parse(header, DEFAULT_CRC32C).is_some())
 }
 
 /// Returns a file with these bytes at their addresses, which consist of whole [`UF2_PAYLOAD`]s.

@@ -351,6 +351,19 @@ fn records_are_read_in_any_order_and_as_any_editor_saves_them() {
 }
 
 #[test]
+fn foreign_blocks_and_other_families_in_a_uf2_file_are_skipped() {
+    let log = flash(WRAPPED);
+    let blocks = uf2(&pieces(&log, 256));
+    let mut other_family = uf2(&pieces(&firmware(2 * SIZE), 256));
+    other_family.chunks_mut(512).for_each(|block| block[28] ^= 1);
+    for foreign in [vec![0; 512], vec![0xFF; 4096], firmware(4096), other_family] {
+        for at in [0, 1024, blocks.len()] {
+            check_same(&log, [&blocks[..at], &foreign, &blocks[at..]].concat(), "");
+        }
+    }
+}
+
+#[test]
 fn a_damaged_or_incomplete_file_with_addresses_is_named_as_such() {
     let log = flash(WRAPPED);
     let (records, blocks) = (pieces(&log, 16), uf2(&pieces(&log, 256)));

@@ -404,3 +404,11 @@ fn the_forecast_equals_the_counted_wear() {
         assert!((counted / forecast.as_f64().unwrap() - 1.0).abs() < 0.002, "counted {counted}, forecast {forecast}");
     }
 }
+
+#[test]
+fn the_forecast_has_the_snapshots_that_each_node_saves() {
+    let wear = "wear --json --page 4096 --pages 1024 --endurance 100000 --entry 32 --rate 10";
+    let usual = quoring(wear).json(0);
+    let stated = quoring(format!("{wear} --snapshot-bytes 500 --snapshot-every 4096")).json(0);
+    assert_eq!(usual["days"], stated["days"]);
+}
