@@ -54,7 +54,6 @@ static void a_wrong_configuration_is_named(void)
     REFUSES(flash.snapshot_pages = 0, QUORING_E_SNAPSHOT_SPACE);
     REFUSES(app.state_size = 2000, QUORING_E_SNAPSHOT_SPACE);
     REFUSES(frame = 1024, QUORING_E_MEMORY);
-    EXPECT(quoring_start(&started, (char *)more + 4, sizeof more - 4, &boards[0].config), QUORING_E_MEMORY);
     EXPECT(quoring_start(&started, more, quoring_memory(&boards[0].config) - 8, &boards[0].config), QUORING_E_MEMORY);
     boards[0].config.key = blank_key;
     EXPECT(quoring_start(&started, more, sizeof more, &boards[0].config), QUORING_E_KEY);
@@ -214,6 +213,29 @@ static void a_missing_node_is_an_error(void)
     CHECK(quoring_version() == QUORING_VERSION);
 }
 
+static void memory_and_structures_may_have_any_alignment(void)
+{
+    size_t shift;
+    for (shift = 0; shift < 8; shift++) {
+        char *config = malloc(shift + sizeof(quoring_config_t));
+        char *status = malloc(shift + sizeof(quoring_status_t));
+        char *bytes;
+        size_t size;
+        quoring_t *node;
+        new_world(9, 3);
+        memcpy(config + shift, &boards[0].config, sizeof(quoring_config_t));
+        size = quoring_memory((void *)(config + shift));
+        bytes = malloc(shift + size);
+        EXPECT(quoring_start(&node, bytes + shift, size - 8, (void *)(config + shift)), QUORING_E_MEMORY);
+        EXPECT(quoring_start(&node, bytes + shift, size, (void *)(config + shift)), QUORING_OK);
+        EXPECT(quoring_status(node, (void *)(status + shift)), QUORING_OK);
+        CHECK(status[shift + offsetof(quoring_status_t, is_recovering)] == 1);
+        free(bytes);
+        free(status);
+        free(config);
+    }
+}
+
 static void the_macros_declare_enough_memory_and_little_more(void)
 {
     quoring_config_t config;
@@ -248,6 +270,7 @@ int main(void)
     later_firmware_appends_a_field_to_the_state();
     calls_from_callbacks_change_nothing();
     a_missing_node_is_an_error();
+    memory_and_structures_may_have_any_alignment();
     the_macros_declare_enough_memory_and_little_more();
     return 0;
 }

@@ -68,6 +68,12 @@ if("${RUST_TARGET}" MATCHES "-none-")
   set(bare_metal --remove-section=.note.GNU-stack)
 endif()
 
+if("${RUST_TARGET}" STREQUAL "thumbv6m-none-eabi")
+  # Larger cores take this library if they trap unaligned accesses. It passes no floats, but with
+  # its attributes a linker would refuse it for a program with the hard float ABI.
+  list(APPEND bare_metal --remove-section=.ARM.attributes)
+endif()
+
 # Each function keeps its section, so the firmware's linker can drop those that it does not need.
 run("${tools}/rust-lld" -flavor gnu --relocatable --gc-sections --force-group-allocation
   ${exports} "${archive}" -o "${object}")

@@ -9,9 +9,13 @@ quoring_target "x86_64-unknown-linux-gnu"
 #elif defined(__linux__) && defined(__aarch64__) && defined(__LP64__)
 quoring_target "aarch64-unknown-linux-gnu"
 
-/* Quoring passes no floats. But a linker refuses to mix the two conventions for them. */
+/* Only this library makes no unaligned access. It runs on each Cortex-M, with each float ABI. */
 #elif defined(__ARM_ARCH_6M__) || defined(__ARM_ARCH_8M_BASE__)
 quoring_target "thumbv6m-none-eabi"
+#elif defined(__ARM_ARCH_PROFILE) && __ARM_ARCH_PROFILE == 'M' && !defined(__ARM_FEATURE_UNALIGNED)
+quoring_target "thumbv6m-none-eabi"
+
+/* Quoring passes no floats. But a linker refuses to mix the two conventions for them. */
 #elif (defined(__ARM_ARCH_7M__) || defined(__ARM_ARCH_7EM__)) && !defined(__ARM_PCS_VFP)
 quoring_target "thumbv7m-none-eabi"
 #elif defined(__ARM_ARCH_7EM__)

@@ -4,7 +4,7 @@ use core::mem::MaybeUninit;
 
 use quoring::parts::Memory;
 
-/// The alignment of the memory in bytes.
+/// The largest alignment of a piece in bytes.
 pub const ALIGN: usize = 8;
 
 /// Memory that is handed out once and never taken back.
@@ -15,14 +15,18 @@ pub struct Arena {
 }
 
 impl Arena {
-    /// Creates an arena. An empty one only counts. One that is not aligned hands out nothing.
+    /// Creates an arena. An empty one only counts.
+    ///
+    /// It leaves [`ALIGN`] bytes unused at any address, so that no size suffices by chance.
     pub fn new(memory: &'static mut [MaybeUninit<u8>]) -> Self {
-        Self { free: if memory.as_ptr().addr().is_multiple_of(ALIGN) { memory } else { &mut [] }, needed: 0 }
+        let start = memory.as_ptr().addr().wrapping_neg() % ALIGN;
+        let size = memory.len().saturating_sub(ALIGN);
+        Self { free: memory.get_mut(start..start + size).unwrap_or_default(), needed: 0 }
     }
 
-    /// Returns the size of an arena in which all that was asked for would fit.
+    /// Returns the size of the memory in which all that was asked for would fit.
     pub const fn needed(&self) -> usize {
-        self.needed.next_multiple_of(ALIGN)
+        self.needed.next_multiple_of(ALIGN) + ALIGN
     }
 
     /// Takes the next bytes, at a multiple of `align`. After one failure, nothing fits any more.

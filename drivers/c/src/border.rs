@@ -1,7 +1,8 @@
 //! The border to C: the exported symbols, and all uses of the caller's pointers and functions.
 //!
 //! Only C creates values of the pointer types here, so each keeps what `quoring.h` says about it.
-//! Null and wrong alignment are checked. Sizes and lifetimes cannot be.
+//! Null is checked, but sizes and lifetimes cannot be. Structures are copied at any alignment,
+//! because some allocators align to 4 bytes only.
 
 #[cfg(test)]
 mod tests;
@@ -89,14 +90,14 @@ fn check<T>(pointer: *const T) -> Result<(), Code> {
 }
 
 impl In<RawConfig> {
-    pub fn get(&self) -> Result<&RawConfig, Code> {
-        check(self.0)?;
+    pub fn get(&self) -> Result<RawConfig, Code> {
+        check(self.0.cast::<u8>())?;
         // SAFETY: the structure begins with its size in all versions.
-        if unsafe { self.0.cast::<usize>().read() } != size_of::<RawConfig>() {
+        if unsafe { self.0.cast::<usize>().read_unaligned() } != size_of::<RawConfig>() {
             return Err(Code::E_VERSION);
         }
         // SAFETY: the structure has this size, and any bits are valid for its fields.
-        Ok(unsafe { &*self.0 })
+        Ok(unsafe { self.0.read_unaligned() })
     }
 }
 
@@ -118,17 +119,24 @@ impl In<u8> {
 
 impl<T> Out<T> {
     pub fn check(&self) -> Result<(), Code> {
-        check(self.0)
+        check(self.0.cast::<u8>())
     }
 
     pub const fn is_null(&self) -> bool {
         self.0.is_null()
     }
 
-    /// Writes a result. It is not put off, because an interrupt may read it.
     pub fn write(&self, value: T) -> Result<(), Code> {
         // SAFETY: the caller has space for one value there.
-        self.check().map(|()| unsafe { self.0.write_volatile(value) })
+        self.check().map(|()| unsafe { self.0.write_unaligned(value) })
+    }
+}
+
+impl Out<Handle> {
+    /// Writes the pointer at once and as a whole, because an interrupt may read it.
+    pub fn publish(&self, node: Handle) -> Result<(), Code> {
+        // SAFETY: the caller has space for a pointer there, and it is aligned.
+        check(self.0).map(|()| unsafe { self.0.write_volatile(node) })
     }
 }
 

@@ -66,7 +66,7 @@ codes! {
     E_HALTED = -17: c"the node has stopped: `halt` in its status says why",
 
     E_VERSION = -20: c"set `size` to sizeof(quoring_config_t), and use the header that came with the library",
-    E_MEMORY = -21: c"the memory must be aligned to 8 bytes, and as large as quoring_memory() says",
+    E_MEMORY = -21: c"the memory must be as large as quoring_memory() says",
     E_CALLBACK = -22: c"set `now_us`, `read`, `write`, `send`, `receive` and `apply`, and `erase` or `overwrites`",
     E_STATE = -23: c"in `app`, set either `state` and `state_size`, or `save` and `restore`",
     E_NODES = -24:
@@ -85,8 +85,8 @@ codes! {
         c"the state and 57 bytes for each session do not fit into a snapshot: raise `snapshot_pages`",
 
     E_FLASH = -40:
-        c"the flash failed, or does not return what was written: check it, and that it has `log_pages` + 2 * \
-          `snapshot_pages` pages",
+        c"the flash failed: start again, and keep the log; if it fails again, check its supply, its protection, and \
+          that it has `log_pages` + 2 * `snapshot_pages` pages",
     E_NOT_BLANK = -41: c"the flash holds other data: give the log an area of its own, or call quoring_format()",
     E_OTHER_NODE = -42: c"the log belongs to another `id` or `cluster`: use those, or call quoring_format()",
     E_OTHER_BOARD = -43:

@@ -17,8 +17,8 @@ pub type Store = PagedLog<Flash, 0, MAX_WORD, 0, Slices<'static>>;
 pub type BoardClock = OnBoard<RawClock>;
 
 /// Returns the caller's clock, with the id of its chip and its random number.
-pub fn clock(settings: &Settings<'_>) -> Result<BoardClock, Code> {
-    let raw = settings.raw;
+pub fn clock(settings: &Settings) -> Result<BoardClock, Code> {
+    let raw = &settings.raw;
     Ok(OnBoard::new(raw.clock, raw.chip_id.bytes(raw.chip_id_size)?, raw.random))
 }
 
@@ -39,7 +39,7 @@ pub struct Flash {
 }
 
 /// Returns the log on the caller's flash. It is not recovered yet.
-pub fn store(settings: &Settings<'_>, buffers: Slices<'static>) -> Result<Store, Code> {
+pub fn store(settings: &Settings, buffers: Slices<'static>) -> Result<Store, Code> {
     let raw = settings.raw.flash;
     // Without snapshots, the log would fill up for good.
     if raw.snapshot_pages == 0 {

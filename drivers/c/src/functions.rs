@@ -24,11 +24,11 @@ pub const fn text(result: Code) -> *const c_char {
 }
 
 pub fn memory(config: In<RawConfig>) -> usize {
-    config.get().and_then(Settings::new).map_or(0, |settings| start::needed_memory(&settings))
+    Settings::new(&config).map_or(0, |settings| start::needed_memory(&settings))
 }
 
 pub fn command_limit(config: In<RawConfig>) -> usize {
-    config.get().and_then(Settings::new).map_or(0, |settings| settings.sizes.command_limit())
+    Settings::new(&config).map_or(0, |settings| settings.sizes.command_limit())
 }
 
 pub fn start(node: Out<Handle>, memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
@@ -67,11 +67,11 @@ fn start_with(
     new_link: NewLink,
 ) -> Result<(), Code> {
     // From now on, interrupts do not see an earlier node in this memory.
-    node.write(Handle::NONE)?;
-    let mut settings = Settings::new(config.get()?)?;
+    node.publish(Handle::NONE)?;
+    let mut settings = Settings::new(&config)?;
     adjust(&mut settings.config);
     let started = start::start(&settings, &mut Arena::new(memory.bytes(size)?), new_link)?;
-    node.write(Handle::new(started))
+    node.publish(Handle::new(started))
 }
 
 pub fn poll(node: Handle) -> u64 {
@@ -81,25 +81,25 @@ pub fn poll(node: Handle) -> u64 {
     let next = handle.enter(|node| match node.poll(&mut &handle.app) {
         Ok(next) => Ok(next.0.min(NEVER - 1)),
         Err(UpdateError::Halted(_)) => Ok(NEVER),
-        // The node goes on until its log is full. `quoring_waits_for` then names the cause.
+        // The node goes on, and `quoring_waits_for` names the cause.
         Err(_) => Ok(0),
     });
     next.unwrap_or(0)
 }
 
 pub fn format(memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
-    let mut store = open_store(&Settings::new(config.get()?)?, &mut Arena::new(memory.bytes(size)?))?;
+    let mut store = open_store(&Settings::new(&config)?, &mut Arena::new(memory.bytes(size)?))?;
     Ok(store.blocking_format()?)
 }
 
 pub fn format_log(memory: Given, size: usize, config: In<RawConfig>, tag: u32) -> Result<(), Code> {
-    let settings = Settings::new(config.get()?)?;
+    let settings = Settings::new(&config)?;
     let mut store = open_store(&settings, &mut Arena::new(memory.bytes(size)?))?;
     repair_result(block_on(quoring::format_log(&mut store, &settings.config, LogTag(tag)))?)
 }
 
 pub fn continue_log(memory: Given, size: usize, config: In<RawConfig>, voters: u32, tag: u32) -> Result<(), Code> {
-    let settings = Settings::new(config.get()?)?;
+    let settings = Settings::new(&config)?;
     let voters = new_voters(&settings, voters)?;
     let mut store = open_store(&settings, &mut Arena::new(memory.bytes(size)?))?;
     repair_result(block_on(quoring::continue_log(&mut store, &settings.config, LogTag(tag), voters))?)
@@ -114,7 +114,7 @@ const fn repair_result(repair: Repair) -> Result<(), Code> {
 }
 
 /// Returns the voters with which a log shall be continued, if that is possible.
-fn new_voters(settings: &Settings<'_>, voters: u32) -> Result<NodeSet, Code> {
+fn new_voters(settings: &Settings, voters: u32) -> Result<NodeSet, Code> {
     let voters = NodeSet::from_bits(voters);
     let are_known = voters.difference(settings.config.nodes()).is_empty();
     if cfg!(feature = "members") && are_known && voters.len() <= 2 { Ok(voters) } else { Err(Code::E_REFUSED) }
@@ -132,7 +132,7 @@ pub fn continue_after_loss(
     voters: u32,
     id: u32,
 ) -> Result<(), Code> {
-    let settings = Settings::new(config.get()?)?;
+    let settings = Settings::new(&config)?;
     let voters = new_voters(&settings, voters)?;
     if !voters.contains(settings.config.id) {
         return Err(Code::E_REFUSED);

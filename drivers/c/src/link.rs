@@ -27,7 +27,7 @@ pub trait AnyLink: Link {
 
 /// A function that creates the link in the arena. Each entry point names one, so only a program
 /// that may have a key links the code for it.
-pub type NewLink = fn(&Settings<'_>, &mut Arena) -> Result<&'static mut dyn AnyLink, Code>;
+pub type NewLink = fn(&Settings, &mut Arena) -> Result<&'static mut dyn AnyLink, Code>;
 
 /// The caller's link as it is.
 struct OpenLink {
@@ -44,7 +44,7 @@ type SealedLink = Sealed<
     SipMac,
 >;
 
-pub fn without_key(settings: &Settings<'_>, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+pub fn without_key(settings: &Settings, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
     if settings.has_key() {
         return Err(Code::E_KEY);
     }
@@ -53,7 +53,7 @@ pub fn without_key(settings: &Settings<'_>, arena: &mut Arena) -> Result<&'stati
 
 // Not inlined, so that the keys are not on the stack during the whole start.
 #[inline(never)]
-pub fn with_any_key(settings: &Settings<'_>, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+pub fn with_any_key(settings: &Settings, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
     #[cfg(feature = "key")]
     if settings.has_key() {
         let place = arena.reserve_one::<SealedLink>().ok_or(Code::E_MEMORY)?;
@@ -66,7 +66,7 @@ pub fn with_any_key(settings: &Settings<'_>, arena: &mut Arena) -> Result<&'stat
 }
 
 /// Takes as much from the arena as the link does.
-pub fn count(settings: &Settings<'_>, arena: &mut Arena) {
+pub fn count(settings: &Settings, arena: &mut Arena) {
     if settings.has_key() {
         #[cfg(feature = "key")]
         arena.reserve_one::<SealedLink>();
@@ -78,7 +78,7 @@ pub fn count(settings: &Settings<'_>, arena: &mut Arena) {
 impl OpenLink {
     // Inlined, this copy would be the only call of `memmove`, which takes 1.6 kB.
     #[inline(never)]
-    const fn new(settings: &Settings<'_>) -> Self {
+    const fn new(settings: &Settings) -> Self {
         Self { raw: settings.raw.link, pipelines: settings.config.max_in_flight > 1 }
     }
 }

@@ -3,6 +3,7 @@
 use quoring::parts::Sizes;
 use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
 
+use crate::border::In;
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::link::SEAL;
@@ -15,19 +16,20 @@ pub const MAX_PARALLEL: usize = 8;
 pub const MAX_WORD: usize = 32;
 
 /// A valid configuration.
-pub struct Settings<'c> {
-    pub raw: &'c RawConfig,
+pub struct Settings {
+    pub raw: RawConfig,
     pub config: Config,
     pub sizes: Sizes,
 }
 
-impl<'c> Settings<'c> {
+impl Settings {
     /// Checks all that decides how much memory a node takes. The start checks the rest.
-    pub fn new(raw: &'c RawConfig) -> Result<Self, Code> {
+    pub fn new(raw: &In<RawConfig>) -> Result<Self, Code> {
+        let raw = raw.get()?;
         require(raw.has_callbacks(), Code::E_CALLBACK)?;
         require(raw.app.has_state(), Code::E_STATE)?;
         require(raw.key.is_null() || cfg!(feature = "key"), Code::E_KEY)?;
-        let config = config(raw)?;
+        let config = config(&raw)?;
         let frame = or(raw.frame, 256);
         let sessions = or(raw.sessions, 8);
         let requests = or(raw.requests, 4);

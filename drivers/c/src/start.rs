@@ -23,7 +23,7 @@ struct Places {
 }
 
 /// Starts a node. It blocks while it reads the log, and asks a busy flash again at once.
-pub fn start(settings: &Settings<'_>, arena: &mut Arena, new_link: NewLink) -> Result<&'static CNode, Code> {
+pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Result<&'static CNode, Code> {
     let Some(places) = Places::take(settings, arena) else { return Err(Code::E_MEMORY) };
     let link = new_link(settings, arena)?;
     let store = place_store(settings, places.store, places.buffers)?;
@@ -34,7 +34,7 @@ pub fn start(settings: &Settings<'_>, arena: &mut Arena, new_link: NewLink) -> R
 }
 
 /// Returns the number of bytes that a start takes from its arena.
-pub fn needed_memory(settings: &Settings<'_>) -> usize {
+pub fn needed_memory(settings: &Settings) -> usize {
     let mut arena = Arena::new(&mut []);
     Places::take(settings, &mut arena);
     link::count(settings, &mut arena);
@@ -42,12 +42,12 @@ pub fn needed_memory(settings: &Settings<'_>) -> usize {
 }
 
 /// Returns the log of a node that does not run.
-pub fn open_store(settings: &Settings<'_>, arena: &mut Arena) -> Result<Store, Code> {
+pub fn open_store(settings: &Settings, arena: &mut Arena) -> Result<Store, Code> {
     devices::store(settings, take_buffers(settings, arena).ok_or(Code::E_MEMORY)?)
 }
 
 impl Places {
-    fn take(settings: &Settings<'_>, arena: &mut Arena) -> Option<Self> {
+    fn take(settings: &Settings, arena: &mut Arena) -> Option<Self> {
         // First ask for all of them, so that an empty arena counts them.
         let handle = arena.reserve_one();
         let node = arena.reserve_one();
@@ -58,7 +58,7 @@ impl Places {
     }
 }
 
-fn take_buffers(settings: &Settings<'_>, arena: &mut Arena) -> Option<Slices<'static>> {
+fn take_buffers(settings: &Settings, arena: &mut Arena) -> Option<Slices<'static>> {
     Slices::take(settings.raw.flash.log_pages.into(), settings.sizes.frame, arena)
 }
 
@@ -66,7 +66,7 @@ fn take_buffers(settings: &Settings<'_>, arena: &mut Arena) -> Option<Slices<'st
 // Not inlined, so that no copy of it is on the stack while the log is read.
 #[inline(never)]
 fn place_store(
-    settings: &Settings<'_>,
+    settings: &Settings,
     place: &'static mut MaybeUninit<Store>,
     buffers: Slices<'static>,
 ) -> Result<&'static mut Store, Code> {

@@ -19,6 +19,8 @@ machine() {
         m3) arm mps2-an385 -mcpu=cortex-m3 ;;
         m4) arm mps2-an386 -mcpu=cortex-m4 -mfpu=fpv4-sp-d16 -mfloat-abi=softfp ;;
         m4f) arm mps2-an386 -mcpu=cortex-m4 -mfpu=fpv4-sp-d16 -mfloat-abi=hard ;;
+        m3_strict) arm mps2-an385 -mcpu=cortex-m3 -mno-unaligned-access ;;
+        m4f_strict) arm mps2-an386 -mcpu=cortex-m4 -mfpu=fpv4-sp-d16 -mfloat-abi=hard -mno-unaligned-access ;;
         m7f) arm mps2-an500 -mcpu=cortex-m7 -mfpu=fpv5-d16 -mfloat-abi=hard ;;
         m33) arm mps2-an505 -mcpu=cortex-m33 -mfpu=fpv5-sp-d16 -mfloat-abi=softfp && boot=0x10000000 ;;
         m33f) arm mps2-an505 -mcpu=cortex-m33 -mfpu=fpv5-sp-d16 -mfloat-abi=hard && boot=0x10000000 ;;

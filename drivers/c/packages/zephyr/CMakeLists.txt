@@ -11,7 +11,7 @@ set(library "")
 if(CONFIG_64BIT OR CONFIG_BIG_ENDIAN OR NOT (CONFIG_ARM OR CONFIG_RISCV OR CONFIG_XTENSA))
   message(FATAL_ERROR "Quoring does not run on the board ${BOARD}. It needs a 32-bit little-endian "
     "ARM, RISC-V or Xtensa processor. Choose such a board, for example mps2/an385 for QEMU.")
-elseif(CONFIG_ARMV6_M_ARMV8_M_BASELINE)
+elseif(CONFIG_ARMV6_M_ARMV8_M_BASELINE OR (CONFIG_CPU_CORTEX_M AND CONFIG_TRAP_UNALIGNED_ACCESS))
   set(library thumbv6m-none-eabi)
 elseif(CONFIG_ARMV8_M_MAINLINE AND CONFIG_FP_HARDABI)
   set(library thumbv8m.main-none-eabihf)

@@ -47,5 +47,9 @@ void begin(void)
 #if defined(__ARM_FP)
     *(volatile uint32_t *)0xE000ED88 |= 0xFu << 20;
 #endif
+    /* UNALIGN_TRP. A Cortex-M0 always traps. */
+#if defined(__thumb2__) && !defined(__ARM_FEATURE_UNALIGNED)
+    *(volatile uint32_t *)0xE000ED14 |= 1u << 3;
+#endif
     board_exit(main());
 }
