@@ -17,6 +17,7 @@ pub(crate) mod log_writer;
 mod lookup;
 pub(crate) mod receiver;
 pub(crate) mod replicator;
+mod snapshot_fault;
 pub(crate) mod start;
 pub(crate) mod ticker;
 

@@ -45,6 +45,9 @@ const BUFFER: usize = quoring_core::Witness::FRAME;
 /// The number of pages that hold the last vote.
 const PAGES: u32 = 2;
 
+/// How often a page is read before it counts as one without a vote.
+const ATTEMPTS: u32 = 8;
+
 /// What a witness did.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -97,7 +100,11 @@ impl<T: Transport, M: Medium> Witness<T, M> {
         if medium.geometry().pages < PAGES {
             return Err(WitnessError::TooFewPages);
         }
-        let votes = [0, 1].map(|page| read(&mut medium, page, cluster, crc));
+        let votes = match [0, 1].map(|page| read(&mut medium, page, cluster, crc)) {
+            // A loss of power tears one page at most, so the medium does not answer.
+            [Err(error), Err(_)] => return Err(WitnessError::Medium(error)),
+            [first, second] => [first.unwrap_or(None), second.unwrap_or(None)],
+        };
         let vote = votes.into_iter().flatten().max_by_key(|record| record.vote.term);
         let witness = quoring_core::Witness::from_record(config, vote);
         // A witness stores no incarnation. The seed is random, and never 0 here.
@@ -116,7 +123,8 @@ impl<T: Transport, M: Medium> Witness<T, M> {
         Ok(witness)
     }
 
-    /// Waits for the next frame and handles it. Not cancel-safe while it stores a vote.
+    /// Waits for the next frame and handles it. Not cancel-safe while it stores a vote, for which
+    /// it erases both pages.
     ///
     /// # Errors
     /// The medium failed, or [`WitnessError::DuplicateId`]. Do not call it again.
@@ -180,17 +188,29 @@ impl<T: Transport, M: Medium> Witness<T, M> {
     }
 
     fn stored(&mut self, page: u32) -> Option<WitnessRecord> {
-        read(&mut self.medium, page, self.cluster, self.crc)
+        read(&mut self.medium, page, self.cluster, self.crc).unwrap_or(None)
     }
 }
 
 /// Returns the vote on a page. After a loss of power, error correction may report a torn one.
-fn read(medium: &mut impl Medium, page: u32, cluster: ClusterId, crc: Crc32c) -> Option<WitnessRecord> {
+fn read<M: Medium>(
+    medium: &mut M,
+    page: u32,
+    cluster: ClusterId,
+    crc: Crc32c,
+) -> Result<Option<WitnessRecord>, M::Error> {
     // The largest alignment of reads.
     let mut bytes = [0; 32];
     let len = WitnessVote::SIZE.max(medium.read_size() as usize);
-    medium.read(page * medium.geometry().page, bytes.get_mut(..len)?).ok()?;
-    WitnessRecord::decode(bytes.first_chunk()?, cluster, crc)
+    let mut read = Ok(());
+    for _ in 0..ATTEMPTS {
+        read = medium.read(page * medium.geometry().page, bytes.get_mut(..len).unwrap_or_default());
+        let vote = bytes.first_chunk().and_then(|bytes| WitnessRecord::decode(bytes, cluster, crc));
+        if read.is_ok() && vote.is_some() {
+            return Ok(vote);
+        }
+    }
+    read.map(|()| None)
 }
 
 impl<E: fmt::Debug> fmt::Display for WitnessError<E> {

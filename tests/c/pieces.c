@@ -130,8 +130,9 @@ static void an_application_that_refuses_the_end_of_a_snapshot_stops_its_node(voi
     EXPECT(status_of(follower).halt, QUORING_E_RESTORE);
 }
 
-static void a_state_whose_last_pieces_do_not_fit_is_not_saved(void)
+static void a_state_whose_last_pieces_do_not_fit_is_told_until_one_is_saved(void)
 {
+    char text[256];
     board_t *leader;
     configure_tables(LARGEST, 63);
     CONFIGURE(flash.page_size, 1024);
@@ -140,6 +141,29 @@ static void a_state_whose_last_pieces_do_not_fit_is_not_saved(void)
     run_commands(leader, SNAPSHOT_AFTER + 5);
     run(SECOND);
     CHECK(status_of(leader).snapshot == 0);
+    CHECK(!status_of(leader).tolerates_failure);
+    EXPECT(quoring_waits_for(leader->node, text, sizeof text), QUORING_OK);
+    CHECK(strstr(text, "make the state smaller") != NULL);
+
+    table_of(leader)->size = 100;
+    run_commands(leader, SNAPSHOT_AFTER);
+    run(SECOND);
+    CHECK(status_of(leader).tolerates_failure);
+    EXPECT(quoring_waits_for(leader->node, text, sizeof text), QUORING_OK);
+    CHECK(text[0] == 0);
+}
+
+/* The world checks each poll. */
+static void a_poll_blocks_for_one_erase_at_most(void)
+{
+    int id;
+    configure_tables(LARGEST, WHOLE);
+    CONFIGURE(flash.page_size, 1024);
+    CONFIGURE(flash.snapshot_pages, 3);
+    for (id = 0; id < 3; id++) world.boards[id].erase_blocks = true;
+    power_on_all();
+    run_commands(await_leader(), 300);
+    CHECK(status_of(await_leader()).snapshot > 0);
 }
 
 /* A program looks at the state when a request is done. */
@@ -176,7 +200,8 @@ int main(void)
         }
     }
     an_application_that_refuses_the_end_of_a_snapshot_stops_its_node();
-    a_state_whose_last_pieces_do_not_fit_is_not_saved();
+    a_state_whose_last_pieces_do_not_fit_is_told_until_one_is_saved();
+    a_poll_blocks_for_one_erase_at_most();
     no_request_is_done_while_the_state_is_half_restored();
     return 0;
 }

@@ -93,7 +93,9 @@ static int flash_erase(void *context, uint32_t offset)
     CHECK(offset == board->erase_offset);
     /* Without a running node, the library waits in a loop. */
     if (!board->node) world.now += MS;
+    if (board->erase_blocks) world.now = board->erase_end;
     if (world.now < board->erase_end) return QUORING_BUSY;
+    board->erases++;
     memset(board->flash + offset, erased_byte(board), page);
     memset(board->is_written + offset, 0, page);
     board->is_erasing = false;
@@ -277,7 +279,9 @@ static bool step(uint64_t end, const board_t *held_up)
     }
     if (!next) return false;
     if (due(next) > world.now) world.now = due(next);
+    next->erases = 0;
     next->next_poll = quoring_poll(next->node);
+    CHECK(next->erases <= 1);
     if (next->next_poll != UINT64_MAX) next->next_poll -= (uint64_t)next->clock_offset;
     world.now++;
     EACH_BOARD(board) driving += quoring_may_drive(board->node, clock_of(board));

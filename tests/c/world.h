@@ -47,6 +47,8 @@ typedef struct board {
     uint8_t flash[FLASH_BYTES];
     bool is_written[FLASH_BYTES];
     bool is_erasing, is_syncing;
+    bool erase_blocks;
+    unsigned erases;   /* that have ended in its last poll */
     uint32_t erase_offset;
     uint64_t erase_end;
     int writes_left;   /* until the power fails within a write; 0 for never */

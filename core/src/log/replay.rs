@@ -114,10 +114,14 @@ pub enum RecoveryError {
 
 impl Recovery {
     /// Returns an empty state.
-    #[inline(never)] // See `Raft::start`.
     pub fn new(cluster: ClusterId, crc: Crc32c) -> Self {
+        Self::with_checksum(Checksum::new(cluster.0, crc))
+    }
+
+    #[inline(never)] // See `Raft::start`.
+    fn with_checksum(checksum: Checksum) -> Self {
         Self {
-            checksum: Checksum::new(cluster.0, crc),
+            checksum,
             state: Recovered::default(),
             term_at_snapshot: None,
             generations: LogGenerations::default(),
@@ -125,6 +129,12 @@ impl Recovery {
             #[cfg(feature = "versions")]
             capabilities: None,
         }
+    }
+
+    /// Forgets all that was added, for a store that reads its log once more.
+    #[inline(never)] // The new value leaves the stack before the log is read.
+    pub fn clear(&mut self) {
+        *self = Self::with_checksum(self.checksum);
     }
 
     /// Adds the newest durable snapshot.

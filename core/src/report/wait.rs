@@ -72,6 +72,11 @@ pub enum Wait {
         /// One of the missing nodes.
         unlisted: NodeId,
     },
+    /// The last snapshot was larger than the store takes, so the log is filling up. Commands can
+    /// still make the state smaller. It ends with the next snapshot that fits.
+    SmallerState,
+    /// The medium has not taken the last snapshot. It ends with the next one that it takes.
+    SnapshotRetry,
 }
 
 /// Writes the wait as the end of a sentence whose subject is the node, with the way out.
@@ -131,6 +136,13 @@ impl fmt::Display for Wait {
                 "hears node {unlisted}, which its configuration does not list: install firmware that lists all nodes \
                  of the cluster"
             ),
+            Self::SmallerState => f.write_str(
+                "had no space for its last snapshot: make the state smaller before the log is full, or give \
+                 snapshots more pages",
+            ),
+            Self::SnapshotRetry => {
+                f.write_str("could not write its last snapshot: replace the medium if it has worn pages")
+            }
             Self::Restart => f.write_str("has stopped: remove the cause, and start it again"),
         }
     }

@@ -1,6 +1,8 @@
 //! Simulated flash in RAM that can lose power at any word, for tests.
 
 mod error;
+mod faults;
+mod random;
 #[cfg(test)]
 mod tests;
 mod weak;
@@ -12,6 +14,8 @@ use std::vec::Vec;
 use quoring_ports::{Geometry, Medium};
 
 pub use self::error::Error;
+use self::faults::Faults;
+use self::random::Random;
 
 /// A medium in RAM that enforces the rules of flash and simulates power cuts.
 ///
@@ -19,7 +23,8 @@ pub use self::error::Error;
 ///   a rule fails, changes nothing, and is [counted](Counters::violations).
 /// - Power can be [cut](Self::cut_after) in any operation. [`Tear`] says what the interrupted one
 ///   leaves. Then nothing works until [`restore_power`](Self::restore_power).
-/// - Pages [wear out](Self::with_endurance), if you want.
+/// - Pages [wear out](Self::with_endurance), if you want. Calls can also fail while the power is
+///   on: see [`fail_reads`](Self::fail_reads) and [`fail_after`](Self::fail_after).
 /// - If the [`Geometry`] is not ordered, flash programs up to [`PROGRAM`] bytes at once, and a cut
 ///   leaves any part of them. A medium without erase, such as a file, loses a random part of all
 ///   that was written since the last sync.
@@ -39,6 +44,7 @@ pub struct MockFlash {
     /// The same for the bits that read differently from start to start.
     weak_bits: Vec<(usize, u8)>,
     leaves_weak_bits: bool,
+    faults: Faults,
     counters: Counters,
     /// The number of operations so far.
     operations: u64,
@@ -98,6 +104,8 @@ impl Tear {
 enum Word {
     Erased,
     Programmed,
+    /// Programmed by a tool, with bytes that read as erased.
+    Padding,
     Unreadable,
 }
 
@@ -129,6 +137,7 @@ impl MockFlash {
             worn_bits: Vec::new(),
             weak_bits: Vec::new(),
             leaves_weak_bits: false,
+            faults: Faults::default(),
             counters: Counters::default(),
             operations: 0,
             power: Power::On,
@@ -264,6 +273,9 @@ impl MockFlash {
         self.check(offset, page, page)?;
         let Some(erased) = self.geometry.erased else { return Ok(()) };
         let cut = self.interrupts();
+        if cut.is_none() && self.faults.unerasable.contains(&(offset / self.geometry.page)) {
+            return Err(Error::Refused);
+        }
         let from = offset as usize;
         self.counters.erases += 1;
         self.wear[from / page] += 1;
@@ -369,17 +381,21 @@ impl MockFlash {
         content
     }
 
-    /// Counts an operation. Returns how it is torn if the power fails in it.
+    /// Counts an operation. Returns how it is torn if it or the power fails.
     const fn interrupts(&mut self) -> Option<Tear> {
         self.operations += 1;
-        let Power::Cut(left, tear) = self.power else { return None };
-        self.power = Power::Cut(left.saturating_sub(1), tear);
-        if left == 0 { Some(tear) } else { None }
+        let failure = self.faults.count_operation();
+        let Power::Cut(left, tear) = self.power else { return failure };
+        self.power = if left == 0 { Power::Off } else { Power::Cut(left - 1, tear) };
+        if left == 0 { Some(tear) } else { failure }
     }
 
     fn end(&mut self, cut: Option<Tear>) -> Result<(), Error> {
         if cut.is_none() {
             return Ok(());
+        }
+        if self.is_on() {
+            return Err(Error::Refused);
         }
         self.cut_now();
         Err(Error::PowerLoss)
@@ -423,6 +439,7 @@ impl Medium for MockFlash {
         self.counters.reads += 1;
         self.counters.bytes_read += bytes.len() as u64;
         self.check(offset, bytes.len(), 1)?;
+        self.check_failing_reads()?;
         let (from, word) = (offset as usize, self.word());
         let mut words = from / word..(from + bytes.len()).div_ceil(word);
         if let Some(bad) = words.find(|&index| self.words[index] == Word::Unreadable) {
@@ -441,9 +458,10 @@ impl Medium for MockFlash {
         let erases = self.geometry.erased.is_some();
         let programmed = |index: &usize| self.words[*index] != Word::Erased;
         if let Some(taken) = (first..first + bytes.len() / word).find(programmed).filter(|_| erases) {
-            self.counters.violations += 1;
+            self.counters.violations += u64::from(self.words[taken] != Word::Padding);
             return Err(Error::NotErased((taken * word) as u32));
         }
+        self.check_unwritable(offset, bytes.len())?;
         let step = self.programmed_together() as usize;
         let (mut at, mut rest) = (offset as usize, bytes);
         while !rest.is_empty() {
@@ -465,28 +483,5 @@ impl Medium for MockFlash {
 
     async fn sync(&mut self) -> Result<(), Error> {
         self.sync_now()
-    }
-}
-
-/// A small random number generator (SplitMix64).
-#[derive(Clone, Debug)]
-struct Random(u64);
-
-impl Random {
-    /// Returns a number below `bound`, which must not be zero.
-    const fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound as u64) as usize
-    }
-
-    /// Returns true with probability 1 / `n`.
-    const fn chance(&mut self, n: usize) -> bool {
-        self.below(n) == 0
-    }
-
-    const fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ mixed >> 31
     }
 }

@@ -13,6 +13,7 @@ mod inspect;
 mod io;
 mod mend;
 mod merge;
+mod oldest;
 mod operation;
 mod page;
 mod pages;
@@ -22,6 +23,7 @@ mod read_entry;
 mod read_positions;
 mod records;
 mod recover;
+mod refused;
 mod scan;
 mod snapshots;
 mod steps;
@@ -32,7 +34,7 @@ mod writer;
 use core::num::NonZeroU32;
 
 use quoring_core::{Capacity, EntryId, HardState, LogIndex, Recovery, RecoveryError, Snapshot, Term};
-use quoring_ports::{Defect, LogStore, Medium, ReadError, SnapshotError};
+use quoring_ports::{Defect, LogStore, Medium, ReadError, SnapshotError, let_others_run};
 use quoring_ring::{Crc32c, Kind, Record};
 
 use self::append::{entry_index, next_entry};
@@ -101,6 +103,13 @@ pub struct PagedLog<
     phase: Phase,
     /// A page was begun and not read back yet.
     has_new_page: bool,
+    /// The newest page has taken no batch since the start. A flash tool may have programmed its
+    /// blank words, so a write that fails there is no defect of the medium.
+    is_tail_unproven: bool,
+    /// The number of writes and erases that the driver has refused since the last durable batch.
+    refusals: u8,
+    /// See [`LogStore::pause_after_erases`].
+    pauses_after_erases: bool,
     /// The next page is erased in advance when the tail has reached this offset. After a start, the
     /// log first writes half a page: otherwise, a board that restarts again and again would erase
     /// one and the same page each time.
@@ -223,6 +232,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     fn reset_state(&mut self) {
         self.sequence = 0;
         self.has_new_page = false;
+        self.is_tail_unproven = true;
+        self.refusals = 0;
         self.last = EntryId::ZERO;
         self.hard_state = HardState::BLANK;
         self.promise = 0;
@@ -240,7 +251,11 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         loop {
             // With `while let`, the future would keep space for an error.
             let Some(operation) = step(self)? else { return Ok(()) };
-            self.io.finish(operation).await?;
+            self.io.finish(operation).await.or_else(|failure| self.handle_failure(operation, failure))?;
+            let is_log_erase = matches!(operation, Operation::Erase) && self.io.erased_page() < self.pages.len();
+            if is_log_erase && self.pauses_after_erases {
+                let_others_run().await;
+            }
         }
     }
 
@@ -351,6 +366,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     fn claim(&mut self, board: NonZeroU32) -> Result<(), Self::Error> {
         self.salt_with_board(board.get())
+    }
+
+    fn pause_after_erases(&mut self) {
+        self.pauses_after_erases = true;
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Self::Error> {

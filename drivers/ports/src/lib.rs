@@ -21,6 +21,7 @@ mod clock;
 mod link;
 mod log_store;
 mod medium;
+mod pause;
 mod polled_store;
 mod transport;
 
@@ -28,5 +29,7 @@ pub use clock::Clock;
 pub use link::{Link, Received, Sending};
 pub use log_store::{LogStore, ReadError, SnapshotError};
 pub use medium::{Defect, Geometry, Medium, WithoutReadBack};
+#[doc(hidden)]
+pub use pause::let_others_run;
 pub use polled_store::{PolledStore, SnapshotPiece, Write, WriteError};
 pub use transport::Transport;

@@ -64,6 +64,11 @@ pub trait LogStore {
         Ok(())
     }
 
+    /// Asks the store to let other tasks run after each erase in [`append`](Self::append) and
+    /// [`maintain`](Self::maintain), such as one that feeds a watchdog. A node with an executor
+    /// calls it at its start. A store that wraps another one should pass the call on.
+    fn pause_after_erases(&mut self) {}
+
     /// Makes `batch`, one or more whole records, durable.
     ///
     /// # Errors
@@ -187,7 +192,7 @@ pub enum SnapshotError<E> {
     /// It has more bytes than [`LogStore::snapshot_limit`].
     TooLarge,
     /// The bytes do not continue those that were written before, or the length or the checksum of
-    /// the snapshot is wrong.
+    /// the snapshot is wrong, or the medium has not taken them.
     Mismatch,
     /// The medium failed. The node halts.
     Store(E),

@@ -180,7 +180,7 @@ impl<M: Medium> Medium for WithoutReadBack<M> {
     }
 }
 
-/// The reason why a medium does not hold what it was given, although it reported no error.
+/// The reason why a medium does not hold what it was given.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -189,8 +189,10 @@ pub enum Defect {
     WriteProtected,
     /// An erase cleared more or less than one page.
     PageSize,
-    /// Single bits are wrong.
+    /// Single bits are wrong, or single pages fail again and again.
     WornOut,
+    /// The driver returns errors for one page after the other.
+    Refusing,
 }
 
 impl Defect {
@@ -201,6 +203,7 @@ impl Defect {
             Self::WriteProtected => "a write or an erase had no effect: remove the medium's write protection",
             Self::PageSize => "an erase cleared more or less than a page: set the page size of the data sheet",
             Self::WornOut => "the medium is worn out: start the node with a new one",
+            Self::Refusing => "writes or erases keep failing: check the medium's supply and protection, or replace it",
         }
     }
 }

@@ -17,7 +17,8 @@ pub trait PolledStore: LogStore {
     fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error>;
 
     /// Begins or continues a write. While it is pending, the node repeats it with the same value,
-    /// and neither reads nor writes anything else.
+    /// and neither reads nor writes anything else. It is pending at least once after each erase:
+    /// the node then returns to the program, which can feed its watchdog.
     ///
     /// Returns the result of [`LogStore::maintain`] for [`Write::Maintain`], and otherwise `true`.
     ///

@@ -138,7 +138,9 @@ async fn write_piece<P: Platform>(
     let mut store = shared.use_store(&shared.wakers.saver).await;
     let piece = saving.piece(&mut shared, bytes)?;
     let written = snapshots::write(&mut *store, &piece).await;
-    saving.handle_written(&mut shared, &*store, bytes, written)
+    let saved = saving.handle_written(&mut shared, &*store, bytes, written);
+    store.hold_after_piece().await;
+    saved
 }
 
 impl<P: Platform> Drop for Save<'_, '_, P> {

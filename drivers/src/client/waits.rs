@@ -38,14 +38,14 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Only the leader knows of the state of other nodes.
     pub fn waits_for(&self) -> Option<Wait> {
         let now = self.shared.clock.now();
-        self.shared.with(|state| state.raft.waits_for(now))
+        self.shared.common.snapshot_fault.or_wait(self.shared.with(|state| state.raft.waits_for(now)))
     }
 
     /// Returns whether this node leads, and the cluster would continue without any one of its
     /// voters. Ask the leader before you switch a node off.
     pub fn tolerates_failure(&self) -> bool {
         let now = self.shared.clock.now();
-        self.shared.with(|state| state.raft.tolerates_failure(now))
+        self.shared.with(|state| state.raft.tolerates_failure(now)) && self.shared.common.snapshot_fault.state_fits()
     }
 
     /// Returns a handle that reports each wait that lasts longer than usual.

@@ -10,6 +10,7 @@ use quoring_ring::{Checksum, Crc32c, Reader};
 
 use super::Halt;
 use super::clients::RequestKey;
+use super::snapshot_fault::SnapshotFault;
 
 /// The Raft core of a node, if it is not recorded.
 #[cfg(not(feature = "recording"))]
@@ -67,6 +68,7 @@ pub(crate) trait FrontEnd<'a> {
     /// Tells the log writer that a new snapshot is durable, which lets it purge more; and the
     /// applier, which must restore the snapshot if it came from a leader.
     fn handle_durable_snapshot(&mut self) {
+        self.common().snapshot_fault.clear();
         self.common().purge_pending.raise();
         self.common().snapshot_pending.raise();
         self.schedule_snapshot_users();
@@ -116,6 +118,7 @@ pub(crate) struct Common<'a> {
     pub(crate) purge_pending: Flag,
     /// The number of pages that the store has given up, at most 255.
     pub(crate) worn_pages: AtomicU8,
+    pub(crate) snapshot_fault: SnapshotFault,
 }
 
 impl Common<'_> {

@@ -77,6 +77,7 @@ impl Halt {
             Some(Defect::WriteProtected) => Self::WriteProtected,
             Some(Defect::PageSize) => Self::PageSize,
             Some(Defect::WornOut) => Self::WornOut,
+            Some(Defect::Refusing) => self,
             _ if store.worn_pages() > 0 => Self::WornOut,
             _ => self,
         }

@@ -97,7 +97,10 @@ pub(crate) fn handle_written<'a>(
     let result = match written {
         Ok(()) if chunk.is_last() && generations.is_none() => return Err(front.halt(Halt::Snapshot)),
         Ok(()) => ChunkResult::Stored,
-        Err(SnapshotError::TooLarge) => ChunkResult::TooLarge,
+        Err(SnapshotError::TooLarge) => {
+            front.common().snapshot_fault.note_too_large();
+            ChunkResult::TooLarge
+        }
         Err(SnapshotError::Superseded | SnapshotError::Mismatch) => ChunkResult::Discarded,
         Err(SnapshotError::Store(defect)) => return Err(front.halt(Halt::Snapshot.or_defect(store, defect))),
     };

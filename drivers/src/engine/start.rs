@@ -17,6 +17,7 @@ use quoring_ring::{ALIGN, BorrowedStorage, Checksum};
 use super::applier::Applier;
 use super::log_writer::LogWriterState;
 use super::receiver::ReceiverState;
+use super::snapshot_fault::SnapshotFault;
 use super::{Common, Core, Flag, Halt};
 
 /// The reason why a node did not start. The node has written nothing, except for repairs that the
@@ -147,6 +148,7 @@ pub(crate) fn start<'a, S: LogStore>(
             snapshot_pending: Flag::new(raft.snapshot().is_some()),
             purge_pending: Flag::new(true),
             worn_pages: AtomicU8::new(0),
+            snapshot_fault: SnapshotFault::new(),
         },
         raft,
         receiver: ReceiverState::new(memory.receiver, now),

@@ -120,7 +120,8 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     }
 
     /// Does the work that is due, and returns the time of the next call, which may have passed.
-    /// Call it earlier when a frame has arrived, and after each request.
+    /// Call it earlier when a frame has arrived, and after each request. It erases one page at
+    /// most.
     ///
     /// `state` is the same in each call, and has its initial value in the first one. It then passes
     /// through old values until the node has caught up.
@@ -142,6 +143,10 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
             }
             // The program may send its next command now, which then carries the commit index.
             if self.front.requests.has_response {
+                break;
+            }
+            // The store may have blocked for an erase, and the program must feed its watchdog.
+            if !self.store.is_free() {
                 break;
             }
         }

@@ -46,12 +46,12 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
 
     /// Returns what this node waits for, or `None` if there is nothing. Its text says what to do.
     pub fn waits_for(&self) -> Option<Wait> {
-        self.front.raft.waits_for(self.front.clock.now())
+        self.front.common.snapshot_fault.or_wait(self.front.raft.waits_for(self.front.clock.now()))
     }
 
     /// Returns whether this node leads, and the cluster would continue without any one voter.
     pub fn tolerates_failure(&self) -> bool {
-        self.front.raft.tolerates_failure(self.front.clock.now())
+        self.front.raft.tolerates_failure(self.front.clock.now()) && self.front.common.snapshot_fault.state_fits()
     }
 
     /// Takes the oldest event, for your log. The node keeps the last eight.

@@ -5,6 +5,7 @@ use core::sync::atomic::{Ordering, fence};
 
 use embassy_futures::yield_now;
 use embassy_sync::mutex::MutexGuard;
+use quoring_ports::let_others_run;
 
 use crate::node::Platform;
 use crate::shared::Shared;
@@ -59,6 +60,14 @@ pub(crate) struct StoreGuard<'s, 'a, P: Platform> {
     // Dropped before the notifier: the other tasks are woken when the store is free.
     store: MutexGuard<'s, P::Mutex, P::Store>,
     _notifier: ReleaseNotifier<'s, 'a, P>,
+}
+
+impl<P: Platform> StoreGuard<'_, '_, P> {
+    /// Keeps the store while other tasks run, such as one that feeds a watchdog: a piece of a
+    /// snapshot may have needed an erase, and the next write may need one, too.
+    pub(crate) fn hold_after_piece(&mut self) -> impl Future<Output = ()> {
+        let_others_run()
+    }
 }
 
 impl<P: Platform> Deref for StoreGuard<'_, '_, P> {

@@ -107,6 +107,8 @@ impl<'a, P: Platform> Receiver<'a, P> {
             Ok(()) if chunk.is_last() => snapshots::read_generations(&mut *store, Some(&chunk.snapshot)).await,
             _ => None,
         };
-        receiver::handle_written(&mut self.shared, &*store, chunk, written, generations.as_ref())
+        receiver::handle_written(&mut self.shared, &*store, chunk, written, generations.as_ref())?;
+        store.hold_after_piece().await;
+        Ok(())
     }
 }

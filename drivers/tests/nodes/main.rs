@@ -10,6 +10,7 @@ mod digests;
 mod factory;
 mod generations;
 mod in_process;
+mod on_flash;
 mod one_future;
 mod output_lease;
 mod pieces;

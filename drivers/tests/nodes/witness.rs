@@ -168,3 +168,25 @@ fn a_witness_from_an_earlier_cluster_counts_as_blank() {
     let (term, response) = rig.ask(WitnessRequest { bootstrap_id: 4, ..REQUEST });
     assert_eq!((term, response.vote), (Term::ZERO, None), "the old term would disturb the new leader");
 }
+
+#[test]
+fn failed_reads_at_its_start_do_not_make_a_witness_blank() {
+    let mut flash = MockFlash::new(GEOMETRIES[0]);
+    Rig::adopted(&mut flash);
+    for count in 1..40 {
+        flash.fail_reads(0, count);
+        match Witness::new(&config(), network()[2], &mut flash).wait() {
+            Ok(witness) => assert_eq!(witness.vote(), Some(vote(0, 1)), "{count} reads"),
+            Err(error) => assert_eq!(error, WitnessError::Medium(mock::Error::Refused), "{count} reads"),
+        }
+    }
+}
+
+#[test]
+fn a_witness_votes_on_flash_whose_blank_words_a_tool_has_programmed() {
+    let mut flash = MockFlash::new(GEOMETRIES[1]);
+    flash.program_blank_words();
+    Rig::adopted(&mut flash);
+    flash.program_blank_words();
+    assert_eq!(Rig::start(network(), &mut flash).ask_for_vote(3), Some(WitnessEvent::Voted(vote(1, 3))));
+}

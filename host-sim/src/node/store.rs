@@ -132,6 +132,10 @@ impl LogStore for SimStore<'_> {
         self.end_recovery(recovered, allowed_changes)
     }
 
+    fn pause_after_erases(&mut self) {
+        self.log.pause_after_erases();
+    }
+
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {
         if self.world.has_planted(PlantedFault::EarlyDurability) {
             let delayed_batch = std::mem::take(&mut self.delayed_batch);

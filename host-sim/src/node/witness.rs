@@ -15,10 +15,7 @@ use crate::world::{CLUSTER, SimLink, World, uncounted};
 use crate::{Checker, NodeRole};
 
 pub(crate) async fn run_witness(NodeSpec { world, node, config, .. }: NodeSpec) {
-    let [first, second] = world.stored_votes(node);
     world.chips[node].borrow_mut().is_appending = true;
-    // A read may fail only while there is a second copy.
-    world.chips[node].borrow_mut().fails_next &= first == second;
     let medium = Bus::new(&world, node);
     let transport = SimLink::new(&world, node, &config);
     let mut witness = match Witness::new(&config, transport, medium).await {

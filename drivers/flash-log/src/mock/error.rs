@@ -16,12 +16,15 @@ pub enum Error {
     Misaligned(u32),
     /// The operation goes beyond the end of the medium.
     OutOfBounds(u32),
+    /// The call has failed although the power is on, as the test has asked for.
+    Refused,
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::PowerLoss => f.write_str("the power is off"),
+            Self::Refused => f.write_str("the flash has reported an error"),
             Self::Unreadable(offset) => write!(f, "the word at {offset:#x} fails its error correction"),
             Self::NotErased(offset) => write!(f, "the word at {offset:#x} is already programmed: erase its page first"),
             Self::Misaligned(offset) => write!(f, "the operation at {offset:#x} does not cover whole words or pages"),

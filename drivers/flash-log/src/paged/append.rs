@@ -11,7 +11,7 @@ use super::failure::Failure;
 use super::format::MAX_BATCH_BODY;
 use super::headers::{Origin, PageHeader};
 use super::operation::Operation;
-use super::page::{Page, PageState};
+use super::page::{Health, Page, PageState};
 use super::records::{Checksums, LiveRecords, RecordCursor};
 use super::{EraseFrom, PagedLog};
 use quoring_ports::Medium;
@@ -47,8 +47,12 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         };
         let page = self.pages.get(head);
         let batch_seed = self.io.format.batch_seed(page.seed, self.tail);
+        if let Err(error) = self.io.write_batch(self.io.format.base(head) + self.tail, page.batches, batch_seed, piece)
+        {
+            self.tail = self.io.format.page();
+            return self.handle_refusal(error.into(), head, PageState::Live);
+        }
         self.progress.written = piece.len();
-        self.io.write_batch(self.io.format.base(head) + self.tail, page.batches, batch_seed, piece)?;
         Ok(Operation::Sync)
     }
 
@@ -61,8 +65,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let number = self.pages.get(head).batches;
         if !self.holds_batch(head, self.tail, number)? {
             self.tail = self.io.format.page();
-            return self.give_up(head, PageState::Live);
+            return if self.is_tail_unproven { Ok(()) } else { self.give_up(head, PageState::Live) };
         }
+        self.is_tail_unproven = false;
+        self.refusals = 0;
         self.progress.durable = end;
         self.tail += self.io.format.extent(piece.len() as u32);
         self.pages.update(head, |page| page.batches = number.saturating_add(1));
@@ -154,7 +160,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             previous,
             before: self.last,
         };
-        self.begin_page(number, &page)?;
+        if let Err(error) = self.begin_page(number, &page) {
+            return self.handle_refusal(error.into(), number, PageState::Stale);
+        }
         self.pages.set_state(number, PageState::Live);
         self.continue_at(self.io.format.data());
         // The header must be durable before the first batch.
@@ -181,11 +189,14 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Moves the tail to this offset of a page that has just become the newest one.
     pub(super) fn continue_at(&mut self, tail: u32) {
         self.tail = tail;
+        self.is_tail_unproven = false;
         self.erase_from = EraseFrom::at(self.io.format.page() / 2);
     }
 
     /// Writes the promise and the header of an erased page. It does not become live yet.
     pub(super) fn begin_page(&mut self, number: usize, new: &NewPage) -> Result<(), M::Error> {
+        // A header whose write fails may be valid, so its number is used up in any case.
+        self.sequence = new.sequence;
         self.write_promise(number)?;
         let format = &self.io.format;
         let previous = new.previous.map_or(&Page::NONE, |previous| self.pages.get(previous));
@@ -208,7 +219,6 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             salt: self.salt,
         };
         self.io.write_header(number, &header)?;
-        self.sequence = header.sequence;
         self.has_new_page = true;
         self.pages.update(number, |page| page.take_header(&header, &self.io.format));
         Ok(())
@@ -220,7 +230,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let unused = self.pages.find(PageState::Stale).or_else(|| self.pages.find(PageState::Dirty));
         let oldest = || self.pages.oldest().filter(|_| self.pages.droppable() > 0);
         let Some(number) = unused.or_else(oldest) else { return Ok(None) };
-        if self.pages.get(number).sequence == 0 {
+        if self.pages.get(number).is(PageState::Dirty) {
             // Recovery found no header on this page. If there is one now, the medium does not
             // answer reliably.
             self.io.forget();
@@ -233,10 +243,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     fn wipe(&mut self, number: usize) -> Result<Operation, Failure<M::Error>> {
         self.read_positions.forget();
-        let is_worn = self.io.medium.wears_out() && self.pages.get(number).is_worn;
-        let state = if is_worn { PageState::Worn } else { PageState::Clean };
+        let health = self.pages.get(number).health.after_erase();
+        let state = if health == Health::Worn { PageState::Worn } else { PageState::Clean };
         self.pages.set_state(number, state);
-        self.pages.update(number, |page| *page = Page { state, is_worn, ..Page::NONE });
+        self.pages.update(number, |page| *page = Page { state, health, ..Page::NONE });
         Ok(self.io.wipe(self.io.format.base(number), self.io.format.clear_length())?)
     }
 

@@ -1,13 +1,18 @@
 //! Distinguishes a blank medium from one that does not answer and from one with foreign data.
 
 use core::mem;
+use core::ops::RangeInclusive;
 
 use super::buffers::Buffers;
 use super::error::Error;
 use super::failure::Failure;
-use super::steps::Step;
+use super::operation::Operation;
+use super::steps::{Stage, Step};
 use super::{PagedLog, Phase};
 use quoring_ports::Medium;
+
+/// The sizes in bytes of the words of flash with error correction.
+const CORRECTED_WORDS: RangeInclusive<u32> = 8..=32;
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
@@ -82,16 +87,15 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Reads the page headers until two passes agree. A chip may read as erased while its supply
     /// voltage is still rising.
     ///
-    /// On a blank medium, it programs a mark and returns `Some`. When the mark is durable, call it
-    /// again with `is_doubtful`: the mark proves that the medium answers. It stays until the log
-    /// has its first page, and shows that the remains of an interrupted write belong to the log.
-    pub(super) fn find_pages(&mut self, mut is_doubtful: bool) -> Step<Failure<M::Error>> {
+    /// Returns whether the medium is blank. [Mark](Self::mark_medium) it then, and call this again
+    /// with `is_doubtful`.
+    pub(super) fn find_pages(&mut self, mut is_doubtful: bool) -> Result<bool, Failure<M::Error>> {
         let mut before = None;
         loop {
             self.read_headers()?;
             let free = Some(self.pages.free());
             if free == before {
-                return Ok(None);
+                return Ok(false);
             }
             if before.is_some() && mem::replace(&mut is_doubtful, true) {
                 return Err(self.io.fail(Error::Unreliable));
@@ -105,11 +109,33 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
                 Survey::Foreign(page) if is_doubtful => return Err(self.io.fail(Error::NotBlank(page))),
                 Survey::Blank if is_doubtful => return Err(self.io.fail(Error::Unreliable)),
                 Survey::Foreign(_) => {}
-                // Not on page 0, which is used first. Page 1 is erased soon after.
-                Survey::Blank => return Ok(Some(self.io.write_mark(1)?)),
+                Survey::Blank => return Ok(true),
             }
             (before, is_doubtful) = (None, true);
         }
+    }
+
+    /// Programs the mark, which proves that the medium answers. It stays until the log has its
+    /// first page, and shows that the remains of an interrupted write belong to the log.
+    ///
+    /// Flash with error correction refuses the mark if a tool has programmed it with blank bytes.
+    /// Then the last page is erased for it. That page has no entries, should there be a log.
+    pub(super) fn mark_medium(&mut self) -> Result<Operation, M::Error> {
+        let format = &self.io.format;
+        let last = format.pages() - 1;
+        let may_erase = CORRECTED_WORDS.contains(&format.geometry.word)
+            && format.geometry.erased.is_some()
+            && format.layout.snapshot_pages > 0;
+        if mem::replace(&mut self.progress.stage, Stage::Checking) == Stage::ErasedForMark {
+            return self.io.write_mark(last);
+        }
+        // Not on page 0, which is used first. Page 1 is erased soon after.
+        let marked = self.io.write_mark(1);
+        if marked.is_err() && may_erase && matches!(self.survey()?, Survey::Blank) {
+            self.progress.stage = Stage::ErasedForMark;
+            return self.io.prepare_erase(self.io.format.base(last));
+        }
+        marked
     }
 
     /// Determines the content of a medium without page headers.

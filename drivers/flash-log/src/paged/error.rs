@@ -62,6 +62,9 @@ pub enum Error<E> {
     WriteProtected,
     /// An erase cleared more or less than one page. Correct the page size, and format the medium.
     PageSize,
+    /// The driver returns errors for the writes or erases of one page after the other. Check the
+    /// medium's power supply and its write protection, and start again.
+    Refusing,
 }
 
 /// The kind of damage in a log.
@@ -153,6 +156,7 @@ impl<E: fmt::Display> fmt::Display for Error<E> {
             Self::WornOut => f.write_str("too many pages are worn out: replace the medium"),
             Self::WriteProtected => f.write_str(Defect::WriteProtected.text()),
             Self::PageSize => f.write_str(Defect::PageSize.text()),
+            Self::Refusing => f.write_str(Defect::Refusing.text()),
             Self::OtherBoard => f.write_str(
                 "another board has written the log: if it is a copy, erase it; \
                  if it was moved here, start the node without the unique id of this chip",
@@ -169,6 +173,7 @@ impl<E> Error<E> {
             Self::WriteProtected => Some(Defect::WriteProtected),
             Self::PageSize => Some(Defect::PageSize),
             Self::WornOut => Some(Defect::WornOut),
+            Self::Refusing => Some(Defect::Refusing),
             _ => None,
         }
     }

@@ -94,6 +94,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             Error::OtherBoard => Error::OtherBoard,
             Error::WriteProtected => Error::WriteProtected,
             Error::PageSize => Error::PageSize,
+            Error::Refusing => Error::Refusing,
         }
     }
 }

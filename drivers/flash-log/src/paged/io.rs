@@ -13,6 +13,13 @@ use super::operation::{Erase, Operation};
 use super::writer::{Writer, copy_bytes};
 use quoring_ports::Medium;
 
+/// How often a read must fail on a medium that answers, before its words count as unreadable.
+const ATTEMPTS: u32 = 8;
+
+/// The number of pages that are read to find out whether the medium answers. Not all of them begin
+/// with a torn word.
+const PROBES: usize = 8;
+
 /// A medium with a read buffer and with write buffers for words that are not complete yet.
 #[derive(Clone, Debug)]
 #[repr(C)] // Small cores reach the first bytes with shorter instructions, so the buffers come last.
@@ -90,22 +97,49 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     /// Loads a range of the medium into the buffer.
     fn load(&mut self, at: u32, length: u32) -> Result<(), M::Error> {
-        if at < self.held.start || at + length > self.held.end {
-            let page = self.format.page();
-            let Range { start, end } = self.around(at, length);
-            let into_page = start.checked_rem(page).unwrap_or_default();
-            let ahead = (page - into_page).min(self.around(self.largest_record(), 0).start).max(end - start);
-            self.forget();
-            let mut fill =
-                |count| self.medium.read(start, self.buffer.as_mut().get_mut(..count as usize).unwrap_or_default());
-            // Words further on may be unreadable: try the requested ones alone.
-            self.held = match fill(ahead) {
-                Ok(()) => start..start + ahead,
-                Err(_) => fill(end - start).map(|()| start..end)?,
-            };
-            self.corrections.apply(start, self.buffer.as_mut());
+        self.try_load(at, length)?
+    }
+
+    /// Does the same. The outer error says that the medium does not answer, and the inner one that
+    /// only these words are unreadable.
+    fn try_load(&mut self, at: u32, length: u32) -> Result<Result<(), M::Error>, M::Error> {
+        let mut attempts = 0;
+        while at < self.held.start || at + length > self.held.end {
+            let Err(error) = self.fill(at, length) else { break };
+            attempts += 1;
+            if !self.answers() {
+                return Err(error);
+            }
+            if attempts == ATTEMPTS {
+                return Ok(Err(error));
+            }
         }
+        Ok(Ok(()))
+    }
+
+    /// Reads a range into the buffer, and what follows it on its page.
+    fn fill(&mut self, at: u32, length: u32) -> Result<(), M::Error> {
+        let page = self.format.page();
+        let Range { start, end } = self.around(at, length);
+        let into_page = start.checked_rem(page).unwrap_or_default();
+        let ahead = (page - into_page).min(self.around(self.largest_record(), 0).start).max(end - start);
+        // Words further on may be unreadable: try the requested ones alone.
+        self.fill_exactly(start, ahead).or_else(|_| self.fill_exactly(start, end - start))
+    }
+
+    fn fill_exactly(&mut self, start: u32, count: u32) -> Result<(), M::Error> {
+        self.forget();
+        self.medium.read(start, self.buffer.as_mut().get_mut(..count as usize).unwrap_or_default())?;
+        self.held = start..start + count;
+        self.corrections.apply(start, self.buffer.as_mut());
         Ok(())
+    }
+
+    /// Returns whether the medium can be read at all. If so, an error concerns only its place.
+    pub(super) fn answers(&mut self) -> bool {
+        let count = self.medium.read_size().max(4);
+        let pages = usize::from(self.format.layout.log_pages).min(PROBES);
+        (0..pages).any(|number| self.fill_exactly(self.format.base(number), count).is_ok())
     }
 
     /// Fills `bytes` from any offset.
@@ -120,10 +154,10 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(())
     }
 
-    /// Does the same as [`get`](Self::get), but returns no bytes after a read error on erasable
-    /// media: it means a torn word, not a failed medium.
+    /// Does the same as [`get`](Self::get), but returns no bytes if words of erasable media are
+    /// unreadable: they are torn.
     pub(super) fn readable(&mut self, at: u32, length: u32) -> Result<&[u8], M::Error> {
-        match self.load(at, length) {
+        match self.try_load(at, length)? {
             Ok(()) => Ok(self.loaded(at, length)),
             Err(_) if self.format.geometry.erased.is_some() => Ok(&[]),
             Err(error) => Err(error),

@@ -130,7 +130,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             let Some(header) = self.record_header(at, limit)? else { return Ok(false) };
             let has_index = !matches!(header.kind, Kind::Vote | Kind::Reset);
             let high = if has_index { extend(page.before.index.0, header.index_low) >> 32 } else { 0 };
-            let record = self.get(at, header.size() as u32).ok().and_then(|bytes| Record::parse(bytes).ok());
+            let record = Record::parse(self.readable(at, header.size() as u32)?).ok();
             if record.is_none_or(|record| checksum.verify(&record, high as u32).is_err()) {
                 return Ok(false);
             }

@@ -98,7 +98,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             last_rank: self.pages.get(last).last_rank,
             previous: self.pages.previous(first),
         };
-        self.write_merged(number, &page, sources, body)?;
+        if let Err(failure) = self.write_merged(number, &page, sources, body) {
+            return self.handle_refusal(failure, number, PageState::Stale);
+        }
         if Some(last) == self.pages.newest() {
             self.continue_at(self.io.writer.end() - self.io.format.base(number));
         }

@@ -16,6 +16,8 @@ pub(super) enum Operation {
     Erase,
     /// Makes everything durable that was written.
     Sync,
+    /// Does nothing. A polled write returns to its caller with it.
+    Pause,
 }
 
 /// A page that is being erased.
@@ -37,6 +39,11 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(Operation::Erase)
     }
 
+    /// Returns the number of the page of the last erase.
+    pub(super) fn erased_page(&self) -> usize {
+        self.erase.base.checked_div(self.format.page()).unwrap_or_default() as usize
+    }
+
     /// Waits until the medium has done the operation.
     pub(super) async fn finish(&mut self, operation: Operation) -> Result<(), Failure<M::Error>> {
         match operation {
@@ -45,6 +52,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
                 self.check_erase(self.erase.base, self.erase.neighbours)
             }
             Operation::Sync => Ok(self.medium.sync().await?),
+            Operation::Pause => Ok(()),
         }
     }
 
@@ -56,6 +64,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
                 self.check_erase(self.erase.base, self.erase.neighbours)
             }
             Operation::Sync => Ok(ready!(self.medium.poll_sync())?),
+            Operation::Pause => Ok(()),
         })
     }
 

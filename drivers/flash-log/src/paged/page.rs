@@ -16,8 +16,7 @@ pub struct Page {
     pub(super) has_replacements: bool,
     /// The page holds the remains of an interrupted write.
     pub(super) torn: bool,
-    /// The page no longer holds its bits. It is given up when its records are not needed any more.
-    pub(super) is_worn: bool,
+    pub(super) health: Health,
     /// Entries were replaced since `live` was counted, so it may be too high.
     pub(super) needs_recount: bool,
     pub(super) batches: u16,
@@ -41,7 +40,7 @@ pub struct Page {
 pub(super) enum PageState {
     /// Unused; must be erased before it is used.
     Dirty,
-    /// Replaced by a merged page. Its header is still valid, so it must be erased first of all.
+    /// No part of the log, but its header may be valid. So it must be erased first of all.
     Stale,
     /// Erased and ready for use.
     Clean,
@@ -49,6 +48,29 @@ pub(super) enum PageState {
     Live,
     /// Given up, because it no longer holds its bits.
     Worn,
+}
+
+/// What the writes and erases of a page have shown since the start.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Health {
+    Good,
+    /// The driver has returned an error for it.
+    Refused,
+    /// It was erased once since then.
+    OnTrial,
+    /// It no longer holds its bits. It is given up when its records are not needed any more.
+    Worn,
+}
+
+impl Health {
+    /// Returns the health of the page in its next use.
+    pub(super) const fn after_erase(self) -> Self {
+        match self {
+            Self::Good | Self::OnTrial => Self::Good,
+            Self::Refused => Self::OnTrial,
+            Self::Worn => Self::Worn,
+        }
+    }
 }
 
 impl PageState {
@@ -69,7 +91,7 @@ impl Page {
         has_reset: false,
         has_replacements: false,
         torn: false,
-        is_worn: false,
+        health: Health::Good,
         live: 0,
         needs_recount: false,
     };

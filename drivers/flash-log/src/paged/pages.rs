@@ -3,7 +3,7 @@
 use quoring_core::LogIndex;
 
 use super::buffers::Buffers;
-use super::page::{Page, PageState};
+use super::page::{Health, Page, PageState};
 
 /// The page table.
 #[derive(Clone, Debug)]
@@ -16,14 +16,14 @@ pub(super) struct Pages<B: Buffers> {
     /// entry. The newest page does not count.
     droppable: u16,
     empty: u16,
-    /// The number of pages that [are worn](Page::is_worn), in any state.
+    /// The number of pages that [are worn](Health::Worn), in any state.
     worn: u16,
     /// A live page with a mended batch, which must be written anew; `u16::MAX` for none.
     weak: u16,
     /// Some page may need to be [recounted](Page::needs_recount).
     recount_needed: bool,
-    /// The last snapshot could not be read back.
-    pub(super) has_worn_snapshot: bool,
+    /// What the snapshots since the last good one have shown.
+    pub(super) snapshot_health: Health,
     /// Entries up to this one may be removed.
     purge_limit: LogIndex,
     /// The numbers of the live pages in the order of their ranks, then unused numbers.
@@ -46,7 +46,7 @@ impl<B: Buffers> Pages<B> {
             empty: 0,
             worn: 0,
             recount_needed: false,
-            has_worn_snapshot: false,
+            snapshot_health: Health::Good,
             weak: u16::MAX,
         }
     }
@@ -64,7 +64,7 @@ impl<B: Buffers> Pages<B> {
             empty,
             worn,
             recount_needed,
-            has_worn_snapshot,
+            snapshot_health,
             weak,
         } = self;
         table.as_mut().fill(Page::NONE);
@@ -75,7 +75,7 @@ impl<B: Buffers> Pages<B> {
         *empty = 0;
         *worn = 0;
         *recount_needed = false;
-        *has_worn_snapshot = false;
+        *snapshot_health = Health::Good;
         *weak = u16::MAX;
     }
 
@@ -133,8 +133,8 @@ impl<B: Buffers> Pages<B> {
 
     /// Marks a page as one that no longer holds its bits.
     pub(super) fn set_worn(&mut self, number: usize) {
-        self.worn += u16::from(!self.get(number).is_worn);
-        self.update(number, |page| page.is_worn = true);
+        self.worn += u16::from(self.get(number).health != Health::Worn);
+        self.update(number, |page| page.health = Health::Worn);
     }
 
     /// Returns the number of such pages.
@@ -233,7 +233,11 @@ impl<B: Buffers> Pages<B> {
             self.all().iter().filter(|page| !page.is(PageState::Live) && !page.is(PageState::Worn)).count(),
             "the order has all live pages"
         );
-        assert_eq!(self.worn(), self.all().iter().filter(|page| page.is_worn).count(), "the count of worn pages");
+        assert_eq!(
+            self.worn(),
+            self.all().iter().filter(|page| page.health == Health::Worn).count(),
+            "the count of worn pages"
+        );
         let trimmed = self.all().iter().any(|page| page.is(PageState::Live) && page.needs_recount);
         assert!(self.recount_needed || !trimmed, "a page that must be recounted is remembered");
         let head = self.newest();

@@ -8,6 +8,7 @@ use quoring_ports::{Medium, PolledStore, ReadError, SnapshotError, Write, WriteE
 use super::PagedLog;
 use super::buffers::Buffers;
 use super::failure::Failure;
+use super::operation::Operation;
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers> PolledStore
     for PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
@@ -48,18 +49,23 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Ok(())
     }
 
-    /// Takes the steps of a write until it is done or the medium is busy.
+    /// Takes the steps of a write until it is done, the medium is busy, or a page was erased.
     fn take_steps(&mut self, write: &Write<'_>) -> Result<Poll<()>, SnapshotError<Failure<M::Error>>> {
         let mut next = self.progress.pending.take();
         if next.is_none() {
             self.begin_write()?;
         }
         loop {
-            if let Some(operation) = next
-                && self.io.poll_finish(operation)?.is_pending()
-            {
-                self.progress.pending = next;
-                return Ok(Poll::Pending);
+            if let Some(operation) = next {
+                let Poll::Ready(finished) = self.io.poll_finish(operation) else {
+                    self.progress.pending = next;
+                    return Ok(Poll::Pending);
+                };
+                finished.or_else(|failure| self.handle_failure(operation, failure))?;
+                if matches!(operation, Operation::Erase) {
+                    self.progress.pending = Some(Operation::Pause);
+                    return Ok(Poll::Pending);
+                }
             }
             next = match write {
                 Write::Append(batch) => self.step_append(batch)?,

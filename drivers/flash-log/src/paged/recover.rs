@@ -10,6 +10,7 @@ use super::error::{Damage, Error};
 use super::failure::{Failure, Flaw};
 use super::headers::{Origin, PageHeader};
 use super::mend::Corrections;
+use super::oldest::Search;
 use super::page::{Page, PageState};
 use super::records::{Checksums, RecordCursor};
 use super::scan::{PageScan, Scanned};
@@ -29,7 +30,32 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 {
     /// Reads the pages that [`find_pages`](Self::find_pages) found, and passes their content to
     /// `log`.
+    ///
+    /// Damage and missing entries count only if a second reading finds them, too. The headers are
+    /// read in between, so one passing fault of the medium cannot spoil both readings.
     pub(super) fn find_log(&mut self, log: &mut Recovery) -> Result<(), Failure<M::Error>> {
+        let mut search = Search::OldestPages;
+        loop {
+            let read = self.read_log(log, search);
+            let may_miss_snapshot = self.io.format.layout.snapshot_pages > 0 && self.lacks_entries();
+            if search == Search::AllPages || read.is_ok() && !may_miss_snapshot {
+                return read;
+            }
+            search = Search::AllPages;
+            log.clear();
+            self.find_pages(true).map_err(|failure| match failure {
+                Failure::Medium(_) => failure,
+                Failure::Noted => self.io.fail(Error::Unreliable),
+            })?;
+        }
+    }
+
+    /// Returns whether the log begins later than its newest snapshot ends.
+    fn lacks_entries(&self) -> bool {
+        self.start() > self.snapshots.newest().map_or(LogIndex::ZERO, |snapshot| snapshot.last.index)
+    }
+
+    fn read_log(&mut self, log: &mut Recovery, search: Search) -> Result<(), Failure<M::Error>> {
         self.snapshots.find(&mut self.io)?;
         if let Some(snapshot) = self.snapshots.newest() {
             log.snapshot(snapshot);
@@ -41,7 +67,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.drop_superseded();
         self.check_unfinished()?;
         self.drop_half_begun()?;
-        let broken = self.drop_broken_oldest()?;
+        let broken = self.drop_broken_oldest(search)?;
         if let Some(oldest) = self.pages.oldest() {
             self.last = self.links(oldest)?.before;
         }
@@ -50,10 +76,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.recount_live()?;
         self.replay(first, log)?;
         self.check_end(end)?;
-        let covered = self.snapshots.newest().map_or(LogIndex::ZERO, |snapshot| snapshot.last.index);
         // The damaged pages may be missing only if the snapshot covers them.
         match broken {
-            Some(damage) if self.start() > covered => Err(damage),
+            Some(damage) if self.lacks_entries() => Err(damage),
             _ => Ok(()),
         }
     }
@@ -63,12 +88,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.io.set_corrections(Corrections::NONE);
         self.pages.clear();
         self.reset_state();
-        let mut unreadable = 0;
         // The sequence number of the page whose header the vote came from.
         let mut vote_sequence = 0;
         for number in 0..self.pages.len() {
-            let read = self.io.header(number);
-            if let Ok(Some(header)) = &read {
+            if let Some(header) = &self.io.header(number)? {
                 let header = header.as_ref().map_err(|version| self.io.fail(Error::Version(*version)))?;
                 self.check_owner(header)?;
                 self.sequence = self.sequence.max(header.sequence);
@@ -82,14 +105,6 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
                 self.hard_state.incarnation = found.incarnation;
                 self.pages.update(number, |page| page.take_header(header, &self.io.format));
                 self.pages.set_state(number, PageState::Live);
-            } else if read?.is_none()
-                && let Err(error) = self.io.get(self.io.format.base(number), 1)
-            {
-                unreadable += 1;
-                if unreadable == self.pages.len() {
-                    // A medium that cannot be read is not an empty one.
-                    return Err(Failure::Medium(error));
-                }
             }
         }
         Ok(())
@@ -192,30 +207,20 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         }
     }
 
-    /// Drops damaged pages at the beginning of the log, whose erasing was interrupted. Returns the
-    /// last damage, for the case that the entries are still needed.
-    fn drop_broken_oldest(&mut self) -> Result<Option<Failure<M::Error>>, Failure<M::Error>> {
-        let mut broken = None;
-        while let Some(oldest) = self.pages.oldest()
-            && let Some(expected) = self.expected(oldest)?
-        {
-            let mut scan = self.begin_scan(oldest);
-            let Some(flaw) = self.io.find_damage(&mut scan, expected)? else { break };
-            // The note stays, because any later error ends the recovery.
-            broken = Some(self.io.corrupt(oldest, scan.found_at, flaw));
-            self.pages.set_state(oldest, PageState::Stale);
-        }
-        Ok(broken)
-    }
-
     /// Returns the number of batches of a page according to the next page; `None` for the newest
-    /// page.
-    fn expected(&mut self, number: usize) -> Result<Option<u16>, Failure<M::Error>> {
+    /// page. Fails if the next page has never followed this one.
+    pub(super) fn expected(&mut self, number: usize) -> Result<Option<u16>, Failure<M::Error>> {
         let Some(next) = self.pages.next(number) else { return Ok(None) };
         let header = self.links(next)?;
+        let page = self.pages.get(number);
+        let follower = self.pages.get(next);
+        let is_named = header.previous == page.sequence;
         // A page that was merged after the next page was begun has one batch.
-        let known = header.previous == self.pages.get(number).sequence;
-        Ok(Some(if known { header.previous_batches } else { 1 }))
+        let is_merged = page.sequence > follower.sequence;
+        if page.last_rank + 1 == follower.first_rank && (is_named || is_merged) {
+            return Ok(Some(if is_named { header.previous_batches } else { 1 }));
+        }
+        Err(self.io.corrupt(next, 0, Flaw::Order))
     }
 
     /// Reads all pages. Returns the offset after the last batch of the newest one.
@@ -349,12 +354,11 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Err(self.io.fail(Error::Corrupt { page, offset: cursor.offset(), damage: Damage::Record(error) }))
     }
 
-    /// Checks that the ranks of the live pages have neither gaps nor overlaps.
+    /// Checks that the ranks of the live pages do not overlap.
     fn check_order(&mut self, number: usize, next: Option<usize>) -> Result<(), Failure<M::Error>> {
         let page = self.pages.get(number);
         let is_single = self.pages.count_with_ranks(page.first_rank, page.last_rank) == 1;
-        let follows = next.is_none_or(|next| page.last_rank.checked_add(1) == Some(self.pages.get(next).first_rank));
-        if follows && is_single { Ok(()) } else { Err(self.io.corrupt(next.unwrap_or(number), 0, Flaw::Order)) }
+        if is_single { Ok(()) } else { Err(self.io.corrupt(next.unwrap_or(number), 0, Flaw::Order)) }
     }
 
     /// Updates the page table for a durable record on page `number`: a vote, a reset record or an

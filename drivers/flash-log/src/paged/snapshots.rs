@@ -35,6 +35,8 @@ struct Writing {
     checksum: u32,
     /// The end of the last page that was erased for it.
     erased: u32,
+    /// The medium has refused one of its writes or erases.
+    is_spoiled: bool,
 }
 
 impl Snapshots {
@@ -90,8 +92,15 @@ impl Snapshots {
         let base = io.format.slot(slot);
         io.snapshot_writer.begin(base + io.format.header());
         let erased = if io.format.geometry.erased.is_some() { base + io.format.page() } else { u32::MAX };
-        self.writing = Some(Writing { last, length: 0, checksum: 0, erased });
+        self.writing = Some(Writing { last, length: 0, checksum: 0, erased, is_spoiled: false });
         io.wipe(base, io.format.header()).map(Some)
+    }
+
+    /// Keeps the snapshot that is being written from being continued or finished.
+    pub(super) const fn spoil(&mut self) {
+        if let Some(writing) = &mut self.writing {
+            writing.is_spoiled = true;
+        }
     }
 
     /// Writes the next bytes of the snapshot. If it returns an operation, it first needs an erased
@@ -104,7 +113,7 @@ impl Snapshots {
     ) -> Result<Option<Operation>, SnapshotError<M::Error>> {
         let writing = self.writing.as_mut().filter(|writing| writing.last == last);
         let writing = writing.ok_or(SnapshotError::Superseded)?;
-        if offset != u64::from(writing.length) {
+        if writing.is_spoiled || offset != u64::from(writing.length) {
             return Err(SnapshotError::Mismatch);
         }
         if bytes.len() > (io.format.slot_bytes() - writing.length) as usize {
@@ -131,7 +140,7 @@ impl Snapshots {
         let is_newer = self.newest().is_none_or(|newest| newest.last.index < snapshot.last.index);
         let writing = self.writing.as_ref().filter(|writing| is_newer && writing.last == snapshot.last);
         let writing = writing.ok_or(SnapshotError::Superseded)?;
-        if (u64::from(writing.length), writing.checksum) != (snapshot.length, snapshot.checksum) {
+        if writing.is_spoiled || (u64::from(writing.length), writing.checksum) != (snapshot.length, snapshot.checksum) {
             return Err(SnapshotError::Mismatch);
         }
         self.writing = None;

@@ -10,6 +10,7 @@ use super::buffers::Buffers;
 use super::error::Error;
 use super::failure::Failure;
 use super::operation::Operation;
+use super::page::Health;
 use super::{EraseFrom, PagedLog, Phase};
 
 /// The next operation of the medium, or `None` at the end.
@@ -18,7 +19,7 @@ pub(super) type Step<E> = Result<Option<Operation>, E>;
 /// The state of a write or a recovery between two of its steps.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StepProgress {
-    stage: Stage,
+    pub(super) stage: Stage,
     /// The operation that a polled write waits for.
     pub(super) pending: Option<Operation>,
     /// The bytes of a batch that are durable.
@@ -32,11 +33,13 @@ pub(super) struct StepProgress {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Stage {
+pub(super) enum Stage {
     New,
     Begun,
     /// The header of a snapshot or the mark of a blank medium was written, and is read back next.
     Checking,
+    /// A blank medium has refused its mark, and a page was erased for it.
+    ErasedForMark,
 }
 
 impl StepProgress {
@@ -79,9 +82,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             return Ok(self.continue_with(Some(Operation::Sync)));
         }
         let has_new_mark = self.progress.stage == Stage::Checking;
-        if let Some(mark) = self.find_pages(has_new_mark)? {
-            self.progress.stage = Stage::Checking;
-            return Ok(Some(mark));
+        if self.find_pages(has_new_mark)? {
+            return Ok(Some(self.mark_medium()?));
         }
         self.find_log(log)?;
         self.erase_from = match self.pages.newest() {
@@ -139,11 +141,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             return self.resume_after_refusal(finished).map(Some);
         }
         let is_right = self.snapshots.check(&mut self.io, snapshot)?;
-        self.pages.has_worn_snapshot = !is_right;
-        if !is_right && !self.can_open() {
-            // Without snapshots, nothing can be removed from the full log.
-            return Err(SnapshotError::Store(self.io.fail(Error::WornOut)));
-        }
+        self.set_snapshot_health(if is_right { Health::Good } else { Health::Worn })?;
         self.phase = Phase::Running;
         if is_right { Ok(None) } else { Err(SnapshotError::Mismatch) }
     }
@@ -176,15 +174,21 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         operation
     }
 
-    /// Continues after a refused snapshot write, which changed nothing. After a failure of the
-    /// medium the log stays halted.
+    /// Continues after a snapshot write that the log or the flash has refused. After a failure of
+    /// the whole medium, the log stays halted.
     fn resume_after_refusal<T>(
         &mut self,
         written: Result<T, SnapshotError<M::Error>>,
     ) -> Result<T, SnapshotError<Failure<M::Error>>> {
-        if matches!(written, Err(SnapshotError::Superseded | SnapshotError::TooLarge | SnapshotError::Mismatch)) {
-            self.phase = Phase::Running;
-        }
-        written.map_err(|error| error.map_store(Failure::Medium))
+        let refusal = match written.map_err(|error| error.map_store(Failure::Medium)) {
+            Ok(written) => return Ok(written),
+            Err(SnapshotError::Store(failure)) => {
+                self.handle_snapshot_refusal(failure)?;
+                SnapshotError::Mismatch
+            }
+            Err(refusal) => refusal,
+        };
+        self.phase = Phase::Running;
+        Err(refusal)
     }
 }

@@ -13,7 +13,7 @@ use super::buffers::Buffers;
 use super::error::Error;
 use super::failure::Failure;
 use super::io::Io;
-use super::page::{Page, PageState};
+use super::page::{Health, Page, PageState};
 use super::scan::Scanned;
 
 /// The smallest number of pages with which the log goes on.
@@ -41,7 +41,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         if matches!(self.io.next_batch(&mut scan)?, Scanned::Batch) && scan.found_at == at {
             return Ok(true);
         }
-        self.io.check_written(scan.base + at)?;
+        if !self.is_tail_unproven {
+            self.io.check_written(scan.base + at)?;
+        }
         Ok(false)
     }
 
@@ -82,20 +84,29 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.pages.set_worn(number);
         self.pages.set_state(number, state);
         let left = self.pages.len() - self.pages.worn();
-        if left < LEAST { Err(self.io.fail(Error::WornOut)) } else { Ok(()) }
+        if left < LEAST { Err(self.worn_out()) } else { Ok(()) }
+    }
+
+    /// Notes what the last snapshot has shown. Without snapshots, a full log cannot go on.
+    pub(super) fn set_snapshot_health(&mut self, health: Health) -> Result<(), Failure<M::Error>> {
+        self.pages.snapshot_health = health;
+        if health == Health::Worn && !self.can_open() { Err(self.io.fail(Error::WornOut)) } else { Ok(()) }
+    }
+
+    /// Returns the error for a log that cannot go on without the pages that it has given up. A worn
+    /// page refuses twice, so more refusals in a row may have another cause.
+    pub(super) const fn worn_out(&mut self) -> Failure<M::Error> {
+        self.io.fail(if self.refusals > 2 { Error::Refusing } else { Error::WornOut })
     }
 
     /// Returns the error for a log without space. If pages were given up, that is the reason.
     pub(super) fn full(&mut self) -> Failure<M::Error> {
-        self.io.fail(if self.count_worn() > 0 { Error::WornOut } else { Error::Full })
+        if self.count_worn() > 0 { self.worn_out() } else { self.io.fail(Error::Full) }
     }
 
     /// Returns the number of pages that were given up since the start.
     pub(super) fn count_worn(&self) -> usize {
-        if !self.io.medium.wears_out() {
-            return 0;
-        }
-        self.pages.worn() + usize::from(self.pages.has_worn_snapshot)
+        self.pages.worn() + usize::from(self.pages.snapshot_health == Health::Worn)
     }
 }
 

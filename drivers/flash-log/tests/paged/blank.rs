@@ -4,7 +4,7 @@
 use super::*;
 
 /// All kinds of media.
-const MEDIA: [Geometry; 11] = [
+pub(crate) const MEDIA: [Geometry; 11] = [
     geometry(1, Some(0xFF)),
     geometry(4, Some(0xFF)),
     geometry(8, Some(0x00)),
@@ -48,7 +48,7 @@ impl Quirk for Unready {
 }
 
 /// Creates a log on several pages that begins after a snapshot.
-fn history(geometry: Geometry) -> (MockFlash, Model) {
+pub(crate) fn history(geometry: Geometry) -> (MockFlash, Model) {
     let (mut log, mut model) = (fresh(geometry), Model { allowed: 10, ..Model::default() });
     model.append(&mut log, &vote_with_incarnation(3, 0x81, 5));
     (1..=12).for_each(|index| model.append(&mut log, &entry(3, index, &[1; 40])));
@@ -65,6 +65,7 @@ fn start_on(flash: &MockFlash, model: &Model, chip: Unready) -> (bool, Quirky<Un
     let context = format!("{:?} {chip:?}", flash.geometry());
     let mut log = open(Quirky(flash.clone(), chip));
     let found = scan(&mut log).map(|found| assert_eq!(found.finish().unwrap().last.0, model.last, "{context}"));
+    assert!(!matches!(found, Err(Error::Corrupt { .. })), "an intact log is called damaged: {context}");
     if found.is_err() {
         assert_eq!(now(log.append(&vote(9, 0x80))), Err(Error::Halted), "{context}");
     }

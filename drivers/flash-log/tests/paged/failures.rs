@@ -8,7 +8,8 @@ use quoring_ports::{Geometry, LogStore, Medium, ReadError};
 use crate::model::{Model, OpGenerator};
 use crate::rig::{NOR, append, append_each, entry, fresh, geometry, open, random, read, scan};
 
-/// A medium that refuses one write, erase or sync.
+/// A medium that refuses one sync, or without erasing one write. `driver_errors.rs` has the writes
+/// and erases of flash, after which the log goes on.
 #[derive(Clone)]
 struct Flaky {
     flash: MockFlash,
@@ -40,12 +41,13 @@ impl Medium for Flaky {
     }
 
     fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), mock::Error> {
-        self.count_operation()?;
+        if self.geometry().erased.is_none() {
+            self.count_operation()?;
+        }
         self.flash.write(offset, bytes)
     }
 
     async fn erase(&mut self, offset: u32) -> Result<(), mock::Error> {
-        self.count_operation()?;
         self.flash.erase_now(offset)
     }
 
@@ -59,7 +61,7 @@ const MEDIA: [Geometry; 3] = [NOR, geometry(1, None), geometry(32, Some(0))];
 
 /// The history has appends, merges, maintenance and snapshots.
 #[test]
-fn an_operation_fails_if_any_of_its_writes_erases_or_syncs_does() {
+fn an_operation_fails_if_any_of_its_writes_or_syncs_does() {
     for (seed, geometry) in (0..).zip(MEDIA) {
         let mut log = open(Flaky::new(geometry));
         scan(&mut log).unwrap();

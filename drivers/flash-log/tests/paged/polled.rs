@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::task::Poll;
 
-use embassy_futures::{block_on, yield_now};
+use embassy_futures::{block_on, poll_once, yield_now};
 use quoring_core::{Capacity, LogIndex, Recovery, Snapshot};
 use quoring_flash_log::mock::{self, MockFlash, Tear};
 use quoring_flash_log::paged::{Error, PagedLog};
@@ -14,7 +14,7 @@ use quoring_ports::{
 use quoring_ring::DEFAULT_CRC32C;
 
 use crate::model::{Model, Op, OpGenerator};
-use crate::rig::{CLUSTER, NOR, RECORD, entry, geometry, now, open, random, scan, snapshot, unordered};
+use crate::rig::{CLUSTER, NOR, RECORD, entry, fresh, geometry, now, open, random, scan, snapshot, unordered};
 
 const GEOMETRIES: [Geometry; 6] = [
     NOR,
@@ -345,6 +345,38 @@ fn a_medium_that_only_has_futures_blocks_and_does_each_operation_once() {
     scan(&mut awaited).unwrap();
     scan(&mut polled).unwrap();
     block_on(awaited.append(&batch)).unwrap();
-    assert_eq!(polled.poll_write(&Write::Append(&batch)), Poll::Ready(Ok(true)));
+    assert_eq!(poll_to_end(&mut polled, &Write::Append(&batch)), Ok(true));
     assert_eq!(polled.medium().0.counters(), awaited.medium().0.counters());
+}
+
+/// The history has appends that need a merge, and so several erases.
+#[test]
+fn a_poll_erases_one_page_at_most() {
+    let mut log = fresh(NOR);
+    let mut model = Model::default();
+    let mut ops = OpGenerator::new(random(4));
+    let mut most_in_a_write = 0;
+    for _ in 0..1000 {
+        let op = ops.next(&model, log.capacity().free);
+        op.apply(&mut model);
+        let Op::Append(batch) = &op else {
+            op.run(&mut log).unwrap();
+            continue;
+        };
+        let mut awaited = log.clone();
+        let first = log.medium().counters().erases;
+        let mut before = first;
+        while log.poll_write(&Write::Append(batch)).is_pending() {
+            before += 1;
+            assert_eq!(log.medium().counters().erases, before);
+        }
+        assert_eq!(log.medium().counters().erases, before);
+        most_in_a_write = most_in_a_write.max(before - first);
+
+        awaited.pause_after_erases();
+        let mut append = std::pin::pin!(awaited.append(batch));
+        let pauses = (0..).take_while(|_| poll_once(append.as_mut()).is_pending()).count();
+        assert_eq!(pauses as u64, 2 * (before - first));
+    }
+    assert!(most_in_a_write > 1);
 }

@@ -29,7 +29,10 @@ fn find(log: &mut Log, models: &[Model], context: &dyn Fn() -> String) -> usize 
     })
 }
 
-fn sweep(geometry: Geometry, seed: u64, steps: usize, tally: &mut Tally) {
+/// Gives the medium a fault at each restart without a cut.
+type Disturb = fn(&mut MockFlash);
+
+fn sweep(geometry: Geometry, seed: u64, steps: usize, disturb: Disturb, tally: &mut Tally) {
     let (mut generator, mut model, earlier_cuts) = (OpGenerator::new(random(seed)), Model::default(), tally.cuts);
     let mut log = open(MockFlash::new(geometry).with_seed(seed).with_weak_bits());
     recover(&mut log).unwrap();
@@ -70,6 +73,7 @@ fn sweep(geometry: Geometry, seed: u64, steps: usize, tally: &mut Tally) {
             // Restart without a cut from time to time.
             generator.restart(&model);
             log = restarted(log.medium());
+            disturb(log.medium_mut());
             find(&mut log, std::slice::from_ref(&model), &|| format!("{geometry:?} seed {seed} step {step}"));
         }
     }
@@ -104,9 +108,9 @@ fn go_on(mut log: Log, mut model: Model, seed: u64, tally: &mut Tally, context: 
     find(&mut restarted(log.medium()), std::slice::from_ref(&model), context);
 }
 
-fn sweeps(geometry: Geometry, seeds: std::ops::Range<u64>, steps: usize) {
+fn sweeps(geometry: Geometry, seeds: std::ops::Range<u64>, steps: usize, disturb: Disturb) {
     let mut sum = Tally::default();
-    seeds.for_each(|seed| sweep(geometry, seed, steps, &mut sum));
+    seeds.for_each(|seed| sweep(geometry, seed, steps, disturb, &mut sum));
     let Geometry { word, erased, ordered, .. } = geometry;
     println!("word size {word}, erased {erased:?}, ordered {ordered}: {sum:?}");
     assert!(sum.cuts > 1000 && sum.again > 100 && sum.before > 0 && sum.after > 0 && sum.merged > 0);
@@ -119,7 +123,7 @@ macro_rules! every_cut {
             /// Scenarios 34, 35, 36, 64
             #[test]
             fn $name() {
-                sweeps($geometry, $seeds, $steps);
+                sweeps($geometry, $seeds, $steps, |_| {});
             }
         )*
     };
@@ -142,4 +146,11 @@ every_cut! {
     words_of_32_bytes_programmed_together: unordered(32, Some(0)), 36..39, 250;
     words_of_256_bytes_without_order: unordered(256, Some(0xFF)), 39..42, 250;
     words_with_a_cache: unordered(16, None), 28..30, 250;
+}
+
+#[test]
+fn words_that_a_tool_has_programmed() {
+    for geometry in [NOR, unordered(32, Some(0xFF))] {
+        sweeps(geometry, 42..44, 150, MockFlash::program_blank_words);
+    }
 }
