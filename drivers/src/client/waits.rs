@@ -42,7 +42,8 @@ impl<'a, P: Platform> Node<'a, P> {
     }
 
     /// Returns whether this node leads, and the cluster would continue without any one of its
-    /// voters. Ask the leader before you switch a node off.
+    /// voters. Ask the leader before you switch a node off. It is false while the state
+    /// [does not fit](Wait::SmallerState) into a snapshot.
     pub fn tolerates_failure(&self) -> bool {
         let now = self.shared.clock.now();
         self.shared.with(|state| state.raft.tolerates_failure(now)) && self.shared.common.snapshot_fault.state_fits()

@@ -34,7 +34,8 @@ pub enum SaveError {
     /// The state is larger than this many bytes, the limit of the store. Give the store more space
     /// for snapshots: without them the log fills up, and the leader accepts no more commands.
     TooLarge(u64),
-    /// A snapshot from the leader has replaced it. Drop it and ask for the next step.
+    /// A snapshot from the leader has replaced it, or the medium has not taken it. Drop it and ask
+    /// for the next step.
     Superseded,
     /// The node has stopped.
     Halted(Halt),

@@ -5,7 +5,7 @@ use quoring_core::sessions::generations_len;
 use quoring_ports::{LogStore, SnapshotError, SnapshotPiece, WriteError};
 
 use super::{Applier, SaveError};
-use crate::engine::{FrontEnd, Halt};
+use crate::engine::{Common, FrontEnd, Halt};
 
 /// A snapshot that is being saved.
 #[derive(Clone, Copy)]
@@ -79,7 +79,7 @@ impl Saving {
     ) -> Result<SnapshotPiece<'p>, SaveError> {
         let offset = self.snapshot.length;
         if offset + bytes.len() as u64 > front.common().snapshot_limit {
-            return Err(SaveError::TooLarge(self.limit));
+            return Err(self.too_large(front.common()));
         }
         front.check_halted().map_err(SaveError::Halted)?;
         if front.is_covered(self.snapshot.last.index) {
@@ -98,8 +98,12 @@ impl Saving {
         written: Result<(), WriteError>,
     ) -> Result<(), SaveError> {
         written.map_err(|error| match error {
-            SnapshotError::TooLarge => SaveError::TooLarge(self.limit),
-            SnapshotError::Superseded | SnapshotError::Mismatch => SaveError::Superseded,
+            SnapshotError::TooLarge => self.too_large(front.common()),
+            SnapshotError::Superseded => SaveError::Superseded,
+            SnapshotError::Mismatch => {
+                front.common().snapshot_fault.note_not_written();
+                SaveError::Superseded
+            }
             SnapshotError::Store(defect) => SaveError::Halted(front.halt(Halt::Snapshot.or_defect(store, defect))),
         })?;
         if bytes.is_empty() {
@@ -119,5 +123,10 @@ impl Saving {
 
     pub(crate) const fn limit(&self) -> u64 {
         self.limit
+    }
+
+    fn too_large(&self, common: &Common<'_>) -> SaveError {
+        common.snapshot_fault.note_too_large();
+        SaveError::TooLarge(self.limit)
     }
 }
