@@ -110,6 +110,8 @@ pub struct PagedLog<
     refusals: u8,
     /// See [`LogStore::pause_after_erases`].
     pauses_after_erases: bool,
+    /// See [`LogStore::take_snapshot_erase`].
+    has_snapshot_erase: bool,
     /// The next page is erased in advance when the tail has reached this offset. After a start, the
     /// log first writes half a page: otherwise, a board that restarts again and again would erase
     /// one and the same page each time.
@@ -252,9 +254,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             // With `while let`, the future would keep space for an error.
             let Some(operation) = step(self)? else { return Ok(()) };
             self.io.finish(operation).await.or_else(|failure| self.handle_failure(operation, failure))?;
-            let is_log_erase = matches!(operation, Operation::Erase) && self.io.erased_page() < self.pages.len();
-            if is_log_erase && self.pauses_after_erases {
-                let_others_run().await;
+            match operation {
+                Operation::Erase if self.io.erased_page() >= self.pages.len() => self.has_snapshot_erase = true,
+                Operation::Erase if self.pauses_after_erases => let_others_run().await,
+                _ => {}
             }
         }
     }
@@ -370,6 +373,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 
     fn pause_after_erases(&mut self) {
         self.pauses_after_erases = true;
+    }
+
+    fn take_snapshot_erase(&mut self) -> bool {
+        core::mem::take(&mut self.has_snapshot_erase)
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Self::Error> {

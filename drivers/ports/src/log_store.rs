@@ -69,6 +69,12 @@ pub trait LogStore {
     /// calls it at its start. A store that wraps another one should pass the call on.
     fn pause_after_erases(&mut self) {}
 
+    /// Returns whether a page was erased for a snapshot since the last call. The node then pauses
+    /// by itself, outside the write, because the application may drop its future during the pause.
+    fn take_snapshot_erase(&mut self) -> bool {
+        false
+    }
+
     /// Makes `batch`, one or more whole records, durable.
     ///
     /// # Errors

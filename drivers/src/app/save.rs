@@ -146,7 +146,7 @@ async fn write_piece<P: Platform>(
     let piece = saving.piece(&mut shared, bytes)?;
     let written = snapshots::write(&mut *store, &piece).await;
     let saved = saving.handle_written(&mut shared, &*store, bytes, written);
-    store.hold_after_piece().await;
+    store.pause_if_erased().await;
     saved
 }
 

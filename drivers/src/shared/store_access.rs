@@ -5,7 +5,7 @@ use core::sync::atomic::{Ordering, fence};
 
 use embassy_futures::yield_now;
 use embassy_sync::mutex::MutexGuard;
-use quoring_ports::let_others_run;
+use quoring_ports::{LogStore, let_others_run};
 
 use crate::node::Platform;
 use crate::shared::Shared;
@@ -63,10 +63,12 @@ pub(crate) struct StoreGuard<'s, 'a, P: Platform> {
 }
 
 impl<P: Platform> StoreGuard<'_, '_, P> {
-    /// Keeps the store while other tasks run, such as one that feeds a watchdog: a piece of a
-    /// snapshot may have needed an erase, and the next write may need one, too.
-    pub(crate) fn hold_after_piece(&mut self) -> impl Future<Output = ()> {
-        let_others_run()
+    /// Lets other tasks run if a piece of a snapshot has needed an erase, such as one that feeds a
+    /// watchdog. It keeps the store meanwhile, because the next write may need an erase, too.
+    pub(crate) async fn pause_if_erased(&mut self) {
+        if self.take_snapshot_erase() {
+            let_others_run().await;
+        }
     }
 }
 

@@ -108,7 +108,7 @@ impl<'a, P: Platform> Receiver<'a, P> {
             _ => None,
         };
         receiver::handle_written(&mut self.shared, &*store, chunk, written, generations.as_ref())?;
-        store.hold_after_piece().await;
+        store.pause_if_erased().await;
         Ok(())
     }
 }

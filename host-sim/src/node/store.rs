@@ -136,6 +136,10 @@ impl LogStore for SimStore<'_> {
         self.log.pause_after_erases();
     }
 
+    fn take_snapshot_erase(&mut self) -> bool {
+        self.log.take_snapshot_erase()
+    }
+
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {
         if self.world.has_planted(PlantedFault::EarlyDurability) {
             let delayed_batch = std::mem::take(&mut self.delayed_batch);

@@ -66,8 +66,8 @@ macro_rules! guard_stm32_flash {
             // BFHFNMIGN: code that runs with all faults masked goes on after a bus fault.
             const IGNORE: u32 = 1 << 8;
             if ::cortex_m::peripheral::SCB::dcache_enabled() {
-                // SAFETY: the handles have no bytes, and cleaning the cache changes no value. Unlike
-                // `steal`, this leaves `Peripherals::take` to the program.
+                // SAFETY: the handles have no bytes, and cleaning the cache changes no value.
+                // Unlike `steal`, this leaves `Peripherals::take` to the program.
                 let mut handles: ::cortex_m::Peripherals = unsafe { ::core::mem::zeroed() };
                 // The cache would show what the flash held before its last erase or write.
                 handles.SCB.clean_invalidate_dcache(&mut handles.CPUID);

@@ -69,6 +69,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             is_tail_unproven: false,
             refusals: 0,
             pauses_after_erases: false,
+            has_snapshot_erase: false,
             sequence: 0,
             salt: 0,
             last: EntryId::ZERO,
