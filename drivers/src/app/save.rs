@@ -145,7 +145,9 @@ async fn write_piece<P: Platform>(
     let mut store = shared.use_store(&shared.wakers.saver).await;
     let piece = saving.piece(&mut shared, bytes)?;
     let written = snapshots::write(&mut *store, &piece).await;
-    saving.handle_written(&mut shared, &*store, bytes, written)
+    let saved = saving.handle_written(&mut shared, &*store, bytes, written);
+    store.pause_if_erased().await;
+    saved
 }
 
 impl<P: Platform> Drop for Save<'_, '_, P> {

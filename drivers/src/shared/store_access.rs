@@ -5,6 +5,7 @@ use core::sync::atomic::{Ordering, fence};
 
 use embassy_futures::yield_now;
 use embassy_sync::mutex::MutexGuard;
+use quoring_ports::{LogStore, let_others_run};
 
 use crate::node::Platform;
 use crate::shared::Shared;
@@ -59,6 +60,16 @@ pub(crate) struct StoreGuard<'s, 'a, P: Platform> {
     // Dropped before the notifier: the other tasks are woken when the store is free.
     store: MutexGuard<'s, P::Mutex, P::Store>,
     _notifier: ReleaseNotifier<'s, 'a, P>,
+}
+
+impl<P: Platform> StoreGuard<'_, '_, P> {
+    /// Lets other tasks run if a piece of a snapshot has needed an erase, such as one that feeds a
+    /// watchdog. It keeps the store meanwhile, because the next write may need an erase, too.
+    pub(crate) async fn pause_if_erased(&mut self) {
+        if self.take_snapshot_erase() {
+            let_others_run().await;
+        }
+    }
 }
 
 impl<P: Platform> Deref for StoreGuard<'_, '_, P> {
