@@ -64,6 +64,9 @@ pages! {
                 /// A node on the STM32H743, with Ethernet.
                 stm32h743: "guide/rustdoc/stm32h743.txt"
 
+                /// A node on the STM32H743, with CAN FD.
+                stm32h743_can: "guide/rustdoc/stm32h743-can.txt"
+
                 /// A node on the ESP32-C6, with RS-485.
                 esp32_c6: "guide/rustdoc/esp32-c6.txt"
 

@@ -9,7 +9,7 @@ const LINES: usize = 105;
 fn an_example_is_one_short_file_and_needs_no_private_crate() {
     let entries = fs::read_dir(source("drivers/examples/chips")).unwrap().map(|entry| entry.unwrap().path());
     let examples: Vec<_> = entries.filter(|path| path.join("src/main.rs").exists()).collect();
-    assert_eq!(examples.len(), 7);
+    assert_eq!(examples.len(), 8);
     for example in examples {
         let name = example.display();
         assert_eq!(fs::read_dir(example.join("src")).unwrap().count(), 1, "{name} is one file");

@@ -1,7 +1,5 @@
 //! Tells the linker which scripts it needs, and creates the key and the id of the cluster.
 
-use std::hash::{BuildHasher, RandomState};
-
 fn main() {
     println!("cargo:rustc-link-search={}", env!("CARGO_MANIFEST_DIR"));
     for argument in ["--nmagic", "-Tlink.x", "-Tlink-rp.x", "-Tdefmt.x"] {
@@ -12,9 +10,9 @@ fn main() {
     for name in ["cluster.key", "cluster.id"] {
         println!("cargo:rerun-if-changed={name}");
         if !std::path::Path::new(name).exists() {
-            let random = RandomState::new();
-            let halves = [0, 1].map(|half| random.hash_one(half).to_ne_bytes());
-            std::fs::write(name, halves.concat()).expect("this folder can be written");
+            let mut random = [0; 16];
+            getrandom::fill(&mut random).expect("the system has random numbers");
+            std::fs::write(name, random).expect("this folder can be written");
         }
     }
 }

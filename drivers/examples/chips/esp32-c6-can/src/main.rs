@@ -11,6 +11,7 @@
 use embassy_executor::Spawner;
 use embassy_futures::join::{join, join4};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex as Mutex;
+use embassy_time::Timer;
 use esp_backtrace as _;
 use esp_hal::gpio::{Input, InputConfig, Level, Output, Pull};
 use esp_hal::twai::{BaudRate, TwaiConfiguration, TwaiMode, filter::SingleStandardFilter};
@@ -54,8 +55,11 @@ async fn main(_spawner: Spawner) {
     esp_rtos::start(TimerGroup::new(p.TIMG0).timer0, p.FROM_CPU_INTR0);
     esp_println::logger::init_logger(log::LevelFilter::Info);
     let pull_up = InputConfig::default().with_pull(Pull::Up);
-    let straps = [Input::new(p.GPIO2, pull_up).is_low(), Input::new(p.GPIO3, pull_up).is_low()];
-    let id = NodeId::new(u8::from(straps[0]) + 2 * u8::from(straps[1])).unwrap();
+    let straps = [Input::new(p.GPIO2, pull_up), Input::new(p.GPIO3, pull_up)];
+    Timer::after_millis(1).await; // until the pull-ups have raised the open pins
+    let [one, two] = straps.map(|pin| u8::from(pin.is_low()));
+    assert!(one + two < 2, "there is no board 3: connect at most one id pin to ground");
+    let id = NodeId::new(one + 2 * two).unwrap();
     let mut can = TwaiConfiguration::new(p.TWAI0, p.GPIO4, p.GPIO5, BaudRate::B250K, TwaiMode::Normal);
     // The data frames from 0x680 to 0x69F.
     can.set_filter(const { SingleStandardFilter::new(b"110100xxxxx", b"0", [b"xxxxxxxx"; 2]) });
