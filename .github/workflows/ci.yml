@@ -19,7 +19,7 @@ jobs:
         with:
           # The check of compatibility builds nodes from the commits of the releases.
           fetch-depth: 0
-      # `.ci/setup` installs Lean and actionlint with it.
+      # `.ci/setup` installs Lean, actionlint and Renode with it.
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
       - if: failure()

@@ -1,0 +1,288 @@
+#!/usr/bin/env python3
+"""Runs an example of `drivers/examples/chips` on three boards in Renode.
+
+usage: emulate.py PROGRAM
+
+It presses buttons, cuts the power, and looks at the lamps. All times are those of the boards, so a
+busy host changes nothing. `QUORING_LONG=1` adds commands until the log wraps, and a blank board.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+RENODE = HERE.parents[2] / "target/renode"
+
+# The seconds in which the lamps must follow: a dozen of the longest election timeouts.
+PATIENCE = 60
+
+BOOLEANS = {"True": True, "False": False}
+
+
+@dataclass(frozen=True)
+class Example:
+    """A board and its wires, with the names that they have in Renode."""
+
+    script: str
+    model: str
+    create_link: str
+    port: str
+    id_pins: tuple[str, str]
+    button: str
+    is_high_when_pressed: bool
+    lamp: str
+    program: int
+    unique_id: int
+    log: range
+
+
+STM32H743 = Example(
+    script="stm32h743.resc",
+    model="Timer16.cs",
+    create_link='CreateSwitch "link"',
+    port="ethernet",
+    id_pins=("gpioPortE OnGPIO 2", "gpioPortE OnGPIO 4"),
+    button="gpioPortC OnGPIO 13",
+    is_high_when_pressed=True,
+    lamp="gpioPortB.GreenLED",
+    program=0x0800_0000,
+    unique_id=0x1FF1_E800,
+    log=range(0x0810_0000, 0x0820_0000),
+)
+NRF52840 = Example(
+    script="nrf52840.resc",
+    model="Radio154.cs",
+    create_link='CreateIEEE802_15_4Medium "link"',
+    port="radio",
+    id_pins=("gpio0 OnGPIO 28", "gpio0 OnGPIO 29"),
+    button="gpio0 OnGPIO 11",
+    is_high_when_pressed=False,
+    lamp="gpio0.lamp",
+    program=0,
+    unique_id=0x1000_0060,
+    log=range(0x9_0000, 0x10_0000),
+)
+EXAMPLES = {
+    "stm32h743": STM32H743,
+    # A controller does not hear its own frames.
+    "stm32h743-can": replace(STM32H743, create_link='CreateCANHub "link" loopback=false', port="fdcan1"),
+    "nrf52840": NRF52840,
+}
+
+
+class Monitor:
+    """Renode, which takes commands through a pipe. It keeps its settings in `folder`."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        paths = {"CONDA_PREFIX": RENODE, "DOTNET_ROOT": RENODE / "lib/dotnet", "XDG_CONFIG_HOME": folder, "TMPDIR": folder}
+        self.process = subprocess.Popen(
+            [RENODE / "bin/renode", "--disable-gui", "--console", "--plain", "--hide-log"],
+            cwd=RENODE / "share/renode-cli",
+            env=os.environ | {name: str(path) for name, path in paths.items()},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+
+    def ask(self, command: str) -> str:
+        """Runs a command, and returns the last line of its answer."""
+        assert self.process.stdin
+        assert self.process.stdout
+        print(command, 'echo "done"', sep="\n", file=self.process.stdin, flush=True)
+        lines = [""]
+        for line in map(str.strip, self.process.stdout):
+            if line == "done":
+                break
+            if line and not line.endswith((command, 'echo "done"')):
+                lines.append(line)
+        else:
+            sys.exit(f"Renode has ended at `{command}`:" + "\n".join(lines))
+        answer = "\n".join(lines)
+        assert "error" not in answer.lower(), f"`{command}` has failed:{answer}"
+        return lines[-1]
+
+    def run(self, seconds: float) -> None:
+        self.ask(f'emulation RunFor "{seconds}"')
+
+
+def panic_handler(program: Path) -> int:
+    symbols = subprocess.check_output(["arm-none-eabi-nm", program], text=True)
+    [address] = re.findall(r"^(\w+) . \w*rust_begin_unwind$", symbols, re.MULTILINE)
+    return int(address, 16)
+
+
+class Board:
+    def __init__(self, monitor: Monitor, program: Path, number: int) -> None:
+        self.monitor = monitor
+        self.example = EXAMPLES[program.name]
+        self.number = number
+        self.is_on = False
+        monitor.ask(f'mach create "board{number}"')
+        self.ask(f'include "{HERE / self.example.script}"')
+        self.ask(f'sysbus LoadELF "{program}"')
+        self.ask(f"sysbus WriteDoubleWord {self.example.unique_id} {1000 + number}")
+        self.ask(f"connector Connect sysbus.{self.example.port} link")
+        # A program that has panicked spins, which would take long to emulate.
+        self.ask(f'cpu AddHook {panic_handler(program)} "self.IsHalted = True"')
+        self.erase()
+        self.switch_off()
+
+    def ask(self, command: str) -> str:
+        return self.monitor.ask(f'mach set "board{self.number}"; {command}')
+
+    def erase(self) -> None:
+        blank = self.monitor.folder / "blank"
+        blank.write_bytes(b"\xff" * len(self.example.log))
+        self.ask(f'sysbus LoadBinary "{blank}" {self.example.log.start}')
+
+    def switch_on(self, grounded_pins: int | None = None) -> None:
+        """Starts the program. Unless other bits are given, the id pins show the board's number."""
+        bits = self.number if grounded_pins is None else grounded_pins
+        for bit, pin in enumerate(self.example.id_pins):
+            self.ask(f"{pin} {bits >> bit & 1 == 0}")
+        self.ask(f"{self.example.button} {not self.example.is_high_when_pressed}")
+        self.ask(f"cpu VectorTableOffset {self.example.program}")
+        self.ask("cpu IsHalted false")
+        self.is_on = True
+        self.monitor.run(1)  # until it has read its log, and set up lamp and button
+
+    def switch_off(self) -> None:
+        self.ask("machine Reset")
+        self.ask("cpu IsHalted true")
+        self.is_on = False
+
+    def press(self) -> None:
+        for level in (self.example.is_high_when_pressed, not self.example.is_high_when_pressed):
+            self.ask(f"{self.example.button} {level}")
+            self.monitor.run(0.01)
+
+    def is_lit(self) -> bool:
+        return BOOLEANS[self.ask(f"{self.example.lamp} State")]
+
+    def has_panicked(self) -> bool:
+        return self.is_on and BOOLEANS[self.ask("cpu IsHalted")]
+
+    def first_header(self) -> list[int]:
+        """Returns the first words of the log, which change only if their page is erased."""
+        return [int(self.ask(f"sysbus ReadDoubleWord {address}"), 16) for address in self.example.log[:32:4]]
+
+
+class Cluster:
+    def __init__(self, monitor: Monitor, program: Path) -> None:
+        self.monitor = monitor
+        self.is_lit = False
+        example = EXAMPLES[program.name]
+        monitor.ask("logLevel 3")
+        monitor.ask("emulation SetSeed 1")
+        monitor.ask("emulation SetGlobalSerialExecution true")
+        monitor.ask("emulation SetGlobalAdvanceImmediately true")
+        monitor.ask('emulation SetGlobalQuantum "0.002"')
+        monitor.ask(f"emulation {example.create_link}")
+        monitor.ask(f'include "{HERE / example.model}"')
+        self.boards = [Board(monitor, program, number) for number in range(3)]
+
+    def switch_lamps(self, board: Board) -> None:
+        board.press()
+        self.is_lit = not self.is_lit
+        self.await_lamps()
+
+    def await_lamps(self) -> None:
+        waited = 0.0
+        while wrong := [board.number for board in self.boards if board.is_on and board.is_lit() != self.is_lit]:
+            assert not any(board.has_panicked() for board in self.boards), "a program has panicked"
+            assert waited < PATIENCE, f"the lamps of the boards {wrong} do not follow"
+            step = 0.02 if waited < 0.1 else 0.5
+            self.monitor.run(step)
+            waited += step
+
+
+def a_board_with_both_id_pins_grounded_stops_before_it_writes(cluster: Cluster) -> None:
+    board = cluster.boards[0]
+    board.switch_on(grounded_pins=0b11)
+    assert board.has_panicked()
+    assert set(board.first_header()) == {0xFFFF_FFFF}
+    board.switch_off()
+
+
+def each_button_switches_all_lamps(cluster: Cluster) -> None:
+    for board in cluster.boards:
+        board.switch_on()
+    for board in cluster.boards:
+        cluster.switch_lamps(board)
+
+
+def any_two_boards_go_on_and_the_third_catches_up(cluster: Cluster) -> None:
+    for board in cluster.boards:
+        board.switch_off()
+        cluster.switch_lamps(cluster.boards[board.number - 1])
+        board.switch_on()
+        cluster.await_lamps()
+        cluster.switch_lamps(board)
+
+
+def the_log_uses_its_first_page_again(cluster: Cluster) -> None:
+    board = cluster.boards[0]
+    header = board.first_header()
+    # No command takes less than 32 bytes.
+    for _ in range(0, len(board.example.log) // 32, 100):
+        for _ in range(100):
+            cluster.switch_lamps(board)
+        if board.first_header() != header:
+            return
+    raise AssertionError("the page was not erased")
+
+
+def a_blank_board_gets_the_state(cluster: Cluster) -> None:
+    assert cluster.is_lit, "a dark lamp would prove nothing"
+    board = cluster.boards[1]
+    board.switch_off()
+    board.erase()
+    board.switch_on()
+    cluster.await_lamps()
+    for _ in range(2):
+        cluster.switch_lamps(board)
+
+
+def the_state_survives_a_power_cut_of_all_boards(cluster: Cluster) -> None:
+    assert cluster.is_lit, "a dark lamp would prove nothing"
+    for board in cluster.boards:
+        board.switch_off()
+    for board in cluster.boards:
+        board.switch_on()
+    cluster.await_lamps()
+    cluster.switch_lamps(cluster.boards[2])
+
+
+def main() -> None:
+    if len(sys.argv) != 2 or Path(sys.argv[1]).name not in EXAMPLES:
+        sys.exit(f"usage: emulate.py PROGRAM, the linked file of one of {', '.join(EXAMPLES)}")
+    program = Path(sys.argv[1]).resolve()
+    # Each test goes on where the one before has ended.
+    tests = [
+        a_board_with_both_id_pins_grounded_stops_before_it_writes,
+        each_button_switches_all_lamps,
+        any_two_boards_go_on_and_the_third_catches_up,
+    ]
+    if os.environ.get("QUORING_LONG") == "1":
+        tests += [the_log_uses_its_first_page_again, a_blank_board_gets_the_state]
+    tests.append(the_state_survives_a_power_cut_of_all_boards)
+    with tempfile.TemporaryDirectory() as folder:
+        monitor = Monitor(Path(folder))
+        try:
+            cluster = Cluster(monitor, program)
+            for test in tests:
+                test(cluster)
+                print(f"{program.name}: {test.__name__.replace('_', ' ')}", flush=True)
+        finally:
+            monitor.process.kill()
+            monitor.process.wait()
+
+
+if __name__ == "__main__":
+    main()
