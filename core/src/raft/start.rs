@@ -138,7 +138,10 @@ impl<'a> Raft<'a> {
         let has_bootstrap_id = self.state.envelope.bootstrap_id > 0;
         // The clock of the cluster counts from here.
         #[cfg(feature = "time")]
-        self.hear_leader();
+        {
+            self.hear_leader();
+            self.state.clock.started_at = self.now;
+        }
         // Grant no votes at first, because a leader may still rely on a lease from before the
         // restart. A recovering node also waits until no more responses to its earlier requests
         // arrive.

@@ -123,6 +123,28 @@ fn time_and_timers_survive_snapshots_and_the_loss_of_power_on_all_nodes() {
 }
 
 #[test]
+fn a_timer_of_an_idle_cluster_fires_although_the_power_fails_again_and_again() {
+    for (delay, period) in [(60_000_u64, 40_000), (60_000, 5000), (300_000, 100_000)] {
+        let (cluster, agreed) = start(1000);
+        stamping_leader(&cluster).commit(&delay.to_le_bytes());
+        let mut powered = 0;
+        loop {
+            sleep(ms(period));
+            idle();
+            powered += period;
+            if agreed().pending().is_empty() {
+                break;
+            }
+            assert!(powered < delay * 3 / 2, "most of the time with power counts");
+            cluster.kill();
+            sleep(ms(10_000));
+            cluster.reboot();
+        }
+        assert!(powered >= delay, "the time without power does not count");
+    }
+}
+
+#[test]
 fn a_timer_that_was_set_by_hand_survives_updates_of_an_application_without_deadlines() {
     let has_fired = shared::<Cell<bool>>();
     let setup = Setup::tuned(|config| config.time_stamps = true).nodes(1).program(async move |_, mut committed| {

@@ -74,10 +74,14 @@ impl Raft<'_> {
         // If the log contains a later time, that entry calls the application.
         let stamped = if clock.has_stamped { clock.time } else { self.state.log.time };
         let timer = clock.timer.filter(|timer| *timer > stamped && self.uses_time())?;
-        Some((clock.at + (timer - clock.time)).max(clock.retry_at))
+        let due = clock.at + (timer - clock.time);
+        // After a start, the time is known only when the entries of earlier terms are applied.
+        let knows_time = self.applied() >= self.state.leading.first_index();
+        let next = if knows_time { due.min(clock.next_save()) } else { due };
+        Some(next.max(clock.retry_at))
     }
 
-    /// Appends an entry if the application's timer is due.
+    /// Appends an entry if the application's timer is due, or to save the time that it has waited.
     pub(crate) fn tick_timer(&mut self) {
         if self.state.role == Role::Leader
             && self.timer_deadline().is_some_and(|deadline| self.now >= deadline)
@@ -138,6 +142,19 @@ mod tests {
         );
         use_time(raft);
         assert_eq!(set(raft, timer), (0, true));
+    }
+
+    #[test]
+    fn a_timer_that_waits_costs_few_entries_on_the_first_day_and_then_one_in_an_hour() {
+        const DAY: u64 = 24 * 3_600_000_000;
+        let mut clock = leader().state.clock;
+        let mut entries = [0; 3];
+        while let Some(count) = entries.get_mut((clock.next_save().0 / DAY) as usize) {
+            *count += 1;
+            clock.at = clock.next_save();
+        }
+        assert!(entries[0] <= 60, "{entries:?}");
+        assert_eq!(entries[1..], [24, 24]);
     }
 
     #[test]
