@@ -53,6 +53,8 @@ pub const GENERATIONS: u8 = 3;
 pub const SNAPSHOT_GENERATIONS: u8 = 4;
 /// The first byte of a part that contains the argument of [`Raft::restore_promise`].
 pub const PROMISE: u8 = 5;
+/// The only byte of a part that stands for [`Raft::handle_clock_stop`].
+pub const CLOCK_STOP: u8 = 6;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

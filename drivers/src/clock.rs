@@ -7,14 +7,17 @@
 //!
 //! With the feature `event-loop`, hosts also have `event_loop::LoopClock`.
 //!
-//! [`OnBoard`] adds a random number and the id of the chip to a clock.
+//! [`OnBoard`] adds a random number and the id of the chip to a clock. [`check_runs_during`] checks
+//! on a board that a clock does not stand still.
 
+mod check;
 #[cfg(feature = "embassy-time")]
 pub mod embassy;
 mod on_board;
 #[cfg(feature = "std")]
 pub mod system;
 
+pub use check::{LostTime, check_runs_during};
 pub use on_board::OnBoard;
 pub use quoring_ports::Clock;
 

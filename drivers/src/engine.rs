@@ -11,6 +11,7 @@
 
 pub(crate) mod applier;
 pub(crate) mod clients;
+pub(crate) mod clock_check;
 mod front_end;
 pub(crate) mod halt;
 pub(crate) mod log_writer;

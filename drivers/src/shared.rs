@@ -24,10 +24,12 @@ use crate::client::read::ReadTarget;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::SessionGuard;
 use crate::client::stream::StreamState;
-use crate::clock::Clock;
-use crate::engine::{Common, Core, Halt};
+use crate::engine::{Common, Core, FrontEnd, Halt};
 use crate::node::Platform;
 use crate::node::resources::Devices;
+
+/// The deadline of a ticker that has none.
+pub(crate) const NEVER: Instant = Instant(u64::MAX);
 
 /// The shared state of a node.
 pub(crate) struct Shared<'a, P: Platform> {
@@ -78,7 +80,9 @@ pub(crate) struct State<'a> {
     /// The clients that wait for the response to a command.
     pub(crate) waiter_table: WaiterTable<'a>,
     /// The deadline at which the ticker wakes up.
-    pub(crate) ticker_deadline: Option<Instant>,
+    pub(crate) ticker_deadline: Instant,
+    /// The latest time that the clock has shown.
+    pub(crate) latest_time: Instant,
     /// The clients that wait for a read, or for a transfer of leadership.
     pub(crate) waiter_list: WaiterList,
     /// The tasks that wait for a change of the status, or for an event.
@@ -116,7 +120,8 @@ impl<'a, P: Platform> Shared<'a, P> {
             state: Mutex::new(RefCell::new(State {
                 raft,
                 waiter_table,
-                ticker_deadline: None,
+                ticker_deadline: NEVER,
+                latest_time: Instant(0),
                 waiter_list: WaiterList::default(),
                 watchers: WaiterList::default(),
                 status_changes: 0,
@@ -181,9 +186,16 @@ impl<'a, P: Platform> Shared<'a, P> {
         result
     }
 
+    /// Returns the time, and stops the node if it has gone back. It takes the lock.
+    #[inline]
+    pub(crate) fn now(&self) -> Instant {
+        let mut front = self;
+        FrontEnd::now(&mut front)
+    }
+
     /// Returns the time for the stamp of a command. Without time stamps, the clock is not read.
     pub(crate) fn stamp_time(&self) -> Instant {
-        if cfg!(feature = "time") { self.clock.now() } else { Instant(0) }
+        if cfg!(feature = "time") { self.now() } else { Instant(0) }
     }
 
     /// Stops the node, and tells all tasks and clients. Returns the first reason why it was

@@ -34,6 +34,7 @@
 //! | a [`LogStore`](crate::LogStore) | [`check_store`] |
 //! | a [`Transport`](crate::Transport) | [`check_transport`] |
 //! | a [`Clock`](crate::Clock) | [`check_clock`], [`check_clock_over_time`] |
+//! | a clock on its board | [`check_runs_during`](crate::clock::check_runs_during) |
 //!
 //! Time is virtual: a test that waits for an election takes no longer than one that does not.
 

@@ -2,7 +2,7 @@
 
 use quoring_ring::Kind;
 
-use super::{DIGEST, GENERATIONS, Input, PROMISE, RecordedRaft, SNAPSHOT_GENERATIONS, write};
+use super::{CLOCK_STOP, DIGEST, GENERATIONS, Input, PROMISE, RecordedRaft, SNAPSHOT_GENERATIONS, write};
 use crate::wire::{FrameError, StateDigest};
 use crate::{
     Capabilities, Capacity, Chunk, ChunkBatch, ChunkResult, ClientId, CloseReason, EntryId, Event, Fingerprint,
@@ -76,6 +76,15 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn suspect_leader(&mut self, now: Instant) {
         self.input(Some(now), Input::SuspectLeader, |raft| raft.suspect_leader(now));
+    }
+
+    pub fn handle_clock_stop(&mut self) {
+        let record = |this: &mut Self| {
+            if let Some(recorder) = this.recorder {
+                write(recorder, CLOCK_STOP, &());
+            }
+        };
+        self.recorded(None, record, Raft::handle_clock_stop);
     }
 
     pub fn handle_flushed(&mut self, now: Instant) {

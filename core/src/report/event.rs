@@ -146,6 +146,9 @@ pub enum Event {
     /// The ring or the frame is so small that no command of a session or a stream fits. Enlarge
     /// them, or build the node without sessions.
     NoSpaceForSessions,
+    /// The node's clock has stood still during an erase. A leader then has no lease until a
+    /// majority confirms it again. Read a hardware counter, not a tick that an interrupt counts.
+    ClockStood,
 }
 
 /// The reason why a leader stepped down without having heard of a later term.
@@ -194,6 +197,7 @@ impl fmt::Display for Event {
             }
             Self::Recovered => f.write_str("has recovered"),
             Self::NewGeneration { node, generation } => write!(f, "begins generation {generation} of node {node}"),
+            Self::ClockStood => f.write_str("has a clock that stands still during an erase: read a hardware counter"),
             Self::Replaced => f.write_str("was replaced by another board, and no longer counts"),
             Self::DuplicateId { node } => {
                 write!(f, "has found two nodes with id {node}: stop the one that started later")

@@ -56,6 +56,8 @@ export! {
     quoring_may_drive = may_drive(node: Handle, now: u64) -> bool;
     quoring_drive_end = drive_end(node: Handle) -> u64;
     quoring_drive_token = drive_token(node: Handle, now: u64) -> u32;
+    quoring_set_shortest_erase = set_shortest_erase(node: Handle, micros: u32) -> Code;
+    quoring_check_clock = check_clock(config: In<RawConfig>, shortest: u32, action: Action, context: UserData) -> Code;
     quoring_status = status(node: Handle, status: Out<RawStatus>) -> Code;
     quoring_peer = peer(node: Handle, id: u8, peer: Out<RawPeer>) -> Code;
     quoring_waits_for = waits_for(node: Handle, text: Out<u8>, size: usize) -> Code;
@@ -165,7 +167,7 @@ impl Handle {
 }
 
 /// A pointer that is passed to the caller's functions.
-type UserData = *mut c_void;
+pub type UserData = *mut c_void;
 
 /// The functions of `quoring_flash_t`.
 #[repr(C)]
@@ -201,6 +203,10 @@ pub struct AppFunctions {
 #[derive(Clone, Copy)]
 pub struct ClockFunction(Option<unsafe extern "C" fn(UserData) -> u64>);
 
+/// The function during which `quoring_check_clock` measures the time.
+#[repr(transparent)]
+pub struct Action(Option<unsafe extern "C" fn(UserData) -> Code>);
+
 /// Calls a function of the caller, or returns `$missing`.
 macro_rules! call {
     ($function:expr, $arguments:tt, $missing:expr) => {
@@ -217,6 +223,12 @@ impl RawConfig {
         let can_erase = flash.erase.is_some() || self.flash.overwrites != 0;
         let has_link = link.send.is_some() && link.receive.is_some();
         has_flash && can_erase && has_link && app.apply.is_some() && self.clock.now.0.is_some()
+    }
+}
+
+impl Action {
+    pub fn run(&self, context: UserData) -> Code {
+        call!(self.0, (context), Code::E_ARGUMENT)
     }
 }
 

@@ -102,6 +102,7 @@ codes! {
         c"the leader has another committed entry: one of the two runs from an old copy; call quoring_format() there",
     E_DUPLICATE_ID = -49: c"another node has the same `id`: give this one its own, and call quoring_format()",
     E_CLOCK = -50: c"the clock went back: extend `now_us` to 64 bits, and start again; the log is intact",
+    E_CLOCK_STOOD = -53: c"the clock stood still: let `now_us` read a hardware counter that runs on",
     E_RESTORE = -51:
         c"the snapshot is larger than `state_size`, or `restore` refused it: install the firmware of the other nodes",
     E_NO_LOG = -52: c"this node has no log to continue: choose another one, or start this one once first",

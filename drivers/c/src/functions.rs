@@ -4,11 +4,14 @@ use core::ffi::c_char;
 use core::fmt::{self, Write as _};
 use core::task::Poll;
 
+use quoring::clock::check_runs_during;
 use quoring::plain::{Request, block_on};
-use quoring::{Bootstrap, Config, DEFAULT_CRC32C, Instant, LogTag, Members, NodeId, NodeSet, Repair, UpdateError};
+use quoring::{
+    Bootstrap, Config, DEFAULT_CRC32C, Duration, Instant, LogTag, Members, NodeId, NodeSet, Repair, UpdateError,
+};
 
 use crate::arena::Arena;
-use crate::border::{Given, Handle, In, Out};
+use crate::border::{Action, Given, Handle, In, Out, UserData};
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::link::{self, NewLink};
@@ -204,19 +207,35 @@ pub fn drive_token(node: Handle, now: u64) -> u32 {
     node.get().ok().and_then(|node| node.lease.token(Instant(now))).map_or(0, |term| term.0)
 }
 
+pub fn set_shortest_erase(node: Handle, micros: u32) -> Result<(), Code> {
+    node.get()?.enter(|node| {
+        let clock = node.clock_mut();
+        *clock = clock.with_shortest_erase(Duration(micros.into()));
+        Ok(())
+    })
+}
+
+pub fn check_clock(config: In<RawConfig>, shortest: u32, action: Action, context: UserData) -> Result<(), Code> {
+    let clock = Settings::new(config.get()?)?.raw.clock;
+    let mut result = Code::OK;
+    let checked = check_runs_during(&clock, Duration(shortest.into()), || result = action.run(context));
+    result.check()?;
+    checked.map_err(|_| Code::E_CLOCK_STOOD)
+}
+
 pub fn status(node: Handle, status: Out<RawStatus>) -> Result<(), Code> {
-    node.get()?.enter(|node| status.write(RawStatus::from(&*node)))
+    node.get()?.inspect(|node| status.write(RawStatus::from(node)))
 }
 
 pub fn peer(node: Handle, id: u8, peer: Out<RawPeer>) -> Result<(), Code> {
     let id = NodeId::new(id).ok_or(Code::E_ARGUMENT)?;
-    node.get()?.enter(|node| peer.write(RawPeer::of(node, id).ok_or(Code::E_ARGUMENT)?))
+    node.get()?.inspect(|node| peer.write(RawPeer::of(node, id).ok_or(Code::E_ARGUMENT)?))
 }
 
 pub fn waits_for(node: Handle, text: Out<u8>, size: usize) -> Result<(), Code> {
     let mut text = Text { limit: size.checked_sub(1).ok_or(Code::E_ARGUMENT)?, bytes: text, len: 0 };
     text.append(b"")?;
-    node.get()?.enter(|node| {
+    node.get()?.inspect(|node| {
         if let Some(halt) = node.halted() {
             text.append(b"has stopped: ")?;
             return text.append(Code::from(halt).text().to_bytes());

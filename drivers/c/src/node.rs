@@ -43,6 +43,15 @@ impl CNode {
         result
     }
 
+    /// Does the same for a report that depends on the time. After a counter has wrapped around, the
+    /// time of the next poll does not come, so this may be the only call that can notice it.
+    pub fn inspect(&self, report: impl FnOnce(&Node) -> Result<(), Code>) -> Result<(), Code> {
+        self.enter(|node| {
+            node.check_clock();
+            report(node)
+        })
+    }
+
     fn take(&self) -> Option<&'static mut Node> {
         if self.is_entered.load(Relaxed) {
             return None;

@@ -109,7 +109,7 @@ pub struct RawEvent {
 const LAST_RELEASED_KIND: u8 = 15;
 
 /// The text of each type of event, in the order of the header.
-pub const EVENT_TEXTS: [&CStr; 18] = [
+pub const EVENT_TEXTS: [&CStr; 19] = [
     text!(c"other"),
     text!(c"follower"),
     text!(c"pre-vote"),
@@ -128,6 +128,7 @@ pub const EVENT_TEXTS: [&CStr; 18] = [
     text!(c"halted"),
     text!(c"new generation"),
     text!(c"replaced"),
+    text!(c"clock stood"),
 ];
 
 impl From<Event> for RawEvent {
@@ -151,6 +152,7 @@ impl From<Event> for RawEvent {
             Event::Halted => (15, 0, None, none),
             Event::NewGeneration { node, generation } => (16, generation.into(), Some(node), none),
             Event::Replaced => (17, 0, None, none),
+            Event::ClockStood => (18, 0, None, none),
             _ => (0, 0, None, none),
         };
         let kind = if exact_kind <= LAST_RELEASED_KIND { exact_kind } else { 0 };

@@ -370,6 +370,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.count_worn() as u16
     }
 
+    fn take_erased(&mut self) -> bool {
+        self.io.take_erased()
+    }
+
     fn defect(error: &Self::Error) -> Option<Defect> {
         error.defect()
     }

@@ -1,6 +1,6 @@
 //! The clock of a node.
 
-use quoring_core::Instant;
+use quoring_core::{Duration, Instant};
 
 /// The monotonic clock of one node. The clocks of different nodes need not agree.
 #[allow(async_fn_in_trait)] // As for `LogStore`.
@@ -25,6 +25,16 @@ pub trait Clock {
     /// into [`Config::seed`](quoring_core::Config::seed) too. Returns 0 if there is none.
     fn board(&self) -> u32 {
         0
+    }
+
+    /// Returns the time that an erase of this board's flash takes at least, such as half of the
+    /// usual time in its data sheet. If the clock shows less for an erase, it has stood still: the
+    /// node reports that, and gives up its lease until a majority confirms it again.
+    ///
+    /// With `None`, the node concludes that only from exactly 1 or 2 ms, which is what a tick of a
+    /// millisecond shows. [`Duration::ZERO`] switches the check off.
+    fn shortest_erase(&self) -> Option<Duration> {
+        None
     }
 
     /// Sleeps until `deadline`. May return later, but never earlier. Cancel-safe.

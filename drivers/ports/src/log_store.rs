@@ -123,6 +123,13 @@ pub trait LogStore {
         Ok(false)
     }
 
+    /// Returns whether the store has erased flash since the last call. The node then checks that
+    /// [its clock has run on](crate::Clock::shortest_erase). A store that wraps another one must
+    /// pass the call on.
+    fn take_erased(&mut self) -> bool {
+        false
+    }
+
     /// Size in bytes of the largest snapshot; 0 if this store holds none.
     fn snapshot_limit(&self) -> u64 {
         0

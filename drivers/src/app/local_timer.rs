@@ -31,7 +31,7 @@ impl<P: Platform> Node<'_, P> {
         let clock = self.shared.clock;
         let interval = self.shared.with(|state| state.raft.config().heartbeat_interval);
         loop {
-            let start = clock.now();
+            let start = self.shared.now();
             if self.read().await.is_ok() {
                 self.shared.with(|state| state.up_to_date_at = Some(start));
             }

@@ -3,7 +3,6 @@
 use quoring_core::Duration;
 
 use super::Committed;
-use crate::clock::Clock;
 use crate::node::Platform;
 
 impl<P: Platform> Committed<'_, P> {
@@ -21,7 +20,7 @@ impl<P: Platform> Committed<'_, P> {
     /// Notes that a snapshot has replaced the sessions.
     pub(super) fn note_restored_sessions(&self) {
         if self.applier.protects_sessions {
-            let now = self.shared.clock.now();
+            let now = self.shared.now();
             self.shared.with(|state| state.session_guard.restore(now, self.applier.sessions()));
         }
     }

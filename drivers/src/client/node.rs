@@ -192,7 +192,7 @@ impl<'a, P: Platform> Node<'a, P> {
 
     /// Returns what this node knows about a peer; `None` if it has no such peer.
     pub fn peer_status(&self, id: NodeId) -> Option<PeerStatus> {
-        let now = self.shared.clock.now();
+        let now = self.shared.now();
         self.shared.with(|state| state.raft.peer_status(now, id))
     }
 
@@ -217,7 +217,7 @@ impl<'a, P: Platform> Node<'a, P> {
     pub async fn prefer_leader(&self, preferred: NodeId) {
         let (id, timeout) = self.shared.with(|state| (state.raft.config().id, state.raft.config().election_timeout));
         let clock = self.shared.clock;
-        let pause = |timeouts| clock.sleep_until(clock.now() + Duration(timeout.0.saturating_mul(timeouts)));
+        let pause = |timeouts| clock.sleep_until(self.shared.now() + Duration(timeout.0.saturating_mul(timeouts)));
         let mut watch = self.watch();
         loop {
             let status = watch.changed().await;
@@ -243,13 +243,13 @@ impl<'a, P: Platform> Node<'a, P> {
     /// leader any more. A wrong hint does no harm. With leases it has no effect, because a lease
     /// lasts as long as the timeout.
     pub fn suspect_leader(&self) {
-        let now = self.shared.clock.now();
+        let now = self.shared.now();
         self.shared.step(|state| state.raft.suspect_leader(now));
     }
 
     /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
     pub const fn output_lease(&self) -> OutputLease<'a> {
-        OutputLease::new(self.shared.common.ring)
+        OutputLease::new(&self.shared.common)
     }
 
     /// Returns how many messages the node has refused, by reason.

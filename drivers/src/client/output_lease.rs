@@ -1,7 +1,9 @@
 //! The handle for the output lease, which interrupts can use.
 
-use quoring_core::{Instant, Term};
+use quoring_core::{Duration, Instant, Term};
 use quoring_ring::Reader;
+
+use crate::engine::Common;
 
 /// A handle for the output lease, the right to drive the outputs of a redundant controller. At most
 /// one node holds the lease at any instant. [Control](crate::guide::control) says how to use it.
@@ -15,7 +17,7 @@ use quoring_ring::Reader;
 /// ended.
 ///
 /// ```
-/// # use quoring::{Instant, OutputLease};
+/// # use quoring::{Duration, Instant, OutputLease};
 /// # fn drive(output: u8) {}
 /// # fn release() {}
 /// fn on_timer(lease: &OutputLease<'_>, now: Instant, output: u8) {
@@ -32,21 +34,24 @@ use quoring_ring::Reader;
 #[derive(Clone, Copy, Debug)]
 pub struct OutputLease<'a> {
     ring: Reader<'a>,
+    horizon: Duration,
 }
 
 impl<'a> OutputLease<'a> {
-    pub(crate) const fn new(ring: Reader<'a>) -> Self {
-        Self { ring }
+    pub(crate) const fn new(common: &Common<'a>) -> Self {
+        Self { ring: common.ring, horizon: common.lease_horizon }
     }
 
     /// Returns whether this node may drive the outputs at `now`, a time of the node's clock. Takes
-    /// two loads and a comparison.
+    /// a few instructions. It returns `false` if the end is more than two election timeouts away,
+    /// because the clock must then have gone back.
     ///
     /// If the output changes later than that, because the program is interrupted or the hardware is
     /// slow, add the longest delay to `now`.
     #[must_use]
     pub fn holds(&self, now: Instant) -> bool {
-        now.0 < self.ring.lease()
+        let end = self.ring.lease();
+        now.0 < end && end - now.0 <= self.horizon.0
     }
 
     /// Returns the time on the node's clock at which the lease ends, unless it is extended; 0 if

@@ -1,6 +1,7 @@
 //! Linearizable reads on any node (Raft thesis, section 6.4).
 
 use core::fmt;
+use core::num::NonZeroU64;
 use core::pin::Pin;
 use core::task::{Context, Poll};
 
@@ -29,7 +30,7 @@ pub struct ReadBarrier<'a, P: Platform> {
 /// The lowest index at which a waiting read can finish.
 #[derive(Debug, Default)]
 pub(crate) struct ReadTarget {
-    index: Option<LogIndex>,
+    index: Option<NonZeroU64>,
 }
 
 impl<'a, P: Platform> ReadBarrier<'a, P> {
@@ -62,7 +63,8 @@ impl<P: Platform> Future for ReadBarrier<'_, P> {
 
 impl ReadTarget {
     fn lower_to(&mut self, target: LogIndex) {
-        self.index = Some(self.index.map_or(target, |lowest| lowest.min(target)));
+        // No read waits for index 0, which is always applied.
+        self.index = NonZeroU64::new(self.index.map_or(target.0, |lowest| lowest.get().min(target.0)));
     }
 
     /// Returns whether a read waits for an index.
@@ -73,7 +75,7 @@ impl ReadTarget {
     /// Returns whether the application has reached the target at `index`, and then clears the
     /// target. The reads that must wait longer set it again.
     pub(crate) fn take_reached(&mut self, index: LogIndex) -> bool {
-        let is_reached = self.index.is_some_and(|target| target <= index);
+        let is_reached = self.index.is_some_and(|target| target.get() <= index.0);
         if is_reached {
             self.index = None;
         }

@@ -7,13 +7,13 @@ use core::task::Poll;
 
 use quoring_core::{Lost, Refused, RequestId, Response};
 
+use crate::Platform;
 use crate::client::Waiter;
 use crate::client::read::ReadBarrier;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::OpenTurn;
 use crate::engine::clients::{ProposeError, SessionId, Submission};
 use crate::shared::Shared;
-use crate::{Clock, Platform};
 
 /// A session of a client with the cluster. The cluster remembers the number of the last command
 /// and its response, so a command that is sent again does not take effect again.
@@ -106,7 +106,7 @@ async fn submit<'a, P: Platform>(
     let outcome = poll_fn(|cx| {
         // Before the check: a change in between must wake this task.
         waiter.register(cx);
-        let now = shared.clock.now();
+        let now = shared.now();
         shared.step(|state| {
             if let Some(outcome) = state.waiter_table.outcome(waiter.slot) {
                 return Poll::Ready(outcome.map_err(ProposeError::Lost));

@@ -64,7 +64,7 @@ pub enum SendError {
 
 impl<'a, P: Platform> Stream<'a, P> {
     pub(crate) async fn open(shared: &'a Shared<'a, P>) -> Result<Self, Refused> {
-        let now = shared.clock.now();
+        let now = shared.now();
         let (number, not_before) = shared.with(|state| state.claim_stream(now)).ok_or(Refused::InUse)?;
         let (route, client) = (Route::Forwarded, ClientId::NONE);
         let mut stream = Self { shared, number, route, client, next: 0, pipelines: true };
@@ -73,7 +73,7 @@ impl<'a, P: Platform> Stream<'a, P> {
             shared.clock.sleep_until(not_before).await;
         }
         let opened = stream.find_route().await;
-        let now = shared.clock.now();
+        let now = shared.now();
         shared.with(|state| match opened {
             Ok(()) => {
                 stream.pipelines = state.raft.forwarder().pipelines || stream.route != Route::Forwarded;
@@ -86,7 +86,7 @@ impl<'a, P: Platform> Stream<'a, P> {
 
     async fn find_route(&mut self) -> Result<(), Refused> {
         let shared = self.shared;
-        let now = shared.clock.now();
+        let now = shared.now();
         (self.route, self.client) = shared.step(|state| state.find_route(now))?;
         let Self { number, route, client, .. } = *self;
         let open = || {
@@ -137,7 +137,7 @@ impl<'a, P: Platform> Stream<'a, P> {
         if let Some(closed) = self.closed() {
             return Err(SendError::Closed(closed));
         }
-        let now = shared.clock.now();
+        let now = shared.now();
         let sent = shared.step(|state| state.send(now, self.route, self.client, self.next, &commands));
         let slots = self.finish_send(N, sent)?;
         Ok(slots.map(|slot| Sent { waiter: Waiter { shared, slot } }))
@@ -155,7 +155,7 @@ impl<'a, P: Platform> Stream<'a, P> {
         if let Some(closed) = self.closed() {
             return Err(SendError::Closed(closed));
         }
-        let now = self.shared.clock.now();
+        let now = self.shared.now();
         let sent = self.shared.step(|state| {
             state.stream.wanted = state.stream.wanted.max(1);
             state.push(now, self.route, self.client, self.next, commands)

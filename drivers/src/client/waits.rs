@@ -37,14 +37,14 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Returns what this node waits for, or `None` if there is nothing. Its text says what to do.
     /// Only the leader knows of the state of other nodes.
     pub fn waits_for(&self) -> Option<Wait> {
-        let now = self.shared.clock.now();
+        let now = self.shared.now();
         self.shared.with(|state| state.raft.waits_for(now))
     }
 
     /// Returns whether this node leads, and the cluster would continue without any one of its
     /// voters. Ask the leader before you switch a node off.
     pub fn tolerates_failure(&self) -> bool {
-        let now = self.shared.clock.now();
+        let now = self.shared.now();
         self.shared.with(|state| state.raft.tolerates_failure(now))
     }
 
@@ -78,7 +78,7 @@ impl<P: Platform> WaitWatch<'_, P> {
         let shared = self.node.shared;
         let timeout = shared.with(|state| state.raft.config().election_timeout);
         while !shared.is_halted() {
-            let now = shared.clock.now();
+            let now = shared.now();
             let report = self.check(now);
             if self.is_due(report, timeout) {
                 self.reported = report;

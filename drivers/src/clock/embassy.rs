@@ -11,8 +11,8 @@ use super::Clock;
 /// The node must run on an executor that the driver can wake. If the driver uses the integrated
 /// timer queue, that is an executor of embassy.
 ///
-/// A driver with a 16-bit timer loses time while an erase keeps interrupts off. Do not use it with
-/// a lease: see [known limits](crate::guide::limits).
+/// A driver with a 16-bit timer loses time if an erase keeps interrupts off for long. For a lease,
+/// see [the clocks of chips](crate::guide::board#clocks).
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct EmbassyClock;

@@ -1,6 +1,6 @@
 //! A clock that knows its board.
 
-use quoring_core::Instant;
+use quoring_core::{Duration, Instant};
 use quoring_ring::{DEFAULT_CRC32C, continue_crc32c};
 
 use super::Clock;
@@ -25,7 +25,11 @@ pub struct OnBoard<C> {
     board: u32,
     /// 0 if the chip has no generator.
     random: u64,
+    /// In microseconds, or `UNKNOWN`.
+    shortest_erase: u32,
 }
+
+const UNKNOWN: u32 = u32::MAX;
 
 impl<C> OnBoard<C> {
     /// Adds the two numbers to `clock`.
@@ -44,7 +48,14 @@ impl<C> OnBoard<C> {
         // differ in up to five bits, or only within four bytes. It must stay the same in all
         // versions, so that a board keeps its number.
         let board = if is_blank { 0 } else { continue_crc32c(DEFAULT_CRC32C, 0, uid).max(1) };
-        Self { clock, board, random }
+        Self { clock, board, random, shortest_erase: UNKNOWN }
+    }
+
+    /// Sets the time that an erase of the board's flash takes at least: see
+    /// [`Clock::shortest_erase`].
+    #[must_use]
+    pub fn with_shortest_erase(self, time: Duration) -> Self {
+        Self { shortest_erase: time.0.min((UNKNOWN - 1).into()) as u32, ..self }
     }
 }
 
@@ -63,6 +74,13 @@ impl<C: Clock> Clock for OnBoard<C> {
         match self.board {
             0 => self.clock.board(),
             board => board,
+        }
+    }
+
+    fn shortest_erase(&self) -> Option<Duration> {
+        match self.shortest_erase {
+            UNKNOWN => self.clock.shortest_erase(),
+            micros => Some(Duration(micros.into())),
         }
     }
 

@@ -5,11 +5,13 @@ use core::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 #[cfg(feature = "recording")]
 pub(crate) use quoring_core::recording::RecordedRaft as Core;
 use quoring_core::sessions::SessionTable;
-use quoring_core::{Changes, EntryId, Instant, LogIndex, Lost, Planted, Response, Snapshot};
+use quoring_core::{Changes, Duration, EntryId, Instant, LogIndex, Lost, Planted, Response, Snapshot};
+use quoring_ports::Clock;
 use quoring_ring::{Checksum, Crc32c, Reader};
 
 use super::Halt;
 use super::clients::RequestKey;
+use super::clock_check::checked_now;
 
 /// The Raft core of a node, if it is not recorded.
 #[cfg(not(feature = "recording"))]
@@ -17,10 +19,14 @@ pub(crate) type Core<'a> = &'a mut quoring_core::Raft<'a>;
 
 /// The owner of the core and of the waiting clients. It may guard them with a lock, so other tasks
 /// may run between two calls.
-pub(crate) trait FrontEnd<'a> {
+pub(crate) trait FrontEnd<'a>: Sized {
     fn common(&self) -> &Common<'a>;
 
-    fn now(&self) -> Instant;
+    /// Returns the clock. Tasks read it with [`now`](Self::now).
+    fn clock(&self) -> &impl Clock;
+
+    /// Notes a reading of the clock, and returns the latest time that it has shown.
+    fn advance_latest_time(&mut self, now: Instant) -> Instant;
 
     /// Runs `access`, which must not give another task work.
     fn with_core<R>(&mut self, access: impl FnOnce(&mut Core<'a>) -> R) -> R;
@@ -64,6 +70,12 @@ pub(crate) trait FrontEnd<'a> {
 
     // The rest is the same for all front ends.
 
+    /// Returns the time, and stops the node if it has gone back.
+    #[inline(always)]
+    fn now(&mut self) -> Instant {
+        checked_now(self)
+    }
+
     /// Tells the log writer that a new snapshot is durable, which lets it purge more; and the
     /// applier, which must restore the snapshot if it came from a leader.
     fn handle_durable_snapshot(&mut self) {
@@ -106,6 +118,8 @@ pub(crate) struct Outlook {
 /// What all tasks may read without the core, and so without a lock.
 pub(crate) struct Common<'a> {
     pub(crate) ring: Reader<'a>,
+    /// See [`lease_horizon`](super::clock_check::lease_horizon).
+    pub(crate) lease_horizon: Duration,
     pub(crate) checksum: Checksum,
     pub(crate) crc: Crc32c,
     /// The size in bytes of the largest snapshot that the store takes.
@@ -119,6 +133,11 @@ pub(crate) struct Common<'a> {
 }
 
 impl Common<'_> {
+    #[inline]
+    pub(crate) const fn uses_lease(&self) -> bool {
+        self.lease_horizon.0 > 0
+    }
+
     /// Notes that the core asks for a snapshot, if it does. Returns whether the applier has work.
     #[inline]
     pub(crate) fn note_changes(&self, changes: Changes) -> bool {

@@ -7,7 +7,6 @@ use quoring_core::LogIndex;
 use quoring_ports::{LogStore, SnapshotError, Write, WriteError};
 use quoring_ring::{Batch, Expected, Flusher};
 
-use super::ticker::ClockCheck;
 use super::{Common, FrontEnd, Halt};
 
 pub(crate) struct LogWriterState<'a> {
@@ -18,7 +17,6 @@ pub(crate) struct LogWriterState<'a> {
     /// The index up to which the store may purge, as it was last told.
     purgeable: LogIndex,
     needs_maintenance: bool,
-    clock: ClockCheck,
 }
 
 /// What the log writer does with the store.
@@ -37,7 +35,6 @@ impl<'a> LogWriterState<'a> {
             purgeable: LogIndex::ZERO,
             // There may be some left from before the restart.
             needs_maintenance: true,
-            clock: ClockCheck::NEW,
         }
     }
 
@@ -88,7 +85,7 @@ impl<'a> LogWriterState<'a> {
         let has_worked = written.map_err(|error| front.halt(self.failure(store, error)))?;
         let worn_pages = u8::try_from(store.worn_pages()).unwrap_or(u8::MAX);
         front.common().worn_pages.store(worn_pages, Ordering::Relaxed);
-        let now = self.clock.now(front);
+        let now = front.now();
         let capacity = store.capacity();
         let purgeable = front.step_after_write(|raft| {
             // In one step: entries that are not flushed yet count against the free space.

@@ -1,11 +1,10 @@
 //! The receiver passes frames to the core, which moves `accepted` on a follower. It also writes the
 //! leader's snapshots to the store.
 
-use quoring_core::{Chunk, ChunkResult, Generations, Handled, Instant, LogIndex};
+use quoring_core::{Chunk, ChunkResult, Generations, Handled, LogIndex};
 use quoring_ports::{LogStore, ReadError, SnapshotError, SnapshotPiece, WriteError};
 use quoring_ring::{Expected, HEADER};
 
-use super::ticker::ClockCheck;
 use super::{Common, FrontEnd, Halt, lookup};
 
 /// How many frames are handled in a row before the other tasks run. Their entries then need only
@@ -15,7 +14,6 @@ pub(crate) const MAX_BURST: u32 = 16;
 pub(crate) struct ReceiverState<'a> {
     /// The place for the next frame.
     pub(crate) buffer: &'a mut [u8],
-    clock: ClockCheck,
 }
 
 /// What a frame needs from the store.
@@ -29,8 +27,8 @@ pub(crate) enum ReceiverNeed {
 }
 
 impl<'a> ReceiverState<'a> {
-    pub(crate) const fn new(buffer: &'a mut [u8], now: Instant) -> Self {
-        Self { buffer, clock: ClockCheck::since(now) }
+    pub(crate) const fn new(buffer: &'a mut [u8]) -> Self {
+        Self { buffer }
     }
 
     /// Passes the frame in the first `len` bytes of the buffer to the core, and sets `need`. Few
@@ -43,7 +41,7 @@ impl<'a> ReceiverState<'a> {
         need: &mut Option<ReceiverNeed>,
     ) -> Result<(), Halt> {
         let frame = self.buffer.get(..len).unwrap_or_default();
-        let now = self.clock.now(front);
+        let now = front.now();
         let halt = front.step_core(|raft| {
             match &raft.handle_message(now, frame) {
                 // The core counts invalid frames. They are as good as lost.

@@ -10,11 +10,12 @@ use quoring_core::Raft;
 use quoring_core::recording::RecordedRaft as Raft;
 use quoring_core::sessions::{Session, SessionTable};
 use quoring_core::wire::CHUNK_HEADER;
-use quoring_core::{Config, ConfigError, Generations, Late, Progress, Recovered, Recovery, RecoveryError};
+use quoring_core::{Config, ConfigError, Generations, Instant, Late, Progress, Recovered, Recovery, RecoveryError};
 use quoring_ports::{Clock, LogStore};
 use quoring_ring::{ALIGN, BorrowedStorage, Checksum};
 
 use super::applier::Applier;
+use super::clock_check::lease_horizon;
 use super::log_writer::LogWriterState;
 use super::receiver::ReceiverState;
 use super::{Common, Core, Flag, Halt};
@@ -63,6 +64,7 @@ pub(crate) struct LinkTraits {
 pub(crate) struct Engine<'a> {
     pub(crate) raft: Core<'a>,
     pub(crate) common: Common<'a>,
+    pub(crate) started_at: Instant,
     pub(crate) receiver: ReceiverState<'a>,
     pub(crate) log_writer: LogWriterState<'a>,
     pub(crate) applier: Applier<'a>,
@@ -141,6 +143,7 @@ pub(crate) fn start<'a, S: LogStore>(
     Ok(Engine {
         common: Common {
             ring: ring.reader,
+            lease_horizon: lease_horizon(&config),
             checksum,
             crc,
             snapshot_limit: store.snapshot_limit(),
@@ -149,7 +152,8 @@ pub(crate) fn start<'a, S: LogStore>(
             worn_pages: AtomicU8::new(0),
         },
         raft,
-        receiver: ReceiverState::new(memory.receiver, now),
+        started_at: now,
+        receiver: ReceiverState::new(memory.receiver),
         log_writer: LogWriterState::new(ring.flusher, memory.log_writer),
         applier: Applier::new(ring.applier, memory.applier, SessionTable::new(memory.sessions)),
         halt,

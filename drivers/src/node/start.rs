@@ -89,6 +89,7 @@ where
             &wakers.waiters,
             SESSIONS as u32,
         ));
+        shared.with(|state| state.latest_time = engine.started_at);
         #[cfg(feature = "session-guard")]
         shared.with(|state| state.session_guard = SessionGuard::new(session_uses));
         if let Some(halt) = engine.halt {

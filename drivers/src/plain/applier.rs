@@ -118,7 +118,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         }
         let bytes = applier.buffer.get(..*len).expected().unwrap_or_default();
         let piece = saving.piece(front, bytes)?;
-        let written = ready!(store.poll_write(StoreUser::Applier, &Write::Snapshot(piece)));
+        let written = ready!(store.poll_write(front, StoreUser::Applier, &Write::Snapshot(piece)));
         saving.handle_written(front, store.device, bytes, written.map(drop))?;
         if bytes.is_empty() {
             self.copying = Copying::None;

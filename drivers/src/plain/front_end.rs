@@ -17,6 +17,8 @@ pub(super) struct Front<'a, C> {
     pub(super) common: Common<'a>,
     pub(super) requests: Requests<'a>,
     pub(super) clock: C,
+    /// The latest time that the clock has shown.
+    pub(super) latest_time: Instant,
     #[cfg(feature = "time")]
     pub(super) local_timers: super::time::LocalTimers,
 }
@@ -62,8 +64,14 @@ impl<'a, C: Clock> FrontEnd<'a> for Front<'a, C> {
         &self.common
     }
 
-    fn now(&self) -> Instant {
-        self.clock.now()
+    fn clock(&self) -> &impl Clock {
+        &self.clock
+    }
+
+    #[inline(always)]
+    fn advance_latest_time(&mut self, now: Instant) -> Instant {
+        self.latest_time = self.latest_time.max(now);
+        self.latest_time
     }
 
     #[inline(always)]

@@ -23,7 +23,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             log_writer.begin(front, log_writer.next_job(), store.device);
         }
         let polled = match log_writer.write() {
-            Some(write) => store.poll_write(StoreUser::LogWriter, &write),
+            Some(write) => store.poll_write(front, StoreUser::LogWriter, &write),
             None => Poll::Ready(Ok(false)),
         };
         let Poll::Ready(written) = polled else { return Ok(()) };

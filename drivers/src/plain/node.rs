@@ -19,7 +19,7 @@ use crate::engine::log_writer::LogWriterState;
 use crate::engine::receiver::ReceiverState;
 use crate::engine::replicator::LoneCommit;
 use crate::engine::start::{LinkTraits, StartError, check_frame, start};
-use crate::engine::ticker::{ClockCheck, tick};
+use crate::engine::ticker::tick;
 use crate::engine::{FrontEnd, Halt};
 
 /// The most rounds in one poll. The program has other work, too.
@@ -37,7 +37,6 @@ pub struct PlainNode<'a, S, L: ?Sized, C> {
     pub(super) store: Store<'a, S>,
     pub(super) link: &'a mut L,
     pub(super) front: Front<'a, C>,
-    ticker: ClockCheck,
     pub(super) replicators: Replicators<'a>,
     pub(super) receiver: ReceiverState<'a>,
     pub(super) log_writer: LogWriterState<'a>,
@@ -99,13 +98,13 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
             is_restoring: false,
             store: Store::new(store),
             link,
-            ticker: ClockCheck::since(clock.now()),
             front: Front {
                 due: Due { round: true, applier: true, requests: true, peers: NodeSet::EMPTY },
                 raft: engine.raft,
                 halt: engine.halt,
                 common: engine.common,
                 requests: Requests::new(parts.slots, parts.senders, session_limit),
+                latest_time: engine.started_at,
                 clock,
                 #[cfg(feature = "time")]
                 local_timers: super::time::LocalTimers::OFF,
@@ -160,7 +159,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         self.provide_incarnation();
         let link_deadline = self.receive()?;
         *updated = self.apply(state);
-        let now = self.ticker.now(&mut self.front);
+        let now = self.front.now();
         if self.front.raft.poll_timeout().is_some_and(|deadline| now >= deadline) {
             tick(&mut self.front, now, self.link.take_unlisted_node());
             self.front.due.round = true;
@@ -265,6 +264,18 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     pub fn suspect_leader(&mut self) {
         let now = self.front.now();
         self.front.step_core(|raft| raft.suspect_leader(now));
+    }
+
+    /// Reads the clock, and stops the node if it has gone back. Each poll does the same; the
+    /// methods that take `&self` cannot.
+    pub fn check_clock(&mut self) {
+        self.front.now();
+    }
+
+    /// Returns the clock, for the settings of the C library.
+    #[doc(hidden)]
+    pub const fn clock_mut(&mut self) -> &mut C {
+        &mut self.front.clock
     }
 
     /// See [`Committed::compare_states`](crate::Committed::compare_states). Call it before the

@@ -53,7 +53,9 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     fn write_chunk(&mut self) -> Poll<Result<(), Halt>> {
         let Some(ReceiverNeed::Write(chunk)) = &self.incoming.need else { return Poll::Ready(Ok(())) };
         let written = match self.receiver.piece(&self.front.common, chunk) {
-            Ok(piece) => ready!(self.store.poll_write(StoreUser::Receiver, &Write::Snapshot(piece))).map(drop),
+            Ok(piece) => {
+                ready!(self.store.poll_write(&mut self.front, StoreUser::Receiver, &Write::Snapshot(piece))).map(drop)
+            }
             Err(error) => Err(error),
         };
         let generations = match written {

@@ -11,7 +11,7 @@ use crate::{Halt, OutputLease, Watermarks};
 impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
     pub const fn output_lease(&self) -> OutputLease<'a> {
-        OutputLease::new(self.front.common.ring)
+        OutputLease::new(&self.front.common)
     }
 
     /// Returns a view of the node's progress. Interrupts can use it.

@@ -6,6 +6,9 @@ use quoring_core::sessions::{GENERATIONS_LIMIT, generations_in};
 use quoring_core::{Generations, Snapshot};
 use quoring_ports::{PolledStore, Write, WriteError};
 
+use crate::engine::FrontEnd;
+use crate::engine::clock_check::EraseWatch;
+
 /// The store of a plain node.
 ///
 /// A task keeps it while its write is pending. When the write has ended, so has the task's turn in
@@ -14,6 +17,7 @@ pub(super) struct Store<'a, S> {
     pub(super) device: &'a mut S,
     /// The task whose write is pending.
     writer: Option<StoreUser>,
+    erase_watch: EraseWatch,
 }
 
 /// The tasks that write to the store.
@@ -25,8 +29,8 @@ pub(super) enum StoreUser {
 }
 
 impl<'a, S: PolledStore> Store<'a, S> {
-    pub(super) const fn new(device: &'a mut S) -> Self {
-        Self { device, writer: None }
+    pub(super) fn new(device: &'a mut S) -> Self {
+        Self { device, writer: None, erase_watch: EraseWatch::default() }
     }
 
     /// Returns whether a task may read, or begin a write.
@@ -40,9 +44,20 @@ impl<'a, S: PolledStore> Store<'a, S> {
     }
 
     #[inline(never)]
-    pub(super) fn poll_write(&mut self, task: StoreUser, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
+    pub(super) fn poll_write(
+        &mut self,
+        front: &mut impl FrontEnd<'a>,
+        task: StoreUser,
+        write: &Write<'_>,
+    ) -> Poll<Result<bool, WriteError>> {
+        if self.is_free() {
+            self.erase_watch = EraseWatch::begin(front, self.device);
+        }
         let polled = self.device.poll_write(write);
         self.writer = polled.is_pending().then_some(task);
+        if self.is_free() {
+            self.erase_watch.end(front, self.device);
+        }
         polled
     }
 }

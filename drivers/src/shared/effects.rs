@@ -45,8 +45,7 @@ impl State<'_> {
     fn find_affected(&mut self, changes: Changes, effects: &mut Option<Effects>) {
         let effects = effects.insert(Effects::default());
         let deadline = self.raft.poll_timeout();
-        effects.is_deadline_earlier =
-            deadline.is_some_and(|deadline| self.ticker_deadline.is_none_or(|armed| deadline < armed));
+        effects.is_deadline_earlier = deadline.is_some_and(|deadline| deadline < self.ticker_deadline);
         if changes.has(Changes::RESIGNED) {
             // A new leader may or may not commit the entries of this one. Their clients are told at
             // once, because this node may not learn the outcome for a long time.

@@ -18,8 +18,16 @@ impl<'a, P: Platform> FrontEnd<'a> for &Shared<'a, P> {
     }
 
     #[inline(always)]
-    fn now(&self) -> Instant {
-        self.clock.now()
+    fn clock(&self) -> &impl Clock {
+        self.clock
+    }
+
+    #[inline(always)]
+    fn advance_latest_time(&mut self, now: Instant) -> Instant {
+        self.with(|state| {
+            state.latest_time = state.latest_time.max(now);
+            state.latest_time
+        })
     }
 
     #[inline(always)]
@@ -121,7 +129,7 @@ impl<'a, P: Platform> FrontEnd<'a> for &Shared<'a, P> {
 
     #[cfg(feature = "session-guard")]
     fn note_session_use(&mut self, index: LogIndex, request: &quoring_core::RequestId, position: usize) {
-        let now = self.clock.now();
+        let now = self.now();
         self.with(|state| state.session_guard.note_request(now, index, request, position));
     }
 }

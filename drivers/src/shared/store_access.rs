@@ -6,6 +6,7 @@ use core::sync::atomic::{Ordering, fence};
 use embassy_futures::yield_now;
 use embassy_sync::mutex::MutexGuard;
 
+use crate::engine::clock_check::EraseWatch;
 use crate::node::Platform;
 use crate::shared::Shared;
 use crate::shared::wake::Wake;
@@ -18,7 +19,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         let notifier = ReleaseNotifier(self);
         let store = self.wakers.log_writer.wake.until(|| self.try_write()).await;
         self.writer_is_waiting.store(false, Ordering::Relaxed);
-        StoreGuard { store, _notifier: notifier }
+        StoreGuard::new(store, notifier)
     }
 
     /// Waits for the store. `wake` is the waker of the calling task. Keep the store for one frame
@@ -28,7 +29,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         yield_now().await;
         let notifier = ReleaseNotifier(self);
         let store = wake.until(|| self.try_use()).await;
-        StoreGuard { store, _notifier: notifier }
+        StoreGuard::new(store, notifier)
     }
 
     // The tasks wait with their own wakers. An async mutex has one waker cell, in which two waiting
@@ -58,7 +59,21 @@ impl<'a, P: Platform> Shared<'a, P> {
 pub(crate) struct StoreGuard<'s, 'a, P: Platform> {
     // Dropped before the notifier: the other tasks are woken when the store is free.
     store: MutexGuard<'s, P::Mutex, P::Store>,
-    _notifier: ReleaseNotifier<'s, 'a, P>,
+    notifier: ReleaseNotifier<'s, 'a, P>,
+    erase_watch: EraseWatch,
+}
+
+impl<'s, 'a, P: Platform> StoreGuard<'s, 'a, P> {
+    fn new(mut store: MutexGuard<'s, P::Mutex, P::Store>, mut notifier: ReleaseNotifier<'s, 'a, P>) -> Self {
+        let erase_watch = EraseWatch::begin(&mut notifier.0, &mut *store);
+        Self { store, notifier, erase_watch }
+    }
+}
+
+impl<P: Platform> Drop for StoreGuard<'_, '_, P> {
+    fn drop(&mut self) {
+        self.erase_watch.end(&mut self.notifier.0, &mut *self.store);
+    }
 }
 
 impl<P: Platform> Deref for StoreGuard<'_, '_, P> {

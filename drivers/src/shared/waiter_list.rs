@@ -15,7 +15,6 @@ use core::task::{Context, Poll, Waker};
 
 use quoring_core::Instant;
 
-use crate::clock::Clock;
 use crate::node::Platform;
 use crate::shared::{Shared, State};
 
@@ -113,7 +112,7 @@ impl<'a, P: Platform, const WATCHES: bool> ListWaiter<'a, P, WATCHES> {
         advance: impl FnOnce(&mut State<'a>, Instant) -> Option<T>,
     ) -> Poll<T> {
         let Self { shared, registration } = self;
-        let now = shared.clock.now();
+        let now = shared.now();
         let (outcome, deferred) = shared.step(|state| match advance(state, now) {
             Some(outcome) => (Poll::Ready(outcome), state.list::<WATCHES>().leave(registration)),
             // In the same step, so that no change after the check is missed.

@@ -62,7 +62,7 @@ impl<'a, P: Platform> Receiver<'a, P> {
             let Ok(len) = received else {
                 // A link that always fails at once must not starve the other tasks.
                 let pause = shared.with(|state| state.raft.config().heartbeat_interval);
-                shared.clock.sleep_until(shared.clock.now() + pause).await;
+                shared.clock.sleep_until(shared.now() + pause).await;
                 continue;
             };
             burst = if has_waited.load(Ordering::Relaxed) { 0 } else { burst + 1 };

@@ -1,15 +1,17 @@
 //! The task that keeps the deadlines of the core.
 
 use core::fmt;
+use core::future::poll_fn;
+use core::task::Poll;
 
-use embassy_futures::select::select;
+use embassy_futures::select::select3;
 use quoring_ports::{Clock, Transport};
 
 use super::schedule::{OwnWaker, Schedule, until};
 use crate::engine::Halt;
-use crate::engine::ticker::{ClockCheck, tick};
+use crate::engine::ticker::tick;
 use crate::node::Platform;
-use crate::shared::Shared;
+use crate::shared::{NEVER, Shared};
 
 /// The task that keeps the deadlines of the node, such as election timeouts. It sleeps until the
 /// next one.
@@ -36,25 +38,34 @@ impl<'a, P: Platform> Ticker<'a, P> {
     pub(super) async fn run_in<S: Schedule>(self) -> Halt {
         let mut shared = self.shared;
         let doorbell = &shared.wakers.ticker;
-        let mut clock = ClockCheck::since(shared.clock.now());
         loop {
             if let Some(halt) = shared.halted() {
                 return halt;
             }
             doorbell.flag.lower();
             let deadline = shared.with(|state| {
-                state.ticker_deadline = state.raft.poll_timeout();
-                state.ticker_deadline
+                let deadline = state.raft.poll_timeout();
+                state.ticker_deadline = deadline.unwrap_or(NEVER);
+                deadline
             });
             // A step that brings the deadline forward from now on rings the doorbell.
             let earlier = until::<S>(&doorbell.task, move || doorbell.flag.is_raised() || shared.is_halted());
             match deadline {
-                Some(deadline) => _ = select(shared.clock.sleep_until(deadline), earlier).await,
+                Some(deadline) => _ = select3(shared.clock.sleep_until(deadline), watch_clock(shared), earlier).await,
                 None => earlier.await,
             }
-            let now = clock.now(&mut shared);
+            let now = shared.now();
             let unlisted = shared.transport.take_unlisted_node();
             tick(&mut shared, now, unlisted);
         }
     }
+}
+
+/// Checks the clock whenever the task is woken, and never ends. After a counter has wrapped around,
+/// the timer of a sleep still wakes the task, but the deadline does not come.
+fn watch_clock<P: Platform>(shared: &Shared<'_, P>) -> impl Future<Output = ()> {
+    poll_fn(move |_| {
+        shared.now();
+        Poll::Pending
+    })
 }

@@ -1,9 +1,11 @@
 //! The sessions of sealed transports without nodes. The tests carry each frame.
 
+use std::rc::Rc;
+
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::sealed::{SealCounts, SealError, Sealed, SipMac};
-use quoring::{Config, NodeSet, Transport};
-use quoring_kit::{CLUSTER, Mailboxes, SealedLink, clock, mailboxes, ms, node_id, reset_time, seal, sleep};
+use quoring::{Config, Instant, NodeSet, Transport};
+use quoring_kit::{BoardClock, CLUSTER, Mailboxes, SealedLink, clock, mailboxes, ms, node_id, reset_time, seal, sleep};
 
 use crate::{receive_all, send};
 
@@ -148,4 +150,29 @@ fn a_transport_for_too_few_peers_is_refused() {
     let config = Config::new(node_id(0), CLUSTER, NodeSet::first(3));
     let created = Sealed::<NoopRawMutex, _, _, 1>::new((), clock(), &config, SipMac, OLD_KEY);
     assert_eq!(created.err(), Some(SealError::Peers));
+}
+
+/// A witness has no clock of its own, so nothing stops it when that of its link wraps around.
+#[test]
+fn a_link_whose_clock_has_wrapped_still_begins_sessions() {
+    let mut ends = Ends::new();
+    let config = Config::new(node_id(2), CLUSTER, NodeSet::first(3));
+    let counter = BoardClock(Rc::new(|now| Instant(now.0 % ms(100_000).0)));
+    let witness = Sealed::<NoopRawMutex, _, _, 2>::new(ends.plain[2], counter, &config, SipMac, OLD_KEY).unwrap();
+    witness.set_incarnation(2);
+    sleep(ms(80_000));
+    // The second board is a blank one, which comes after the wrap.
+    for incarnation in [5, 1] {
+        ends.sealed[0] = seal(ends.plain[0], 0, SipMac, incarnation.into());
+        ends.sealed[0].set_incarnation(incarnation);
+        let mut messages = 0;
+        for _ in 0..100 {
+            ends.frame(0, 2).inspect(|frame| send(&ends.plain[0], 2, frame));
+            messages += receive_all(&witness, 256).len();
+            receive_all(&ends.sealed[0], 256);
+            sleep(ms(100));
+        }
+        assert!(messages > 0, "incarnation {incarnation}");
+        sleep(ms(20_000));
+    }
 }

@@ -2,6 +2,7 @@
 
 mod application;
 mod client_outcomes;
+mod clocks;
 mod constant_memory;
 mod contracts;
 mod detached_save;

@@ -183,43 +183,6 @@ fn a_copy_of_a_folder_does_not_start_on_another_machine() {
     fs::remove_dir_all(root).unwrap();
 }
 
-/// The time after which a counter of milliseconds with 32 bits wraps around.
-const WRAP: u64 = 1000 << 32;
-
-/// Starts nodes whose clocks wrap around after a day. Returns how far each clock is set back, too.
-fn with_counters(nodes: usize) -> (Nodes, &'static [Cell<u64>; 3]) {
-    let (cluster, back) = (Setup::new().nodes(nodes).in_one_future().start(), shared::<[Cell<u64>; 3]>());
-    for (node, back) in cluster.iter().zip(back) {
-        node.reboot_with_clock(move |now| Instant((now.0 + WRAP - 86_400_000_000 - back.get()) % WRAP));
-    }
-    sleep(ms(10_000));
-    (cluster, back)
-}
-
-/// A step within the resolution of a clock stops no node.
-#[test]
-fn a_node_whose_clock_goes_back_stops_and_the_others_go_on() {
-    for (role, step) in [(0, 2_000_000), (0, WRAP / 2), (1, 2_000_000), (1, WRAP / 2)] {
-        let (cluster, back) = with_counters(3);
-        cluster.leader().commit(b"one");
-        back.iter().for_each(|back| back.set(10_000));
-        cluster.leader().commit(b"two");
-        let victim = cluster.roles()[role];
-        back[victim.number].set(step);
-        sleep(ms(3_000));
-        assert!(cluster.iter().all(|&node| node.halted() == (node == victim).then_some(Halt::Clock)), "{step} us");
-        assert!(cluster.iter().any(|node| node.leads()));
-    }
-}
-
-#[test]
-fn a_single_node_whose_clock_goes_back_stops_at_its_next_command() {
-    let (cluster, back) = with_counters(1);
-    assert!(cluster[0].leads());
-    back[0].set(WRAP / 2);
-    assert!(cluster[0].propose(b"one").wait().is_err() && cluster[0].halted() == Some(Halt::Clock));
-}
-
 #[test]
 fn the_frames_that_a_link_refuses_are_counted_for_their_peer() {
     let is_down = shared::<Cell<bool>>();

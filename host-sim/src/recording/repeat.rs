@@ -105,6 +105,7 @@ fn check_start(start: &Start) -> Result<u64> {
 pub(crate) enum RecordedItem<'i> {
     Input(Input<'i>),
     Digest(StateDigest),
+    ClockStop,
     Promise(quoring_core::Duration),
     Generations(LogGenerations),
     SnapshotGenerations(EntryId, Generations),
@@ -123,6 +124,7 @@ impl<'i> RecordedItem<'i> {
                 let ((index, value), rest) = postcard::take_from_bytes(bytes).ok()?;
                 Some((0, Self::Digest(StateDigest { index, value }), rest))
             }
+            (&quoring_core::recording::CLOCK_STOP, rest) => Some((0, Self::ClockStop, rest)),
             (&quoring_core::recording::PROMISE, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(promise, rest)| (0, Self::Promise(promise), rest))
             }
@@ -213,6 +215,7 @@ impl Board {
             match item {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
+                RecordedItem::ClockStop => core.raft.handle_clock_stop(),
                 RecordedItem::Promise(promise) => core.raft.restore_promise(now, promise),
                 RecordedItem::Generations(generations) => core.raft.use_generations(&generations),
                 RecordedItem::SnapshotGenerations(last, generations) => {

@@ -91,6 +91,9 @@ pub struct Device {
     /// The number of calls for snapshots, to write or to read, before one of them fails.
     pub snapshot_calls_left: Cell<Option<usize>>,
     pub fails_maintenance: Cell<bool>,
+    /// Whether each append is reported to have erased a page.
+    pub erases_at_append: Cell<bool>,
+    has_erased: Cell<bool>,
     fault: Cell<Fault>,
     fault_changed: Signal<NoopRawMutex, ()>,
     damaged: Cell<Option<(Snapshot, u64)>>,
@@ -181,6 +184,7 @@ impl LogStore for Store {
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {
+        self.has_erased.set(self.erases_at_append.get());
         self.appends.update(|count| count + 1);
         self.unfinished.update(|count| count + 1);
         if self.fault.get() == Fault::Tears {
@@ -215,6 +219,10 @@ impl LogStore for Store {
 
     fn worn_pages(&self) -> u16 {
         self.worn.get()
+    }
+
+    fn take_erased(&mut self) -> bool {
+        self.has_erased.take()
     }
 
     fn purge(&mut self, index: LogIndex) {

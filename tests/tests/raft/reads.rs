@@ -189,6 +189,20 @@ fn a_voter_respects_a_forgotten_lease_after_a_restart() {
     }
 }
 
+/// The promises in those confirmations may have ended while the clock stood.
+#[test]
+fn confirmations_from_before_a_stop_of_the_clock_grant_no_lease() {
+    let mut cluster = Cluster::with_leader(LEASES);
+    cluster.play("run 1000; settle");
+    cluster.call(0, |raft, _| raft.handle_clock_stop());
+    cluster.play("read 0; deliver confirm-leadership");
+    cluster.call(0, |raft, _| raft.handle_clock_stop());
+    assert_eq!(reads(&mut cluster, "drop 0>1; drop 0>2; settle").0, 0);
+    assert_eq!(cluster.call(0, |raft, _| raft.lease_end()), None);
+    assert_eq!(reads(&mut cluster, "run 200").0, 1, "the next round completes the read");
+    assert!(cluster.call(0, |raft, _| raft.lease_end()).is_some());
+}
+
 /// Catches: after each restart, a cluster without leases waits for their end.
 #[test]
 fn a_voter_without_leases_votes_right_after_a_restart() {

@@ -36,7 +36,7 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
 use crate::report::error::Refused;
-use crate::report::event::Role;
+use crate::report::event::{Event, Role};
 use crate::wire::{ConfirmLeadership, ReadIndexRequest, ReadIndexResponse, sign, signature};
 
 impl Raft<'_> {
@@ -152,6 +152,20 @@ impl Raft<'_> {
         let is_leased =
             self.state.role == Role::Leader && end > Instant(0) && self.committed() >= self.state.leading.first_index();
         is_leased.then_some(end)
+    }
+
+    /// Handles that the node's clock has stood still for an unknown time. The lease may have ended
+    /// meanwhile, so only a round that starts from now on grants the next one.
+    pub fn handle_clock_stop(&mut self) {
+        if self.state.role != Role::Halted {
+            self.report(Event::ClockStood);
+        }
+        if self.state.role == Role::Leader {
+            self.end_lease();
+            // The new round also completes the reads that wait for the one in progress.
+            self.state.read_rounds.in_progress = false;
+            self.start_read_round();
+        }
     }
 
     /// Forgets the promises that an earlier term has got, when this node starts to lead.

@@ -24,17 +24,24 @@ pub(super) struct Erase {
     base: u32,
     /// Its [used neighbours](Io::used_neighbours), which must survive the erase.
     neighbours: u8,
+    /// Whether the node has not been told of it yet.
+    is_new: bool,
 }
 
 impl Erase {
-    pub(super) const NONE: Self = Self { base: 0, neighbours: 0 };
+    pub(super) const NONE: Self = Self { base: 0, neighbours: 0, is_new: false };
 }
 
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Returns the operation that erases the page at `base`.
     pub(super) fn prepare_erase(&mut self, base: u32) -> Result<Operation, M::Error> {
-        self.erase = Erase { base, neighbours: self.used_neighbours(base)? };
+        self.erase = Erase { base, neighbours: self.used_neighbours(base)?, is_new: true };
         Ok(Operation::Erase)
+    }
+
+    /// Returns whether flash was erased since the last call. Other media take no time for that.
+    pub(super) fn take_erased(&mut self) -> bool {
+        core::mem::take(&mut self.erase.is_new) && self.format.geometry.erased.is_some()
     }
 
     /// Waits until the medium has done the operation.

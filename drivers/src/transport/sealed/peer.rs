@@ -108,7 +108,16 @@ impl Context {
 
     /// Returns whether an interval has passed since then.
     fn is_due(&self, last: Option<Instant>) -> bool {
-        last.is_none_or(|last| self.now >= last + self.heartbeat)
+        self.have_passed(1, last)
+    }
+
+    /// Returns whether some intervals have passed since then. That is also assumed if the clock has
+    /// wrapped around: a witness has no other use for it, and goes on.
+    fn have_passed(&self, intervals: u8, since: Option<Instant>) -> bool {
+        since.is_none_or(|since| {
+            let earlier = since.min(self.now);
+            since.max(self.now) >= after(earlier, intervals, self.heartbeat)
+        })
     }
 }
 
@@ -201,7 +210,7 @@ impl SealedPeer {
         if core::mem::take(&mut self.has_opened) {
             self.silent_since = Some(context.now);
         }
-        self.silent_since.is_none_or(|since| context.now >= after(since, SILENCE, context.heartbeat))
+        context.have_passed(SILENCE, self.silent_since)
     }
 }
 
