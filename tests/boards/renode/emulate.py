@@ -158,6 +158,8 @@ class Board:
         self.is_on = False
 
     def press(self) -> None:
+        # A program looks at its button again only a moment after it has switched the lamp.
+        self.monitor.run(0.02)
         for level in (self.example.is_high_when_pressed, not self.example.is_high_when_pressed):
             self.ask(f"{self.example.button} {level}")
             self.monitor.run(0.01)
