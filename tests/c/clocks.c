@@ -78,10 +78,18 @@ static void an_erase_may_take_no_time_unless_the_product_knows_better(void)
 static void a_board_that_is_not_polled_after_a_wrap_does_not_drive_and_says_why(void)
 {
     board_t *leader = new_driver();
+    run(65 * SECOND); /* 16 bits of milliseconds */
     leader->clock_offset = -(int64_t)world.now;
     CHECK(!drives(leader));
     EXPECT(status_of(leader).halt, QUORING_E_CLOCK);
     CHECK(quoring_drive_end(leader->node) == 0);
+}
+
+static void a_look_at_a_board_before_the_end_of_its_last_poll_does_not_stop_it(void)
+{
+    board_t *leader = new_driver();
+    leader->clock_offset -= 4 * SECOND;
+    EXPECT(status_of(leader).halt, QUORING_OK);
 }
 
 static int erase_first_page(void *board) { return blocking_erase(board, 0); }
@@ -102,6 +110,7 @@ int main(void)
     a_board_whose_tick_stands_during_an_erase_does_not_drive_until_it_is_confirmed();
     an_erase_may_take_no_time_unless_the_product_knows_better();
     a_board_that_is_not_polled_after_a_wrap_does_not_drive_and_says_why();
+    a_look_at_a_board_before_the_end_of_its_last_poll_does_not_stop_it();
     the_check_of_a_port_finds_a_clock_that_stands();
     return 0;
 }

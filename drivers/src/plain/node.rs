@@ -266,10 +266,15 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         self.front.step_core(|raft| raft.suspect_leader(now));
     }
 
-    /// Reads the clock, and stops the node if it has gone back. Each poll does the same; the
-    /// methods that take `&self` cannot.
+    /// Stops the node if its clock has wrapped around, that is, gone back by more than a minute.
+    /// The time of the next poll may then never come, and the methods with `&self` stop no node.
     pub fn check_clock(&mut self) {
-        self.front.now();
+        // Smaller steps are left to the next poll. A test in virtual time may look at a board at a
+        // time before the end of its last erase.
+        const WRAP: Duration = Duration::from_millis(60_000);
+        if self.front.latest_time - self.front.clock.now() > WRAP {
+            self.front.halt(Halt::Clock);
+        }
     }
 
     /// Returns the clock, for the settings of the C library.
