@@ -10,11 +10,12 @@ use quoring_core::Raft;
 use quoring_core::recording::RecordedRaft as Raft;
 use quoring_core::sessions::{Session, SessionTable};
 use quoring_core::wire::CHUNK_HEADER;
-use quoring_core::{Config, ConfigError, Generations, Late, Progress, Recovered, Recovery, RecoveryError};
+use quoring_core::{Config, ConfigError, Generations, Instant, Late, Progress, Recovered, Recovery, RecoveryError};
 use quoring_ports::{Clock, LogStore};
 use quoring_ring::{ALIGN, BorrowedStorage, Checksum};
 
 use super::applier::Applier;
+use super::clock_check::lease_horizon;
 use super::log_writer::LogWriterState;
 use super::receiver::ReceiverState;
 use super::snapshot_fault::SnapshotFault;
@@ -64,6 +65,7 @@ pub(crate) struct LinkTraits {
 pub(crate) struct Engine<'a> {
     pub(crate) raft: Core<'a>,
     pub(crate) common: Common<'a>,
+    pub(crate) started_at: Instant,
     pub(crate) receiver: ReceiverState<'a>,
     pub(crate) log_writer: LogWriterState<'a>,
     pub(crate) applier: Applier<'a>,
@@ -142,6 +144,7 @@ pub(crate) fn start<'a, S: LogStore>(
     Ok(Engine {
         common: Common {
             ring: ring.reader,
+            lease_horizon: lease_horizon(&config),
             checksum,
             crc,
             snapshot_limit: store.snapshot_limit(),
@@ -151,7 +154,8 @@ pub(crate) fn start<'a, S: LogStore>(
             snapshot_fault: SnapshotFault::new(),
         },
         raft,
-        receiver: ReceiverState::new(memory.receiver, now),
+        started_at: now,
+        receiver: ReceiverState::new(memory.receiver),
         log_writer: LogWriterState::new(ring.flusher, memory.log_writer),
         applier: Applier::new(ring.applier, memory.applier, SessionTable::new(memory.sessions)),
         halt,
