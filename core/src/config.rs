@@ -5,6 +5,7 @@ use core::fmt;
 use quoring_ring::{Crc32c, DEFAULT_CRC32C, Position};
 
 use crate::base::capabilities::Capabilities;
+use crate::base::division::divide;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::node_set::NodeSet;
 use crate::base::types::{ClusterId, Duration, NodeId, Rejection};
@@ -40,10 +41,8 @@ pub struct Config {
     pub witness: Option<NodeId>,
     /// The minimum election timeout. A random time of up to a quarter of it is added each time.
     ///
-    /// Without a lease, it must be longer than the longest stall of the store, such as an erase,
-    /// plus ten round trips. With [`Self::lease_drift`], it must be longer than two stalls, two
-    /// heartbeat intervals and ten round trips, and at least five stalls. Otherwise the lease ends
-    /// without any fault.
+    /// It must be at least [`Self::needed_timeout`]. Otherwise the leader changes, or its lease
+    /// ends, without any fault.
     pub election_timeout: Duration,
     /// The interval between heartbeats. A peer that received other messages in an interval gets no
     /// heartbeat in it. At most a third of the election timeout.
@@ -206,6 +205,35 @@ impl Config {
         let retries = self.heartbeat_interval.times(if self.witness().is_some() { 3 } else { 2 });
         let rounds = Duration(round_trip.0.saturating_add(write.0)).times(4);
         Duration(timeout.saturating_add(retries.0).saturating_add(rounds.0))
+    }
+
+    /// Returns the longest time in which no node holds the output lease after its holder has
+    /// failed. The conditions and the arguments are those of [`Self::failover_bound`].
+    pub const fn takeover_bound(&self, round_trip: Duration, write: Duration) -> Duration {
+        // A leader with the vote of a witness waits for a timeout. Each one needs a round after its
+        // application has caught up, and may begin that only at the next heartbeat.
+        let wait = if self.witness().is_some() { self.election_timeout } else { Duration::ZERO };
+        let round = self.heartbeat_interval.0.saturating_add(round_trip.0).saturating_add(write.0);
+        Duration(self.failover_bound(round_trip, write).0.saturating_add(wait.0).saturating_add(round))
+    }
+
+    /// Returns the shortest election timeout with which the leader stays, and keeps its lease if
+    /// [`Self::lease_drift`] is set. With a lease, it depends on the heartbeat interval.
+    ///
+    /// `round_trip` is the longest time for a frame and its response. `stall` is the longest time
+    /// for which a node does nothing else, such as a blocking erase with its writes.
+    pub fn needed_timeout(&self, round_trip: Duration, stall: Duration) -> Duration {
+        const MILLION: u32 = 1_000_000;
+        let on_link = round_trip.times(10).0;
+        let Some(drift) = self.lease_drift else { return Duration(on_link.saturating_add(stall.0)) };
+        // A lease counts from the start of its round, and must last until the end of the next one.
+        // Each of the two can meet a stall of the leader and one of the followers.
+        let rounds = on_link.saturating_add(stall.times(4).0);
+        // One interval lies between the rounds, and the lease is one shorter than the timeout.
+        let exact = Duration(rounds.saturating_add(self.heartbeat_interval.times(2).0));
+        let slowest = MILLION.saturating_sub(drift).max(1);
+        let (with_drift, _) = divide(exact.times(MILLION.saturating_add(drift)).0, slowest.into());
+        Duration(with_drift)
     }
 
     /// Returns the longest random part of the election timeout, unless elections fail repeatedly.

@@ -1,14 +1,19 @@
 //! A model of a CAN bus and its controllers: arbitration, acknowledgement, error counters, bus-off,
-//! full queues, lost and doubled frames, and the traffic of other devices.
+//! full queues, lost and doubled frames, and the traffic of other devices. The boards of
+//! `benches/standby` use it, too.
 
-use std::cell::RefMut;
+use std::cell::{RefCell, RefMut};
+use std::collections::VecDeque;
+use std::task::{Context, Poll, Waker};
 
 use embassy_futures::select::select;
 use embassy_sync::signal::Signal;
-use quoring::transport::can::{ExtendedId, StandardId};
+use quoring::mutex::NoopRawMutex;
+use quoring::transport::can::{BusState, CanFrame, CanPort, ExtendedId, Id, StandardId};
+use quoring::{Clock, Duration, Instant};
+use quoring_kit::{Random, clock, executor, leak, ms, now};
 
-use crate::timing::nanoseconds;
-use crate::*;
+use super::timing::{Format, nanoseconds};
 
 pub fn standard(raw: u16) -> Id {
     StandardId::new(raw).unwrap().into()

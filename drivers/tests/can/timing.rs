@@ -1,6 +1,6 @@
 //! The time of a frame on the bus, with its stuff bits (ISO 11898-1).
 
-use crate::*;
+use quoring::transport::can::{CanFrame, Id};
 
 /// The delimiter of the CRC, the acknowledgement, the end of the frame, and the pause after it.
 const TAIL: u64 = 13;
@@ -66,6 +66,8 @@ impl Bits {
 
 #[test]
 fn frames_have_the_lengths_of_the_standard() {
+    use super::bus::{extended, standard};
+
     let bits = |id, byte| nanoseconds(&CanFrame::new(id, &[byte; 8]), Format::Classic, 1_000_000_000);
     // 111 bits and up to 24 stuff bits; 131 and up to 29 with the long identifier.
     assert!((111..=114).contains(&bits(standard(0x555), 0x55)));

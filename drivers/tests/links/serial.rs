@@ -1,48 +1,12 @@
 //! The transports over one serial line, and over several ones.
 
 use embassy_sync::pipe::Pipe;
-use embedded_io_async::{ErrorKind, ErrorType, Read, Write};
+use embedded_io_async::{ErrorKind, Read, Write};
 use quoring::testing::check_transport;
 use quoring::transport::serial::{Error, Lines, Serial};
 
+use crate::uart::{Receiver, Transmitter, Wire, wire};
 use crate::*;
-
-/// A transmitter, as a function that takes bytes and returns how many. A flush does not wait.
-pub(crate) struct Transmitter<F>(pub(crate) F);
-
-impl<F> ErrorType for Transmitter<F> {
-    type Error = ErrorKind;
-}
-
-impl<F: AsyncFnMut(&[u8]) -> usize> Write for Transmitter<F> {
-    async fn write(&mut self, bytes: &[u8]) -> Result<usize, ErrorKind> {
-        Ok(self.0(bytes).await)
-    }
-
-    async fn flush(&mut self) -> Result<(), ErrorKind> {
-        Ok(())
-    }
-}
-
-/// A receiver, as a function that fills a buffer.
-pub(crate) struct Receiver<F>(pub(crate) F);
-
-impl<F> ErrorType for Receiver<F> {
-    type Error = ErrorKind;
-}
-
-impl<F: AsyncFnMut(&mut [u8]) -> Result<usize, ErrorKind>> Read for Receiver<F> {
-    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, ErrorKind> {
-        self.0(buffer).await
-    }
-}
-
-/// One direction of a line.
-pub(crate) type Wire<const SIZE: usize = 1024> = &'static Pipe<NoopRawMutex, SIZE>;
-
-pub(crate) fn wire<const SIZE: usize>() -> Wire<SIZE> {
-    leak(Pipe::new())
-}
 
 /// Returns the transmitter of a UART. It sends on if nobody reads, and the bytes are lost.
 fn uart(wire: Wire) -> impl Write {

@@ -1,0 +1,98 @@
+//! The two measurements: a run without any fault, and the change of the driver after an incident.
+
+use anyhow::{Context, Result};
+use quoring::Duration;
+use quoring_kit::{ms, now};
+
+use crate::Setup;
+use crate::chip::Erase;
+use crate::rack::{Rack, run_for};
+
+/// What happens to the board that drives the output.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Incident {
+    /// It loses power.
+    PowerCut,
+    /// Its program hands the leadership over.
+    Handover,
+}
+
+/// The median and the longest of some times.
+#[derive(Clone, Copy, Debug)]
+pub struct Times {
+    /// Half of the times are not longer.
+    pub median: Duration,
+    /// None is longer.
+    pub worst: Duration,
+}
+
+/// The outcome of a run without any fault.
+#[derive(Clone, Copy, Debug)]
+pub struct Calm {
+    /// How often the output lost its driver.
+    pub drops: usize,
+    /// The least time that was left of the lease.
+    pub reserve: Duration,
+    /// The times from a command to its response.
+    pub commands: Times,
+    /// The percent of the time in which the boards sent.
+    pub load: f64,
+}
+
+/// Runs the boards without any fault.
+///
+/// # Errors
+/// The cluster does not work with these settings.
+pub fn calm(setup: Setup, time: Duration) -> Result<Calm> {
+    let rack = Rack::start(setup, 1)?;
+    let take_latencies = || rack.boards.iter().flat_map(|board| board.latencies.take()).collect();
+    rack.await_driver(|_| true)?;
+    rack.output.borrow_mut().gaps.clear();
+    rack.output.borrow_mut().reserve = None;
+    rack.network.take_busy_time();
+    take_latencies();
+
+    run_for(time);
+    let load = 100.0 * rack.network.take_busy_time().0 as f64 / time.0 as f64;
+    rack.await_driver(|_| true)?;
+    let output = rack.output.borrow();
+    let reserve = output.reserve.filter(|_| output.gaps.is_empty()).unwrap_or_default();
+    Ok(Calm { drops: output.gaps.len(), reserve, commands: Times::of(take_latencies())?, load })
+}
+
+/// Returns the times without a driver after an incident, each in a new cluster.
+///
+/// # Errors
+/// The cluster does not work with these settings.
+pub fn takeovers(setup: Setup, incident: Incident, runs: u64) -> Result<Times> {
+    Times::of((1..=runs).map(|seed| takeover(setup, incident, seed)).collect::<Result<_>>()?)
+}
+
+fn takeover(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
+    let mut rack = Rack::start(setup, seed)?;
+    // On flash, the incident comes at any time between two erases.
+    let latest = if setup.chip.erase == Erase::Never { ms(300) } else { ms(6000) };
+    run_for(Duration(rack.random.below(latest.0 as usize) as u64));
+    let old = rack.await_driver(|_| true)?;
+    let board = &rack.boards[old];
+    rack.output.borrow_mut().gaps.clear();
+    let begin = now();
+    match incident {
+        Incident::PowerCut => rack.power_off(old),
+        Incident::Handover => board.processor.spawn(async { _ = board.node().transfer(None).await }),
+    }
+    rack.await_driver(|new| *new != old)?;
+    let output = rack.output.borrow();
+    Ok(match incident {
+        Incident::Handover => Duration(output.gaps.iter().map(|gap| gap.0).sum()),
+        _ => output.begin - begin,
+    })
+}
+
+impl Times {
+    fn of(mut times: Vec<Duration>) -> Result<Self> {
+        times.sort_unstable();
+        let worst = *times.last().context("no command was done: take shorter ones, or a longer run")?;
+        Ok(Self { median: times[(times.len() - 1) / 2], worst })
+    }
+}

@@ -1,0 +1,42 @@
+//! The output that the boards share: who drives it, and when nobody did.
+
+use quoring::{Duration, Instant};
+use quoring_kit::now;
+
+#[derive(Default)]
+pub(crate) struct Output {
+    /// The board that has driven it last.
+    board: Option<usize>,
+    /// When that board has begun to drive.
+    pub(crate) begin: Instant,
+    /// When its lease ends, or has ended.
+    end: Instant,
+    /// The times without a driver between two leases.
+    pub(crate) gaps: Vec<Duration>,
+    /// The least time that was left of a lease when it was extended.
+    pub(crate) reserve: Option<Duration>,
+}
+
+impl Output {
+    /// Takes the end of a board's lease, which may have passed.
+    ///
+    /// # Panics
+    /// Two boards drive at once.
+    pub(crate) fn update(&mut self, board: usize, end: Instant) {
+        if self.driver() == Some(board) {
+            let left = self.end - now();
+            self.reserve = Some(self.reserve.map_or(left, |reserve| reserve.min(left)));
+            self.end = end.max(now());
+        } else if now() < end {
+            assert_eq!(self.driver(), None, "board {board} drives the output, too");
+            self.gaps.push(now() - self.end);
+            self.board = Some(board);
+            self.begin = now();
+            self.end = end;
+        }
+    }
+
+    pub(crate) fn driver(&self) -> Option<usize> {
+        self.board.filter(|_| now() < self.end)
+    }
+}

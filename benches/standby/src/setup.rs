@@ -1,0 +1,68 @@
+//! What is measured: the hardware, the timeouts and the load.
+
+use quoring::{Config, Duration, NodeSet};
+use quoring_kit::{CLUSTER, ms, node_id};
+
+use crate::{BOARDS, Chip, Link};
+
+/// The settings of three equal boards.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Setup {
+    /// What connects them.
+    pub link: Link,
+    /// What holds their logs.
+    pub chip: Chip,
+    /// The election timeout; `None` for the shortest one that `quoring bound` allows.
+    pub timeout: Option<Duration>,
+    /// The heartbeats in an election timeout.
+    pub heartbeats: u64,
+    /// The percent of a CAN bus that the cluster may take; `None` for the default.
+    pub share: Option<u8>,
+    /// The percent of a CAN bus that other devices take, all with a higher priority.
+    pub foreign: u8,
+    /// The commands that the leader sends in a second.
+    pub rate: u64,
+    /// The bytes of a command.
+    pub command: usize,
+    /// The bytes of the state.
+    pub state: usize,
+}
+
+impl Setup {
+    /// Returns the usual settings for this hardware.
+    pub const fn new(link: Link, chip: Chip) -> Self {
+        Self { link, chip, timeout: None, heartbeats: 5, share: None, foreign: 0, rate: 10, command: 32, state: 256 }
+    }
+
+    /// Sets the election timeout in milliseconds.
+    #[must_use]
+    pub const fn with_timeout(self, millis: u64) -> Self {
+        Self { timeout: Some(ms(millis)), ..self }
+    }
+
+    /// Returns the election timeout.
+    pub fn election_timeout(&self) -> Duration {
+        self.config(0).election_timeout
+    }
+
+    /// Returns the longest time without a driver that `quoring bound` promises.
+    pub fn takeover_bound(&self) -> Duration {
+        self.config(0).takeover_bound(self.link.round_trip(), self.chip.longest_write())
+    }
+
+    pub(crate) fn config(&self, board: usize) -> Config {
+        let mut config = Config::new(node_id(board), CLUSTER, NodeSet::first(BOARDS as u32));
+        config.lease_drift = Some(1000);
+        if self.link == Link::Rs485 {
+            config.max_in_flight = 1;
+        }
+        let with = |election_timeout: Duration| Config {
+            election_timeout,
+            heartbeat_interval: Duration(election_timeout.0 / self.heartbeats),
+            ..config
+        };
+        let suffices =
+            |timeout: &Duration| *timeout >= with(*timeout).needed_timeout(self.link.round_trip(), self.chip.stall());
+        with(self.timeout.or_else(|| (1..).map(ms).find(suffices)).expect("some timeout is long enough"))
+    }
+}
