@@ -41,6 +41,12 @@ pub enum Planted {
     ForgetPromise,
     /// Hands over at once to a successor that does not wait for the end of all leases.
     HandOverEarly,
+    /// Releases the output when it has given up its lease, although its timer still runs.
+    ReleaseBeforeTimer,
+    /// Releases the output while it waits for the timer of an earlier leader.
+    ReleaseWhileCareful,
+    /// Uses the release of an earlier handover in a later one.
+    KeepRelease,
     /// Ends a change of voters although a leader may have a lease of the outgoing ones.
     ForgetOldLease,
     /// Drives an output as soon as the witness has elected this leader, although the witness may

@@ -55,6 +55,12 @@ pub const SNAPSHOT_GENERATIONS: u8 = 4;
 pub const PROMISE: u8 = 5;
 /// The only byte of a part that stands for [`Raft::handle_clock_stop`].
 pub const CLOCK_STOP: u8 = 6;
+/// The first byte of a part that contains the arguments of [`Raft::transfer_at_once`].
+pub const TRANSFER_AT_ONCE: u8 = 7;
+/// The first byte of a part that contains the arguments of [`Raft::set_fit_until`].
+pub const FIT_UNTIL: u8 = 8;
+/// The first byte of a part that contains the argument of [`Raft::set_application_timeout`].
+pub const APPLICATION_TIMEOUT: u8 = 9;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -212,6 +218,16 @@ impl<'a> RecordedRaft<'a> {
     /// Records an input, passes it to the core, and records the state if it has changed.
     fn input<R>(&mut self, now: Option<Instant>, input: Input<'_>, call: impl FnOnce(&mut Raft<'a>) -> R) -> R {
         self.recorded(now, |this| this.record(now, input), call)
+    }
+
+    /// Does the same for a call that has its own kind of part.
+    fn part<R>(&mut self, kind: u8, arguments: &impl Serialize, call: impl FnOnce(&mut Raft<'a>) -> R) -> R {
+        let record = |this: &mut Self| {
+            if let Some(recorder) = this.recorder {
+                write(recorder, kind, arguments);
+            }
+        };
+        self.recorded(None, record, call)
     }
 
     /// Does the same for any kind of part, which `record` writes.

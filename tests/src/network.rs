@@ -123,7 +123,7 @@ impl fmt::Display for InFlight {
             Message::ReadIndexResponse(ok) => {
                 write!(f, " round {} of incarnation {}: {}", ok.read.round, ok.read.incarnation, ok.index)
             }
-            Message::TimeoutNow(transfer) => write!(f, " with last entry {}", transfer.last),
+            Message::TimeoutNow(transfer) => write!(f, " with last entry {}", transfer.last_entry()),
             Message::Forward(it) => {
                 write!(f, " {} commands from number {}, client {}", Items::new(it.items).count(), it.first, it.client)
             }

@@ -31,7 +31,7 @@
 //! propose NODE TEXT [N times]    instead of TEXT also: BYTES bytes
 //! propose-request NODE session TEXT
 //! read NODE                      begins a linearizable read; its end is shown when it comes
-//! transfer NODE [to NODE]        transfers leadership
+//! transfer NODE [at-once] [to NODE]      transfers leadership
 //! open-forwarder NODE, forward NODE TEXTS
 //! ask-for NODES [learners NODES] asks the leader for these members; no time passes
 //! insist-on NODES [learners NODES]       asks and settles twice, so that the change has begun
@@ -203,8 +203,9 @@ impl Cluster {
             }
             "read" => show(self.read(id), |read| format!("r{read}")),
             "transfer" => {
+                let transfer = if words.has("at-once") { Raft::transfer_at_once } else { Raft::transfer };
                 let to = words.has("to").then(|| node(words.parse()));
-                show(self.call(id, |raft, now| raft.transfer(now, to)), |to| format!("transfers leadership to {to}"))
+                show(self.call(id, |raft, now| transfer(raft, now, to)), |to| format!("transfers leadership to {to}"))
             }
             "open-forwarder" => show(self.call(id, Raft::open_forwarder), |client| format!("client {client}")),
             "forward" => {

@@ -233,7 +233,7 @@ impl TracePlayer {
                 _ = cluster.forward(id, &[&command[..], &command[..size % 20], &[]][..=size % 4 % 3]);
             }
             Verb::Transfer => {
-                let to = cluster.call(id, |raft, now| raft.transfer(now, successor.map(node)));
+                let to = cluster.call(id, |raft, now| raft.transfer_at_once(now, successor.map(node)));
                 model.zip(to).for_each(|(model, to)| model.transfer(now, to));
             }
             Verb::Flush => {

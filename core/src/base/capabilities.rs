@@ -6,10 +6,10 @@ use super::members::CAN_CHANGE;
 /// commands; and the number of sessions that the node can keep. Unknown bits are ignored.
 ///
 /// ```text
-///  31        16 15             8 7    4   3             2        1         0
-///  +-----------+----------------+------+-------------+------+---------+---------+
-///  | sessions  | command version| 0    | generations | time | members | clients |
-///  +-----------+----------------+------+-------------+------+---------+---------+
+///  31        16 15             8 7 5   4          3             2        1         0
+///  +-----------+----------------+---+----------+-------------+------+---------+---------+
+///  | sessions  | command version| 0 | handover | generations | time | members | clients |
+///  +-----------+----------------+---+----------+-------------+------+---------+---------+
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -19,6 +19,8 @@ pub struct Capabilities(u32);
 const FEATURES: u32 = 0xFF;
 /// Only with forwarded commands: the sender raises its client ids above those of earlier boards.
 const RAISES_IDS: u32 = 0x20;
+/// In the report of a follower: it is not fit to drive outputs.
+const UNFIT: u32 = 0x40;
 /// In a configuration: the node keeps the cluster from its first new generation. It is never sent.
 const HOLDS_GENERATIONS: u32 = 0x40;
 /// In a configuration: the command version is the highest one to report. The bit is never sent.
@@ -36,9 +38,12 @@ impl Capabilities {
     pub const TIME: Self = Self(4);
     /// Lets the cluster begin to use generations. The node adds this by itself.
     pub(crate) const GENERATIONS: Self = Self(8);
+    /// Releases the output in a leadership transfer, and takes it over without a wait.
+    pub const HANDOVER: Self = Self(16);
     /// All features of this version, with any number of sessions.
     pub const ALL: Self = Self(
         Self::CLIENTS.0
+            | Self::HANDOVER.0
             | if CAN_CHANGE { Self::MEMBERS.0 } else { 0 }
             | if cfg!(feature = "time") { Self::TIME.0 } else { 0 }
             | 0xFFFF_0000,
@@ -94,6 +99,16 @@ impl Capabilities {
     /// Returns a configured set without what it says about generations, and whether it holds them.
     pub(crate) const fn split_generations(self) -> (Self, bool) {
         (Self(self.0 & !(HOLDS_GENERATIONS | Self::GENERATIONS.0)), self.0 & HOLDS_GENERATIONS != 0)
+    }
+
+    /// Returns the set that a follower reports while it is unfit.
+    pub(crate) const fn of_unfit_node(self) -> Self {
+        Self(self.0 | UNFIT)
+    }
+
+    /// Returns whether the follower that has reported this set is unfit.
+    pub(crate) const fn is_of_unfit_node(self) -> bool {
+        self.0 & UNFIT != 0
     }
 
     /// Returns the set that a node sends with forwarded commands.

@@ -12,6 +12,7 @@ use super::election::timers::Timers;
 use super::members::member_change::MemberChange;
 #[cfg(feature = "witness")]
 use super::members::witness_use::WitnessUse;
+use super::reads::fitness::Fitness;
 use super::reads::read_rounds::ReadRounds;
 use super::rejoin::recovering::Recovering;
 use super::rejoin::support::OwnSupport;
@@ -102,6 +103,7 @@ impl<'a> Raft<'a> {
             forward_buffer: &mut [],
             approach_target: None,
             transfer_rules: None,
+            lease_drops: 0,
             #[cfg(feature = "general-rules")]
             has_only_general_rules: false,
         });
@@ -151,6 +153,7 @@ impl<'a> Raft<'a> {
         }
         self.reset_log();
         self.start_granting_leases();
+        self.watch_application();
         self.reset_election_timer();
         if CAN_CHANGE && has_bootstrap_id && self.state.envelope.bootstrap_id.is_multiple_of(2) {
             self.report(Event::ContinuesAfterLoss);
@@ -203,6 +206,8 @@ impl State {
             leader: None,
             has_new_incarnation: false,
             is_successor: false,
+            is_released: false,
+            fitness: Fitness::NEW,
             candidate_instance: 0,
             is_recovering: false,
             has_known_log: false,

@@ -9,6 +9,7 @@ use super::election::timers::Timers;
 use super::members::member_change::MemberChange;
 #[cfg(feature = "witness")]
 use super::members::witness_use::WitnessUse;
+use super::reads::fitness::Fitness;
 use super::reads::read_rounds::ReadRounds;
 use super::rejoin::recovering::Recovering;
 use super::rejoin::support::OwnSupport;
@@ -43,6 +44,8 @@ pub struct State {
     pub(crate) has_new_incarnation: bool,
     /// Whether the leader asked this node to take over, for a leadership transfer.
     pub(crate) is_successor: bool,
+    /// Whether that leader has released the output. It means nothing without `is_successor`.
+    pub(crate) is_released: bool,
     /// Whether a forwarded batch is waiting for space in the log.
     pub(crate) has_waiting_receivers: bool,
     /// The instance number of the sender of the last vote request.
@@ -88,6 +91,7 @@ pub struct State {
     pub(crate) forwarder: Forwarder,
     pub(crate) recovering: Recovering,
     pub(crate) generations: LogGenerations,
+    pub(crate) fitness: Fitness,
     /// The terms of the log.
     pub(crate) terms: TermCache,
     /// The digests of the application's state.
@@ -104,6 +108,7 @@ impl State {
         self.random = Random::new(config.seed, config.id);
         self.vote_lockout = Instant(0);
         self.read_rounds = ReadRounds::default();
+        self.fitness = Fitness::NEW;
         self.client_limit = ClientLimit::default();
         self.leading.normalize(now, now + timeout.times(2));
         #[cfg(feature = "witness")]

@@ -22,8 +22,9 @@ impl Raft<'_> {
             _ if self.state.store.client_space() < self.state.store.largest && !self.waits_for_follower() => {
                 Some(Wait::Snapshot)
             }
-            Role::Leader => self.leader_wait(now),
-            _ if self.state.leader.is_some() => None,
+            _ if self.waits_for_application(now) => Some(Wait::Application),
+            Role::Leader => self.leader_wait(now).or_else(|| self.fitness_wait(now)),
+            _ if self.state.leader.is_some() => self.fitness_wait(now),
             _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),
         }
     }
@@ -78,6 +79,13 @@ impl Raft<'_> {
             let witness = self.config.witness_among(members.voters)?;
             (!self.can_witness_stand_in()).then_some(Wait::Witness { witness })
         }
+    }
+
+    fn fitness_wait(&self, now: Instant) -> Option<Wait> {
+        let is_leader = self.state.role == Role::Leader;
+        let unfit = self.nodes_where(|peer| is_leader && peer.is_unfit(), now >= self.state.fitness.until());
+        let unfit = unfit.intersection(self.members().all());
+        (!unfit.is_empty()).then_some(Wait::Fitness { unfit })
     }
 
     /// Returns the peers among `nodes` that were not heard within an election timeout.

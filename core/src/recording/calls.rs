@@ -2,7 +2,10 @@
 
 use quoring_ring::Kind;
 
-use super::{CLOCK_STOP, DIGEST, GENERATIONS, Input, PROMISE, RecordedRaft, SNAPSHOT_GENERATIONS, write};
+use super::{
+    APPLICATION_TIMEOUT, CLOCK_STOP, DIGEST, FIT_UNTIL, GENERATIONS, Input, PROMISE, RecordedRaft,
+    SNAPSHOT_GENERATIONS, TRANSFER_AT_ONCE, write,
+};
 use crate::wire::{FrameError, StateDigest};
 use crate::{
     Capabilities, Capacity, Chunk, ChunkBatch, ChunkResult, ClientId, CloseReason, EntryId, Event, Fingerprint,
@@ -79,12 +82,15 @@ impl<'a> RecordedRaft<'a> {
     }
 
     pub fn handle_clock_stop(&mut self) {
-        let record = |this: &mut Self| {
-            if let Some(recorder) = this.recorder {
-                write(recorder, CLOCK_STOP, &());
-            }
-        };
-        self.recorded(None, record, Raft::handle_clock_stop);
+        self.part(CLOCK_STOP, &(), Raft::handle_clock_stop);
+    }
+
+    pub fn set_fit_until(&mut self, now: Instant, deadline: Instant) {
+        self.part(FIT_UNTIL, &(now, deadline), |raft| raft.set_fit_until(now, deadline));
+    }
+
+    pub fn set_application_timeout(&mut self, timeout: crate::Duration) {
+        self.part(APPLICATION_TIMEOUT, &timeout, |raft| raft.set_application_timeout(timeout));
     }
 
     pub fn handle_flushed(&mut self, now: Instant) {
@@ -121,12 +127,7 @@ impl<'a> RecordedRaft<'a> {
     }
 
     pub fn handle_digest(&mut self, digest: StateDigest) {
-        let record = |this: &mut Self| {
-            if let Some(recorder) = this.recorder {
-                write(recorder, DIGEST, &(digest.index, digest.value));
-            }
-        };
-        self.recorded(None, record, |raft| raft.handle_digest(digest));
+        self.part(DIGEST, &(digest.index, digest.value), |raft| raft.handle_digest(digest));
     }
 
     pub fn restore_promise(&mut self, now: Instant, promise: crate::Duration) {
@@ -240,5 +241,9 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
         self.input(Some(now), Input::Transfer(to), |raft| raft.transfer(now, to))
+    }
+
+    pub fn transfer_at_once(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
+        self.part(TRANSFER_AT_ONCE, &(now, to), |raft| raft.transfer_at_once(now, to))
     }
 }

@@ -165,6 +165,8 @@ pub enum StepDownReason {
     LogFull,
     /// A quorum responds, but nothing was committed for eight election timeouts.
     NoCommit,
+    /// The application applies no entries, and another node can drive the outputs.
+    ApplicationStalled,
 }
 
 /// Writes the event as the end of a sentence whose subject is the node, as in `leads term 3`.
@@ -225,6 +227,7 @@ impl fmt::Display for StepDownReason {
             Self::StoreStalled => "its store has stopped writing",
             Self::LogFull => "its log is full",
             Self::NoCommit => "nothing is committed",
+            Self::ApplicationStalled => "its application hangs",
         })
     }
 }

@@ -77,6 +77,15 @@ pub enum Wait {
     SmallerState,
     /// The medium has not taken the last snapshot. It ends with the next one that it takes.
     SnapshotRetry,
+    /// The application has had an entry to apply for three election timeouts, or for its own
+    /// timeout if that is shorter.
+    Application,
+    /// These nodes cannot drive the output: their control loops have not said that they are fit, or
+    /// their applications hang.
+    Fitness {
+        /// The nodes. A follower knows only of itself.
+        unfit: NodeSet,
+    },
 }
 
 /// Writes the wait as the end of a sentence whose subject is the node, with the way out.
@@ -143,6 +152,8 @@ impl fmt::Display for Wait {
             Self::SnapshotRetry => {
                 f.write_str("could not write its last snapshot: replace the medium if it has worn pages")
             }
+            Self::Application => f.write_str("waits for its application to apply an entry: restart it if it hangs"),
+            Self::Fitness { unfit } => write!(f, "waits for {} to become fit: check the control loop", Nodes(unfit)),
             Self::Restart => f.write_str("has stopped: remove the cause, and start it again"),
         }
     }

@@ -74,6 +74,7 @@ pub struct ReadIndexResponse {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct TimeoutNow {
     /// The leader's last entry. The receiver ignores the request if it does not have this entry.
+    /// The highest bit is no part of the index: see [`has_release`](Self::has_release).
     pub last: LogIndex,
 }
 
@@ -237,6 +238,25 @@ impl ReadIndexResponse {
 }
 
 impl TimeoutNow {
+    /// No index has this bit.
+    const RELEASE: u64 = LogIndex::CEILING.0 + 1;
+
+    /// Returns the same request of a leader that has released the output.
+    #[must_use]
+    pub const fn with_release(self) -> Self {
+        Self { last: LogIndex(self.last.0 | Self::RELEASE) }
+    }
+
+    /// Returns whether the sender and all earlier leaders have stopped driving outputs for good.
+    pub const fn has_release(self) -> bool {
+        self.last.0 & Self::RELEASE != 0
+    }
+
+    /// Returns the leader's last entry.
+    pub const fn last_entry(self) -> LogIndex {
+        LogIndex(self.last.0 & !Self::RELEASE)
+    }
+
     pub(super) fn decode(frame: &FixedPart) -> Self {
         Self { last: LogIndex(frame.u64_at::<16>()) }
     }

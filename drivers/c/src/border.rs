@@ -51,12 +51,15 @@ export! {
     quoring_submit = submit(node: Handle, command: In<u8>, size: usize) -> Code;
     quoring_read = read(node: Handle) -> Code;
     quoring_transfer = transfer(node: Handle, to: u8) -> Code;
+    quoring_transfer_at_once = transfer_at_once(node: Handle, to: u8) -> Code;
     quoring_set_members = set_members(node: Handle, voters: u32, learners: u32) -> Code;
     quoring_result = result(node: Handle, request: i32, response: Out<u8>, size: Out<usize>) -> Code;
     quoring_forget = forget(node: Handle, request: i32) -> Code;
     quoring_may_drive = may_drive(node: Handle, now: u64) -> bool;
     quoring_drive_end = drive_end(node: Handle) -> u64;
     quoring_drive_token = drive_token(node: Handle, now: u64) -> u32;
+    quoring_fit_until = fit_until(node: Handle, deadline: u64) -> Code;
+    quoring_set_application_timeout = set_application_timeout(node: Handle, micros: u64) -> Code;
     quoring_set_shortest_erase = set_shortest_erase(node: Handle, micros: u32) -> Code;
     quoring_check_clock = check_clock(config: In<RawConfig>, shortest: u32, action: Action, context: UserData) -> Code;
     quoring_status = status(node: Handle, status: Out<RawStatus>) -> Code;

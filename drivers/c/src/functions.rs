@@ -160,8 +160,18 @@ pub fn read(node: Handle) -> Result<Request, Code> {
 }
 
 pub fn transfer(node: Handle, to: u8) -> Result<Request, Code> {
-    let to = if to == NO_NODE { None } else { Some(NodeId::new(to).ok_or(Code::E_ARGUMENT)?) };
+    let to = successor(to)?;
     node.get()?.enter(|node| Ok(node.transfer(to)?))
+}
+
+pub fn transfer_at_once(node: Handle, to: u8) -> Result<Request, Code> {
+    let to = successor(to)?;
+    node.get()?.enter(|node| Ok(node.transfer_at_once(to)?))
+}
+
+/// Returns the node that the caller wants as the next leader; `None` for the best one.
+fn successor(id: u8) -> Result<Option<NodeId>, Code> {
+    if id == NO_NODE { Ok(None) } else { NodeId::new(id).map(Some).ok_or(Code::E_ARGUMENT) }
 }
 
 pub fn set_members(node: Handle, voters: u32, learners: u32) -> Result<Request, Code> {
@@ -205,6 +215,20 @@ pub fn drive_end(node: Handle) -> u64 {
 
 pub fn drive_token(node: Handle, now: u64) -> u32 {
     node.get().ok().and_then(|node| node.lease.token(Instant(now))).map_or(0, |term| term.0)
+}
+
+pub fn fit_until(node: Handle, deadline: u64) -> Result<(), Code> {
+    node.get()?.enter(|node| {
+        node.set_fit_until(Instant(deadline));
+        if node.halted().is_some() { Err(Code::E_HALTED) } else { Ok(()) }
+    })
+}
+
+pub fn set_application_timeout(node: Handle, micros: u64) -> Result<(), Code> {
+    node.get()?.enter(|node| {
+        node.set_application_timeout(Duration(micros));
+        Ok(())
+    })
 }
 
 pub fn set_shortest_erase(node: Handle, micros: u32) -> Result<(), Code> {

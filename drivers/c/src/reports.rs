@@ -30,7 +30,8 @@ pub struct RawStatus {
     pub tolerates_failure: bool,
     pub uses_generations: bool,
     pub generation: u8,
-    pub reserved: [u8; 19],
+    pub reserved: [u8; 15],
+    pub lease_drops: u32,
 }
 
 impl From<&Node> for RawStatus {
@@ -63,6 +64,7 @@ impl From<&Node> for RawStatus {
             uses_generations: generations != Generations::FIRST,
             generation: generations.of(status.id),
             reserved: [0; _],
+            lease_drops: node.lease_drops(),
         }
     }
 }

@@ -21,7 +21,7 @@ use crate::client::watch::NodeWatch;
 use crate::client::watermarks::Watermarks;
 use crate::clock::Clock;
 use crate::engine::Halt;
-use crate::engine::clients::{ProposeError, SessionId};
+use crate::engine::clients::{ProposeError, SessionId, Transfer};
 use crate::node::Platform;
 use crate::shared::waiter_list::ListWaiter;
 use crate::shared::{Shared, State};
@@ -131,11 +131,24 @@ impl<'a, P: Platform> Node<'a, P> {
     /// date. Call this on a leader before you shut it down. New proposals wait meanwhile. Await it
     /// for the id of the node that takes over.
     ///
+    /// With an [output lease](OutputLease), this node first leads and drives on until that has run
+    /// out, for up to an election timeout. The successor then drives after a few round trips.
+    ///
     /// # Errors
     /// See [`TransferError`](crate::TransferError). If this node was the leader, it stays the
     /// leader.
     pub const fn transfer(&self, to: Option<NodeId>) -> LeadershipTransfer<'a, P> {
-        LeadershipTransfer::new(self.shared, to)
+        LeadershipTransfer::new(self.shared, Transfer::planned(to))
+    }
+
+    /// Does the same as [`transfer`](Self::transfer), but gives up the output lease at once, for
+    /// instance because the power is failing. Commands go on after a few round trips, but nobody
+    /// drives the output for an election timeout.
+    ///
+    /// # Errors
+    /// Those of [`transfer`](Self::transfer).
+    pub const fn transfer_at_once(&self, to: Option<NodeId>) -> LeadershipTransfer<'a, P> {
+        LeadershipTransfer::new(self.shared, Transfer::at_once(to))
     }
 
     /// Changes the members of the cluster to `members`. Works on the leader only. New voters first
@@ -250,6 +263,34 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
     pub const fn output_lease(&self) -> OutputLease<'a> {
         OutputLease::new(&self.shared.common)
+    }
+
+    /// Says that this node can drive the outputs until `deadline`, a time of its clock. Call it on
+    /// all nodes, in each cycle of the control loop whose checks have passed. Each call replaces
+    /// the last deadline, so `Instant(0)` makes the node unfit at once. It is fit until the first.
+    ///
+    /// The output lease never lasts beyond the deadline. After it, a leader hands over to a node
+    /// that is fit. See [control](crate::guide::control).
+    pub fn set_fit_until(&self, deadline: Instant) {
+        let now = self.shared.now();
+        self.shared.step(|state| state.raft.set_fit_until(now, deadline));
+    }
+
+    /// Makes this node unfit while its application has had an entry to apply for longer than
+    /// `timeout`, which must exceed the time to save a snapshot. Call it after each start.
+    ///
+    /// With an output lease, the default is ten seconds and three election timeouts.
+    /// `Duration(u64::MAX)` switches the check off, which is the default without a lease.
+    pub fn set_application_timeout(&self, timeout: Duration) {
+        self.shared.with(|state| state.raft.set_application_timeout(timeout));
+    }
+
+    /// Returns how often the output lease of this node has ended since its start, other than in a
+    /// planned handover. If it grows without a fault, the election timeout is too short, or the
+    /// deadlines of [`set_fit_until`](Self::set_fit_until) are.
+    pub fn lease_drops(&self) -> u32 {
+        let now = self.shared.now();
+        self.shared.with(|state| state.raft.lease_drops(now))
     }
 
     /// Returns how many messages the node has refused, by reason.

@@ -22,8 +22,8 @@ pub struct LeadershipTransfer<'a, P: Platform> {
 }
 
 impl<'a, P: Platform> LeadershipTransfer<'a, P> {
-    pub(crate) const fn new(shared: &'a Shared<'a, P>, to: Option<NodeId>) -> Self {
-        Self { waiter: ListWaiter::new(shared), transfer: Transfer::Wanted(to) }
+    pub(crate) const fn new(shared: &'a Shared<'a, P>, transfer: Transfer) -> Self {
+        Self { waiter: ListWaiter::new(shared), transfer }
     }
 }
 

@@ -15,6 +15,7 @@ use super::requests::{Request, RequestError, Requests};
 use super::state_machine::StateMachine;
 use super::store::{Store, read_generations};
 use crate::engine::applier::{Applier, UpdateError};
+use crate::engine::clients::Transfer;
 use crate::engine::log_writer::LogWriterState;
 use crate::engine::receiver::ReceiverState;
 use crate::engine::replicator::LoneCommit;
@@ -225,11 +226,20 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     }
 
     /// Hands leadership to the peer `to`, or with `None` to the best one. Works on the leader only.
+    /// An output lease first runs out, as with [`crate::Node::transfer`].
     ///
     /// # Errors
     /// Those of [`read`](Self::read).
     pub fn transfer(&mut self, to: Option<NodeId>) -> Result<Request, Refused> {
-        self.requests()?.add_operation(Operation::transfer(to))
+        self.requests()?.add_operation(Operation::transfer(Transfer::planned(to)))
+    }
+
+    /// See [`crate::Node::transfer_at_once`]. It does not wait for earlier changes and transfers.
+    ///
+    /// # Errors
+    /// Those of [`read`](Self::read).
+    pub fn transfer_at_once(&mut self, to: Option<NodeId>) -> Result<Request, Refused> {
+        self.requests()?.add_operation(Operation::transfer(Transfer::at_once(to)))
     }
 
     /// Changes the members, as [`crate::Node::set_members`] does. Works on the leader only.
@@ -269,6 +279,18 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     pub fn suspect_leader(&mut self) {
         let now = self.front.now();
         self.front.step_core(|raft| raft.suspect_leader(now));
+    }
+
+    /// See [`crate::Node::set_fit_until`]. Poll afterwards.
+    pub fn set_fit_until(&mut self, deadline: Instant) {
+        let now = self.front.now();
+        self.front.step_core(|raft| raft.set_fit_until(now, deadline));
+    }
+
+    /// See [`crate::Node::set_application_timeout`]. An application that blocks stops the whole
+    /// loop, so its lease ends in any case.
+    pub fn set_application_timeout(&mut self, timeout: Duration) {
+        self.front.raft.set_application_timeout(timeout);
     }
 
     /// Stops the node if its clock has wrapped around, that is, gone back by more than a minute.

@@ -1,6 +1,6 @@
 //! The requests that are not commands: reads, and changes of the leader and of the members.
 
-use quoring_core::{Instant, Lost, Members, MembersError, NodeId, Refused, TransferError, Wait};
+use quoring_core::{Instant, Lost, Members, MembersError, Refused, TransferError, Wait};
 
 use super::requests::{RequestError, is_final};
 use crate::engine::Core;
@@ -34,8 +34,8 @@ impl Operation {
         Self::Read(Read::Begin, advance_read)
     }
 
-    pub(super) const fn transfer(to: Option<NodeId>) -> Self {
-        Self::Transfer(Transfer::Wanted(to), advance_transfer)
+    pub(super) const fn transfer(transfer: Transfer) -> Self {
+        Self::Transfer(transfer, advance_transfer)
     }
 
     pub(super) const fn set_members(members: Members) -> Self {
@@ -52,14 +52,18 @@ impl Operation {
 
     /// Returns whether it waits for earlier changes, and later ones wait for it.
     pub(super) const fn is_in_line(&self) -> bool {
-        !matches!(self, Self::Read(..) | Self::Members(WatchedChange { is_stuck: true, .. }, _))
+        match self {
+            Self::Read(..) => false,
+            Self::Transfer(transfer, _) => !transfer.is_at_once(),
+            Self::Members(watched, _) => !watched.is_stuck,
+        }
     }
 
     /// Returns whether other nodes may complete it without this one.
     pub(super) const fn may_take_effect(&self) -> bool {
         match self {
             Self::Read(..) => false,
-            Self::Transfer(transfer, _) => matches!(transfer, Transfer::Begun(_)),
+            Self::Transfer(transfer, _) => transfer.has_begun(),
             Self::Members(watched, _) => watched.change.has_begun(),
         }
     }

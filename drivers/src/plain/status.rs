@@ -14,6 +14,11 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         OutputLease::new(&self.front.common)
     }
 
+    /// See [`crate::Node::lease_drops`].
+    pub fn lease_drops(&self) -> u32 {
+        self.front.raft.lease_drops(self.front.clock.now())
+    }
+
     /// Returns a view of the node's progress. Interrupts can use it.
     pub fn watermarks(&self) -> Watermarks<'a> {
         Watermarks::new(self.front.common.ring, self.front.raft.committed(), self.front.raft.applied())

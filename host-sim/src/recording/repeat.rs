@@ -106,6 +106,9 @@ pub(crate) enum RecordedItem<'i> {
     Input(Input<'i>),
     Digest(StateDigest),
     ClockStop,
+    TransferAtOnce(Instant, Option<NodeId>),
+    FitUntil(Instant, Instant),
+    ApplicationTimeout(quoring_core::Duration),
     Promise(quoring_core::Duration),
     Generations(LogGenerations),
     SnapshotGenerations(EntryId, Generations),
@@ -127,6 +130,15 @@ impl<'i> RecordedItem<'i> {
             (&quoring_core::recording::CLOCK_STOP, rest) => Some((0, Self::ClockStop, rest)),
             (&quoring_core::recording::PROMISE, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(promise, rest)| (0, Self::Promise(promise), rest))
+            }
+            (&quoring_core::recording::TRANSFER_AT_ONCE, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|((now, to), rest)| (0, Self::TransferAtOnce(now, to), rest))
+            }
+            (&quoring_core::recording::FIT_UNTIL, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|((now, end), rest)| (0, Self::FitUntil(now, end), rest))
+            }
+            (&quoring_core::recording::APPLICATION_TIMEOUT, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(span, rest)| (0, Self::ApplicationTimeout(span), rest))
             }
             (&GENERATIONS, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(log, rest)| (0, Self::Generations(log), rest))
@@ -216,6 +228,9 @@ impl Board {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
                 RecordedItem::ClockStop => core.raft.handle_clock_stop(),
+                RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),
+                RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),
+                RecordedItem::ApplicationTimeout(timeout) => core.raft.set_application_timeout(timeout),
                 RecordedItem::Promise(promise) => core.raft.restore_promise(now, promise),
                 RecordedItem::Generations(generations) => core.raft.use_generations(&generations),
                 RecordedItem::SnapshotGenerations(last, generations) => {

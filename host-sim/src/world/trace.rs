@@ -169,7 +169,10 @@ fn describe(message: &Message<'_>) -> (Purpose, String) {
         Message::Vote(vote) => (Election, request(vote, "")),
         Message::PreVoteResponse(vote) => (Election, format!("pre-{}", response(vote))),
         Message::VoteResponse(vote) => (Election, response(vote)),
-        Message::TimeoutNow(now) => (Election, format!("timeout now: start an election; last entry {}", now.last)),
+        Message::TimeoutNow(now) => {
+            let release = if now.has_release() { "; the output is released" } else { "" };
+            (Election, format!("timeout now: start an election; last entry {}{release}", now.last_entry()))
+        }
         Message::Append(Append { prev, prev_fingerprint, commit, pipeline, records, .. }) => {
             let entries = format!("{} bytes after entry {prev} of term {}", records.len(), prev_fingerprint.term);
             (Replication, format!("append {entries}; commit index {commit}, pipeline {pipeline}"))

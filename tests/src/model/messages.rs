@@ -49,7 +49,7 @@ impl Model {
             // Thesis 3.10: a follower with the whole log of the leader starts an election at once.
             Message::TimeoutNow(request) => {
                 let follows = self.role == Role::Follower && self.leader == Some(from);
-                if follows && self.last() >= request.last.0 && self.vote_is_durable() {
+                if follows && self.last() >= request.last_entry().0 && self.vote_is_durable() {
                     self.become_candidate(true);
                 }
             }
@@ -240,7 +240,7 @@ impl Model {
             Message::ReadIndexResponse(response) => knows_commit && response.index.0 <= self.committed,
             Message::TimeoutNow(request) => {
                 let is_successor = leads && self.successor.is_some_and(|(successor, _)| successor == to);
-                is_successor && self.peer(to).matched == self.last() && request.last.0 == self.last()
+                is_successor && self.peer(to).matched == self.last() && request.last_entry().0 == self.last()
             }
             Message::Forward(forward) => follows && has_incarnation && forward.client.node() == Some(self.id),
             Message::ForwardResponse(ok) => knows_commit && self.peer(to).forwarder == (ok.client, ok.next),

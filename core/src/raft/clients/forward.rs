@@ -254,7 +254,7 @@ impl<'a> Raft<'a> {
         // Commands that do not fit one frame are sent in several.
         let (bytes, count) = whole_batches(self.forward_buffer.get(items).expected().unwrap_or_default(), limit, share);
         let items = self.forward_buffer.get(send_offset..send_offset + bytes).expected().unwrap_or_default();
-        let capabilities = self.config.capabilities.of_forwarder();
+        let capabilities = self.reported_capabilities().of_forwarder();
         let forward = Forward { client, first: send_number, capabilities, items };
         let len =
             self.state.envelope.encode(to, self.state.hard.term, &crate::wire::Message::Forward(forward), frame)?;

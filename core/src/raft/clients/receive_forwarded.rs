@@ -118,6 +118,9 @@ impl Raft<'_> {
         self.request_snapshot();
         self.confirm_no_op();
         self.resume_forwarders();
+        if self.state.leading.awaits_application {
+            self.publish_output();
+        }
     }
 
     /// Tells waiting followers to continue, after entries became durable or were applied.

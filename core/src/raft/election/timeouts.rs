@@ -28,6 +28,7 @@ impl Raft<'_> {
     /// time.
     pub fn handle_timeout(&mut self, now: Instant) {
         self.now = now;
+        self.check_fitness();
         self.retry_snapshot();
         #[cfg(feature = "time")]
         self.tick_timer();
@@ -87,6 +88,12 @@ impl Raft<'_> {
         self.state.timers.tick_at = self.now + self.config.heartbeat_interval;
     }
 
+    /// Brings the next tick forward to this time, unless it comes earlier.
+    pub(crate) fn tick_no_later_than(&mut self, at: Instant) {
+        self.state.changes.add(Changes::DEADLINE);
+        self.state.timers.tick_at = self.state.timers.tick_at.min(at);
+    }
+
     /// Returns whether the leader was heard within the shortest election timeout. Such a node
     /// ignores candidates.
     pub(crate) fn has_live_leader(&self) -> bool {
@@ -119,6 +126,8 @@ impl Raft<'_> {
     /// Returns when this node asks for votes. It must not do so while a leader may rely on its
     /// promise to elect no other.
     fn election_deadline(&self) -> Instant {
-        self.state.timers.election_deadline().max(self.state.vote_lockout)
+        let deadline = self.state.timers.election_deadline().max(self.state.vote_lockout);
+        let lets_others_try = !self.state.fitness.is_fit() && self.state.role == Role::Follower;
+        if lets_others_try { deadline + self.campaign_delay() } else { deadline }
     }
 }

@@ -62,7 +62,9 @@ impl Raft<'_> {
         self.now = now;
         // A lease of the leader must end first, and the timeout is as long.
         if self.state.role == Role::Follower && self.state.leader.is_some() && !self.is_vote_locked() {
-            self.start_pre_vote();
+            self.check_fitness();
+            // An unfit node only stops to refuse its vote.
+            if self.state.fitness.is_fit() { self.start_pre_vote() } else { self.set_leader(None) }
         }
     }
 

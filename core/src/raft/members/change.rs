@@ -151,7 +151,7 @@ impl Raft<'_> {
 
     /// Takes the next step of a change, if the last one is committed.
     pub(crate) fn tick_members(&mut self) {
-        if !self.may_change() && !self.has_fault(Planted::ChangeTwice) || self.state.leading.successor().is_some() {
+        if !self.may_change() && !self.has_fault(Planted::ChangeTwice) || self.transfer_target().is_some() {
             return;
         }
         if self.members().is_joint() {

@@ -200,7 +200,7 @@ impl Raft<'_> {
                 let is_heard = silence <= interval.times(2);
                 self.schedule(witness, if is_heard { Pending::VOTE_REQUEST } else { Pending::RECOVER });
             }
-        } else if self.state.leading.successor().is_none()
+        } else if self.transfer_target().is_none()
             && self.members().voters.contains(witness)
             && !self.members().is_joint()
             && self.has_quorum_without_witness(has_returned)

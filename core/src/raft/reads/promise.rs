@@ -79,8 +79,8 @@ impl Raft<'_> {
         self.state.vote_lockout = self.state.vote_lockout.max(until);
     }
 
-    /// Returns when this leader may tell `successor` to take over: at once, or when all leases that
-    /// it knows of have ended.
+    /// Returns when this leader may tell `successor` to take over: at once, or when no timer of
+    /// this leader or an earlier one drives an output any more.
     pub(crate) fn handover_time(&self, successor: NodeId) -> Instant {
         // The witness could then elect another node, which has promised nothing to this one.
         let has_more_candidates = self.config.witness().is_some()
@@ -91,7 +91,7 @@ impl Raft<'_> {
             && !has_more_candidates;
         let is_at_once = self.config.lease_drift.is_none() || waits_long_enough;
         let is_faulty = self.has_fault(Planted::HandOverEarly) || self.has_fault(Planted::KeepLease);
-        if is_at_once || is_faulty { Instant(0) } else { self.state.vote_lockout }
+        if is_at_once || is_faulty { Instant(0) } else { self.state.leading.driven_until() }
     }
 }
 

@@ -168,19 +168,16 @@ impl Raft<'_> {
         }
     }
 
-    /// Forgets the promises that an earlier term has got, when this node starts to lead.
-    pub(crate) const fn reset_lease_voters(&mut self) {
+    /// Forgets the promises that an earlier term has got, when this node starts to lead. With
+    /// leases, its first round starts as soon as its first entry is committed.
+    pub(crate) const fn prepare_lease(&mut self) {
+        self.state.read_rounds.is_requested = self.config.lease_drift.is_some();
         self.state.read_rounds.lease_voters = NodeSet::EMPTY.with(self.config.id);
     }
 
     fn extend_lease(&mut self, end: Instant) {
-        let end = self.state.read_rounds.lease_end.max(end);
-        self.state.read_rounds.lease_end = end;
-        // The application must not drive outputs by the state that an earlier leader has changed,
-        // or while that leader may still do so.
-        if self.applied() >= self.state.leading.first_index() && self.now >= self.state.leading.outputs_from() {
-            self.ring.set_lease(end.0);
-        }
+        self.state.read_rounds.lease_end = self.state.read_rounds.lease_end.max(end);
+        self.publish_output();
     }
 
     /// Gives up the lease. Call it before anything is sent that lets another node lead.
@@ -189,7 +186,7 @@ impl Raft<'_> {
         // for the successor in a transfer, which waits.
         self.lock_votes(self.state.read_rounds.lease_end);
         self.state.read_rounds.lease_end = Instant(0);
-        self.ring.set_lease(0);
+        self.publish_output();
     }
 
     /// Returns whether the lease is valid.
@@ -201,7 +198,7 @@ impl Raft<'_> {
     }
 
     /// Returns the length of a lease, counted from the start of its round.
-    pub(crate) fn lease(&self) -> Option<Duration> {
+    fn lease(&self) -> Option<Duration> {
         const MILLION: u32 = 1_000_000;
         let drift = self.config.lease_drift?;
         let shortened = self.config.election_timeout.times(MILLION.saturating_sub(drift));
@@ -219,7 +216,7 @@ impl Raft<'_> {
             self.schedule_confirmations();
             // Those who have not confirmed it may be no members any more.
             self.check_confirmations();
-        } else if self.state.read_rounds.is_requested || self.config.lease_drift.is_some() {
+        } else if self.state.read_rounds.is_requested || self.config.lease_drift.is_some() || self.asks_for_fitness() {
             self.start_read_round();
         }
     }
@@ -341,7 +338,7 @@ impl Raft<'_> {
     /// features is asked also if the round is complete.
     pub(crate) fn confirm_request(&mut self, to: NodeId) -> Option<ConfirmLeadership> {
         let capabilities = self.peer(to).expected()?.capabilities;
-        let must_report = self.must_report(capabilities);
+        let must_report = self.must_report(capabilities) || self.asks_for_fitness();
         #[cfg(feature = "versions")]
         let must_report = must_report || self.must_report_again(to);
         let (capabilities, promise) = (self.config.capabilities, self.asked_promise());
@@ -358,6 +355,7 @@ impl Raft<'_> {
             return;
         }
         self.give_promise(confirm.promise);
+        self.check_fitness();
         // A recovering node confirms no leader: it may have forgotten that it voted for a later
         // one.
         if self.state.hard.is_voter || self.has_fault(Planted::ConfirmWhileRecovering) {
@@ -391,8 +389,8 @@ impl Raft<'_> {
 
     /// Returns the response to the leader's request for confirmation.
     pub(crate) fn confirm_response(&self) -> ConfirmLeadership {
-        let (capabilities, promise) =
-            (self.config.capabilities, self.config.lease_drift.map(|_| self.state.hard.promise()));
+        let capabilities = self.reported_capabilities();
+        let promise = self.config.lease_drift.map(|_| self.state.hard.promise());
         let round = sign(self.state.following.confirm_round(), self.signature());
         ConfirmLeadership { round, capabilities, promise: promise.unwrap_or(0) }
     }

@@ -21,11 +21,12 @@ pub(crate) struct InFlight {
 
 /// One append with entries.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[repr(C, packed(2))] // Without padding, a peer takes 32 bytes less.
 struct InFlightAppend {
     /// The low half of the index of its last entry. The whole index would take twice the memory.
     last: u32,
     /// The size of its records in bytes.
-    bytes: u32,
+    bytes: u16,
 }
 
 impl InFlight {
@@ -41,11 +42,10 @@ impl InFlight {
         self.appends.len()
     }
 
-    /// Adds an append with entries up to `last`.
+    /// Adds an append with entries up to `last`. It has less than 64 KiB.
     pub(super) fn push(&mut self, last: LogIndex, bytes: u32) {
         // This cannot fail: the caller checked the number of appends.
-        self.appends.push(InFlightAppend { last: last.0 as u32, bytes }).ok().expected();
-        // An append has less than 64 KiB.
+        self.appends.push(InFlightAppend { last: last.0 as u32, bytes: bytes as u16 }).ok().expected();
         self.bytes = self.bytes.wrapping_add(bytes);
     }
 
@@ -56,7 +56,7 @@ impl InFlight {
         }
         let gap = next.0.wrapping_sub(received.0);
         while let Some(append) = self.appends.first().filter(|append| append.distance(next) >= gap) {
-            self.bytes = self.bytes.saturating_sub(append.bytes);
+            self.bytes = self.bytes.saturating_sub(append.bytes.into());
             shift_by_one(&mut self.appends);
             self.appends.pop();
         }
@@ -69,7 +69,7 @@ impl InFlight {
 
     pub(super) fn assert_invariants(&self, next: LogIndex) {
         assert_eq!(
-            self.appends.iter().map(|append| append.bytes).sum::<u32>(),
+            self.appends.iter().map(|append| u32::from(append.bytes)).sum::<u32>(),
             self.bytes,
             "the bytes in flight do not add up"
         );

@@ -2,6 +2,7 @@
 //! thesis, section 6.2), and the replication progress of its peers.
 
 use super::progress::{Progress, ReplicationMode};
+use super::transfer::Tick;
 use crate::base::members::CAN_CHANGE;
 use crate::base::node_set::NodeSet;
 use crate::base::types::{Instant, LogIndex, NodeId};
@@ -21,7 +22,7 @@ impl Raft<'_> {
     /// (Raft paper, section 8). The first entry of a new cluster is its configuration instead.
     pub(crate) fn become_leader(&mut self) {
         self.set_role(Role::Leader);
-        let must_wait = self.state.is_successor || self.is_elected_by_witness();
+        let must_wait = if self.state.is_successor { !self.state.is_released } else { self.is_elected_by_witness() };
         let outputs_from = if must_wait { self.now + self.promise() } else { Instant(0) };
         if self.config.lease_drift.is_some() {
             // The lease of an earlier leader may last until then. The winner of the next election
@@ -42,7 +43,7 @@ impl Raft<'_> {
         self.state.leading.begin(self.now, last.next(), self.ring.flushed(), outputs_from);
         self.state.change = MemberChange::new(self.members().all());
         self.state.reports = Reports::default();
-        self.reset_lease_voters();
+        self.prepare_lease();
         #[cfg(feature = "witness")]
         self.reset_witness_use();
         #[cfg(feature = "digests")]
@@ -74,6 +75,12 @@ impl Raft<'_> {
         if let Some(reason) = self.check_quorum() {
             return self.step_down(reason);
         }
+        if self.must_make_way() {
+            return self.step_down(StepDownReason::ApplicationStalled);
+        }
+        if self.transfer_rules.is_some_and(|rules| (rules.tick)(self) == Tick::Ends) {
+            return;
+        }
         let (interval, longest) = (self.config.heartbeat_interval, self.config.election_timeout);
         let never_retry = self.has_fault(Planted::NeverRetry);
         for peer in self.peers.iter_mut() {
@@ -86,12 +93,6 @@ impl Raft<'_> {
         self.tick_read_rounds();
         #[cfg(feature = "versions")]
         self.tick_capabilities();
-        if let Some(rules) = self.transfer_rules {
-            (rules.tick)(self);
-        }
-        if self.state.role != Role::Leader {
-            return;
-        }
         if CAN_CHANGE {
             self.tick_receivers();
             self.tick_members();

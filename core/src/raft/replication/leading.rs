@@ -10,6 +10,9 @@ use crate::base::types::{Duration, Instant, LogIndex, NodeId};
 pub(crate) struct Leading {
     pub(super) first_index: LogIndex,
     pub(super) outputs_from: Instant,
+    driven_until: Instant,
+    /// Whether the output lease waits for the application to apply the first entry.
+    pub(crate) awaits_application: bool,
     /// The peers that have acknowledged entries beyond the commit index. One that has lost
     /// them since may still be among them.
     pub(super) ahead: NodeSet,
@@ -20,12 +23,23 @@ pub(crate) struct Leading {
     last_flushed: Position,
     /// When that position last moved.
     flush_moved_at: Instant,
+    pub(super) plan: Option<Plan>,
     pub(super) successor: Option<NodeId>,
+    /// Whether the request to the successor says that it may drive outputs at once.
+    pub(super) releases_output: bool,
     /// When the transfer to the successor times out.
     transfer_deadline: Instant,
     /// A new transfer may start after this time, because the last one timed out.
     pub(super) no_transfer_before: Instant,
     has_allowed_election: bool,
+}
+
+/// A transfer that waits for the end of the output lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct Plan {
+    pub(super) successor: NodeId,
+    /// The node that the client has named.
+    pub(super) wanted: Option<NodeId>,
 }
 
 impl Leading {
@@ -34,6 +48,7 @@ impl Leading {
         *self = Self {
             first_index,
             outputs_from,
+            driven_until: outputs_from,
             last_flushed: flushed,
             flush_moved_at: now,
             // This node may have led the last term, too.
@@ -65,8 +80,14 @@ impl Leading {
         if self.successor.is_none() {
             self.transfer_deadline = deadline;
         }
+        self.plan = None;
         self.successor = Some(successor);
         self.has_allowed_election = true;
+    }
+
+    /// Records an end of the output lease that is published.
+    pub(crate) fn drive_until(&mut self, end: Instant) {
+        self.driven_until = self.driven_until.max(end);
     }
 
     /// Sets all times to fixed values, for the explorer.
@@ -95,6 +116,19 @@ impl Leading {
     /// still drive an output until the end of its lease.
     pub(crate) const fn outputs_from(&self) -> Instant {
         self.outputs_from
+    }
+
+    /// Returns until when a timer of this leader or an earlier one may drive an output.
+    pub(crate) const fn driven_until(&self) -> Instant {
+        self.driven_until
+    }
+
+    pub(crate) const fn plan(&self) -> Option<Plan> {
+        self.plan
+    }
+
+    pub(crate) const fn ticks_in_office(&self) -> u32 {
+        self.ticks_in_office as u32
     }
 
     /// Returns the number of ticks for which entries have waited to be committed.

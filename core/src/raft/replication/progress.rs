@@ -11,7 +11,7 @@ use crate::raft::rejoin::instances::Instances;
 use crate::raft::rejoin::support::SeatRequest;
 use crate::wire::VoteRequest;
 
-/// The state about one peer, about 450 bytes. Its initial value consists of zeros.
+/// The state about one peer, about 300 bytes. Its initial value consists of zeros.
 // The order of the fields is fixed: short instructions reach only the first ones, so these are the
 // ones that are used most.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]

@@ -5,9 +5,23 @@
 //! The successor can win while voters still grant a lease, so the old leader gives up its lease for
 //! the rest of its term. If the transfer times out, it becomes its own successor, so that an output
 //! is driven again.
+//!
+//! # The output
+//! A successor cannot know when the timer of the old leader switches the output off. So it waits
+//! for an election timeout, unless the output was *released*:
+//!
+//! 1. A leader first only *plans* the transfer. It leads and drives as before, but does not extend
+//!    its output lease. It has told nobody yet, so it can choose another successor, or give up.
+//! 2. It begins the transfer and releases the output when each end that it has published is over,
+//!    and its own wait for earlier leaders, too. Otherwise their timers could still run.
+//! 3. The release holds for the next term only, because the leader of that term may drive again.
 
-use super::progress::Progress;
-use crate::base::types::{Instant, NodeId};
+use core::cmp::Reverse;
+
+use super::leading::Plan;
+use super::progress::{Progress, ReplicationMode};
+use crate::base::capabilities::Capabilities;
+use crate::base::types::{Duration, Instant, NodeId};
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
@@ -15,92 +29,213 @@ use crate::report::error::TransferError;
 use crate::report::event::Role;
 use crate::wire::TimeoutNow;
 
-/// The rules that apply while a transfer is in progress. Only [`Raft::transfer`] names them, so a
-/// program that never hands over does not contain them.
+/// The rules that apply while a transfer is in progress. Only the calls that lead to one name them,
+/// so a program that never hands over does not contain them.
 pub(crate) struct TransferRules {
-    pub(super) tick: fn(&mut Raft<'_>),
-    pub(super) ask_successor: fn(&mut Raft<'_>),
+    pub(crate) tick: fn(&mut Raft<'_>) -> Tick,
+    pub(crate) ask_successor: fn(&mut Raft<'_>),
+}
+
+impl TransferRules {
+    /// The rules of a node that hands over only if it is asked to.
+    pub(crate) const ON_REQUEST: Self =
+        Self { tick: |raft| raft.tick_transfer(), ask_successor: |raft| raft.ask_successor() };
+}
+
+/// Whether a leader does the rest of its tick.
+#[derive(PartialEq, Eq)]
+pub(crate) enum Tick {
+    GoesOn,
+    /// An election follows, which heartbeats would only delay on a slow bus.
+    Ends,
 }
 
 impl Raft<'_> {
-    /// Transfers the leadership to `to`, or to the peer with the most complete log. Returns the
+    /// Transfers the leadership to `to`, or to the fit peer with the most complete log. Returns the
     /// successor. Until the transfer ends, commands are refused as [`Busy`](crate::Refused::Busy).
+    ///
+    /// With leases, this node first leads on until its output lease has run out, so that the
+    /// successor may drive outputs at once. Without `to`, it may choose another one meanwhile.
     ///
     /// # Errors
     /// See [`TransferError`].
     pub fn transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
+        let successor = self.prepare_transfer(now, to)?;
+        let has_begun = self.state.leading.successor().is_some();
+        if has_begun || !self.can_release_to(successor) || self.are_outputs_off() {
+            self.begin_transfer(successor);
+        } else {
+            self.plan_transfer(Plan { successor, wanted: to });
+        }
+        Ok(successor)
+    }
+
+    /// Does the same as [`transfer`](Self::transfer), but gives up the lease at once. Nobody then
+    /// drives outputs for an election timeout.
+    ///
+    /// # Errors
+    /// See [`TransferError`].
+    pub fn transfer_at_once(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
+        let successor = self.prepare_transfer(now, to)?;
+        self.begin_transfer(successor);
+        Ok(successor)
+    }
+
+    /// Returns the successor of the transfer that is planned or in progress.
+    pub fn transfer_target(&self) -> Option<NodeId> {
+        let planned = self.state.leading.plan().map(|plan| plan.successor);
+        planned.or(self.state.leading.successor()).filter(|_| self.state.role == Role::Leader)
+    }
+
+    /// Checks that a transfer is possible, and returns its successor.
+    fn prepare_transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
         self.now = now;
         self.check_leader().map_err(TransferError::Refused)?;
         if !self.state.leading.can_transfer(now) {
             return Err(TransferError::TimedOut);
         }
-        let timeout = self.config.election_timeout;
-        let voters = self.config.without_witness(self.members().voters);
-        let is_available = |peer: &&Progress| {
-            now - peer.responded_at <= timeout && voters.contains(peer.node) && to.is_none_or(|to| peer.node == to)
-        };
-        let best =
-            self.peers.iter().filter(is_available).max_by_key(|peer| (peer.matched, core::cmp::Reverse(peer.node)));
-        let target = best.ok_or(TransferError::NoSuccessor)?.node;
+        self.transfer_rules.get_or_insert(&TransferRules::ON_REQUEST);
+        self.best_successor(to).map(|peer| peer.node).ok_or(TransferError::NoSuccessor)
+    }
+
+    /// Returns the best peer to take over, which must be `wanted` if that names one.
+    #[inline(never)]
+    fn best_successor(&self, wanted: Option<NodeId>) -> Option<&Progress> {
+        let lately = self.config.heartbeat_interval.times(2);
+        let rank = |peer: &Progress| (self.has_responded(peer, lately), peer.matched, Reverse(peer.node));
+        let candidates = self.peers.iter().filter(|peer| self.can_succeed(peer));
+        candidates.filter(|peer| wanted.is_none_or(|node| peer.node == node)).max_by_key(|peer| rank(peer))
+    }
+
+    /// Returns whether a peer is a fit voter with a log that responds.
+    #[inline(never)]
+    pub(crate) fn can_succeed(&self, peer: &Progress) -> bool {
+        self.has_responded(peer, self.config.election_timeout)
+            && self.config.without_witness(self.members().voters).contains(peer.node)
+            && !peer.is_unfit()
+    }
+
+    fn has_responded(&self, peer: &Progress, within: Duration) -> bool {
+        self.now - peer.responded_at <= within
+    }
+
+    /// Returns whether there is an output lease, and both nodes know how to release it.
+    #[inline(never)]
+    fn can_release_to(&mut self, successor: NodeId) -> bool {
+        let reported = self.peer(successor).and_then(|peer| peer.capabilities);
+        self.config.lease_drift.is_some()
+            && self.config.capabilities.has(Capabilities::HANDOVER)
+            && reported.is_some_and(|capabilities| capabilities.has(Capabilities::HANDOVER))
+    }
+
+    /// Returns whether no timer of this leader or an earlier one drives an output any more.
+    #[inline(never)]
+    fn are_outputs_off(&self) -> bool {
+        let leading = &self.state.leading;
+        let is_careful = self.now < leading.outputs_from();
+        self.now >= leading.driven_until()
+            || self.has_fault(Planted::ReleaseWhileCareful) && is_careful
+            || self.has_fault(Planted::ReleaseBeforeTimer) && !is_careful && self.now.0 >= self.ring.reader().lease()
+    }
+
+    fn plan_transfer(&mut self, plan: Plan) {
+        self.state.leading.plan = Some(plan);
+        self.tick_no_later_than(self.state.leading.driven_until());
+        // A transfer to another node has ended.
+        self.notify_clients();
+    }
+
+    fn begin_transfer(&mut self, successor: NodeId) {
         if !self.has_fault(Planted::KeepLease) {
             self.end_lease();
         }
-        self.state.leading.begin_transfer(target, self.handover_time(target).max(now) + timeout);
-        self.transfer_rules =
-            Some(&TransferRules { tick: |raft| raft.tick_transfer(), ask_successor: |raft| raft.ask_successor() });
-        self.ask_successor();
+        let deadline = self.handover_time(successor).max(self.now) + self.config.election_timeout;
+        self.state.leading.begin_transfer(successor, deadline);
         // A transfer to another node has ended.
+        self.cancel(Pending::TIMEOUT_NOW);
         self.notify_clients();
-        Ok(target)
+        self.ask_successor();
     }
 
-    /// Returns the successor of the transfer in progress.
-    pub fn transfer_target(&self) -> Option<NodeId> {
-        self.state.leading.successor().filter(|_| self.state.role == Role::Leader)
-    }
-
-    /// Repeats the request to the successor until the transfer times out.
-    pub(super) fn tick_transfer(&mut self) {
+    /// Follows the plan, or repeats the request to the successor until the transfer times out.
+    pub(crate) fn tick_transfer(&mut self) -> Tick {
+        if let Some(plan) = self.state.leading.plan() {
+            return self.follow_plan(plan);
+        }
         if !self.state.leading.is_transfer_overdue(self.now) {
-            return self.ask_successor();
+            self.ask_successor();
+            return Tick::GoesOn;
         }
+        self.fail_transfer();
+        if self.config.lease_drift.is_none() || !self.can_campaign() {
+            return Tick::GoesOn;
+        }
+        // A new term, in which the late request is ignored.
+        self.become_follower(None);
+        self.state.is_released = self.are_outputs_off();
+        self.state.is_successor = true;
+        self.start_election();
+        Tick::Ends
+    }
+
+    /// Chooses the successor again, and begins the transfer when the outputs are off. If none would
+    /// take over at once, this node gives up while it still drives.
+    fn follow_plan(&mut self, plan: Plan) -> Tick {
+        let lately = Duration(self.config.election_timeout.0 / 2);
+        let is_ready = |peer: &&Progress| self.has_responded(peer, lately) && peer.mode != ReplicationMode::Snapshot;
+        match self.best_successor(plan.wanted).filter(is_ready).map(|peer| peer.node) {
+            Some(successor) if self.are_outputs_off() => {
+                self.begin_transfer(successor);
+                return Tick::Ends;
+            }
+            Some(successor) => self.plan_transfer(Plan { successor, ..plan }),
+            None => self.fail_transfer(),
+        }
+        Tick::GoesOn
+    }
+
+    #[inline(never)]
+    fn fail_transfer(&mut self) {
         self.abort_transfer(self.now + self.config.election_timeout);
-        if self.lease().is_some() && self.can_campaign() {
-            // A new term, in which the late request is ignored.
-            self.become_follower(None);
-            self.state.is_successor = true;
-            self.start_election();
-        }
+        self.state.fitness.end_pause();
+        self.publish_output();
         self.notify_clients();
     }
 
     /// Gives up the transfer, and accepts commands again. The next one may start at `retry_at`.
     pub(crate) const fn abort_transfer(&mut self, retry_at: Instant) {
+        self.state.leading.plan = None;
         self.state.leading.successor = None;
         self.state.leading.no_transfer_before = retry_at;
     }
 
     /// Tells the successor, if there is one, to start an election once it has the whole log.
-    pub(super) fn ask_successor(&mut self) {
+    fn ask_successor(&mut self) {
         let last = self.last();
         if let Some(successor) = self.state.leading.successor()
             && self.peer(successor).is_some_and(|peer| peer.matched == last)
             && self.now >= self.handover_time(successor)
         {
+            self.state.leading.releases_output = self.can_release_to(successor) && self.are_outputs_off();
             self.schedule(successor, Pending::TIMEOUT_NOW);
         }
     }
 
     pub(super) fn timeout_now(&self) -> Option<TimeoutNow> {
-        self.state.leading.successor().map(|_| TimeoutNow { last: self.last() })
+        let request = TimeoutNow { last: self.last() };
+        let leading = &self.state.leading;
+        leading.successor().map(|_| if leading.releases_output { request.with_release() } else { request })
     }
 
     /// Handles the leader's request to take over.
     pub(crate) fn handle_timeout_now(&mut self, from: NodeId, request: &TimeoutNow) {
-        if !self.follows(from) || self.last() < request.last || !self.state.hard.is_durable() {
+        if !self.follows(from) || self.last() < request.last_entry() || !self.state.hard.is_durable() {
             return self.count_stale();
         }
-        if self.can_campaign() {
+        self.check_fitness();
+        if self.state.fitness.is_fit() && self.can_campaign() {
+            let keeps_release = self.has_fault(Planted::KeepRelease) && self.state.is_released;
+            self.state.is_released = request.has_release() || keeps_release;
             self.state.is_successor = true;
             self.start_election();
         }

@@ -107,7 +107,7 @@ impl<'a> Applier<'a> {
         }
         let now = front.now();
         // If there is no successor, the next comparison tries again.
-        let _ = front.step_core(|raft| raft.transfer(now, None));
+        let _ = front.step_core(|raft| raft.transfer_at_once(now, None));
         Ok(())
     }
 }

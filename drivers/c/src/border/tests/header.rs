@@ -48,7 +48,8 @@ fn conditions() -> Vec<String> {
     layout!(all, RawApp, quoring_app_t: context, apply = functions.apply, state = functions.state,
         state_size = functions.state_size, save = functions.save, restore = functions.restore);
     layout!(all, RawStatus, quoring_status_t: last, committed, applied, snapshot, term, voters, learners, unanswered,
-        halt, worn_pages, role, leader, is_recovering, is_restoring, tolerates_failure, uses_generations, generation);
+        halt, worn_pages, role, leader, is_recovering, is_restoring, tolerates_failure, uses_generations, generation,
+        lease_drops);
     layout!(all, RawPeer, quoring_peer_t: silence_us, matched, send_failures, is_recovering, generation);
     layout!(all, RawEvent, quoring_event_t: number, nodes, r#type = kind, node, exact_type = exact_kind);
     layout!(all, RawCounter, quoring_counter_t: count, name);

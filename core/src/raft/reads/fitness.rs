@@ -1,0 +1,186 @@
+//! Fitness: whether the application of a node can drive outputs. A node is unfit after the time
+//! that its control loop has named, and while its application hangs.
+//!
+//! 1. The output lease ends with that time, and an unfit leader does not extend it.
+//! 2. An unfit node votes and stores as usual. But it tells its leader, is no successor, and waits
+//!    longer before it campaigns. It can still win, because it alone may have the newest log, and
+//!    because commands must be committed also if all nodes are unfit.
+//! 3. An unfit leader hands over as soon as a fit voter has its log.
+//! 4. A fault may show only while a node drives. So a node that has handed over for this reason
+//!    does so again only after a pause, or after it has been a fit leader for a while.
+//!
+//! These rules only shorten leases and delay candidates, so safety does not depend on them.
+
+use crate::base::capabilities::Capabilities;
+use crate::base::types::{Duration, Instant};
+use crate::raft::Raft;
+use crate::raft::replication::progress::Progress;
+use crate::raft::replication::transfer::{Tick, TransferRules};
+use crate::report::changes::Changes;
+
+/// The election timeouts for which it is normal that the application applies nothing.
+const NORMAL_STALL: u32 = 3;
+/// How much longer that may last in a node with leases, unless the program sets a timeout. An
+/// application that saves a snapshot applies nothing, and a few erases can take seconds.
+const DEFAULT_PATIENCE: Duration = Duration::from_millis(10_000);
+/// The election timeouts by which an unfit follower campaigns later.
+const CAMPAIGN_DELAY: u32 = 3;
+/// The election timeouts of the pause in rule 4.
+const PAUSE: u32 = 10;
+
+const NEVER: Instant = Instant(u64::MAX);
+
+/// What a node knows about its own application.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct Fitness {
+    /// The result of the last check.
+    is_fit: bool,
+    /// Whether the program has named a time or a timeout.
+    is_used: bool,
+    /// The low half of the last applied index at the last check.
+    applied: u32,
+    /// The first check at which the entry after that one could have been applied.
+    stalled_since: Instant,
+    /// For how long a stall may last.
+    application_timeout: Duration,
+    until: Instant,
+    /// The end of the pause in rule 4.
+    no_handover_before: Instant,
+}
+
+impl Fitness {
+    pub(crate) const NEW: Self = Self {
+        is_fit: true,
+        is_used: false,
+        applied: 0,
+        stalled_since: NEVER,
+        application_timeout: Duration(u64::MAX),
+        until: NEVER,
+        no_handover_before: Instant(0),
+    };
+
+    pub(crate) const fn is_fit(&self) -> bool {
+        self.is_fit
+    }
+
+    /// Returns the time that the control loop has named.
+    pub(crate) const fn until(&self) -> Instant {
+        self.until
+    }
+
+    /// Lets an unfit leader hand over again.
+    pub(crate) const fn end_pause(&mut self) {
+        self.no_handover_before = Instant(0);
+    }
+}
+
+impl Raft<'_> {
+    /// Says that the application can drive outputs until `deadline`, which replaces the last one.
+    /// The output lease ends then at the latest, and a leader hands over to a node that is fit.
+    pub fn set_fit_until(&mut self, now: Instant, deadline: Instant) {
+        self.now = now;
+        self.state.fitness.until = deadline;
+        self.use_fitness();
+        self.check_fitness();
+        self.publish_output();
+    }
+
+    /// Makes this node unfit while its application has had an entry to apply for longer than
+    /// `timeout`. With leases, the default is ten seconds and three election timeouts.
+    pub fn set_application_timeout(&mut self, timeout: Duration) {
+        self.state.fitness.application_timeout = timeout;
+        self.use_fitness();
+    }
+
+    /// Sets the default timeout of the application, at the start.
+    pub(crate) fn watch_application(&mut self) {
+        if self.config.lease_drift.is_some() {
+            let normal = self.config.election_timeout.times(NORMAL_STALL);
+            self.state.fitness.application_timeout = Duration(normal.0.saturating_add(DEFAULT_PATIENCE.0));
+        }
+    }
+
+    fn use_fitness(&mut self) {
+        self.state.fitness.is_used = true;
+        self.transfer_rules = Some(&TransferRules { tick: |raft| raft.tick_fitness(), ..TransferRules::ON_REQUEST });
+    }
+
+    /// Finds out whether this node is fit now.
+    #[inline(never)]
+    pub(crate) fn check_fitness(&mut self) {
+        let applied = self.applied();
+        let has_work = applied < self.committed().min(self.state.durable);
+        let fitness = &mut self.state.fitness;
+        if !has_work {
+            fitness.stalled_since = NEVER;
+        } else if fitness.applied != applied.0 as u32 || fitness.stalled_since == NEVER {
+            fitness.stalled_since = self.now;
+        }
+        fitness.applied = applied.0 as u32;
+        let is_fit = self.now < fitness.until.min(fitness.stalled_since + fitness.application_timeout);
+        if fitness.is_fit != is_fit {
+            fitness.is_fit = is_fit;
+            self.state.changes.add(Changes::DEADLINE);
+        }
+    }
+
+    /// Handles the tick of a leader by rules 3 and 4, and then that of its transfer.
+    fn tick_fitness(&mut self) -> Tick {
+        let timeout = self.config.election_timeout;
+        if self.state.fitness.is_fit {
+            if self.config.heartbeat_interval.times(self.state.leading.ticks_in_office()) >= timeout {
+                self.state.fitness.end_pause();
+            }
+        } else if self.transfer_target().is_none()
+            && self.now >= self.state.fitness.no_handover_before
+            && self.has_fit_follower()
+            && self.transfer(self.now, None).is_ok()
+        {
+            self.state.fitness.no_handover_before = self.now + timeout.times(PAUSE);
+        }
+        self.tick_transfer()
+    }
+
+    /// Returns whether this leader must step down in place of rule 3. A program that says nothing
+    /// about its fitness may lack the code to hand over.
+    pub(crate) fn must_make_way(&self) -> bool {
+        !self.state.fitness.is_fit && !self.state.fitness.is_used && self.has_fit_follower()
+    }
+
+    /// Returns whether a voter that could take over has reported to this leader.
+    fn has_fit_follower(&self) -> bool {
+        self.peers.iter().any(|peer| {
+            self.can_succeed(peer) && peer.capabilities.is_some() && peer.matched >= self.state.leading.first_index()
+        })
+    }
+
+    /// Returns whether a leader asks all peers in each tick, to learn which of them are fit.
+    #[inline(never)]
+    pub(super) fn asks_for_fitness(&self) -> bool {
+        self.state.fitness.is_used || self.peers.iter().any(Progress::is_unfit)
+    }
+
+    /// Returns the capabilities that a follower reports, which include whether it is fit.
+    pub(crate) const fn reported_capabilities(&self) -> Capabilities {
+        if self.state.fitness.is_fit { self.config.capabilities } else { self.config.capabilities.of_unfit_node() }
+    }
+
+    /// Returns how much later an unfit follower campaigns.
+    pub(crate) const fn campaign_delay(&self) -> Duration {
+        self.config.election_timeout.times(CAMPAIGN_DELAY)
+    }
+
+    /// Returns whether the application has had an entry to apply for longer than is normal.
+    pub(crate) fn waits_for_application(&self, now: Instant) -> bool {
+        let fitness = &self.state.fitness;
+        let limit = self.config.election_timeout.times(NORMAL_STALL).min(fitness.application_timeout);
+        fitness.applied == self.applied().0 as u32 && now >= fitness.stalled_since + limit
+    }
+}
+
+impl Progress {
+    /// Returns whether the peer has reported to this leader that it is unfit.
+    pub(crate) fn is_unfit(&self) -> bool {
+        self.capabilities.is_some_and(Capabilities::is_of_unfit_node)
+    }
+}

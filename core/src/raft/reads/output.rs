@@ -1,0 +1,43 @@
+//! The output lease: the part of a leader's lease in which its application may drive outputs.
+//!
+//! The leader publishes its end in the ring. The application writes that time to a timer, so an
+//! output may be on until the latest end that was ever published, whatever the node says later.
+
+use crate::base::types::Instant;
+use crate::raft::Raft;
+use crate::report::event::count;
+
+impl Raft<'_> {
+    /// Returns how often the output lease of this node has ended since its start, other than in a
+    /// planned handover. The number wraps on overflow.
+    pub fn lease_drops(&self, now: Instant) -> u32 {
+        self.lease_drops.wrapping_add(self.has_output_dropped(now).into())
+    }
+
+    /// Publishes until when the application may drive outputs.
+    #[inline(never)]
+    pub(crate) fn publish_output(&mut self) {
+        let mut end = self.state.read_rounds.lease_end.min(self.state.fitness.until());
+        let has_applied = self.applied() >= self.state.leading.first_index();
+        let leading = &mut self.state.leading;
+        if leading.plan().is_some() || !self.state.fitness.is_fit() {
+            end = end.min(leading.driven_until());
+        }
+        let has_lease = self.now < end;
+        leading.awaits_application = has_lease && !has_applied;
+        // The application must not drive outputs by the state that an earlier leader has changed,
+        // or while that leader may still do so.
+        let may_drive = has_lease && has_applied && self.now >= leading.outputs_from();
+        let end = if may_drive { end } else { Instant(0) };
+        leading.drive_until(end);
+        if self.has_output_dropped(if may_drive { self.now } else { Instant(u64::MAX) }) {
+            count(&mut self.lease_drops);
+        }
+        self.ring.set_lease(end.0);
+    }
+
+    /// Returns whether the published lease is over at this time, although no handover is planned.
+    fn has_output_dropped(&self, at: Instant) -> bool {
+        (1..=at.0).contains(&self.ring.reader().lease()) && self.state.leading.plan().is_none()
+    }
+}
