@@ -10,7 +10,7 @@ pub use embassy_net_driver;
 pub use embassy_sync;
 #[cfg(feature = "can")]
 pub use embedded_can;
-#[cfg(feature = "serial")]
+#[cfg(any(feature = "serial", feature = "spi"))]
 pub use embedded_hal;
 #[cfg(feature = "serial")]
 pub use embedded_io_async;

@@ -4,10 +4,13 @@
 //! |---|---|---|
 //! | [`paged`] | | `PagedLog`, a log on a [`Medium`](medium::Medium) such as NOR flash or FRAM |
 //! | `nor` | `nor` | a medium for flash drivers of `embedded-storage` |
+//! | `spi` | `spi` | drivers for FRAM and flash on an SPI bus of `embedded-hal` |
 //! | `file` | `std` | `FileLog`, a log in a folder of a host |
 //! | [`ram`] | | a medium in RAM; its content is lost with power |
 //! | `mock` | `std` | a flash medium for tests, which checks how it is used |
 
+#[cfg(feature = "spi")]
+pub use quoring_flash_log::spi;
 #[cfg(feature = "std")]
 pub use quoring_flash_log::{file, mock};
 #[cfg(feature = "nor")]

@@ -6,7 +6,9 @@
 //! | storage | use | feature |
 //! |---|---|---|
 //! | a flash driver for `embedded-storage` | [`PagedLog`] on `nor::Nor` | `nor` |
-//! | other flash, FRAM or MRAM | [`PagedLog`] on your own [`Medium`] | |
+//! | flash that erases in the background | [`PagedLog`] on `nor::Background` | `nor` |
+//! | FRAM, MRAM or flash on an SPI bus | the drivers `spi::Fram` and `spi::SpiFlash` | `spi` |
+//! | any other memory | [`PagedLog`] on your own [`Medium`] | |
 //! | a folder on a host | `file::FileLog` | `std` |
 //! | RAM, which loses everything with power | [`PagedLog`] on [`ram::Ram`] | |
 //! | simulated flash with power cuts, for tests | [`PagedLog`] on `mock::MockFlash` | `std` |
@@ -72,6 +74,8 @@ pub mod mock;
 pub mod nor;
 pub mod paged;
 pub mod ram;
+#[cfg(feature = "spi")]
+pub mod spi;
 
 pub use paged::{Layout, Owner, PagedLog};
 pub use quoring_ports::{Geometry, LogStore, Medium, ReadError, SnapshotError};

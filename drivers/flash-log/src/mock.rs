@@ -3,6 +3,8 @@
 mod error;
 mod faults;
 mod random;
+#[cfg(feature = "spi")]
+mod spi;
 #[cfg(test)]
 mod tests;
 mod weak;
@@ -16,6 +18,8 @@ use quoring_ports::{Geometry, Medium};
 pub use self::error::Error;
 use self::faults::Faults;
 use self::random::Random;
+#[cfg(feature = "spi")]
+pub use self::spi::{ChipKind, MockSpiChip};
 
 /// A medium in RAM that enforces the rules of flash and simulates power cuts.
 ///

@@ -1,5 +1,6 @@
 //! A medium on any NOR flash driver that implements the blocking traits of `embedded-storage`.
 
+mod background;
 mod guard_stm32;
 mod guarded;
 mod sectors;
@@ -10,9 +11,10 @@ use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashError, NorFlashEr
 use quoring_core::{ClusterId, NodeId};
 use quoring_ports::{Geometry, Medium};
 
+pub use self::background::{Background, BackgroundErase, BackgroundError, BackgroundLog};
 pub use self::guarded::{Guarded, GuardedError, ReadGuard};
 pub use self::sectors::Sectors;
-use crate::paged::{Layout, LayoutError, Owner, PagedLog};
+use crate::paged::{LayoutError, Owner, PagedLog};
 
 /// A [`PagedLog`] on the flash driver `F`. See [`open`](PagedLog::open).
 ///
@@ -44,20 +46,15 @@ impl<F: NorFlash, const LOG_PAGES: usize, const WORD: usize, const FRAME: usize>
     /// # Errors
     /// See [`LayoutError`].
     pub fn open(flash: F, cluster: ClusterId, node: NodeId) -> Result<Self, LayoutError> {
-        const {
-            assert!(F::WRITE_SIZE <= WORD, "WORD is too small: set it to WRITE_SIZE of the flash driver");
-            assert!(FRAME.is_multiple_of(16) && FRAME >= 96, "FRAME must be a multiple of 16, and 96 or more");
-            assert!(LOG_PAGES >= 3, "LOG_PAGES must be 3 or more");
-            assert!(FRAME < F::ERASE_SIZE, "FRAME is too large: a frame must fit into one page of the flash");
-        };
-        let pages = (flash.capacity() / F::ERASE_SIZE).saturating_sub(LOG_PAGES);
-        if pages < 2 {
-            // Without snapshots the log would fill up, and the cluster would stop.
-            return Err(LayoutError::NoSnapshots { pages: LOG_PAGES as u32 + 2 });
-        }
-        let layout = Layout { log_pages: LOG_PAGES as u16, snapshot_pages: (pages / 2) as u16 };
-        Self::new(Nor::new(flash), Owner { cluster, node }, layout)
+        const { assert_fits::<F>(WORD, FRAME) };
+        Self::on_whole(Nor::new(flash), Owner { cluster, node })
     }
+}
+
+/// Stops the build if the sizes of a log do not fit the flash.
+const fn assert_fits<F: NorFlash>(word: usize, frame: usize) {
+    assert!(F::WRITE_SIZE <= word, "WORD is too small: set it to WRITE_SIZE of the flash driver");
+    assert!(frame < F::ERASE_SIZE, "FRAME is too large: a frame must fit into one page of the flash");
 }
 
 impl<F: NorFlash, const OFFSET: u32, const SIZE: u32, const LOG_PAGES: usize, const WORD: usize, const FRAME: usize>
@@ -175,6 +172,17 @@ impl<F: NorFlash, const OFFSET: u32, const SIZE: u32> NorFlash for Partition<F, 
     }
 }
 
+impl<F: BackgroundErase, const OFFSET: u32, const SIZE: u32> BackgroundErase for Partition<F, OFFSET, SIZE> {
+    fn begin_erase(&mut self, from: u32, to: u32) -> Result<(), Self::Error> {
+        let start = Self::place(from, to.saturating_sub(from) as usize)?;
+        self.0.begin_erase(start, OFFSET + to).map_err(PartitionError::Flash)
+    }
+
+    fn is_erase_done(&mut self) -> Result<bool, Self::Error> {
+        self.0.is_erase_done().map_err(PartitionError::Flash)
+    }
+}
+
 /// A [`Medium`] on a flash driver that implements [`NorFlash`].
 ///
 /// ```
@@ -207,9 +215,8 @@ impl<F: NorFlash, const OFFSET: u32, const SIZE: u32> NorFlash for Partition<F, 
 ///
 /// # Long erases
 /// An erase usually blocks the executor for 20 to 400 ms. If that is too long and the chip can
-/// erase in the background, implement [`Medium`] yourself: start the erase in [`Medium::erase`] and
-/// await its end there.
-#[derive(Debug)]
+/// erase in the background, put [`Background`] around this medium.
+#[derive(Clone, Debug)]
 pub struct Nor<F> {
     flash: F,
     erased: u8,

@@ -7,8 +7,10 @@ use quoring_ports::{Geometry, Medium};
 
 /// A [`Medium`] in RAM that **loses everything with power**: `PAGES` pages of `PAGE` bytes.
 ///
-/// It is for demonstrations, and for clusters that must not wear out flash. If the stack is small,
-/// put it into a `static` and give the log a `&mut` reference.
+/// It is for demonstrations and tests. **Do not use it for a controller**: when a majority of the
+/// boards is reset together, the cluster waits for a person. FRAM wears as little.
+///
+/// If the stack is small, put it into a `static` and give the log a `&mut` reference.
 #[derive(Clone, Debug)]
 pub struct Ram<const PAGE: usize, const PAGES: usize>([[u8; PAGE]; PAGES]);
 

@@ -2,6 +2,8 @@
 
 use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashError, NorFlashErrorKind, ReadNorFlash};
 
+use super::BackgroundErase;
+
 /// Flash inside a chip whose error correction raises a fault of the processor, instead of an error
 /// of the driver. This adapter turns the fault into an error.
 ///
@@ -110,5 +112,15 @@ impl<F: NorFlash> NorFlash for Guarded<F> {
 
     fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), Self::Error> {
         self.flash.write(offset, bytes).map_err(GuardedError::Flash)
+    }
+}
+
+impl<F: BackgroundErase> BackgroundErase for Guarded<F> {
+    fn begin_erase(&mut self, from: u32, to: u32) -> Result<(), Self::Error> {
+        self.flash.begin_erase(from, to).map_err(GuardedError::Flash)
+    }
+
+    fn is_erase_done(&mut self) -> Result<bool, Self::Error> {
+        self.flash.is_erase_done().map_err(GuardedError::Flash)
     }
 }

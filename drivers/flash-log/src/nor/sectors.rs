@@ -4,7 +4,7 @@ use core::ops::Range;
 
 use embedded_storage::nor_flash::{ErrorType, NorFlash, ReadNorFlash};
 
-use super::PartitionError;
+use super::{BackgroundErase, PartitionError};
 use crate::paged::LayoutError;
 
 /// The sectors of the flash `F` as pages of `PAGE` bytes, for chips whose sectors have different
@@ -115,5 +115,16 @@ impl<F: NorFlash, const PAGE: usize> NorFlash for Sectors<F, PAGE> {
             (offset, rest) = (offset + now.len() as u32, later);
         }
         Ok(())
+    }
+}
+
+impl<F: BackgroundErase, const PAGE: usize> BackgroundErase for Sectors<F, PAGE> {
+    fn begin_erase(&mut self, from: u32, _: u32) -> Result<(), Self::Error> {
+        let sector = self.sectors.get(from as usize / PAGE).ok_or(PartitionError::OutOfBounds)?;
+        self.flash.begin_erase(sector.start, sector.end).map_err(PartitionError::Flash)
+    }
+
+    fn is_erase_done(&mut self) -> Result<bool, Self::Error> {
+        self.flash.is_erase_done().map_err(PartitionError::Flash)
     }
 }

@@ -26,6 +26,25 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let buffers = || (const { [Page::ZERO; MAX_PAGES] }, [0; MAX_PAGES], Aligned([0; MAX_RECORD]));
         Self::with_buffers(medium, owner, layout, (MAX_PAGES, MAX_RECORD), buffers)
     }
+
+    /// Creates a log of `MAX_PAGES` pages, and gives the rest of the medium to the snapshots.
+    #[cfg(feature = "nor")]
+    #[inline(always)] // Otherwise the log would be on the stack once more.
+    pub(crate) fn on_whole(medium: M, owner: Owner) -> Result<Self, LayoutError> {
+        const {
+            assert!(
+                MAX_RECORD.is_multiple_of(16) && MAX_RECORD >= 96,
+                "FRAME must be a multiple of 16, and 96 or more"
+            );
+            assert!(MAX_PAGES >= 3, "LOG_PAGES must be 3 or more");
+        };
+        let rest = medium.geometry().pages.saturating_sub(MAX_PAGES as u32);
+        if rest < 2 {
+            // Without snapshots the log would fill up, and the cluster would stop.
+            return Err(LayoutError::NoSnapshots { pages: MAX_PAGES as u32 + 2 });
+        }
+        Self::new(medium, owner, Layout { log_pages: MAX_PAGES as u16, snapshot_pages: (rest / 2) as u16 })
+    }
 }
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>

@@ -17,6 +17,7 @@ mod refusals;
 mod released_type;
 mod rig;
 mod space;
+mod spi;
 mod starts;
 mod votes;
 mod worn;

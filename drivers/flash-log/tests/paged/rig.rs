@@ -11,7 +11,8 @@ use super::*;
 /// The largest record of these tests.
 pub(crate) const RECORD: usize = 64;
 /// A log of up to 8 pages on a medium with any word size.
-pub(crate) type Log = PagedLog<MockFlash, 8, 256, RECORD>;
+pub(crate) type Log = LogOn<MockFlash>;
+pub(crate) type LogOn<M> = PagedLog<M, 8, 256, RECORD>;
 pub(crate) type Failure = Error<mock::Error>;
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(0xC1A5_7E12);
@@ -79,7 +80,7 @@ impl<Q: Quirk> Medium for Quirky<Q> {
     }
 }
 
-pub(crate) fn open<M: Medium>(medium: M) -> PagedLog<M, 8, 256, RECORD> {
+pub(crate) fn open<M: Medium>(medium: M) -> LogOn<M> {
     PagedLog::new(medium, owner(), LAYOUT).unwrap()
 }
 
@@ -210,13 +211,13 @@ pub(crate) struct Found {
 
 /// The reason why a recovery failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Refusal {
-    Store(Failure),
+pub(crate) enum Refusal<E = mock::Error> {
+    Store(Error<E>),
     Hole,
 }
 
 /// Recovers the log and reads all of it.
-pub(crate) fn recover(log: &mut Log) -> Result<Found, Refusal> {
+pub(crate) fn recover<M: Medium>(log: &mut LogOn<M>) -> Result<Found, Refusal<M::Error>> {
     let recovered = scan(log).map_err(Refusal::Store)?.finish().map_err(|_| Refusal::Hole)?;
     // A node does the same at its start.
     log.purge(recovered.purgeable());
@@ -247,13 +248,13 @@ pub(crate) fn recover(log: &mut Log) -> Result<Found, Refusal> {
     Ok(found)
 }
 
-pub(crate) fn read(log: &mut Log, index: u64) -> Result<Vec<u8>, ReadError<Failure>> {
+pub(crate) fn read<M: Medium>(log: &mut LogOn<M>, index: u64) -> Result<Vec<u8>, ReadError<Error<M::Error>>> {
     let mut buffer = [0; RECORD];
     let size = now(log.read(LogIndex(index), &mut buffer))?;
     Ok(buffer[..size].to_vec())
 }
 
-pub(crate) fn read_snapshot(log: &mut Log, snapshot: &Snapshot) -> Vec<u8> {
+pub(crate) fn read_snapshot(log: &mut impl LogStore, snapshot: &Snapshot) -> Vec<u8> {
     let (mut bytes, mut buffer) = (Vec::new(), [0; 50]);
     loop {
         match now(log.read_snapshot(snapshot, bytes.len() as u64, &mut buffer)).unwrap() {
