@@ -61,8 +61,8 @@ pub trait Transport {
     async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error>;
 
     /// Returns whether several frames can be in flight to one peer. If not, a client stream sends
-    /// one command at a time. Then also set
-    /// [`Config::max_in_flight`](quoring_core::Config::max_in_flight) to 1.
+    /// one command at a time, and a leader one append, whatever
+    /// [`Config::max_in_flight`](quoring_core::Config::max_in_flight) allows.
     fn pipelines(&self) -> bool {
         true
     }

@@ -165,6 +165,9 @@ pub(crate) fn start<'a, S: LogStore>(
 /// Adds to the configuration what follows from the memory and the devices.
 #[inline(always)]
 fn complete(config: &mut Config, sessions: u32, link: LinkTraits, clock: &impl Clock) {
+    if !link.pipelines {
+        config.max_in_flight = config.max_in_flight.min(1);
+    }
     // The peers learn for how many sessions this node has space.
     let session_limit = match config.capabilities.sessions() {
         0 => sessions,

@@ -62,6 +62,7 @@ pub use crate::{__fdcan_port as fdcan_port, __twai_port as twai_port};
 /// `CriticalSectionRawMutex` between threads or interrupts.
 pub struct Can<'b, M: RawMutex, P, C> {
     clock: C,
+    pipelines: bool,
     pump: Mutex<M, RefCell<Pump<'b, P>>>,
 }
 
@@ -96,7 +97,7 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
     ) -> Result<Self, CanError> {
         let bus = port.data_bit_rate().map_or(bus, |rate| bus.with_data_bit_rate(rate));
         let link = CanLink::new(node, bus, buffers, P::KEEPS_ORDER)?;
-        Ok(Self { clock, pump: Mutex::new(RefCell::new(Pump::new(port, link))) })
+        Ok(Self { clock, pipelines: link.pipelines(), pump: Mutex::new(RefCell::new(Pump::new(port, link))) })
     }
 
     /// Returns the state of the bus, and the counters.
@@ -188,6 +189,10 @@ impl<M: RawMutex, P: CanPort, C: Clock> Transport for Can<'_, M, P, C> {
     // Not an `async fn`, which would be one more state machine.
     fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), CanError>> {
         self.push(peer, Payload::Message, frame)
+    }
+
+    fn pipelines(&self) -> bool {
+        self.pipelines
     }
 
     fn take_unlisted_node(&self) -> Option<NodeId> {

@@ -2,11 +2,11 @@
 
 use std::cell::Cell;
 
-use quoring::Duration;
-use quoring_kit::{Drive, executor, leak, ms, now, sleep, until};
+use quoring_kit::{Drive, executor, leak, ms, node_id, now, sleep, until, until_every};
 
 use crate::bench::{Bench, CLASSIC, FD, Setup};
 use crate::neighbours::flood;
+use crate::{Duration, Instant};
 
 /// Returns whether a node drives the output after up to so many election timeouts.
 fn finds_driver(bench: &Bench, timeouts: u32) -> bool {
@@ -66,6 +66,36 @@ fn the_lease_lasts_while_all_nodes_send_long_commands() {
     for setup in TIGHT.into_iter().chain([Setup { timeout: Some(200), nodes: 2, ..CLASSIC }]) {
         assert!(shortest_lease(&setup.with_lease().start(), flood) > Duration(0), "{setup:?}");
     }
+}
+
+/// The id of the leader decides whose frames win the bus.
+#[test]
+fn the_lease_lasts_with_long_commands_and_the_shortest_timeouts_of_the_guide() {
+    let shortest = Setup { timeout: Some(50), ..CLASSIC.with_lease() };
+    for setup in [shortest, shortest.sealed(), Setup { bit_rate: 125_000, timeout: Some(200), ..shortest }] {
+        for leader in 0..3 {
+            let bench = setup.start();
+            while bench.leader().number != leader {
+                sleep(ms(500));
+                _ = bench.leader().transfer(Some(node_id(leader))).wait();
+            }
+            assert!(shortest_lease(&bench, flood) > Duration(0), "node {leader} leads: {setup:?}");
+        }
+    }
+}
+
+#[test]
+fn a_small_share_does_not_delay_the_lease_of_a_successor() {
+    let gap = |setup: Setup| {
+        let bench = setup.with_lease().start();
+        let leader = bench.leader();
+        sleep(ms(3000));
+        leader.spawn(async move { _ = leader.transfer(None).await });
+        let is_driven = |at: Instant| bench.iter().any(|node| node.output_lease().holds(at));
+        until_every(ms(1), || !is_driven(now()));
+        until_every(ms(1), || is_driven(now()))
+    };
+    assert!(gap(Setup { share: Some(10), ..CLASSIC }).0 < 2 * gap(CLASSIC.without_pauses()).0);
 }
 
 #[test]

@@ -36,6 +36,10 @@ impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
         self.try_receive_with(buffer, &|_| None)
     }
 
+    fn pipelines(&self) -> bool {
+        self.pipelines
+    }
+
     fn take_unlisted_node(&mut self) -> Option<NodeId> {
         self.pump_mut().link.unlisted.take()
     }

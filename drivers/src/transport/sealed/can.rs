@@ -78,6 +78,10 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
         self.sealed.seal(peer, buffer, len)
     }
 
+    fn pipelines(&self) -> bool {
+        Transport::pipelines(&self.sealed)
+    }
+
     fn take_unlisted_node(&self) -> Option<NodeId> {
         self.sealed.take_unlisted_node()
     }
@@ -148,6 +152,10 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Link for Sea
 
     fn set_incarnation(&mut self, incarnation: u32) {
         Link::set_incarnation(&mut self.sealed, incarnation);
+    }
+
+    fn pipelines(&self) -> bool {
+        Link::pipelines(&self.sealed)
     }
 
     fn take_unlisted_node(&mut self) -> Option<NodeId> {

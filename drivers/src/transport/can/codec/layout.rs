@@ -132,6 +132,11 @@ impl MessageKind {
         matches!(self, Self::EmptyAppend | Self::Entries)
     }
 
+    /// Returns whether a leader sends it without being asked.
+    pub(crate) const fn is_of_leader(self) -> bool {
+        self.is_append() || matches!(self, Self::Confirm)
+    }
+
     /// Returns whether the byte at this offset is part of a checksum that [`finish`] writes.
     pub(crate) fn is_checksum(self, offset: usize) -> bool {
         CHECKSUM.place().contains(&offset) || self == Self::Forward && ITEMS_CHECKSUM.place().contains(&offset)
@@ -141,6 +146,13 @@ impl MessageKind {
 /// Returns whether a message only tells a new commit index.
 pub(crate) fn is_commit_only(message: &[u8]) -> bool {
     MessageKind::of(message) == MessageKind::EmptyAppend && FLAGS.get(message) as u8 & RESPOND == 0
+}
+
+/// Returns what a message has in common with its repeats. A repeat of entries begins at the same
+/// index, but may have more of them, other flags and a later commit index.
+pub(crate) fn repeated_part(message: &[u8]) -> &[u8] {
+    let head = message.get(KIND.place().start..PREV.high().place().end);
+    head.filter(|_| MessageKind::of(message) == MessageKind::Entries).unwrap_or(message)
 }
 
 /// Writes the checksums of a message, except for those of its records.

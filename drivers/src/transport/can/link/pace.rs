@@ -36,6 +36,9 @@ const DRAINING: u8 = 8;
 /// For how many turns a node waits after a frame with its own identifier.
 const TWIN_TURNS: u8 = 3;
 
+/// How many frames after an election are urgent, with a lease. The first lease needs about 60.
+const FIRST_FRAMES: u8 = 80;
+
 /// The *stretch* is the factor from the time of a frame to the time that it books. This is 1.
 const UNSTRETCHED: u32 = 256;
 
@@ -54,6 +57,8 @@ pub(super) struct Pace {
     is_idle: bool,
     /// How many frames in a row have found the controller full.
     crowded: u8,
+    /// How many of the first frames of a term are still to come, from any node.
+    first_frames: u8,
     /// The low bits of the newest round in which the lease is renewed.
     round: u8,
     /// The least stretch, because of losses.
@@ -75,6 +80,7 @@ impl Pace {
             is_urgent: false,
             is_idle: true,
             crowded: 0,
+            first_frames: 0,
             round: 0,
             slowdown: 0,
             booked_until: Instant(0),
@@ -92,7 +98,8 @@ impl Pace {
 
     /// Returns the time that frames of so many microseconds book.
     fn stretched(&self, micros: u32) -> Duration {
-        let share = if self.is_urgent { self.share.usual.max(LARGEST_DEFAULT) } else { self.share.usual };
+        let is_urgent = self.is_urgent || self.first_frames > 0;
+        let share = if is_urgent { self.share.usual.max(LARGEST_DEFAULT) } else { self.share.usual };
         let stretch = stretch_for(share).max(self.slowdown);
         Duration((micros.saturating_mul(stretch) / UNSTRETCHED).into())
     }
@@ -148,15 +155,24 @@ impl CanLink<'_> {
     }
 
     /// Learns from a message of the node whether the lease is renewed in time. If it is not, all
-    /// messages are urgent: the renewal waits behind them.
+    /// messages are urgent: the renewal waits behind them. So are those before the first lease.
     pub(super) fn watch_lease(&mut self, now: Instant, frame: &[u8]) {
         let kind = MessageKind::of(self.unseal(frame).message);
+        if kind == MessageKind::Election && self.pace.overdue_at.is_some() {
+            self.pace.first_frames = FIRST_FRAMES;
+        }
         let round = ROUND.get(frame) as u8;
         let is_new = matches!(kind, MessageKind::Confirm | MessageKind::ConfirmResponse) && round != self.pace.round;
         if is_new && let Some(overdue_at) = &mut self.pace.overdue_at {
             self.pace.round = round;
             *overdue_at = now + self.heartbeat + Duration(self.election_timeout.0 / 8);
         }
+    }
+
+    /// Returns whether a leader may send entries before the last ones are acknowledged. If the
+    /// timeouts are short for the bus, the renewal of a lease cannot wait behind them all.
+    pub(crate) const fn pipelines(&self) -> bool {
+        self.pace.overdue_at.is_none() || self.pace.share.least < LARGEST_DEFAULT / 2
     }
 
     /// Raises the default share for heartbeats without short forms, which are ten times as long.
@@ -169,6 +185,7 @@ impl CanLink<'_> {
         let saved = self.pace.stretched(SAVED_FRAMES * self.config.micros_of_frame(8));
         let begin = self.pace.booked_until.max(Instant(now.0.saturating_sub(saved.0)));
         self.pace.booked_until = begin + self.time_to_book(len);
+        self.pace.first_frames = self.pace.first_frames.saturating_sub(1);
     }
 
     fn time_to_book(&self, len: usize) -> Duration {

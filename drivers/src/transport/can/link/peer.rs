@@ -27,6 +27,8 @@ pub(crate) struct CanPeer {
     pub(crate) outbox: Outbox,
     /// When it counts as absent, unless it sends a frame.
     pub(crate) absent_at: Option<Instant>,
+    /// When it has sent its last frame, to any node.
+    pub(super) heard_at: Instant,
     /// From when on it accepts short forms.
     pub(crate) short_from: Instant,
     /// The term and the pipeline of its last response to an append.
@@ -48,6 +50,7 @@ impl CanPeer {
             bit: 0,
             is_present: false,
             absent_at: None,
+            heard_at: Instant(0),
             short_from: Instant(0),
             responded: None,
             has_early_heartbeat: false,
@@ -83,9 +86,13 @@ impl CanPeer {
 
     /// Adds one of its messages to the history.
     pub(crate) fn add_received(&mut self, unsealed @ Unsealed { message, .. }: Unsealed<'_>) {
-        self.unanswered = Unanswered::NONE;
+        let kind = MessageKind::of(message);
+        // A leader sends its own messages, whatever it has got.
+        if !kind.is_of_leader() && !message.is_empty() {
+            self.unanswered = Unanswered::NONE;
+        }
         self.received.add(unsealed);
-        if MessageKind::of(message) == MessageKind::AppendResponse {
+        if kind == MessageKind::AppendResponse {
             self.responded = Some((TERM.get(message), RESPONSE_PIPELINE.get(message) & UNSIGNED));
         }
     }

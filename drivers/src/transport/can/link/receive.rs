@@ -76,6 +76,7 @@ impl CanLink<'_> {
         let sender = peer.bit;
         peer.is_present = peer.is_present(to.now);
         peer.absent_at = None;
+        peer.heard_at = to.now;
         if !peer.is_present && !matches!(content, Content::Hello(_)) {
             self.ask_absent_peers(to.now, 1);
         }

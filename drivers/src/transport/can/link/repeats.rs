@@ -3,18 +3,21 @@
 //! On a bus that is slow for the timeouts, the repeats of the node with the lowest identifier would
 //! keep the responses off the bus, and elections would not end. So the link drops a repeat while
 //! the first message waits, and while its response may still wait.
+//!
+//! A peer that owes a response and has been silent for an election timeout gets one message of its
+//! leader in each timeout. It is usually the old leader, and more would delay the first lease.
 
 use quoring_core::{Duration, Instant};
 
 use super::CanLink;
 use super::config::Priority;
-use crate::transport::can::codec::layout::MessageKind;
+use crate::transport::can::codec::layout::{MessageKind, repeated_part};
 use crate::transport::can::codec::tags::is_sealed_hello;
 
 /// For how many frames of each peer a response may have to wait.
 const FRAMES_BEFORE_RESPONSE: u32 = 64;
 
-/// The last messages in segments that a peer has got since it sent one.
+/// The last messages in segments that a peer has got since it has responded.
 pub(super) struct Unanswered {
     checksums: [u32; 2],
     /// When they may be repeated.
@@ -38,13 +41,18 @@ impl CanLink<'_> {
         let Some(peer) = self.peers.get(index).filter(|_| is_repeated) else {
             return false;
         };
+        let is_silent = peer.absent_at.is_some() && now >= peer.heard_at + self.election_timeout;
+        if is_silent && kind.is_of_leader() && now < peer.queued_at + self.election_timeout {
+            return true;
+        }
         // A peer gets one chunk at a time, and a repeat may be shorter than the first one.
         let gets_chunk = self.receivers == peer.bit && self.segmenter.priority == Priority::Snapshot;
         if kind == MessageKind::Snapshot && gets_chunk {
             return true;
         }
-        let was_sent = now < peer.unanswered.end && peer.unanswered.checksums.contains(&(self.sums.crc)(0, message));
-        was_sent || waiting.any(|other| self.unseal(other).message == message)
+        let gist = repeated_part(message);
+        let was_sent = now < peer.unanswered.end && peer.unanswered.checksums.contains(&(self.sums.crc)(0, gist));
+        was_sent || waiting.any(|other| repeated_part(self.unseal(other).message) == gist)
     }
 
     /// Notes that the message with this checksum leaves for a peer, in segments.

@@ -1,22 +1,27 @@
 //! Transmission: which message leaves next, and the frames that it becomes. `codec/shorten.rs`
 //! chooses its form.
 
-use quoring_core::Instant;
+use quoring_core::{Duration, Instant};
 
 use super::config::{self, Priority};
 use super::outbox::Payload;
+use super::peer::CanPeer;
 use super::status::count;
 use super::{CanLink, NextHello};
 use crate::transport::after;
 use crate::transport::can::CanFrame;
 use crate::transport::can::codec::cursor::Cursor;
 use crate::transport::can::codec::format::{Greeting, MessageHead};
-use crate::transport::can::codec::layout::{CommonPart, MessageKind, TERM, is_commit_only};
+use crate::transport::can::codec::layout::{CommonPart, MessageKind, TERM, is_commit_only, repeated_part};
 use crate::transport::can::codec::segments::MESSAGE_OFFSET;
 use crate::transport::can::codec::tags::{Unsealed, is_sealed_hello};
 
 /// For how many frame times a new commit index waits for the responses of other followers.
 const COMMIT_DELAY: u8 = 3;
+
+/// For how long the other tasks may run before a message leaves. One that saves a snapshot can
+/// erase a page in each of its turns.
+const LONGEST_GATHERING: Duration = Duration::from_millis(2);
 
 /// By how many entries a follower may be behind, so that the others still wait for it.
 const SMALL_LAG: u32 = 4;
@@ -71,7 +76,7 @@ impl CanLink<'_> {
     /// Begins to send the first message for a peer.
     fn begin_message(&mut self, now: Instant, index: usize, scratch: &mut [u8]) {
         let frame = self.waiting_frame(index, 0).unwrap_or_default();
-        let checksum = (self.sums.crc)(0, self.unseal(frame).message);
+        let checksum = (self.sums.crc)(0, repeated_part(self.unseal(frame).message));
         self.pace.is_urgent = is_urgent(frame);
         if self.shorten(now, index, scratch).is_none() {
             self.send_unchanged(index);
@@ -86,7 +91,10 @@ impl CanLink<'_> {
     fn next_peer(&mut self, now: Instant) -> Result<usize, NoFrame> {
         if self.gathering > 0 {
             self.gathering -= 1;
-            return Err(NoFrame::Gathering);
+            let is_new = |peer: &CanPeer| now < peer.queued_at + LONGEST_GATHERING;
+            if self.peers.iter().any(is_new) {
+                return Err(NoFrame::Gathering);
+            }
         }
         let mut reason = NoFrame::Empty;
         let waits = |index: &usize| self.peers.get(*index).is_some_and(|peer| peer.outbox.len() > 0);
@@ -126,8 +134,7 @@ impl CanLink<'_> {
     /// Returns another peer that will get the first message of this one too, but after others.
     fn peer_behind(&self, index: usize) -> Option<usize> {
         let first = self.waiting(index, 0)?.message;
-        let kind = MessageKind::of(first);
-        let common = (kind.is_append() || kind == MessageKind::Confirm).then(|| CommonPart::of(first))?;
+        let common = MessageKind::of(first).is_of_leader().then(|| CommonPart::of(first))?;
         (0..self.peers.len()).find(|other| {
             let mut messages = (0..).map_while(|position| self.waiting(*other, position));
             messages.position(|waiting| CommonPart::of(waiting.message) == common).is_some_and(|position| position > 0)
