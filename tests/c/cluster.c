@@ -142,6 +142,33 @@ static void leadership_is_transferred(void)
     EXPECT(await_result(follower, quoring_transfer(follower->node, 7)), QUORING_E_TRY_AGAIN);
 }
 
+static void a_command_with_a_token_takes_no_effect_in_a_later_term(void)
+{
+    board_t *leader;
+    uint32_t token;
+    new_world(8, 3);
+    CONFIGURE(lease_drift_ppm, 200);
+    power_on_all();
+    leader = await_leader();
+    run(3 * SECOND);
+    token = quoring_drive_token(leader->node, clock_of(leader));
+    EXPECT(quoring_propose_in_term(leader->node, 0, "x", 1), QUORING_E_NOT_LEADER);
+    EXPECT(quoring_propose_in_term(other_than(leader)->node, token, "x", 1), QUORING_E_NOT_LEADER);
+    EXPECT(quoring_propose_in_term(leader->node, token, NULL, 1), QUORING_E_ARGUMENT);
+    EXPECT(quoring_propose_in_term(leader->node, token, "x", SIZE_MAX), QUORING_E_TOO_LARGE);
+    EXPECT(quoring_propose_in_term(leader->node, token, "x", 1), QUORING_OK);
+    run(SECOND);
+    CHECK(leader->state.applied == 1);
+
+    leader->is_cut_off = true;
+    EXPECT(quoring_propose_in_term(leader->node, token, "y", 1), QUORING_OK);
+    run(5 * SECOND);
+    leader->is_cut_off = false;
+    run(5 * SECOND);
+    EXPECT(quoring_propose_in_term(await_leader()->node, token, "z", 1), QUORING_E_NOT_LEADER);
+    CHECK(agreed_state().applied == 1);
+}
+
 static void a_hint_shortens_the_election(void)
 {
     board_t *leader = new_cluster(9), *one = other_than(leader), *two = other_than(one);
@@ -404,6 +431,7 @@ int main(void)
     a_blank_board_without_random_numbers_sends_commands();
     a_slow_shared_line_serves_both_followers();
     leadership_is_transferred();
+    a_command_with_a_token_takes_no_effect_in_a_later_term();
     a_hint_shortens_the_election();
     a_spare_replaces_a_voter();
     the_last_node_continues_after_the_loss_of_the_others();

@@ -57,6 +57,7 @@ export! {
     quoring_forget = forget(node: Handle, request: i32) -> Code;
     quoring_may_drive = may_drive(node: Handle, now: u64) -> bool;
     quoring_drive_end = drive_end(node: Handle) -> u64;
+    quoring_propose_in_term = propose_in_term(node: Handle, token: u32, command: In<u8>, size: usize) -> Code;
     quoring_drive_token = drive_token(node: Handle, now: u64) -> u32;
     quoring_fit_until = fit_until(node: Handle, deadline: u64) -> Code;
     quoring_set_application_timeout = set_application_timeout(node: Handle, micros: u64) -> Code;

@@ -7,7 +7,7 @@ use core::task::Poll;
 use quoring::clock::check_runs_during;
 use quoring::plain::{Request, block_on};
 use quoring::{
-    Bootstrap, Config, DEFAULT_CRC32C, Duration, Instant, LogTag, Members, NodeId, NodeSet, Repair, UpdateError,
+    Bootstrap, Config, DEFAULT_CRC32C, Duration, Instant, LogTag, Members, NodeId, NodeSet, Repair, Term, UpdateError,
 };
 
 use crate::arena::Arena;
@@ -152,6 +152,16 @@ pub fn submit(node: Handle, command: In<u8>, size: usize) -> Result<Request, Cod
             return Err(Code::E_TOO_LARGE);
         }
         Ok(node.submit(command.bytes(size)?)?)
+    })
+}
+
+pub fn propose_in_term(node: Handle, token: u32, command: In<u8>, size: usize) -> Result<(), Code> {
+    node.get()?.enter(|node| {
+        if size > node.command_limit() {
+            return Err(Code::E_TOO_LARGE);
+        }
+        node.try_propose_in_term(Term(token), command.bytes(size)?)?;
+        Ok(())
     })
 }
 

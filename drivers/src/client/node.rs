@@ -21,7 +21,7 @@ use crate::client::watch::NodeWatch;
 use crate::client::watermarks::Watermarks;
 use crate::clock::Clock;
 use crate::engine::Halt;
-use crate::engine::clients::{ProposeError, SessionId, Transfer};
+use crate::engine::clients::{ProposeError, SessionId, Transfer, propose_in_term};
 use crate::node::Platform;
 use crate::shared::waiter_list::ListWaiter;
 use crate::shared::{Shared, State};
@@ -60,10 +60,7 @@ impl<'a, P: Platform> Node<'a, P> {
     /// # Errors
     /// [`Refused::TermEnded`], and those of [`try_propose`](Self::try_propose).
     pub fn try_propose_in_term(&self, term: Term, command: &[u8]) -> Result<Proposal<'a, P>, Refused> {
-        self.try_append(|state, now| match state.raft.leads() {
-            Some(current) if current != term => Err(Refused::TermEnded),
-            _ => state.raft.propose(now, command),
-        })
+        self.try_append(|state, now| propose_in_term(&mut state.raft, now, term, command))
     }
 
     fn try_append(

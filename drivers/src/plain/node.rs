@@ -2,7 +2,7 @@
 
 use core::task::Poll;
 
-use quoring_core::{Config, Duration, Instant, Members, NodeId, NodeSet, Recovery, Refused, Response};
+use quoring_core::{Config, Duration, EntryId, Instant, Members, NodeId, NodeSet, Recovery, Refused, Response, Term};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::applier::Copying;
@@ -15,7 +15,7 @@ use super::requests::{Request, RequestError, Requests};
 use super::state_machine::StateMachine;
 use super::store::{Store, read_generations};
 use crate::engine::applier::{Applier, UpdateError};
-use crate::engine::clients::Transfer;
+use crate::engine::clients::{Transfer, propose_in_term};
 use crate::engine::log_writer::LogWriterState;
 use crate::engine::receiver::ReceiverState;
 use crate::engine::replicator::LoneCommit;
@@ -273,6 +273,19 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// [`RequestError::NotFound`].
     pub fn forget(&mut self, request: Request) -> Result<(), RequestError> {
         self.front.requests.forget(request)
+    }
+
+    /// Appends `command` to the log at once, if this node still leads in `term`, such as the
+    /// [token](crate::OutputLease::token) of its lease. Returns its entry. Poll afterwards.
+    ///
+    /// It is no request and has no result: the state shows when it is applied. If the term ends
+    /// before that, it takes effect before the next holder drives the output, or never.
+    ///
+    /// # Errors
+    /// Those of [`crate::Node::try_propose_in_term`]. The command then has no effect.
+    pub fn try_propose_in_term(&mut self, term: Term, command: &[u8]) -> Result<EntryId, Refused> {
+        let now = self.front.now();
+        self.front.step_core(|raft| propose_in_term(raft, now, term, command))
     }
 
     /// See [`crate::Node::suspect_leader`]. Poll afterwards.
