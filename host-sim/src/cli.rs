@@ -79,7 +79,7 @@ enum CliCommand {
     Recover(Recover),
     /// Calculate how long the flash lasts under a log.
     Wear(Wear),
-    /// Calculate how long a cluster has no leader after the old one failed.
+    /// Calculate the shortest election timeout, and the longest time without a leader or a driver.
     Bound(Bound),
 }
 

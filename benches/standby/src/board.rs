@@ -1,7 +1,9 @@
 //! The firmware of a board: a node, its application, and a loop that sends commands.
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{OnceCell, RefCell};
 
+use embassy_futures::select::{Either, select};
+use embassy_sync::signal::Signal;
 use quoring::mutex::NoopRawMutex;
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::{
@@ -16,9 +18,6 @@ use crate::{BOARDS, FRAME, Setup};
 
 const LOG_PAGES: u16 = 8;
 
-/// The most bytes that a snapshot has besides the state.
-const SNAPSHOT_OVERHEAD: u32 = 600;
-
 pub(crate) struct Hardware;
 
 impl Platform for Hardware {
@@ -32,15 +31,15 @@ impl Platform for Hardware {
 pub(crate) struct Board {
     pub(crate) processor: Processor,
     node: OnceCell<Node<'static, Hardware>>,
-    /// Whether the application waits for ever.
-    pub(crate) hangs: Cell<bool>,
+    /// Lets the application wait for ever.
+    hangs: Signal<NoopRawMutex, ()>,
     /// The time of each command until its response.
     pub(crate) latencies: RefCell<Vec<Duration>>,
 }
 
 impl Board {
     pub(crate) async fn main(&'static self, setup: Setup, config: Config, link: Boxed) {
-        let snapshot_pages = (setup.state as u32 + SNAPSHOT_OVERHEAD).div_ceil(setup.chip.page);
+        let snapshot_pages = setup.snapshot_pages();
         let pages = u32::from(LOG_PAGES) + 2 * snapshot_pages;
         let flash = TimedFlash::new(setup.chip, pages, &self.processor, Random::new(config.seed));
         let layout = Layout::new(LOG_PAGES, snapshot_pages as u16);
@@ -62,9 +61,16 @@ impl Board {
         self.node.get().map_or(Instant(0), |node| node.output_lease().end())
     }
 
+    /// Stops the application, and gives it a command to apply.
+    pub(crate) fn hang(&'static self, application_timeout: Duration) {
+        self.node().set_application_timeout(application_timeout);
+        self.hangs.signal(());
+        self.processor.spawn(async { _ = self.node().propose(b"next").await });
+    }
+
     async fn apply(&self, mut committed: Committed<'static, Hardware>, mut state: State) {
-        while !self.hangs.get() {
-            committed.update(&mut state).await.expect("the state fits into its pages");
+        while let Either::Second(updated) = select(self.hangs.wait(), committed.update(&mut state)).await {
+            updated.expect("the state fits into its pages");
         }
         std::future::pending().await
     }

@@ -45,12 +45,12 @@ impl Link {
         }
     }
 
-    /// Returns the time for a command of 32 bytes and the responses to it.
+    /// Returns the time for a message and its response. On CAN, the first of a term is the longest.
     pub(crate) const fn round_trip(self) -> Duration {
         match self {
             Self::Ethernet => Duration(100),
-            Self::Can => Duration(2000),
-            Self::CanFd => Duration(600),
+            Self::Can => Duration(4000),
+            Self::CanFd => Duration(1000),
             Self::Rs485 => Duration(40_000),
         }
     }

@@ -11,7 +11,7 @@ const USAGE: &str = "usage: standby [--write]
 LINK    ethernet, can, can-fd or rs485
 MEDIUM  fram, spi-background, stm32g4, spi, nrf52 or spi-worn
 NAME    timeout     the election timeout in ms; by default that of `quoring bound`
-        heartbeats  in one timeout (5)
+        heartbeats  in one timeout (10)
         share       percent of a CAN bus for the cluster
         foreign     percent of a CAN bus that other devices take (0)
         rate        commands a second (10)

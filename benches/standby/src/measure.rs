@@ -1,7 +1,7 @@
 //! The two measurements: a run without any fault, and the change of the driver after an incident.
 
 use anyhow::{Context, Result};
-use quoring::Duration;
+use quoring::{Duration, Instant};
 use quoring_kit::{ms, now};
 
 use crate::Setup;
@@ -15,6 +15,10 @@ pub enum Incident {
     PowerCut,
     /// Its program hands the leadership over.
     Handover,
+    /// Its program says that it is not fit any more.
+    Unfit,
+    /// Its application waits for ever, with a timeout of half an election timeout.
+    Hang,
 }
 
 /// The median and the longest of some times.
@@ -80,12 +84,15 @@ fn takeover(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
     match incident {
         Incident::PowerCut => rack.power_off(old),
         Incident::Handover => board.processor.spawn(async { _ = board.node().transfer(None).await }),
+        Incident::Unfit => board.processor.spawn(async { board.node().set_fit_until(Instant(0)) }),
+        Incident::Hang => board.hang(Duration(rack.timeout.0 / 2)),
     }
     rack.await_driver(|new| *new != old)?;
     let output = rack.output.borrow();
     Ok(match incident {
         Incident::Handover => Duration(output.gaps.iter().map(|gap| gap.0).sum()),
-        _ => output.begin - begin,
+        // A board that hangs drives on for a while, but that does not count.
+        Incident::PowerCut | Incident::Unfit | Incident::Hang => output.begin - begin,
     })
 }
 

@@ -5,6 +5,9 @@ use quoring_kit::{CLUSTER, ms, node_id};
 
 use crate::{BOARDS, Chip, Link};
 
+/// The most bytes that a snapshot has besides the state.
+const SNAPSHOT_OVERHEAD: u32 = 600;
+
 /// The settings of three equal boards.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Setup {
@@ -31,7 +34,7 @@ pub struct Setup {
 impl Setup {
     /// Returns the usual settings for this hardware.
     pub const fn new(link: Link, chip: Chip) -> Self {
-        Self { link, chip, timeout: None, heartbeats: 5, share: None, foreign: 0, rate: 10, command: 32, state: 256 }
+        Self { link, chip, timeout: None, heartbeats: 10, share: None, foreign: 0, rate: 10, command: 32, state: 256 }
     }
 
     /// Sets the election timeout in milliseconds.
@@ -47,7 +50,16 @@ impl Setup {
 
     /// Returns the longest time without a driver that `quoring bound` promises.
     pub fn takeover_bound(&self) -> Duration {
-        self.config(0).takeover_bound(self.link.round_trip(), self.chip.longest_write())
+        self.config(0).takeover_bound(self.link.round_trip(), self.chip.longest_write().max(self.stall()))
+    }
+
+    pub(crate) const fn snapshot_pages(&self) -> u32 {
+        (self.state as u32 + SNAPSHOT_OVERHEAD).div_ceil(self.chip.page)
+    }
+
+    /// Returns the longest stall. The pages of a snapshot are erased one after the other.
+    const fn stall(&self) -> Duration {
+        Duration(self.chip.stall().0 * self.snapshot_pages() as u64)
     }
 
     pub(crate) fn config(&self, board: usize) -> Config {
@@ -62,7 +74,7 @@ impl Setup {
             ..config
         };
         let suffices =
-            |timeout: &Duration| *timeout >= with(*timeout).needed_timeout(self.link.round_trip(), self.chip.stall());
+            |timeout: &Duration| *timeout >= with(*timeout).needed_timeout(self.link.round_trip(), self.stall());
         with(self.timeout.or_else(|| (1..).map(ms).find(suffices)).expect("some timeout is long enough"))
     }
 }

@@ -9,8 +9,19 @@ use crate::{Chip, Incident, Link, Setup, Times, calm, takeovers};
 pub const NAME: &str = "standby";
 
 /// The titles of the columns.
-pub const HEAD: [&str; 9] =
-    ["link, medium", "timeout", "power cut", "bound", "handover", "command", "% of the link", "drops", "reserve"];
+pub const HEAD: [&str; 11] = [
+    "link, medium",
+    "timeout",
+    "power cut",
+    "bound",
+    "handover",
+    "unfit",
+    "hang",
+    "command",
+    "% of the link",
+    "drops",
+    "reserve",
+];
 
 /// How often each incident is measured.
 pub const RUNS: u64 = 100;
@@ -40,6 +51,8 @@ pub fn row(setup: Setup, runs: u64, seconds: u64) -> Result<Vec<String>> {
         both(takeovers(setup, Incident::PowerCut, runs)?),
         millis(setup.takeover_bound()),
         both(takeovers(setup, Incident::Handover, runs)?),
+        both(takeovers(setup, Incident::Unfit, runs)?),
+        both(takeovers(setup, Incident::Hang, runs)?),
         both(calm.commands),
         format!("{:.1}", calm.load),
         calm.drops.to_string(),

@@ -1,4 +1,5 @@
-//! `quoring bound`: calculates how long a cluster has no leader after the old one failed.
+//! `quoring bound`: calculates the shortest election timeout, and how long a cluster has no leader
+//! and no driver after a failure.
 
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -10,24 +11,37 @@ use super::print;
 /// The arguments of `quoring bound`. Times have a unit, such as 20ms or 300us.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Bound {
-    /// The election timeout.
+    /// The election timeout. The default is the shortest one that holds.
     #[arg(long, value_name = "TIME", value_parser = time)]
-    timeout: Duration,
+    timeout: Option<Duration>,
     /// The heartbeat interval. The default is a tenth of the election timeout.
     #[arg(long, value_name = "TIME", value_parser = time)]
     heartbeat: Option<Duration>,
     /// The longest time for a frame and its response.
     #[arg(long, value_name = "TIME", value_parser = time)]
     round_trip: Duration,
-    /// The longest time that the store takes for a small record, an erase included if it can occur
-    /// at that moment.
+    /// The longest time that the store takes for a small record. Without --erase, include an erase
+    /// if it can occur at that moment.
     #[arg(long, value_name = "TIME", value_parser = time)]
     write: Duration,
+    /// The longest time to erase a page, or all pages that a snapshot fills if those are several.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    erase: Option<Duration>,
+    /// The erase runs in the background, so it delays records, but not heartbeats.
+    #[arg(long, requires = "erase")]
+    background: bool,
+    /// The cluster uses the output lease. Prints the longest time without a driver, too.
+    #[arg(long)]
+    lease: bool,
+    /// How much the rates of two clocks may differ, in parts per million.
+    #[arg(long, value_name = "PPM", default_value_t = 1000, requires = "lease")]
+    #[arg(value_parser = clap::value_parser!(u32).range(..100_000))]
+    drift: u32,
     /// The cluster has a witness.
     #[arg(long)]
     witness: bool,
-    /// The longest time without a leader that you can accept. Prints which election timeout it
-    /// needs.
+    /// The longest time without a leader, or with --lease without a driver, that you can accept.
+    /// Prints which election timeout it needs.
     #[arg(long, value_name = "TIME", value_parser = time)]
     within: Option<Duration>,
     /// Print the result as a JSON object.
@@ -36,29 +50,42 @@ pub(crate) struct Bound {
 }
 
 impl Bound {
-    /// Prints the bound. Returns whether it is as short as wanted.
+    /// Prints the bounds. Returns whether the timeout holds, and they are as short as wanted.
     pub(super) fn execute(self) -> Result<bool> {
-        let interval = self.heartbeat.unwrap_or(Duration(self.timeout.0 / 10));
-        let is_possible = interval.0 > 0 && 3 * interval.0 <= self.timeout.0;
-        ensure!(is_possible, "--heartbeat must be above zero and at most a third of --timeout");
-        let shortest = Duration(10 * self.round_trip.0).max(self.write);
-        let least = readable(shortest);
-        ensure!(self.timeout >= shortest, "--timeout must be at least {least}: ten round trips, and the longest write");
-        let bound = self.bound(self.timeout, interval);
-        let is_accepted = self.within.is_none_or(|within| bound <= within);
-        // The heartbeat interval keeps its share of the timeout, so the bound is a linear function.
-        let fixed = self.bound(Duration::ZERO, Duration::ZERO);
-        let longest = self.within.and_then(|within| {
-            let share = within.0.saturating_sub(fixed.0) as f64 / (bound.0 - fixed.0) as f64;
-            Some(Duration((self.timeout.0 as f64 * share) as u64)).filter(|longest| *longest >= shortest)
-        });
+        let shortest = self.shortest_timeout();
+        let config = self.config(self.timeout.unwrap_or(shortest));
+        self.check(&config)?;
+        let holds = self.holds(&config);
+        let failover = config.failover_bound(self.round_trip, self.longest_write());
+        let gap = self.gap(&config);
+        let longest = self.within.and_then(|within| self.longest_timeout(&config, within));
+        // Scripts that state neither a lease nor an erase ask only for the bound.
+        let asks_for_timeout = self.lease || self.erase.is_some();
+        let is_accepted = self.within.is_none_or(|within| gap <= within) && (holds || !asks_for_timeout);
         if self.json {
             let longest = longest.map(|time| time.0);
-            let within = self.within.map(|within| json!({ "us": within.0, "longest_timeout_us": longest }));
-            print(json!({ "bound_us": bound.0, "within": within }));
+            print(json!({
+                "bound_us": failover.0,
+                "within": self.within.map(|within| json!({ "us": within.0, "longest_timeout_us": longest })),
+                "shortest_timeout_us": shortest.0,
+                "timeout_holds": holds,
+                "without_driver_us": self.lease.then_some(gap.0),
+            }));
             return Ok(is_accepted);
         }
-        print(format_args!("A new leader commits within {} after the old one failed.", readable(bound)));
+        let least = readable(shortest);
+        if asks_for_timeout || self.timeout.is_none() || !holds {
+            let interval = readable(self.config(shortest).heartbeat_interval);
+            print(format_args!("The shortest election timeout is {least}, with a heartbeat interval of {interval}."));
+        }
+        if !holds {
+            let harm = if self.lease { "the output can drop" } else { "the leader can change" };
+            print(format_args!("With {}, {harm} without any fault.", readable(config.election_timeout)));
+        }
+        print(format_args!("A new leader commits within {} after the old one failed.", readable(failover)));
+        if self.lease {
+            print(format_args!("The output has no driver for at most {}.", readable(gap)));
+        }
         if let Some(within) = self.within.map(readable) {
             let advice = match longest.map(readable) {
                 Some(longest) => format!("use an election timeout of at most {longest}"),
@@ -69,10 +96,69 @@ impl Bound {
         Ok(is_accepted)
     }
 
-    fn bound(&self, election_timeout: Duration, heartbeat_interval: Duration) -> Duration {
-        let witness = NodeId::new(2).filter(|_| self.witness);
-        let config = Config::new(NodeId::default(), ClusterId(0), NodeSet::first(3));
-        Config { election_timeout, heartbeat_interval, witness, ..config }.failover_bound(self.round_trip, self.write)
+    /// Refuses the settings for which there is no bound.
+    fn check(&self, config: &Config) -> Result<()> {
+        let is_possible = (1..=config.election_timeout.0 / 3).contains(&config.heartbeat_interval.0);
+        ensure!(is_possible, "--heartbeat must be above zero and at most a third of --timeout");
+        let least = Duration(10 * self.round_trip.0).max(self.write);
+        let is_enough = config.election_timeout >= least;
+        ensure!(is_enough, "--timeout must be at least {}: ten round trips, and the longest write", readable(least));
+        Ok(())
+    }
+
+    /// Returns the shortest election timeout that holds, in whole milliseconds.
+    fn shortest_timeout(&self) -> Duration {
+        let mut timeout = self.heartbeat.map_or(1, |interval| 3 * interval.0);
+        // A longer timeout may have a longer heartbeat interval, and then needs a little more.
+        loop {
+            let config = self.config(Duration::from_millis(timeout.div_ceil(1000)));
+            if self.holds(&config) {
+                return config.election_timeout;
+            }
+            timeout = self.needed_timeout(&config).0;
+        }
+    }
+
+    /// Returns the longest election timeout whose gap is `within` this time, if that one holds.
+    fn longest_timeout(&self, config: &Config, within: Duration) -> Option<Duration> {
+        // The heartbeat interval keeps its share of the timeout, so the gap is a linear function.
+        let scaled = |factor: f64| Config {
+            election_timeout: Duration((config.election_timeout.0 as f64 * factor) as u64),
+            heartbeat_interval: Duration((config.heartbeat_interval.0 as f64 * factor) as u64),
+            ..*config
+        };
+        let fixed = self.gap(&scaled(0.0));
+        let longest = scaled(within.0.saturating_sub(fixed.0) as f64 / (self.gap(config).0 - fixed.0) as f64);
+        self.holds(&longest).then_some(longest.election_timeout)
+    }
+
+    fn holds(&self, config: &Config) -> bool {
+        config.election_timeout >= self.needed_timeout(config)
+    }
+
+    fn needed_timeout(&self, config: &Config) -> Duration {
+        let stall = if self.background { self.write } else { self.longest_write() };
+        config.needed_timeout(self.round_trip, stall)
+    }
+
+    /// Returns the longest time without a leader, or with a lease without a driver.
+    fn gap(&self, config: &Config) -> Duration {
+        let bound = if self.lease { Config::takeover_bound } else { Config::failover_bound };
+        bound(config, self.round_trip, self.longest_write())
+    }
+
+    fn longest_write(&self) -> Duration {
+        Duration(self.write.0 + self.erase.unwrap_or_default().0)
+    }
+
+    fn config(&self, election_timeout: Duration) -> Config {
+        Config {
+            election_timeout,
+            heartbeat_interval: self.heartbeat.unwrap_or(Duration(election_timeout.0 / 10)),
+            lease_drift: self.lease.then_some(self.drift),
+            witness: NodeId::new(2).filter(|_| self.witness),
+            ..Config::new(NodeId::default(), ClusterId(0), NodeSet::first(3))
+        }
     }
 }
 

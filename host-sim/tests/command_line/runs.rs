@@ -266,3 +266,38 @@ fn bound_calculates_the_time_without_a_leader_and_the_timeout_for_a_shorter_one(
     assert_eq!(bound(&format!("{longest}us --witness")).code, 1, "a witness is asked later");
     bound("10ms").refused("ten round trips");
 }
+
+#[test]
+fn bound_calculates_the_shortest_timeout_with_which_the_output_stays() {
+    let bound = |more: &str| quoring(format!("{BOUND} --write 5ms --erase 85ms {more}"));
+    let shortest = |more: &str| bound(more).json(0)["shortest_timeout_us"].as_u64().unwrap();
+    assert_eq!(shortest("--heartbeat 10ms"), 90_000 + 10 * 2000);
+    assert_eq!(shortest("--heartbeat 1s"), 3_000_000);
+    assert_eq!(shortest("--lease --drift 0 --heartbeat 10ms"), 4 * 90_000 + 2 * 10_000 + 10 * 2000);
+    assert_eq!(shortest("--lease --drift 0 --heartbeat 10ms --background"), 4 * 5000 + 2 * 10_000 + 10 * 2000);
+    let usual = shortest("--lease");
+    assert!(shortest("--lease --drift 60000") > usual * 112 / 100);
+    assert_eq!(bound(&format!("--lease --timeout {usual}us")).code, 0);
+    assert!(bound(&format!("--lease --timeout {}us", usual - 1000)).text(1).contains("the output can drop"));
+}
+
+#[test]
+fn bound_calculates_the_time_without_a_driver() {
+    let bound = |more: &str| quoring(format!("{BOUND} --write 5ms --lease {more}"));
+    let gap = |more: &str| bound(more).json(0)["without_driver_us"].as_u64().unwrap();
+    assert!(gap("--timeout 1s --witness") > gap("--timeout 1s") + 1_000_000);
+    let longest = &bound("--timeout 1s --within 300ms").json(1)["within"]["longest_timeout_us"];
+    assert!((299_900..=300_000).contains(&gap(&format!("--timeout {longest}us"))));
+    assert!(bound("--within 80ms").json(1)["within"]["longest_timeout_us"].is_null(), "that lease would not last");
+}
+
+#[test]
+fn bound_prints_what_the_guide_shows() {
+    let page = include_str!("../../../drivers/guide/tuning.md");
+    let examples = Vec::from_iter(page.split("$ quoring ").skip(1).filter_map(|rest| rest.split_once('\n')));
+    assert!(!examples.is_empty());
+    for (arguments, shown) in examples {
+        let printed = quoring(arguments).text(i32::from(arguments.contains("--within")));
+        assert!(shown.starts_with(&printed), "{printed}");
+    }
+}
