@@ -10,6 +10,7 @@ mod keys;
 mod load;
 mod main_loop;
 mod outage;
+mod regulator;
 mod replacement;
 mod threads;
 mod three_nodes;
