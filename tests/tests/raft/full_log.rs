@@ -164,6 +164,21 @@ fn a_follower_with_a_full_log_can_save_a_snapshot_after_several_changes() {
     }
 }
 
+/// Node 1 must hold all entries after the snapshot before any of them is committed. With older
+/// entries in the same page, they might not fit.
+#[test]
+fn a_new_leader_with_a_half_full_log_sends_its_snapshot_in_place_of_the_entries_in_it() {
+    for (free, start) in [(TOTAL, 0), (TOTAL / 3, 16)] {
+        let mut cluster = with_commands(THREE, &[1]);
+        cluster.play("propose 0 y 5 times; run 500; save 0; propose 0 z 5 times; run 500");
+        cluster.play("crash 2; drop *; restart 0; start 1");
+        set_space(&mut cluster, 0, TOTAL, free);
+        cluster.run(5000);
+        assert_eq!(cluster[1].raft().log_start().0, start, "{cluster}");
+        assert_eq!(cluster[1].status().committed.0, longest_log(&cluster));
+    }
+}
+
 /// The flags of an entry are its time stamp, also in a cluster that uses none.
 #[test]
 fn a_provisional_no_op_does_not_advance_the_time() {

@@ -344,9 +344,11 @@ impl Raft<'_> {
     /// it needs none.
     fn end_snapshot_if_possible(&mut self, to: NodeId) {
         let now = self.now;
-        let last_unsendable = self.last_unsendable();
-        if let Some(peer) = self.peer(to).filter(|peer| peer.next > last_unsendable) {
-            peer.start_probe(peer.next, now);
+        let Some(next) = self.peer(to).map(|peer| peer.next) else { return };
+        if !self.needs_snapshot(next)
+            && let Some(peer) = self.peer(to)
+        {
+            peer.start_probe(next, now);
         }
     }
 

@@ -312,7 +312,7 @@ impl Raft<'_> {
     ) -> Option<Transmit> {
         let peer = self.peers.get(peer_index).expected()?;
         let (to, first) = (peer.node, peer.next);
-        if first <= self.state.start.index.next() && first <= self.last_unsendable() {
+        if peer.mode == ReplicationMode::Snapshot || self.needs_snapshot(first) {
             let chunk = self.poll_chunk(to, frame)?;
             self.state.changes.peers.insert(to);
             return Some(chunk);

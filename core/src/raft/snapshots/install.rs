@@ -345,11 +345,24 @@ impl Raft<'_> {
 
 // The leader's side.
 impl Raft<'_> {
-    /// Returns the last entry that cannot be sent: it was removed, or the term of the entry before
-    /// it is unknown. Peers that need it receive the snapshot.
-    pub(crate) fn last_unsendable(&self) -> LogIndex {
+    /// Returns whether a peer that needs entry `next` gets the snapshot instead.
+    pub(crate) fn needs_snapshot(&self, next: LogIndex) -> bool {
+        !self.can_send(next) || self.needs_empty_log(next)
+    }
+
+    /// Returns whether an entry is still in the log, and the term of the one before it is known.
+    fn can_send(&self, index: LogIndex) -> bool {
         let start = self.state.start.index;
-        if self.term_of(start).is_some() { start } else { start.next() }
+        index > start.next() || index > start && self.term_of(start).is_some()
+    }
+
+    /// Returns whether a peer that needs entry `next` should begin with an empty log.
+    ///
+    /// A new leader commits nothing until the peer holds all entries from the snapshot to the
+    /// no-op. Stores free whole pages, so older entries could take the space that these need.
+    fn needs_empty_log(&self, next: LogIndex) -> bool {
+        let is_new_leader = self.committed() < self.state.leading.first_index();
+        is_new_leader && self.state.store.fill() > Fill::Low && next <= self.covered().index
     }
 
     /// Returns the next chunk for a peer that needs purged entries. One chunk is in flight at a
