@@ -32,6 +32,17 @@ impl Membership {
         Self { newest, previous: newest }
     }
 
+    /// Returns this membership with `first` as the members before the log's first configuration.
+    pub(crate) const fn or_first(mut self, first: Members) -> Self {
+        if self.previous.members.voters.is_empty() {
+            self.previous.members = first;
+        }
+        if self.newest.members.voters.is_empty() {
+            self.newest = self.previous;
+        }
+        self
+    }
+
     /// Returns the members of the newest configuration.
     pub(crate) const fn members(&self) -> &Members {
         &self.newest.members
@@ -99,6 +110,16 @@ mod tests {
         assert!(!membership.has_removed(node));
         membership.append(LogIndex(7), members(3));
         assert!(membership.has_removed(node));
+    }
+
+    #[test]
+    fn truncation_of_the_only_stored_configuration_brings_the_first_voters_back() {
+        let mut stored = Membership::default();
+        stored.append(LogIndex(2), members(4));
+        let mut membership = stored.or_first(members(3));
+        assert_eq!(*membership.members(), members(4));
+        membership.truncate(LogIndex(2));
+        assert_eq!(*membership.members(), members(3));
     }
 
     #[test]

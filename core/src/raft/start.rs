@@ -29,7 +29,7 @@ use crate::base::instance;
 use crate::base::late::Late;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::node_set::NodeSet;
-use crate::base::types::{Instant, LogIndex, NodeId};
+use crate::base::types::{Instant, NodeId};
 use crate::config::{Config, ConfigError};
 use crate::log::Membership;
 use crate::log::capacity::Capacity;
@@ -230,11 +230,7 @@ impl State {
     }
 }
 
-/// Returns the membership according to the log, or to the configuration if the log is empty.
+/// Returns the membership according to the log, or to the settings where the log has none.
 const fn first_membership(config: &Config, recovered: &Recovered) -> Membership {
-    if recovered.members().voters.is_empty() {
-        Membership::after(LogIndex::ZERO, Members::voters(config.voters))
-    } else {
-        recovered.membership
-    }
+    recovered.membership.or_first(Members::voters(config.voters))
 }
