@@ -40,6 +40,9 @@ pub struct Oracle {
     /// The nodes that run on an old board, until it gives up its seat or has caught up.
     /// Such a board does not count.
     pub old_boards: BTreeSet<Id>,
+    /// The nodes that have ever got a board with a log in place of another one, each with the last
+    /// entry that the other one may have responded to.
+    exchanged: BTreeMap<Id, LogIndex>,
 }
 
 impl Oracle {
@@ -56,12 +59,21 @@ impl Oracle {
     /// Lets a node start with another disk, whose snapshot may be older.
     pub fn change_disk(&mut self, id: Id, disk: &Disk) {
         self.disks.remove(&id);
-        // Half of the voters may have committed entries without a board of the present generation.
-        if !self.has_present_generation(id, disk) || self.members().electorate().len().is_multiple_of(2) {
-            self.old_boards.insert(id);
-        } else {
-            self.old_boards.remove(&id);
+        if disk.hard_state().is_voter {
+            let last = self.leaders.values().next_back().map(|(_, log)| log.last());
+            self.exchanged.insert(id, last.unwrap_or_default());
         }
+        // Half of the voters may have committed entries without this board, and a generation that
+        // is not committed yet may take its seat.
+        self.old_boards.insert(id);
+    }
+
+    /// Returns whether a board has all that is committed, or may be with late responses of the
+    /// board before it.
+    fn has_caught_up(&self, id: Id, disk: &Disk) -> bool {
+        self.exchanged.get(&id).is_none_or(|&last| last <= self.committed())
+            && self.is_durable(disk, &self.committed, self.committed())
+            && self.has_present_generation(id, disk)
     }
 
     fn has_present_generation(&self, id: Id, disk: &Disk) -> bool {
@@ -80,9 +92,7 @@ impl Oracle {
     pub fn check_node(&mut self, id: Id, nodes: &Nodes) {
         let node @ Node { disk, .. } = &nodes[&id];
         self.check_disk(id, disk);
-        let is_current =
-            || self.is_durable(disk, &self.committed, self.committed()) && self.has_present_generation(id, disk);
-        if self.old_boards.contains(&id) && (!disk.hard_state().is_voter || is_current()) {
+        if self.old_boards.contains(&id) && (!disk.hard_state().is_voter || self.has_caught_up(id, disk)) {
             self.old_boards.remove(&id);
         }
         let Some(running) = &node.running else {
@@ -305,7 +315,8 @@ impl Oracle {
         let is_in_frame = last > append.prev && append.commit <= last;
         let has_entries = is_in_frame || self.is_durable(&peer.disk, log, append.commit);
         // The leader may also take the board for another one with its id.
-        let is_replaced = nodes[&frame.from].raft().generations().of(node(frame.to)) > 0;
+        let has_new_generation = nodes[&frame.from].raft().generations().of(node(frame.to)) > 0;
+        let is_replaced = has_new_generation || self.exchanged.contains_key(&frame.to);
         check(recovers || is_replaced || has_entries, "the peer lacks entries that it is told to commit (L6)");
     }
 

@@ -38,6 +38,10 @@ struct Accidents {
     shelf: Vec<(Id, Disk)>,
     isolated: u32,
     without_confirmations: NodeSet,
+    /// The nodes that the last change makes voters.
+    joining: NodeSet,
+    /// Whether one of them has lost its log since.
+    has_lost_joining: bool,
 }
 
 /// Lets accidents happen to five nodes, of which two or three vote at first. Repairs everything and
@@ -79,16 +83,21 @@ impl Accidents {
         }
         (self.timed.delay, self.isolated, self.without_confirmations) = (USUAL, 0, NodeSet::EMPTY);
         self.timed.cluster.play("heal; release disk");
-        assert!((0..500).any(|_| self.run(TIMEOUT).is_some()), "no node gets the lease");
+        assert!((0..500).any(|_| self.run(TIMEOUT).is_some()), "no node gets the lease:{}", self.timed.cluster);
     }
 
     fn happen(&mut self, accident: Accident) {
         let TimedCluster { cluster, random, delay, .. } = &mut self.timed;
         let (id, leader) = (random.below(5) as Id, cluster.leader());
         cluster.lines.push(format!("{}: {accident:?} {id}", cluster.now.0));
+        let is_learner = !cluster.oracle.members().voters.contains(node(id));
+        let is_joining = self.joining.contains(node(id)) && is_learner && cluster[id].disk.hard_state().is_voter;
         match accident {
+            // It is a known limit that the cluster stops if most of the new voters lose their logs.
+            Accident::Replacement if is_joining && self.has_lost_joining => {}
             Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
             Accident::Replacement if may_replace(cluster, id) => {
+                self.has_lost_joining |= is_joining;
                 self.shelf.push((id, cluster.replace(id, Disk::default())))
             }
             Accident::Return if may_replace(cluster, id) => {
@@ -102,6 +111,8 @@ impl Accidents {
             Accident::ChangeOfVoters => {
                 let target = Members::voters((0..5).map(node).filter(|_| random.below(5) < 3).collect());
                 if let Some(leader) = leader.filter(|_| target.voters.len() > 1) {
+                    self.joining = target.voters.difference(cluster[leader].status().members.voters);
+                    self.has_lost_joining = false;
                     _ = cluster.call(leader, |raft, now| raft.set_members(now, &target));
                 }
             }
