@@ -124,7 +124,7 @@ fn a_program_links_only_what_it_calls() -> Result<()> {
         assert!(relays.contains(part), "`relays` lacks `{part}`");
         assert!(!least.contains(part), "`least` has `{part}`");
     }
-    for part in ["advance_members", "advance_transfer", "advance_read", "stale_response"] {
+    for part in ["advance_members", "advance_transfer", "advance_read", "stale_response", "check power, link"] {
         assert!(!least.contains(part), "`least` has `{part}`");
     }
     Ok(())

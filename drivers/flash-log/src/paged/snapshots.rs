@@ -224,8 +224,10 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     /// Writes the last word of the snapshot, then the header.
     fn finish_snapshot(&mut self, slot: usize, header: &SnapshotHeader) -> Result<(), M::Error> {
+        // The compiler would put a literal into the section of all texts, and link them with it.
+        static PADDING: [u8; 1] = [0];
         while self.snapshot_writer.has_incomplete_word() {
-            self.push_snapshot(&[0])?;
+            self.push_snapshot(&PADDING)?;
         }
         self.begin(self.format.slot(slot));
         self.push_header(&header.encode(self.format.crc))
