@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use quoring_core::recording::{
-    DIGEST, GENERATIONS, INPUT, Input, SNAPSHOT_GENERATIONS, START, Start, Summary, TimedInput,
+    CLOCK_STOP, DIGEST, GENERATIONS, INPUT, Input, PROMISE, SNAPSHOT_GENERATIONS, START, Start, Summary, TimedInput,
 };
 use quoring_core::wire::StateDigest;
 use quoring_core::{
@@ -124,8 +124,8 @@ impl<'i> RecordedItem<'i> {
                 let ((index, value), rest) = postcard::take_from_bytes(bytes).ok()?;
                 Some((0, Self::Digest(StateDigest { index, value }), rest))
             }
-            (&quoring_core::recording::CLOCK_STOP, rest) => Some((0, Self::ClockStop, rest)),
-            (&quoring_core::recording::PROMISE, bytes) => {
+            (&CLOCK_STOP, rest) => Some((0, Self::ClockStop, rest)),
+            (&PROMISE, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(promise, rest)| (0, Self::Promise(promise), rest))
             }
             (&GENERATIONS, bytes) => {
