@@ -153,7 +153,6 @@ impl<'a> Raft<'a> {
         }
         self.reset_log();
         self.start_granting_leases();
-        self.watch_application();
         self.reset_election_timer();
         if CAN_CHANGE && has_bootstrap_id && self.state.envelope.bootstrap_id.is_multiple_of(2) {
             self.report(Event::ContinuesAfterLoss);
@@ -207,7 +206,7 @@ impl State {
             has_new_incarnation: false,
             is_successor: false,
             is_released: false,
-            fitness: Fitness::NEW,
+            fitness: Fitness::new(config),
             candidate_instance: 0,
             is_recovering: false,
             has_known_log: false,

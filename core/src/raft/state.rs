@@ -108,7 +108,7 @@ impl State {
         self.random = Random::new(config.seed, config.id);
         self.vote_lockout = Instant(0);
         self.read_rounds = ReadRounds::default();
-        self.fitness = Fitness::NEW;
+        self.fitness = Fitness::new(config);
         self.client_limit = ClientLimit::default();
         self.leading.normalize(now, now + timeout.times(2));
         #[cfg(feature = "witness")]

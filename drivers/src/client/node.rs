@@ -279,8 +279,8 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Makes this node unfit while its application has had an entry to apply for longer than
     /// `timeout`, which must exceed the time to save a snapshot. Call it after each start.
     ///
-    /// With an output lease, the default is ten seconds and three election timeouts.
-    /// `Duration(u64::MAX)` switches the check off, which is the default without a lease.
+    /// With an output lease, the default is ten seconds. `Duration(u64::MAX)` switches the check
+    /// off, which is the default without a lease.
     pub fn set_application_timeout(&self, timeout: Duration) {
         self.shared.with(|state| state.raft.set_application_timeout(timeout));
     }

@@ -38,41 +38,50 @@ theorem lease_is_shorter (h : Obeys majority quorum witness c r) {holder other :
 
 /-- When a later leader is elected, the lease has ended on its holder, or the new leader waits long enough. -/
 theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness witness c r)
-    {t s x : Nat} {who : Voter} (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease t) :
+    {t s x : Nat} {who : Voter} (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease t)
+    (published : r.clock who x < r.lastEnd t) :
     ∀ t', t < t' → r.leader t' ≠ none → s ≤ r.elected t' ∧
-      (r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who s + c.lease t ≤ r.clock who (r.elected t')) := by
-  have long : 0 < c.lease t := by have := h.forward who s x sx; omega
+      (r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) := by
+  have began : ∀ {a}, r.clock who x < r.clock who a → s ≤ a := fun {a} done =>
+    Nat.le_of_not_lt fun e => by have := h.forward who a x (by omega); omega
   -- After an election timeout that another node began later, the lease has ended.
-  have over : ∀ {n a b}, s ≤ a → a ≤ b → r.clock n a + c.timeout t ≤ r.clock n b → r.clock who s + c.lease t ≤ r.clock who b := fun sa ab timeout =>
-    Nat.le_of_not_lt fun e => lease_is_shorter h (Nat.le_trans sa ab) sa ab (Nat.le_refl _) e timeout
+  have over : ∀ {n a b}, s ≤ a → a ≤ b → r.clock n a + c.timeout t ≤ r.clock n b → r.clock who x < r.clock who b := fun sa ab timeout =>
+    Nat.lt_of_lt_of_le lease <| Nat.le_of_not_lt fun e => lease_is_shorter h (Nat.le_trans sa ab) sa ab (Nat.le_refl _) e timeout
   intro t'
   induction t' using Nat.strongRecOn with
   | _ t' ih =>
   intro lt lead'
   -- It has also ended when a leader in between has waited.
-  have waited : ∀ {u n a}, t < u → u < t' → r.leader u = some n → r.elected u ≤ a → HasWaited r u n a → r.clock who s + c.lease t ≤ r.clock who a := by
+  have waited : ∀ {u n a}, t < u → u < t' → r.leader u = some n → r.elected u ≤ a → HasWaited r u n a → r.clock who x < r.clock who a := by
     intro u n a tu ut leadU ea done
     obtain ⟨se, ⟨careful, enough⟩ | x⟩ := ih u ut tu (by simp [leadU])
     · exact over (n := n) se ea (by have := done careful; omega)
     · exact Nat.le_trans x (h.forward who _ _ ea)
-  have successor : r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who s + c.lease t ≤ r.clock who (r.elected t') := by
+  by_cases released : r.released t'
+  · obtain ⟨u, n, rfl, leadU, eu⟩ := h.releasedBy t' released
+    suffices done : r.clock who x < r.clock who (r.elected (u + 1)) from ⟨began done, Or.inr done⟩
+    rcases Nat.lt_or_eq_of_le (Nat.le_of_lt_succ lt) with tu | rfl
+    · exact waited tu (by omega) leadU eu (h.releaseWaits u n released leadU)
+    · exact Nat.lt_of_lt_of_le published (h.releaseWaitsForTimer t who released lead)
+  have successor : r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t') := by
     intro su
+    have careful := (h.successor _ su).resolve_right released
     obtain ⟨u, n, rfl, leadU, eu, rule⟩ := h.handover t' su
     rcases Nat.lt_or_eq_of_le (Nat.le_of_lt_succ lt) with tu | rfl
     · rcases rule with ⟨short, enough⟩ | ⟨done, _⟩
-      · exact (ih u (by omega) tu (by simp [leadU])).2.imp (fun x => ⟨h.successor _ su, by omega⟩) (Nat.le_trans · (h.forward who _ _ eu))
+      · exact (ih u (by omega) tu (by simp [leadU])).2.imp (fun x => ⟨careful, by omega⟩) (Nat.le_trans · (h.forward who _ _ eu))
       · exact Or.inr (waited tu (by omega) leadU eu done)
     · rw [lead] at leadU; cases leadU
-      exact rule.imp (fun x => ⟨h.successor _ su, x.2⟩) (·.2 s hs)
-  suffices H : s ≤ r.elected t' ∧ (¬ r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who s + c.lease t ≤ r.clock who (r.elected t')) from
+      exact rule.imp (fun x => ⟨careful, x.2⟩) (Nat.lt_of_lt_of_le published ·.2)
+  suffices H : s ≤ r.elected t' ∧ (¬ r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) from
     ⟨H.1, Classical.byCases successor H.2⟩
   obtain ⟨Q, granted, own, confirmed⟩ := h.granted t s who hs lead
   obtain ⟨who', hw⟩ := Option.ne_none_iff_exists'.mp lead'
   obtain ⟨Q', own', elected, votes⟩ := h.won t' who' hw
   rcases h.changes t s t' hs lt lead' with ⟨i, gi, ei⟩ | ⟨u, i, a, tu, ut, leadU, fin, ng, ae⟩
-  · suffices H : ∀ n d m v, r.confirm t s n d → r.vote t' m v → r.id n = r.id m → s ≤ v ∧ (¬ r.successor t' → r.clock who s + c.lease t ≤ r.clock who v) by
+  · suffices H : ∀ n d m v, r.confirm t s n d → r.vote t' m v → r.id n = r.id m → s ≤ v ∧ (¬ r.successor t' → r.clock who x < r.clock who v) by
       have node : ∀ n d m, r.confirm t s n d → Q' m → r.id n = r.id m →
-          s ≤ r.elected t' ∧ (¬ r.successor t' → r.clock who s + c.lease t ≤ r.clock who (r.elected t')) := by
+          s ≤ r.elected t' ∧ (¬ r.successor t' → r.clock who x < r.clock who (r.elected t')) := by
         intro n d m hd hm same
         obtain ⟨v, ve, hv⟩ := votes m hm
         exact (H n d m v hd hv same).imp (Nat.le_trans · ve) fun x su => Nat.le_trans (x su) (h.forward who v _ ve)
@@ -84,7 +93,7 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
       rcases confirmed n hn with ⟨d, hd⟩ | ⟨wn, v, hv⟩
       · exact (node n d m hd hm sameId).imp id (Or.inr ∘ ·)
       · obtain ⟨v', ve, hv'⟩ := votes m hm
-        refine ⟨?_, fun _ => Or.inl ((w t' m v' (sameId ▸ wn) hv' ve).imp id (· t lt))⟩
+        refine ⟨?_, fun _ => Or.inl ((w t' m v' (sameId ▸ wn) hv' ve released).imp id (· t lt))⟩
         rcases h.witnessVotes t t' n m v v' wn sameId hv hv' ve lt same with ⟨u, tu, ut, leadU, eu⟩ | ⟨u, _, a, tu, led, sponsored, ae⟩
         · exact Nat.le_trans (ih u ut tu leadU).1 eu
         · rw [lead] at led; cases led
@@ -98,7 +107,7 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
       refine ⟨Nat.le_trans sd dv, fun su => ?_⟩
       by_cases e : r.leader t = some n
       · rw [lead] at e; cases e
-        exact h.waitsItself t s who d t' v hd hv lt su lead
+        exact Nat.lt_of_lt_of_le lease <| h.waitsItself t s who d t' v hd hv lt su lead
       · exact over sd dv (h.waits t s n d t' v hd hv lt su e)
     -- Another board votes than the one that has confirmed.
     obtain ⟨u, a, seated, tu, ut, av, own⟩ := h.replaces t s n d t' m v hd hv lt sameId same
@@ -115,20 +124,19 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
     · exact ⟨Nat.le_trans (own rfl) av, fun su => over (own rfl) av (waits su)⟩
   · obtain ⟨whoU, hu⟩ := Option.ne_none_iff_exists'.mp leadU
     obtain ⟨ea, careful⟩ := h.finalWaits u i a whoU fin hu
-    have done : r.clock who s + c.lease t ≤ r.clock who a := by
+    have done : r.clock who x < r.clock who a := by
       rcases Nat.lt_or_eq_of_le tu with tu | rfl
       · exact waited tu ut hu ea careful
-      · exact h.finalWaitsForLease t i a s who fin lead hs ng
-    refine ⟨Nat.le_of_not_lt fun e => ?_, fun _ => Or.inr (Nat.le_trans done (h.forward who a _ ae))⟩
-    have := h.forward who a s (by omega); omega
+      · exact Nat.lt_of_lt_of_le lease <| h.finalWaitsForLease t i a s who fin lead hs ng
+    exact ⟨Nat.le_trans (began done) ae, fun _ => Or.inr (Nat.le_trans done (h.forward who a _ ae))⟩
 
 theorem not_later (h : Obeys majority quorum witness c r)
     (w : CarefulWithWitness witness c r) {t t' x : Nat} {who who' : Voter}
     (a : Drives c r t who x) (b : Drives c r t' who' x) (lt : t < t') : False := by
-  obtain ⟨lead, s, hs, _, sx, lease, _⟩ := a
-  obtain ⟨lead', s', _, es', sx', _, careful⟩ := b
+  obtain ⟨lead, s, hs, _, sx, lease, _, published⟩ := a
+  obtain ⟨lead', s', _, es', sx', _, careful, _⟩ := b
   have ex := Nat.le_trans es' sx'
-  obtain ⟨se, y⟩ := ended h w lead hs sx lease t' lt (by rw [lead']; simp)
+  obtain ⟨se, y⟩ := ended h w lead hs sx lease published t' lt (by rw [lead']; simp)
   rcases y with y | y
   · exact lease_is_shorter (other := who') h sx se ex (Nat.le_refl x) lease (by have := careful y.1; omega)
   · have := h.forward who _ _ ex; omega

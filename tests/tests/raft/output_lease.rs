@@ -126,7 +126,7 @@ fn a_leader_that_the_witness_elected_waits_for_the_end_of_an_earlier_lease() {
         assert!(end > cluster.now + ms(500), "the leader has a lease");
         while cluster.leader() != Some(successor) {
             assert!(cluster.now < end + ms(200), "the leader hands over late");
-            cluster.command(&format!("transfer {first} to {successor}"));
+            cluster.command(&format!("transfer {first} at-once to {successor}"));
             cluster.run(10);
         }
         cluster.play(&format!("cut {first} {successor}"));
@@ -146,9 +146,10 @@ fn a_successor_is_not_elected_again_before_the_lease_of_its_predecessor_has_ende
     let mut end = cluster.now;
     while cluster.leader() != Some(second) {
         end = end.max(cluster[first].lease_end());
+        cluster.command(&format!("transfer {first} at-once"));
         cluster.run(1);
     }
-    cluster.play(&format!("run 110; transfer {second} to {first}; run 1; cut {first}"));
+    cluster.play(&format!("run 110; transfer {second} at-once to {first}; run 1; cut {first}"));
     assert_eq!(cluster[second].status().leader, Some(node(first)));
     assert!(end > cluster.now + ms(500), "the first lease lasts");
     assert_next_lease_after(end, &mut cluster, &[second]);
@@ -191,7 +192,7 @@ fn driven() -> Cluster {
 #[test]
 fn a_leader_stops_driving_before_it_tells_its_successor_to_take_over() {
     let mut cluster = driven();
-    cluster.play("transfer 0 to 1");
+    cluster.play("transfer 0 at-once to 1");
     assert!(cluster[0].lease_end() <= cluster.now);
 }
 

@@ -63,9 +63,9 @@ fn a_chain_of_successors_waits_for_the_longest_lease() {
         cluster.run_losing(5000, |frame| frame.is("confirm-leadership 0>2"));
         let end = cluster[0].lease_end();
         assert!(end > cluster.now + ms(2000), "node 0 has a long lease");
-        cluster.play("transfer 0 to 1");
+        cluster.play("transfer 0 at-once to 1");
         cluster.run_losing(250, |frame| frame.is("confirm-leadership 0>2"));
-        cluster.play("transfer 1 to 2");
+        cluster.play("transfer 1 at-once to 2");
         assert_next_lease_after(end, &mut cluster, &[1, 2]);
     });
 }
@@ -110,7 +110,8 @@ fn change_at_random(seed: u64, planted: Option<Planted>) {
         let id = random.below(timers.len() as u64) as Id;
         match (random.below(5), cluster.leader()) {
             (0 | 1, _) => install(&mut cluster, id, ms(random.pick(&[100, 300, 1000]))),
-            (2, Some(leader)) => _ = cluster.call(leader, |raft, now| raft.transfer(now, None)),
+            (2, Some(leader)) if id == 0 => _ = cluster.call(leader, |raft, now| raft.transfer(now, None)),
+            (2, Some(leader)) => _ = cluster.call(leader, |raft, now| raft.transfer_at_once(now, None)),
             (3, _) => cluster.set_cut(id, true),
             _ => cluster.play("heal"),
         }

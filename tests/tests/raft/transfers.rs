@@ -99,7 +99,7 @@ fn a_transfer_ends_the_lease_of_the_leader() {
         [(); 2].map(|()| Cluster::with_leader(Settings { lease_drift: Some(1000), ..THREE }));
     cluster.play("run 500; read 0");
     assert!(cluster.clients.completed == 1 && cluster[0].lease_end() > cluster.now, "the leader has a lease");
-    cluster.play("transfer 0 to 1");
+    cluster.play("transfer 0 at-once to 1");
     assert_eq!(cluster[0].lease_end().0, 0);
     // Frames that would tell the leader of its successor are lost.
     cluster.play("cut *>0; settle; read 0");
@@ -108,7 +108,7 @@ fn a_transfer_ends_the_lease_of_the_leader() {
     assert_eq!(cluster.clients.completed, 1, "the lease has ended");
     // A failed transfer ends the lease with its term. In the next term, the leader gets another
     // one, and a late `TimeoutNow` has no effect.
-    failed.play("run 500; transfer 0 to 1");
+    failed.play("run 500; transfer 0 at-once to 1");
     let late = failed.frame("timeout-now");
     failed.play("run 2500 losing timeout-now");
     failed.receive(1, &late);

@@ -17,9 +17,9 @@ const PAGE: &str = include_str!("../../../core/WIRE.md");
 const CLUSTER: ClusterId = ClusterId(0xC0_FFEE);
 
 /// The places of the vectors of appends with records.
-const WITH_RECORDS: [usize; 3] = [5, 25, FIRST_WITH_GENERATIONS];
+const WITH_RECORDS: [usize; 3] = [5, 26, FIRST_WITH_GENERATIONS];
 /// The place of the first vector of the section on generations.
-const FIRST_WITH_GENERATIONS: usize = 27;
+const FIRST_WITH_GENERATIONS: usize = 28;
 
 fn envelope(id: Id) -> Envelope {
     Envelope { cluster: CLUSTER, bootstrap_id: 0, ..quoring_tests::envelope(id) }
@@ -90,6 +90,7 @@ fn messages<'b>(records: [&'b [u8]; 3], items: &'b [u8]) -> Vec<Message<'b>> {
         Message::ReadIndex(read),
         Message::ReadIndexResponse(ReadIndexResponse { read, index: last }),
         Message::TimeoutNow(TimeoutNow { last }),
+        Message::TimeoutNow(TimeoutNow { last }.with_release()),
         Message::TransferVote(VoteRequest { term: Term(8), last, last_term: Term(7) }),
         Message::Forward(opening),
         Message::Forward(Forward { first: 4, items, ..opening }),
@@ -146,7 +147,6 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
         let field = match bytes[4] & 31 {
             2 => 23..24,
             10 => 24..28,
-            16 => 36..37,
             21 => 18..20,
             _ => mark(bytes),
         };
@@ -155,6 +155,8 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
             5 => sent.ends_with(&bytes[bytes.len() - 20..]),
             6 => repeats(5, 36, &sent[32..36], bytes[35]),
             11 => repeats(10, 16, &sent[16..20], bytes[19]),
+            // Nodes may have more capabilities than the vector.
+            16 => sent[36] & bytes[36] == bytes[36],
             21 if sent[16] & 31 != bytes[16] & 31 => false,
             _ => !field.is_empty() && sent[field.clone()] == bytes[field.clone()],
         };

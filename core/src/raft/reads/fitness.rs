@@ -13,6 +13,7 @@
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Duration, Instant};
+use crate::config::Config;
 use crate::raft::Raft;
 use crate::raft::replication::progress::Progress;
 use crate::raft::replication::transfer::{Tick, TransferRules};
@@ -20,9 +21,9 @@ use crate::report::changes::Changes;
 
 /// The election timeouts for which it is normal that the application applies nothing.
 const NORMAL_STALL: u32 = 3;
-/// How much longer that may last in a node with leases, unless the program sets a timeout. An
+/// For how long that may last in a node with leases, unless the program sets a timeout. An
 /// application that saves a snapshot applies nothing, and a few erases can take seconds.
-const DEFAULT_PATIENCE: Duration = Duration::from_millis(10_000);
+const APPLICATION_TIMEOUT: Duration = Duration::from_millis(10_000);
 /// The election timeouts by which an unfit follower campaigns later.
 const CAMPAIGN_DELAY: u32 = 3;
 /// The election timeouts of the pause in rule 4.
@@ -49,18 +50,24 @@ pub(crate) struct Fitness {
 }
 
 impl Fitness {
-    pub(crate) const NEW: Self = Self {
-        is_fit: true,
-        is_used: false,
-        applied: 0,
-        stalled_since: NEVER,
-        application_timeout: Duration(u64::MAX),
-        until: NEVER,
-        no_handover_before: Instant(0),
-    };
+    pub(crate) const fn new(config: &Config) -> Self {
+        Self {
+            is_fit: true,
+            is_used: false,
+            applied: 0,
+            stalled_since: NEVER,
+            application_timeout: if config.lease_drift.is_some() { APPLICATION_TIMEOUT } else { Duration(u64::MAX) },
+            until: NEVER,
+            no_handover_before: Instant(0),
+        }
+    }
 
     pub(crate) const fn is_fit(&self) -> bool {
         self.is_fit
+    }
+
+    pub(crate) const fn is_used(&self) -> bool {
+        self.is_used
     }
 
     /// Returns the time that the control loop has named.
@@ -86,23 +93,15 @@ impl Raft<'_> {
     }
 
     /// Makes this node unfit while its application has had an entry to apply for longer than
-    /// `timeout`. With leases, the default is ten seconds and three election timeouts.
+    /// `timeout`. With leases, the default is ten seconds.
     pub fn set_application_timeout(&mut self, timeout: Duration) {
         self.state.fitness.application_timeout = timeout;
         self.use_fitness();
     }
 
-    /// Sets the default timeout of the application, at the start.
-    pub(crate) fn watch_application(&mut self) {
-        if self.config.lease_drift.is_some() {
-            let normal = self.config.election_timeout.times(NORMAL_STALL);
-            self.state.fitness.application_timeout = Duration(normal.0.saturating_add(DEFAULT_PATIENCE.0));
-        }
-    }
-
     fn use_fitness(&mut self) {
         self.state.fitness.is_used = true;
-        self.transfer_rules = Some(&TransferRules { tick: |raft| raft.tick_fitness(), ..TransferRules::ON_REQUEST });
+        self.transfer_rules = Some(&TransferRules { tick: |raft| raft.tick_fitness(), ..TransferRules::PLANNED });
     }
 
     /// Finds out whether this node is fit now.
@@ -117,7 +116,7 @@ impl Raft<'_> {
             fitness.stalled_since = self.now;
         }
         fitness.applied = applied.0 as u32;
-        let is_fit = self.now < fitness.until.min(fitness.stalled_since + fitness.application_timeout);
+        let is_fit = self.now < fitness.until && self.now < fitness.stalled_since + fitness.application_timeout;
         if fitness.is_fit != is_fit {
             fitness.is_fit = is_fit;
             self.state.changes.add(Changes::DEADLINE);
@@ -138,7 +137,7 @@ impl Raft<'_> {
         {
             self.state.fitness.no_handover_before = self.now + timeout.times(PAUSE);
         }
-        self.tick_transfer()
+        self.tick_plan()
     }
 
     /// Returns whether this leader must step down in place of rule 3. A program that says nothing

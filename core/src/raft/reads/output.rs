@@ -17,23 +17,30 @@ impl Raft<'_> {
     /// Publishes until when the application may drive outputs.
     #[inline(never)]
     pub(crate) fn publish_output(&mut self) {
+        self.state.leading.awaits_application = self.applied() < self.state.leading.first_index();
+        let end = self.output_end();
+        // A lease that is given up is over, whenever it would have ended.
+        if self.has_output_dropped(if end == Instant(0) { Instant(u64::MAX) } else { self.now }) {
+            count(&mut self.lease_drops);
+        }
+        self.state.leading.drive_until(end);
+        self.ring.set_lease(end.0);
+    }
+
+    /// Returns that time; 0 if the application may not drive now.
+    #[inline(never)]
+    fn output_end(&self) -> Instant {
+        let leading = &self.state.leading;
+        // The application must not drive outputs by the state that an earlier leader has changed,
+        // or while that leader may still do so.
+        if leading.awaits_application || self.now < leading.outputs_from() {
+            return Instant(0);
+        }
         let mut end = self.state.read_rounds.lease_end.min(self.state.fitness.until());
-        let has_applied = self.applied() >= self.state.leading.first_index();
-        let leading = &mut self.state.leading;
         if leading.plan().is_some() || !self.state.fitness.is_fit() {
             end = end.min(leading.driven_until());
         }
-        let has_lease = self.now < end;
-        leading.awaits_application = has_lease && !has_applied;
-        // The application must not drive outputs by the state that an earlier leader has changed,
-        // or while that leader may still do so.
-        let may_drive = has_lease && has_applied && self.now >= leading.outputs_from();
-        let end = if may_drive { end } else { Instant(0) };
-        leading.drive_until(end);
-        if self.has_output_dropped(if may_drive { self.now } else { Instant(u64::MAX) }) {
-            count(&mut self.lease_drops);
-        }
-        self.ring.set_lease(end.0);
+        if self.now < end { end } else { Instant(0) }
     }
 
     /// Returns whether the published lease is over at this time, although no handover is planned.

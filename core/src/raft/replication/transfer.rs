@@ -16,11 +16,10 @@
 //!    and its own wait for earlier leaders, too. Otherwise their timers could still run.
 //! 3. The release holds for the next term only, because the leader of that term may drive again.
 
-use core::cmp::Reverse;
-
 use super::leading::Plan;
 use super::progress::{Progress, ReplicationMode};
 use crate::base::capabilities::Capabilities;
+use crate::base::node_set::NodeSet;
 use crate::base::types::{Duration, Instant, NodeId};
 use crate::planted::Planted;
 use crate::raft::Raft;
@@ -37,9 +36,9 @@ pub(crate) struct TransferRules {
 }
 
 impl TransferRules {
-    /// The rules of a node that hands over only if it is asked to.
-    pub(crate) const ON_REQUEST: Self =
-        Self { tick: |raft| raft.tick_transfer(), ask_successor: |raft| raft.ask_successor() };
+    const AT_ONCE: Self = Self { tick: |raft| raft.tick_transfer(), ask_successor: |raft| raft.ask_successor() };
+    /// These include the ones above, and those of `fitness.rs` include these.
+    pub(crate) const PLANNED: Self = Self { tick: |raft| raft.tick_plan(), ..Self::AT_ONCE };
 }
 
 /// Whether a leader does the rest of its tick.
@@ -60,14 +59,18 @@ impl Raft<'_> {
     /// # Errors
     /// See [`TransferError`].
     pub fn transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
-        let successor = self.prepare_transfer(now, to)?;
-        let has_begun = self.state.leading.successor().is_some();
-        if has_begun || !self.can_release_to(successor) || self.are_outputs_off() {
-            self.begin_transfer(successor);
-        } else {
-            self.plan_transfer(Plan { successor, wanted: to });
+        self.check_transfer(now)?;
+        let may_plan = self.state.leading.successor().is_none() && !self.are_outputs_off();
+        match self.successor_for_plan(to) {
+            Some(successor) if may_plan => {
+                if !self.state.fitness.is_used() {
+                    self.transfer_rules = Some(&TransferRules::PLANNED);
+                }
+                self.plan_transfer(Plan { successor, wanted: to });
+                Ok(successor)
+            }
+            ready => self.transfer_at_once(now, ready.or(to)),
         }
-        Ok(successor)
     }
 
     /// Does the same as [`transfer`](Self::transfer), but gives up the lease at once. Nobody then
@@ -76,7 +79,9 @@ impl Raft<'_> {
     /// # Errors
     /// See [`TransferError`].
     pub fn transfer_at_once(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
-        let successor = self.prepare_transfer(now, to)?;
+        self.check_transfer(now)?;
+        let successor = self.best_successor(self.candidates(to)).ok_or(TransferError::NoSuccessor)?;
+        self.transfer_rules.get_or_insert(&TransferRules::AT_ONCE);
         self.begin_transfer(successor);
         Ok(successor)
     }
@@ -87,24 +92,43 @@ impl Raft<'_> {
         planned.or(self.state.leading.successor()).filter(|_| self.state.role == Role::Leader)
     }
 
-    /// Checks that a transfer is possible, and returns its successor.
-    fn prepare_transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
+    /// Checks that this node may hand over now.
+    fn check_transfer(&mut self, now: Instant) -> Result<(), TransferError> {
         self.now = now;
         self.check_leader().map_err(TransferError::Refused)?;
-        if !self.state.leading.can_transfer(now) {
-            return Err(TransferError::TimedOut);
-        }
-        self.transfer_rules.get_or_insert(&TransferRules::ON_REQUEST);
-        self.best_successor(to).map(|peer| peer.node).ok_or(TransferError::NoSuccessor)
+        if self.state.leading.can_transfer(now) { Ok(()) } else { Err(TransferError::TimedOut) }
     }
 
-    /// Returns the best peer to take over, which must be `wanted` if that names one.
+    /// Returns the peer with the most complete log among these that can take over.
     #[inline(never)]
-    fn best_successor(&self, wanted: Option<NodeId>) -> Option<&Progress> {
-        let lately = self.config.heartbeat_interval.times(2);
-        let rank = |peer: &Progress| (self.has_responded(peer, lately), peer.matched, Reverse(peer.node));
-        let candidates = self.peers.iter().filter(|peer| self.can_succeed(peer));
-        candidates.filter(|peer| wanted.is_none_or(|node| peer.node == node)).max_by_key(|peer| rank(peer))
+    fn best_successor(&self, nodes: NodeSet) -> Option<NodeId> {
+        let mut best: Option<&Progress> = None;
+        for peer in self.peers.iter().filter(|peer| nodes.contains(peer.node) && self.can_succeed(peer)) {
+            if best.is_none_or(|best| peer.matched > best.matched) {
+                best = Some(peer);
+            }
+        }
+        best.map(|peer| peer.node)
+    }
+
+    /// Returns the successor for a plan. One that has just failed would leave the output without a
+    /// driver, so a recent response counts more than the log.
+    fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
+        self.ready_successor(wanted, self.config.heartbeat_interval.times(2))
+            .or_else(|| self.ready_successor(wanted, Duration(self.config.election_timeout.0 / 2)))
+    }
+
+    /// Returns the best successor that would drive at once, and has responded within this time.
+    #[inline(never)]
+    fn ready_successor(&self, wanted: Option<NodeId>, within: Duration) -> Option<NodeId> {
+        let is_ready = |peer: &Progress| {
+            self.has_responded(peer, within) && peer.mode != ReplicationMode::Snapshot && self.can_release_to(peer)
+        };
+        self.best_successor(self.nodes_where(is_ready, false).intersection(self.candidates(wanted)))
+    }
+
+    fn candidates(&self, wanted: Option<NodeId>) -> NodeSet {
+        wanted.map_or(self.config.peers(), |node| NodeSet::EMPTY.with(node))
     }
 
     /// Returns whether a peer is a fit voter with a log that responds.
@@ -120,12 +144,10 @@ impl Raft<'_> {
     }
 
     /// Returns whether there is an output lease, and both nodes know how to release it.
-    #[inline(never)]
-    fn can_release_to(&mut self, successor: NodeId) -> bool {
-        let reported = self.peer(successor).and_then(|peer| peer.capabilities);
+    fn can_release_to(&self, peer: &Progress) -> bool {
         self.config.lease_drift.is_some()
             && self.config.capabilities.has(Capabilities::HANDOVER)
-            && reported.is_some_and(|capabilities| capabilities.has(Capabilities::HANDOVER))
+            && peer.capabilities.is_some_and(|capabilities| capabilities.has(Capabilities::HANDOVER))
     }
 
     /// Returns whether no timer of this leader or an earlier one drives an output any more.
@@ -157,11 +179,8 @@ impl Raft<'_> {
         self.ask_successor();
     }
 
-    /// Follows the plan, or repeats the request to the successor until the transfer times out.
-    pub(crate) fn tick_transfer(&mut self) -> Tick {
-        if let Some(plan) = self.state.leading.plan() {
-            return self.follow_plan(plan);
-        }
+    /// Repeats the request to the successor until the transfer times out.
+    pub(super) fn tick_transfer(&mut self) -> Tick {
         if !self.state.leading.is_transfer_overdue(self.now) {
             self.ask_successor();
             return Tick::GoesOn;
@@ -180,10 +199,9 @@ impl Raft<'_> {
 
     /// Chooses the successor again, and begins the transfer when the outputs are off. If none would
     /// take over at once, this node gives up while it still drives.
-    fn follow_plan(&mut self, plan: Plan) -> Tick {
-        let lately = Duration(self.config.election_timeout.0 / 2);
-        let is_ready = |peer: &&Progress| self.has_responded(peer, lately) && peer.mode != ReplicationMode::Snapshot;
-        match self.best_successor(plan.wanted).filter(is_ready).map(|peer| peer.node) {
+    pub(crate) fn tick_plan(&mut self) -> Tick {
+        let Some(plan) = self.state.leading.plan() else { return self.tick_transfer() };
+        match self.successor_for_plan(plan.wanted) {
             Some(successor) if self.are_outputs_off() => {
                 self.begin_transfer(successor);
                 return Tick::Ends;
@@ -194,7 +212,6 @@ impl Raft<'_> {
         Tick::GoesOn
     }
 
-    #[inline(never)]
     fn fail_transfer(&mut self) {
         self.abort_transfer(self.now + self.config.election_timeout);
         self.state.fitness.end_pause();
@@ -211,12 +228,12 @@ impl Raft<'_> {
 
     /// Tells the successor, if there is one, to start an election once it has the whole log.
     fn ask_successor(&mut self) {
-        let last = self.last();
         if let Some(successor) = self.state.leading.successor()
-            && self.peer(successor).is_some_and(|peer| peer.matched == last)
+            && let Some(peer) = self.peers.iter().find(|peer| peer.node == successor)
+            && peer.matched == self.last()
             && self.now >= self.handover_time(successor)
         {
-            self.state.leading.releases_output = self.can_release_to(successor) && self.are_outputs_off();
+            self.state.leading.releases_output = self.can_release_to(peer) && self.are_outputs_off();
             self.schedule(successor, Pending::TIMEOUT_NOW);
         }
     }

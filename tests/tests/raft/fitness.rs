@@ -1,0 +1,146 @@
+//! A node whose control loop or application has failed leaves the output to another one.
+
+use quoring_core::{Duration, Instant, TransferError, Wait};
+use quoring_tests::{Cluster, Id, THREE, ms, node, set};
+
+use crate::handover::{LEASED, driven, time_without_driver};
+
+const UNFIT: Instant = Instant(0);
+const FIT: Instant = Instant(u64::MAX);
+
+fn set_fit_until(cluster: &mut Cluster, nodes: &[Id], deadline: Instant) {
+    nodes.iter().for_each(|&id| cluster.call(id, |raft, now| raft.set_fit_until(now, deadline)));
+}
+
+fn driver(cluster: &Cluster) -> Option<Id> {
+    cluster.running().find(|node| node.lease_end() > cluster.now).map(|node| node.id)
+}
+
+fn waits_for(cluster: &mut Cluster, id: Id) -> Option<Wait> {
+    cluster.call(id, |raft, now| raft.waits_for(now))
+}
+
+#[test]
+fn the_output_passes_on_within_a_heartbeat_after_the_last_deadline() {
+    let mut cluster = driven(LEASED);
+    for _ in 0..100 {
+        let deadline = cluster.now + ms(30);
+        set_fit_until(&mut cluster, &[0], deadline);
+        assert_eq!(cluster[0].lease_end(), deadline);
+        cluster.run(10);
+    }
+    assert!(time_without_driver(&mut cluster, 2000) <= LEASED.heartbeat_interval);
+    assert_eq!(driver(&cluster), Some(1));
+    assert_eq!(cluster.call(0, |raft, now| raft.lease_drops(now)), 1);
+}
+
+#[test]
+fn the_only_fit_node_takes_over_each_time() {
+    for settings in [LEASED, THREE] {
+        let mut cluster = Cluster::with_leader(settings);
+        for fit in [2, 0, 1, 0, 2] {
+            set_fit_until(&mut cluster, &[0, 1, 2], FIT);
+            cluster.run(1500);
+            set_fit_until(&mut cluster, &[(fit + 1) % 3, (fit + 2) % 3], UNFIT);
+            cluster.run(2000);
+            assert_eq!(cluster.leader(), Some(fit), "{:?}", settings.lease_drift);
+        }
+    }
+}
+
+#[test]
+fn an_unfit_node_is_named_and_is_no_successor() {
+    let mut cluster = driven(LEASED);
+    set_fit_until(&mut cluster, &[1], UNFIT);
+    cluster.run(200);
+    for id in [0, 1] {
+        assert_eq!(waits_for(&mut cluster, id), Some(Wait::Fitness { unfit: set(&[1]) }));
+    }
+    assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
+}
+
+#[test]
+fn an_unfit_node_lets_a_fit_one_win() {
+    for (unfit, fit) in [(1, 2), (2, 1)] {
+        let mut cluster = driven(LEASED);
+        set_fit_until(&mut cluster, &[unfit], UNFIT);
+        cluster.play("crash 0; run 1500");
+        assert_eq!(driver(&cluster), Some(fit));
+        assert_eq!(cluster[fit].status().term.0, 2);
+    }
+}
+
+#[test]
+fn an_unfit_node_with_the_newest_log_passes_it_on() {
+    let mut cluster = driven(LEASED);
+    set_fit_until(&mut cluster, &[1], UNFIT);
+    cluster.play("cut 2; work; crash 0; heal; run 8000");
+    assert_eq!(driver(&cluster), Some(2));
+}
+
+#[test]
+fn unfit_nodes_commit_and_keep_their_leader_until_one_is_fit() {
+    let mut cluster = driven(LEASED);
+    set_fit_until(&mut cluster, &[0, 1, 2], UNFIT);
+    cluster.play("run 2000; work; crash 0; run 6000; work");
+    let term = cluster[1].status().term;
+    cluster.play("run 30000; work");
+    assert_eq!(cluster[1].status().term, term);
+    assert_eq!(driver(&cluster), None);
+    let follower = 3 - cluster.leader().expect("a leader");
+    set_fit_until(&mut cluster, &[follower], FIT);
+    cluster.run(300);
+    assert_eq!(driver(&cluster), Some(follower));
+}
+
+/// The actuator is broken, which only the leader notices.
+#[test]
+fn a_fault_that_moves_with_the_output_does_not_chase_it_around() {
+    let mut cluster = driven(LEASED);
+    for _ in 0..600 {
+        for id in 0..3 {
+            let deadline = if cluster[id].is_leader() { UNFIT } else { cluster.now + ms(100) };
+            set_fit_until(&mut cluster, &[id], deadline);
+        }
+        cluster.run(50);
+    }
+    let handovers = cluster[0].status().term.0 - 1;
+    assert!(handovers <= 3 * 3, "each of three nodes may hand over once in ten seconds: {handovers}");
+}
+
+#[test]
+fn a_hanging_application_is_named_and_then_replaced_by_default() {
+    let mut cluster = driven(LEASED);
+    cluster.play("hold application 0; run 20000; propose 0 x; run 2900");
+    assert_eq!(waits_for(&mut cluster, 0), None);
+    cluster.run(300);
+    assert_eq!(waits_for(&mut cluster, 0), Some(Wait::Application));
+    assert_eq!(driver(&cluster), Some(0));
+    cluster.run(9000);
+    assert!(matches!(driver(&cluster), Some(1 | 2)));
+    cluster.play("release application 0");
+    assert_eq!(waits_for(&mut cluster, 0), None);
+}
+
+#[test]
+fn with_a_timeout_a_hanging_application_is_replaced_without_a_hole() {
+    for (timeout, next) in [(ms(1000), 2), (Duration(u64::MAX), 0)] {
+        let mut cluster = driven(LEASED);
+        (0..3).for_each(|id| cluster.call(id, |raft, _| raft.set_application_timeout(timeout)));
+        cluster.play("hold application 0 1; propose 0 x");
+        assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+        assert_eq!(driver(&cluster), Some(next));
+        cluster.run(20_000);
+        assert_eq!(driver(&cluster), Some(next));
+    }
+}
+
+/// All nodes save a snapshot at the same entry.
+#[test]
+fn a_long_stall_of_all_applications_changes_nothing_by_default() {
+    let mut cluster = driven(LEASED);
+    cluster.play("hold application 0 1 2; propose 0 x");
+    assert_eq!(time_without_driver(&mut cluster, 9000), ms(0));
+    cluster.play("release application 0 1 2; run 5000");
+    assert_eq!(cluster[0].status().term.0, 1);
+}

@@ -1,0 +1,156 @@
+//! A leader hands the output over without a hole.
+
+use quoring_core::{Duration, Instant, Planted};
+use quoring_tests::{Cluster, Settings, THREE, assert_finds, ms, set};
+
+use crate::output_lease::assert_next_lease_after;
+
+pub(crate) const LEASED: Settings = Settings { lease_drift: Some(100), ..THREE };
+
+/// Returns a cluster in which node 0 drives the output.
+pub(crate) fn driven(settings: Settings) -> Cluster {
+    let mut cluster = Cluster::with_leader(settings);
+    cluster.run(3000);
+    assert!(cluster[0].lease_end() > cluster.now);
+    cluster
+}
+
+/// Runs for this many milliseconds, and returns for how long nobody has held the output lease.
+pub(crate) fn time_without_driver(cluster: &mut Cluster, millis: u64) -> Duration {
+    let holes = (0..millis).filter(|_| {
+        cluster.run(1);
+        cluster.running().all(|node| node.lease_end() <= cluster.now)
+    });
+    ms(holes.count() as u64)
+}
+
+fn drops(cluster: &mut Cluster) -> u32 {
+    cluster.call(0, |raft, now| raft.lease_drops(now))
+}
+
+#[test]
+fn the_output_has_a_driver_throughout_planned_handovers() {
+    let with_witness = |nodes| Settings { witness: Some(nodes as u8 - 1), ..Settings::of(nodes, 0) };
+    for settings in [THREE, Settings::of(2, 0), with_witness(3), with_witness(5)] {
+        let mut cluster = driven(Settings { lease_drift: Some(100), ..settings });
+        for (from, to) in [(0, 1), (1, 0), (0, 1)] {
+            cluster.play(&format!("transfer {from} to {to}; transfer {from} to {to}"));
+            assert_eq!(time_without_driver(&mut cluster, 1000), ms(0));
+            assert_eq!(cluster.leader(), Some(to));
+        }
+        assert_eq!(drops(&mut cluster), 0);
+    }
+}
+
+#[test]
+fn a_leader_commits_while_its_lease_runs_out() {
+    let mut cluster = driven(LEASED);
+    let end = cluster[0].lease_end();
+    cluster.play("transfer 0; work");
+    assert_eq!(cluster[0].lease_end(), end);
+}
+
+#[test]
+fn a_leader_that_needed_the_witness_hands_over_without_a_hole() {
+    let mut cluster = driven(Settings { witness: Some(2), ..LEASED });
+    cluster.play("crash 1; run 5000; start 1");
+    assert_eq!(time_without_driver(&mut cluster, 5000), ms(0));
+    assert_eq!(cluster.leader(), Some(1));
+}
+
+#[test]
+fn a_successor_that_fails_meanwhile_costs_no_hole() {
+    for (request, leader) in [("transfer 0", 2), ("transfer 0 to 1", 0)] {
+        let mut cluster = driven(LEASED);
+        cluster.play(&format!("{request}; crash 1"));
+        assert_eq!(time_without_driver(&mut cluster, 3000), ms(0));
+        assert_eq!(cluster.leader(), Some(leader));
+    }
+}
+
+#[test]
+fn a_leader_that_succeeds_itself_does_not_wait_again() {
+    let mut cluster = driven(LEASED);
+    cluster.play("transfer 0 to 1; run 2100 losing timeout-now");
+    assert!(cluster[0].lease_end() > cluster.now);
+}
+
+#[test]
+fn nodes_without_the_capability_hand_over_at_once_and_wait() {
+    for old in [0, 1] {
+        let mut cluster = driven(Settings { without_capabilities: set(&[old]), ..LEASED });
+        let end = cluster[0].lease_end();
+        cluster.play("transfer 0 to 1; settle");
+        assert_eq!(cluster.leader(), Some(1));
+        assert_next_lease_after(end, &mut cluster, &[1]);
+    }
+}
+
+#[test]
+fn a_leader_prefers_a_successor_with_the_capability() {
+    let mut cluster = driven(Settings { without_capabilities: set(&[1]), ..LEASED });
+    cluster.play("transfer 0");
+    assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+}
+
+#[test]
+fn a_handover_at_once_overtakes_a_planned_one() {
+    let mut cluster = driven(LEASED);
+    cluster.play("transfer 0 to 1; transfer 0 at-once to 2; settle");
+    assert_eq!(cluster.leader(), Some(2));
+}
+
+/// The leader has given up its lease, because it doubts its clock or is unfit.
+#[test]
+fn the_release_waits_for_each_end_that_a_timer_may_have() {
+    for doubts_clock in [true, false] {
+        assert_finds(Planted::ReleaseBeforeTimer, "two outputs are on", |planted| {
+            let mut cluster = driven(Settings { planted, ..LEASED });
+            let end = cluster[0].lease_end();
+            match doubts_clock {
+                true => cluster.call(0, |raft, _| raft.handle_clock_stop()),
+                false => cluster.call(0, |raft, now| raft.set_fit_until(now, Instant(0))),
+            }
+            cluster.play("transfer 0 to 1");
+            assert_next_lease_after(end, &mut cluster, &[1]);
+        });
+    }
+}
+
+#[test]
+fn the_release_waits_for_the_timer_of_the_leader_before() {
+    assert_finds(Planted::ReleaseWhileCareful, "two outputs are on", |planted| {
+        let mut cluster = driven(Settings { planted, ..LEASED });
+        let end = cluster[0].lease_end();
+        cluster.play("transfer 0 at-once to 1; settle; transfer 1 to 2");
+        assert_next_lease_after(end, &mut cluster, &[2]);
+    });
+}
+
+#[test]
+fn a_release_holds_for_one_term() {
+    assert_finds(Planted::KeepRelease, "two outputs are on", |planted| {
+        let mut cluster = driven(Settings { planted, ..LEASED });
+        cluster.play("transfer 0 to 1; run 1000; transfer 1 to 0; run 1000");
+        let end = cluster[0].lease_end();
+        cluster.play("transfer 0 at-once to 1");
+        assert_next_lease_after(end, &mut cluster, &[1]);
+    });
+}
+
+#[test]
+fn a_new_leader_drives_as_soon_as_its_application_has_caught_up() {
+    let mut cluster = driven(LEASED);
+    cluster.play("hold application 1; transfer 0 to 1; run 1000; release application 1");
+    assert!(cluster[1].lease_end() > cluster.now);
+}
+
+#[test]
+fn each_drop_of_the_lease_is_counted_once() {
+    let mut cluster = driven(LEASED);
+    let steps = [("run 1500 losing confirm-leadership", 1), ("run 500", 1), ("cut 0; run 3000", 2)];
+    for (script, count) in steps {
+        cluster.play(script);
+        assert_eq!(drops(&mut cluster), count, "{script}");
+    }
+}
