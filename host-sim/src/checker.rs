@@ -70,7 +70,7 @@ named_enum! {
         Watermarks = "watermarks",
         /// A snapshot covers only committed entries, and only covered entries are purged.
         Snapshots = "snapshots",
-        /// No leader is elected while an earlier one holds a lease.
+        /// No leader is elected while an earlier one holds a lease, and no two outputs are on.
         Leases = "leases",
         /// The clients' commands and reads are linearizable.
         Linearizability = "linearizability",

@@ -13,6 +13,7 @@
 mod boards;
 mod counts;
 mod dead_ends;
+mod fitness;
 mod injection;
 mod membership;
 mod second_leader;
@@ -20,6 +21,7 @@ mod second_leader;
 pub(crate) use self::boards::{BoardFaults, FirmwarePlan, NEW};
 pub use self::counts::{Action, Counts, Fault, FurtherFault};
 use self::dead_ends::DeadEnds;
+use self::fitness::UnfitNodes;
 pub(crate) use self::injection::Injection;
 pub(crate) use self::membership::MembershipPlan;
 pub(crate) use self::second_leader::LeaseAttacks;
@@ -56,6 +58,7 @@ pub(crate) struct FaultPlan {
     lease_attacks: Option<LeaseAttacks>,
     pub(crate) boards: BoardFaults,
     pub(crate) dead_ends: DeadEnds,
+    unfit_nodes: UnfitNodes,
     pub(crate) firmware: FirmwarePlan,
     prng: Prng,
 }
@@ -158,6 +161,7 @@ impl FaultPlan {
             lease_attacks: (all && nodes > 2 && lease_drift.is_some()).then(|| LeaseAttacks::new(seed, nodes)),
             boards,
             dead_ends: DeadEnds::new(seed, set, nodes),
+            unfit_nodes: UnfitNodes::new(seed, set, nodes),
             firmware: FirmwarePlan::new(seed, set, nodes),
             prng,
         }
@@ -224,6 +228,7 @@ impl FaultPlan {
         }
         self.boards.add_injections(length, &mut injections);
         self.dead_ends.add_injections(length, &mut injections);
+        self.unfit_nodes.add_injections(length, &mut injections);
         Epoch { length, links, blocked: self.blocked.clone(), injections, pauses_writes: false }
     }
 

@@ -62,7 +62,7 @@ use crate::faults::NEW;
 use crate::log_memory::LogMemory;
 use crate::prng::Prng;
 use crate::world::{SimEvent, SimLink, World, uncounted};
-use crate::{Action, Checker, Fault, PlantedFault};
+use crate::{Action, Checker, Fault, FurtherFault, PlantedFault};
 
 pub(crate) fn id_of(node: usize) -> NodeId {
     NodeId::new(node as u8).unwrap_or_default()
@@ -171,6 +171,9 @@ fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Execut
         world.count_fault(Fault::TaskDelays);
         return world.schedule_after(prng.octaves(1, 5_000), SimEvent::Wake(tasks.tasks[task].waker.clone()));
     }
+    if let Some(deadline) = spec.fit_until() {
+        node.set_fit_until(deadline);
+    }
     let mut seen = None;
     let allocated = measure(|| {
         let polled = tasks.poll(task);
@@ -183,6 +186,7 @@ fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Execut
         spec.show_event(event);
     }
     spec.show_status(&status, lease);
+    world.drive_output(id, node.output_lease().end());
     world.slots[id].halt.update(|before| halt.or(before));
 }
 
@@ -286,6 +290,17 @@ impl NodeSpec {
         world.slots[id].lease.set(lease.map(|end| (status.term, end)));
         world.observe(id, |checkers| checkers.on_status(id, status));
         world.check_leases();
+    }
+
+    /// Returns what the control loop has to tell the node now.
+    fn fit_until(&self) -> Option<Instant> {
+        let unfit_until = &self.world.slots[self.node].unfit_until;
+        if self.world.now() < unfit_until.get()? {
+            return Some(Instant(0));
+        }
+        unfit_until.set(None);
+        self.world.count_further(FurtherFault::UnfitNodes);
+        Some(Instant(u64::MAX))
     }
 
     fn fire_timer(&self, now: Timestamp) {

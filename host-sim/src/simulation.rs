@@ -366,6 +366,7 @@ impl Simulation {
                 self.slots[node].is_misconfigured = true;
             }
             Injection::AddDuplicateId { tries } => self.add_second_board(node, tries),
+            Injection::MakeUnfit { span } => world.slots[node].unfit_until.set(Some(now + span)),
             Injection::TransferLeadership { to } => self.operator.transfer(&world, node, to),
             Injection::FaultingCommand { span } => self.begin_faulting_command(span),
             Injection::ResetLoop { uptime, span, all } => self.begin_reset_loop((!all).then_some(node), uptime, span),
@@ -401,6 +402,7 @@ impl Simulation {
     fn clear_faults(&mut self) {
         let (world, now) = (&self.world, self.world.now());
         self.power_loss = None;
+        world.slots.iter().for_each(|slot| slot.unfit_until.update(|until| until.and(Some(now))));
         world.faulting.set(None);
         world.network.borrow_mut().profile = self.plan.fair_links();
         world.network.borrow_mut().slow_link = None;

@@ -84,6 +84,10 @@ pub(crate) struct SharedSlot {
     pub(crate) status: Cell<Option<Status>>,
     /// The term and the end of its lease. The end is a time of its own clock.
     pub(crate) lease: Cell<Option<(Term, Instant)>>,
+    /// When its timer switches the output off: the latest end of its output lease so far.
+    pub(crate) output_end: Cell<Instant>,
+    /// When the checks of its control loop pass again; `None` if the node knows that they do.
+    pub(crate) unfit_until: Cell<Option<Micros>>,
     pub(crate) application: RefCell<Application>,
     /// The last entry covered by the snapshot that its application saved last.
     pub(crate) saving_up_to: Cell<Option<u64>>,
@@ -222,6 +226,18 @@ impl World {
     /// Returns the names of the tasks that were polled last, the newest last.
     pub(crate) fn recent_polls(&self) -> String {
         self.recent_tasks.borrow().join(", ")
+    }
+
+    /// Sets the timer of a node's output to `end`, and checks that no other output is on then.
+    pub(crate) fn drive_output(&self, node: usize, end: Instant) {
+        if end <= self.slots[node].output_end.get() {
+            return;
+        }
+        self.slots[node].output_end.set(end);
+        let is_on = |slot: &SharedSlot| slot.clock.borrow().local_time(self.now()) < slot.output_end.get().0;
+        if self.slots.iter().filter(|slot| is_on(slot)).count() > 1 {
+            self.report(Checker::Leases, node, "drives the output while the timer of another node still does");
+        }
     }
 
     /// Checks the leases of all nodes. A step of any node can elect a new leader.

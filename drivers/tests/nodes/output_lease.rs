@@ -16,3 +16,64 @@ fn the_lease_and_its_token_end_at_the_given_time_and_the_next_token_is_higher() 
     until(|| next.holds(now()));
     assert!(now() >= end && next.token(now()) > Some(term));
 }
+
+/// Returns three nodes, of which the first drives the output.
+fn driven() -> [Member; 3] {
+    let (_, nodes) = Setup::tuned(|config| config.lease_drift = Some(0)).elect();
+    sleep(ms(3000));
+    nodes
+}
+
+fn drives(node: Member) -> bool {
+    node.output_lease().holds(now())
+}
+
+#[test]
+fn a_transfer_returns_the_node_that_drives_when_the_lease_has_run_out() {
+    for fails in [1, 2] {
+        let nodes = driven();
+        let successor = nodes[3 - fails];
+        let end = nodes[0].output_lease().end();
+        nodes[fails].kill();
+        assert_eq!(nodes[0].transfer(None).wait(), Ok(successor.id));
+        assert_eq!(now(), end);
+        sleep(ms(1));
+        assert!(drives(successor));
+        assert_eq!(nodes[0].lease_drops(), 0);
+    }
+}
+
+#[test]
+fn a_transfer_at_once_drops_the_lease() {
+    let [first, second, _] = driven();
+    assert_eq!(first.transfer_at_once(Some(second.id)).at_once(), Ok(second.id));
+    assert!(!drives(second));
+    assert_eq!(first.lease_drops(), 1);
+}
+
+#[test]
+fn an_unfit_holder_hands_over_to_the_node_that_is_fit() {
+    let [first, second, third] = driven();
+    first.set_fit_until(Instant(0));
+    second.set_fit_until(Instant(0));
+    assert!(!drives(first));
+    sleep(ms(2000));
+    assert!(drives(third));
+}
+
+#[test]
+fn a_holder_whose_application_hangs_says_so_and_is_replaced() {
+    let [second, first, third] = driven();
+    first.reboot_with(async |_, mut steps| {
+        let _command = steps.next().await;
+        std::future::pending().await
+    });
+    first.set_application_timeout(ms(1000));
+    sleep(ms(1000));
+    second.hand_over(&first);
+    until(|| drives(first));
+    first.try_propose(b"hang").map(drop).unwrap();
+    sleep(ms(2000));
+    assert!(drives(second) || drives(third));
+    assert_eq!(first.waits_for(), Some(quoring::Wait::Application));
+}

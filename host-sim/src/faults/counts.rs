@@ -104,8 +104,10 @@ named_enum! {
         LoopResets = "loop_resets",
         /// A frame waited for a slow link, or was lost in its queue.
         SlowFrames = "slow_frames",
+        /// The control loop of a node said for a while that it was not fit.
+        UnfitNodes = "unfit_nodes",
     }
-    const ALL: [Self; 5];
+    const ALL: [Self; 6];
 }
 
 impl FurtherFault {

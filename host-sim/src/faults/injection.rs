@@ -32,6 +32,8 @@ pub(crate) enum Injection {
     ChangeClockRate { ppm: i32 },
     /// No task of the node runs for a while.
     Pause { span: Micros },
+    /// The control loop says for a while that the node is not fit.
+    MakeUnfit { span: Micros },
     /// The leader is told to transfer leadership. If there is none, another node refuses.
     TransferLeadership { to: Option<usize> },
     /// The board is replaced by a blank one with the same id, and a second time after `again`. If

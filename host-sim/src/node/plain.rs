@@ -94,6 +94,9 @@ impl MainLoop<'_, '_> {
         let Self { spec, node, state, requests, .. } = self;
         let slot = &spec.world.slots[spec.node];
         requests.begin_new(node);
+        if let Some(deadline) = spec.fit_until() {
+            node.set_fit_until(deadline);
+        }
         let polled = node.poll(state);
         node.assert_invariants();
         while let Some(event) = node.poll_event() {
@@ -101,6 +104,7 @@ impl MainLoop<'_, '_> {
         }
         let status = node.status();
         spec.show_status(&status, node.lease_end());
+        spec.world.drive_output(spec.node, node.output_lease().end());
         state.show_early_commands();
         if !slot.has_faulted.get() {
             requests.answer(node, &status);

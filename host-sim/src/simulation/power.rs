@@ -105,6 +105,7 @@ impl Simulation {
         world.close_inbox(node);
         world.slots[node].status.set(None);
         world.slots[node].lease.set(None);
+        world.slots[node].output_end.take();
         true
     }
 

@@ -2,6 +2,7 @@
 
     boards.py stored KIND PROGRAM    starts them from the stored images
     boards.py update KIND OLD NEW    updates them one by one, and one back
+    boards.py handover KIND OLD NEW  hands the output from each version to each
     boards.py listen KIND PROGRAM    plays the recorded bus to each transport
     boards.py make KIND PROGRAM      makes the images or the recording; only for new cases
 
@@ -14,9 +15,11 @@ import sys
 import tempfile
 from pathlib import Path
 
-from rack import STEP, Bench, Rack
+from rack import STEP, Bench, Board, Rack
 
 HERE = Path(__file__).parent
+# The election timeout of the boards in C, in microseconds.
+TIMEOUT = 200_000
 
 
 def is_in_c(bench: Bench) -> bool:
@@ -74,6 +77,34 @@ def update(bench: Bench, old: str, new: str) -> None:
     released.lines.append("damage")
     rack.add(20)
     assert leader.state["differs"] == "2", "the digests of the released board are not compared"
+
+
+def hand_over(rack: Rack, leader: Board, successor: Board) -> int:
+    """Returns for how many microseconds nobody drives the output."""
+    leader.lines.append(f"transfer {successor.id}")
+    hole = 0
+    for _ in range(3 * TIMEOUT // STEP):
+        rack.step()
+        if all(board.state["drives"] == "0" for board in rack.boards):
+            hole += STEP
+    assert successor.state["drives"] == "1", f"board {successor.id} does not take over from board {leader.id}"
+    return hole
+
+
+def hand_around(bench: Bench, old: str, new: str) -> None:
+    rack = Rack(bench, old)
+    for updated in range(3):
+        rack.add(3)
+        rack.restart(updated, new)
+        for step in 1, 1, 1, 2, 2, 2:
+            rack.add(3)
+            leader = rack.settle()
+            successor = rack.boards[(leader.id + step) % 3]
+            hole = hand_over(rack, leader, successor)
+            if leader.program == successor.program == new:
+                assert hole < TIMEOUT / 4, f"nobody drives for {hole} us between two new boards"
+            else:
+                assert hole >= TIMEOUT, f"board {successor.id} waits only {hole} us for the timer of board {leader.id}"
 
 
 def listen(bench: Bench, program: str) -> None:
@@ -139,6 +170,8 @@ with tempfile.TemporaryDirectory() as folder:
             start_stored(Bench(kind, Path(folder), FIRST_SEED), program)
         case ["update", kind, old, new]:
             update(Bench(kind, Path(folder), FIRST_SEED), old, new)
+        case ["handover", kind, old, new]:
+            hand_around(Bench(kind, Path(folder), FIRST_SEED), old, new)
         case ["listen", kind, program]:
             listen(Bench(kind, Path(folder), FIRST_SEED), program)
         case ["make", kind, program]:

@@ -60,12 +60,14 @@ update() {
     build_old 0.1.1 0.1.1/programs can_board
     for kind in classic fd sealed; do boards update $kind "$WORK/old_can_board" "$BIN/can_board"; done
 
-    released=$(sources 0.1.1)
-    build_library "$released" old
-    build_library "$ROOT" new
-    link_program board.c "$RELEASE/c/include" old cc -std=c99
-    link_program board.c "$ROOT/drivers/c/include" new cc -std=c99
+    link_old_and_new board.c
     for kind in flash fram; do boards update $kind "$WORK/old" "$WORK/new"; done
+}
+
+handover() {
+    require cc
+    link_old_and_new handover.c
+    boards handover flash "$WORK/old" "$WORK/new"
 }
 
 update_hosts() {
@@ -79,6 +81,15 @@ update_hosts() {
 }
 
 boards() { timeout 600 python3 "$RELEASE/boards.py" "$@"; }
+
+# Makes the programs `old` and `new` from the file `$1`, with the release and the working tree.
+link_old_and_new() {
+    released=$(sources 0.1.1)
+    build_library "$released" old
+    build_library "$ROOT" new
+    link_program "$1" "$RELEASE/c/include" old cc -std=c99
+    link_program "$1" "$ROOT/drivers/c/include" new cc -std=c99
+}
 
 # Builds the C library of the sources `$1` as `$2.a`, for the target `$3` or for this machine.
 build_library() {

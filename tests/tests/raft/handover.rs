@@ -11,6 +11,10 @@ pub(crate) const LEASED: Settings = Settings { lease_drift: Some(100), ..THREE }
 pub(crate) fn driven(settings: Settings) -> Cluster {
     let mut cluster = Cluster::with_leader(settings);
     cluster.run(3000);
+    // A leader hands over after it has adopted the blank witness.
+    if let Some(leader @ 1..) = cluster.leader() {
+        cluster.play(&format!("transfer {leader} to 0; run 3000"));
+    }
     assert!(cluster[0].lease_end() > cluster.now);
     cluster
 }

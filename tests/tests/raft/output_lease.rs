@@ -127,7 +127,7 @@ fn a_leader_that_the_witness_elected_waits_for_the_end_of_an_earlier_lease() {
         while cluster.leader() != Some(successor) {
             assert!(cluster.now < end + ms(200), "the leader hands over late");
             cluster.command(&format!("transfer {first} at-once to {successor}"));
-            cluster.run(10);
+            cluster.run_losing(10, |frame| frame.from == successor && frame.is("confirm-leadership"));
         }
         cluster.play(&format!("cut {first} {successor}"));
         assert_next_lease_after(end, &mut cluster, &[one, other]);

@@ -366,15 +366,15 @@ fn frames_of_other_clusters_versions_kinds_and_nodes_are_refused() {
 fn unknown_flags_and_outcomes_are_refused_and_reserved_fields_are_ignored() {
     let vectors = vectors();
     // The place of a vector and of a field, and its highest value.
-    for (vector, at, highest) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (20, 40, 3), (21, 40, 3)] {
+    for (vector, at, highest) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (21, 40, 3), (22, 40, 3)] {
         (highest + 1..=u8::MAX).for_each(|flags| assert_refused(&vectors[vector].1, at, flags, FrameError::Malformed));
     }
     // The upper bytes of the flags. Only the kinds 3 and 19 have a mark there.
-    for (vector, upper) in [(3, 21..24), (4, 43..44), (5, 43..44), (20, 41..44)] {
+    for (vector, upper) in [(3, 21..24), (4, 43..44), (5, 43..44), (21, 41..44)] {
         upper.for_each(|at| assert_refused(&vectors[vector].1, at, 1, FrameError::Malformed));
     }
-    (5..=u8::MAX).for_each(|outcome| assert_refused(&vectors[18].1, 28, outcome, FrameError::Malformed));
-    for (vector, at) in [(7, 44), (9, 36), (8, 72), (18, 30), (18, 31), (18, 29), (2, 21), (21, 41)] {
+    (5..=u8::MAX).for_each(|outcome| assert_refused(&vectors[19].1, 28, outcome, FrameError::Malformed));
+    for (vector, at) in [(7, 44), (9, 36), (8, 72), (19, 30), (19, 31), (19, 29), (2, 21), (22, 41)] {
         let (title, bytes) = &vectors[vector];
         assert_eq!(envelope(bytes[7]).decode(&with_byte(bytes, at, 0xFF)), envelope(bytes[7]).decode(bytes), "{title}");
     }

@@ -130,14 +130,19 @@ impl Raft<'_> {
             if self.config.heartbeat_interval.times(self.state.leading.ticks_in_office()) >= timeout {
                 self.state.fitness.end_pause();
             }
-        } else if self.transfer_target().is_none()
-            && self.now >= self.state.fitness.no_handover_before
-            && self.has_fit_follower()
-            && self.transfer(self.now, None).is_ok()
-        {
+        } else if self.needs_successor() && self.has_fit_follower() && self.transfer(self.now, None).is_ok() {
             self.state.fitness.no_handover_before = self.now + timeout.times(PAUSE);
         }
         self.tick_plan()
+    }
+
+    /// Returns whether this unfit leader may choose a successor now.
+    fn needs_successor(&mut self) -> bool {
+        match self.transfer_target() {
+            // The same fault may have hit that one, which had not reported it yet.
+            Some(successor) => self.peer(successor).is_some_and(|peer| peer.is_unfit()),
+            None => self.now >= self.state.fitness.no_handover_before,
+        }
     }
 
     /// Returns whether this leader must step down in place of rule 3. A program that says nothing

@@ -4,11 +4,15 @@ use cortex_m::Peripherals;
 use cortex_m::peripheral::syst::SystClkSource;
 use embassy_sync::once_lock::OnceLock;
 use quoring::clock::embassy::EmbassyClock;
-use quoring::{Clock, OutputLease};
+use quoring::{Clock, Duration, OutputLease};
 use quoring_mps2::pulse;
 
 /// Processor cycles between two interrupts: 10 ms.
 const PERIOD: u32 = 250_000;
+
+/// How much earlier than the lease the output ends. Its timer counts down, so it is late if this
+/// program is held up before it writes it. After one period, the next interrupt corrects that.
+const MARGIN: Duration = Duration::from_millis(10);
 
 static LEASE: OnceLock<OutputLease<'static>> = OnceLock::new();
 
@@ -30,6 +34,6 @@ fn SysTick() {
     let Some(lease) = LEASE.try_get() else { return };
     // Read the end once, and before the clock: it may change at any time. Nothing is left if this
     // node holds no lease.
-    let left = lease.end() - EmbassyClock.now();
+    let left = lease.end() - (EmbassyClock.now() + MARGIN);
     pulse::drive(left.0 as u32);
 }
