@@ -86,7 +86,7 @@ pub use base::capabilities::Capabilities;
 pub use base::late::Late;
 pub use base::members::Members;
 pub use base::node_set::NodeSet;
-pub use base::request::{ClientId, RequestId};
+pub use base::request::{ClientId, Inquiry, RequestId};
 pub use base::response::{RESPONSE_LIMIT, Response};
 pub use base::types::{
     ClusterId, Duration, EntryId, Fingerprint, Instant, LogIndex, NodeId, Rejection, Term, Timestamp,

@@ -15,7 +15,7 @@ use core::cmp::Ordering;
 use quoring_ring::Expected;
 
 use self::index::Links;
-use crate::base::request::{ClientId, RequestId};
+use crate::base::request::{ClientId, Inquiry, RequestId};
 use crate::base::response::Response;
 use crate::base::shift::shift_by_one;
 use crate::base::types::LogIndex;
@@ -124,6 +124,8 @@ impl<'a> SessionTable<'a> {
     /// may still be applied.
     pub fn outcome(&self, index: LogIndex, request: &RequestId) -> Option<Result<Response, Lost>> {
         match self.lookup(request) {
+            // Only the entry of an inquiry can say that: the request may still come before it.
+            Some(Some(Err(Lost::NotStored))) => None,
             Some(outcome) => outcome,
             // A request that opens a session may always be applied. And a node that lags behind may
             // not know the session yet.
@@ -140,19 +142,21 @@ impl<'a> SessionTable<'a> {
     }
 
     /// Returns the outcome of a request: `None` if there is no such session, `Some(None)` if the
-    /// request is new.
+    /// request is new. An [`Inquiry`] about a new request gets [`Lost::NotStored`].
     fn lookup(&self, request: &RequestId) -> Option<Option<Result<Response, Lost>>> {
         let session = self.sessions().get(self.position(request.client)?)?;
         if request.sequence == 0 {
             return Some(Some(Ok(session.open_response())));
         }
-        if request.session != session.opened_at {
+        let difference = request.session ^ session.opened_at;
+        if difference & !Inquiry::BITS != 0 {
             return None;
         }
         match request.sequence.cmp(&session.sequence) {
             Ordering::Less => Some(Some(Err(Lost::Superseded))),
             Ordering::Equal => Some(Some(Ok(session.response))),
-            Ordering::Greater => Some(None),
+            Ordering::Greater if difference == 0 => Some(None),
+            Ordering::Greater => Some(Some(Err(Lost::NotStored))),
         }
     }
 

@@ -36,11 +36,14 @@ impl Capabilities {
     pub const TIME: Self = Self(4);
     /// Lets the cluster begin to use generations. The node adds this by itself.
     pub(crate) const GENERATIONS: Self = Self(8);
+    /// As a leader, checks the time limits of forwarded commands.
+    pub const TIME_LIMITS: Self = Self(32);
     /// All features of this version, with any number of sessions.
     pub const ALL: Self = Self(
         Self::CLIENTS.0
             | if CAN_CHANGE { Self::MEMBERS.0 } else { 0 }
             | if cfg!(feature = "time") { Self::TIME.0 } else { 0 }
+            | Self::TIME_LIMITS.0
             | 0xFFFF_0000,
     );
 

@@ -90,6 +90,47 @@ impl RequestId {
     }
 }
 
+/// A request of a session that only asks what has become of another one. It has the same id, except
+/// for one of the two highest bits of `session`. Nodes that do not know inquiries see an expired
+/// session, so it has no effect on any node.
+///
+/// Successive inquiries take turns in the bit, so that a repeat of one is not taken for the next.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum Inquiry {
+    /// The first inquiry, the third one, and so on.
+    Odd,
+    /// The others.
+    Even,
+}
+
+impl Inquiry {
+    /// The bits of `session` that an inquiry may invert.
+    pub(crate) const BITS: u32 = Self::Odd.bit() | Self::Even.bit();
+
+    /// Returns the id of the inquiry about `request`.
+    pub const fn about(self, request: RequestId) -> RequestId {
+        RequestId { session: request.session ^ self.bit(), ..request }
+    }
+
+    /// Returns the form of the next inquiry.
+    #[must_use]
+    pub const fn next(self) -> Self {
+        match self {
+            Self::Odd => Self::Even,
+            Self::Even => Self::Odd,
+        }
+    }
+
+    const fn bit(self) -> u32 {
+        match self {
+            Self::Odd => 1 << 31,
+            Self::Even => 1 << 30,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

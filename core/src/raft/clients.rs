@@ -8,3 +8,4 @@ pub(crate) mod forwarder;
 mod propose;
 mod receive_forwarded;
 mod store_space;
+mod time_limit;

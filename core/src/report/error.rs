@@ -46,6 +46,10 @@ pub enum Refused {
     /// A node that was not added yet refuses with [`NoLeader`](Self::NoLeader) or
     /// [`Recovering`](Self::Recovering) instead, so that its clients wait for it.
     NotMember,
+    /// The command has not reached the log before its deadline. Send it again if it is still right.
+    Expired,
+    /// The client has taken the command back before it left the node.
+    Canceled,
 }
 
 impl fmt::Display for Refused {
@@ -69,6 +73,8 @@ impl fmt::Display for Refused {
             Self::TermEnded => "another term has begun; decide again with the current state",
             Self::Halted => "the node has stopped",
             Self::NotMember => "this node is not a member of the cluster, because it was removed; ask a member",
+            Self::Expired => "the command has expired without effect; decide again",
+            Self::Canceled => "the command was taken back",
         })
     }
 }

@@ -49,10 +49,12 @@ export! {
     quoring_continue_after_loss =
         continue_after_loss(memory: Given, size: usize, config: In<RawConfig>, voters: u32, number: u32) -> Code;
     quoring_submit = submit(node: Handle, command: In<u8>, size: usize) -> Code;
+    quoring_submit_within = submit_within(node: Handle, command: In<u8>, size: usize, micros: u32) -> Code;
     quoring_read = read(node: Handle) -> Code;
     quoring_transfer = transfer(node: Handle, to: u8) -> Code;
     quoring_set_members = set_members(node: Handle, voters: u32, learners: u32) -> Code;
     quoring_result = result(node: Handle, request: i32, response: Out<u8>, size: Out<usize>) -> Code;
+    quoring_cancel = cancel(node: Handle, request: i32) -> Code;
     quoring_forget = forget(node: Handle, request: i32) -> Code;
     quoring_may_drive = may_drive(node: Handle, now: u64) -> bool;
     quoring_drive_end = drive_end(node: Handle) -> u64;

@@ -64,6 +64,7 @@ codes! {
     E_TRY_AGAIN = -15: c"a node does not respond, or a change is under way: try again later",
     E_REFUSED = -16: c"refused: name at least one voter, only ids below `nodes`, and use firmware that has the feature",
     E_HALTED = -17: c"the node has stopped: `halt` in its status says why",
+    E_EXPIRED = -18: c"the command has expired without effect: decide again",
 
     E_VERSION = -20: c"set `size` to sizeof(quoring_config_t), and use the header that came with the library",
     E_MEMORY = -21: c"the memory must be as large as quoring_memory() says",
@@ -145,6 +146,7 @@ impl From<Refused> for Code {
             Refused::TooLarge { .. } => Self::E_TOO_LARGE,
             Refused::NotMember => Self::E_NOT_MEMBER,
             Refused::Halted => Self::E_HALTED,
+            Refused::Expired => Self::E_EXPIRED,
             _ => Self::E_REFUSED,
         }
     }

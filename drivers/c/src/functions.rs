@@ -147,12 +147,21 @@ pub fn continue_after_loss(
 
 pub fn submit(node: Handle, command: In<u8>, size: usize) -> Result<Request, Code> {
     node.get()?.enter(|node| {
-        // Before the bytes are looked at: the size may be nonsense.
-        if size > node.command_limit() {
-            return Err(Code::E_TOO_LARGE);
-        }
+        check_size(size, node.command_limit())?;
         Ok(node.submit(command.bytes(size)?)?)
     })
+}
+
+pub fn submit_within(node: Handle, command: In<u8>, size: usize, micros: u32) -> Result<Request, Code> {
+    node.get()?.enter(|node| {
+        check_size(size, node.command_limit())?;
+        Ok(node.submit_within(command.bytes(size)?, Duration(micros.into()))?)
+    })
+}
+
+/// Checks the size of a command before its bytes are looked at: it may be nonsense.
+const fn check_size(size: usize, limit: usize) -> Result<(), Code> {
+    if size > limit { Err(Code::E_TOO_LARGE) } else { Ok(()) }
 }
 
 pub fn read(node: Handle) -> Result<Request, Code> {
@@ -186,6 +195,13 @@ pub fn result(node: Handle, request: i32, response: Out<u8>, size: Out<usize>) -
         let _ = size.write(bytes.len());
         Ok(())
     })
+}
+
+pub fn cancel(node: Handle, request: i32) -> Result<(), Code> {
+    if request < 0 {
+        return Err(Code(request));
+    }
+    node.get()?.enter(|node| Ok(node.cancel(Request(request.cast_unsigned()))?))
 }
 
 pub fn forget(node: Handle, request: i32) -> Result<(), Code> {

@@ -3,17 +3,19 @@
 
 use core::fmt;
 use core::future::poll_fn;
-use core::task::Poll;
+use core::task::{Context, Poll, ready};
 
-use quoring_core::{Lost, Refused, RequestId, Response};
+use embassy_futures::select::{Either, select};
+use quoring_core::{Instant, Lost, Refused, RequestId, Response};
+use quoring_ports::Clock;
 
 use crate::Platform;
 use crate::client::Waiter;
 use crate::client::read::ReadBarrier;
 #[cfg(feature = "session-guard")]
 use crate::client::session_guard::OpenTurn;
-use crate::engine::clients::{ProposeError, SessionId, Submission};
-use crate::shared::Shared;
+use crate::engine::clients::{Expiry, ProposeError, SessionId, Submission};
+use crate::shared::{Shared, State};
 
 /// A session of a client with the cluster. The cluster remembers the number of the last command
 /// and its response, so a command that is sent again does not take effect again.
@@ -78,10 +80,52 @@ impl<'a, P: Platform> Session<'a, P> {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose(&mut self, command: &[u8]) -> Result<Response, ProposeError> {
+        let request = self.next_request()?;
+        submit(self.shared, request, command).await
+    }
+
+    /// Does the same as [`propose`](Self::propose), but a leader accepts the command before the
+    /// `deadline` on this node's clock or never. That also holds if you drop the future. The guide
+    /// has [the exact promise](crate::guide::clients#commands-that-expire).
+    ///
+    /// # Errors
+    /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
+    /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
+    pub async fn propose_before(&mut self, command: &[u8], deadline: Instant) -> Result<Response, ProposeError> {
+        let request = self.next_request()?;
+        let mut expiry = Expiry::new(deadline);
+        let mut awaited = AwaitedRequest::new(self.shared, expiry.next_submission(request))?;
+        let mut outcome = poll_fn(|cx| awaited.poll_expiring(cx, command, request, &mut expiry));
+        // The timer only makes sure that there is a poll at the deadline.
+        match select(&mut outcome, self.shared.clock.sleep_until(deadline)).await {
+            Either::First(outcome) => outcome,
+            Either::Second(()) => outcome.await,
+        }
+    }
+
+    /// Does the same as [`propose`](Self::propose), but takes the command back when `cancel` ends,
+    /// if it has not left this node. Otherwise it waits for the outcome. Dropping the future does
+    /// not withdraw a command that has left.
+    ///
+    /// # Errors
+    /// [`Refused::Canceled`]: the command will never take effect. For the others, see
+    /// [`ProposeError`].
+    pub async fn propose_unless(&mut self, command: &[u8], cancel: impl Future) -> Result<Response, ProposeError> {
+        let mut awaited = AwaitedRequest::new(self.shared, Submission::new(self.next_request()?))?;
+        match select(cancel, poll_fn(|cx| awaited.poll_repeating(cx, command))).await {
+            Either::First(_) if awaited.submission.has_left() => {
+                poll_fn(|cx| awaited.poll_repeating(cx, command)).await
+            }
+            Either::First(_) => Err(Refused::Canceled.into()),
+            Either::Second(outcome) => outcome,
+        }
+    }
+
+    fn next_request(&mut self) -> Result<RequestId, Lost> {
         let sequence = self.next;
         // Also if this command fails or is dropped: it may have been stored under its number.
-        self.next = sequence.checked_add(1).ok_or(ProposeError::Lost(Lost::SessionExpired))?;
-        submit(self.shared, self.id.request(sequence), command).await
+        self.next = sequence.checked_add(1).ok_or(Lost::SessionExpired)?;
+        Ok(self.id.request(sequence))
     }
 }
 
@@ -91,35 +135,81 @@ async fn submit<'a, P: Platform>(
     request: RequestId,
     command: &[u8],
 ) -> Result<Response, ProposeError> {
-    let mut submission = Submission::new(request);
-    let slot = shared.with(|state| {
-        if state.raft.is_halted() {
-            return Err(Refused::Halted);
+    let mut awaited = AwaitedRequest::new(shared, Submission::new(request))?;
+    poll_fn(|cx| awaited.poll_repeating(cx, command)).await
+}
+
+/// A request, and the slot in which its client waits.
+struct AwaitedRequest<'a, P: Platform> {
+    waiter: Waiter<'a, P>,
+    submission: Submission,
+    /// How many snapshots had been restored at the last attempt.
+    restores: u32,
+}
+
+impl<'a, P: Platform> AwaitedRequest<'a, P> {
+    fn new(shared: &'a Shared<'a, P>, submission: Submission) -> Result<Self, Refused> {
+        let slot = shared.with(|state| {
+            if state.raft.is_halted() {
+                return Err(Refused::Halted);
+            }
+            let slot = state.waiter_table.free_slot().ok_or(Refused::TooManyPending)?;
+            state.waiter_table.wait_for_request(slot, submission.key());
+            Ok(slot)
+        })?;
+        Ok(Self { waiter: Waiter { shared, slot }, submission, restores: 0 })
+    }
+
+    /// Submits the command again whenever an attempt is lost.
+    fn poll_repeating(&mut self, cx: &Context<'_>, command: &[u8]) -> Poll<Result<Response, ProposeError>> {
+        self.poll(cx, |submission, state, now| submission.poll(&mut state.raft, now, command))
+    }
+
+    /// Lets `expiry` decide what is submitted for the `request`.
+    fn poll_expiring(
+        &mut self,
+        cx: &Context<'_>,
+        command: &[u8],
+        request: RequestId,
+        expiry: &mut Expiry,
+    ) -> Poll<Result<Response, ProposeError>> {
+        let slot = self.waiter.slot;
+        loop {
+            let outcome = ready!(self.poll(cx, |submission, state, now| {
+                expiry.poll(submission, &mut state.raft, now, command)?;
+                state.waiter_table.wait_for_request(slot, submission.key());
+                Ok(())
+            }));
+            if outcome != Err(ProposeError::Lost(Lost::NotStored)) {
+                return Poll::Ready(outcome);
+            }
+            self.submission = expiry.next_submission(request);
+            self.waiter.shared.with(|state| state.waiter_table.wait_for_request(slot, self.submission.key()));
         }
-        let slot = state.waiter_table.free_slot().ok_or(Refused::TooManyPending)?;
-        state.waiter_table.wait_for_request(slot, submission.key());
-        Ok(slot)
-    })?;
-    let waiter = Waiter { shared, slot };
-    // How many snapshots had been restored at the last attempt.
-    let mut restores = 0;
-    let outcome = poll_fn(|cx| {
+    }
+
+    /// Returns the outcome, or calls `advance` under the node's lock.
+    fn poll(
+        &mut self,
+        cx: &Context<'_>,
+        advance: impl FnOnce(&mut Submission, &mut State<'a>, Instant) -> Result<(), ProposeError>,
+    ) -> Poll<Result<Response, ProposeError>> {
         // Before the check: a change in between must wake this task.
-        waiter.register(cx);
+        self.waiter.register(cx);
+        let shared = self.waiter.shared;
         let now = shared.now();
         shared.step(|state| {
-            if let Some(outcome) = state.waiter_table.outcome(waiter.slot) {
+            if let Some(outcome) = state.waiter_table.outcome(self.waiter.slot) {
                 return Poll::Ready(outcome.map_err(ProposeError::Lost));
             }
-            if core::mem::replace(&mut restores, state.restores) != state.restores {
-                submission.discard_attempt();
+            if core::mem::replace(&mut self.restores, state.restores) != state.restores {
+                self.submission.discard_attempt();
             }
-            submission.poll(&mut state.raft, now, command)?;
-            state.session_awaits_space |= submission.awaits_space();
+            advance(&mut self.submission, state, now)?;
+            state.session_awaits_space |= self.submission.awaits_space();
             Poll::Pending
         })
-    });
-    outcome.await
+    }
 }
 
 impl<P: Platform> fmt::Debug for Session<'_, P> {

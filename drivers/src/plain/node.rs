@@ -215,6 +215,19 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         self.requests()?.add_command(command)
     }
 
+    /// Does the same as [`submit`](Self::submit), but a leader accepts the command `within` this
+    /// time or never. In that case, its result is [`Refused::Expired`]. The guide has [the exact
+    /// promise](crate::guide::clients#commands-that-expire).
+    ///
+    /// # Errors
+    /// Those of `submit`.
+    pub fn submit_within(&mut self, command: &[u8], within: Duration) -> Result<Request, Refused> {
+        let deadline = self.front.now() + within;
+        let request = self.submit(command)?;
+        self.front.requests.set_deadline(request, deadline);
+        Ok(request)
+    }
+
     /// Brings the state of any node up to date. When the result is there, the state contains each
     /// command that was done on some node before this call.
     ///
@@ -263,6 +276,16 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// [`RequestError::NotFound`].
     pub fn forget(&mut self, request: Request) -> Result<(), RequestError> {
         self.front.requests.forget(request)
+    }
+
+    /// Takes back a request that has not left this node. It then ends, and never takes effect.
+    ///
+    /// # Errors
+    /// [`RequestError::TooLate`]: the request goes on, and keeps its place until you fetch its
+    /// result or forget it. [`RequestError::NotFound`].
+    pub fn cancel(&mut self, request: Request) -> Result<(), RequestError> {
+        self.front.due.requests = true;
+        self.front.requests.cancel(request)
     }
 
     /// See [`crate::Node::suspect_leader`]. Poll afterwards.

@@ -1,5 +1,7 @@
 //! The requests of the program, from their submission until their results are fetched.
 
+mod withdrawal;
+
 use core::fmt;
 use core::task::Poll;
 
@@ -10,7 +12,7 @@ use quoring_ring::Expected;
 use super::operation::{Operation, Progress};
 use super::sender::Sender;
 use crate::engine::Core;
-use crate::engine::clients::{ProposeError, RequestKey};
+use crate::engine::clients::{Expiry, ProposeError, RequestKey};
 
 /// The time before a refused request is made again.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -41,6 +43,8 @@ pub enum RequestError {
     Members(MembersError),
     /// There is no such request. Its result was fetched, or it was forgotten.
     NotFound,
+    /// The request cannot be taken back, because it has left this node. Fetch its result.
+    TooLate,
 }
 
 /// All requests of a node.
@@ -55,8 +59,10 @@ pub(super) struct Requests<'a> {
     open: u8,
     /// Whether a command has got its result. The program may send its next one now.
     pub(super) has_response: bool,
-    /// When the refused requests are made again.
+    /// When the refused requests are made again, or a command expires.
     pub(super) retry_at: Option<Instant>,
+    /// Gives a sender its turn. The first command with a deadline replaces the function.
+    advance_sender: fn(&mut Requests<'_>, &mut Core<'_>, Instant, usize),
 }
 
 /// The memory of one request.
@@ -77,6 +83,11 @@ enum Stage {
     Queued,
     /// A command that a sender has taken.
     Sending,
+    /// A command with a deadline.
+    Expiring {
+        expiry: Expiry,
+        has_sender: bool,
+    },
     Operation(Operation),
     Done(Result<Response, RequestError>),
 }
@@ -85,11 +96,24 @@ impl<'a> RequestSlot<'a> {
     pub(super) const fn new(buffer: &'a mut [u8]) -> Self {
         Self { number: 0, is_forgotten: false, is_paused: false, len: 0, buffer, stage: Stage::Free }
     }
+
+    fn has(&self, request: Request) -> bool {
+        self.number == request.0 && !matches!(self.stage, Stage::Free) && !self.is_forgotten
+    }
 }
 
 impl<'a> Requests<'a> {
     pub(super) const fn new(slots: &'a mut [RequestSlot<'a>], senders: &'a mut [Sender], session_limit: u32) -> Self {
-        Self { slots, senders, session_limit, newest: 0, open: 0, has_response: false, retry_at: None }
+        Self {
+            slots,
+            senders,
+            session_limit,
+            newest: 0,
+            open: 0,
+            has_response: false,
+            retry_at: None,
+            advance_sender: |requests, raft, now, number| requests.poll_sender(raft, now, number),
+        }
     }
 
     // The program's side.
@@ -151,8 +175,7 @@ impl<'a> Requests<'a> {
     }
 
     fn find(&mut self, request: Request) -> Result<&mut RequestSlot<'a>, RequestError> {
-        let is_known = |slot: &RequestSlot<'_>| !matches!(slot.stage, Stage::Free) && !slot.is_forgotten;
-        self.slots.iter_mut().find(|slot| slot.number == request.0 && is_known(slot)).ok_or(RequestError::NotFound)
+        self.slots.iter_mut().find(|slot| slot.has(request)).ok_or(RequestError::NotFound)
     }
 
     // The node's side.
@@ -174,7 +197,7 @@ impl<'a> Requests<'a> {
             return false;
         }
         for sender in 0..self.senders.len() {
-            self.poll_sender(raft, now, sender);
+            (self.advance_sender)(self, raft, now, sender);
         }
         for slot in 0..self.slots.len() {
             self.poll_operation(raft, now, slot);
@@ -183,20 +206,32 @@ impl<'a> Requests<'a> {
     }
 
     fn poll_sender(&mut self, raft: &mut Core<'_>, now: Instant, number: usize) {
-        let taken = self.senders.get(number).and_then(|sender| sender.slot).map(usize::from);
-        let Some(position) = taken.or_else(|| self.oldest(|stage| matches!(stage, Stage::Queued))) else { return };
+        let Some(position) = self.command_for(number, |stage| matches!(stage, Stage::Queued)) else { return };
         let Some(sender) = self.senders.get_mut(number).expected() else { return };
         let Some(slot) = self.slots.get_mut(position).filter(|slot| !slot.is_paused) else { return };
         sender.slot = Some(position as u8);
         slot.stage = Stage::Sending;
         let Some(command) = slot.buffer.get(..slot.len.into()).expected() else { return };
-        let error = match sender.poll(raft, now, self.session_limit, command) {
-            Ok(()) => return,
-            Err(ProposeError::Refused(refused)) if !is_final(refused) => return self.pause(position, now),
-            Err(ProposeError::Refused(refused)) => RequestError::Refused(refused),
-            Err(ProposeError::Lost(lost)) => RequestError::Lost(lost),
+        if let Err(error) = sender.poll(raft, now, self.session_limit, command) {
+            self.handle_send_error(number, position, now, error);
+        }
+    }
+
+    /// Returns the position of the command that a sender has taken, or else of the next one.
+    fn command_for(&self, sender: usize, is_queued: fn(&Stage) -> bool) -> Option<usize> {
+        let taken = self.senders.get(sender).and_then(|sender| sender.slot).map(usize::from);
+        taken.or_else(|| self.oldest(is_queued))
+    }
+
+    fn handle_send_error(&mut self, sender: usize, position: usize, now: Instant, error: ProposeError) {
+        let error = match error {
+            ProposeError::Refused(refused) if !is_final(refused) => return self.pause(position, now),
+            ProposeError::Refused(refused) => RequestError::Refused(refused),
+            ProposeError::Lost(lost) => RequestError::Lost(lost),
         };
-        sender.slot = None;
+        if let Some(sender) = self.senders.get_mut(sender).expected() {
+            sender.slot = None;
+        }
         self.finish(position, Err(error));
     }
 
@@ -251,7 +286,7 @@ impl<'a> Requests<'a> {
         for position in 0..self.slots.len() {
             let may_take_effect = match self.slots.get(position).map(|slot| &slot.stage) {
                 Some(Stage::Queued) => false,
-                Some(Stage::Sending) => true,
+                Some(Stage::Sending | Stage::Expiring { .. }) => true,
                 Some(Stage::Operation(operation)) => operation.may_take_effect(),
                 Some(Stage::Free | Stage::Done(_)) | None => continue,
             };
@@ -271,7 +306,13 @@ impl<'a> Requests<'a> {
     fn pause(&mut self, position: usize, now: Instant) {
         let Some(slot) = self.slots.get_mut(position).expected() else { return };
         slot.is_paused = true;
-        self.retry_at.get_or_insert(now + PAUSE);
+        self.poll_again_by(now + PAUSE);
+    }
+
+    fn poll_again_by(&mut self, time: Instant) {
+        if self.retry_at.is_none_or(|planned| time < planned) {
+            self.retry_at = Some(time);
+        }
     }
 
     #[inline(never)]
@@ -286,7 +327,12 @@ impl<'a> Requests<'a> {
 pub(super) const fn is_final(refused: Refused) -> bool {
     matches!(
         refused,
-        Refused::TooLarge { .. } | Refused::Rejected(_) | Refused::Unsupported | Refused::NotMember | Refused::Halted
+        Refused::TooLarge { .. }
+            | Refused::Rejected(_)
+            | Refused::Unsupported
+            | Refused::NotMember
+            | Refused::Halted
+            | Refused::Expired
     )
 }
 
@@ -298,6 +344,7 @@ impl fmt::Display for RequestError {
             Self::Transfer(error) => error.fmt(f),
             Self::Members(error) => error.fmt(f),
             Self::NotFound => f.write_str("there is no such request: its result was fetched, or it was forgotten"),
+            Self::TooLate => f.write_str("the request has left this node; fetch its result"),
         }
     }
 }

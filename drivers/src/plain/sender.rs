@@ -4,14 +4,14 @@ use quoring_core::sessions::SessionTable;
 use quoring_core::{Instant, LogIndex, Lost, Refused, Response};
 
 use crate::engine::Core;
-use crate::engine::clients::{ProposeError, Read, RequestKey, SessionId, Submission};
+use crate::engine::clients::{Expiry, ProposeError, Read, RequestKey, SessionId, Submission};
 
 /// A session that opens itself, also again after it has expired.
 pub(super) struct Sender {
     /// The slot of the command that it is sending.
     pub(super) slot: Option<u8>,
-    /// Whether a snapshot may have covered the request.
-    was_restored: bool,
+    /// Whether the command may be applied unseen: in a snapshot, or during an inquiry.
+    may_miss_entry: bool,
     session: Option<SessionId>,
     /// The number of the session's last command.
     sequence: u32,
@@ -20,7 +20,8 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    pub(super) const NEW: Self = Self { slot: None, was_restored: false, session: None, sequence: 0, submission: None };
+    pub(super) const NEW: Self =
+        Self { slot: None, may_miss_entry: false, session: None, sequence: 0, submission: None };
 
     /// Sends the command as far as is possible now. The cluster keeps at most `limit` sessions.
     ///
@@ -47,6 +48,51 @@ impl Sender {
         }
     }
 
+    /// Does the same for a command with a deadline.
+    pub(super) fn poll_expiring(
+        &mut self,
+        raft: &mut Core<'_>,
+        now: Instant,
+        limit: u32,
+        command: &[u8],
+        expiry: &mut Expiry,
+    ) -> Result<(), ProposeError> {
+        if self.submission.is_none() && expiry.is_new() {
+            // The command gets its number, but an inquiry goes first.
+            self.begin_request(raft, limit);
+            self.drop_submission();
+        }
+        let Some(session) = self.session else {
+            *expiry = Expiry::new(expiry.deadline);
+            return self.poll(raft, now, limit, &[]);
+        };
+        let submission = self.submission.get_or_insert_with(|| expiry.next_submission(session.request(self.sequence)));
+        let polled = expiry.poll(submission, raft, now, command);
+        self.may_miss_entry = expiry.is_inquiring();
+        if polled.is_err() {
+            self.submission = None;
+            *expiry = Expiry::new(expiry.deadline);
+        }
+        polled
+    }
+
+    /// Gives up a command that has not left this node.
+    pub(super) fn drop_command(&mut self) {
+        self.slot = None;
+        self.drop_submission();
+    }
+
+    /// Returns whether a command without a deadline may be in a log or in a frame.
+    pub(super) fn has_command_left(&self) -> bool {
+        self.session.is_some() && self.submission.as_ref().is_some_and(Submission::has_left)
+    }
+
+    /// Forgets the request on its way, unless it opens the session: each opening may end a session
+    /// of another node.
+    fn drop_submission(&mut self) {
+        self.submission.take_if(|_| self.session.is_some());
+    }
+
     fn begin_request(&mut self, raft: &mut Core<'_>, limit: u32) {
         if self.sequence == u32::MAX {
             self.session = None;
@@ -58,7 +104,7 @@ impl Sender {
         };
         self.sequence = request.sequence;
         self.submission = Some(Submission::new(request));
-        self.was_restored = false;
+        self.may_miss_entry = false;
     }
 
     /// Returns whether this is the request on its way.
@@ -74,7 +120,7 @@ impl Sender {
         sessions: &SessionTable<'_>,
     ) -> Option<Result<Response, Lost>> {
         let submission = self.submission.as_mut()?;
-        self.was_restored = true;
+        self.may_miss_entry = true;
         submission.discard_attempt();
         sessions.outcome(index, &submission.key().request)
     }
@@ -90,9 +136,10 @@ impl Sender {
         if matches!(outcome, Err(Lost::SessionExpired)) {
             self.session = None;
             // A session expires if other nodes start often. The command can be sent in a new one,
-            // because this node would have seen it applied, unless a snapshot has covered it.
-            return self.was_restored;
+            // because this node would have seen it applied, unless it may have missed the entry.
+            return self.may_miss_entry;
         }
-        true
+        // After an inquiry, the command is still to be sent.
+        !matches!(outcome, Err(Lost::NotStored))
     }
 }

@@ -66,7 +66,7 @@ impl<'a> Raft<'a> {
             _ if !self.state.hard.is_voter => return Err(Refused::NoLeader),
             (_, Some(leader)) => leader,
         };
-        if self.state.following.leader_lacks(Capabilities::CLIENTS) {
+        if self.state.following.leader_has(Capabilities::CLIENTS) == Some(false) {
             return Err(Refused::Unsupported);
         }
         if self.forward_buffer.is_empty() {

@@ -2,6 +2,7 @@
 
 use super::admission::Budget;
 use crate::base::request::ClientId;
+use crate::base::types::{Duration, Instant};
 use crate::report::error::Refused;
 use crate::wire::ForwardOutcome;
 
@@ -10,11 +11,12 @@ use crate::wire::ForwardOutcome;
 #[repr(C)] // Short instructions reach only the first fields.
 pub(crate) struct ForwardReceiver {
     pub(super) waiting: WaitingBatch,
-    /// Items below this number are in the log.
+    /// Items below this number are in the log, unless they came after their time limit.
     pub(super) next: u32,
     pub(super) client: ClientId,
-    /// The read round after which the forwarder opens.
-    pub(crate) round: u64,
+    /// The [round](Self::round) while the forwarder opens, and then the time from which
+    /// [limits](Self::is_past) count. Two fields would take more RAM for each peer.
+    round_or_time: u64,
     /// Whether the follower may have lost its log since it opened the forwarder.
     pub(crate) has_lost_log: bool,
     pub(super) outcome: ForwardOutcome,
@@ -54,8 +56,36 @@ impl ForwardReceiver {
         waiting: WaitingBatch::None,
         must_resume: false,
         is_opening: false,
-        round: 0,
+        round_or_time: 0,
     };
+
+    /// Returns the state for a forwarder that opens after this read round.
+    pub(super) const fn opening(client: ClientId, round: u64) -> Self {
+        Self { client, is_opening: true, round_or_time: round, ..Self::NONE }
+    }
+
+    /// Returns the read round after which the forwarder opens.
+    pub(crate) const fn round(&self) -> u64 {
+        debug_assert!(self.is_opening, "an open forwarder has no round");
+        self.round_or_time
+    }
+
+    /// Notes that the forwarder has opened, or that its items were appended.
+    pub(super) const fn count_limits_from(&mut self, now: Instant) {
+        self.round_or_time = now.0;
+    }
+
+    /// Returns whether the time limit of the next batch has passed.
+    pub(super) fn is_past(&self, limit: Duration, now: Instant) -> bool {
+        now - Instant(self.round_or_time) >= limit
+    }
+
+    /// Goes on after the batch that ends before item `end`.
+    pub(super) const fn pass_batch(&mut self, end: u32) {
+        self.next = end;
+        // If a batch was waiting for space, it was this one.
+        self.waiting = WaitingBatch::None;
+    }
 
     /// Records why the next batch was not appended. `budget` is the space that it needs.
     pub(super) const fn refuse(&mut self, error: Refused, budget: Budget) {

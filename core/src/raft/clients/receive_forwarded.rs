@@ -5,6 +5,7 @@ use quoring_ring::{Expected, Kind};
 
 use super::admission::{Batch, Budget};
 use super::forward_receiver::{ForwardReceiver, WaitingBatch};
+use super::time_limit::take_time_limit;
 use crate::base::capabilities::Capabilities;
 use crate::base::request::{ClientId, RequestId};
 use crate::base::types::NodeId;
@@ -43,12 +44,12 @@ impl Raft<'_> {
             }
             let round = self.join_read_round();
             self.expect_reports(round);
-            receiver = ForwardReceiver { client: forward.client, is_opening: true, round, ..ForwardReceiver::NONE };
+            receiver = ForwardReceiver::opening(forward.client, round);
         }
         if !receiver.is_opening && receiver.outcome == ForwardOutcome::Open {
             self.append_items(from, forward, &mut receiver);
         }
-        let can_respond = !receiver.is_opening || self.state.read_rounds.is_completed(receiver.round);
+        let can_respond = !receiver.is_opening || self.state.read_rounds.is_completed(receiver.round());
         self.update_receiver(from, receiver, can_respond);
     }
 
@@ -59,7 +60,7 @@ impl Raft<'_> {
     fn append_items(&mut self, from: NodeId, forward: &Forward<'_>, receiver: &mut ForwardReceiver) {
         let mut number = forward.first;
         let mut items = Items::new(forward.items);
-        while let Some((batch, len)) = items.next_batch() {
+        while let Some((mut batch, len)) = items.next_batch() {
             let begin = number;
             let end = begin.wrapping_add(len);
             number = end;
@@ -70,6 +71,10 @@ impl Raft<'_> {
             let has_gap = begin != receiver.next;
             if has_gap && !self.has_fault(Planted::StreamGap) {
                 return;
+            }
+            if take_time_limit(&mut batch).is_some_and(|limit| receiver.is_past(limit, self.now)) {
+                receiver.pass_batch(end);
+                continue;
             }
             if !are_from(batch.clone(), forward.client, begin) {
                 return self.count_invalid();
@@ -91,9 +96,8 @@ impl Raft<'_> {
                 // reservation.
                 self.end_reservation(2 * budget.size);
             }
-            // If a batch was waiting for space, it was this one.
-            receiver.next = end;
-            receiver.waiting = WaitingBatch::None;
+            receiver.pass_batch(end);
+            receiver.count_limits_from(self.now);
         }
     }
 
@@ -171,12 +175,14 @@ impl Raft<'_> {
     /// Returns the response for a follower's forwarder.
     pub(crate) fn forward_response(&mut self, to: NodeId) -> Option<ForwardResponse> {
         let (rounds, is_supported) = (self.state.read_rounds, self.all_support(Capabilities::CLIENTS));
+        let now = self.now;
         let receiver = &mut self.peer(to).expected()?.receiver;
         if receiver.is_opening {
-            if !rounds.is_completed(receiver.round) {
+            if !rounds.is_completed(receiver.round()) {
                 return None;
             }
             receiver.is_opening = false;
+            receiver.count_limits_from(now);
             if !is_supported {
                 receiver.outcome = ForwardOutcome::Unsupported;
             }

@@ -284,7 +284,7 @@ impl Raft<'_> {
                 peer.pending.set(Pending::READ_INDEX_RESPONSE);
                 self.state.changes.peers.insert(peer.node);
             }
-            if peer.receiver.is_opening && rounds.is_completed(peer.receiver.round) {
+            if peer.receiver.is_opening && rounds.is_completed(peer.receiver.round()) {
                 peer.pending.set(Pending::FORWARD_RESPONSE);
                 self.state.changes.peers.insert(peer.node);
             }

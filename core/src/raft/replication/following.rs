@@ -62,9 +62,9 @@ impl Following {
         self.confirm_round
     }
 
-    /// Returns whether the leader has said that it lacks this feature.
-    pub(crate) fn leader_lacks(&self, feature: Capabilities) -> bool {
-        self.capabilities.is_some_and(|leader| !leader.has(feature))
+    /// Returns whether the leader has this feature; `None` until it has said so.
+    pub(crate) fn leader_has(&self, feature: Capabilities) -> Option<bool> {
+        self.capabilities.map(|leader| leader.has(feature))
     }
 
     /// Lets the leader ask for a response at any moment, for the explorer.

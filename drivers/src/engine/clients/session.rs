@@ -2,8 +2,11 @@
 //! thesis, section 6.3).
 
 use core::fmt;
+use core::iter::once;
 
-use quoring_core::{ClientId, CloseReason, CommandStatus, ForwarderState, Instant, Lost, Refused, RequestId, Term};
+use quoring_core::{
+    ClientId, CloseReason, CommandStatus, Duration, ForwarderState, Instant, Lost, Refused, RequestId, Term,
+};
 use quoring_ring::Kind;
 
 use crate::engine::Core;
@@ -21,7 +24,7 @@ pub(crate) struct Submission {
 enum Attempt {
     /// There is none, or it was lost.
     None,
-    /// This node leads, and the request waits for space in its log.
+    /// The request waits for space in this leader's log, or for a read round.
     AwaitingSpace,
     /// The request waits until this forwarder is open and has space.
     Opening(ClientId),
@@ -77,7 +80,12 @@ impl Submission {
         matches!(self.attempt, Attempt::AwaitingSpace)
     }
 
-    fn submit(&mut self, raft: &mut Core<'_>, now: Instant, command: &[u8]) -> Result<(), Refused> {
+    /// Returns whether the request may be in a log or in a frame.
+    pub(crate) const fn has_left(&self) -> bool {
+        self.may_be_stored || matches!(self.attempt, Attempt::Direct(_) | Attempt::Forwarded(..))
+    }
+
+    pub(super) fn submit(&mut self, raft: &mut Core<'_>, now: Instant, command: &[u8]) -> Result<(), Refused> {
         if self.is_submitted(raft, command)? {
             return Ok(());
         }
@@ -87,29 +95,48 @@ impl Submission {
                 Err(Refused::Busy) => Attempt::AwaitingSpace,
                 Err(refused) => return Err(refused),
             },
-            None => self.forward(raft, now, command)?,
+            None => {
+                forward(raft, now, command, |raft| raft.forward(now, Kind::Session, once((self.request, command))))?
+            }
         };
         Ok(())
     }
 
-    fn forward(&self, raft: &mut Core<'_>, now: Instant, command: &[u8]) -> Result<Attempt, Refused> {
-        let client = match open_forwarder(raft, now) {
-            Ok(client) => client,
-            // A node that was removed may be added again.
-            Err(Refused::NoLeader | Refused::NotMember) => return Ok(Attempt::None),
-            Err(refused) => return Err(refused),
-        };
-        raft.check_command(command, RequestId::SIZE)?;
-        match raft.forward(now, Kind::Session, core::iter::once((self.request, command))) {
-            Ok(number) => Ok(Attempt::Forwarded(client, number)),
-            Err(refused @ Refused::TooLarge { .. }) => Err(refused),
-            // The forwarder is full or still opening.
-            Err(_) => Ok(Attempt::Opening(client)),
+    /// Does the same for a request that the leader must append `within` this time or not at all.
+    pub(super) fn submit_within(
+        &mut self,
+        raft: &mut Core<'_>,
+        now: Instant,
+        command: &[u8],
+        within: Duration,
+    ) -> Result<(), Refused> {
+        if raft.leads().is_some() {
+            return self.submit(raft, now, command);
         }
+        match raft.leader_checks_time_limits() {
+            Some(false) => return Err(Refused::Unsupported),
+            // The leader names its capabilities in each read round.
+            None if raft.begin_read(now).is_ok() => {
+                self.attempt = Attempt::AwaitingSpace;
+                return Ok(());
+            }
+            _ => {}
+        }
+        self.attempt = forward(raft, now, command, |raft| {
+            let is_checked = raft.leader_checks_time_limits() == Some(true);
+            let limit = raft.time_limit(within).filter(|_| is_checked).ok_or(Refused::Busy)?;
+            let batch = [(limit, &[][..]), (self.request, command)];
+            raft.forward(now, Kind::Session, batch.into_iter()).map_err(|refused| match refused {
+                // The time limit takes some of the space.
+                Refused::TooLarge { .. } => Refused::TooLarge { limit: command.len().saturating_sub(1) },
+                refused => refused,
+            })
+        })?;
+        Ok(())
     }
 
     /// Returns whether the last attempt can still succeed.
-    fn is_submitted(&mut self, raft: &Core<'_>, command: &[u8]) -> Result<bool, Refused> {
+    pub(super) fn is_submitted(&mut self, raft: &Core<'_>, command: &[u8]) -> Result<bool, Refused> {
         let forwarder = raft.forwarder();
         let is_submitted = match self.attempt {
             Attempt::None | Attempt::AwaitingSpace => false,
@@ -146,7 +173,7 @@ impl Submission {
     /// Gives up the last attempt, which may have stored the request. Call this after a snapshot was
     /// restored: it may cover the entry, which the applier then never sees.
     pub(crate) fn discard_attempt(&mut self) {
-        self.may_be_stored |= matches!(self.attempt, Attempt::Direct(_) | Attempt::Forwarded(..));
+        self.may_be_stored = self.has_left();
         self.attempt = Attempt::None;
     }
 
@@ -159,6 +186,28 @@ impl Submission {
             _ if self.may_be_stored => ProposeError::Lost(Lost::LeadershipLost),
             _ => ProposeError::Refused(refused),
         }
+    }
+}
+
+/// Checks the command, and lets `send` give it to the forwarder.
+fn forward(
+    raft: &mut Core<'_>,
+    now: Instant,
+    command: &[u8],
+    send: impl FnOnce(&mut Core<'_>) -> Result<u32, Refused>,
+) -> Result<Attempt, Refused> {
+    let client = match open_forwarder(raft, now) {
+        Ok(client) => client,
+        // A node that was removed may be added again.
+        Err(Refused::NoLeader | Refused::NotMember) => return Ok(Attempt::None),
+        Err(refused) => return Err(refused),
+    };
+    raft.check_command(command, RequestId::SIZE)?;
+    match send(raft) {
+        Ok(number) => Ok(Attempt::Forwarded(client, number)),
+        Err(refused @ Refused::TooLarge { .. }) => Err(refused),
+        // The forwarder is full or still opening.
+        Err(_) => Ok(Attempt::Opening(client)),
     }
 }
 

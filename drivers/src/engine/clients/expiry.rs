@@ -1,0 +1,120 @@
+//! Commands that expire.
+//!
+//! # The promise
+//! The command takes effect only if two things happen between the call and the deadline: a majority
+//! commits an entry, and then a leader puts the command into its log. [`Refused::Expired`] says
+//! that it has not taken effect and never will. The deadline assumes clocks that run on, at rates
+//! within 12 % of each other. The result assumes nothing about clocks.
+//!
+//! The commit itself can have no deadline: a new leader that finds the entry cannot know whether
+//! the old one has applied it.
+//!
+//! # How
+//! An expired command never enters a log, so appliers, replays and snapshots have nothing to
+//! decide. The client uses *inquiries*: entries without an effect, whose outcome is that of the
+//! command, or [`Lost::NotStored`] if it has not been applied.
+//!
+//! ```text
+//!   New --> Probing --(1)--> Ready --(2)--> Sent --(3)--> Inquiring
+//!                              ^------------(4)---------------'
+//! ```
+//!
+//! 1. An inquiry is applied. A node that is cut off gets no further, even if it still leads.
+//! 2. The command is appended here, or forwarded with a time limit. There is only this one attempt.
+//! 3. The attempt is lost, or the deadline has come.
+//! 4. Another inquiry is applied without the command. It went to the same leader after the attempt,
+//!    or to a later one. So no log that has the inquiry can have that attempt behind it.
+//!
+//! At the deadline, the command expires in any state before `Sent`.
+
+use quoring_core::{Inquiry, Instant, Lost, Refused, RequestId};
+
+use super::{ProposeError, Submission};
+use crate::engine::Core;
+
+/// How far a command with a deadline is.
+#[derive(Clone, Copy)]
+pub(crate) struct Expiry {
+    pub(crate) deadline: Instant,
+    phase: ExpiryPhase,
+    /// The form of the last inquiry.
+    inquiry: Inquiry,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ExpiryPhase {
+    New,
+    Probing,
+    Ready,
+    Sent,
+    Inquiring,
+}
+
+impl Expiry {
+    pub(crate) const fn new(deadline: Instant) -> Self {
+        Self { deadline, phase: ExpiryPhase::New, inquiry: Inquiry::Odd }
+    }
+
+    /// Returns what to submit for the command's `request`: at first, and after each
+    /// [`Lost::NotStored`].
+    pub(crate) fn next_submission(&mut self, request: RequestId) -> Submission {
+        if self.is_new() {
+            self.phase = ExpiryPhase::Probing;
+            return Submission::new(self.inquiry.about(request));
+        }
+        self.phase = ExpiryPhase::Ready;
+        Submission::new(request)
+    }
+
+    /// Takes the submission as far as it can go, and may replace it by one with another key. Also
+    /// call it at the deadline.
+    pub(crate) fn poll(
+        &mut self,
+        submission: &mut Submission,
+        raft: &mut Core<'_>,
+        now: Instant,
+        command: &[u8],
+    ) -> Result<(), ProposeError> {
+        if self.has_expired(now) {
+            return Err(Refused::Expired.into());
+        }
+        if self.phase == ExpiryPhase::Sent && (!submission.is_submitted(raft, command)? || now >= self.deadline) {
+            self.phase = ExpiryPhase::Inquiring;
+            self.inquiry = self.inquiry.next();
+            *submission = Submission::new(self.inquiry.about(submission.key().request));
+        }
+        match self.phase {
+            ExpiryPhase::New | ExpiryPhase::Sent => {}
+            ExpiryPhase::Probing => submission.submit(raft, now, &[])?,
+            ExpiryPhase::Ready => {
+                submission.submit_within(raft, now, command, self.deadline - now)?;
+                if submission.has_left() {
+                    self.phase = ExpiryPhase::Sent;
+                }
+            }
+            ExpiryPhase::Inquiring => submission.submit(raft, now, &[]).map_err(|refused| match refused {
+                Refused::Halted => Lost::Halted,
+                _ => Lost::LeadershipLost,
+            })?,
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_new(&self) -> bool {
+        self.phase == ExpiryPhase::New
+    }
+
+    /// Returns whether the client no longer watches for the command's own entry.
+    pub(crate) fn is_inquiring(&self) -> bool {
+        self.phase == ExpiryPhase::Inquiring
+    }
+
+    /// Returns whether the command may be in a log or in a frame.
+    pub(crate) const fn has_left(&self) -> bool {
+        matches!(self.phase, ExpiryPhase::Sent | ExpiryPhase::Inquiring)
+    }
+
+    pub(crate) fn has_expired(&self, now: Instant) -> bool {
+        now >= self.deadline && !self.has_left()
+    }
+}
