@@ -36,6 +36,8 @@ mod node;
 #[doc(hidden)]
 pub mod parts;
 pub mod plain;
+#[cfg(feature = "std")]
+mod readable;
 #[cfg(feature = "recording")]
 pub mod recording;
 mod shared;

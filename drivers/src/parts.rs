@@ -4,6 +4,8 @@
 pub use quoring_ring::Memory;
 
 pub use crate::plain::memory::{Parts, Sizes};
+#[cfg(feature = "std")]
+pub use crate::readable::Readable;
 
 /// Lets the core of `node` run the code of a microcontroller, for the simulator.
 #[cfg(feature = "general-rules")]

@@ -184,6 +184,7 @@ fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Execut
     }
     spec.show_status(&status, lease);
     world.slots[id].halt.update(|before| halt.or(before));
+    world.trace_output(id, node.output_lease().end());
 }
 
 /// Applies and answers committed commands, saves and restores snapshots.

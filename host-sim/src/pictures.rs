@@ -62,7 +62,11 @@ impl RunPicture {
 
     /// Returns the page of the run: a lane for each node, and the frames between them.
     pub(crate) fn html(&self) -> String {
-        let script = concat!(include_str!("pictures/run.js"), include_str!("pictures/timeline.js"));
+        let script = concat!(
+            include_str!("pictures/run.js"),
+            include_str!("pictures/timeline.js"),
+            include_str!("pictures/output.js")
+        );
         let Self { command, result, is_clean, nodes, events } = self;
         let events: Vec<_> = events.iter().filter_map(event_value).collect();
         let data =

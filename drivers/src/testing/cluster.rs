@@ -14,6 +14,7 @@ use quoring_flash_log::{Layout, Medium, Owner, PagedLog};
 
 use super::flash::TestFlash;
 use super::{Executor, VirtualClock};
+use crate::readable::Readable;
 use crate::transport::memory::{Error, MemoryNetwork, MemoryTransport};
 use crate::{Application, Node, Platform, Resources, SessionId, Transport};
 
@@ -124,7 +125,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
             };
             let response = session.propose(command).await;
             self.session.set(Some((session.id(), session.next_sequence())));
-            response.unwrap_or_else(|error| panic!("the command {command:?}: {error}"))
+            response.unwrap_or_else(|error| panic!("the command {}: {error}", Readable(command)))
         })
     }
 
@@ -151,7 +152,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         let states: Vec<_> = states.collect();
         let (first, expected) = states.first().expect("a node runs");
         if let Some((other, state)) = states.iter().find(|(_, state)| state != expected) {
-            panic!("node {first} has the state {expected:?}, and node {other} has {state:?}");
+            panic!("node {first} has the state {}, and node {other} has {}", Readable(expected), Readable(state));
         }
         self.members[*first].state.borrow().clone()
     }

@@ -102,6 +102,7 @@ impl MainLoop<'_, '_> {
         let status = node.status();
         spec.show_status(&status, node.lease_end());
         state.show_early_commands();
+        spec.world.trace_output(spec.node, node.output_lease().end());
         if !slot.has_faulted.get() {
             requests.answer(node, &status);
         }

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use embassy_futures::block_on;
+use quoring::parts::Readable;
 use quoring::{Application, CommandContext, Duration, LogIndex, Response, Timestamp};
 
 use crate::faults::NEW;
@@ -126,35 +127,38 @@ impl Subjects {
         let subject = &mut self.each[node];
         let effect = (subject.apply(command, context.with_command_version(version)), subject.save());
         let (response, state) = &*self.effects.entry(context.index().0).or_insert_with(|| effect.clone());
-        let (first, own) = (&response[..], &effect.0[..]);
-        require!(first == own, "responded to the command {command:?} with {own:?}, another time with {first:?}")?;
-        let own = &effect.1;
-        require!(state == own, "has the state {own:?} after the command {command:?}, another time {state:?}")?;
+        let command = Readable(command);
+        let [first, own] = [response, &effect.0].map(|response| Readable(response));
+        require!(first == own, "responded to the command {command} with {own}, another time with {first}")?;
+        let [first, own] = [state, &effect.1].map(|state| Readable(state));
+        require!(first == own, "has the state {own} after the command {command}, another time {first}")?;
         self.check_deadline(node, effect.1)
     }
 
     /// Handles the deadlines that have come, and compares the effect with that on other nodes.
     fn pass_time(&mut self, node: usize, commands: u64, now: Timestamp) -> Result<Vec<u8>, String> {
         self.each[node].pass_time(now)?;
-        let own = self.each[node].save();
-        let first = self.timers.entry((commands, now.0)).or_insert_with(|| own.clone());
-        require!(*first == own, "has the state {own:?} after its deadline at {} us, another time {first:?}", now.0)?;
-        self.check_deadline(node, own)
+        let state = self.each[node].save();
+        let first = Readable(self.timers.entry((commands, now.0)).or_insert_with(|| state.clone()));
+        let own = Readable(&state);
+        require!(first == own, "has the state {own} after its deadline at {} us, another time {first}", now.0)?;
+        self.check_deadline(node, state)
     }
 
     /// Checks that the deadline depends on the saved state alone, and returns that state.
     fn check_deadline(&mut self, node: usize, state: Vec<u8>) -> Result<Vec<u8>, String> {
         let own = self.each[node].deadline();
         let first = *self.deadlines.entry(state.clone()).or_insert(own);
-        require!(first == own, "has the deadline {own:?} with the saved state {state:?}, another time {first:?}")?;
+        let saved = Readable(&state);
+        require!(first == own, "has the deadline {own:?} with the saved state {saved}, another time {first:?}")?;
         Ok(state)
     }
 
     fn restore(&mut self, node: usize, state: &[u8]) -> Result<(), String> {
         let subject = &mut self.each[node];
-        subject.restore(state).map_err(|error| format!("did not restore the state {state:?}: {error}"))?;
+        subject.restore(state).map_err(|error| format!("did not restore the state {}: {error}", Readable(state)))?;
         let restored = subject.save();
-        require!(restored == state, "restored the state {state:?} as {restored:?}")?;
+        require!(restored == state, "restored the state {} as {}", Readable(state), Readable(&restored))?;
         self.check_deadline(node, restored).map(drop)
     }
 }

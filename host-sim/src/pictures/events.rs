@@ -119,6 +119,14 @@ named_enum! {
     }
 }
 
+impl Happening {
+    /// Returns the note that the output lease of a node now ends after this many microseconds.
+    /// `run.js` reads the number.
+    pub(crate) fn output_lease(node: usize, micros: u64) -> Self {
+        Self::Note { node: Some(node), name: "output lease".into(), text: format!("{micros} us left") }
+    }
+}
+
 impl NodeState {
     /// Returns the state of a node that has no log yet, or none at all.
     pub(crate) const fn without_log(role: NodeRole, term: u32) -> Self {

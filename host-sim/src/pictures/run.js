@@ -21,6 +21,16 @@ const laneOf = node => lanes[node] ??= {
 };
 for (let node = 0; node < data.nodes; node++) laneOf(node);
 
+// The times in which a node may drive the output. There are none without leases.
+const drives = [];
+
+/// Notes that, from `time` on, a node may drive until `to`.
+function driveUntil(time, node, to) {
+  const current = drives.findLast(drive => drive.node === node && drive.to >= time);
+  if (current) current.to = to;
+  else if (to > time) drives.push({ from: time, to, node, term: laneOf(node).spans.at(-1).term });
+}
+
 const readers = {
   state(time, node, role, term, ...indices) {
     const { spans, points } = laneOf(node), last = spans.at(-1);
@@ -28,6 +38,7 @@ const readers = {
       last.to = time;
       spans.push({ from: time, to: end, role, term, first: points.length });
     }
+    if (role === "off" || role === "starting") driveUntil(time, node, time);
     points.push([time, ...indices]);
     const [accepted, , committed] = indices;
     if (committed > commits.at(-1)[1]) {
@@ -50,6 +61,7 @@ const readers = {
     links.push({ from: time, to: end, sides, isCut });
   },
   note(time, node, name, text) {
+    if (name === "output lease") return driveUntil(time, node, Math.min(end, time + Number.parseInt(text)));
     if (name === "invoke") [requests, waitingSince] = [requests + 1, waitingSince ?? time];
     if (name === "complete" && --requests === 0 && !isPending) waitingSince = null;
     const isFault = /^(fault|halt|violation|flash error|store error|store hangs|bit rot)$/.test(name);
@@ -71,6 +83,16 @@ for (const { from, to } of [...reigns].sort((a, b) => a.from - b.from)) {
   if (!last || to > last.from) vacancies.push({ from: to, to: end });
 }
 
+// The times in which nobody drives, after the first driver, and those in which two do.
+const gaps = [], overlaps = [];
+let drivenUntil = drives[0]?.from ?? end;
+for (const { from, to } of drives) {
+  if (from > drivenUntil) gaps.push({ from: drivenUntil, to: from });
+  if (from < drivenUntil) overlaps.push({ from, to: Math.min(to, drivenUntil) });
+  drivenUntil = Math.max(drivenUntil, to);
+}
+if (drivenUntil < end) gaps.push({ from: drivenUntil, to: end });
+
 const pauses = waits.filter(({ from, to }) => to - from > Math.max(2e5, end / 50));
 const longest = spans => spans.reduce((most, { from, to }) => Math.max(most, to - from), 0);
 
@@ -88,6 +110,8 @@ for (const { name, spans } of lanes) {
 const story = [
   ...reigns.map(({ from, node, term }) => ({ time: from, main: true, term, text: `Node ${node} leads term ${term}` })),
   ...pauses.map(({ from, to }) => ({ time: from, to, main: true, bad: true, text: `No commits for ${duration(to - from)}` })),
+  ...gaps.map(({ from, to }) => ({ time: from, to, main: true, bad: true, text: `Nobody drives for ${duration(to - from)}` })),
+  ...overlaps.map(({ from, to }) => ({ time: from, to, main: true, bad: true, text: `Two nodes drive for ${duration(to - from)}` })),
   ...outages.map(({ from, to, name, count }) => ({
     time: from, to, main: to - from > end / 50,
     text: `${count === lanes.length ? "All nodes are" : count > 1 ? `${count} nodes are` : `${name} is`} off for ${duration(to - from)}`,

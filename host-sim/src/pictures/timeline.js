@@ -2,7 +2,8 @@
 
 // ---- The canvases
 
-const LEFT = 136, TOP = 44;
+const OUTPUT_TOP = 44, OUTPUT_HEIGHT = 20;
+const LEFT = 136, TOP = drives.length ? OUTPUT_TOP + OUTPUT_HEIGHT + 12 : OUTPUT_TOP;
 const canvas = $("lanes"), overview = $("overview"), cache = document.createElement("canvas");
 let view = { from: 0, to: end }, selected = null, hover = null, matches = [], targets = [], frameRequest = 0;
 let laneHeight = 80, width = 0, hidden = 0;
@@ -29,6 +30,7 @@ function drawLanes() {
   c.clip();
   drawAxis(c, height);
   drawLinks(c);
+  drawOutput(c);
   const scale = indexScale();
   lanes.forEach((lane, node) => drawLane(c, lane, node, scale));
   drawFrames(c);
@@ -250,6 +252,7 @@ function drawCursor() {
   }
   c.fillStyle = colors.card;
   c.fillRect(0, 0, LEFT, canvas.height);
+  nameOutput(c, time);
   lanes.forEach(({ name, spans, points }, node) => {
     const top = laneTop(node);
     const { role, term } = spans.findLast(span => span.from <= time) ?? { role: "off" };
@@ -452,7 +455,8 @@ $("command").textContent = data.command;
 document.title = data.command;
 for (const [name, value] of [["entries", commits.at(-1)[1]],
   ["leaders", reigns.length], ["events", events.length],
-  ["no leader, at most", duration(longest(vacancies))], ["no commit, at most", duration(longest(waits))]]) {
+  ["no leader, at most", duration(longest(vacancies))], ["no commit, at most", duration(longest(waits))],
+  ...drives.length ? [["no driver, at most", duration(longest(gaps))]] : []]) {
   const fact = $("facts").appendChild(document.createElement("div"));
   fact.appendChild(document.createElement("dt")).textContent = name;
   fact.appendChild(document.createElement("dd")).textContent = value;

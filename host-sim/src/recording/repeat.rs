@@ -224,6 +224,7 @@ impl Board {
                 continue;
             }
             self.inputs += 1;
+            let output_end = core.reader.lease();
             match item {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
@@ -239,6 +240,9 @@ impl Board {
             }
             let events = std::iter::from_fn(|| core.raft.poll_event());
             self.events.extend(events.map(|event| (now.0, note("event", event.to_string()))));
+            if core.reader.lease() != output_end {
+                self.events.push((now.0, Happening::output_lease(node, core.reader.lease().saturating_sub(now.0))));
+            }
             // These inputs only prepare the next one.
             use Input::{Progress, Rejected, Request};
             if !matches!(

@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use std::io::{self, Write};
 use std::sync::mpsc::Sender;
 
-use quoring::{ClusterId, DEFAULT_CRC32C, EntryId, Status};
+use quoring::{ClusterId, DEFAULT_CRC32C, EntryId, Instant, Status};
 use quoring_core::wire::{
     Append, AppendRefusal, AppendResponse, Envelope, Forward, ForwardResponse, Frame, FrameError, InstallSnapshot,
     Items, Message, ReadIndexRequest, Recover, SnapshotResponse, VoteRequest, VoteResponse,
@@ -103,6 +103,15 @@ impl World {
     pub(crate) fn record(&self, what: impl FnOnce() -> Happening) {
         if let Some(events) = &self.trace.events {
             let _ = uncounted(|| events.send(RunEvent { micros: self.now(), what: what() }));
+        }
+    }
+
+    /// Tells the receiver of events if the output lease of a node has a new `end` on its clock.
+    pub(crate) fn trace_output(&self, node: usize, end: Instant) {
+        let slot = &self.slots[node];
+        if slot.traced_output.replace(end) != end {
+            let left = || slot.clock.borrow().world_time(end.0).saturating_sub(self.now());
+            self.record(|| Happening::output_lease(node, left()));
         }
     }
 

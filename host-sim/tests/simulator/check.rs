@@ -93,6 +93,15 @@ fn an_application_with_a_mistake_is_found() {
     fails("unknown command", || check_with(with(Fault::Panic), 0, short_or_long, 1..=20));
 }
 
+#[test]
+fn a_command_that_is_text_is_shown_as_text_and_stays_text_in_the_page() {
+    let create = || Values { fault: Some(Fault::SaveInPart), ..Values::default() };
+    let message = fails(r#"the command "</""#, || check_with(create, 0, |_| b"</".to_vec(), 21..=40));
+    let (_, rest) = message.split_once("; ").unwrap();
+    let page = std::fs::read_to_string(rest.split_once(" shows the run").unwrap().0).unwrap();
+    assert!(page.contains(r#"the command \"\u003c/\""#));
+}
+
 fn open_or_close(random: u64) -> Vec<u8> {
     if random.is_multiple_of(8) { b"close".into() } else { b"open".into() }
 }
