@@ -138,12 +138,14 @@ static void call(quoring_t *node)
     quoring_event_t event;
     quoring_counter_t counter;
     switch (random_below(24)) {
-    case 0: case 1: case 2: request = quoring_submit(node, OR_NULL(bytes), random_below(99) ? size : SIZE_MAX); break;
+    case 0: case 1: request = quoring_submit(node, OR_NULL(bytes), random_below(99) ? size : SIZE_MAX); break;
+    case 2: request = quoring_submit_within(node, OR_NULL(bytes), random_below(99) ? size : SIZE_MAX, mostly(SECOND)); break;
     case 3: request = quoring_read(node); break;
     case 4: request = quoring_transfer(node, (uint8_t)mostly(random_below(4))); break;
     case 5: request = quoring_set_members(node, mostly(random_below(8)), mostly(0)); break;
     case 6: case 7: case 8: quoring_result(node, request - (int)random_below(4), OR_NULL(response), OR_NULL(&size)); break;
-    case 9: case 10: quoring_forget(node, (int)mostly((uint32_t)request - random_below(4))); break;
+    case 9: quoring_cancel(node, (int)mostly((uint32_t)request - random_below(4))); break;
+    case 10: quoring_forget(node, (int)mostly((uint32_t)request - random_below(4))); break;
     case 11: quoring_status(node, OR_NULL(&status)); break;
     case 12: quoring_peer(node, (uint8_t)mostly(1), OR_NULL(&peer)); break;
     case 13: if (quoring_waits_for(node, OR_NULL(bytes), size) == QUORING_OK) CHECK(strlen(bytes) < size); break;

@@ -93,6 +93,43 @@ static void a_command_waits_for_an_erase_but_not_for_a_timeout(void)
     }
 }
 
+static quoring_request_t submit_within(board_t *board, uint32_t us)
+{
+    uint32_t command[2] = {board->config.id, ++board->commands};
+    board->next_poll = 0;
+    return quoring_submit_within(board->node, command, sizeof command, us);
+}
+
+static void a_command_on_an_unplugged_board_expires(uint64_t seed)
+{
+    board_t *leader = new_cluster(seed);
+    board_t *board = seed % 2 ? leader : other_than(leader);
+    EXPECT(await_result(board, submit_within(board, SECOND)), QUORING_OK);
+    board->is_cut_off = true;
+    EXPECT(await_result(board, submit_within(board, SECOND)), QUORING_E_EXPIRED);
+    EXPECT(quoring_forget(board->node, submit_within(board, SECOND)), QUORING_OK);
+    run(60 * SECOND);
+    board->is_cut_off = false;
+    run(10 * SECOND);
+    CHECK(agreed_state().applied == 1);
+}
+
+static void only_a_command_that_has_not_left_is_taken_back(void)
+{
+    board_t *leader = new_cluster(8);
+    quoring_request_t sent, waiting;
+    run_commands(leader, 1);
+    sent = submit(leader);
+    waiting = submit(leader);
+    quoring_poll(leader->node);
+    EXPECT(quoring_cancel(leader->node, sent), QUORING_E_UNKNOWN);
+    EXPECT(quoring_cancel(leader->node, waiting), QUORING_OK);
+    EXPECT(quoring_cancel(leader->node, waiting), QUORING_E_REQUEST);
+    EXPECT(quoring_cancel(leader->node, QUORING_E_FULL), QUORING_E_FULL);
+    EXPECT(await_result(leader, sent), QUORING_OK);
+    CHECK(agreed_state().applied == 2);
+}
+
 int main(void)
 {
     a_read_does_not_share_a_confirmation_that_began_before_it();
@@ -102,5 +139,7 @@ int main(void)
     forgetting_a_refused_request_returns_its_error();
     a_request_that_is_not_done_has_an_empty_response();
     a_command_waits_for_an_erase_but_not_for_a_timeout();
+    for (uint64_t seed = 1; seed <= 10; seed++) a_command_on_an_unplugged_board_expires(seed);
+    only_a_command_that_has_not_left_is_taken_back();
     return 0;
 }

@@ -6,6 +6,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
 use quoring::store::ReadError;
+use quoring::store::mock::{ChipKind, MockSpiChip};
+use quoring::store::nor::BackgroundLog;
+use quoring::store::spi::{Fram, FramLog, SpiFlash};
 use quoring::testing::{check_clock, check_clock_over_time, check_store, check_transport};
 use quoring_ring::Records;
 
@@ -40,6 +43,25 @@ impl LogStore for Wrong {
     async fn read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<Self::Error>> {
         self.0.read(LogIndex(index.0 - u64::from(self.1 == "rule 6" && index.0 > 1)), buffer).await
     }
+}
+
+#[test]
+fn fram_keeps_the_contract_of_a_store() {
+    for (kind, size) in [(ChipKind::Fram, 32 << 10), (ChipKind::Mram, 128 << 10)] {
+        let chip = MockSpiChip::new(kind, size);
+        let fram = || Fram::new(chip.clone(), size).unwrap();
+        block_on(check_store(CLUSTER, || FramLog::<_, 1024, 23, 256>::open_fram(fram(), CLUSTER, node_id(0)).unwrap()));
+    }
+}
+
+#[test]
+fn flash_that_erases_in_the_background_keeps_the_contract_of_a_store() {
+    let chip = MockSpiChip::new(ChipKind::Flash, 64 << 10);
+    let flash = || SpiFlash::new(chip.clone(), 64 << 10).unwrap();
+    let open = || BackgroundLog::<_, _, 8, 1, 256>::open_background(flash(), clock(), CLUSTER, node_id(0)).unwrap();
+    let start = now();
+    check_store(CLUSTER, open).wait();
+    assert!(now() > start, "the log sleeps during an erase");
 }
 
 #[test]

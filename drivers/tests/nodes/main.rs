@@ -8,6 +8,7 @@ mod contracts;
 mod detached_save;
 mod device_failures;
 mod digests;
+mod expiry;
 mod factory;
 mod generations;
 mod in_process;

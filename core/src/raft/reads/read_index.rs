@@ -337,13 +337,18 @@ impl Raft<'_> {
     /// Returns the request to confirm the round in progress. A peer that has not reported all
     /// features is asked also if the round is complete.
     pub(crate) fn confirm_request(&mut self, to: NodeId) -> Option<ConfirmLeadership> {
-        let capabilities = self.peer(to).expected()?.capabilities;
+        let is_alone = self.state.read_rounds.confirmed.without(self.config.id).is_empty();
+        let peer = self.peer(to).expected()?;
+        // The rounds of a single voter end at once. A learner that reads must hear of them all the
+        // same, to learn the leader's capabilities.
+        let must_hear = is_alone && peer.pending_read.is_some();
+        let capabilities = peer.capabilities;
         let must_report = self.must_report(capabilities) || self.asks_for_fitness();
         #[cfg(feature = "versions")]
         let must_report = must_report || self.must_report_again(to);
         let (capabilities, promise) = (self.config.capabilities, self.asked_promise());
         let confirm = ConfirmLeadership { round: self.state.read_rounds.wire_number, capabilities, promise };
-        (self.state.read_rounds.in_progress || must_report).then_some(confirm)
+        (self.state.read_rounds.in_progress || must_report || must_hear).then_some(confirm)
     }
 }
 

@@ -243,6 +243,7 @@ static void change_leader_and_members(void)
     CHECK(quoring_counter(old->node, 0, &counter) == QUORING_OK);
     add_text(counter.name);
     CHECK(quoring_suspect_leader(old->node) == QUORING_OK);
+    CHECK(quoring_cancel(old->node, quoring_submit_within(old->node, "", 0, 1000)) == QUORING_OK);
     CHECK(quoring_forget(old->node, quoring_read(old->node)) == QUORING_OK);
     check_totals();
 }
