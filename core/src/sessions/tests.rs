@@ -258,3 +258,22 @@ fn no_image_causes_a_panic() {
         assert!(table.len <= 3);
     }
 }
+
+#[test]
+fn an_inquiry_changes_nothing_and_only_its_own_entry_says_that_a_request_is_missing() {
+    let mut slots = [Session::FREE; 1];
+    let mut table = SessionTable::new(&mut slots);
+    let request = RequestId { client: ClientId(1), sequence: 1, session: 5 };
+    table.process(LogIndex(5), &RequestId { sequence: 0, session: 1, ..request });
+    let inquiries = [Inquiry::Odd, Inquiry::Even].map(|inquiry| inquiry.about(request));
+    for inquiry in &inquiries {
+        assert_eq!(table.outcome(LogIndex(5), inquiry), None);
+        assert_eq!(table.process(LogIndex(6), inquiry), RequestAction::Respond(Err(Lost::NotStored)));
+    }
+    assert!(table.last_uses().eq([(request.client, LogIndex(5))]));
+    assert_eq!(table.process(LogIndex(7), &request), RequestAction::Apply);
+    table.record_response(LogIndex(7), &request, &b"done".into());
+    for inquiry in &inquiries {
+        assert_eq!(table.outcome(LogIndex(7), inquiry), Some(Ok(b"done".into())));
+    }
+}

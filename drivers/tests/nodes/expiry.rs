@@ -58,6 +58,44 @@ fn the_leader_drops_a_late_repeat_also_if_its_client_is_gone() {
 }
 
 #[test]
+fn a_late_command_of_another_session_does_not_lengthen_the_time() {
+    let (cluster, [leader, follower, _]) = elect();
+    let [session, other] = [(); 2].map(|()| leak(follower.open_session()));
+    follower.application().stop();
+    leader.commit(b"first");
+    let client = session.propose_before(b"close", now() + ms(50)).start_waiting();
+    cluster.links.lose(|message| matches!(message, Message::Forward(_)));
+    let _ordinary = other.propose(b"log").start_waiting();
+    follower.application().resume();
+    sleep(ms(500));
+    cluster.links.heal();
+    sleep(ms(500));
+    assert_eq!(client.outcome(), TOO_LATE);
+    assert_eq!(cluster.history(), "first, log");
+}
+
+#[test]
+fn a_repeat_of_the_first_inquiry_does_not_pass_for_the_second() {
+    let (cluster, [leader, follower, successor]) = elect();
+    let session = leak(follower.open_session());
+    follower.application().stop();
+    leader.commit(b"first");
+    let client = session.propose_before(b"close", now() + ms(300)).start_waiting();
+    // The follower repeats its inquiry to the successor, and gets that entry after the deadline.
+    follower.misses(|message| matches!(message, Message::Append(_)));
+    leader.hand_over(successor);
+    idle();
+    successor.read().wait().unwrap();
+    idle();
+    follower.application().resume();
+    sleep(ms(400));
+    assert_eq!(successor.history(), "first, close");
+    cluster.links.heal();
+    sleep(ms(2000));
+    assert_eq!(client.outcome(), Ok(response(2)));
+}
+
+#[test]
 fn a_command_goes_to_the_next_leader_while_there_is_time() {
     let (cluster, [leader, follower, _]) = elect();
     let session = leak(follower.open_session());
