@@ -88,6 +88,8 @@ pub(crate) struct SharedSlot {
     pub(crate) output_end: Cell<Instant>,
     /// When the checks of its control loop pass again; `None` if the node knows that they do.
     pub(crate) unfit_until: Cell<Option<Micros>>,
+    /// The end of its output lease that the trace shows.
+    pub(crate) traced_output: Cell<Instant>,
     pub(crate) application: RefCell<Application>,
     /// The last entry covered by the snapshot that its application saved last.
     pub(crate) saving_up_to: Cell<Option<u64>>,

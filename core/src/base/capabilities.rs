@@ -6,10 +6,10 @@ use super::members::CAN_CHANGE;
 /// commands; and the number of sessions that the node can keep. Unknown bits are ignored.
 ///
 /// ```text
-///  31        16 15             8 7 5   4          3             2        1         0
-///  +-----------+----------------+---+----------+-------------+------+---------+---------+
-///  | sessions  | command version| 0 | handover | generations | time | members | clients |
-///  +-----------+----------------+---+----------+-------------+------+---------+---------+
+///  31      16 15              8 7 6  5        4          3             2      1         0
+///  +----------+-----------------+---+--------+----------+-------------+------+---------+---------+
+///  | sessions | command version | 0 | limits | handover | generations | time | members | clients |
+///  +----------+-----------------+---+--------+----------+-------------+------+---------+---------+
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -18,6 +18,7 @@ pub struct Capabilities(u32);
 
 const FEATURES: u32 = 0xFF;
 /// Only with forwarded commands: the sender raises its client ids above those of earlier boards.
+/// From a leader, the bit is [`Capabilities::TIME_LIMITS`].
 const RAISES_IDS: u32 = 0x20;
 /// In the report of a follower: it is not fit to drive outputs.
 const UNFIT: u32 = 0x40;
@@ -40,12 +41,15 @@ impl Capabilities {
     pub(crate) const GENERATIONS: Self = Self(8);
     /// Releases the output in a leadership transfer, and takes it over without a wait.
     pub const HANDOVER: Self = Self(16);
+    /// As a leader, checks the time limits of forwarded commands.
+    pub const TIME_LIMITS: Self = Self(32);
     /// All features of this version, with any number of sessions.
     pub const ALL: Self = Self(
         Self::CLIENTS.0
             | Self::HANDOVER.0
             | if CAN_CHANGE { Self::MEMBERS.0 } else { 0 }
             | if cfg!(feature = "time") { Self::TIME.0 } else { 0 }
+            | Self::TIME_LIMITS.0
             | 0xFFFF_0000,
     );
 

@@ -106,6 +106,7 @@ impl MainLoop<'_, '_> {
         spec.show_status(&status, node.lease_end());
         spec.world.drive_output(spec.node, node.output_lease().end());
         state.show_early_commands();
+        spec.world.trace_output(spec.node, node.output_lease().end());
         if !slot.has_faulted.get() {
             requests.answer(node, &status);
         }
