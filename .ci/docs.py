@@ -12,13 +12,15 @@ from urllib.parse import unquote, urlsplit
 
 ROOT = Path(__file__).resolve().parent.parent
 PICTURES = ROOT / "drivers/guide/rustdoc/pictures.txt"
+TYPES = {".png": "image/png", ".svg": "image/svg+xml"}
 
 
 def pictures() -> str:
     """Returns a Markdown definition for each picture, with the picture itself as the address."""
     return "".join(
-        f"[{path.stem}]: data:image/png;base64,{base64.b64encode(path.read_bytes()).decode()}\n"
-        for path in sorted(ROOT.glob("drivers/guide/images/*.png"))
+        f"[{path.stem}]: data:{TYPES[path.suffix]};base64,{base64.b64encode(path.read_bytes()).decode()}\n"
+        for path in sorted(ROOT.glob("drivers/guide/images/*"))
+        if path.suffix in TYPES
     )
 
 

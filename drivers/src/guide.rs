@@ -116,6 +116,16 @@ pages! {
         }
     }
 
+    /// How the next board continues a control loop without a jump.
+    ///
+    #[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
+    regulators: "guide/regulators.md" {
+        listings! {
+            /// The part of the example `regulator` that runs on each board.
+            controller: "examples/regulator/controller.rs"
+        }
+    }
+
     /// Time stamps in entries, and timers of the application.
     time: "guide/time.md"
 

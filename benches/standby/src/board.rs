@@ -61,6 +61,17 @@ impl Board {
         self.node.get().map_or(Instant(0), |node| node.output_lease().end())
     }
 
+    /// Hands over, and again if the output comes back because the successor was too slow.
+    pub(crate) async fn hand_over(&self, pause: Duration) {
+        let clock = &self.processor;
+        loop {
+            if clock.now() < self.lease_end() {
+                _ = self.node().transfer(None).await;
+            }
+            clock.sleep_until(clock.now() + pause).await;
+        }
+    }
+
     /// Stops the application, and gives it a command to apply.
     pub(crate) fn hang(&'static self, application_timeout: Duration) {
         self.node().set_application_timeout(application_timeout);

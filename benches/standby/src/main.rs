@@ -29,6 +29,10 @@ fn main() -> Result<()> {
                 rows.push(table::row(setup, table::RUNS, table::SECONDS).with_context(|| table::title(setup))?);
             }
         }
+        ["--help"] => {
+            println!("{USAGE}");
+            return Ok(());
+        }
         [link, chip, settings @ ..] => {
             let link = Link::ALL.into_iter().find(|known| known.name() == *link).context(USAGE)?;
             let chip = Chip::ALL.into_iter().find(|known| known.name == *chip).context(USAGE)?;

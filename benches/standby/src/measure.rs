@@ -35,8 +35,6 @@ pub struct Times {
 pub struct Calm {
     /// How often the output lost its driver.
     pub drops: usize,
-    /// The least time that was left of the lease.
-    pub reserve: Duration,
     /// The times from a command to its response.
     pub commands: Times,
     /// The percent of the time in which the boards sent.
@@ -52,16 +50,14 @@ pub fn calm(setup: Setup, time: Duration) -> Result<Calm> {
     let take_latencies = || rack.boards.iter().flat_map(|board| board.latencies.take()).collect();
     rack.await_driver(|_| true)?;
     rack.output.borrow_mut().gaps.clear();
-    rack.output.borrow_mut().reserve = None;
     rack.network.take_busy_time();
     take_latencies();
 
     run_for(time);
     let load = 100.0 * rack.network.take_busy_time().0 as f64 / time.0 as f64;
     rack.await_driver(|_| true)?;
-    let output = rack.output.borrow();
-    let reserve = output.reserve.filter(|_| output.gaps.is_empty()).unwrap_or_default();
-    Ok(Calm { drops: output.gaps.len(), reserve, commands: Times::of(take_latencies())?, load })
+    let drops = rack.output.borrow().gaps.len();
+    Ok(Calm { drops, commands: Times::of(take_latencies())?, load })
 }
 
 /// Returns the times without a driver after an incident, each in a new cluster.
@@ -69,7 +65,8 @@ pub fn calm(setup: Setup, time: Duration) -> Result<Calm> {
 /// # Errors
 /// The cluster does not work with these settings.
 pub fn takeovers(setup: Setup, incident: Incident, runs: u64) -> Result<Times> {
-    Times::of((1..=runs).map(|seed| takeover(setup, incident, seed)).collect::<Result<_>>()?)
+    let run = |seed| takeover(setup, incident, seed).with_context(|| format!("{incident:?} in run {seed}"));
+    Times::of((1..=runs).map(run).collect::<Result<_>>()?)
 }
 
 fn takeover(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
@@ -83,7 +80,7 @@ fn takeover(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
     let begin = now();
     match incident {
         Incident::PowerCut => rack.power_off(old),
-        Incident::Handover => board.processor.spawn(async { _ = board.node().transfer(None).await }),
+        Incident::Handover => board.processor.spawn(board.hand_over(rack.timeout)),
         Incident::Unfit => board.processor.spawn(async { board.node().set_fit_until(Instant(0)) }),
         Incident::Hang => board.hang(Duration(rack.timeout.0 / 2)),
     }

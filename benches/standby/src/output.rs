@@ -13,8 +13,6 @@ pub(crate) struct Output {
     end: Instant,
     /// The times without a driver between two leases.
     pub(crate) gaps: Vec<Duration>,
-    /// The least time that was left of a lease when it was extended.
-    pub(crate) reserve: Option<Duration>,
 }
 
 impl Output {
@@ -24,8 +22,6 @@ impl Output {
     /// Two boards drive at once.
     pub(crate) fn update(&mut self, board: usize, end: Instant) {
         if self.driver() == Some(board) {
-            let left = self.end - now();
-            self.reserve = Some(self.reserve.map_or(left, |reserve| reserve.min(left)));
             self.end = end.max(now());
         } else if now() < end {
             assert_eq!(self.driver(), None, "board {board} drives the output, too");

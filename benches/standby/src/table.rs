@@ -9,19 +9,8 @@ use crate::{Chip, Incident, Link, Setup, Times, calm, takeovers};
 pub const NAME: &str = "standby";
 
 /// The titles of the columns.
-pub const HEAD: [&str; 11] = [
-    "link, medium",
-    "timeout",
-    "power cut",
-    "bound",
-    "handover",
-    "unfit",
-    "hang",
-    "command",
-    "% of the link",
-    "drops",
-    "reserve",
-];
+pub const HEAD: [&str; 10] =
+    ["link, medium", "timeout", "power cut", "bound", "handover", "unfit", "hang", "command", "% of the link", "drops"];
 
 /// How often each incident is measured.
 pub const RUNS: u64 = 100;
@@ -36,6 +25,19 @@ pub fn setups() -> Vec<Setup> {
         setups.extend(Chip::ALL.map(|chip| Setup::new(link, chip)));
     }
     setups.extend([Link::CanFd, Link::Rs485].map(|link| Setup::new(link, Chip::FRAM)));
+    let ethernet = Setup { heartbeats: 5, ..Setup::new(Link::Ethernet, Chip::FRAM) };
+    let can = Setup { link: Link::Can, ..ethernet };
+    setups.extend([
+        ethernet.with_timeout(1000),
+        Setup { chip: Chip::SPI_BACKGROUND, ..ethernet.with_timeout(5) },
+        can.with_timeout(1000),
+        Setup { share: Some(100), ..can.with_timeout(1000) },
+        can.with_timeout(50),
+        Setup { rate: 100, ..can.with_timeout(50) },
+        Setup { foreign: 40, ..can.with_timeout(50) },
+        can.with_timeout(25),
+        Setup { share: Some(100), ..can.with_timeout(25) },
+    ]);
     setups
 }
 
@@ -56,7 +58,6 @@ pub fn row(setup: Setup, runs: u64, seconds: u64) -> Result<Vec<String>> {
         both(calm.commands),
         format!("{:.1}", calm.load),
         calm.drops.to_string(),
-        millis(calm.reserve),
     ])
 }
 
