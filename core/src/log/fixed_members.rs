@@ -13,6 +13,10 @@ impl FixedMembers {
         Self(members)
     }
 
+    pub(crate) const fn or_first(self, first: Members) -> Self {
+        if self.0.voters.is_empty() { Self(first) } else { self }
+    }
+
     pub(crate) const fn members(&self) -> &Members {
         &self.0
     }
