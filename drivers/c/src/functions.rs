@@ -216,7 +216,7 @@ pub fn set_shortest_erase(node: Handle, micros: u32) -> Result<(), Code> {
 }
 
 pub fn check_clock(config: In<RawConfig>, shortest: u32, action: Action, context: UserData) -> Result<(), Code> {
-    let clock = Settings::new(config.get()?)?.raw.clock;
+    let clock = Settings::new(&config)?.raw.clock;
     let mut result = Code::OK;
     let checked = check_runs_during(&clock, Duration(shortest.into()), || result = action.run(context));
     result.check()?;
