@@ -101,6 +101,7 @@ impl fmt::Display for Injection {
             Self::FaultingCommand { span } => format!("the next command resets all nodes for {}", time(span)),
             Self::ResetLoop { span, all: true, .. } => format!("all nodes reset again and again for {}", time(span)),
             Self::ResetLoop { span, all: false, .. } => format!("the node resets again and again for {}", time(span)),
+            Self::MakeUnfit { span } => format!("not fit for {}", time(span)),
             Self::SlowLink { span, .. } => format!("power loss, then a slow link for {}", time(span)),
         })
     }

@@ -111,7 +111,11 @@ fn change_at_random(seed: u64, planted: Option<Planted>) {
         match (random.below(5), cluster.leader()) {
             (0 | 1, _) => install(&mut cluster, id, ms(random.pick(&[100, 300, 1000]))),
             (2, Some(leader)) if id == 0 => _ = cluster.call(leader, |raft, now| raft.transfer(now, None)),
-            (2, Some(leader)) => _ = cluster.call(leader, |raft, now| raft.transfer_at_once(now, None)),
+            // The successor may not have heard this leader yet.
+            (2, Some(leader)) => {
+                cluster.play("heal");
+                cluster.command(&format!("transfer {leader} at-once to {id}"));
+            }
             (3, _) => cluster.set_cut(id, true),
             _ => cluster.play("heal"),
         }
