@@ -17,9 +17,9 @@ const PAGE: &str = include_str!("../../../core/WIRE.md");
 const CLUSTER: ClusterId = ClusterId(0xC0_FFEE);
 
 /// The places of the vectors of appends with records.
-const WITH_RECORDS: [usize; 3] = [5, 25, FIRST_WITH_GENERATIONS];
+const WITH_RECORDS: [usize; 3] = [5, 26, FIRST_WITH_GENERATIONS];
 /// The place of the first vector of the section on generations.
-const FIRST_WITH_GENERATIONS: usize = 27;
+const FIRST_WITH_GENERATIONS: usize = 28;
 
 fn envelope(id: Id) -> Envelope {
     Envelope { cluster: CLUSTER, bootstrap_id: 0, ..quoring_tests::envelope(id) }
@@ -90,6 +90,7 @@ fn messages<'b>(records: [&'b [u8]; 3], items: &'b [u8]) -> Vec<Message<'b>> {
         Message::ReadIndex(read),
         Message::ReadIndexResponse(ReadIndexResponse { read, index: last }),
         Message::TimeoutNow(TimeoutNow { last }),
+        Message::TimeoutNow(TimeoutNow { last }.with_release()),
         Message::TransferVote(VoteRequest { term: Term(8), last, last_term: Term(7) }),
         Message::Forward(opening),
         Message::Forward(Forward { first: 4, items, ..opening }),
@@ -146,7 +147,6 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
         let field = match bytes[4] & 31 {
             2 => 23..24,
             10 => 24..28,
-            16 => 36..37,
             21 => 18..20,
             _ => mark(bytes),
         };
@@ -155,6 +155,8 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
             5 => sent.ends_with(&bytes[bytes.len() - 20..]),
             6 => repeats(5, 36, &sent[32..36], bytes[35]),
             11 => repeats(10, 16, &sent[16..20], bytes[19]),
+            // Nodes may have more capabilities than the vector.
+            16 => sent[36] & bytes[36] == bytes[36],
             21 if sent[16] & 31 != bytes[16] & 31 => false,
             _ => !field.is_empty() && sent[field.clone()] == bytes[field.clone()],
         };
@@ -364,15 +366,15 @@ fn frames_of_other_clusters_versions_kinds_and_nodes_are_refused() {
 fn unknown_flags_and_outcomes_are_refused_and_reserved_fields_are_ignored() {
     let vectors = vectors();
     // The place of a vector and of a field, and its highest value.
-    for (vector, at, highest) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (20, 40, 3), (21, 40, 3)] {
+    for (vector, at, highest) in [(2, 20, 1), (3, 20, 1), (4, 42, 3), (5, 42, 3), (21, 40, 3), (22, 40, 3)] {
         (highest + 1..=u8::MAX).for_each(|flags| assert_refused(&vectors[vector].1, at, flags, FrameError::Malformed));
     }
     // The upper bytes of the flags. Only the kinds 3 and 19 have a mark there.
-    for (vector, upper) in [(3, 21..24), (4, 43..44), (5, 43..44), (20, 41..44)] {
+    for (vector, upper) in [(3, 21..24), (4, 43..44), (5, 43..44), (21, 41..44)] {
         upper.for_each(|at| assert_refused(&vectors[vector].1, at, 1, FrameError::Malformed));
     }
-    (5..=u8::MAX).for_each(|outcome| assert_refused(&vectors[18].1, 28, outcome, FrameError::Malformed));
-    for (vector, at) in [(7, 44), (9, 36), (8, 72), (18, 30), (18, 31), (18, 29), (2, 21), (21, 41)] {
+    (5..=u8::MAX).for_each(|outcome| assert_refused(&vectors[19].1, 28, outcome, FrameError::Malformed));
+    for (vector, at) in [(7, 44), (9, 36), (8, 72), (19, 30), (19, 31), (19, 29), (2, 21), (22, 41)] {
         let (title, bytes) = &vectors[vector];
         assert_eq!(envelope(bytes[7]).decode(&with_byte(bytes, at, 0xFF)), envelope(bytes[7]).decode(bytes), "{title}");
     }
