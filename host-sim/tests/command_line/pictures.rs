@@ -53,22 +53,52 @@ fn a_timeline_shows_states_frames_and_faults_in_the_order_of_time() {
     assert!(events(&data, "note").iter().any(|note| note[2] == "fault"));
 }
 
-/// Runs the first part of the page's script, which needs no browser.
-#[test]
-#[ignore = "needs Node.js"]
-fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
-    let (page, data) = page("replay --seed 4 --nodes 3 --entries 200 --faults leader --witness none --timeline");
+/// Runs the first part of the page's script, which needs no browser, and returns the value of an
+/// expression. Checks the syntax of the rest.
+fn evaluate(page: &str, data: &Value, expression: &str) -> Value {
     let (_, script) = page.rsplit_once("<script>").unwrap();
     let (model, drawing) = script.rsplit_once("</script>").unwrap().0.split_once("// Draws the run").unwrap();
     let browser = "const matchMedia = () => ({ matches: false });
         const document = { getElementById: () => ({ textContent: require('fs').readFileSync('run.json') }) };";
-    let result = "console.log(JSON.stringify([reigns.map(it => [it.node, it.term]), story.map(it => it.text)]));";
+    let result = &format!("console.log(JSON.stringify({expression}));");
     write("run.json", data.to_string());
     write("model.js", [browser, model, result].concat());
     write("all.js", [browser, model, "//", drawing].concat());
     let node = |arguments: &[&str]| Command::new("node").args(arguments).current_dir(path("")).output();
     let output = node(&["model.js"]).expect("node is missing: run .ci/setup");
-    let found: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    assert!(node(&["--check", "all.js"]).unwrap().status.success());
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn a_timeline_shows_a_driver_only_while_it_leads_and_a_gap_after_each_loss_of_power() {
+    let run =
+        |seed| page(&format!("replay --seed {seed} --nodes 3 --entries 200 --faults leader --witness none --timeline"));
+    let has_leases = |data: &Value| events(data, "note").iter().any(|note| note[2] == "output lease");
+    let (page, data) = (1..20).map(run).find(|(_, data)| has_leases(data)).expect("a run with leases");
+    let found = evaluate(&page, &data, "{ drives, reigns, gaps, overlaps }");
+    for drive in items(&found["drives"]) {
+        let reign = items(&found["reigns"]).find(|reign| reign["term"] == drive["term"]).unwrap();
+        assert_eq!(drive["node"], reign["node"]);
+        assert!([&reign["from"], &drive["from"], &drive["to"], &reign["to"]].map(Value::as_u64).is_sorted(), "{found}");
+    }
+    let drives = items(&found["drives"]).count();
+    assert!(drives > 2, "{found}");
+    assert!(items(&found["gaps"]).count() >= drives - 1, "{found}");
+    assert_eq!(found["overlaps"], json!([]));
+
+    let lease = |time: u64, node: usize, text: &str| json!(["note", time, node, "output lease", text]);
+    let leases = [lease(10, 0, "50 us left"), lease(40, 1, "50 us left"), lease(80, 1, "0 us left")];
+    let overlaps = evaluate(&page, &json!({ "nodes": 2, "events": leases }), "overlaps");
+    assert_eq!(overlaps, json!([{ "from": 40, "to": 60 }]));
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
+    let (page, data) = page("replay --seed 4 --nodes 3 --entries 200 --faults leader --witness none --timeline");
+    let found = evaluate(&page, &data, "[reigns.map(it => [it.node, it.term]), story.map(it => it.text)]");
     let leads = events(&data, "state").into_iter().filter(|state| state[2] == "leader");
     let mut leaders: Vec<Value> = leads.map(|state| json!([state[1], state[3]])).collect();
     leaders.dedup();
@@ -76,7 +106,6 @@ fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
     let story = found[1].as_array().unwrap();
     let count = |what: &str| story.iter().filter(|text| text.as_str().unwrap().contains(what)).count();
     assert!(count(" leads term ") > 2 && count(" is off for ") >= count(" leads term ") - 1, "{story:?}");
-    assert!(node(&["--check", "all.js"]).unwrap().status.success());
 }
 
 #[test]
