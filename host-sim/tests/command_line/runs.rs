@@ -278,7 +278,7 @@ fn bound_calculates_the_shortest_timeout_with_which_the_output_stays() {
     let usual = shortest("--lease");
     assert!(shortest("--lease --drift 60000") > usual * 112 / 100);
     assert_eq!(bound(&format!("--lease --timeout {usual}us")).code, 0);
-    assert!(bound(&format!("--lease --timeout {}us", usual - 1000)).text(1).contains("the output can drop"));
+    assert_eq!(bound(&format!("--lease --timeout {}us", usual - 1000)).json(1)["timeout_holds"], false);
 }
 
 #[test]
