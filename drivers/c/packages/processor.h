@@ -1,5 +1,6 @@
 /* The choice of the library for a processor. Build systems run this file through the preprocessor,
- * with the flags of the firmware. It leaves the name of a Rust target, `one_file`, or `none`. */
+ * with the flags of the firmware. It leaves the name of a Rust target, `one_file`, `none`, or
+ * `unnamed`. */
 
 #if defined(__BYTE_ORDER__) && __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
 quoring_target "none"
@@ -32,6 +33,10 @@ quoring_target "riscv32imac-unknown-none-elf"
 #else
 quoring_target "riscv32imc-unknown-none-elf"
 #endif
+
+/* This is the default of arm-none-eabi-gcc, if no flag names a processor. */
+#elif defined(__ARM_ARCH_4T__)
+quoring_target "unnamed"
 
 #elif __SIZEOF_POINTER__ == 4
 quoring_target "one_file"

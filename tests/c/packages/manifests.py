@@ -24,8 +24,8 @@ packer = [str(compote), "component", "pack", "--name", "quoring", "--dest-dir", 
 subprocess.run(packer, cwd=packages / "esp-idf/quoring", check=True, stdout=subprocess.DEVNULL)
 with tarfile.open(scratch / f"quoring_{version}.tgz") as archive:
     packed = [Path(name).name for name in archive.getnames()]
-libraries = list(packages.glob("cmake/quoring/lib/riscv*"))
-assert packed.count("libquoring.a") == len(libraries) > 0 and "quoring.c" in packed, packed
+libraries = [*packages.glob("cmake/quoring/lib/riscv*"), *packages.glob("cmake/quoring/lib/*-linux-*")]
+assert packed.count("libquoring.a") == len(libraries) > 1 and "quoring.c" in packed, packed
 
 module = packages / "zephyr/quoring"
 build = YAML().load(module / "zephyr/module.yml")["build"]

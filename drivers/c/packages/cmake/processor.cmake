@@ -27,6 +27,10 @@ function(quoring_choose_target result header)
     message(FATAL_ERROR "Quoring cannot find out the processor, because `${command}` failed. "
       "Correct the flags, or set QUORING_TARGET to a library from Quoring's table of processors.\n"
       "${errors}")
+  elseif(CMAKE_MATCH_1 STREQUAL "unnamed")
+    message(FATAL_ERROR "Quoring sees no flag for the processor in `${command}`. Put -mcpu into "
+      "CMAKE_${language}_FLAGS, or set QUORING_TARGET to a library from Quoring's table of "
+      "processors. For an ARM7 or ARM9, set it to one_file.")
   elseif(CMAKE_MATCH_1 STREQUAL "none")
     message(FATAL_ERROR "Quoring does not run on the processor of `${command}`. It needs a "
       "little-endian processor with 32-bit pointers, or Linux on x86-64 or AArch64. If the "

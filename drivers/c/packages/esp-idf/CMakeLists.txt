@@ -8,6 +8,8 @@ if(CONFIG_IDF_TARGET MATCHES "^esp32(c2|c3)$")
   set(library riscv32imc-unknown-none-elf)
 elseif(CONFIG_IDF_TARGET MATCHES "^esp32(c5|c6|c61|h2)$")
   set(library riscv32imac-unknown-none-elf)
+elseif(CONFIG_IDF_TARGET STREQUAL "linux")
+  set(library @HOST@)
 endif()
 
 if(library)

@@ -20,7 +20,9 @@ root = env.Dir(".").srcnode().abspath
 command = [str(word) for word in env.subst_list("$CC $CFLAGS $CCFLAGS")[0]]
 command[0] = env.WhereIs(command[0]) or command[0]
 command += ["-E", "-P", os.path.join(root, "processor.h")]
-preprocessed = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout
+# Paths in the flags begin at the project.
+project = env.subst("$PROJECT_DIR")
+preprocessed = subprocess.run(command, cwd=project, stdout=subprocess.PIPE, text=True, check=False).stdout
 chosen = re.search(r'quoring_target "(.+)"', preprocessed)
 folder = os.path.join(root, "lib", chosen[1] if chosen else "none")
 

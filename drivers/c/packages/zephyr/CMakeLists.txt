@@ -8,9 +8,11 @@ get_filename_component(root "${CMAKE_CURRENT_LIST_DIR}" DIRECTORY)
 zephyr_include_directories("${root}/include")
 
 set(library "")
-if(CONFIG_64BIT OR CONFIG_BIG_ENDIAN OR NOT (CONFIG_ARM OR CONFIG_RISCV OR CONFIG_XTENSA))
+if(CONFIG_ARCH_POSIX AND CONFIG_64BIT)
+  set(library @HOST@)
+elseif(CONFIG_64BIT OR CONFIG_BIG_ENDIAN OR NOT (CONFIG_ARM OR CONFIG_RISCV OR CONFIG_XTENSA))
   message(FATAL_ERROR "Quoring does not run on the board ${BOARD}. It needs a 32-bit little-endian "
-    "ARM, RISC-V or Xtensa processor. Choose such a board, for example mps2/an385 for QEMU.")
+    "ARM, RISC-V or Xtensa processor. Choose such a board, or the 64-bit form of native_sim.")
 elseif(CONFIG_ARMV6_M_ARMV8_M_BASELINE OR (CONFIG_CPU_CORTEX_M AND CONFIG_TRAP_UNALIGNED_ACCESS))
   set(library thumbv6m-none-eabi)
 elseif(CONFIG_ARMV8_M_MAINLINE AND CONFIG_FP_HARDABI)
