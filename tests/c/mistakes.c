@@ -179,10 +179,48 @@ static void later_firmware_appends_a_field_to_the_state(void)
     updated->state.added = 9;
     run_commands(updated, 30);
     CHECK(agreed_state().applied == 60 && updated->state.added == 0);
-    /* The earlier firmware would lose that field. */
+    /* The earlier firmware runs again while that field is 0. */
     updated->config.app.state_size = offsetof(state_t, added);
     EXPECT(power_on(updated), QUORING_OK);
-    expect_halt(updated, QUORING_E_RESTORE);
+    run_commands(updated, 30);
+    CHECK(agreed_state().applied == 90);
+}
+
+static void earlier_firmware_stops_rather_than_lose_a_field(void)
+{
+    board_t *follower;
+    new_world(6, 3);
+    CONFIGURE(snapshot_after, 10);
+    power_on_all();
+    follower = other_than(await_leader());
+    follower->state.added = 1u << 24;
+    run_commands(follower, 30);
+    follower->config.app.state_size = offsetof(state_t, added);
+    EXPECT(power_on(follower), QUORING_OK);
+    expect_halt(follower, QUORING_E_RESTORE);
+}
+
+static int erase_with_hal_error(void *context, uint32_t offset)
+{
+    (void)offset;
+    if (!((board_t *)context)->node) world.now += MS;
+    return 1;
+}
+
+static void an_error_that_looks_like_a_busy_flash_is_told(void)
+{
+    static uint64_t memory[4096];
+    board_t *board = &world.boards[0];
+    new_world(6, 1);
+    board->config.flash.erase = erase_with_hal_error;
+    board->flash[0] = 0;
+    EXPECT(quoring_format(memory, sizeof memory, &board->config), QUORING_E_FLASH);
+    blank(board);
+    EXPECT(power_on(board), QUORING_OK);
+    run(28 * SECOND);
+    EXPECT(status_of(board).halt, QUORING_OK);
+    run(8 * SECOND);
+    EXPECT(status_of(board).halt, QUORING_E_FLASH);
 }
 
 static void call_back(board_t *board)
@@ -268,6 +306,8 @@ int main(void)
     a_clock_that_wraps_stops_the_node();
     a_second_board_with_the_same_id_stops();
     later_firmware_appends_a_field_to_the_state();
+    earlier_firmware_stops_rather_than_lose_a_field();
+    an_error_that_looks_like_a_busy_flash_is_told();
     calls_from_callbacks_change_nothing();
     a_missing_node_is_an_error();
     memory_and_structures_may_have_any_alignment();

@@ -28,13 +28,15 @@ impl StateMachine for &RawApp {
             return RawApp::restore(self, offset, piece).check().map_err(|_| StateRefused);
         }
         self.with_state(|state| {
-            let rest = state.get_mut(offset..).ok_or(StateRefused)?;
-            match piece.len() {
-                // Earlier firmware has saved a shorter state.
-                0 => rest.fill(0),
-                len => rest.get_mut(..len).ok_or(StateRefused)?.copy_from_slice(piece),
+            let rest = state.get_mut(offset..).unwrap_or_default();
+            if piece.is_empty() {
+                // Earlier firmware may have saved a shorter state.
+                rest.fill(0);
             }
-            Ok(())
+            rest.iter_mut().zip(piece).for_each(|(to, from)| *to = *from);
+            // Later firmware may have saved a longer one. Fields that are still 0 are no loss.
+            let beyond = piece.get(rest.len()..).unwrap_or_default();
+            if beyond.iter().all(|&byte| byte == 0) { Ok(()) } else { Err(StateRefused) }
         })
     }
 }

@@ -1,7 +1,6 @@
 //! The results of `quoring.h`, their texts, and the errors of `quoring` that they stand for.
 
 use core::ffi::CStr;
-use core::task::Poll;
 
 use quoring::plain::{Request, RequestError};
 use quoring::store::paged::{Error as LogError, LayoutError};
@@ -85,8 +84,8 @@ codes! {
         c"the state and 57 bytes for each session do not fit into a snapshot: raise `snapshot_pages`",
 
     E_FLASH = -40:
-        c"the flash failed: start again, and keep the log; if it fails again, check its supply, its protection, and \
-          that it has `log_pages` + 2 * `snapshot_pages` pages",
+        c"the flash failed: start again, and keep the log; if it fails again, check its supply, its protection, \
+          that it has `log_pages` + 2 * `snapshot_pages` pages, and that `erase` and `sync` return 1 only while busy",
     E_NOT_BLANK = -41: c"the flash holds other data: give the log an area of its own, or call quoring_format()",
     E_OTHER_NODE = -42: c"the log belongs to another `id` or `cluster`: use those, or call quoring_format()",
     E_OTHER_BOARD = -43:
@@ -104,7 +103,7 @@ codes! {
     E_CLOCK = -50: c"the clock went back: extend `now_us` to 64 bits, and start again; the log is intact",
     E_CLOCK_STOOD = -53: c"the clock stood still: let `now_us` read a hardware counter that runs on",
     E_RESTORE = -51:
-        c"the snapshot is larger than `state_size`, or `restore` refused it: install the firmware of the other nodes",
+        c"the snapshot has data beyond `state_size`, or `restore` refused it: install the firmware that has saved it",
     E_NO_LOG = -52: c"this node has no log to continue: choose another one, or start this one once first",
     E_OTHER_LOG = -60: c"the log has another tag, and was not changed: the call is done, or is meant for another board",
 }
@@ -113,11 +112,6 @@ impl Code {
     /// Returns the outcome of a callback.
     pub const fn check(self) -> Result<(), Self> {
         if self.0 == 0 { Ok(()) } else { Err(self) }
-    }
-
-    /// Returns the outcome of a callback that may be busy.
-    pub fn unless_busy(self) -> Poll<Result<(), Self>> {
-        if self == Self::BUSY { Poll::Pending } else { Poll::Ready(self.check()) }
     }
 }
 

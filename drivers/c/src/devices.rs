@@ -8,6 +8,7 @@ use quoring::store::medium::{Geometry, Medium};
 use quoring::store::paged::{Layout, Owner, PagedLog, Slices};
 use quoring::{Clock, Instant};
 
+use crate::busy::BusyWatch;
 use crate::code::Code;
 use crate::config::{NO_READ_BACK, RawClock, RawFlash};
 use crate::settings::{MAX_WORD, Settings};
@@ -36,6 +37,7 @@ impl Clock for RawClock {
 /// The caller's flash.
 pub struct Flash {
     raw: RawFlash,
+    busy: BusyWatch,
 }
 
 /// Returns the log on the caller's flash. It is not recovered yet.
@@ -47,7 +49,8 @@ pub fn store(settings: &Settings, buffers: Slices<'static>) -> Result<Store, Cod
     }
     let owner = Owner { cluster: settings.config.cluster, node: settings.config.id };
     let layout = Layout { log_pages: raw.log_pages, snapshot_pages: raw.snapshot_pages };
-    let log = buffers.into_log(Flash { raw }, owner, layout)?;
+    let flash = Flash { raw, busy: BusyWatch::new(settings.raw.clock) };
+    let log = buffers.into_log(flash, owner, layout)?;
     let is_file = raw.overwrites != 0 && raw.writes_in_order == 0;
     Ok(log.with_salt(if is_file { settings.raw.random as u32 } else { 0 }))
 }
@@ -71,6 +74,7 @@ impl Medium for Flash {
     }
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), Code> {
+        self.busy.check()?;
         self.raw.read(offset, bytes).check()
     }
 
@@ -79,11 +83,11 @@ impl Medium for Flash {
     }
 
     fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), Code>> {
-        self.raw.erase(offset).unless_busy()
+        self.busy.outcome(self.raw.erase(offset))
     }
 
     fn poll_sync(&mut self) -> Poll<Result<(), Code>> {
-        self.raw.sync().unless_busy()
+        self.busy.outcome(self.raw.sync())
     }
 
     // Only repairs use these two. They poll until they are done, so nothing needs to wake them.

@@ -15,6 +15,7 @@ mod application;
 mod arena;
 #[allow(unsafe_code)]
 mod border;
+mod busy;
 mod code;
 mod config;
 mod devices;
