@@ -108,10 +108,8 @@ pub struct PagedLog<
     is_tail_unproven: bool,
     /// The number of writes and erases that the driver has refused since the last durable batch.
     refusals: u8,
-    /// See [`LogStore::pause_after_erases`].
-    pauses_after_erases: bool,
-    /// See [`LogStore::take_snapshot_erase`].
-    has_snapshot_erase: bool,
+    /// See [`LogStore::pause_between_erases`].
+    pauses_between_erases: bool,
     /// The next page is erased in advance when the tail has reached this offset. After a start, the
     /// log first writes half a page: otherwise, a board that restarts again and again would erase
     /// one and the same page each time.
@@ -253,12 +251,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         loop {
             // With `while let`, the future would keep space for an error.
             let Some(operation) = step(self)? else { return Ok(()) };
-            self.io.finish(operation).await.or_else(|failure| self.handle_failure(operation, failure))?;
-            match operation {
-                Operation::Erase if self.io.erased_page() >= self.pages.len() => self.has_snapshot_erase = true,
-                Operation::Erase if self.pauses_after_erases => let_others_run().await,
-                _ => {}
+            if self.pauses_between_erases && self.io.is_further_erase(operation) {
+                let_others_run().await;
             }
+            self.io.finish(operation).await.or_else(|failure| self.handle_failure(operation, failure))?;
         }
     }
 
@@ -371,12 +367,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.salt_with_board(board.get())
     }
 
-    fn pause_after_erases(&mut self) {
-        self.pauses_after_erases = true;
-    }
-
-    fn take_snapshot_erase(&mut self) -> bool {
-        core::mem::take(&mut self.has_snapshot_erase)
+    fn pause_between_erases(&mut self) {
+        self.pauses_between_erases = true;
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Self::Error> {

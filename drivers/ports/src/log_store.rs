@@ -64,16 +64,9 @@ pub trait LogStore {
         Ok(())
     }
 
-    /// Asks the store to let other tasks run after each erase in [`append`](Self::append) and
-    /// [`maintain`](Self::maintain), such as one that feeds a watchdog. A node with an executor
-    /// calls it at its start. A store that wraps another one should pass the call on.
-    fn pause_after_erases(&mut self) {}
-
-    /// Returns whether a page was erased for a snapshot since the last call. The node then pauses
-    /// by itself, outside the write, because the application may drop its future during the pause.
-    fn take_snapshot_erase(&mut self) -> bool {
-        false
-    }
+    /// Asks the store to let other tasks run between two erases of one write, such as a task that
+    /// feeds a watchdog. The node itself pauses after a write that [has erased](Self::take_erased).
+    fn pause_between_erases(&mut self) {}
 
     /// Makes `batch`, one or more whole records, durable.
     ///
@@ -134,9 +127,9 @@ pub trait LogStore {
         Ok(false)
     }
 
-    /// Returns whether the store has erased flash since the last call. The node then checks that
-    /// [its clock has run on](crate::Clock::shortest_erase). A store that wraps another one must
-    /// pass the call on.
+    /// Returns whether an erase of flash has ended since the last call. The node then checks that
+    /// [its clock has run on](crate::Clock::shortest_erase), and lets other tasks run. A store that
+    /// wraps another one must pass the call on.
     fn take_erased(&mut self) -> bool {
         false
     }

@@ -60,10 +60,11 @@ impl EraseWatch {
         Self { began: front.now().0 as u32 }
     }
 
-    /// Tells the core if the clock has missed the time of an erase.
+    /// Tells the core if the clock has missed the time of an erase that has just ended. Call it
+    /// before other code runs: that could drive the output, and its time would count as well.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
-    pub(crate) fn end<'a>(&self, front: &mut impl FrontEnd<'a>, store: &mut impl LogStore) {
-        if !front.common().uses_lease() || !store.take_erased() {
+    pub(crate) fn handle_erased<'a>(&self, front: &mut impl FrontEnd<'a>) {
+        if !front.common().uses_lease() {
             return;
         }
         let shown = (front.now().0 as u32).wrapping_sub(self.began);

@@ -63,7 +63,7 @@ where
         let store = store.get_mut();
         let frame_limit = frame_limit::<P>(FRAME);
         check_frame(store, frame_limit)?;
-        store.pause_after_erases();
+        store.pause_between_erases();
         let mut log = Recovery::new(config.cluster, config.crc);
         store.recover(&mut log).await.map_err(StartError::Store)?;
         let in_snapshot = snapshots::read_generations(store, log.newest_snapshot()).await;

@@ -176,7 +176,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         self.write_log()?;
 
         let Due { round, applier, requests, .. } = self.front.due;
-        if round || requests || applier && self.store.is_free() {
+        if round || requests || applier && self.store.is_free() || self.store.has_paused() {
             return Ok(None);
         }
         let retry = (self.replicators.is_link_busy() || !self.store.is_free()).then(|| now + BUSY_INTERVAL);

@@ -18,6 +18,8 @@ pub(super) struct Store<'a, S> {
     /// The task whose write is pending.
     writer: Option<StoreUser>,
     erase_watch: EraseWatch,
+    /// Whether an erase has ended in the last poll.
+    has_erased: bool,
 }
 
 /// The tasks that write to the store.
@@ -30,12 +32,17 @@ pub(super) enum StoreUser {
 
 impl<'a, S: PolledStore> Store<'a, S> {
     pub(super) fn new(device: &'a mut S) -> Self {
-        Self { device, writer: None, erase_watch: EraseWatch::default() }
+        Self { device, writer: None, erase_watch: EraseWatch::default(), has_erased: false }
     }
 
     /// Returns whether a task may read, or begin a write.
     pub(super) const fn is_free(&self) -> bool {
         self.writer.is_none()
+    }
+
+    /// Returns whether a write has stopped after an erase, and can go on at once.
+    pub(super) const fn has_paused(&self) -> bool {
+        self.has_erased && !self.is_free()
     }
 
     /// Returns whether `task` may begin or continue a write.
@@ -50,13 +57,14 @@ impl<'a, S: PolledStore> Store<'a, S> {
         task: StoreUser,
         write: &Write<'_>,
     ) -> Poll<Result<bool, WriteError>> {
-        if self.is_free() {
+        if self.is_free() || self.has_erased {
             self.erase_watch = EraseWatch::begin(front, self.device);
         }
         let polled = self.device.poll_write(write);
         self.writer = polled.is_pending().then_some(task);
-        if self.is_free() {
-            self.erase_watch.end(front, self.device);
+        self.has_erased = self.device.take_erased();
+        if self.has_erased {
+            self.erase_watch.handle_erased(front);
         }
         polled
     }

@@ -71,17 +71,12 @@ impl<'s, 'a, P: Platform> StoreGuard<'s, 'a, P> {
     }
 }
 
-impl<P: Platform> Drop for StoreGuard<'_, '_, P> {
-    fn drop(&mut self) {
-        self.erase_watch.end(&mut self.notifier.0, &mut *self.store);
-    }
-}
-
 impl<P: Platform> StoreGuard<'_, '_, P> {
-    /// Lets other tasks run if a piece of a snapshot has needed an erase, such as one that feeds a
-    /// watchdog. It keeps the store meanwhile, because the next write may need an erase, too.
+    /// If a write has needed an erase, checks the clock and lets other tasks run, such as one that
+    /// feeds a watchdog. It keeps the store meanwhile, because the next write may erase, too.
     pub(crate) async fn pause_if_erased(&mut self) {
-        if self.take_snapshot_erase() {
+        if self.take_erased() {
+            self.erase_watch.handle_erased(&mut self.notifier.0);
             let_others_run().await;
         }
     }

@@ -68,7 +68,9 @@ impl<'a, P: Platform> LogWriter<'a, P> {
             None => Ok(false),
         };
         let written = written.map_err(|error| SnapshotError::Store(P::Store::defect(&error)));
-        self.writer.handle_written(&mut self.shared, &*store, written)
+        self.writer.handle_written(&mut self.shared, &*store, written)?;
+        store.pause_if_erased().await;
+        Ok(())
     }
 }
 

@@ -8,12 +8,13 @@ use std::rc::Rc;
 use embassy_futures::block_on;
 use embassy_futures::select::select;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
+use quoring::clock::OnBoard;
 use quoring::store::medium::{Geometry, Medium};
 use quoring::store::mock::{Error, MockFlash};
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::testing::{Executor, VirtualClock};
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{ByteState, Config, Duration, Node, NodeSet, Platform, Resources, Response, UpdateError, Wait};
+use quoring::{ByteState, Config, Duration, Event, Node, NodeSet, Platform, Resources, Response, UpdateError, Wait};
 use quoring_kit::{CLUSTER, leak, node_id};
 
 const LOG_PAGES: u16 = 12;
@@ -52,18 +53,24 @@ struct Board {
     node: Node<'static, Self>,
     /// The number of erases in each poll of the task that runs node and application.
     erases: Rc<RefCell<Vec<u64>>>,
+    /// How often the node has reported its clock in each of these polls.
+    doubts: Rc<RefCell<Vec<u64>>>,
 }
 
 impl Platform for Board {
     type Mutex = NoopRawMutex;
     type Store = PagedLog<Chip, { LOG_PAGES as usize }, 8, 256>;
     type Transport = MemoryTransport<'static, NoopRawMutex, 256, 8>;
-    type Clock = VirtualClock;
+    type Clock = OnBoard<VirtualClock>;
 }
 
 impl Board {
     /// Starts a cluster of one node, whose state needs three pages.
     fn start(snapshot_pages: u16) -> Self {
+        Self::with_lease(snapshot_pages, None)
+    }
+
+    fn with_lease(snapshot_pages: u16, lease_drift: Option<u32>) -> Self {
         let executor = Executor::default();
         let chip = Chip(Rc::new(RefCell::new(MockFlash::new(Geometry::flash(8, 1024, 18)))));
         let id = node_id(0);
@@ -71,15 +78,18 @@ impl Board {
         let store = PagedLog::new(chip.clone(), Owner::new(CLUSTER, id), layout).unwrap();
         let link = leak(MemoryNetwork::<_, 1, 256, 8>::new()).endpoint(id).unwrap();
         let memory = leak(Resources::<Self, 512, 64, 1, 256>::new());
-        let config = Config { snapshot_after: SNAPSHOT_AFTER, ..Config::new(id, CLUSTER, NodeSet::first(1)) };
-        let (node, mut committed, runner) =
-            block_on(quoring::new(config, store, link, executor.clock(), memory)).unwrap();
+        let config =
+            Config { snapshot_after: SNAPSHOT_AFTER, lease_drift, ..Config::new(id, CLUSTER, NodeSet::first(1)) };
+        // Erases take no virtual time, so this clock seems to stand still during each of them.
+        let clock = OnBoard::new(executor.clock(), b"chip", 1).with_shortest_erase(Duration::from_millis(20));
+        let (node, mut committed, runner) = block_on(quoring::new(config, store, link, clock, memory)).unwrap();
         let apply = async move {
             let mut state = ByteState::new([7; 2500], |_, _| Response::EMPTY);
             while !matches!(committed.update(&mut state).await, Err(UpdateError::Halted(_))) {}
         };
-        let board = Self { executor, chip: chip.clone(), node, erases: Rc::default() };
+        let board = Self { executor, chip: chip.clone(), node, erases: Rc::default(), doubts: Rc::default() };
         let erases = Rc::clone(&board.erases);
+        let doubts = Rc::clone(&board.doubts);
         board.executor.spawn(async move {
             let mut tasks = pin!(select(runner.run(), apply));
             let count = || chip.0.borrow().counters().erases;
@@ -87,6 +97,8 @@ impl Board {
                 let before = count();
                 let polled = tasks.as_mut().poll(context);
                 erases.borrow_mut().push(count() - before);
+                let reported = std::iter::from_fn(|| node.poll_event()).filter(|event| *event == Event::ClockStood);
+                doubts.borrow_mut().push(reported.count() as u64);
                 polled
             });
             counted.await;
@@ -112,6 +124,14 @@ fn other_tasks_get_a_whole_round_between_two_erases() {
     board.commit(500);
     let most = board.erases.borrow().windows(2).map(|polls| polls[0] + polls[1]).max();
     assert_eq!(most, Some(1));
+}
+
+#[test]
+fn a_clock_that_stood_is_noticed_before_other_tasks_run() {
+    let board = Board::with_lease(3, Some(0));
+    board.commit(500);
+    assert!(board.erases.borrow().iter().sum::<u64>() > 50);
+    assert!(board.doubts == board.erases);
 }
 
 #[test]

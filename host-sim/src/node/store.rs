@@ -132,12 +132,12 @@ impl LogStore for SimStore<'_> {
         self.end_recovery(recovered, allowed_changes)
     }
 
-    fn pause_after_erases(&mut self) {
-        self.log.pause_after_erases();
+    fn pause_between_erases(&mut self) {
+        self.log.pause_between_erases();
     }
 
-    fn take_snapshot_erase(&mut self) -> bool {
-        self.log.take_snapshot_erase()
+    fn take_erased(&mut self) -> bool {
+        self.log.take_erased()
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {

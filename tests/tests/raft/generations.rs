@@ -51,7 +51,7 @@ fn the_vote_of_a_board_without_a_seat_does_not_count() {
 /// acknowledged.
 #[test]
 fn an_old_board_gives_up_its_seat_before_it_stores_the_new_generation() {
-    assert_finds(Planted::KeepSeat, "lack it", |planted| {
+    assert_finds(Planted::KeepSeat, "lacks a committed entry", |planted| {
         let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
         let first = replace(&mut cluster, 2);
         let second = cluster.replace(2, first);

@@ -26,18 +26,19 @@ pub(super) struct Erase {
     base: u32,
     /// Its [used neighbours](Io::used_neighbours), which must survive the erase.
     neighbours: u8,
-    /// Whether the node has not been told of it yet.
-    is_new: bool,
+    /// Whether an erase of flash has ended of which the node has not been told yet.
+    is_untold: bool,
 }
 
 impl Erase {
-    pub(super) const NONE: Self = Self { base: 0, neighbours: 0, is_new: false };
+    pub(super) const NONE: Self = Self { base: 0, neighbours: 0, is_untold: false };
 }
 
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Returns the operation that erases the page at `base`.
     pub(super) fn prepare_erase(&mut self, base: u32) -> Result<Operation, M::Error> {
-        self.erase = Erase { base, neighbours: self.used_neighbours(base)?, is_new: true };
+        self.erase.base = base;
+        self.erase.neighbours = self.used_neighbours(base)?;
         Ok(Operation::Erase)
     }
 
@@ -46,17 +47,31 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         self.erase.base.checked_div(self.format.page()).unwrap_or_default() as usize
     }
 
-    /// Returns whether flash was erased since the last call. Other media take no time for that.
+    /// Returns whether flash was erased since the last call.
     pub(super) fn take_erased(&mut self) -> bool {
-        core::mem::take(&mut self.erase.is_new) && self.format.geometry.erased.is_some()
+        core::mem::take(&mut self.erase.is_untold)
+    }
+
+    /// Returns whether the operation erases a page of the log, and follows another erase. Pages of
+    /// snapshots get no pause, because the application might drop the write during it.
+    pub(super) fn is_further_erase(&self, operation: Operation) -> bool {
+        let is_in_log = self.erase.base < self.format.slot(0);
+        matches!(operation, Operation::Erase) && is_in_log && self.erase.is_untold
+    }
+
+    fn handle_erased(&mut self, result: Result<(), M::Error>) -> Result<(), Failure<M::Error>> {
+        // Other media than flash take no time for it.
+        self.erase.is_untold = self.format.geometry.erased.is_some();
+        result?;
+        self.check_erase(self.erase.base, self.erase.neighbours)
     }
 
     /// Waits until the medium has done the operation.
     pub(super) async fn finish(&mut self, operation: Operation) -> Result<(), Failure<M::Error>> {
         match operation {
             Operation::Erase => {
-                self.medium.erase(self.erase.base).await?;
-                self.check_erase(self.erase.base, self.erase.neighbours)
+                let result = self.medium.erase(self.erase.base).await;
+                self.handle_erased(result)
             }
             Operation::Sync => Ok(self.medium.sync().await?),
             Operation::Pause => Ok(()),
@@ -67,8 +82,8 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     pub(super) fn poll_finish(&mut self, operation: Operation) -> Poll<Result<(), Failure<M::Error>>> {
         Poll::Ready(match operation {
             Operation::Erase => {
-                ready!(self.medium.poll_erase(self.erase.base))?;
-                self.check_erase(self.erase.base, self.erase.neighbours)
+                let result = ready!(self.medium.poll_erase(self.erase.base));
+                self.handle_erased(result)
             }
             Operation::Sync => Ok(ready!(self.medium.poll_sync())?),
             Operation::Pause => Ok(()),

@@ -373,10 +373,11 @@ fn a_poll_erases_one_page_at_most() {
         assert_eq!(log.medium().counters().erases, before);
         most_in_a_write = most_in_a_write.max(before - first);
 
-        awaited.pause_after_erases();
+        awaited.pause_between_erases();
+        awaited.take_erased();
         let mut append = std::pin::pin!(awaited.append(batch));
         let pauses = (0..).take_while(|_| poll_once(append.as_mut()).is_pending()).count();
-        assert_eq!(pauses as u64, 2 * (before - first));
+        assert_eq!(pauses as u64, 2 * (before - first).saturating_sub(1));
     }
     assert!(most_in_a_write > 1);
 }
