@@ -20,6 +20,8 @@ type Nodes = BTreeMap<Id, Node<'static>>;
 /// The checks, with everything that they must remember.
 #[derive(Default)]
 pub struct Oracle {
+    /// The commit index before the first commit in each term.
+    committed_before: BTreeMap<Term, LogIndex>,
     /// The voters of the new cluster.
     voters: NodeSet,
     /// Log matching: the hash of the log up to each entry.
@@ -123,6 +125,8 @@ impl Oracle {
         let knows_snapshot = snapshot == covered.index || snapshot < covered.index && node.has_chunk();
         check(knows_snapshot, "the core does not know the newest snapshot on the disk");
         while self.committed() < committed {
+            let before = self.committed();
+            self.committed_before.entry(status.term).or_insert(before);
             let entry = *log.get(self.committed().next()).expect("the log lacks a committed entry");
             self.committed.entries.push(entry);
             if let Some(entry) = entry.generation {
@@ -188,7 +192,10 @@ impl Oracle {
                 "the leader of term {term} has overwritten an entry"
             );
         } else {
-            let is_complete = self.state(log, self.committed()) == Some(self.committed.end());
+            // Late votes can elect a leader after a later term has committed entries.
+            let later = self.committed_before.iter().find(|(other, _)| **other > term);
+            let needed = later.map_or(self.committed(), |(_, index)| *index);
+            let is_complete = self.state(log, needed) == self.committed.state(needed);
             assert!(is_complete, "the leader of term {term} lacks a committed entry (leader completeness)");
         }
         let last = log.entries.last().and_then(|entry| entry.forwarded);
