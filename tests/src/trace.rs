@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 
 use quoring_core::wire::Message;
-use quoring_core::{CloseReason, EntryId, Event, ForwarderState, HardState, Instant, LogIndex, Raft, Role, Term};
+use quoring_core::{
+    CloseReason, Duration, EntryId, Event, ForwarderState, HardState, Instant, LogIndex, Raft, Role, Term,
+};
 use quoring_ring::Record;
 
 use crate::model::{Entry, Model, Written};
@@ -133,7 +135,7 @@ impl TracePlayer {
         for id in ids(settings.nodes()) {
             // The clocks drift as far as the leases allow.
             cluster[id].drift = i64::from(settings.lease_drift.unwrap_or(0)) * if id % 2 == 0 { 1 } else { -1 };
-            cluster.start(id);
+            start(&mut cluster, id);
             let mut model = Model::new(&settings.config(id));
             model.start(cluster.clock(id));
             model.flush(cluster.clock(id), model.written.len());
@@ -198,7 +200,7 @@ impl TracePlayer {
             Verb::HoldApplication => cluster[id].holds_application = true,
             Verb::Apply => cluster.play(&format!("release application {id}")),
             Verb::Start if !cluster[id].is_running() => {
-                cluster.start(id);
+                start(cluster, id);
                 self.models.entry(id).and_modify(|model| model.start(cluster.clock(id)));
             }
             _ if cluster[id].is_running() => self.input(verb, id, b, (a % 16 == 0).then(|| choose(a / 16))),
@@ -348,4 +350,10 @@ fn written(node: &Node<'_>) -> Vec<Written> {
         }
     };
     node.running().pending.iter().map(read).collect()
+}
+
+/// Starts a node that stays fit while its application is held, because the model has no fitness.
+fn start(cluster: &mut Cluster, id: Id) {
+    cluster.start(id);
+    cluster.call(id, |raft, _| raft.set_application_timeout(Duration(u64::MAX)));
 }

@@ -29,6 +29,7 @@ const CAMPAIGN_DELAY: u32 = 3;
 /// The election timeouts of the pause in rule 4.
 const PAUSE: u32 = 10;
 
+const NO_TIMEOUT: Duration = Duration(u64::MAX);
 const NEVER: Instant = Instant(u64::MAX);
 
 /// What a node knows about its own application.
@@ -56,7 +57,7 @@ impl Fitness {
             is_used: false,
             applied: 0,
             stalled_since: NEVER,
-            application_timeout: if config.lease_drift.is_some() { APPLICATION_TIMEOUT } else { Duration(u64::MAX) },
+            application_timeout: if config.lease_drift.is_some() { APPLICATION_TIMEOUT } else { NO_TIMEOUT },
             until: NEVER,
             no_handover_before: Instant(0),
         }
@@ -96,7 +97,9 @@ impl Raft<'_> {
     /// `timeout`. With leases, the default is ten seconds.
     pub fn set_application_timeout(&mut self, timeout: Duration) {
         self.state.fitness.application_timeout = timeout;
-        self.use_fitness();
+        if timeout != NO_TIMEOUT {
+            self.use_fitness();
+        }
     }
 
     fn use_fitness(&mut self) {
