@@ -84,12 +84,12 @@ pub(crate) struct SharedSlot {
     pub(crate) status: Cell<Option<Status>>,
     /// The term and the end of its lease. The end is a time of its own clock.
     pub(crate) lease: Cell<Option<(Term, Instant)>>,
-    /// The end of its output lease that the trace shows.
-    pub(crate) traced_output: Cell<Instant>,
     /// When its timer switches the output off: the latest end of its output lease so far.
     pub(crate) output_end: Cell<Instant>,
     /// When the checks of its control loop pass again; `None` if the node knows that they do.
     pub(crate) unfit_until: Cell<Option<Micros>>,
+    /// The end of its output lease that the trace shows.
+    pub(crate) traced_output: Cell<Instant>,
     pub(crate) application: RefCell<Application>,
     /// The last entry covered by the snapshot that its application saved last.
     pub(crate) saving_up_to: Cell<Option<u64>>,
