@@ -70,7 +70,7 @@ fn a_holder_whose_application_hangs_says_so_and_is_replaced() {
     });
     first.set_application_timeout(ms(1000));
     sleep(ms(1000));
-    second.hand_over(&first);
+    second.hand_over(first);
     until(|| drives(first));
     first.try_propose(b"hang").map(drop).unwrap();
     sleep(ms(2000));
