@@ -43,7 +43,7 @@ impl Raft<'_> {
 /// Removes the time limit from a batch that has one, and returns it.
 pub(super) fn take_time_limit(batch: &mut Items<'_>) -> Option<Duration> {
     let mut rest = batch.clone();
-    let (request, _) = RequestId::decode(rest.next()?.payload)?;
+    let (request, _) = RequestId::decode(rest.next().filter(|item| item.more)?.payload)?;
     if request.client != TIME_LIMIT {
         return None;
     }
