@@ -1,7 +1,7 @@
 //! A node whose control loop or application has failed leaves the output to another one.
 
 use quoring_core::{Duration, Instant, TransferError, Wait};
-use quoring_tests::{Cluster, Id, THREE, ms, node, set};
+use quoring_tests::{Cluster, Id, Settings, THREE, ms, node, set};
 
 use crate::handover::{LEASED, driven, time_without_driver};
 
@@ -57,6 +57,17 @@ fn an_unfit_node_is_named_and_is_no_successor() {
         assert_eq!(waits_for(&mut cluster, id), Some(Wait::Fitness { unfit: set(&[1]) }));
     }
     assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
+}
+
+/// Node 1 has not reported its fault yet, so the leader chooses it as version 0.1.1 would.
+#[test]
+fn an_unfit_node_that_an_older_leader_chooses_passes_the_leadership_on() {
+    let mut cluster = driven(Settings { without_capabilities: set(&[0]), ..LEASED });
+    set_fit_until(&mut cluster, &[1], UNFIT);
+    cluster.play("transfer 0 to 1; settle");
+    assert_eq!(cluster.leader(), Some(1));
+    cluster.run(3000);
+    assert_eq!(driver(&cluster), Some(2));
 }
 
 #[test]

@@ -250,7 +250,9 @@ impl Raft<'_> {
             return self.count_stale();
         }
         self.check_fitness();
-        if self.state.fitness.is_fit() && self.can_campaign() {
+        // A leader that knows nothing of fitness would ask this node again and again.
+        let must_pass_on = self.state.following.leader_has(Capabilities::HANDOVER) == Some(false);
+        if (self.state.fitness.is_fit() || must_pass_on) && self.can_campaign() {
             let keeps_release = self.has_fault(Planted::KeepRelease) && self.state.is_released;
             self.state.is_released = request.has_release() || keeps_release;
             self.state.is_successor = true;
