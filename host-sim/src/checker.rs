@@ -252,6 +252,9 @@ impl Checkers {
             {
                 self.election.on_seatless_response(frame.from.get().into(), vote.term.0, frame.to.get().into());
             }
+            Message::AppendResponse(_) if self.has_generations && node != usize::from(frame.from.get()) => {
+                self.logs.second_board = Some(frame.from);
+            }
             _ => {}
         }
         self.witness.on_send(node, frame);

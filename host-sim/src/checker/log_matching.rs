@@ -197,6 +197,9 @@ pub(crate) struct DurableLogs {
     pub(crate) each: Vec<DurableLog>,
     /// The number of nodes. There can be one more log, of a second board with the id of a node.
     nodes: usize,
+    /// The id in whose name that board has responded. While the first one is silent, it looks like
+    /// a replacement.
+    pub(super) second_board: Option<NodeId>,
     /// For each node whose medium was replaced: its log at that time, until it has recovered.
     lost_logs: Vec<Option<DurableLog>>,
     /// For each node, the logs that it lost while it was recovering. It may have reported entries
@@ -252,7 +255,8 @@ impl DurableLogs {
     pub(super) fn copies(&self, index: u64, entry: &EntryDigest) -> NodeSet {
         let has = |log: &DurableLog| log.get(index) == Some(entry);
         let has_copy = |&node: &usize| has(&self[node]) || self.lost_copies[node].iter().any(has);
-        (0..self.nodes).filter(has_copy).map(id_of).collect()
+        let second_board = self.second_board.filter(|_| has(&self[self.nodes]));
+        (0..self.nodes).filter(has_copy).map(id_of).chain(second_board).collect()
     }
 
     /// Whether the newest members in one of the logs are at most two voters.
