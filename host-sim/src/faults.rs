@@ -338,11 +338,11 @@ mod tests {
             let injections = epochs(seed, set, 5).flat_map(|epoch| epoch.injections);
             injections.map(|(.., injection)| std::mem::discriminant(&injection)).collect()
         };
-        // Three more are those of boards, and three those of dead ends.
+        // Three more are those of boards, three those of dead ends, and one makes a node unfit.
         let sets = [FaultSet::None, FaultSet::Net, FaultSet::Crash, FaultSet::All];
         let count = |set| (0..20).flat_map(|seed| kinds(seed, set)).collect::<HashSet<_>>().len();
-        assert_eq!(sets.map(count), [0, 0, 3, KINDS + 6]);
-        assert!((0..20).filter(|&seed| kinds(seed, FaultSet::All).len() < KINDS + 6).count() > 10);
+        assert_eq!(sets.map(count), [0, 0, 3, KINDS + 7]);
+        assert!((0..20).filter(|&seed| kinds(seed, FaultSet::All).len() < KINDS + 7).count() > 10);
         assert!((0..20).any(|seed| BoardFaults::new(seed, FaultSet::All, 5).is_provisioned));
     }
 

@@ -87,6 +87,12 @@ fn message(from: usize, kind: u8, words: u8, bytes: &[(u8, u8)]) -> Vec<u8> {
     message
 }
 
+/// Returns whether a message repeats another one. Entries do if they begin at the same index.
+fn repeats(first: &[u8], message: &[u8]) -> bool {
+    let has_entries = |message: &[u8]| message[4] % 32 == 5 && message.len() > 48;
+    first == message || has_entries(first) && has_entries(message) && first[4..24] == message[4..24]
+}
+
 fuzz_target!(|input: (bool, Vec<Step<'_>>)| {
     let (bus, mut buffers) = (Bus::default(), [CanBuffers::<128, 1>::new(), CanBuffers::new()]);
     // Without pauses, a message arrives while the time stands.
@@ -99,10 +105,11 @@ fuzz_target!(|input: (bool, Vec<Step<'_>>)| {
         Can::<NoopRawMutex, _, _>::new(board, board, &config, settings, buffers).expect("the settings are valid")
     });
     run(&nodes);
-    bus.now.set(Instant(1_000_000));
+    // The nodes have ended listening, and none has been silent for an election timeout.
+    bus.now.set(Instant(500_000));
     run(&nodes);
     let mut is_disturbed = false;
-    let mut sent = Vec::new();
+    let mut sent: Vec<Vec<u8>> = Vec::new();
     for step in &input.1 {
         match *step {
             Step::Frame { to, id, data } => {
@@ -115,7 +122,7 @@ fuzz_target!(|input: (bool, Vec<Step<'_>>)| {
                 let message = message(from.into(), kind, words, bytes);
                 let _ = poll_once(nodes[usize::from(from)].send(id(usize::from(!from)), &message));
                 let received = run(&nodes);
-                let is_dropped_repeat = received.is_empty() && sent.contains(&message);
+                let is_dropped_repeat = received.is_empty() && sent.iter().any(|first| repeats(first, &message));
                 sent.push(message.clone());
                 assert!(is_disturbed || is_dropped_repeat || received == [message]);
             }
