@@ -41,7 +41,7 @@ use std::task::{Context, Poll, Waker};
 
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFault, CanFrame, CanPort, CanStatus, Id};
-use quoring::{Clock, Config, Duration, Instant, NodeId, NodeSet, Role, Transport};
+use quoring::{Config, Duration, Instant, NodeId, NodeSet, Role, Transport};
 use quoring_kit::*;
 
 use crate::bench::{Bench, CLASSIC, FD, FOLLOWER_COMMAND_FRAMES, LEADER_COMMAND_FRAMES, Setup, assert_frames};

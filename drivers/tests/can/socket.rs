@@ -7,6 +7,7 @@ use embassy_futures::join::join;
 use embassy_futures::select::{Either3, select3};
 use embedded_can::Frame;
 use futures_lite::future::block_on;
+use quoring::Clock;
 use quoring::clock::system::SystemClock;
 use quoring::transport::can::{PolledPort, SocketCan};
 
