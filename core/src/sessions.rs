@@ -86,6 +86,13 @@ impl Session {
     }
 }
 
+/// Returns whether the session of a request may have been opened after entry `index`.
+const fn is_opened_after(index: LogIndex, request: &RequestId) -> bool {
+    // An inquiry inverts the highest bits, so they do not count.
+    let age = (index.0 as u32).wrapping_sub(request.session) << Inquiry::BITS.leading_ones();
+    age.cast_signed() < 0
+}
+
 impl<'a> SessionTable<'a> {
     /// Returns an empty table.
     pub const fn new(slots: &'a mut [Session]) -> Self {
@@ -129,7 +136,7 @@ impl<'a> SessionTable<'a> {
             Some(outcome) => outcome,
             // A request that opens a session may always be applied. And a node that lags behind may
             // not know the session yet.
-            None if request.sequence == 0 || (index.0 as u32).wrapping_sub(request.session).cast_signed() < 0 => None,
+            None if request.sequence == 0 || is_opened_after(index, request) => None,
             // The session has expired. A late copy of the request that opened it may have opened
             // another one.
             None => Some(Err(Lost::SessionExpired)),

@@ -277,3 +277,15 @@ fn an_inquiry_changes_nothing_and_only_its_own_entry_says_that_a_request_is_miss
         assert_eq!(table.outcome(LogIndex(7), inquiry), Some(Ok(b"done".into())));
     }
 }
+
+#[test]
+fn a_node_that_lags_behind_the_opening_does_not_call_the_session_expired() {
+    let table = SessionTable::new(&mut []);
+    for opened_at in [5, 1 << 30, 1 << 31, 3 << 30, 1 << 32] {
+        let request = RequestId { client: ClientId(1), sequence: 1, session: opened_at as u32 };
+        for request in [request, Inquiry::Odd.about(request), Inquiry::Even.about(request)] {
+            assert_eq!(table.outcome(LogIndex(opened_at - 1), &request), None);
+            assert_eq!(table.outcome(LogIndex(opened_at + 1), &request), Some(Err(Lost::SessionExpired)));
+        }
+    }
+}

@@ -120,6 +120,9 @@ impl<'a, P: Platform> Node<'a, P> {
 
     /// Resumes a session that was opened earlier or on another node. `next` is the number of its
     /// next command; the first command of a session has number 1.
+    ///
+    /// That command may have been sent before. So if it expires or is taken back, its outcome is
+    /// unknown: [`Lost::LeadershipLost`](crate::Lost::LeadershipLost).
     pub const fn resume_session(&self, id: SessionId, next: u32) -> Session<'a, P> {
         Session::resume(self.shared, id, next)
     }

@@ -26,6 +26,8 @@ pub struct Session<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     id: SessionId,
     next: u32,
+    /// Whether the next command may have been sent before, because the session was resumed.
+    may_repeat: bool,
 }
 
 impl<'a, P: Platform> Session<'a, P> {
@@ -39,11 +41,11 @@ impl<'a, P: Platform> Session<'a, P> {
         let _turn = OpenTurn::take(shared).await?;
         let request = shared.step(|state| Submission::opening(&mut state.raft, session_limit));
         let response = submit(shared, request, &[]).await?;
-        Ok(Self { shared, id: SessionId::of(request.client, &response), next: 1 })
+        Ok(Self { shared, id: SessionId::of(request.client, &response), next: 1, may_repeat: false })
     }
 
     pub(crate) const fn resume(shared: &'a Shared<'a, P>, id: SessionId, next: u32) -> Self {
-        Self { shared, id, next }
+        Self { shared, id, next, may_repeat: true }
     }
 
     /// Returns the id of the session. Store it together with
@@ -92,15 +94,17 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
     /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
     pub async fn propose_before(&mut self, command: &[u8], deadline: Instant) -> Result<Response, ProposeError> {
+        let expired = self.withdrawal(Refused::Expired);
         let request = self.next_request()?;
         let mut expiry = Expiry::new(deadline);
         let mut awaited = AwaitedRequest::new(self.shared, expiry.next_submission(request))?;
         let mut outcome = poll_fn(|cx| awaited.poll_expiring(cx, command, request, &mut expiry));
         // The timer only makes sure that there is a poll at the deadline.
-        match select(&mut outcome, self.shared.clock.sleep_until(deadline)).await {
+        let outcome = match select(&mut outcome, self.shared.clock.sleep_until(deadline)).await {
             Either::First(outcome) => outcome,
             Either::Second(()) => outcome.await,
-        }
+        };
+        if outcome == Err(Refused::Expired.into()) { Err(expired) } else { outcome }
     }
 
     /// Does the same as [`propose`](Self::propose), but takes the command back when `cancel` ends,
@@ -111,17 +115,25 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Canceled`]: the command will never take effect. For the others, see
     /// [`ProposeError`].
     pub async fn propose_unless(&mut self, command: &[u8], cancel: impl Future) -> Result<Response, ProposeError> {
+        let canceled = self.withdrawal(Refused::Canceled);
         let mut awaited = AwaitedRequest::new(self.shared, Submission::new(self.next_request()?))?;
         match select(cancel, poll_fn(|cx| awaited.poll_repeating(cx, command))).await {
             Either::First(_) if awaited.submission.has_left() => {
                 poll_fn(|cx| awaited.poll_repeating(cx, command)).await
             }
-            Either::First(_) => Err(Refused::Canceled.into()),
+            Either::First(_) => Err(canceled),
             Either::Second(outcome) => outcome,
         }
     }
 
+    /// Returns the error for the case that the next command expires or is taken back. A repeated
+    /// one has an unknown outcome, because the earlier call can still take effect.
+    fn withdrawal(&self, reason: Refused) -> ProposeError {
+        if self.may_repeat { Lost::LeadershipLost.into() } else { reason.into() }
+    }
+
     fn next_request(&mut self) -> Result<RequestId, Lost> {
+        self.may_repeat = false;
         let sequence = self.next;
         // Also if this command fails or is dropped: it may have been stored under its number.
         self.next = sequence.checked_add(1).ok_or(Lost::SessionExpired)?;

@@ -1,7 +1,7 @@
 //! Commands of a session that expire or are taken back. The plain nodes have a search for the rules
 //! that both kinds of nodes share.
 
-use quoring::{Clock, ProposeError, Refused};
+use quoring::{Clock, Lost, ProposeError, Refused};
 use quoring_core::wire::Message;
 use quoring_kit::{Drive, Setup, clock, elect, idle, leak, ms, now, response, sleep};
 
@@ -28,6 +28,19 @@ fn a_command_in_time_takes_effect_once_also_in_a_resumed_session() {
             assert_eq!(cluster.history(), "close");
         },
     );
+}
+
+#[test]
+fn a_repeat_that_expires_or_is_taken_back_has_an_unknown_outcome() {
+    let (_, [leader, follower, _]) = elect();
+    let mut session = leader.open_session();
+    follower.isolate();
+    session.propose(b"close").wait().unwrap();
+    let unknown = Err(ProposeError::Lost(Lost::LeadershipLost));
+    assert_eq!(follower.resume_session(session.id(), 1).propose_unless(b"close", async {}).wait(), unknown);
+    let mut resumed = follower.resume_session(session.id(), 1);
+    assert_eq!(resumed.propose_before(b"close", now() + ms(50)).wait(), unknown);
+    assert_eq!(resumed.propose_before(b"open", now() + ms(50)).wait(), TOO_LATE);
 }
 
 #[test]
