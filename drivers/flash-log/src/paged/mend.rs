@@ -15,39 +15,47 @@ use super::scan::{BatchParts, PageScan};
 /// The wrong bits that all reads correct, each until its page is erased. There can be several,
 /// because a weak bit is not found at a start at which it reads as it should.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Corrections([Correction; 3]);
+pub(super) struct Corrections {
+    bits: [Correction; 4],
+    /// There was no space for a wrong bit, so its batch looks like an interrupted write.
+    pub(super) is_incomplete: bool,
+}
 
 /// The value that one bit of the medium should have.
 #[derive(Clone, Copy, Debug)]
+#[repr(C, packed)]
 struct Correction {
     at: u32,
-    /// The bit in that byte; 0 for none.
+    /// In that byte, the only 1 is a bit to set, or else the only 0 is a bit to clear.
     mask: u8,
-    value: u8,
 }
 
 impl Correction {
-    const NONE: Self = Self { at: u32::MAX, mask: 0, value: 0 };
+    const NONE: Self = Self { at: u32::MAX, mask: u8::MAX };
+
+    const fn is_in(self, offsets: &Range<u32>) -> bool {
+        offsets.start <= self.at && self.at < offsets.end
+    }
 }
 
 impl Corrections {
-    pub(super) const NONE: Self = Self([Correction::NONE; _]);
+    pub(super) const NONE: Self = Self { bits: [Correction::NONE; _], is_incomplete: false };
 
     /// Corrects the bytes that were read from offset `start` on.
     pub(super) fn apply(&self, start: u32, bytes: &mut [u8]) {
-        for bit in &self.0 {
+        for bit in &self.bits {
             if let Some(byte) = bytes.get_mut(bit.at.wrapping_sub(start) as usize) {
-                *byte = *byte & !bit.mask | bit.value;
+                *byte = if bit.mask.is_power_of_two() { *byte | bit.mask } else { *byte & bit.mask };
             }
         }
     }
 
     pub(super) fn has_any_in(&self, offsets: Range<u32>) -> bool {
-        self.0.iter().any(|bit| offsets.contains(&bit.at))
+        self.bits.iter().any(|bit| bit.is_in(&offsets))
     }
 
     pub(super) fn remove_all_in(&mut self, offsets: Range<u32>) {
-        for bit in self.0.iter_mut().filter(|bit| offsets.contains(&bit.at)) {
+        for bit in self.bits.iter_mut().filter(|bit| bit.is_in(&offsets)) {
             *bit = Correction::NONE;
         }
     }
@@ -77,8 +85,11 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             return Ok(false);
         };
         let Some(&[byte]) = self.array(end - back)? else { return Ok(false) };
-        let Some(free) = self.corrections.0.iter_mut().find(|bit| bit.mask == 0) else { return Ok(false) };
-        *free = Correction { at: end - back, mask, value: !byte & mask };
+        let Some(free) = self.corrections.bits.iter_mut().find(|bit| bit.mask == Correction::NONE.mask) else {
+            self.corrections.is_incomplete = true;
+            return Ok(false);
+        };
+        *free = Correction { at: end - back, mask: if byte & mask == 0 { mask } else { !mask } };
         self.forget();
         Ok(true)
     }

@@ -279,6 +279,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
                 Scanned::End => return Err(self.io.corrupt(number, cursor.scan.found_at, Flaw::Missing)),
             }
         }
+        if self.io.corrections.is_incomplete {
+            return Err(self.io.corrupt(number, whole, Flaw::Batch));
+        }
         self.pages.update(number, |page| {
             page.batches = cursor.scan.number;
             page.torn = torn;

@@ -133,11 +133,10 @@ fn the_last_batch_is_kept_and_written_anew_if_any_one_bit_changes() {
     }
 }
 
-/// A weak bit may read as it should at several starts, so that others join it.
-#[test]
-fn one_bit_each_in_the_last_batches_of_three_starts_is_corrected() {
-    let mut log = fresh(geometry(32, Some(0xFF)));
-    for index in 1..=3 {
+/// Returns a log with one batch from each of its starts, and the offsets of these.
+fn with_batches_of_starts(starts: u64) -> (Log, Vec<u32>) {
+    let mut log = fresh(Geometry { page: 1024, ..geometry(32, Some(0xFF)) });
+    for index in 1..=starts {
         append(&mut log, &entry(1, index, b""));
         log = restarted(log.medium());
         recover(&mut log).unwrap();
@@ -149,13 +148,31 @@ fn one_bit_each_in_the_last_batches_of_three_starts_is_corrected() {
         }
     })
     .unwrap();
-    assert_eq!(batches.len(), 3);
+    assert_eq!(batches.len() as u64, starts);
+    (log, batches)
+}
+
+/// A weak bit may read as it should at several starts, so that others join it.
+#[test]
+fn one_bit_each_in_the_last_batches_of_four_starts_is_corrected() {
+    let (log, batches) = with_batches_of_starts(4);
     for byte in 0..32 {
         let mut log = restarted(log.medium());
         batches.iter().for_each(|batch| log.medium_mut().flip_bit(batch + byte, 1));
-        assert_eq!(recover(&mut log).unwrap().last, 3, "byte {byte}");
-        append(&mut log, &entry(1, 4, b""));
-        assert_eq!(after_restart(&log).unwrap().last, 4, "byte {byte}");
+        assert_eq!(recover(&mut log).unwrap().last, 4, "byte {byte}");
+        append(&mut log, &entry(1, 5, b""));
+        assert_eq!(after_restart(&log).unwrap().last, 5, "byte {byte}");
+    }
+}
+
+#[test]
+fn a_wrong_bit_that_cannot_be_remembered_does_not_pass_for_a_power_cut() {
+    let (log, batches) = with_batches_of_starts(5);
+    for byte in 0..32 {
+        let mut log = restarted(log.medium());
+        batches.iter().for_each(|batch| log.medium_mut().flip_bit(batch + byte, 1));
+        let last = recover(&mut log).map(|found| found.last);
+        assert!(matches!(last, Ok(5) | Err(Refusal::Store(Error::Corrupt { .. }))), "byte {byte}: {last:?}");
     }
 }
 
