@@ -88,7 +88,8 @@ impl core::error::Error for Refused {}
 pub enum TransferError {
     /// This node does not lead, or has stopped.
     Refused(Refused),
-    /// The peer does not exist, is unfit, or has not responded within an election timeout.
+    /// The peer does not exist, is unfit, or has not responded within an election timeout. Or it
+    /// lags, so that nobody would drive the output for a while.
     NoSuccessor,
     /// The successor did not take over within an election timeout. This node still leads and takes
     /// commands again. It refuses another transfer for one more election timeout.
@@ -99,7 +100,7 @@ impl fmt::Display for TransferError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Refused(refused) => refused.fmt(f),
-            Self::NoSuccessor => f.write_str("there is no such peer, or it is unfit or has not responded lately"),
+            Self::NoSuccessor => f.write_str("there is no such peer, or it is unfit, lags or has not responded lately"),
             Self::TimedOut => f.write_str("the successor did not take over in time; this node still leads"),
         }
     }

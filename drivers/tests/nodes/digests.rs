@@ -93,6 +93,16 @@ fn a_node_with_another_state_halts_only_if_it_is_set_to_and_not_as_the_leader() 
     }
 }
 
+#[test]
+fn a_leader_with_another_state_halts_also_if_all_others_are_unfit() {
+    let cluster = Setup::new().start();
+    cluster.each(|node| start(node, u64::from(node.number == 0), None));
+    let [odd, others @ ..] = cluster.led_by_first();
+    others.iter().for_each(|node| node.set_fit_until(now()));
+    commit(&cluster, 250);
+    assert!(matches!(odd.halted(), Some(Halt::StateDiffers(_))));
+}
+
 /// Starts an application that handles its steps itself, and reports a digest after each command,
 /// whether or not one is due. Returns the entries after which the node has asked for one.
 fn start_reporting(node: Member, digest: u32) -> &'static RefCell<Vec<u64>> {

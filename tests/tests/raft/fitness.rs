@@ -104,6 +104,21 @@ fn unfit_nodes_commit_and_keep_their_leader_until_one_is_fit() {
     assert_eq!(driver(&cluster), Some(follower));
 }
 
+#[test]
+fn a_leader_ends_its_reliance_on_the_witness_also_if_its_partner_is_unfit() {
+    let mut cluster = driven(Settings { witness: Some(2), ..LEASED });
+    set_fit_until(&mut cluster, &[0], FIT);
+    cluster.play("crash 1; run 5000; start 1");
+    set_fit_until(&mut cluster, &[1], UNFIT);
+    let term = cluster[0].status().term;
+    let drops = cluster.call(0, |raft, now| raft.lease_drops(now));
+    assert_eq!(time_without_driver(&mut cluster, 10_000), ms(0));
+    assert_eq!(cluster.call(0, |raft, now| raft.lease_drops(now)), drops);
+    assert_eq!(Some(cluster[0].status().term), term.next());
+    cluster.play("crash 0; run 10000");
+    assert_eq!(cluster.leader(), Some(1));
+}
+
 /// The actuator is broken, which only the leader notices.
 #[test]
 fn a_fault_that_moves_with_the_output_does_not_chase_it_around() {

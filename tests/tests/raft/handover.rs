@@ -1,7 +1,7 @@
 //! A leader hands the output over without a hole.
 
-use quoring_core::{Duration, Instant, Planted};
-use quoring_tests::{Cluster, Settings, THREE, assert_finds, ms, set};
+use quoring_core::{Duration, Instant, Planted, TransferError};
+use quoring_tests::{Cluster, Settings, THREE, assert_finds, ms, node, set};
 
 use crate::output_lease::assert_next_lease_after;
 
@@ -69,6 +69,19 @@ fn a_successor_that_fails_meanwhile_costs_no_hole() {
         cluster.play(&format!("{request}; crash 1"));
         assert_eq!(time_without_driver(&mut cluster, 3000), ms(0));
         assert_eq!(cluster.leader(), Some(leader));
+    }
+}
+
+#[test]
+fn a_board_that_lags_or_has_fallen_silent_gets_the_output_only_later() {
+    let commands = "propose 0 x 10 times; settle; ".repeat(30);
+    for delay in [&format!("hold disk 1; {commands} run 100"), "cut 1; run 700"] {
+        let mut cluster = driven(LEASED);
+        cluster.play(delay);
+        assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
+        cluster.play("heal; release disk; run 1000; transfer 0 to 1");
+        assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+        assert_eq!(cluster.leader(), Some(1));
     }
 }
 

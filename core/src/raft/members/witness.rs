@@ -14,6 +14,7 @@
 //!
 //! The last step matters. While the vote counts, entries may exist on this leader only, and if it
 //! fails, no other node can lead. In the next term the nodes with logs are a quorum by themselves.
+//! So if the node is unfit to take over, the leader begins that term itself.
 //!
 //! # Sponsors
 //! After a power cut, a follower may have more entries than the leader that sent them. It then
@@ -39,6 +40,8 @@ use crate::raft::rejoin::seat::Signer;
 #[cfg(feature = "witness")]
 use crate::raft::rejoin::support::SeatRequest;
 use crate::raft::replication::progress::{Progress, ReplicationMode};
+#[cfg(feature = "witness")]
+use crate::report::error::TransferError;
 #[cfg(feature = "witness")]
 use crate::report::event::Event;
 use crate::report::event::Role;
@@ -204,8 +207,12 @@ impl Raft<'_> {
             && self.members().voters.contains(witness)
             && !self.members().is_joint()
             && self.has_quorum_without_witness(has_returned)
-            && self.transfer(now, None).is_ok()
         {
+            match self.transfer(now, None) {
+                Ok(_) => {}
+                Err(TransferError::NoSuccessor) if self.peers.iter().any(Progress::is_unfit) => self.plan_next_term(),
+                Err(_) => return,
+            }
             // If it fails, do not stop the clients again before the successor acknowledges more.
             self.state.witness.handover_index = self.last();
         }

@@ -54,7 +54,8 @@ impl Raft<'_> {
     /// successor. Until the transfer ends, commands are refused as [`Busy`](crate::Refused::Busy).
     ///
     /// With leases, this node first leads on until its output lease has run out, so that the
-    /// successor may drive outputs at once. Without `to`, it may choose another one meanwhile.
+    /// successor may drive outputs at once. Without `to`, it may choose another one meanwhile. A
+    /// peer that lags is no successor then, because nobody would drive while it catches up.
     ///
     /// # Errors
     /// See [`TransferError`].
@@ -63,12 +64,10 @@ impl Raft<'_> {
         let may_plan = self.state.leading.successor().is_none() && !self.are_outputs_off();
         match self.successor_for_plan(to) {
             Some(successor) if may_plan => {
-                if !self.state.fitness.is_used() {
-                    self.transfer_rules = Some(&TransferRules::PLANNED);
-                }
-                self.plan_transfer(Plan { successor, wanted: to });
+                self.begin_plan(Plan { successor, wanted: to });
                 Ok(successor)
             }
+            None if may_plan && self.should_wait_for(to) => Err(TransferError::NoSuccessor),
             ready => self.transfer_at_once(now, ready.or(to)),
         }
     }
@@ -90,6 +89,19 @@ impl Raft<'_> {
     pub fn transfer_target(&self) -> Option<NodeId> {
         let planned = self.state.leading.plan().map(|plan| plan.successor);
         planned.or(self.state.leading.successor()).filter(|_| self.state.role == Role::Leader)
+    }
+
+    /// Lets this leader begin another term, as soon as its output lease has run out.
+    #[cfg(feature = "witness")]
+    pub(crate) fn plan_next_term(&mut self) {
+        self.begin_plan(Plan { successor: self.config.id, wanted: None });
+    }
+
+    /// Returns whether this node can drive on, and the candidates could take over without a gap at
+    /// a later time.
+    fn should_wait_for(&self, wanted: Option<NodeId>) -> bool {
+        let never_ready = self.nodes_where(|peer| !self.can_release_to(peer), false);
+        self.state.fitness.is_fit() && self.best_successor(self.candidates(wanted).intersection(never_ready)).is_none()
     }
 
     /// Checks that this node may hand over now.
@@ -121,10 +133,14 @@ impl Raft<'_> {
     /// Returns the best successor that would drive at once, and has responded within this time.
     #[inline(never)]
     fn ready_successor(&self, wanted: Option<NodeId>, within: Duration) -> Option<NodeId> {
-        let is_ready = |peer: &Progress| {
-            self.has_responded(peer, within) && peer.mode != ReplicationMode::Snapshot && self.can_release_to(peer)
-        };
+        let is_ready =
+            |peer: &Progress| self.has_responded(peer, within) && !self.lags(peer) && self.can_release_to(peer);
         self.best_successor(self.nodes_where(is_ready, false).intersection(self.candidates(wanted)))
+    }
+
+    /// Returns whether a peer needs a snapshot, or more committed entries than the ring can have.
+    fn lags(&self, peer: &Progress) -> bool {
+        peer.mode == ReplicationMode::Snapshot || self.committed().since(peer.matched) > self.ring.slots() as u64
     }
 
     fn candidates(&self, wanted: Option<NodeId>) -> NodeSet {
@@ -160,6 +176,13 @@ impl Raft<'_> {
             || self.has_fault(Planted::ReleaseBeforeTimer) && !is_careful && self.now.0 >= self.ring.reader().lease()
     }
 
+    fn begin_plan(&mut self, plan: Plan) {
+        if !self.state.fitness.is_used() {
+            self.transfer_rules = Some(&TransferRules::PLANNED);
+        }
+        self.plan_transfer(plan);
+    }
+
     fn plan_transfer(&mut self, plan: Plan) {
         self.state.leading.plan = Some(plan);
         self.tick_no_later_than(self.state.leading.driven_until());
@@ -186,10 +209,11 @@ impl Raft<'_> {
             return Tick::GoesOn;
         }
         self.fail_transfer();
-        if self.config.lease_drift.is_none() || !self.can_campaign() {
-            return Tick::GoesOn;
-        }
-        // A new term, in which the late request is ignored.
+        // In a new term, the late request is ignored.
+        if self.config.lease_drift.is_some() && self.can_campaign() { self.succeed_itself() } else { Tick::GoesOn }
+    }
+
+    fn succeed_itself(&mut self) -> Tick {
         self.become_follower(None);
         self.state.is_released = self.are_outputs_off();
         self.state.is_successor = true;
@@ -201,6 +225,9 @@ impl Raft<'_> {
     /// take over at once, this node gives up while it still drives.
     pub(crate) fn tick_plan(&mut self) -> Tick {
         let Some(plan) = self.state.leading.plan() else { return self.tick_transfer() };
+        if cfg!(feature = "witness") && plan.successor == self.config.id {
+            return self.tick_next_term(plan);
+        }
         match self.successor_for_plan(plan.wanted) {
             Some(successor) if self.are_outputs_off() => {
                 self.begin_transfer(successor);
@@ -208,6 +235,21 @@ impl Raft<'_> {
             }
             Some(successor) => self.plan_transfer(Plan { successor, ..plan }),
             None => self.fail_transfer(),
+        }
+        Tick::GoesOn
+    }
+
+    /// Does the same for a plan in which this node is its own successor.
+    fn tick_next_term(&mut self, plan: Plan) -> Tick {
+        if !self.are_outputs_off() {
+            self.plan_transfer(plan);
+        } else if self.can_campaign() {
+            // While there is a plan, this does not count as a drop of the lease.
+            self.end_lease();
+            self.fail_transfer();
+            return self.succeed_itself();
+        } else {
+            self.fail_transfer();
         }
         Tick::GoesOn
     }

@@ -15,7 +15,7 @@ pub enum OnDifference {
     #[default]
     Report,
     /// It halts with [`Halt::StateDiffers`]. Start it again with a blank medium: it then gets the
-    /// state of the others. If it leads, it hands over first.
+    /// state of the others. If it leads and has a successor, it hands over first.
     ///
     /// A node halts only while the others are a quorum without it, and a leader tells this to at
     /// most three nodes in its term.
@@ -96,18 +96,16 @@ impl<'a> Applier<'a> {
         self.comparison.is_due = false;
     }
 
-    /// Stops the node if its state differs from that of most others. A leader hands over first.
+    /// Stops the node if its state differs from that of most others, unless it can hand over first.
     pub(super) fn check_difference(&self, front: &mut impl FrontEnd<'a>) -> Result<(), Halt> {
         if self.comparison.on_difference == OnDifference::Report {
             return Ok(());
         }
         let Some(index) = front.with_core(|raft| raft.state_differs()) else { return Ok(()) };
-        if front.with_core(|raft| raft.leads()).is_none() {
-            return Err(front.halt(Halt::StateDiffers(index)));
-        }
         let now = front.now();
-        // If there is no successor, the next comparison tries again.
-        let _ = front.step_core(|raft| raft.transfer_at_once(now, None));
-        Ok(())
+        match front.step_core(|raft| raft.transfer_at_once(now, None)) {
+            Ok(_) => Ok(()),
+            Err(_) => Err(front.halt(Halt::StateDiffers(index))),
+        }
     }
 }
