@@ -79,6 +79,12 @@ pages! {
     /// How to run a node, its application and its clients on one thread of a host.
     linux: "guide/linux.md"
 
+    /// How to share a state between programs on `tokio`, and to run a job on one of them.
+    tokio: "guide/tokio.md"
+
+    /// How to install, monitor and restart `quoring serve`.
+    serve: "guide/serve.md"
+
     /// How to send commands and to read the state, and what is guaranteed.
     clients: "guide/clients.md"
 

@@ -40,6 +40,8 @@ pub mod plain;
 mod readable;
 #[cfg(feature = "recording")]
 pub mod recording;
+#[cfg(feature = "service")]
+pub mod service;
 mod shared;
 pub mod store;
 mod task;

@@ -1,9 +1,11 @@
 //! The test of a user's application.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::{env, fs, io};
 
+use embassy_futures::block_on;
 use quoring::Application;
 
 use crate::client::line_limit;
@@ -14,12 +16,16 @@ use crate::{Options, Outputs, Subject, Workload, run};
 /// The number of commands in each run.
 const COMMANDS: usize = 200;
 
+const SHARED_STATE: &str = "\nnew applications differ, so the nodes probably share their state, as through an `Arc` \
+                            or a static: create one for each node with `quoring_sim::check_with`";
+
 /// Tests an application on simulated clusters, one for each seed. Nodes lose power, links and data
 /// at the worst moments, are replaced, and restore snapshots, while a client sends commands.
 /// `command` returns a command for a random number. The clusters have time stamps, and use version
 /// 0 of the commands.
 ///
-/// Each node gets a clone of `application`. If it contains a `HashMap`, use [`check_with`].
+/// Each node gets a clone of `application`. If it contains a `HashMap` or an `Arc`, use
+/// [`check_with`].
 ///
 /// ```
 /// use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
@@ -91,24 +97,34 @@ pub fn check_with<A: Application + 'static>(
 ) {
     let create = Arc::new(create);
     for seed in seeds {
+        let initial_state = saved(&create());
         let mut prng = Prng::new(seed, "commands");
         let commands: Vec<_> = (0..COMMANDS).map(|_| command(prng.next())).collect();
-        let (create, longest) = (Arc::clone(&create), commands.iter().map(Vec::len).max().unwrap_or(0));
-        let subject = Subject::with_version(move || create(), &commands, version);
+        let longest = commands.iter().map(Vec::len).max().unwrap_or(0);
+        let create_for_node = Arc::clone(&create);
+        let subject = Subject::with_version(move || create_for_node(), &commands, version);
         let nodes = [3, 5][prng.below(2) as usize];
         let options = Options { subject: Some(subject), ..Options::new(seed, nodes, Workload::Lines(commands.into())) };
         let limit = line_limit(options.node_size().command);
         assert!(longest <= limit, "a command has {longest} bytes; the simulator takes up to {limit}");
         let outcome = run(&options, Outputs::default()).expect("the system can start a thread");
         if !outcome.is_clean() {
+            let cause = if saved(&create()) == initial_state { "" } else { SHARED_STATE };
             let picture = match draw(&options, version, seed) {
                 Ok(page) => format!("{} shows the run", page.display()),
                 Err(error) => format!("there is no picture of the run: {error}"),
             };
             let violations: String = outcome.violations.iter().map(|violation| format!("\n{violation}")).collect();
-            panic!("seed {seed}, {nodes} nodes; {picture}{violations}");
+            panic!("seed {seed}, {nodes} nodes; {picture}{cause}{violations}");
         }
     }
+}
+
+/// Returns the bytes that an application saves; `None` if it fails to.
+fn saved(application: &impl Application) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    catch_unwind(AssertUnwindSafe(|| block_on(application.save(&mut bytes)))).ok()?.ok()?;
+    Some(bytes)
 }
 
 /// Repeats a run, and returns the path of a web page that shows it.

@@ -29,7 +29,7 @@ use self::recover::Recover;
 use self::replay::Replay;
 use self::replicate::{Replicate, with_lines};
 use self::report::{run_json, run_text};
-use self::serve::{ClientCommand, Serve};
+use self::serve::{ClientCommand, ControlCommand, Serve};
 use self::sweep::{Sweep, run_demo};
 use self::wear::Wear;
 use crate::dump::ADDRESS_LIMIT;
@@ -69,6 +69,8 @@ enum CliCommand {
     Serve(Serve),
     /// Send commands to the key-value store of `quoring serve`.
     Client(ClientCommand),
+    /// Give a command to a node of `quoring serve` that runs on this machine.
+    Control(ControlCommand),
     /// Show the contents of a log on flash or in a file, and what a node would do with it. The log
     /// is not changed.
     Inspect(Inspect),
@@ -161,6 +163,7 @@ pub fn main() -> ExitCode {
         CliCommand::Merge(command) => command.execute(),
         CliCommand::Serve(command) => command.execute(),
         CliCommand::Client(command) => command.execute(),
+        CliCommand::Control(command) => command.execute(),
         CliCommand::Inspect(command) => command.execute(),
         CliCommand::Recover(command) => command.execute(),
         CliCommand::Wear(command) => command.execute(),
@@ -171,7 +174,7 @@ pub fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("error: {error:#}");
+            crate::key_value::say_last(&format!("error: {error:#}"));
             ExitCode::from(2)
         }
     }

@@ -25,6 +25,7 @@
 //! | `log_memory` | flash logs whose sizes are chosen at run time |
 //! | `recording` | recordings that boards have made |
 //! | `pictures` | pages and traces that show a run or a log |
+//! | `key_value` | the store behind `quoring serve` |
 //! | `cli` | the command `quoring` |
 
 #[macro_use]
@@ -37,6 +38,7 @@ mod client;
 mod dump;
 mod faults;
 mod image;
+pub mod key_value;
 mod log_memory;
 mod node;
 mod options;

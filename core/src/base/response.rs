@@ -30,6 +30,11 @@ impl Response {
         response.len = bytes.len() as u8;
         Some(response)
     }
+
+    /// Returns a response with these bytes, or with the first [`RESPONSE_LIMIT`] of them.
+    pub fn truncated(bytes: &[u8]) -> Self {
+        Self::new(bytes.get(..RESPONSE_LIMIT).unwrap_or(bytes)).expected().unwrap_or(Self::EMPTY)
+    }
 }
 
 /// Converts an array, whose length is checked when you build.

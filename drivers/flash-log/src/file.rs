@@ -155,6 +155,14 @@ impl<const MAX_RECORD: usize> FileLog<MAX_RECORD> {
         Ok(self)
     }
 
+    /// Lets the log call `report` for each read, write or sync that the system refuses. A node that
+    /// halts for such an error knows neither the file nor the cause.
+    #[must_use]
+    pub fn with_error_report(mut self, report: fn(&IoError)) -> Self {
+        self.log.medium_mut().report = report;
+        self
+    }
+
     fn open_as(folder: &Path, header: FileHeader, existing: bool) -> Result<Self, Error> {
         let folder = Folder::open(folder, existing)?;
         let medium = folder.log::<MAX_RECORD>(header)?;

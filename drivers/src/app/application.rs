@@ -182,6 +182,20 @@ pub trait StateReader {
         }
         Ok(())
     }
+
+    /// Returns all bytes that are left.
+    ///
+    /// # Errors
+    /// See [`RestoreError`].
+    #[cfg(feature = "std")]
+    async fn read_rest(&mut self) -> Result<std::vec::Vec<u8>, RestoreError> {
+        let mut rest = std::vec::Vec::new();
+        let mut buffer = [0; 1024];
+        while let len @ 1.. = self.read(&mut buffer).await? {
+            rest.extend(buffer.iter().take(len));
+        }
+        Ok(rest)
+    }
 }
 
 impl<P: Platform> Committed<'_, P> {

@@ -1,7 +1,9 @@
-//! The monotonic clock of the host.
+//! The monotonic clock of the host, and the id of its machine.
 
 use std::hash::{BuildHasher, RandomState};
-use std::time;
+use std::path::Path;
+use std::vec::Vec;
+use std::{fs, time};
 
 use async_io::Timer;
 use quoring_core::Instant;
@@ -45,4 +47,30 @@ impl Clock for SystemClock {
             };
         }
     }
+}
+
+/// Returns an id of this machine for [`OnBoard`](super::OnBoard), so that a copy of the log in
+/// `folder` does not start on another one. It is empty if the machine has none that lasts.
+///
+/// It is the serial number in the device tree, which most Linux boards have. Otherwise it is
+/// `/etc/machine-id`, if that is on the file system of the folder. Elsewhere it may be new at each
+/// start, as in a container or with a read-only root, and the node would refuse its own log.
+#[must_use]
+pub fn machine_id(folder: &Path) -> Vec<u8> {
+    let of_system = Path::new("/etc/machine-id");
+    let id = match fs::read("/sys/firmware/devicetree/base/serial-number") {
+        Err(_) if file_system(of_system) == file_system(folder) => fs::read(of_system),
+        serial_number => serial_number,
+    };
+    id.unwrap_or_default().trim_ascii().to_vec()
+}
+
+#[cfg(unix)]
+fn file_system(path: &Path) -> Option<u64> {
+    fs::metadata(path).ok().as_ref().map(std::os::unix::fs::MetadataExt::dev)
+}
+
+#[cfg(not(unix))]
+const fn file_system(_: &Path) -> Option<u64> {
+    None
 }

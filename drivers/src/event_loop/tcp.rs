@@ -22,7 +22,7 @@ pub struct TcpListener {
 }
 
 /// A connection in an [`EventLoop`]. It sends each write at once (`TCP_NODELAY`), so write whole
-/// replies.
+/// replies. On Linux, an idle one fails a minute after the machine of its client has vanished.
 ///
 /// It implements `AsyncRead` and `AsyncWrite` of `futures-io`. A task that always finds more to
 /// read, or space to write, lets the other tasks run now and then.
@@ -57,6 +57,8 @@ impl TcpListener {
         let (socket, address) = poll_fn(|cx| burst.limit(cx, accept)).await?;
         // Some systems refuse this if the client has left already. The first read reports that.
         let _ = socket.set_nodelay(true);
+        #[cfg(target_os = "linux")]
+        let _ = probe_when_idle(&socket);
         Ok((TcpStream { source: Source::new(&source.sources, socket)?, burst: Burst::default() }, address))
     }
 
@@ -67,6 +69,16 @@ impl TcpListener {
     pub fn local_address(&self) -> io::Result<SocketAddr> {
         self.source.socket.local_addr()
     }
+}
+
+/// Switches keepalive on. Otherwise the connection of a client that has lost power stays for ever.
+#[cfg(target_os = "linux")]
+fn probe_when_idle(socket: &mio::net::TcpStream) -> nix::Result<()> {
+    use nix::sys::socket::{setsockopt, sockopt};
+    setsockopt(socket, sockopt::TcpKeepIdle, &30)?;
+    setsockopt(socket, sockopt::TcpKeepInterval, &10)?;
+    setsockopt(socket, sockopt::TcpKeepCount, &3)?;
+    setsockopt(socket, sockopt::KeepAlive, &true)
 }
 
 impl AsyncRead for TcpStream {

@@ -59,7 +59,7 @@ pub struct Cluster<const NODES: usize, A = ()> {
     network: &'static Network,
     /// The nodes whose links are cut.
     isolated: Rc<Cell<NodeSet>>,
-    application: A,
+    create: Box<dyn Fn() -> A>,
     configure: Box<dyn Fn(&mut Config)>,
     members: [Member<A>; NODES],
     /// The session of [`Cluster::propose`], and the number of its next command.
@@ -75,7 +75,8 @@ struct Member<A> {
 }
 
 impl<const NODES: usize> Cluster<NODES> {
-    /// Starts a cluster. Each node begins with a clone of `application`.
+    /// Starts a cluster. Each node begins with a clone of `application`. If clones share their
+    /// state, as with an `Arc`, use [`with_factory`](Self::with_factory).
     #[allow(clippy::new_ret_no_self)] // So that `Cluster::<3>::new` needs no second parameter.
     pub fn new<A: Application + Clone + 'static>(application: A) -> Cluster<NODES, A> {
         Self::with_config(application, |_| {})
@@ -87,10 +88,18 @@ impl<const NODES: usize> Cluster<NODES> {
         application: A,
         configure: impl Fn(&mut Config) + 'static,
     ) -> Cluster<NODES, A> {
+        Self::with_factory(move || application.clone(), configure)
+    }
+
+    /// Does the same, and calls `create` for the application at each start of a node.
+    pub fn with_factory<A: Application + Clone + 'static>(
+        create: impl Fn() -> A + 'static,
+        configure: impl Fn(&mut Config) + 'static,
+    ) -> Cluster<NODES, A> {
         const { assert!(NODES >= 1 && NODES <= MAX_NODES, "a test cluster has 1 to 7 nodes") };
         let member = |_| Member {
             flash: TestFlash::new(LOG_PAGES as u32 + 2 * u32::from(SNAPSHOT_PAGES)),
-            state: Rc::new(RefCell::new(application.clone())),
+            state: Rc::new(RefCell::new(create())),
             node: Cell::default(),
             tasks: Cell::default(),
         };
@@ -99,7 +108,7 @@ impl<const NODES: usize> Cluster<NODES> {
             network: Box::leak(Box::default()),
             isolated: Rc::default(),
             members: array::from_fn(member),
-            application,
+            create: Box::new(create),
             configure: Box::new(configure),
             session: Cell::default(),
         };
@@ -151,6 +160,13 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         let states = self.reachable().map(|node| (node, saved(&*self.members[node].state.borrow())));
         let states: Vec<_> = states.collect();
         let (first, expected) = states.first().expect("a node runs");
+        if self.session.get().is_some() && saved(&(self.create)()) == *expected {
+            // Only a test that fails shows this.
+            std::eprintln!(
+                "note: a new application has the state after all commands. If these change it, the nodes share it, \
+                 as through an `Arc` or a static: create one for each node with `Cluster::with_factory`"
+            );
+        }
         if let Some((other, state)) = states.iter().find(|(_, state)| state != expected) {
             panic!("node {first} has the state {}, and node {other} has {}", Readable(expected), Readable(state));
         }
@@ -198,7 +214,8 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         let (handle, mut committed, runner) = started.unwrap_or_else(|error| panic!("node {node}: {error:?}"));
 
         // A copy, because others look at the state while `update` holds the application.
-        let (mut application, state) = (self.application.clone(), Rc::clone(&member.state));
+        let state = Rc::clone(&member.state);
+        let mut application = (self.create)();
         state.replace(application.clone());
         let apply = async move {
             loop {

@@ -25,6 +25,12 @@ impl Process {
         self.0.stdin.as_ref().unwrap().write_all(input.as_ref()).unwrap();
     }
 
+    /// Sends it the signal with this name.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn signal(&self, name: &str) {
+        assert!(Command::new("sh").args(["-c", &format!("kill -{name} {}", self.0.id())]).status().unwrap().success());
+    }
+
     /// Closes its input, and returns its exit code.
     pub(crate) fn end(mut self) -> Option<i32> {
         self.0.wait().unwrap().code()

@@ -126,6 +126,10 @@ impl Cluster {
     /// Sends `stop` to the node, which must end with success.
     pub(crate) fn stop(&mut self, node: usize) {
         self.process(node).tell("stop\n");
+        self.await_success(node);
+    }
+
+    pub(crate) fn await_success(&mut self, node: usize) {
         assert_eq!(self.nodes[node].take().unwrap().end(), Some(0));
     }
 

@@ -1,6 +1,8 @@
 //! Nodes in real time, as processes and on threads. Most tests run the example `key_value`.
 
 mod addresses;
+#[cfg(target_os = "linux")]
+mod as_service;
 mod client;
 mod cluster;
 mod commands;
@@ -9,6 +11,7 @@ mod fairness;
 mod keys;
 mod load;
 mod main_loop;
+mod on_tokio;
 mod outage;
 mod regulator;
 mod replacement;

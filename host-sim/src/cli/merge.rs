@@ -9,8 +9,8 @@ use clap::Args;
 use serde_json::{Deserializer, Value, json};
 
 use super::print;
-use super::serve::store::text::{MARK, TextLines};
 use crate::dump::{read_all, read_file};
+use crate::key_value::text::{MARK, TextLines};
 
 /// Size in bytes of all files together. That is enough for some 30,000 failed runs.
 const INPUT_LIMIT: u64 = 64 << 20;

@@ -1,29 +1,25 @@
-//! `quoring serve` and `quoring client`: the key-value store of the example `key_value`.
+//! `quoring serve`, `quoring client` and `quoring control`: the replicated key-value store.
 
 mod cluster;
-// The example is the part of this program that is made to be copied. `store` is a symbolic link to
-// it, of which cargo puts a copy into the package.
-#[cfg_attr(no_symlinks, path = "../../../drivers/examples/key_value/store/mod.rs")]
-pub(super) mod store;
 
 use std::error::Error;
 use std::fs;
-use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use quoring::{Duration, NodeId};
 
-use self::store::addresses::parse_addresses;
-use self::store::key::ClusterKey;
-use self::store::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
 use super::print;
+use crate::key_value;
+use crate::key_value::addresses::{Address, parse_addresses};
+use crate::key_value::key::ClusterKey;
+use crate::key_value::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
 
 #[derive(Clone, Debug, Args)]
 struct Peers {
     /// The addresses of all nodes, separated by commas. Nodes use them with UDP, clients with TCP.
-    /// Host names are resolved once, at the start.
+    /// Host names are looked up again every few seconds.
     #[arg(long, value_name = "LIST", default_value = "127.0.0.1:7100,127.0.0.1:7101,127.0.0.1:7102")]
     peers: String,
 }
@@ -56,6 +52,32 @@ pub(super) struct Serve {
     /// folder that was replaced.
     #[arg(long)]
     hold_generations: bool,
+    /// A file that differs on each machine, so that a copy of the log does not start elsewhere. If
+    /// left out: the board's serial number or /etc/machine-id. /dev/null switches this off.
+    #[arg(long, value_name = "FILE")]
+    machine_id: Option<PathBuf>,
+}
+
+#[derive(Clone, Debug, Args)]
+pub(super) struct ControlCommand {
+    /// The id of the node.
+    #[arg(value_name = "ID", value_parser = parse_id)]
+    id: NodeId,
+    /// The folder for the logs, as for `quoring serve`.
+    #[arg(long, value_name = "DIR", default_value = "quoring-data")]
+    dir: PathBuf,
+    /// Print the status as a JSON object.
+    #[arg(long)]
+    json: bool,
+    /// One of these:
+    ///
+    ///   status           print the state of the node
+    ///   ready            wait until it has caught up, so that the next node may stop
+    ///   stop             hand the leadership over and end, as after SIGTERM
+    ///   keys             read the key files again
+    ///   peer ID ADDRESS  use another address for a peer, until the next start
+    #[arg(value_name = "COMMAND", required = true, verbatim_doc_comment)]
+    command: Vec<String>,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -79,14 +101,14 @@ impl Serve {
             return Ok(true);
         }
         let addresses = self.peers.addresses(self.id)?;
-        store::start::check_size(&addresses).map_err(|reason| anyhow!(reason))?;
+        key_value::start::check_size(&addresses).map_err(|reason| anyhow!(reason))?;
         fs::create_dir_all(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
         let Some(id) = self.id else { return cluster::run(addresses, &self) };
-        let folder = self.dir.join(format!("node-{id}"));
+        let folder = folder_of(id, &self.dir);
         let key = NodeOptions::usual_key(&folder);
-        let Self { existing, timeout, hold_generations, .. } = self;
-        let options = NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations };
-        completed(store::node::run(options))
+        let Self { existing, timeout, hold_generations, machine_id, .. } = self;
+        let options = NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations, machine_id };
+        completed(Err(key_value::node::run(options)))
     }
 }
 
@@ -95,18 +117,35 @@ impl ClientCommand {
     pub(super) fn execute(self) -> Result<bool> {
         let command = parse_command(&self.command).map_err(|reason| anyhow!(reason))?;
         let addresses = self.peers.addresses(Some(self.at))?;
-        completed(store::client::run(ClientOptions { addresses, first: self.at.get().into(), session: None, command }))
+        completed(key_value::client::run(ClientOptions {
+            addresses,
+            first: self.at.get().into(),
+            session: None,
+            command,
+        }))
+    }
+}
+
+impl ControlCommand {
+    /// Sends the command. Fails if the node does not run, or refuses it.
+    pub(super) fn execute(mut self) -> Result<bool> {
+        self.command.extend(self.json.then(|| "--json".into()));
+        completed(key_value::control::ask(&folder_of(self.id, &self.dir), &self.command.join(" ")))
     }
 }
 
 impl Peers {
     /// Returns the addresses. If there is an `id`, it must have one.
-    fn addresses(&self, id: Option<NodeId>) -> Result<Vec<SocketAddr>> {
+    fn addresses(&self, id: Option<NodeId>) -> Result<Vec<Address>> {
         let addresses = parse_addresses(&self.peers).map_err(|reason| anyhow!(reason))?;
         let (id, count) = (id.map_or(0, NodeId::get), addresses.len());
         ensure!(usize::from(id) < count, "there is no node {id}: --peers has {count} addresses");
         Ok(addresses)
     }
+}
+
+fn folder_of(node: NodeId, dir: &Path) -> PathBuf {
+    dir.join(format!("node-{node}"))
 }
 
 fn completed(result: Result<(), Box<dyn Error>>) -> Result<bool> {

@@ -185,3 +185,34 @@ fn the_test_of_an_update_applies_commands_of_both_versions() {
     check_update(ChangedValve { before_command, ..ChangedValve::new() }, 7, open_or_close, 1..=20);
     assert_eq!(SEEN.load(Relaxed), 1 << 6 | 1 << 7);
 }
+
+/// A counter whose clones share it.
+#[derive(Clone, Default)]
+struct SharedCounter(Arc<AtomicU64>);
+
+impl Application for SharedCounter {
+    fn apply(&mut self, _: &[u8]) -> Response {
+        self.0.fetch_add(1, Relaxed).to_le_bytes().into()
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        snapshot.write(&self.0.load(Relaxed).to_le_bytes()).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        self.0.store(u64::from_le_bytes(snapshot.read_rest().await?.try_into().unwrap()), Relaxed);
+        Ok(())
+    }
+}
+
+#[test]
+fn shared_state_is_named_as_the_cause_and_a_factory_avoids_it() {
+    let failure = catch_unwind(|| check(SharedCounter::default(), command, [1])).unwrap_err();
+    assert!(failure.downcast_ref::<String>().unwrap().contains("probably share their state"));
+    check_with(SharedCounter::default, 0, command, [1]);
+
+    let cluster = quoring::testing::Cluster::<3>::with_factory(SharedCounter::default, |_| {});
+    (0..20).for_each(|_| _ = cluster.propose(b"add"));
+    cluster.restart(0);
+    assert_eq!(cluster.state().0.load(Relaxed), 20);
+}

@@ -33,6 +33,8 @@ pub struct FileMedium {
     pending: Vec<u8>,
     pending_at: u64,
     pub(super) thread: Option<SyncThread>,
+    /// Gets each error of the system.
+    pub(super) report: fn(&IoError),
 }
 
 impl FileMedium {
@@ -51,7 +53,15 @@ impl FileMedium {
     pub(super) fn new(file: NamedFile, header: &FileHeader) -> Self {
         let size = header.size;
         let geometry = Geometry { word: WORD, page: size.page, pages: size.pages(), erased: None, ordered: false };
-        Self { file, geometry, doubtful: true, pending: Vec::with_capacity(JOINED), pending_at: 0, thread: None }
+        Self {
+            file,
+            geometry,
+            doubtful: true,
+            pending: Vec::with_capacity(JOINED),
+            pending_at: 0,
+            thread: None,
+            report: |_| {},
+        }
     }
 
     /// Starts a thread, which takes the syncs for which `is_wanted` returns `true`.
@@ -75,7 +85,7 @@ impl FileMedium {
     /// Passes the pending writes to the file. After an error they are still pending, so that no
     /// sync succeeds without them.
     fn flush(&mut self) -> Result<(), IoError> {
-        self.file.write_at(self.pending_at, &self.pending)?;
+        self.file.write_at(self.pending_at, &self.pending).inspect_err(self.report)?;
         self.pending.clear();
         Ok(())
     }
@@ -95,7 +105,7 @@ impl Medium for FileMedium {
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), IoError> {
         self.flush()?;
-        self.file.read_at(self.place("read", offset, bytes.len())?, bytes)
+        self.file.read_at(self.place("read", offset, bytes.len())?, bytes).inspect_err(self.report)
     }
 
     fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), IoError> {
@@ -104,7 +114,7 @@ impl Medium for FileMedium {
             self.flush()?;
         }
         if bytes.len() > self.pending.capacity() {
-            return self.file.write_at(at, bytes);
+            return self.file.write_at(at, bytes).inspect_err(self.report);
         }
         self.pending_at = at - self.pending.len() as u64;
         self.pending.extend_from_slice(bytes);
@@ -118,12 +128,13 @@ impl Medium for FileMedium {
     async fn sync(&mut self) -> Result<(), IoError> {
         self.flush()?;
         if std::mem::replace(&mut self.doubtful, true) {
-            self.file.rewrite()?;
+            self.file.rewrite().inspect_err(self.report)?;
         }
-        match &self.thread {
-            Some(thread) if (thread.is_wanted)() => self.file.with_path("sync", thread.sync().await)?,
-            _ => self.file.sync_data()?,
-        }
+        let synced = match &self.thread {
+            Some(thread) if (thread.is_wanted)() => self.file.with_path("sync", thread.sync().await),
+            _ => self.file.sync_data(),
+        };
+        synced.inspect_err(self.report)?;
         self.doubtful = false;
         Ok(())
     }

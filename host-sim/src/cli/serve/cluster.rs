@@ -1,7 +1,6 @@
 //! A whole cluster in one terminal: each node is a process, so that it can be killed.
 
 use std::io::{self, BufRead, BufReader, IsTerminal, Write};
-use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -10,10 +9,11 @@ use std::{env, thread};
 use anyhow::{Context, Result, anyhow};
 
 use super::Serve;
-use super::store::client::Client;
-use super::store::input;
-use super::store::text::TextLine;
 use crate::cli::print;
+use crate::key_value::addresses::Address;
+use crate::key_value::client::StoreClient;
+use crate::key_value::input;
+use crate::key_value::text::TextLine;
 
 /// The time between two updates of the table.
 const UPDATE: Duration = Duration::from_millis(250);
@@ -24,13 +24,13 @@ const HELP: &str = "kill ID, start ID, quit; put KEY VALUE, get KEY, delete KEY,
 struct NodeProcess(Child);
 
 /// Runs all nodes until standard input ends or the user quits.
-pub(super) fn run(addresses: Vec<SocketAddr>, options: &Serve) -> Result<bool> {
+pub(super) fn run(addresses: Vec<Address>, options: &Serve) -> Result<bool> {
     // On a terminal, the first lines are a table. Clear the screen, and let only the others scroll.
     control(&format!("\x1b[2J\x1b[{0}r\x1b[{0};1H", addresses.len() + 3));
     let start = |id| NodeProcess::start(id, &addresses, options).map(Some);
     let mut nodes = (0..addresses.len()).map(start).collect::<Result<Vec<_>>>()?;
     if is_terminal() {
-        let mut client = Client::new(addresses.clone(), 0, None);
+        let mut client = StoreClient::new(addresses.clone(), 0, None);
         thread::spawn(move || {
             loop {
                 if let Ok(Ok(status)) = client.execute("status") {
@@ -42,7 +42,7 @@ pub(super) fn run(addresses: Vec<SocketAddr>, options: &Serve) -> Result<bool> {
     }
     // Without a majority, a command waits. The user must still be able to start nodes.
     let (commands, queue) = mpsc::channel::<(usize, String)>();
-    let mut client = Client::new(addresses.clone(), 0, None);
+    let mut client = StoreClient::new(addresses.clone(), 0, None);
     let worker = thread::spawn(move || {
         for (number, command) in queue {
             print(match client.execute(&command) {
@@ -84,13 +84,16 @@ pub(super) fn run(addresses: Vec<SocketAddr>, options: &Serve) -> Result<bool> {
 
 impl NodeProcess {
     /// Starts a node. Its messages are shown.
-    fn start(id: usize, addresses: &[SocketAddr], options: &Serve) -> Result<Self> {
+    fn start(id: usize, addresses: &[Address], options: &Serve) -> Result<Self> {
         let peers = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         let mut command = Command::new(env::current_exe()?);
         command.args(["serve", &id.to_string(), "--peers", &peers]);
         command.args(["--timeout", &(options.timeout.0 / 1000).to_string(), "--dir"]).arg(&options.dir);
         command.args(options.existing.then_some("--existing"));
         command.args(options.hold_generations.then_some("--hold-generations"));
+        if let Some(file) = &options.machine_id {
+            command.arg("--machine-id").arg(file);
+        }
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut node = Self(command.spawn().with_context(|| format!("cannot start node {id}"))?);
         let messages = node.0.stderr.take().context("the node has no output")?;

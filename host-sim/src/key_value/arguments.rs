@@ -5,17 +5,18 @@ use std::path::PathBuf;
 
 use quoring::Duration;
 
-use crate::store::addresses::parse_addresses;
-use crate::store::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
+use super::addresses::parse_addresses;
+use super::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
 
 pub(crate) const USAGE: &str = "\
 usage: key_value --peers LIST --id ID --dir FOLDER [--key FILE] [--existing] [--timeout MS]  run a node
        key_value --peers LIST --client [--at ID] [--session SESSION:NUMBER] [COMMAND]    run a client
+       key_value --dir FOLDER --control COMMAND    give a command to the node that runs with this folder
        key_value --new-key FILE    begin to replace the key in FILE: create FILE.new, and print the next steps
        key_value --help
 
   --peers LIST              the addresses of all nodes, for instance 127.0.0.1:7100,127.0.0.1:7101,127.0.0.1:7102
-                            or [fe80::1%eth0]:7100; host names are resolved once, at the start
+                            or [fe80::1%eth0]:7100; host names are looked up again every few seconds
 
 options of a node:
   --id ID                   the id of this node: the position of its address in the list, from 0
@@ -26,6 +27,8 @@ options of a node:
   --timeout MS              the election timeout in milliseconds, the same on all nodes; 1000 if left out
   --hold-generations        keep the way back to Quoring 0.1.0 and 0.1.1 open. Meanwhile, never start a node from a
                             folder that was replaced
+  --machine-id FILE         a file that differs on each machine, so that a copy of the log does not start elsewhere.
+                            If left out: the board's serial number or /etc/machine-id. /dev/null switches this off
 
 options of a client:
   --at ID                   the node to connect to first
@@ -40,8 +43,10 @@ commands of a client, as arguments or one per line of standard input (UTF-8 or U
   members IDS               change the voters of the cluster, for instance to 0,1,3
   status                    print the state of all nodes
 
-commands of a node, one per line of standard input:
-  stop                      transfer leadership if this node is the leader, then exit
+commands of a node, after --control or one per line of its standard input:
+  status [--json]           print the state of this node
+  ready                     wait until this node has caught up
+  stop                      transfer leadership if this node is the leader, then exit, as after SIGTERM
   keys                      read the key files again, to replace the key
   peer ID ADDRESS           set the new address of another node";
 
@@ -51,6 +56,7 @@ pub(crate) enum Arguments {
     NewKey(PathBuf),
     Node(NodeOptions),
     Client(ClientOptions),
+    Control { folder: PathBuf, command: String },
 }
 
 impl Arguments {
@@ -60,6 +66,7 @@ impl Arguments {
         let (mut id, mut addresses, mut folder, mut key) = (None, None, None, None);
         let (mut existing, mut timeout, mut client) = (false, None, false);
         let mut hold_generations = false;
+        let mut machine_id = None;
         let (mut first, mut session, mut command) = (None, None, Vec::new());
         while let Some(option) = words.next() {
             let mut value = || words.next().ok_or_else(|| format!("{option} needs a value"));
@@ -73,6 +80,11 @@ impl Arguments {
                 "--existing" => existing = true,
                 "--timeout" => timeout = Some(parse_timeout(&value()?)?),
                 "--hold-generations" => hold_generations = true,
+                "--machine-id" => machine_id = Some(PathBuf::from(value()?)),
+                "--control" => {
+                    let folder = folder.ok_or("--dir must come before --control")?;
+                    return Ok(Self::Control { folder, command: Vec::from_iter(words).join(" ") });
+                }
                 "--client" => client = true,
                 "--at" => first = Some(parse_id(&value()?)?),
                 "--session" => session = Some(parse_session(&value()?)?),
@@ -86,8 +98,9 @@ impl Arguments {
             return Err(format!("there is no node {id}: --peers has {} addresses", addresses.len()));
         }
         if client {
-            if id.is_some() || folder.is_some() || key.is_some() || existing || timeout.is_some() || hold_generations {
-                let options = "--hold-generations, --id, --dir, --key, --existing and --timeout";
+            let has_path = folder.is_some() || key.is_some() || machine_id.is_some();
+            if id.is_some() || has_path || existing || timeout.is_some() || hold_generations {
+                let options = "--hold-generations, --machine-id, --id, --dir, --key, --existing and --timeout";
                 return Err(format!("{options} are options of a node, not of a client"));
             }
             let first = first.map_or(0, |node| usize::from(node.get()));
@@ -99,7 +112,7 @@ impl Arguments {
         let (id, folder) = (id.ok_or("--id is missing")?, folder.ok_or("--dir is missing")?);
         let key = key.unwrap_or_else(|| NodeOptions::usual_key(&folder));
         let timeout = timeout.unwrap_or(Duration::from_millis(1000));
-        Ok(Self::Node(NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations }))
+        Ok(Self::Node(NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations, machine_id }))
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use super::addresses::Address;
 
 /// The first and the longest pause. The longest bounds the time until a new leader is noticed.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
@@ -43,9 +44,10 @@ impl Waiting {
     }
 
     /// Notes that a node has not replied.
-    pub(crate) fn note_failure(&mut self, node: usize, address: SocketAddr, error: &io::Error) {
+    pub(crate) fn note_failure(&mut self, node: usize, address: &Address, error: &io::Error) {
         self.reasons.retain(|(other, _)| *other != node);
-        self.unreachable.insert(node, format!("node {node} at {address} ({})", error.kind()));
+        let cause = error.get_ref().map_or_else(|| error.kind().to_string(), ToString::to_string);
+        self.unreachable.insert(node, format!("node {node} at {address} ({cause})"));
     }
 
     /// Sleeps before the next attempt. The pauses grow, and they are random so that clients that
@@ -66,7 +68,7 @@ impl Waiting {
         self.told.retain(|_, time| time.elapsed() < REPEAT);
         let essence = without_counters(&causes);
         if !self.told.contains_key(&essence) {
-            eprintln!("waiting for {} s: {causes}", self.began.elapsed().as_secs());
+            say!("waiting for {} s: {causes}", self.began.elapsed().as_secs());
             self.last_message = Instant::now();
             self.told.insert(essence, self.last_message);
         }
@@ -104,7 +106,7 @@ mod tests {
     #[test]
     fn a_reason_is_not_told_again_when_the_node_adds_how_long_it_has_waited() {
         let mut waiting = Waiting::new();
-        waiting.note_failure(0, SocketAddr::from(([127, 0, 0, 1], 7100)), &io::ErrorKind::TimedOut.into());
+        waiting.note_failure(0, &Address::Named("gateway".into(), 7100), &io::ErrorKind::TimedOut.into());
         let mut is_told = |reason| {
             let long_ago = Instant::now().checked_sub(QUIET).unwrap();
             waiting.last_message = long_ago;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::command::Command;
+use super::command::MapCommand;
 
 /// The map. It is deterministic: the same commands in the same order give the same map on every
 /// node.
@@ -57,18 +57,18 @@ impl Map {
     /// | `delete` | `deleted` or `not found` |
     /// | `cas` | `swapped`, `differs` or `full` |
     /// | `add` | the sum, `full`, or `not a number` (also if the sum is too large) |
-    pub(crate) fn apply(&mut self, command: Command<'_>) -> String {
+    pub(crate) fn apply(&mut self, command: MapCommand<'_>) -> String {
         match command {
-            Command::Put { key, value } if self.get(key).is_some() => self.put(key, value, "replaced"),
-            Command::Put { key, value } => self.put(key, value, "created"),
-            Command::Delete { key } => {
+            MapCommand::Put { key, value } if self.get(key).is_some() => self.put(key, value, "replaced"),
+            MapCommand::Put { key, value } => self.put(key, value, "created"),
+            MapCommand::Delete { key } => {
                 let Some(value) = self.pairs.remove(key) else { return "not found".into() };
                 self.size -= size(key, &value);
                 "deleted".into()
             }
-            Command::Cas { key, old, .. } if self.get(key) != old => "differs".into(),
-            Command::Cas { key, new, .. } => self.put(key, new, "swapped"),
-            Command::Add { key, number } => {
+            MapCommand::Cas { key, old, .. } if self.get(key) != old => "differs".into(),
+            MapCommand::Cas { key, new, .. } => self.put(key, new, "swapped"),
+            MapCommand::Add { key, number } => {
                 let sum = self.get(key).unwrap_or("0").parse().ok().and_then(|count| number.checked_add(count));
                 sum.map_or("not a number".into(), |sum| self.put(key, &sum.to_string(), &sum.to_string()))
             }

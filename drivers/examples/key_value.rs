@@ -11,6 +11,7 @@
 //! kv --client get color
 //! kv --client < commands                  one command per line, all in one session
 //! kv --client members 0,1,3               another node takes the place of node 2
+//! kv --dir /var/tmp/node-0 --control stop
 //! ```
 //!
 //! The first node creates a secret key in `/var/tmp/cluster.key`. Nodes believe only messages of
@@ -19,32 +20,9 @@
 //!
 //! Clients can use any node. A write takes effect exactly once, and a read is never stale.
 //!
-//! The folder `store` is made to be copied.
+//! This is the store of `quoring serve` with other options. Its code is in
+//! `host-sim/src/key_value`.
 
-mod arguments;
-mod store;
-
-use std::process::ExitCode;
-
-fn main() -> ExitCode {
-    use arguments::{Arguments, USAGE};
-    use store::key::ClusterKey;
-    let result = match Arguments::parse(std::env::args_os().skip(1)) {
-        Ok(Arguments::Help) => {
-            println!("{USAGE}");
-            return ExitCode::SUCCESS;
-        }
-        Ok(Arguments::NewKey(path)) => {
-            ClusterKey::create_next(&path).map(|steps| println!("{steps}")).map_err(Into::into)
-        }
-        Ok(Arguments::Node(options)) => store::node::run(options),
-        Ok(Arguments::Client(options)) => store::client::run(options),
-        Err(error) => {
-            eprintln!("{error}\n\n{USAGE}");
-            return ExitCode::from(2);
-        }
-    };
-    let Err(error) = result else { return ExitCode::SUCCESS };
-    eprintln!("{error}");
-    ExitCode::FAILURE
+fn main() -> std::process::ExitCode {
+    quoring_sim::key_value::main()
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_lite::future::block_on;
 use quoring::{LogIndex, Node, NodeSet, PeerStatus, Role, Status, WaitReport};
+use serde_json::{Map, Value, json};
 
 use super::node::Host;
 use super::refusals;
@@ -17,7 +18,7 @@ pub(crate) fn print_events(node: Node<'static, Host>) {
     let id = node.status().id;
     loop {
         let event = block_on(node.next_event());
-        eprintln!("node {id} {event}");
+        say!("node {id} {event}");
     }
 }
 
@@ -26,7 +27,7 @@ pub(crate) fn print_waits(node: Node<'static, Host>) {
     let (id, mut watch) = (node.status().id, node.watch_waits());
     while let Some(report) = block_on(watch.next()) {
         *LAST_REPORT.lock().expect("no thread has panicked") = Some((report, Instant::now()));
-        eprintln!("node {id} {report}");
+        say!("node {id} {report}");
     }
 }
 
@@ -43,6 +44,38 @@ pub(crate) fn line(node: Node<'static, Host>) -> String {
     let wait = wait.map(|wait| format!("; {wait}")).unwrap_or_default();
     let (peers, refusals) = (peers(node), refusals::describe(node));
     format!("node {id}: {role}, term {term}, applied {applied}, snapshot {snapshot}; {members}{wait}{peers}{refusals}")
+}
+
+/// Returns the status of the node for monitoring. The guide lists the keys.
+pub(crate) fn json(node: Node<'static, Host>) -> Value {
+    let status = node.status();
+    let ids = |nodes: NodeSet| Vec::from_iter(nodes.iter().map(|id| id.get()));
+    let peers = NodeSet::first(32).iter().filter_map(|id| node.peer_status(id)).map(|peer| {
+        json!({
+            "id": peer.id.get(),
+            "silence_us": peer.silence.map(|silence| silence.0),
+            "durable": peer.matched.0,
+            "send_failures": peer.send_failures,
+        })
+    });
+    let counter = |(name, count): (&str, u32)| (name.to_owned(), json!(count));
+    json!({
+        "id": status.id.get(),
+        "leader": status.leader.map(|leader| leader.get()),
+        "is_leader": status.role == Role::Leader,
+        "is_recovering": status.is_recovering,
+        "tolerates_failure": node.tolerates_failure(),
+        "waits_for": wait(node),
+        "term": status.term.0,
+        "committed": status.committed.0,
+        "applied": status.applied.0,
+        "snapshot": status.snapshot.0,
+        "voters": ids(status.members.voters),
+        "learners": ids(status.members.learners),
+        "peers": Vec::from_iter(peers),
+        "refusals": Map::from_iter(node.refusals().iter().map(counter)),
+        "seals": Map::from_iter(node.transport().counts().iter().map(counter)),
+    })
 }
 
 /// Returns what the node waits for, and for how long if that is longer than usual.

@@ -3,12 +3,11 @@
 use std::error::Error;
 use std::io::{self, Write};
 use std::mem;
-use std::net::SocketAddr;
 
 use quoring::Lost;
 
-use super::addresses::check_zone;
-use super::command::Command;
+use super::addresses::{Address, check_zone};
+use super::command::MapCommand;
 use super::connection::Connection;
 use super::input;
 use super::options::ClientOptions;
@@ -19,8 +18,11 @@ use super::waiting::Waiting;
 /// refused command, but fails at the end.
 pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
     let ClientOptions { addresses, first, session, command } = options;
-    addresses.iter().copied().try_for_each(check_zone)?;
-    let mut client = Client::new(addresses, first, session);
+    addresses.iter().filter_map(Address::fixed).try_for_each(check_zone)?;
+    if !addresses.iter().any(|address| address.resolve().is_ok()) {
+        addresses[0].resolve().map_err(|reason| format!("{reason}; correct --peers, or use IP addresses"))?;
+    }
+    let mut client = StoreClient::new(addresses, first, session);
     let mut refused = 0;
     let mut execute = |command: Result<String, String>, place: &str| -> Result<(), Box<dyn Error>> {
         let outcome = match command {
@@ -30,7 +32,7 @@ pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
         match outcome {
             Ok(response) => writeln!(io::stdout(), "{response}")?,
             Err(reason) => {
-                eprintln!("refused: {reason}{place}");
+                say!("refused: {reason}{place}");
                 refused += 1;
             }
         }
@@ -50,7 +52,7 @@ pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
 }
 
 /// A client with a session.
-pub(crate) struct Client {
+pub(crate) struct StoreClient {
     cluster: Cluster,
     /// The id of the session and the number of its next command. Store both to resume the session.
     session: Option<(String, u32)>,
@@ -62,14 +64,14 @@ pub(crate) struct Client {
 
 /// The cluster, with a connection to one node at a time.
 struct Cluster {
-    addresses: Vec<SocketAddr>,
+    addresses: Vec<Address>,
     /// The index of the current node.
     node: usize,
     connection: Option<Connection>,
 }
 
 /// The response to a command, or the reason why it was refused.
-pub(crate) type Outcome = Result<String, String>;
+pub(crate) type CommandOutcome = Result<String, String>;
 
 /// The reply `lost`: the session cannot tell the outcome of a command.
 struct LostReply {
@@ -78,15 +80,15 @@ struct LostReply {
     was_repeated: bool,
 }
 
-impl Client {
+impl StoreClient {
     /// Returns a client that connects to the node at index `first` first.
-    pub(crate) const fn new(addresses: Vec<SocketAddr>, first: usize, session: Option<(String, u32)>) -> Self {
+    pub(crate) const fn new(addresses: Vec<Address>, first: usize, session: Option<(String, u32)>) -> Self {
         let cluster = Cluster { addresses, node: first, connection: None };
         Self { cluster, resumes: session.is_some(), session, owns_session: false }
     }
 
     /// Executes a command. Waits until a node responds. An error means that the outcome is unknown.
-    pub(crate) fn execute(&mut self, command: &str) -> Result<Outcome, String> {
+    pub(crate) fn execute(&mut self, command: &str) -> Result<CommandOutcome, String> {
         // Nodes expect one line, with spaces between its words.
         let words: Vec<_> = command.split_whitespace().collect();
         let command = words.join(" ");
@@ -106,8 +108,8 @@ impl Client {
     }
 
     /// Runs a command in a session. It can therefore be repeated safely after a lost response.
-    fn write(&mut self, command: &str) -> Result<Outcome, String> {
-        if let Err(reason) = Command::parse(command) {
+    fn write(&mut self, command: &str) -> Result<CommandOutcome, String> {
+        if let Err(reason) = MapCommand::parse(command) {
             return Ok(Err(reason)); // Before a session is opened for it.
         }
         let (mut waiting, resumes) = (Waiting::new(), mem::take(&mut self.resumes));
@@ -117,7 +119,7 @@ impl Client {
                 None => {
                     let opened = self.cluster.request("open", &mut waiting).unwrap_or_else(|lost| Err(lost.reason));
                     let Ok(id) = opened else { return Ok(opened) };
-                    eprintln!("session {id}");
+                    say!("session {id}");
                     self.owns_session = true;
                     (id, 1)
                 }
@@ -146,12 +148,13 @@ impl Client {
 
 impl Cluster {
     /// Sends a line to one node after the other until it is executed or refused.
-    fn request(&mut self, line: &str, waiting: &mut Waiting) -> Result<Outcome, LostReply> {
+    fn request(&mut self, line: &str, waiting: &mut Waiting) -> Result<CommandOutcome, LostReply> {
         let mut sent = 0_u64;
         loop {
-            let (node, address) = (self.node, self.addresses[self.node]);
+            let node = self.node;
             let connection = self.connect().inspect(|_| sent += 1);
             let reply = connection.and_then(|connection| connection.ask(line, || waiting.report(node)));
+            let address = &self.addresses[node];
             match reply.as_ref().map(|reply| reply.split_once(' ')) {
                 Ok(Some(("ok", response))) => return Ok(Ok(response.into())),
                 Ok(Some(("refused", reason))) => return Ok(Err(reason.into())),
@@ -177,7 +180,7 @@ impl Cluster {
         let status = lines.collect::<Vec<_>>().join("\n");
         self.switch_to(current);
         if status.matches(": leader,").count() > 1 {
-            eprintln!(
+            say!(
                 "warning: several nodes lead. If this lasts, they are separate clusters: after `quoring recover`, \
                  keep the log that it has changed, stop the other nodes, and delete their logs"
             );
@@ -193,6 +196,6 @@ impl Cluster {
     /// is sent into it would count as one that may have arrived.
     fn connect(&mut self) -> io::Result<&mut Connection> {
         let open = self.connection.take().filter(Connection::is_open);
-        Ok(self.connection.insert(open.map_or_else(|| Connection::open(self.addresses[self.node]), Ok)?))
+        Ok(self.connection.insert(open.map_or_else(|| Connection::open(&self.addresses[self.node]), Ok)?))
     }
 }

@@ -1,21 +1,24 @@
 //! The options of nodes and clients.
 
-use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
 use quoring::{Duration, NodeId};
 
+use super::addresses::Address;
+
 /// The options of a node.
 pub(crate) struct NodeOptions {
     pub(crate) id: NodeId,
-    pub(crate) addresses: Vec<SocketAddr>,
+    pub(crate) addresses: Vec<Address>,
     pub(crate) folder: PathBuf,
     /// The file with the key of the cluster.
     pub(crate) key: PathBuf,
     pub(crate) existing: bool,
     pub(crate) timeout: Duration,
     pub(crate) hold_generations: bool,
+    /// A file whose content no other machine has.
+    pub(crate) machine_id: Option<PathBuf>,
 }
 
 impl NodeOptions {
@@ -24,15 +27,15 @@ impl NodeOptions {
         folder.with_file_name("cluster.key")
     }
 
-    /// Returns the address of this node.
-    pub(crate) fn address(&self) -> SocketAddr {
-        self.addresses[usize::from(self.id.get())]
+    /// Returns the other nodes.
+    pub(crate) fn peers(&self) -> impl Iterator<Item = (NodeId, &Address)> {
+        (0..=u8::MAX).filter_map(NodeId::new).zip(&self.addresses).filter(|(peer, _)| *peer != self.id)
     }
 }
 
 /// The options of a client.
 pub(crate) struct ClientOptions {
-    pub(crate) addresses: Vec<SocketAddr>,
+    pub(crate) addresses: Vec<Address>,
     /// The index of the node to connect to first.
     pub(crate) first: usize,
     /// The session to resume, and the number of its next command.

@@ -1,27 +1,28 @@
-//! A node. This is the part to copy into your own program.
+//! A node: its memory and its tasks.
 
+use std::convert::Infallible;
 use std::error::Error;
-use std::sync::{Mutex, MutexGuard};
 use std::thread;
 
 use embassy_futures::select::{Either3, select3};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use futures_lite::future::block_on;
+use quoring::clock::OnBoard;
 use quoring::event_loop::{EventLoop, LoopClock};
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{Committed, Config, NodeSet, Platform, Resources, Restore, RestoreError, Save, SaveError};
-use quoring::{StateReader, Step};
+use quoring::{Config, NodeSet, Platform, Resources};
 
-use super::command::Command;
+use super::applier::apply;
 use super::key::ClusterKey;
 use super::link::{FRAME, UdpLink};
 use super::map::Map;
+use super::names::PeerNames;
 use super::operator::Console;
 use super::options::NodeOptions;
 use super::service::Service;
-use super::start::{open_key, open_log, open_sockets};
-use super::{refusals, status};
+use super::start::{open_key, open_log, open_sockets, own_address, read_machine_id};
+use super::{control, listener, messages, refusals, status, stop};
 
 /// The platform of a node: a host with a file system and UDP.
 pub(crate) struct Host;
@@ -30,7 +31,7 @@ impl Platform for Host {
     type Mutex = CriticalSectionRawMutex; // because the operator's threads use the node too
     type Store = FileLog<FRAME>;
     type Transport = Sealed<CriticalSectionRawMutex, UdpLink, LoopClock, PEERS>;
-    type Clock = LoopClock;
+    type Clock = OnBoard<LoopClock>;
 }
 
 /// The largest number of clients that wait on one node, and of sessions in the cluster. A new
@@ -54,14 +55,25 @@ pub(crate) const SIZE: FileSize =
     FileSize { page: PAGE, log_pages: 8, snapshot_pages: (Map::LIMIT as u32 / PAGE + 1) as u16 };
 const PAGE: u32 = 128 * 1024;
 
-/// Runs a node until its disk fails or an operator stops it.
-pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
+/// Runs a node, and returns why it cannot go on. If an operator stops it, the process ends.
+pub(crate) fn run(options: NodeOptions) -> Box<dyn Error> {
+    let Err(error) = try_run(options);
+    error
+}
+
+fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
+    #[cfg(unix)]
+    super::signals::watch()?;
+    messages::detach();
     let NodeOptions { id, timeout, .. } = options;
     let event_loop = EventLoop::new().map_err(|error| format!("node {id} cannot start: {error}"))?;
-    let (clients, udp) = open_sockets(&event_loop, &options)?;
+    let own = own_address(&options)?;
+    let (clients, udp) = open_sockets(&event_loop, &options, own)?;
     let ClusterKey { cluster, secret, other } = open_key(&options)?;
     let (store, size) = open_log(&options, cluster)?;
-    let store = store.with_sync_thread(Service::is_busy)?;
+    // With several commands, the node has work while its disk syncs.
+    let store = store.with_sync_thread(|| Service::commands() > 1)?.with_error_report(|error| say!("{error}"));
+    let clock = OnBoard::new(event_loop.clock(), &read_machine_id(&options)?, 0);
     let voters = NodeSet::first(options.addresses.len() as u32);
     let mut config = Config {
         election_timeout: timeout,
@@ -73,77 +85,38 @@ pub(crate) fn run(options: NodeOptions) -> Result<(), Box<dyn Error>> {
     if options.hold_generations {
         config.hold_generations();
     }
-    let transport = Sealed::new(UdpLink(udp), event_loop.clock(), &config, SipMac, secret)?;
+    let transport = Sealed::new(UdpLink::new(udp, id), event_loop.clock(), &config, SipMac, secret)?;
     transport.set_keys(secret, other.as_ref().map(|(_, secret)| *secret))?;
     let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static
-    let started = block_on(quoring::new(config, store, transport, event_loop.clock(), memory));
+    let started = block_on(quoring::new(config, store, transport, clock, memory));
     let failed = |error| format!("node {id} cannot start with {} and these --peers: {error}", options.folder.display());
     let (node, mut committed, runner) = started.map_err(failed)?;
     // Long enough for an election, and for a client to come back after its pause.
     committed.protect_sessions(quoring::Duration(2 * timeout.0 + 2_000_000));
-    eprintln!("node {id} started at {}, last log entry: {}", options.address(), node.status().durable);
+    say!("node {id} started at {own}, last log entry: {}", node.status().durable);
     if let Some((path, _)) = other {
-        eprintln!("the node also accepts the key {}", path.display());
+        say!("the node also accepts the key {}", path.display());
     }
     if node.status().is_recovering {
-        eprintln!("the log may lack entries; the node recovers from all other nodes before it votes");
+        say!("the log may lack entries; the node recovers from all other nodes before it votes");
     }
 
-    // These threads are idle most of the time. They may block, in standard input and output.
-    thread::spawn(move || Console { node, cluster, options }.run());
+    // The threads that begin here are idle most of the time.
+    stop::register(node, timeout);
+    let names = &*Box::leak(Box::new(PeerNames::new(&node.transport().link().udp, own)));
+    options.peers().for_each(|(peer, address)| names.set(peer, address.clone()));
+    let console = &*Box::leak(Box::new(Console { node, cluster, options, names }));
+    control::listen(console);
+    thread::spawn(|| console.run());
     thread::spawn(move || status::print_events(node));
     thread::spawn(move || status::print_waits(node));
     thread::spawn(move || refusals::watch(node));
 
     // This thread does all the work: the node, its application, and a task for each client.
     let service = Service::new(node, event_loop.clock());
-    match event_loop.block_on(select3(runner.run(), apply(committed), service.accept(&event_loop, clients))) {
+    match event_loop.block_on(select3(runner.run(), apply(committed), listener::accept(&event_loop, clients, &service)))
+    {
         Either3::First(halt) => Err(halt.into()),
         Either3::Second(result) => result,
     }
-}
-
-/// Executes the steps of the application until the node halts.
-async fn apply(mut committed: Committed<'static, Host>) -> Result<(), Box<dyn Error>> {
-    loop {
-        match committed.next().await? {
-            Step::Apply(entry) => {
-                // The command was checked before it was proposed. An error here means that another
-                // version of this program proposed it.
-                let command = str::from_utf8(entry.command())?;
-                let response = map().apply(Command::parse(command)?);
-                entry.respond(response.as_bytes());
-            }
-            // After an error the node asks again, or the next step reports that it has halted.
-            Step::Save(save) => drop(save_map(save).await),
-            Step::Restore(restore) => restore_map(restore).await?,
-            Step::Timer(_) => {}
-        }
-    }
-}
-
-async fn save_map(mut save: Save<'_, 'static, Host>) -> Result<(), SaveError> {
-    let bytes = map().snapshot();
-    save.write(&bytes).await?;
-    save.finish().await
-}
-
-async fn restore_map(mut restore: Restore<'_, 'static, Host>) -> Result<(), Box<dyn Error>> {
-    let mut bytes = vec![0; restore.length() as usize];
-    match restore.fill(&mut bytes).await {
-        Err(RestoreError::Superseded) => return Ok(()), // the next step restores a newer one
-        filled => filled?,
-    }
-    let (restored, index) = (Map::restore(&bytes).ok_or("the snapshot is not a valid map")?, restore.index());
-    let keys = restored.len();
-    *map() = restored;
-    restore.finish()?; // after the map is replaced, because waiting reads continue now
-    eprintln!("restored {keys} keys from a snapshot up to entry {index}");
-    Ok(())
-}
-
-/// Locks the map. Do not hold the lock across an `await`.
-pub(crate) fn map() -> MutexGuard<'static, Map> {
-    static MAP: Mutex<Map> = Mutex::new(Map::new());
-    MAP.lock().expect("no thread has panicked")
 }

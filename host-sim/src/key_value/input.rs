@@ -1,16 +1,32 @@
 //! The commands on standard input.
 
-use std::io;
+use std::io::{self, BufReader, IsTerminal, Read};
+use std::thread;
+use std::time::Duration;
 
 use super::text::{MARK, TextLine, TextLines};
 
 /// Size in bytes of the longest line.
 const LINE_LIMIT: usize = 8192;
 
+/// Standard input. A node in the background cannot read its terminal, so it waits until it can.
+struct PatientInput;
+
+impl Read for PatientInput {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            match io::stdin().read(buffer) {
+                Err(_) if io::stdin().is_terminal() => thread::sleep(Duration::from_millis(250)),
+                read => return read,
+            }
+        }
+    }
+}
+
 /// Returns the commands, each with the number of its line. Blank lines are left out. Stop at the
 /// first error: the input is unreadable.
 pub(crate) fn commands() -> impl Iterator<Item = Result<TextLine, String>> {
-    TextLines::new(io::stdin().lock(), LINE_LIMIT).flat_map(|line| match line {
+    TextLines::new(BufReader::new(PatientInput), LINE_LIMIT).flat_map(|line| match line {
         Ok(TextLine { number, text }) => match text.and_then(|text| split_at_marks(&text)) {
             Ok(commands) => commands.into_iter().map(|command| Ok(TextLine { number, text: Ok(command) })).collect(),
             Err(reason) => vec![Ok(TextLine { number, text: Err(reason) })],

@@ -3,7 +3,7 @@
 /// A command. In the log it is the text that the client typed: words with spaces between them.
 /// [`Map::apply`](super::map::Map::apply) lists the responses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Command<'t> {
+pub(crate) enum MapCommand<'t> {
     /// `put KEY VALUE`: sets the value of a key.
     Put { key: &'t str, value: &'t str },
     /// `delete KEY`: removes a key.
@@ -21,7 +21,7 @@ pub(crate) const KEY_LIMIT: usize = 64;
 /// Size in bytes of the longest value. `cas` has two of them, which must fit into one frame.
 pub(crate) const VALUE_LIMIT: usize = 512;
 
-impl<'t> Command<'t> {
+impl<'t> MapCommand<'t> {
     /// Parses a command. An error is a message for the user.
     pub(crate) fn parse(text: &'t str) -> Result<Self, String> {
         const KNOWN: &str = "put, get, delete, cas, add, members or status";

@@ -1,11 +1,48 @@
 //! The addresses of nodes, as people write them.
 
+use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 
 use super::text::MARK;
 
+/// The address of a node.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Address {
+    Fixed(SocketAddr),
+    /// A host name and a port.
+    Named(String, u16),
+}
+
+impl Address {
+    /// Returns the IP addresses that it stands for now, those of IPv4 first. It may take seconds.
+    pub(crate) fn resolve(&self) -> Result<Vec<SocketAddr>, String> {
+        match self {
+            Self::Fixed(address) => Ok(vec![*address]),
+            Self::Named(host, port) => {
+                let failed = |error| format!("cannot resolve {host} ({error})");
+                let mut found: Vec<_> = (host.as_str(), *port).to_socket_addrs().map_err(failed)?.collect();
+                found.sort_by_key(SocketAddr::is_ipv6);
+                Ok(found)
+            }
+        }
+    }
+
+    pub(crate) const fn fixed(&self) -> Option<SocketAddr> {
+        if let Self::Fixed(address) = self { Some(*address) } else { None }
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Fixed(address) => address.fmt(f),
+            Self::Named(host, port) => write!(f, "{host}:{port}"),
+        }
+    }
+}
+
 /// Parses a list of addresses with commas, semicolons, spaces or line breaks between them.
-pub(crate) fn parse_addresses(list: &str) -> Result<Vec<SocketAddr>, String> {
+pub(crate) fn parse_addresses(list: &str) -> Result<Vec<Address>, String> {
     let list = list.replace(MARK, " ");
     let parts = list.trim_end_matches(|c: char| c.is_whitespace() || c == ',' || c == ';').split([',', ';']);
     let mut words = Vec::new();
@@ -16,11 +53,10 @@ pub(crate) fn parse_addresses(list: &str) -> Result<Vec<SocketAddr>, String> {
         }
         words.extend(part.split_whitespace());
     }
-    let example = words.iter().find_map(|word| word.parse().ok());
     let mut addresses = Vec::new();
     for (id, word) in words.iter().enumerate() {
-        let address = parse_address(word, example.or(addresses.first().copied()))?;
-        if let Some(other) = addresses.iter().position(|&other| other == address) {
+        let address = parse_address(word)?;
+        if let Some(other) = addresses.iter().position(|other| *other == address) {
             return Err(format!("nodes {other} and {id} both have the address {address}: give each node its own"));
         }
         addresses.push(address);
@@ -28,24 +64,28 @@ pub(crate) fn parse_addresses(list: &str) -> Result<Vec<SocketAddr>, String> {
     Ok(addresses)
 }
 
-/// Parses an address. If a host name has several, it takes one with the IP version of `example`,
-/// or else one of IPv4.
-pub(crate) fn parse_address(word: &str, example: Option<SocketAddr>) -> Result<SocketAddr, String> {
+pub(crate) fn parse_address(word: &str) -> Result<Address, String> {
     let wrong = |reason: &str| format!("{} is not an address: {reason}", word.escape_debug());
-    let prefers_ipv6 = example.is_some_and(|example| example.is_ipv6());
-    let mut address = word.parse().or_else(|_| resolve(word, prefers_ipv6)).map_err(|reason| wrong(&reason))?;
-    address.set_ip(address.ip().to_canonical());
-    if address.port() == 0 {
+    let parsed = word.parse().map(Address::Fixed).or_else(|_| parse_with_name(word));
+    let mut address = parsed.map_err(|reason| wrong(&reason))?;
+    let port = match &mut address {
+        Address::Named(_, port) => *port,
+        Address::Fixed(fixed) => {
+            fixed.set_ip(fixed.ip().to_canonical());
+            if fixed.ip().is_multicast() || fixed.ip() == Ipv4Addr::BROADCAST {
+                return Err(wrong("it stands for many machines; use the address of one"));
+            }
+            fixed.port()
+        }
+    };
+    if port == 0 {
         return Err(wrong("with port 0 the other nodes cannot find this one; use for instance port 7100"));
-    }
-    if address.ip().is_multicast() || address.ip() == Ipv4Addr::BROADCAST {
-        return Err(wrong("it stands for many machines; use the address of one"));
     }
     Ok(address)
 }
 
-/// Asks the system for the address of a host name, or for the number of an IPv6 zone with a name.
-fn resolve(word: &str, prefers_ipv6: bool) -> Result<SocketAddr, String> {
+/// Parses an address with the name of a host, or with that of an IPv6 zone.
+fn parse_with_name(word: &str) -> Result<Address, String> {
     const FORMS: &str = "use HOST:PORT, for instance 127.0.0.1:7100, [::1]:7100 or localhost:7100";
     let (host, port) = word.rsplit_once(':').filter(|_| !word.ends_with(']')).ok_or(FORMS)?;
     let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
@@ -53,18 +93,15 @@ fn resolve(word: &str, prefers_ipv6: bool) -> Result<SocketAddr, String> {
         return Err(FORMS.into());
     }
     let port: u16 = port.parse().map_err(|_| "the port must be a number from 1 to 65535")?;
-    let found = match bracketed.map(|host| host.split_once('%')) {
+    match bracketed.map(|host| host.split_once('%')) {
         Some(Some((ip, zone))) if ip.parse::<Ipv6Addr>().is_ok() => {
             let way_out = format!("use the number of the interface, as in [{ip}%2]:{port}");
-            let found = (format!("{ip}%{zone}"), port).to_socket_addrs();
-            found.map_err(|_| format!("the system knows no zone {zone} for it; {way_out}"))?
+            let found = (format!("{ip}%{zone}"), port).to_socket_addrs().ok().and_then(|mut found| found.next());
+            found.map(Address::Fixed).ok_or_else(|| format!("the system knows no zone {zone} for it; {way_out}"))
         }
-        None if is_host_name(host) => (host, port)
-            .to_socket_addrs()
-            .map_err(|error| format!("cannot resolve {host} ({error}); correct the name, or use an IP address"))?,
-        _ => return Err(FORMS.into()),
-    };
-    found.min_by_key(|address| address.is_ipv6() != prefers_ipv6).ok_or_else(|| format!("{host} has no IP address"))
+        None if is_host_name(host) => Ok(Address::Named(host.into(), port)),
+        _ => Err(FORMS.into()),
+    }
 }
 
 /// Returns whether this is a name. The system would read a mistyped `10.0.7` as `10.0.0.7`.
@@ -89,9 +126,9 @@ pub(crate) fn check_route(own: SocketAddr, peer: SocketAddr) -> Result<(), Strin
         return Err(format!("{own} cannot send to {peer}: give all nodes IPv4 addresses, or all IPv6 addresses"));
     }
     if peer.ip().is_unspecified() {
-        eprintln!("warning: {peer} stands for this machine: if that node runs on another one, use its real address");
+        say!("warning: {peer} stands for this machine: if that node runs on another one, use its real address");
     } else if own.ip().is_loopback() && !peer.ip().is_loopback() {
-        eprintln!("warning: {own} reaches only this machine: if {peer} is another one, use this node's real address");
+        say!("warning: {own} reaches only this machine: if {peer} is another one, use this node's real address");
     }
     Ok(())
 }

@@ -4,21 +4,25 @@
 //! The guide describes the protocol, and how it may change: `drivers/guide/protocol.md` in the
 //! repository, or `quoring::guide::protocol`.
 
-use std::convert::Infallible;
+use std::cell::Cell;
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
 
 use embassy_futures::select::{Either, select};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_sync::semaphore::{FairSemaphore, Semaphore};
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use quoring::event_loop::{EventLoop, LoopClock, TcpListener, TcpStream};
+use quoring::event_loop::{LoopClock, TcpStream};
 use quoring::{Clock, Duration, Lost, Members, MembersError, Node, ProposeError, Refused, Response, SessionId};
 
-use super::command::{Command, check_key};
-use super::node::{CLIENTS, Host, map};
+use super::applier::map;
+use super::command::{MapCommand, check_key};
+use super::messages::one_line;
+use super::node::{CLIENTS, Host};
 use super::options::parse_id;
 use super::status;
+use super::stop::is_stopping;
 use super::text::MARK;
 
 /// The version of the protocol.
@@ -30,9 +34,6 @@ const LINE_LIMIT: u64 = 2048;
 /// How long a client waits on a node without a leader. Then it can try another node.
 const TIMEOUT: Duration = Duration::from_millis(2000);
 
-/// The pause after a connection that could not be accepted.
-const PAUSE: Duration = Duration::from_millis(100);
-
 /// The places for commands that wait on this node, and a queue for up to 256 more. If these were
 /// told to retry at once, their clients would keep a busy node from its work.
 static PLACES: FairSemaphore<CriticalSectionRawMutex, 256> = FairSemaphore::new(CLIENTS);
@@ -42,6 +43,22 @@ const QUEUE_TIME: Duration = Duration::from_millis(100);
 
 /// The number of commands that have no reply yet.
 static COMMANDS: AtomicUsize = AtomicUsize::new(0);
+
+/// One of these. Its connection may be closed at any time.
+struct CountedCommand;
+
+impl CountedCommand {
+    fn new() -> Self {
+        COMMANDS.fetch_add(1, Ordering::Relaxed);
+        Self
+    }
+}
+
+impl Drop for CountedCommand {
+    fn drop(&mut self) {
+        COMMANDS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
 
 #[derive(Clone)]
 pub(crate) struct Service {
@@ -61,28 +78,16 @@ impl Service {
         Self { node, clock }
     }
 
-    /// Returns whether several commands are waiting. The node then has work while its disk syncs.
-    pub(crate) fn is_busy() -> bool {
-        COMMANDS.load(Ordering::Relaxed) > 1
+    /// Returns the number of commands that have no reply yet.
+    pub(crate) fn commands() -> usize {
+        COMMANDS.load(Ordering::Relaxed)
     }
 
-    /// Accepts clients and serves each one in its own task.
-    pub(crate) async fn accept(&self, event_loop: &EventLoop, mut clients: TcpListener) -> Infallible {
-        loop {
-            match clients.accept().await {
-                Ok((client, _)) => {
-                    let service = self.clone();
-                    event_loop.spawn(async move { drop(service.serve(client).await) });
-                }
-                // The process probably has too many open files. Wait until a client disconnects.
-                Err(_) => self.sleep(PAUSE).await,
-            }
-        }
-    }
-
-    async fn serve(&self, client: TcpStream) -> io::Result<()> {
+    /// Serves a client until it leaves, and notes the time of each request.
+    pub(super) async fn serve(&self, client: TcpStream, last_request: &Cell<Instant>) -> io::Result<()> {
         let (mut client, mut line) = (BufReader::new(client), Vec::new());
         while read_line(&mut client, &mut line).await? {
+            last_request.set(Instant::now());
             let reply = if line.ends_with(b"\n") {
                 self.reply(&line).await
             } else {
@@ -91,7 +96,7 @@ impl Service {
             };
             let reply = match reply {
                 Ok(response) => format!("ok {response}\n"),
-                Err(Failure::Refused(reason)) => format!("refused {reason}\n"),
+                Err(Failure::Refused(reason)) => format!("refused {}\n", one_line(&reason)),
                 Err(Failure::Retry(reason)) => format!("retry {reason}\n"),
                 Err(Failure::Lost(reason)) => format!("lost {reason}\n"),
             };
@@ -110,12 +115,12 @@ impl Service {
             ("open", "") => Ok(self.with_timeout(self.node.session()).await?.id().to_string()),
             ("status", "") => Ok(status::line(self.node)),
             ("version" | "open" | "status", _) => Err(refuse(format!("usage: {word}"))),
+            ("in", _) if is_stopping() => Err(Failure::Retry("this node is stopping".into())),
             ("in", request) => {
                 let (session, number, command) = parse_write(request).map_err(refuse)?;
                 let _place = select(PLACES.acquire(1), self.sleep(QUEUE_TIME)).await;
-                COMMANDS.fetch_add(1, Ordering::Relaxed);
+                let _counted = CountedCommand::new();
                 let response = self.with_timeout(self.execute(session, number, command)).await;
-                COMMANDS.fetch_sub(1, Ordering::Relaxed);
                 Ok(String::from_utf8_lossy(&response?).into())
             }
             ("close", session) => {
@@ -135,7 +140,7 @@ impl Service {
                 Ok(voters.to_string())
             }
             _ => {
-                Command::parse(line).map_err(refuse)?;
+                MapCommand::parse(line).map_err(refuse)?;
                 Err(refuse(format!("{word} needs a session: use open, then in SESSION NUMBER {line}")))
             }
         }
@@ -169,7 +174,7 @@ impl Service {
         Err(Failure::Retry(reason + &wait.unwrap_or_default()))
     }
 
-    async fn sleep(&self, duration: Duration) {
+    pub(super) async fn sleep(&self, duration: Duration) {
         self.clock.sleep_until(self.clock.now() + duration).await;
     }
 }
@@ -188,7 +193,7 @@ fn parse_write(request: &str) -> Result<(SessionId, u32, &str), String> {
     let session = session.ok_or("usage: in SESSION NUMBER COMMAND; use open to get a session")?;
     let number = number.ok_or("NUMBER must be 1 for the first command of a session, then 2, 3, ...")?;
     let command = words.next().unwrap_or_default();
-    Command::parse(command).map(|_| (session, number, command))
+    MapCommand::parse(command).map(|_| (session, number, command))
 }
 
 fn refuse(reason: impl ToString) -> Failure {

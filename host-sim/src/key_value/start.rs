@@ -1,24 +1,26 @@
 //! What a node opens at its start: its sockets, its key and its log. Each error names what it
 //! concerns, and the way out.
 
-use std::io::{self, ErrorKind};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
 use std::net::SocketAddr;
 use std::path::Path;
 
 use futures_lite::future::block_on;
+use quoring::clock::system::machine_id;
 use quoring::event_loop::{EventLoop, LoopUdp, TcpListener};
 use quoring::store::file::{Error, FileLog, FileSize};
 use quoring::store::paged::Owner;
-use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, NodeId, Recovery, Term};
+use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, Recovery, Term};
 
-use super::addresses::{check_route, check_zone};
+use super::addresses::{Address, check_route, check_zone};
 use super::key::ClusterKey;
 use super::link::FRAME;
 use super::node::{PEERS, SIZE};
 use super::options::NodeOptions;
 
 /// Checks that this program has memory for a cluster with these addresses.
-pub(crate) fn check_size(addresses: &[SocketAddr]) -> Result<(), String> {
+pub(crate) fn check_size(addresses: &[Address]) -> Result<(), String> {
     let (count, limit) = (addresses.len(), PEERS + 1);
     if count > limit {
         let way_out = "use fewer, or build it with a larger PEERS";
@@ -27,13 +29,40 @@ pub(crate) fn check_size(addresses: &[SocketAddr]) -> Result<(), String> {
     Ok(())
 }
 
+/// Returns the address at which this node listens. If its name has several, it takes one with the
+/// IP version of the other nodes.
+pub(crate) fn own_address(options: &NodeOptions) -> Result<SocketAddr, String> {
+    let NodeOptions { id, addresses, .. } = options;
+    let failed = |reason| format!("node {id} has no address: {reason}; correct the name, or use an IP address");
+    let found = addresses[usize::from(id.get())].resolve().map_err(failed)?;
+    if let [only] = found[..] {
+        return Ok(only);
+    }
+    let example = addresses.iter().find_map(Address::fixed).or_else(|| addresses[0].resolve().ok()?.first().copied());
+    let prefers_ipv6 = example.is_some_and(|example| example.is_ipv6());
+    let best = found.into_iter().min_by_key(|address| address.is_ipv6() != prefers_ipv6);
+    best.ok_or_else(|| failed("the name service knows none".into()))
+}
+
+/// Returns what tells this machine from others, so that a copy of the log does not start there.
+pub(crate) fn read_machine_id(options: &NodeOptions) -> Result<Vec<u8>, String> {
+    let Some(path) = &options.machine_id else { return Ok(machine_id(&options.folder)) };
+    let mut id = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(4096).read_to_end(&mut id));
+    read.map_err(|error| format!("cannot read --machine-id {}: {error}", path.display()))?;
+    Ok(id.trim_ascii().to_vec())
+}
+
 /// Opens the sockets for clients and for the other nodes.
-pub(crate) fn open_sockets(event_loop: &EventLoop, options: &NodeOptions) -> Result<(TcpListener, LoopUdp), String> {
-    let (id, own) = (options.id, options.address());
+pub(crate) fn open_sockets(
+    event_loop: &EventLoop,
+    options: &NodeOptions,
+    own: SocketAddr,
+) -> Result<(TcpListener, LoopUdp), String> {
+    let id = options.id;
     check_size(&options.addresses)?;
     check_zone(own)?;
-    let peers: Vec<_> = (0..).filter_map(NodeId::new).zip(options.addresses.iter().copied()).collect();
-    peers.iter().filter(|(peer, _)| *peer != id).try_for_each(|&(_, address)| check_route(own, address))?;
+    options.peers().filter_map(|(_, address)| address.fixed()).try_for_each(|address| check_route(own, address))?;
     let failed = |protocol: &str, error: io::Error| {
         let way_out = match error.kind() {
             ErrorKind::AddrInUse => "stop the program that uses the port (does this node run already?), or use another",
@@ -43,7 +72,7 @@ pub(crate) fn open_sockets(event_loop: &EventLoop, options: &NodeOptions) -> Res
         format!("node {id} cannot listen at {own} ({protocol}): {error}; {way_out}")
     };
     let clients = TcpListener::bind(event_loop, own).map_err(|error| failed("TCP", error))?;
-    Ok((clients, LoopUdp::bind(event_loop, own, &peers).map_err(|error| failed("UDP", error))?))
+    Ok((clients, LoopUdp::bind(event_loop, own, &[]).map_err(|error| failed("UDP", error))?))
 }
 
 /// Reads the key. Only a node that begins a new log creates a missing one.

@@ -1,8 +1,10 @@
 //! The connection of a client to one node.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
+
+use super::addresses::Address;
 
 /// The times after which a node counts as dead: without a connection, and without a reply.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -18,8 +20,12 @@ const REPLY_LIMIT: u64 = 16 * 1024;
 pub(crate) struct Connection(BufReader<TcpStream>);
 
 impl Connection {
-    pub(crate) fn open(address: SocketAddr) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
+    pub(crate) fn open(address: &Address) -> io::Result<Self> {
+        let mut connected = Err(ErrorKind::AddrNotAvailable.into());
+        for address in address.resolve().map_err(io::Error::other)? {
+            connected = connected.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
+        }
+        let stream = connected?;
         stream.set_read_timeout(Some(TICK))?;
         stream.set_nodelay(true)?;
         Ok(Self(BufReader::new(stream)))

@@ -38,9 +38,9 @@ impl ClusterKey {
             match (read_file(&other), &key.other) {
                 (Ok([secret, other_name]), None) if other_name == name => key.other = Some((other, secret)),
                 // Such a file may be a leftover, which must not keep the node from starting.
-                (Err(reason), _) => eprintln!("warning: not used: {reason}"),
-                (Ok(_), None) => eprintln!("warning: not used: {} is the key of another cluster", other.display()),
-                (Ok(_), Some(_)) => eprintln!("warning: not used: {}, because there is a new key", other.display()),
+                (Err(reason), _) => say!("warning: not used: {reason}"),
+                (Ok(_), None) => say!("warning: not used: {} is the key of another cluster", other.display()),
+                (Ok(_), Some(_)) => say!("warning: not used: {}, because there is a new key", other.display()),
             }
         }
         Ok(key)
@@ -49,7 +49,7 @@ impl ClusterKey {
     /// Creates the file for a new cluster, with random bytes.
     pub(crate) fn create(path: &Path) -> Result<(), String> {
         if create_file(path, [random()?, random()?])? {
-            eprintln!(
+            say!(
                 "created {} for a new cluster: nodes on other machines need a copy before their first start. To \
                  join an existing cluster instead, stop this node, and replace the file by the key of that cluster",
                 path.display()

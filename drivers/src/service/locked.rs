@@ -1,0 +1,49 @@
+//! An application that other threads read. Snapshots pass through memory, so the lock is never held
+//! while the disk works, and no reader sees half a restored state.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::vec::Vec;
+
+use embassy_futures::block_on;
+
+use crate::{Application, CommandContext, Response, RestoreError, SaveError, StateReader, StateWriter};
+
+pub(super) struct Locked<'a, A>(pub(super) &'a Mutex<A>);
+
+impl<'a, A> Locked<'a, A> {
+    /// A reader that has panicked has changed nothing.
+    pub(super) fn lock(&self) -> MutexGuard<'a, A> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<A: Application> Application for Locked<'_, A> {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        self.lock().apply(command)
+    }
+
+    fn apply_with_context(&mut self, command: &[u8], context: CommandContext) -> Response {
+        self.lock().apply_with_context(command, context)
+    }
+
+    #[cfg(feature = "time")]
+    fn next_deadline(&self) -> Option<crate::Timestamp> {
+        self.lock().next_deadline()
+    }
+
+    #[cfg(feature = "time")]
+    fn handle_deadline(&mut self, now: crate::Timestamp) {
+        self.lock().handle_deadline(now);
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        let mut state = Vec::new();
+        block_on(self.lock().save(&mut state))?;
+        snapshot.write(&state).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        let state = snapshot.read_rest().await?;
+        block_on(self.lock().restore(&mut state.as_slice()))
+    }
+}

@@ -1,0 +1,110 @@
+//! The thread of a service: it opens the devices, and runs the node and the application.
+
+use std::boxed::Box;
+use std::cell::RefCell;
+use std::error::Error;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::string::{String, ToString};
+use std::sync::{Arc, Mutex};
+use std::vec::Vec;
+use std::{format, io, thread};
+
+use async_io::block_on;
+use async_lock::OnceCell;
+use embassy_futures::select::{Either, select};
+
+use super::locked::Locked;
+use super::{Running, ServiceConfig};
+use crate::clock::OnBoard;
+use crate::clock::system::{SystemClock, machine_id};
+use crate::mutex::CriticalSectionRawMutex;
+use crate::store::file::{FileLog, FileSize};
+use crate::transport::sealed::{Sealed, SipMac};
+use crate::transport::udp::UdpTransport;
+use crate::{Application, Committed, NodeId, Platform, Resources, Runner};
+
+/// The largest number of other nodes.
+const PEERS: usize = 6;
+
+/// Size in bytes of a frame. It fits into an Ethernet packet, also with IPv6.
+const FRAME: usize = 1440;
+
+/// Size in bytes of the stack, on which a debug build has several copies of the node's memory.
+const STACK: usize = 8 << 20;
+
+type ServiceMemory = Resources<'static, ServicePlatform, 4096, 512, PEERS, FRAME, 64, 64, 8192, 8192>;
+type Opened<A> = (&'static Running<A>, Committed<'static, ServicePlatform>, Runner<'static, ServicePlatform, PEERS>);
+
+/// The platform of a [`Service`](super::Service).
+#[derive(Debug)]
+pub struct ServicePlatform;
+
+impl Platform for ServicePlatform {
+    type Mutex = CriticalSectionRawMutex;
+    type Store = FileLog<FRAME>;
+    type Transport = Sealed<CriticalSectionRawMutex, UdpTransport, SystemClock, PEERS>;
+    type Clock = OnBoard<SystemClock>;
+}
+
+std::thread_local! {
+    /// The last error of the system with the log.
+    static DISK_ERROR: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+/// Starts the thread, and waits until it has read the log.
+pub(super) async fn start<A: Application + Send + 'static>(
+    settings: ServiceConfig,
+    application: A,
+) -> io::Result<&'static Running<A>> {
+    let started = Arc::new(OnceCell::new());
+    let report = Arc::clone(&started);
+    thread::Builder::new().name("quoring".into()).stack_size(STACK).spawn(move || {
+        let id = settings.config.id;
+        match open(settings, application) {
+            Ok(opened @ (running, ..)) => {
+                report.get_or_init_blocking(|| Ok(running));
+                let ended = catch_unwind(AssertUnwindSafe(|| block_on(run(opened))));
+                let reason = DISK_ERROR.take().or(ended.ok()).unwrap_or_else(|| "the application has panicked".into());
+                running.failure.get_or_init_blocking(|| format!("node {id} has stopped: {reason}"));
+            }
+            Err(error) => _ = report.get_or_init_blocking(|| Err(format!("node {id} cannot start: {error}"))),
+        }
+    })?;
+    started.wait().await.clone().map_err(io::Error::other)
+}
+
+fn open<A>(settings: ServiceConfig, application: A) -> Result<Opened<A>, Box<dyn Error>> {
+    let ServiceConfig { config, addresses, folder, key, .. } = settings;
+    if addresses.len() > PEERS + 1 {
+        return Err(format!("a service has at most {} addresses", PEERS + 1).into());
+    }
+    let &own = addresses.get(usize::from(config.id.get())).ok_or("it has no address; ids count from 0")?;
+    let nodes: Vec<_> = (0..).filter_map(NodeId::new).zip(addresses).collect();
+    let udp = UdpTransport::bind(own, &nodes).map_err(|error| format!("cannot listen at {own}: {error}"))?;
+    let clock = SystemClock::new();
+    let transport = Sealed::new(udp, clock, &config, SipMac, key)?;
+    let store = FileLog::open(&folder, config.cluster, config.id, FileSize::default())?;
+    // With the thread, a slow disk does not hold up the heartbeats.
+    let store = store.with_sync_thread(|| true)?.with_error_report(|error| DISK_ERROR.set(Some(error.to_string())));
+    let on_machine = OnBoard::new(clock, &settings.machine_id.unwrap_or_else(|| machine_id(&folder)), 0);
+    let memory = Box::leak(Box::new(ServiceMemory::new()));
+    let (node, committed, runner) = block_on(crate::new(config, store, transport, on_machine, memory))?;
+    let application = Mutex::new(application);
+    let running = Running { node, clock, application, session: None.into(), failure: OnceCell::new() };
+    Ok((Box::leak(Box::new(running)), committed, runner))
+}
+
+/// Runs the node until it stops, and returns the reason.
+async fn run<A: Application>((running, mut committed, runner): Opened<A>) -> String {
+    let apply = async {
+        loop {
+            if let Err(error) = committed.update(&mut Locked(&running.application)).await {
+                return error;
+            }
+        }
+    };
+    match select(runner.run(), apply).await {
+        Either::First(halt) => halt.to_string(),
+        Either::Second(error) => error.to_string(),
+    }
+}

@@ -1,0 +1,119 @@
+//! `Service` on `tokio`, and the example `settings`.
+
+use std::future::pending;
+use std::net::SocketAddr;
+
+use quoring::service::{Service, ServiceConfig};
+use quoring::{ByteState, Lost, Response};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+use crate::*;
+
+/// Its test runs here.
+#[allow(dead_code)]
+#[path = "../../examples/settings.rs"]
+mod example;
+
+type Counter = Service<ByteState<1>>;
+
+fn count(counter: &mut [u8; 1], command: &[u8]) -> Response {
+    assert_ne!(command, b"panic");
+    counter[0] += 1;
+    Response::truncated(counter)
+}
+
+fn settings<const NODES: usize>(name: &str) -> [ServiceConfig; NODES] {
+    let addresses: [SocketAddr; 4] = free_ports().map(|port| local(port).parse().unwrap());
+    let folder = folder(name);
+    let key = *b"a test's secret!";
+    std::array::from_fn(|id| ServiceConfig::new(node_id(id), &addresses[..NODES], folder.join(id.to_string()), key))
+}
+
+async fn start(settings: ServiceConfig) -> io::Result<Counter> {
+    Service::start(settings, ByteState::new([0], count)).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_of_many_tasks_take_effect_once_also_after_their_session_has_ended() {
+    let [settings] = settings("tasks");
+    let service = start(settings).await.unwrap();
+    for task in [(); 100].map(|()| tokio::spawn(async move { service.propose(&[0; 1300]).await })) {
+        task.await.unwrap().unwrap();
+    }
+    for _ in 0..64 {
+        service.node().session().await.unwrap();
+    }
+    assert_eq!(service.propose(b"add").await, Ok([101].into()));
+    assert_eq!(service.read(|counter| counter.bytes).await.unwrap(), [101]);
+}
+
+/// Sends `None` when the job that owns it is dropped.
+struct Turn(UnboundedSender<Option<usize>>);
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        _ = self.0.send(None);
+    }
+}
+
+#[tokio::test]
+async fn the_job_is_dropped_on_one_machine_and_begun_on_another() {
+    let (sender, mut turns) = unbounded_channel();
+    let mut services = Vec::new();
+    for (id, settings) in settings::<3>("job").into_iter().enumerate() {
+        let service = start(settings).await.unwrap();
+        let sender = leak(sender.clone());
+        let job = move |_| {
+            let turn = Turn(sender.clone());
+            async move {
+                _ = turn.0.send(Some(id));
+                pending::<()>().await;
+                drop(turn);
+            }
+        };
+        tokio::spawn(async move { service.run_exclusively(job).await });
+        services.push(service);
+    }
+    let first = turns.recv().await.unwrap().unwrap();
+    while services[first].node().status().leader == Some(node_id(first)) {
+        services[first].hand_over().await;
+    }
+    let mut next = [turns.recv().await.unwrap(), turns.recv().await.unwrap()];
+    next.sort_unstable();
+    assert!(matches!(next, [None, Some(_)]), "{next:?}");
+}
+
+#[tokio::test]
+async fn no_call_hangs_after_the_application_has_panicked() {
+    let [settings] = settings("panic");
+    let service = start(settings.clone()).await.unwrap();
+    assert_contains(&start(settings).await.unwrap_err().to_string(), &["node 0 cannot start: cannot listen at"]);
+    assert_eq!(service.propose(b"panic").await, Err(Lost::Halted.into()));
+    assert_contains(&service.stopped().await.to_string(), &["has panicked"]);
+    assert_eq!(service.propose(b"add").await, Err(Lost::Halted.into()));
+    assert!(service.read(|_| ()).await.is_err());
+    assert!(service.run_exclusively(|_| pending::<()>()).await.is_err());
+}
+
+#[test]
+fn the_job_of_the_example_goes_on_with_its_settings_after_a_crash() {
+    let folder = folder("settings");
+    fs::write(folder.join("secret"), "a test's secret!").unwrap();
+    let addresses = free_ports().map(local)[..3].join(",");
+    let start = |id| {
+        let mut node = Process::start(example("settings", &[id, &addresses, "interval=5"]).current_dir(&folder));
+        (lines_of(node.0.stdout.take()), node)
+    };
+    let mut nodes = Vec::from(["0", "1", "2"].map(start));
+    nodes.iter().for_each(|(lines, _)| assert_eq!(lines.recv_timeout(TIMEOUT).unwrap(), "interval=5: done"));
+    for _ in 0..2 {
+        let report = Ok(r#"the job runs here, with {"interval": "5"}"#.into());
+        nodes.remove(await_some("the job", || nodes.iter().position(|(lines, _)| lines.try_recv() == report)));
+    }
+}
+
+#[test]
+fn the_guide_shows_the_example() {
+    let (_, code) = include_str!("../../examples/settings.rs").split_once("\n\n").unwrap();
+    assert!(include_str!("../../guide/tokio.md").contains(code));
+}

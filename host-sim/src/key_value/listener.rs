@@ -1,0 +1,84 @@
+//! The connections of clients. Their number is limited, and a new client is always served: the one
+//! that has been silent for the longest time makes way.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use embassy_futures::select::select;
+use embassy_sync::blocking_mutex::raw::NoopRawMutex;
+use embassy_sync::signal::Signal;
+use quoring::event_loop::{EventLoop, TcpListener};
+
+use super::service::Service;
+
+/// The largest number of connections.
+const MOST: usize = 10_000;
+
+/// The pause after a connection that could not be accepted.
+const PAUSE: quoring::Duration = quoring::Duration::from_millis(100);
+
+/// The shortest time between two warnings.
+const QUIET: Duration = Duration::from_secs(60);
+
+/// What the listener shares with the task of a connection.
+struct OpenConnection {
+    last_request: Cell<Instant>,
+    must_close: Signal<NoopRawMutex, ()>,
+    is_closed: Signal<NoopRawMutex, ()>,
+}
+
+/// Accepts clients and serves each one in its own task.
+pub(super) async fn accept(event_loop: &EventLoop, mut clients: TcpListener, service: &Service) -> Infallible {
+    let limit = connection_limit();
+    let open = Rc::new(RefCell::new(BTreeMap::<u64, Rc<OpenConnection>>::new()));
+    let mut warned_at = None::<Instant>;
+    let mut warn = |warning: String| {
+        if warned_at.is_none_or(|at| at.elapsed() >= QUIET) {
+            say!("warning: {warning}");
+            warned_at = Some(Instant::now());
+        }
+    };
+    let mut number = 0;
+    loop {
+        let client = match clients.accept().await {
+            Ok((client, _)) => client,
+            Err(error) => {
+                warn(format!("cannot accept connections: {error}"));
+                service.sleep(PAUSE).await;
+                continue;
+            }
+        };
+        if open.borrow().len() >= limit {
+            warn(format!("the node has {limit} connections, and closes silent ones; check its limit of open files"));
+            let most_silent = open.borrow().values().min_by_key(|other| other.last_request.get()).cloned();
+            if let Some(other) = most_silent {
+                other.must_close.signal(());
+                other.is_closed.wait().await;
+            }
+        }
+        let last_request = Cell::new(Instant::now());
+        let connection = Rc::new(OpenConnection { last_request, must_close: Signal::new(), is_closed: Signal::new() });
+        number += 1;
+        open.borrow_mut().insert(number, Rc::clone(&connection));
+        let open = Rc::clone(&open);
+        let service = service.clone();
+        event_loop.spawn(async move {
+            select(connection.must_close.wait(), service.serve(client, &connection.last_request)).await;
+            open.borrow_mut().remove(&number);
+            connection.is_closed.signal(());
+        });
+    }
+}
+
+/// Returns how many connections leave enough files for the log, the peers and the operator.
+fn connection_limit() -> usize {
+    #[cfg(unix)]
+    if let Ok((files, _)) = nix::sys::resource::getrlimit(nix::sys::resource::Resource::RLIMIT_NOFILE) {
+        const OTHER_FILES: usize = 32;
+        return usize::try_from(files).unwrap_or(usize::MAX).saturating_sub(OTHER_FILES).clamp(1, MOST);
+    }
+    MOST
+}
