@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use socket2::{Domain, SockAddr, Socket, Type};
 
@@ -23,6 +23,9 @@ const LINE_LIMIT: u64 = 1024;
 
 /// How long each side waits for the other one.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How long a node may take to read its log.
+const START_TIME: Duration = Duration::from_secs(10);
 
 /// Serves the socket in threads of its own. The node also runs if there can be none.
 pub(super) fn listen(console: &'static Console) {
@@ -43,7 +46,13 @@ pub(super) fn listen(console: &'static Console) {
 
 /// Sends a command to the node whose log is in `folder`, and prints its reply.
 pub(crate) fn ask(folder: &Path, command: &str) -> Result<(), Box<dyn Error>> {
-    let mut stream = with_path(folder, |path| UnixStream::connect(path)).map_err(|error| {
+    let connect = || with_path(folder, |path| UnixStream::connect(path));
+    let began = Instant::now();
+    // The node may have been started just now.
+    while command == "ready" && began.elapsed() < START_TIME && connect().is_err() {
+        thread::sleep(Duration::from_millis(10));
+    }
+    let mut stream = connect().map_err(|error| {
         let way_out = match error.kind() {
             ErrorKind::PermissionDenied => "run this as the user of the node",
             _ => "check that the node runs on this machine, with the same id and --dir",
