@@ -52,12 +52,15 @@ get_filename_component(folder "${OUTPUT}" DIRECTORY)
 file(MAKE_DIRECTORY "${folder}")
 set(object "${folder}/quoring.o")
 
-# The exports are the functions of the header. A macro gives one of them the name of its symbol.
-file(READ "${crate}/include/quoring.h" header)
+# The exports are the functions of the headers. Macros give some of them the names of their symbols.
+foreach(name quoring quoring_can quoring_rs485 quoring_time quoring_updates quoring_witness)
+  file(READ "${crate}/include/${name}.h" text)
+  string(APPEND header "${text}")
+endforeach()
 string(REGEX MATCHALL "\n[a-z][a-z0-9_ ]* [*]?quoring_[a-z0-9_]+\\(" declarations "${header}")
 foreach(declaration IN LISTS declarations)
   string(REGEX REPLACE ".*(quoring_[a-z0-9_]+)\\($" "\\1" symbol "${declaration}")
-  if(header MATCHES "#define ${symbol} ([a-z0-9_]+)")
+  if(header MATCHES "#define ${symbol} ([a-z0-9_]+_abi[0-9]+)")
     set(symbol "${CMAKE_MATCH_1}")
   endif()
   list(APPEND exports "--undefined=${symbol}")

@@ -27,8 +27,9 @@ def run(*command: str | Path) -> str:
 
 
 def read_declarations() -> list[tuple[str, str, list[str]]]:
-    """Returns the functions of the header: symbol, type of the result, and parameters."""
-    header = (CRATE / "include/quoring.h").read_text()
+    """Returns the functions of the headers: symbol, type of the result, and parameters."""
+    names = re.findall(r'^#include "(.+)"', (HERE / "prelude.h").read_text(), re.MULTILINE)
+    header = "".join((CRATE / "include" / name).read_text() for name in names)
     symbols = dict(re.findall(r"^#define (quoring_\w+) (\w+_abi\d+)", header, re.MULTILINE))
     return [
         (symbols.get(name, name), result, [part.strip() for part in parameters.split(",") if part != "void"])

@@ -4,7 +4,13 @@
  * The functions below are generated from Quoring's Rust source. Do not edit them. They keep
  * addresses in 32-bit integers, and share nothing but constants.
  */
+#undef QUORING_NO_KEY /* it renames functions that this file defines */
 #include "quoring.h"
+#include "quoring_can.h"
+#include "quoring_rs485.h"
+#include "quoring_time.h"
+#include "quoring_updates.h"
+#include "quoring_witness.h"
 
 #if !defined(__GNUC__)
 #error "quoring.c needs the attributes and builtins of GCC. Compile it with GCC or Clang."

@@ -1,0 +1,42 @@
+/* The time of the cluster, and a deadline in the replicated state. drivers/guide/time.md has the
+ * exact promises. Never start a timer in `apply`: it runs again for old commands after a start. */
+#ifndef QUORING_TIME_H
+#define QUORING_TIME_H
+
+#include "quoring.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define QUORING_NEVER UINT64_MAX
+#define QUORING_TIME_BYTES 0 /* to add to the memory */
+
+typedef struct {
+    quoring_option_t option;
+    /* Both get the context of `app`, and both are NULL if you need only quoring_entry().
+     * `deadline` returns the earliest deadline in the state, as a time of the cluster;
+     * QUORING_NEVER or 0 for none. */
+    uint64_t (*deadline)(void *context);
+    /* Changes the state as `apply` does, at the same entry on all nodes. It must remove the
+     * deadline, or set a later one. Without a majority it is not called, so it is no safety
+     * function: an output also needs quoring_local_deadline(). */
+    void (*on_deadline)(void *context, uint64_t time_us);
+    /* You do not use quoring_local_deadline(). That saves a read in each heartbeat interval. */
+    bool without_local_deadline;
+} quoring_time_t;
+
+/* Gives each entry a `time_us`: see quoring_entry(). The time begins to run when all members are on
+ * and have this addition. From then on, firmware without it stops with QUORING_E_FIRMWARE. */
+int quoring_add_time(quoring_config_t *config, const quoring_time_t *time);
+
+/* Returns the deadline by this board's clock, as of the last poll. It is never late, and usually
+ * early by up to a heartbeat interval. It is 0 if there is none, or if it was set before this node
+ * had caught up after its start. For the one-shot timer of an output, take the earlier of this and
+ * quoring_drive_end(). Do not call it from an interrupt. */
+uint64_t quoring_local_deadline(const quoring_t *node);
+
+#ifdef __cplusplus
+}
+#endif
+#endif
