@@ -5,6 +5,9 @@ project(quoring C)
 
 option(QUORING_KEY "Authenticated links" ON)
 option(QUORING_MEMBERS "Changes of the members" ON)
+option(QUORING_TIME "Time, deadlines and versions of commands" ON)
+option(QUORING_DIGESTS "The comparison of states" ON)
+option(QUORING_WITNESS "Clusters with a witness" ON)
 set(QUORING_TARGET "" CACHE STRING "The Rust target; empty to ask the C compiler")
 set(QUORING_CARGO_DIR "${PROJECT_BINARY_DIR}/cargo" CACHE PATH "The folder in which cargo builds")
 
@@ -17,12 +20,12 @@ endif()
 message(STATUS "Quoring: building for ${target}")
 
 set(features "")
-if(QUORING_KEY)
-  list(APPEND features key)
-endif()
-if(QUORING_MEMBERS)
-  list(APPEND features members)
-endif()
+foreach(feature key members time digests witness)
+  string(TOUPPER "${feature}" option)
+  if(QUORING_${option})
+    list(APPEND features ${feature})
+  endif()
+endforeach()
 list(JOIN features "," features)
 
 # This runs in each build, because only cargo knows which sources there are. The copy keeps its

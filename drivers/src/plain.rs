@@ -26,6 +26,8 @@ mod status;
 mod store;
 #[cfg(feature = "time")]
 mod time;
+#[cfg(feature = "witness")]
+mod witness;
 
 /// Runs a repair such as [`format_log`](crate::format_log) to its end, before the node starts.
 pub use embassy_futures::block_on;
@@ -36,3 +38,5 @@ pub use self::memory::PlainResources;
 pub use self::node::PlainNode;
 pub use self::requests::{Request, RequestError};
 pub use self::state_machine::{PIECE, PlainEntry, SnapshotContext, StateMachine, StateRefused};
+#[cfg(feature = "witness")]
+pub use self::witness::PlainWitness;

@@ -1,13 +1,15 @@
 //! A witness: a voter without a log, for a board that is too small for one. Two nodes and a witness
 //! survive the loss of any one of the three.
 
+pub(crate) mod voter;
+
 use core::fmt;
 
 use quoring_core::wire::FrameError;
-use quoring_core::{ClusterId, Config, ConfigError, NodeId, WitnessAction, WitnessRecord, WitnessVote};
-use quoring_ring::Crc32c;
+use quoring_core::{Config, ConfigError, NodeId, WitnessVote};
 
-use crate::store::medium::{Defect, Geometry, Medium};
+use self::voter::{BUFFER, Reply, Voter, incarnation};
+use crate::store::medium::{Defect, Medium};
 use crate::transport::Transport;
 
 /// A witness: a voter that stores its last vote and nothing else. [Members](crate::guide::members)
@@ -29,24 +31,9 @@ use crate::transport::Transport;
 /// ```
 #[derive(Debug)]
 pub struct Witness<T, M> {
-    witness: quoring_core::Witness,
+    voter: Voter<M>,
     transport: T,
-    medium: M,
-    cluster: ClusterId,
-    crc: Crc32c,
 }
-
-/// Size in bytes of a buffer for a frame, with the trailer of a sealed one.
-#[cfg(feature = "sealed")]
-const BUFFER: usize = quoring_core::Witness::FRAME + crate::transport::sealed::SEAL;
-#[cfg(not(feature = "sealed"))]
-const BUFFER: usize = quoring_core::Witness::FRAME;
-
-/// The number of pages that hold the last vote.
-const PAGES: u32 = 2;
-
-/// How often a page is read before it counts as one without a vote.
-const ATTEMPTS: u32 = 8;
 
 /// What a witness did.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -78,6 +65,8 @@ pub enum WitnessError<E> {
     DuplicateId,
     /// The medium does not hold the vote that was written to it. The vote was not sent.
     Defect(Defect),
+    /// The clock of a [`PlainWitness`](crate::plain::PlainWitness) went back.
+    Clock,
 }
 
 impl<T: Transport, M: Medium> Witness<T, M> {
@@ -89,38 +78,10 @@ impl<T: Transport, M: Medium> Witness<T, M> {
     /// # Errors
     /// The seed is 0, the configuration names another witness, the medium has fewer than two pages,
     /// or it failed.
-    pub async fn new(config: &Config, transport: T, mut medium: M) -> Result<Self, WitnessError<M::Error>> {
-        let Config { id, cluster, crc, seed, witness, .. } = *config;
-        if witness != Some(id) {
-            return Err(WitnessError::Config(ConfigError::Witness));
-        }
-        if seed == 0 {
-            return Err(WitnessError::NoRandomness);
-        }
-        if medium.geometry().pages < PAGES {
-            return Err(WitnessError::TooFewPages);
-        }
-        let votes = match [0, 1].map(|page| read(&mut medium, page, cluster, crc)) {
-            // A loss of power tears one page at most, so the medium does not answer.
-            [Err(error), Err(_)] => return Err(WitnessError::Medium(error)),
-            [first, second] => [first.unwrap_or(None), second.unwrap_or(None)],
-        };
-        let vote = votes.into_iter().flatten().max_by_key(|record| record.vote.term);
-        let witness = quoring_core::Witness::from_record(config, vote);
-        // A witness stores no incarnation. The seed is random, and never 0 here.
-        transport.set_incarnation(seed as u32 | 1);
-        let mut witness = Self { witness, transport, medium, cluster, crc };
-        #[cfg(feature = "planted-faults")]
-        witness.witness.plant(config.planted);
-        // A loss of power may have separated the two writes, or one page is damaged.
-        for (page, stored) in (0..).zip(votes) {
-            if let Some(vote) = vote
-                && stored != Some(vote)
-            {
-                witness.write(page, vote).await?;
-            }
-        }
-        Ok(witness)
+    pub async fn new(config: &Config, transport: T, medium: M) -> Result<Self, WitnessError<M::Error>> {
+        let voter = Voter::start(config, medium).await?;
+        transport.set_incarnation(incarnation(config));
+        Ok(Self { voter, transport })
     }
 
     /// Waits for the next frame and handles it. Not cancel-safe while it stores a vote, for which
@@ -131,86 +92,20 @@ impl<T: Transport, M: Medium> Witness<T, M> {
     pub async fn step(&mut self) -> Result<WitnessEvent, WitnessError<M::Error>> {
         let (mut frame, mut response) = ([0; BUFFER], [0; BUFFER]);
         let Ok(len) = self.transport.receive(&mut frame).await else { return Ok(WitnessEvent::Ignored(None)) };
-        let action = self.witness.handle_message(frame.get(..len).unwrap_or_default(), &mut response);
-        let (to, len, new_vote) = match action {
-            Ok(WitnessAction::Respond { to, len, vote }) => (to, len, vote),
-            Ok(WitnessAction::Ignore) => return Ok(WitnessEvent::Ignored(None)),
-            Ok(WitnessAction::Halt) => return Err(WitnessError::DuplicateId),
-            Err(error) => return Ok(WitnessEvent::Ignored(Some(error))),
-        };
-        if let Some(vote) = new_vote.and(self.witness.record()) {
-            // One page after the other: so one of them is always whole, and the vote survives if a
-            // page becomes unreadable later.
-            for page in 0..PAGES {
-                self.write(page, vote).await?;
-            }
-        }
+        let (event, reply) = self.voter.handle_frame(frame.get(..len).unwrap_or_default(), &mut response).await?;
         // If the response is lost, the node asks again.
-        if let Some(len) = self.transport.seal(to, &mut response, len) {
+        if let Some(Reply { to, len }) = reply
+            && let Some(len) = self.transport.seal(to, &mut response, len)
+        {
             let _ = self.transport.send(to, response.get(..len).unwrap_or_default()).await;
         }
-        Ok(new_vote.map_or(WitnessEvent::Responded(to), WitnessEvent::Voted))
+        Ok(event)
     }
 
     /// Returns the last vote; `None` on a blank witness.
     pub const fn vote(&self) -> Option<WitnessVote> {
-        self.witness.vote()
+        self.voter.vote()
     }
-
-    async fn write(&mut self, page: u32, vote: WitnessRecord) -> Result<(), WitnessError<M::Error>> {
-        let Geometry { word, page: size, .. } = self.medium.geometry();
-        // The largest word.
-        let mut bytes = [0; 256];
-        bytes.iter_mut().zip(vote.encode(self.cluster, self.crc)).for_each(|(to, from)| *to = from);
-        let bytes = bytes.get(..WitnessVote::SIZE.max(word as usize)).unwrap_or_default();
-        let had_other = self.medium.wears_out() && self.stored(1 - page).is_some();
-        self.medium.erase(page * size).await.map_err(WitnessError::Medium)?;
-        self.medium.write(page * size, bytes).map_err(WitnessError::Medium)?;
-        self.medium.sync().await.map_err(WitnessError::Medium)?;
-        if self.medium.wears_out() { self.read_back(page, vote, had_other) } else { Ok(()) }
-    }
-
-    /// Checks that `page` holds the vote, and that the other page has kept its own.
-    fn read_back(&mut self, page: u32, vote: WitnessRecord, had_other: bool) -> Result<(), WitnessError<M::Error>> {
-        let Geometry { page: size, erased, .. } = self.medium.geometry();
-        let mut bytes = [erased.unwrap_or(0); 32];
-        let len = WitnessVote::SIZE.max(self.medium.read_size() as usize);
-        self.medium.read(page * size, bytes.get_mut(..len).unwrap_or_default()).map_err(WitnessError::Medium)?;
-        let stored = bytes.first_chunk().and_then(|bytes| WitnessRecord::decode(bytes, self.cluster, self.crc));
-        let defect = match stored {
-            Some(stored) if stored != vote => Defect::WriteProtected,
-            Some(_) if had_other && self.stored(1 - page).is_none() => Defect::PageSize,
-            Some(_) => return Ok(()),
-            None if bytes == [erased.unwrap_or(0); 32] => Defect::WriteProtected,
-            None => Defect::WornOut,
-        };
-        Err(WitnessError::Defect(defect))
-    }
-
-    fn stored(&mut self, page: u32) -> Option<WitnessRecord> {
-        read(&mut self.medium, page, self.cluster, self.crc).unwrap_or(None)
-    }
-}
-
-/// Returns the vote on a page. After a loss of power, error correction may report a torn one.
-fn read<M: Medium>(
-    medium: &mut M,
-    page: u32,
-    cluster: ClusterId,
-    crc: Crc32c,
-) -> Result<Option<WitnessRecord>, M::Error> {
-    // The largest alignment of reads.
-    let mut bytes = [0; 32];
-    let len = WitnessVote::SIZE.max(medium.read_size() as usize);
-    let mut read = Ok(());
-    for _ in 0..ATTEMPTS {
-        read = medium.read(page * medium.geometry().page, bytes.get_mut(..len).unwrap_or_default());
-        let vote = bytes.first_chunk().and_then(|bytes| WitnessRecord::decode(bytes, cluster, crc));
-        if read.is_ok() && vote.is_some() {
-            return Ok(vote);
-        }
-    }
-    read.map(|()| None)
 }
 
 impl<E: fmt::Debug> fmt::Display for WitnessError<E> {
@@ -221,6 +116,7 @@ impl<E: fmt::Debug> fmt::Display for WitnessError<E> {
             Self::TooFewPages => f.write_str("the medium needs two pages"),
             Self::Medium(error) => write!(f, "the medium failed: {error:?}"),
             Self::Defect(defect) => f.write_str(defect.text()),
+            Self::Clock => f.write_str("the clock went back: extend it to 64 bits, and start again"),
             Self::DuplicateId => f.write_str("another witness with this id is running"),
         }
     }

@@ -1,6 +1,6 @@
 # Builds Quoring with cargo for one Rust target:
 #
-#   cmake -DRUST_TARGET=thumbv7m-none-eabi -DFEATURES=key,members -DTARGET_DIR=/absolute/folder
+#   cmake -DRUST_TARGET=thumbv7m-none-eabi -DFEATURES=default -DTARGET_DIR=/absolute/folder
 #         -DOUTPUT=/absolute/libquoring.a [-DAR=arm-none-eabi-ar] -P library.cmake
 #
 # The library is one object that exports only `quoring_*`. Cargo's own archive also exports the

@@ -1,22 +1,73 @@
 //! The caller's application, as a node uses it.
 
+use core::cell::Cell;
+
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
-use quoring::{RESPONSE_LIMIT, Response};
+use quoring::{RESPONSE_LIMIT, Response, UpdateError};
 
-use crate::config::RawApp;
+#[cfg(feature = "time")]
+use crate::additions::time::Timer;
+use crate::config::{RawApp, RawConfig};
+use crate::node::Node;
 
-impl StateMachine for &RawApp {
+/// The caller's application, and what its callbacks may ask about.
+pub struct Application {
+    pub raw: RawApp,
+    pub after_poll: Option<AfterPoll>,
+    pub entry: Cell<RawEntry>,
+    #[cfg(feature = "time")]
+    pub timer: Timer,
+}
+
+/// The work of an addition after each poll. It gets the error of that poll.
+pub type AfterPoll = fn(&mut Node, &Application, Option<&UpdateError>);
+
+/// `quoring_entry_t`
+#[repr(C)]
+pub struct RawEntry {
+    pub index: u64,
+    pub time_us: u64,
+    pub version: u8,
+    pub reserved: [u8; 15],
+}
+
+impl RawEntry {
+    pub const NONE: Self = Self { index: 0, time_us: 0, version: 0, reserved: [0; _] };
+}
+
+impl Application {
+    pub fn new(config: &RawConfig) -> Self {
+        Self {
+            raw: config.app,
+            after_poll: config.additions.time_code,
+            entry: Cell::new(RawEntry::NONE),
+            #[cfg(feature = "time")]
+            timer: Timer::new(config.additions.timer),
+        }
+    }
+}
+
+impl StateMachine for &Application {
     fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
+        let context = entry.context();
+        self.entry.set(RawEntry {
+            index: context.index().0,
+            #[cfg(feature = "time")]
+            time_us: context.time().map_or(0, |time| time.0),
+            #[cfg(feature = "time")]
+            version: context.command_version(),
+            ..RawEntry::NONE
+        });
         let mut response = [0; RESPONSE_LIMIT];
-        let len = RawApp::apply(self, entry.command(), &mut response);
+        let len = self.raw.apply(entry.command(), &mut response);
         Response::new(response.get(..len).unwrap_or(&response)).unwrap_or(Response::EMPTY)
     }
 
     fn save(&self, offset: usize, piece: &mut [u8]) -> usize {
-        if self.state_size() == 0 {
-            return RawApp::save(self, offset, piece);
+        if self.raw.state_size() == 0 {
+            return self.raw.save(offset, piece);
         }
-        self.with_state(|state| {
+        self.raw.with_state(|state| {
             let rest = state.get(offset..).unwrap_or_default();
             piece.iter_mut().zip(rest).for_each(|(to, from)| *to = *from);
             piece.len().min(rest.len())
@@ -24,10 +75,10 @@ impl StateMachine for &RawApp {
     }
 
     fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
-        if self.state_size() == 0 {
-            return RawApp::restore(self, offset, piece).check().map_err(|_| StateRefused);
+        if self.raw.state_size() == 0 {
+            return self.raw.restore(offset, piece).check().map_err(|_| StateRefused);
         }
-        self.with_state(|state| {
+        self.raw.with_state(|state| {
             let rest = state.get_mut(offset..).unwrap_or_default();
             if piece.is_empty() {
                 // Earlier firmware may have saved a shorter state.
@@ -38,5 +89,21 @@ impl StateMachine for &RawApp {
             let beyond = piece.get(rest.len()..).unwrap_or_default();
             if beyond.iter().all(|&byte| byte == 0) { Ok(()) } else { Err(StateRefused) }
         })
+    }
+
+    #[cfg(feature = "time")]
+    fn next_deadline(&self) -> Option<quoring::Timestamp> {
+        self.timer.deadline(&self.raw)
+    }
+
+    #[cfg(feature = "time")]
+    fn handle_deadline(&mut self, now: quoring::Timestamp) {
+        self.entry.set(RawEntry { time_us: now.0, ..RawEntry::NONE });
+        self.timer.functions.on_deadline(&self.raw, now.0);
+    }
+
+    #[cfg(feature = "digests")]
+    fn digest(&self, digest: &mut quoring::DigestWriter) {
+        crate::additions::digests::add_state(self, digest);
     }
 }

@@ -4,32 +4,46 @@
 //! Null is checked, but sizes and lifetimes cannot be. Structures are copied at any alignment,
 //! because some allocators align to 4 bytes only.
 
+mod callbacks;
+mod config;
 #[cfg(test)]
 mod tests;
 
-use core::ffi::{c_char, c_void};
+use core::ffi::c_char;
 use core::mem::MaybeUninit;
 use core::{ptr, slice};
 
-use quoring::RESPONSE_LIMIT;
-
+pub use self::callbacks::{
+    Action, AppFunctions, CanFunctions, ClockFunction, FlashFunctions, IdleFunction, LineFunctions, LinkFunctions,
+    TimerFunctions, UserData,
+};
+pub use self::config::{Addition, Extensible};
+use crate::additions::can::{self, RawCan};
+use crate::additions::digests::{self, RawDigests};
+use crate::additions::rs485::{self, RawRs485};
+use crate::additions::time::{self, RawTime};
+use crate::additions::versions::{self, RawVersions};
+use crate::additions::witness::{self, WitnessHandle};
+use crate::application::RawEntry;
 use crate::code::Code;
-use crate::config::{RawApp, RawClock, RawConfig, RawFlash, RawLink};
+use crate::config::{RawConfig, RawHooks};
+use crate::counters::RawCounter;
 use crate::functions;
 use crate::node::CNode;
-use crate::reports::{RawCounter, RawEvent, RawPeer, RawStatus};
+use crate::reports::{RawEvent, RawPeer, RawStatus};
 
-/// Exports each of `functions` under the name that the header gives it.
+/// Exports functions of a module under the names that the headers give them.
 macro_rules! export {
-    ($($symbol:ident = $function:ident($($name:ident: $type:ty),*) -> $result:ty;)*) => {$(
+    ($module:ident: $($symbol:ident = $function:ident($($name:ident: $type:ty),*) -> $result:ty;)*) => {$(
         #[unsafe(no_mangle)]
         pub extern "C" fn $symbol($($name: $type),*) -> $result {
-            functions::$function($($name),*).into()
+            $module::$function($($name),*).into()
         }
     )*};
 }
 
 export! {
+    functions:
     quoring_text = text(result: Code) -> *const c_char;
     quoring_memory = memory(config: In<RawConfig>) -> usize;
     quoring_command_limit = command_limit(config: In<RawConfig>) -> usize;
@@ -74,6 +88,53 @@ export! {
     quoring_suspect_leader = suspect_leader(node: Handle) -> Code;
     quoring_version = version() -> u32;
     quoring_crc32c = crc32c(crc: u32, bytes: In<u8>, size: usize) -> u32;
+    quoring_add_hooks = add_hooks(config: Extensible, hooks: In<Addition<RawHooks>>) -> Code;
+    quoring_wait_ticks = wait_ticks(next: u64, now: u64, tick: u32) -> u32;
+    quoring_entry = entry(node: Handle) -> *const RawEntry;
+    quoring_set_keys = set_keys(node: Handle, preferred: In<u8>, other: In<u8>) -> Code;
+    quoring_flash_days = flash_days(node: Handle, cycles: u32) -> u32;
+}
+
+export! {
+    can:
+    quoring_add_can = add(config: Extensible, can: In<Addition<RawCan>>) -> Code;
+    quoring_add_sealed_can = add_sealed(config: Extensible, can: In<Addition<RawCan>>) -> Code;
+}
+
+export! {
+    rs485:
+    quoring_add_rs485 = add(config: Extensible, line: In<Addition<RawRs485>>) -> Code;
+}
+
+export! {
+    time:
+    quoring_add_time = add(config: Extensible, time: In<Addition<RawTime>>) -> Code;
+    quoring_local_deadline = local_deadline(node: Handle) -> u64;
+}
+
+export! {
+    versions:
+    quoring_add_versions = add(config: Extensible, versions: In<Addition<RawVersions>>) -> Code;
+    quoring_command_version = command_version(node: Handle) -> Code;
+}
+
+export! {
+    digests:
+    quoring_add_digests = add(config: Extensible, digests: In<Addition<RawDigests>>) -> Code;
+}
+
+export! {
+    witness:
+    quoring_add_witness = add(config: Extensible, id: In<Addition<u8>>) -> Code;
+    quoring_witness_memory = memory(config: In<RawConfig>) -> usize;
+    quoring_witness_start =
+        start(witness: Out<WitnessHandle>, memory: Given, size: usize, config: In<RawConfig>) -> Code;
+    quoring_witness_start_without_key =
+        start_without_key(witness: Out<WitnessHandle>, memory: Given, size: usize, config: In<RawConfig>) -> Code;
+    quoring_witness_poll = poll(witness: WitnessHandle) -> u64;
+    quoring_witness_halt = halt(witness: WitnessHandle) -> Code;
+    quoring_witness_waits_for = waits_for(witness: WitnessHandle, text: Out<u8>, size: usize) -> Code;
+    quoring_witness_set_keys = set_keys(witness: WitnessHandle, preferred: In<u8>, other: In<u8>) -> Code;
 }
 
 /// A pointer to values that the caller passes, valid during the call.
@@ -88,25 +149,12 @@ pub struct Out<T>(*mut T);
 #[repr(transparent)]
 pub struct Given(*mut MaybeUninit<u8>);
 
-/// A pointer to a running node, or null.
+/// A pointer to a running node or witness, or null.
 #[repr(transparent)]
-#[derive(Clone, Copy)]
-pub struct Handle(*const CNode);
+pub struct Handle<T = CNode>(*const T);
 
 fn check<T>(pointer: *const T) -> Result<(), Code> {
     if !pointer.is_null() && pointer.is_aligned() { Ok(()) } else { Err(Code::E_ARGUMENT) }
-}
-
-impl In<RawConfig> {
-    pub fn get(&self) -> Result<RawConfig, Code> {
-        check(self.0.cast::<u8>())?;
-        // SAFETY: the structure begins with its size in all versions.
-        if unsafe { self.0.cast::<usize>().read_unaligned() } != size_of::<RawConfig>() {
-            return Err(Code::E_VERSION);
-        }
-        // SAFETY: the structure has this size, and any bits are valid for its fields.
-        Ok(unsafe { self.0.read_unaligned() })
-    }
 }
 
 impl In<u8> {
@@ -140,9 +188,9 @@ impl<T> Out<T> {
     }
 }
 
-impl Out<Handle> {
+impl<T> Out<Handle<T>> {
     /// Writes the pointer at once and as a whole, because an interrupt may read it.
-    pub fn publish(&self, node: Handle) -> Result<(), Code> {
+    pub fn publish(&self, node: Handle<T>) -> Result<(), Code> {
         // SAFETY: the caller has space for a pointer there, and it is aligned.
         check(self.0).map(|()| unsafe { self.0.write_volatile(node) })
     }
@@ -167,151 +215,24 @@ impl Given {
     }
 }
 
-impl Handle {
+impl<T> Clone for Handle<T> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<T> Copy for Handle<T> {}
+
+impl<T> Handle<T> {
     pub const NONE: Self = Self(ptr::null());
 
-    pub const fn new(node: &'static CNode) -> Self {
+    pub const fn new(node: &'static T) -> Self {
         Self(node)
     }
 
-    pub fn get(self) -> Result<&'static CNode, Code> {
+    pub fn get(self) -> Result<&'static T, Code> {
         // SAFETY: the pointer comes from `new`, and the caller has not started another node there.
         check(self.0).map(|()| unsafe { &*self.0 })
-    }
-}
-
-/// A pointer that is passed to the caller's functions.
-pub type UserData = *mut c_void;
-
-/// The functions of `quoring_flash_t`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct FlashFunctions {
-    read: Option<unsafe extern "C" fn(UserData, u32, *mut u8, usize) -> Code>,
-    write: Option<unsafe extern "C" fn(UserData, u32, *const u8, usize) -> Code>,
-    erase: Option<unsafe extern "C" fn(UserData, u32) -> Code>,
-    sync: Option<unsafe extern "C" fn(UserData) -> Code>,
-}
-
-/// The functions of `quoring_link_t`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct LinkFunctions {
-    send: Option<unsafe extern "C" fn(UserData, u8, *const u8, usize) -> Code>,
-    receive: Option<unsafe extern "C" fn(UserData, *mut u8, usize) -> usize>,
-}
-
-/// The functions and the state of `quoring_app_t`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct AppFunctions {
-    apply: Option<unsafe extern "C" fn(UserData, *const u8, usize, *mut u8) -> usize>,
-    state: *mut u8,
-    state_size: usize,
-    save: Option<unsafe extern "C" fn(UserData, usize, *mut u8, usize) -> usize>,
-    restore: Option<unsafe extern "C" fn(UserData, usize, *const u8, usize) -> Code>,
-}
-
-/// The function `now_us`.
-#[repr(transparent)]
-#[derive(Clone, Copy)]
-pub struct ClockFunction(Option<unsafe extern "C" fn(UserData) -> u64>);
-
-/// The function during which `quoring_check_clock` measures the time.
-#[repr(transparent)]
-pub struct Action(Option<unsafe extern "C" fn(UserData) -> Code>);
-
-/// Calls a function of the caller, or returns `$missing`.
-macro_rules! call {
-    ($function:expr, $arguments:tt, $missing:expr) => {
-        // SAFETY: the function has the type that the header declares, and keeps to its buffers.
-        $function.map_or($missing, |function| unsafe { function $arguments })
-    };
-}
-
-impl RawConfig {
-    /// Returns whether all necessary functions are there.
-    pub const fn has_callbacks(&self) -> bool {
-        let (flash, link, app) = (&self.flash.functions, &self.link.functions, &self.app.functions);
-        let has_flash = flash.read.is_some() && flash.write.is_some();
-        let can_erase = flash.erase.is_some() || self.flash.overwrites != 0;
-        let has_link = link.send.is_some() && link.receive.is_some();
-        has_flash && can_erase && has_link && app.apply.is_some() && self.clock.now.0.is_some()
-    }
-}
-
-impl Action {
-    pub fn run(&self, context: UserData) -> Code {
-        call!(self.0, (context), Code::E_ARGUMENT)
-    }
-}
-
-impl RawClock {
-    pub fn now(&self) -> u64 {
-        call!(self.now.0, (self.context), 0)
-    }
-}
-
-impl RawFlash {
-    pub fn read(&self, offset: u32, bytes: &mut [u8]) -> Code {
-        call!(self.functions.read, (self.context, offset, bytes.as_mut_ptr(), bytes.len()), Code::E_CALLBACK)
-    }
-
-    pub fn write(&self, offset: u32, bytes: &[u8]) -> Code {
-        call!(self.functions.write, (self.context, offset, bytes.as_ptr(), bytes.len()), Code::E_CALLBACK)
-    }
-
-    pub fn erase(&self, offset: u32) -> Code {
-        call!(self.functions.erase, (self.context, offset), Code::OK)
-    }
-
-    pub fn sync(&self) -> Code {
-        call!(self.functions.sync, (self.context), Code::OK)
-    }
-}
-
-impl RawLink {
-    pub fn send(&self, to: u8, frame: &[u8]) -> Code {
-        call!(self.functions.send, (self.context, to, frame.as_ptr(), frame.len()), Code::E_CALLBACK)
-    }
-
-    pub fn receive(&self, frame: &mut [u8]) -> usize {
-        call!(self.functions.receive, (self.context, frame.as_mut_ptr(), frame.len()), 0)
-    }
-}
-
-impl RawApp {
-    /// Returns whether there is exactly one way to copy the state.
-    pub const fn has_state(&self) -> bool {
-        match (self.functions.save, self.functions.restore) {
-            (Some(_), Some(_)) => self.functions.state.is_null(),
-            (None, None) => self.state_size() > 0,
-            _ => false,
-        }
-    }
-
-    /// Returns the size of a state in one piece; 0 if the caller copies it.
-    pub const fn state_size(&self) -> usize {
-        if self.functions.state.is_null() { 0 } else { self.functions.state_size }
-    }
-
-    /// Runs `access` on a state in one piece. No function of the caller runs meanwhile.
-    pub fn with_state<R>(&self, access: impl FnOnce(&mut [u8]) -> R) -> R {
-        let state = ptr::NonNull::new(self.functions.state).unwrap_or(ptr::NonNull::dangling());
-        // SAFETY: the caller has a state of this size, which only `apply` changes.
-        access(unsafe { slice::from_raw_parts_mut(state.as_ptr(), self.state_size()) })
-    }
-
-    pub fn apply(&self, command: &[u8], response: &mut [u8; RESPONSE_LIMIT]) -> usize {
-        call!(self.functions.apply, (self.context, command.as_ptr(), command.len(), response.as_mut_ptr()), 0)
-    }
-
-    pub fn save(&self, offset: usize, bytes: &mut [u8]) -> usize {
-        call!(self.functions.save, (self.context, offset, bytes.as_mut_ptr(), bytes.len()), 0)
-    }
-
-    pub fn restore(&self, offset: usize, bytes: &[u8]) -> Code {
-        call!(self.functions.restore, (self.context, offset, bytes.as_ptr(), bytes.len()), Code::E_CALLBACK)
     }
 }
 

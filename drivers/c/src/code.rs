@@ -2,7 +2,7 @@
 
 use core::ffi::CStr;
 
-use quoring::plain::{Request, RequestError};
+use quoring::plain::{Request, RequestError, Sending};
 use quoring::store::paged::{Error as LogError, LayoutError};
 use quoring::{ConfigError, Halt, MembersError, Refused, StartError};
 
@@ -65,9 +65,9 @@ codes! {
     E_HALTED = -17: c"the node has stopped: `halt` in its status says why",
     E_EXPIRED = -18: c"the command has expired without effect: decide again",
 
-    E_VERSION = -20: c"set `size` to sizeof(quoring_config_t), and use the header that came with the library",
+    E_VERSION = -20: c"set `size` and `option.size` to the sizes of their structures, and use the header that came with the library",
     E_MEMORY = -21: c"the memory must be as large as quoring_memory() says",
-    E_CALLBACK = -22: c"set `now_us`, `read`, `write`, `send`, `receive` and `apply`, and `erase` or `overwrites`",
+    E_CALLBACK = -22: c"set `now_us`, `read`, `write`, `send`, `receive` and `apply`, `erase` or `overwrites`, and those of additions",
     E_STATE = -23: c"in `app`, set either `state` and `state_size`, or `save` and `restore`",
     E_NODES = -24:
         c"`nodes` must be 1 to 8, and `id` and `first_voters` below it; `first_voters` needs the option QUORING_MEMBERS",
@@ -83,6 +83,12 @@ codes! {
     E_LOG_SPACE = -32: c"`log_pages` must be 3 or more, hold several frames, and end below 4 GiB",
     E_SNAPSHOT_SPACE = -33:
         c"the state and 57 bytes for each session do not fit into a snapshot: raise `snapshot_pages`",
+    E_BUS = -34: c"`first_id` must be a multiple of 32 that fits `flags`, and `bit_rate` or `baud` at least 1200 bit/s",
+    E_RANDOM = -35: c"a witness needs a new number in `random` at each start",
+    E_SHARE = -36: c"the timeouts need a larger `share` of the bus, up to 100: raise it, or lengthen them",
+    E_WITNESS = -37: c"add a witness with an id below `nodes`, beside two voters; only it calls quoring_witness_start()",
+    E_FEATURE = -38: c"the library was built without this addition: link the full one",
+    E_ADDITION = -39: c"a function quoring_add_... has failed: look at its result",
 
     E_FLASH = -40:
         c"the flash failed: start again, and keep the log; if it fails again, check its supply, its protection, \
@@ -103,6 +109,7 @@ codes! {
     E_DUPLICATE_ID = -49: c"another node has the same `id`: give this one its own, and call quoring_format()",
     E_CLOCK = -50: c"the clock went back: extend `now_us` to 64 bits, and start again; the log is intact",
     E_CLOCK_STOOD = -53: c"the clock stood still: let `now_us` read a hardware counter that runs on",
+    E_DIVERGED = -54: c"the state differs from that of the majority: correct `apply`, and call quoring_format() here",
     E_RESTORE = -51:
         c"the snapshot has data beyond `state_size`, or `restore` refused it: install the firmware that has saved it",
     E_NO_LOG = -52: c"this node has no log to continue: choose another one, or start this one once first",
@@ -113,6 +120,22 @@ impl Code {
     /// Returns the outcome of a callback.
     pub const fn check(self) -> Result<(), Self> {
         if self.0 == 0 { Ok(()) } else { Err(self) }
+    }
+}
+
+/// Fails with `error` unless the condition holds.
+pub const fn require(condition: bool, error: Code) -> Result<(), Code> {
+    if condition { Ok(()) } else { Err(error) }
+}
+
+/// The outcome of a callback that sends.
+impl From<Code> for Sending {
+    fn from(result: Code) -> Self {
+        match result {
+            Code::OK => Self::Taken,
+            Code::BUSY => Self::Busy,
+            _ => Self::Failed,
+        }
     }
 }
 
@@ -171,6 +194,8 @@ impl From<Halt> for Code {
             Halt::DuplicateId => Self::E_DUPLICATE_ID,
             Halt::Sessions { .. } => Self::E_SESSIONS,
             Halt::StateRefused => Self::E_RESTORE,
+            #[cfg(feature = "digests")]
+            Halt::StateDiffers(_) => Self::E_DIVERGED,
             Halt::Clock => Self::E_CLOCK,
             _ => Self::E_FLASH,
         }
@@ -183,6 +208,8 @@ impl From<ConfigError> for Code {
             ConfigError::UnknownId | ConfigError::Peers => Self::E_NODES,
             ConfigError::Timeouts | ConfigError::TimeoutTooLong | ConfigError::LeaseDrift => Self::E_TIMEOUTS,
             ConfigError::Members { .. } => Self::E_OTHER_CONFIG,
+            #[cfg(feature = "witness")]
+            ConfigError::Witness => Self::E_WITNESS,
             ConfigError::LogTooSmall => Self::E_LOG_SPACE,
             _ => Self::E_FRAME,
         }

@@ -2,7 +2,14 @@
 
 use core::ffi::c_void;
 
-use crate::border::{AppFunctions, ClockFunction, FlashFunctions, In, LinkFunctions};
+use quoring::Config;
+
+use crate::additions::can::RawCan;
+use crate::additions::rs485::RawRs485;
+use crate::application::AfterPoll;
+use crate::border::{AppFunctions, ClockFunction, FlashFunctions, IdleFunction, In, LinkFunctions, TimerFunctions};
+use crate::code::Code;
+use crate::link::LinkCode;
 
 /// `QUORING_NO_READ_BACK`: a value that no `bool` of an earlier header has.
 pub const NO_READ_BACK: u8 = 0xA5;
@@ -32,6 +39,44 @@ pub struct RawConfig {
     pub flash: RawFlash,
     pub link: RawLink,
     pub app: RawApp,
+    pub additions: RawAdditions,
+}
+
+/// `quoring_additions_t`. Only the function that adds something names its code.
+#[repr(C)]
+pub struct RawAdditions {
+    pub link_code: Option<&'static LinkCode>,
+    pub link: AddedLink,
+    pub time_code: Option<AfterPoll>,
+    pub timer: TimerFunctions,
+    pub hooks: RawHooks,
+    pub witness_code: Option<Tune>,
+    pub failed: u32,
+    pub digest_interval: u32,
+    pub witness_id: u8,
+    pub known_version: u8,
+    pub held_version: u8,
+    pub halts_on_difference: u8,
+}
+
+/// The field `link` of the additions.
+#[repr(C, usize)]
+pub enum AddedLink {
+    /// All zeros. It also gives the field its size.
+    None([usize; 8]),
+    Can(RawCan),
+    Rs485(RawRs485),
+}
+
+/// A function with which an addition changes the configuration of the Raft core.
+pub type Tune = fn(&RawAdditions, &mut Config) -> Result<(), Code>;
+
+/// `quoring_hooks_t`, after its size.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct RawHooks {
+    pub idle: IdleFunction,
+    pub context: *mut c_void,
 }
 
 /// The fields `now_us` and `clock_context`.

@@ -10,8 +10,9 @@ use quoring::{Clock, Instant};
 
 use crate::busy::BusyWatch;
 use crate::code::Code;
-use crate::config::{NO_READ_BACK, RawClock, RawFlash};
+use crate::config::{NO_READ_BACK, RawClock, RawConfig, RawFlash, RawHooks};
 use crate::settings::{MAX_WORD, Settings};
+use crate::wear::Wear;
 
 pub type Store = PagedLog<Flash, 0, MAX_WORD, 0, Slices<'static>>;
 
@@ -38,6 +39,24 @@ impl Clock for RawClock {
 pub struct Flash {
     raw: RawFlash,
     busy: BusyWatch,
+    wear: Wear,
+}
+
+impl Flash {
+    pub const fn new(config: &RawConfig) -> Self {
+        Self { raw: config.flash, busy: BusyWatch::new(config.clock, config.additions.hooks), wear: Wear::since(0) }
+    }
+
+    /// Handles that the node runs. From now on, the caller does the waiting.
+    pub fn end_start(&mut self) {
+        self.busy.hooks = RawHooks::NONE;
+        self.wear = Wear::since(self.busy.clock.now());
+    }
+
+    /// See [`Wear::days`].
+    pub fn days(&self, cycles: u32) -> Option<u32> {
+        self.wear.days(&self.raw, self.busy.clock.now(), cycles)
+    }
 }
 
 /// Returns the log on the caller's flash. It is not recovered yet.
@@ -49,8 +68,7 @@ pub fn store(settings: &Settings, buffers: Slices<'static>) -> Result<Store, Cod
     }
     let owner = Owner { cluster: settings.config.cluster, node: settings.config.id };
     let layout = Layout { log_pages: raw.log_pages, snapshot_pages: raw.snapshot_pages };
-    let flash = Flash { raw, busy: BusyWatch::new(settings.raw.clock) };
-    let log = buffers.into_log(flash, owner, layout)?;
+    let log = buffers.into_log(Flash::new(&settings.raw), owner, layout)?;
     let is_file = raw.overwrites != 0 && raw.writes_in_order == 0;
     Ok(log.with_salt(if is_file { settings.raw.random as u32 } else { 0 }))
 }
@@ -83,14 +101,18 @@ impl Medium for Flash {
     }
 
     fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), Code>> {
-        self.busy.outcome(self.raw.erase(offset))
+        let result = self.raw.erase(offset);
+        if result == Code::OK {
+            self.wear.count_erase(&self.raw, offset);
+        }
+        self.busy.outcome(result)
     }
 
     fn poll_sync(&mut self) -> Poll<Result<(), Code>> {
         self.busy.outcome(self.raw.sync())
     }
 
-    // Only repairs use these two. They poll until they are done, so nothing needs to wake them.
+    // Only repairs and the witness use these two. They poll until they are done, and need no waker.
 
     fn erase(&mut self, offset: u32) -> impl Future<Output = Result<(), Code>> {
         poll_fn(move |_| self.poll_erase(offset))

@@ -1,7 +1,6 @@
 //! The functions of `quoring.h`, which describes each of them.
 
 use core::ffi::c_char;
-use core::fmt::{self, Write as _};
 use core::task::Poll;
 
 use quoring::clock::check_runs_during;
@@ -10,17 +9,24 @@ use quoring::{
     Bootstrap, Config, DEFAULT_CRC32C, Duration, Instant, LogTag, Members, NodeId, NodeSet, Repair, Term, UpdateError,
 };
 
+use crate::additions::Kind;
+use crate::application::RawEntry;
 use crate::arena::Arena;
-use crate::border::{Action, Given, Handle, In, Out, UserData};
+use crate::border::{Action, Addition, Extensible, Given, Handle, In, Out, UserData};
 use crate::code::Code;
-use crate::config::RawConfig;
+use crate::config::{RawConfig, RawHooks};
+use crate::counters::RawCounter;
 use crate::link::{self, NewLink};
-use crate::reports::{EVENT_TEXTS, NO_NODE, RawCounter, RawEvent, RawPeer, RawStatus, likely_cause};
+use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
 use crate::settings::{MAX_NODES, Settings};
 use crate::start::{self, open_store};
+use crate::waits::Sentence;
 
 /// `QUORING_VERSION`
 pub const VERSION: u32 = 102;
+
+/// The result of a poll of a node that has stopped.
+pub const STOPPED: u64 = u64::MAX;
 
 pub const fn text(result: Code) -> *const c_char {
     result.text().as_ptr()
@@ -78,14 +84,18 @@ fn start_with(
 }
 
 pub fn poll(node: Handle) -> u64 {
-    /// The result for a node that has stopped.
-    const NEVER: u64 = u64::MAX;
-    let Ok(handle) = node.get() else { return NEVER };
-    let next = handle.enter(|node| match node.poll(&mut &handle.app) {
-        Ok(next) => Ok(next.0.min(NEVER - 1)),
-        Err(UpdateError::Halted(_)) => Ok(NEVER),
-        // The node goes on, and `quoring_waits_for` names the cause.
-        Err(_) => Ok(0),
+    let Ok(handle) = node.get() else { return STOPPED };
+    let next = handle.enter(|node| {
+        let polled = node.poll(&mut &handle.app);
+        if let Some(after_poll) = handle.app.after_poll {
+            after_poll(node, &handle.app, polled.as_ref().err());
+        }
+        Ok(match polled {
+            Ok(next) => next.0.min(STOPPED - 1),
+            Err(UpdateError::Halted(_)) => STOPPED,
+            // The node goes on, and `quoring_waits_for` names the cause.
+            Err(_) => 0,
+        })
     });
     next.unwrap_or(0)
 }
@@ -264,7 +274,7 @@ pub fn set_shortest_erase(node: Handle, micros: u32) -> Result<(), Code> {
 }
 
 pub fn check_clock(config: In<RawConfig>, shortest: u32, action: Action, context: UserData) -> Result<(), Code> {
-    let clock = Settings::new(&config)?.raw.clock;
+    let clock = Settings::without_application(&config)?.raw.clock;
     let mut result = Code::OK;
     let checked = check_runs_during(&clock, Duration(shortest.into()), || result = action.run(context));
     result.check()?;
@@ -281,16 +291,9 @@ pub fn peer(node: Handle, id: u8, peer: Out<RawPeer>) -> Result<(), Code> {
 }
 
 pub fn waits_for(node: Handle, text: Out<u8>, size: usize) -> Result<(), Code> {
-    let mut text = Text { limit: size.checked_sub(1).ok_or(Code::E_ARGUMENT)?, bytes: text, len: 0 };
-    text.append(b"")?;
-    node.get()?.inspect(|node| {
-        if let Some(halt) = node.halted() {
-            text.append(b"has stopped: ")?;
-            return text.append(Code::from(halt).text().to_bytes());
-        }
-        let Some(wait) = node.waits_for() else { return Ok(()) };
-        write!(text, "{wait}{}", likely_cause(node, wait)).map_err(|_| Code::E_ARGUMENT)
-    })
+    let mut sentence = Sentence::new(text, size)?;
+    let handle = node.get()?;
+    handle.inspect(|node| sentence.tell_node(node, &handle.app))
 }
 
 pub fn event(node: Handle, event: Out<RawEvent>) -> Result<(), Code> {
@@ -325,25 +328,25 @@ pub fn crc32c(crc: u32, bytes: In<u8>, size: usize) -> u32 {
     bytes.bytes(size).map_or(crc, |bytes| DEFAULT_CRC32C(crc, bytes))
 }
 
-/// A C string in the caller's buffer. What does not fit is left out.
-struct Text {
-    bytes: Out<u8>,
-    len: usize,
-    /// The most bytes before the final zero.
-    limit: usize,
+pub fn add_hooks(config: Extensible, hooks: In<Addition<RawHooks>>) -> Result<(), Code> {
+    config.extend(Kind::Hooks, |additions| hooks.get().map(|hooks| additions.hooks = hooks))
 }
 
-impl Text {
-    fn append(&mut self, more: &[u8]) -> Result<(), Code> {
-        let more = more.get(..self.limit - self.len).unwrap_or(more);
-        self.bytes.write_at(self.len, more)?;
-        self.len += more.len();
-        self.bytes.write_at(self.len, &[0])
-    }
+pub fn wait_ticks(next: u64, now: u64, tick: u32) -> u32 {
+    const MINUTE: u64 = 60_000_000;
+    (next.saturating_sub(now).min(MINUTE) as u32).div_ceil(tick.max(1))
 }
 
-impl fmt::Write for Text {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.append(text.as_bytes()).map_err(|_| fmt::Error)
-    }
+pub fn entry(node: Handle) -> *const RawEntry {
+    static NONE: RawEntry = RawEntry::NONE;
+    node.get().map_or(&raw const NONE, |node| node.app.entry.as_ptr().cast_const())
+}
+
+pub fn set_keys(node: Handle, preferred: In<u8>, other: In<u8>) -> Result<(), Code> {
+    node.get()?.enter(|node| node.link().set_keys(&preferred, &other))
+}
+
+pub fn flash_days(node: Handle, cycles: u32) -> u32 {
+    let days = node.get().and_then(|node| node.enter(|node| Ok(node.store_mut().medium().days(cycles))));
+    days.ok().flatten().unwrap_or(u32::MAX)
 }

@@ -6,10 +6,13 @@
 //!     '- callbacks '<---- devices, link, application <----'
 //! ```
 //!
+//! `additions` has the functions of the other headers.
+//!
 //! All `unsafe` is in `arena`, which hands out the caller's memory, and in `border`, which uses the
 //! caller's pointers and functions.
 #![cfg_attr(not(test), no_std)]
 
+mod additions;
 mod application;
 #[allow(unsafe_code)]
 mod arena;
@@ -18,6 +21,7 @@ mod border;
 mod busy;
 mod code;
 mod config;
+mod counters;
 mod devices;
 mod functions;
 mod link;
@@ -25,3 +29,5 @@ mod node;
 mod reports;
 mod settings;
 mod start;
+mod waits;
+mod wear;

@@ -1,13 +1,17 @@
-//! The caller's link, authenticated if there is a key.
+//! The caller's link or an added one, authenticated if there is a key.
+
+#[cfg(feature = "key")]
+pub mod sealed;
 
 use quoring::NodeId;
 use quoring::plain::{Link, Received, Sending};
-#[cfg(feature = "key")]
-use quoring::transport::sealed::{SealCounts, Sealed, SipMac};
+use quoring::transport::DroppedFrames;
+use quoring::transport::can::CanStatus;
 
 use crate::arena::Arena;
-use crate::code::Code;
-use crate::config::RawLink;
+use crate::border::In;
+use crate::code::{Code, require};
+use crate::config::{RawLink, Tune};
 use crate::settings::Settings;
 
 /// The bytes that a link with a key appends to each frame.
@@ -16,11 +20,24 @@ pub const SEAL: usize = quoring::transport::sealed::SEAL;
 #[cfg(not(feature = "key"))]
 pub const SEAL: usize = 0;
 
-/// The link of a node, with or without a key.
+/// The link of a node, of any kind.
 pub trait AnyLink: Link {
     /// Returns the counters of an authenticated link.
     #[cfg(feature = "key")]
-    fn counts(&self) -> Option<SealCounts> {
+    fn counts(&self) -> Option<quoring::transport::sealed::SealCounts> {
+        None
+    }
+
+    fn set_keys(&self, _preferred: &In<u8>, _other: &In<u8>) -> Result<(), Code> {
+        Err(Code::E_KEY)
+    }
+
+    fn can_status(&self) -> Option<CanStatus> {
+        None
+    }
+
+    /// Returns the counters of RS-485.
+    fn line_drops(&self) -> Option<DroppedFrames> {
         None
     }
 }
@@ -29,49 +46,52 @@ pub trait AnyLink: Link {
 /// that may have a key links the code for it.
 pub type NewLink = fn(&Settings, &mut Arena) -> Result<&'static mut dyn AnyLink, Code>;
 
+/// The code of an added link.
+pub struct LinkCode {
+    /// It asks for all its memory before it fails, so that an empty arena counts it.
+    pub create: NewLink,
+    pub tune: Option<Tune>,
+    /// Whether the link authenticates its frames by itself.
+    pub uses_key: bool,
+}
+
 /// The caller's link as it is.
 struct OpenLink {
     raw: RawLink,
     pipelines: bool,
 }
 
-#[cfg(feature = "key")]
-type SealedLink = Sealed<
-    quoring::mutex::NoopRawMutex,
-    OpenLink,
-    crate::devices::BoardClock,
-    { crate::settings::MAX_NODES - 1 },
-    SipMac,
->;
-
 pub fn without_key(settings: &Settings, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
-    if settings.has_key() {
-        return Err(Code::E_KEY);
-    }
-    Ok(arena.reserve_one().ok_or(Code::E_MEMORY)?.write(OpenLink::new(settings)))
+    require(!needs_seal(settings), Code::E_KEY)?;
+    create(settings, arena)
 }
 
-// Not inlined, so that the keys are not on the stack during the whole start.
-#[inline(never)]
 pub fn with_any_key(settings: &Settings, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
     #[cfg(feature = "key")]
-    if settings.has_key() {
-        let place = arena.reserve_one::<SealedLink>().ok_or(Code::E_MEMORY)?;
-        let key = settings.raw.key.bytes(16)?.try_into().map_err(|_| Code::E_KEY)?;
-        let clock = crate::devices::clock(settings)?;
-        let sealed = Sealed::new(OpenLink::new(settings), clock, &settings.config, SipMac, key);
-        return Ok(place.write(sealed.map_err(|_| Code::E_KEY)?));
+    if needs_seal(settings) {
+        return sealed::on_any(create(settings, arena)?, settings, arena);
     }
     without_key(settings, arena)
 }
 
-/// Takes as much from the arena as the link does.
+/// Takes as much from an empty arena as the link does.
 pub fn count(settings: &Settings, arena: &mut Arena) {
-    if settings.has_key() {
-        #[cfg(feature = "key")]
-        arena.reserve_one::<SealedLink>();
-    } else {
-        arena.reserve_one::<OpenLink>();
+    let _ = create(settings, arena);
+    #[cfg(feature = "key")]
+    if needs_seal(settings) {
+        arena.reserve_one::<sealed::SealedLink>();
+    }
+}
+
+/// Returns whether there is a key that the link does not use by itself.
+fn needs_seal(settings: &Settings) -> bool {
+    settings.has_key() && !settings.raw.additions.link_code.is_some_and(|code| code.uses_key)
+}
+
+fn create(settings: &Settings, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+    match settings.raw.additions.link_code {
+        Some(code) => (code.create)(settings, arena),
+        None => Ok(arena.reserve_one().ok_or(Code::E_MEMORY)?.write(OpenLink::new(settings))),
     }
 }
 
@@ -85,11 +105,7 @@ impl OpenLink {
 
 impl Link for OpenLink {
     fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        match self.raw.send(peer.get(), frame) {
-            Code::OK => Sending::Taken,
-            Code::BUSY => Sending::Busy,
-            _ => Sending::Failed,
-        }
+        self.raw.send(peer.get(), frame).into()
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
@@ -105,10 +121,3 @@ impl Link for OpenLink {
 }
 
 impl AnyLink for OpenLink {}
-
-#[cfg(feature = "key")]
-impl AnyLink for SealedLink {
-    fn counts(&self) -> Option<SealCounts> {
-        Some(Sealed::counts(self))
-    }
-}

@@ -6,8 +6,8 @@ use core::sync::atomic::{AtomicBool, compiler_fence};
 
 use quoring::{OutputLease, plain};
 
+use crate::application::Application;
 use crate::code::Code;
-use crate::config::RawApp;
 use crate::devices::{BoardClock, Store};
 use crate::link::AnyLink;
 
@@ -18,29 +18,26 @@ pub type Node = plain::PlainNode<'static, Store, dyn AnyLink, BoardClock>;
 pub struct CNode {
     /// The only field that interrupts use.
     pub lease: OutputLease<'static>,
-    pub app: RawApp,
+    pub app: Application,
+    node: Guarded<Node>,
+}
+
+/// A node or a witness that takes one call at a time.
+pub struct Guarded<T: 'static> {
     /// Whether a call of the caller is running.
     is_entered: AtomicBool,
     /// That call takes the node out.
-    node: Cell<Option<&'static mut Node>>,
+    node: Cell<Option<&'static mut T>>,
 }
 
 impl CNode {
-    pub const fn new(node: &'static mut Node, app: RawApp) -> Self {
-        Self { lease: node.output_lease(), app, is_entered: AtomicBool::new(false), node: Cell::new(Some(node)) }
+    pub const fn new(node: &'static mut Node, app: Application) -> Self {
+        Self { lease: node.output_lease(), app, node: Guarded::new(node) }
     }
 
-    /// Runs a call of the caller, unless another one is running.
-    ///
-    /// This finds calls from callbacks and from interrupts, which end before the other call goes
-    /// on. It is no lock between threads: a Cortex-M0 has no instruction for one.
+    /// See [`Guarded::enter`].
     pub fn enter<R>(&self, call: impl FnOnce(&mut Node) -> Result<R, Code>) -> Result<R, Code> {
-        let node = self.take().ok_or(Code::E_CONTEXT)?;
-        let result = call(node);
-        self.node.set(Some(node));
-        compiler_fence(SeqCst);
-        self.is_entered.store(false, Relaxed);
-        result
+        self.node.enter(call)
     }
 
     /// Does the same for a report that depends on the time. After a counter has wrapped around, the
@@ -51,8 +48,27 @@ impl CNode {
             report(node)
         })
     }
+}
 
-    fn take(&self) -> Option<&'static mut Node> {
+impl<T> Guarded<T> {
+    pub const fn new(node: &'static mut T) -> Self {
+        Self { is_entered: AtomicBool::new(false), node: Cell::new(Some(node)) }
+    }
+
+    /// Runs a call of the caller, unless another one is running.
+    ///
+    /// This finds calls from callbacks and from interrupts, which end before the other call goes
+    /// on. It is no lock between threads: a Cortex-M0 has no instruction for one.
+    pub fn enter<R>(&self, call: impl FnOnce(&mut T) -> Result<R, Code>) -> Result<R, Code> {
+        let node = self.take().ok_or(Code::E_CONTEXT)?;
+        let result = call(node);
+        self.node.set(Some(node));
+        compiler_fence(SeqCst);
+        self.is_entered.store(false, Relaxed);
+        result
+    }
+
+    fn take(&self) -> Option<&'static mut T> {
         if self.is_entered.load(Relaxed) {
             return None;
         }

@@ -1,8 +1,8 @@
-//! The status, the events and the counters of a node, as `quoring.h` declares them.
+//! The status and the events of a node, as `quoring.h` declares them.
 
 use core::ffi::CStr;
 
-use quoring::{Event, Generations, NodeId, NodeSet, Role, Wait};
+use quoring::{Event, Generations, NodeId, NodeSet, Role};
 
 use crate::code::{Code, text};
 use crate::node::Node;
@@ -111,7 +111,7 @@ pub struct RawEvent {
 const LAST_RELEASED_KIND: u8 = 15;
 
 /// The text of each type of event, in the order of the header.
-pub const EVENT_TEXTS: [&CStr; 19] = [
+pub const EVENT_TEXTS: [&CStr; 22] = [
     text!(c"other"),
     text!(c"follower"),
     text!(c"pre-vote"),
@@ -131,6 +131,9 @@ pub const EVENT_TEXTS: [&CStr; 19] = [
     text!(c"new generation"),
     text!(c"replaced"),
     text!(c"clock stood"),
+    text!(c"state differs"),
+    text!(c"timer without time"),
+    text!(c"relies on witness"),
 ];
 
 impl From<Event> for RawEvent {
@@ -155,6 +158,12 @@ impl From<Event> for RawEvent {
             Event::NewGeneration { node, generation } => (16, generation.into(), Some(node), none),
             Event::Replaced => (17, 0, None, none),
             Event::ClockStood => (18, 0, None, none),
+            #[cfg(feature = "digests")]
+            Event::StateDiffers { node, index, .. } => (19, index.0, Some(node), none),
+            #[cfg(feature = "time")]
+            Event::TimerWithoutTime => (20, 0, None, none),
+            #[cfg(feature = "witness")]
+            Event::ReliesOnWitness { term } => (21, term.0.into(), None, none),
             _ => (0, 0, None, none),
         };
         let kind = if exact_kind <= LAST_RELEASED_KIND { exact_kind } else { 0 };
@@ -166,49 +175,5 @@ impl From<Event> for RawEvent {
             exact_kind,
             reserved: [0; _],
         }
-    }
-}
-
-/// `quoring_counter_t`
-#[repr(C)]
-pub struct RawCounter {
-    pub count: u32,
-    pub name: [u8; 28],
-}
-
-impl RawCounter {
-    /// Returns a counter of the node, or after those one of its authenticated link.
-    pub fn of(node: &Node, number: usize) -> Option<Self> {
-        let refusals = node.refusals();
-        let counters = refusals.iter().map(|counter| ("", counter));
-        #[cfg(feature = "key")]
-        let seals = node.link().counts();
-        #[cfg(feature = "key")]
-        let counters = counters.chain(seals.iter().flat_map(|seals| seals.iter()).map(|counter| ("key_", counter)));
-        let (prefix, (name, count)) = { counters }.nth(number)?;
-        let mut counter = Self { count, name: [0; _] };
-        // The last byte stays zero.
-        let places = counter.name.iter_mut().rev().skip(1).rev();
-        places.zip(prefix.bytes().chain(name.bytes())).for_each(|(to, from)| *to = from);
-        Some(counter)
-    }
-}
-
-/// Returns the end of the sentence about a wait: the setting that probably differs between nodes.
-pub fn likely_cause(node: &Node, wait: Wait) -> &'static str {
-    match wait {
-        // A node drops frames that are longer than its own, and so never gets a large command.
-        Wait::Followers { .. } => return "; if this lasts, check that all nodes have the same `frame`",
-        Wait::NewCluster { .. } | Wait::Responses { .. } | Wait::Leader { .. } | Wait::Members { .. } => {}
-        _ => return "",
-    }
-    #[cfg(feature = "key")]
-    if node.link().counts().is_some_and(|counts| counts.unknown_key > 0 || counts.unsealed > 0) {
-        return "; it has refused frames with another key or with none";
-    }
-    match node.refusals() {
-        refusals if refusals.voters > 0 => "; it has refused frames with other `nodes` or `first_voters`",
-        refusals if refusals.cluster > 0 => "; it has refused frames of another `cluster`",
-        _ => "",
     }
 }

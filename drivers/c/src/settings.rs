@@ -3,9 +3,10 @@
 use quoring::parts::Sizes;
 use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
 
+use crate::additions;
 use crate::border::In;
-use crate::code::Code;
-use crate::config::RawConfig;
+use crate::code::{Code, require};
+use crate::config::{RawApp, RawConfig};
 use crate::link::SEAL;
 
 /// The most nodes of a cluster.
@@ -25,9 +26,22 @@ pub struct Settings {
 impl Settings {
     /// Checks all that decides how much memory a node takes. The start checks the rest.
     pub fn new(raw: &In<RawConfig>) -> Result<Self, Code> {
+        Self::read(raw, |app| {
+            require(app.can_apply(), Code::E_CALLBACK)?;
+            require(app.has_state(), Code::E_STATE)
+        })
+    }
+
+    /// Does the same for a board that may be a witness.
+    pub fn without_application(raw: &In<RawConfig>) -> Result<Self, Code> {
+        Self::read(raw, |_| Ok(()))
+    }
+
+    fn read(raw: &In<RawConfig>, check_app: fn(&RawApp) -> Result<(), Code>) -> Result<Self, Code> {
         let raw = raw.get()?;
-        require(raw.has_callbacks(), Code::E_CALLBACK)?;
-        require(raw.app.has_state(), Code::E_STATE)?;
+        require(raw.additions.failed == 0, Code::E_ADDITION)?;
+        require(raw.has_devices(), Code::E_CALLBACK)?;
+        check_app(&raw.app)?;
         require(raw.key.is_null() || cfg!(feature = "key"), Code::E_KEY)?;
         let config = config(&raw)?;
         let frame = or(raw.frame, 256);
@@ -74,11 +88,8 @@ fn config(raw: &RawConfig) -> Result<Config, Code> {
     }
     config.max_in_flight = or(raw.frames_in_flight, config.max_in_flight);
     config.lease_drift = (raw.lease_drift_ppm != 0).then_some(raw.lease_drift_ppm);
+    additions::tune(&raw.additions, &mut config)?;
     Ok(config)
-}
-
-const fn require(condition: bool, error: Code) -> Result<(), Code> {
-    if condition { Ok(()) } else { Err(error) }
 }
 
 /// Returns a number of the caller, or the default if it is 0.

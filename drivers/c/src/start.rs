@@ -6,6 +6,7 @@ use quoring::LogStore;
 use quoring::parts::Parts;
 use quoring::store::paged::Slices;
 
+use crate::application::Application;
 use crate::arena::Arena;
 use crate::code::Code;
 use crate::devices::{self, Store};
@@ -22,15 +23,19 @@ struct Places {
     parts: Parts<'static>,
 }
 
-/// Starts a node. It blocks while it reads the log, and asks a busy flash again at once.
+/// Starts a node. It blocks while it reads the log, and while the flash is busy.
 pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Result<&'static CNode, Code> {
     let Some(places) = Places::take(settings, arena) else { return Err(Code::E_MEMORY) };
     let link = new_link(settings, arena)?;
     let store = place_store(settings, places.store, places.buffers)?;
-    match Node::start_in(&settings.config, store, link, devices::clock(settings)?, places.parts) {
-        Ok(node) => Ok(places.handle.write(CNode::new(places.node.write(node), settings.raw.app))),
-        Err(error) => Err(error.into()),
-    }
+    let node = match Node::start_in(&settings.config, store, link, devices::clock(settings)?, places.parts) {
+        Ok(node) => places.node.write(node),
+        Err(error) => return Err(error.into()),
+    };
+    node.store_mut().medium_mut().end_start();
+    #[cfg(feature = "digests")]
+    crate::additions::digests::begin(node, &settings.raw);
+    Ok(places.handle.write(CNode::new(node, Application::new(&settings.raw))))
 }
 
 /// Returns the number of bytes that a start takes from its arena.

@@ -24,10 +24,10 @@ use crate::engine::ticker::tick;
 use crate::engine::{FrontEnd, Halt};
 
 /// The most rounds in one poll. The program has other work, too.
-const MAX_ROUNDS: u32 = 16;
+pub(super) const MAX_ROUNDS: u32 = 16;
 
 /// The time after which a busy device is asked again.
-const BUSY_INTERVAL: Duration = Duration(500);
+pub(super) const BUSY_INTERVAL: Duration = Duration(500);
 
 /// A running node with the store `S`, the link `L` and the clock `C`. Dropping it stops the node
 /// like a loss of power.
@@ -332,10 +332,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// Stops the node if its clock has wrapped around, that is, gone back by more than a minute.
     /// The time of the next poll may then never come, and the methods with `&self` stop no node.
     pub fn check_clock(&mut self) {
-        // Smaller steps are left to the next poll. A test in virtual time may look at a board at a
-        // time before the end of its last erase.
-        const WRAP: Duration = Duration::from_millis(60_000);
-        if self.front.latest_time - self.front.clock.now() > WRAP {
+        if has_wrapped(&self.front.clock, self.front.latest_time) {
             self.front.halt(Halt::Clock);
         }
     }
@@ -344,6 +341,12 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     #[doc(hidden)]
     pub const fn clock_mut(&mut self) -> &mut C {
         &mut self.front.clock
+    }
+
+    /// Returns the store, for the settings and counters of the C library.
+    #[doc(hidden)]
+    pub const fn store_mut(&mut self) -> &mut S {
+        self.store.device
     }
 
     /// See [`Committed::compare_states`](crate::Committed::compare_states). Call it before the
@@ -361,4 +364,11 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         self.front.due.requests = true;
         Ok(&mut self.front.requests)
     }
+}
+
+/// Returns whether the clock has gone back from `latest` by more than a minute.
+pub(super) fn has_wrapped(clock: &impl Clock, latest: Instant) -> bool {
+    // Smaller steps are left to the next poll. A test in virtual time may look at a board at a time
+    // before the end of its last erase.
+    latest - clock.now() > Duration::from_millis(60_000)
 }

@@ -32,6 +32,8 @@ use quoring_core::{Config, Instant, NodeId};
 use self::codec::tags::TagOf;
 use self::link::CanLink;
 pub use self::link::buffers::CanBuffers;
+#[doc(hidden)]
+pub use self::link::buffers::CanParts;
 pub use self::link::config::CanConfig;
 #[cfg(feature = "testing")]
 #[doc(hidden)]
@@ -95,8 +97,15 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
         bus: CanConfig,
         buffers: &'b mut CanBuffers<FRAME, PEERS>,
     ) -> Result<Self, CanError> {
+        Self::new_in(port, clock, node, bus, buffers.parts())
+    }
+
+    /// Does the same in the memory of the C library.
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn new_in(port: P, clock: C, node: &Config, bus: CanConfig, parts: CanParts<'b>) -> Result<Self, CanError> {
         let bus = port.data_bit_rate().map_or(bus, |rate| bus.with_data_bit_rate(rate));
-        let link = CanLink::new(node, bus, buffers, P::KEEPS_ORDER)?;
+        let link = CanLink::new(node, bus, parts, port.keeps_order())?;
         Ok(Self { clock, pipelines: link.pipelines(), pump: Mutex::new(RefCell::new(Pump::new(port, link))) })
     }
 

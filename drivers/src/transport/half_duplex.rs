@@ -13,6 +13,7 @@ use embedded_hal::digital::{ErrorType, OutputPin};
 use quoring_core::{Config, Duration, Instant, NodeId};
 
 use super::serial::LineAccess;
+pub use super::serial::plain::{HalfDuplexLink, SerialPort};
 use crate::clock::Clock;
 
 /// The offset of the receiver's id in a frame (`WIRE.md` of the core).
@@ -51,10 +52,10 @@ const HEARTBEATS_IN_TIMEOUT: u64 = 6;
 pub struct HalfDuplex<M: RawMutex, C, D> {
     own: NodeId,
     /// The duration of a character in microseconds.
-    character: u32,
+    pub(super) character: u32,
     /// The duration of a slot in microseconds.
     slot: u32,
-    clock: C,
+    pub(super) clock: C,
     /// The pin. The task that sends holds the lock.
     transmitter: Mutex<M, D>,
     line: blocking_mutex::Mutex<M, Cell<LineState>>,
@@ -70,6 +71,14 @@ struct LineState {
     /// A random wait has up to `2^range` slots.
     range: u8,
     random: u32,
+}
+
+/// When a node may send, if the line stays silent until then.
+#[derive(Clone, Copy)]
+pub(super) struct Turn {
+    pub(super) begin: Instant,
+    /// That of the line when the turn was drawn.
+    free_at: Instant,
 }
 
 impl<M: RawMutex, C, D> HalfDuplex<M, C, D> {
@@ -99,6 +108,33 @@ impl<M: RawMutex, C, D> HalfDuplex<M, C, D> {
         self
     }
 
+    pub(super) fn draw_turn(&self, now: Instant) -> Turn {
+        self.update(|line| {
+            line.random ^= line.random << 13;
+            line.random ^= line.random >> 17;
+            line.random ^= line.random << 5;
+            let further = line.random >> (u32::BITS - u32::from(line.range));
+            let slots = if line.is_addressed { 1 } else { 2 + further };
+            let wait = Duration(u64::from(slots) * u64::from(self.slot));
+            Turn { begin: now.max(line.free_at) + wait, free_at: line.free_at }
+        })
+    }
+
+    /// Returns whether the line has been silent since the turn was drawn.
+    pub(super) fn has_kept(&self, turn: Turn) -> bool {
+        self.update(|line| line.free_at) == turn.free_at
+    }
+
+    /// Notes that this node begins to send `len` bytes. Returns when the last one has left.
+    pub(super) fn begin_frame(&self, now: Instant, len: usize) -> Instant {
+        // One more, because some writers report the last byte as sent when the chip has it.
+        let characters = u32::try_from(len).unwrap_or(u32::MAX).saturating_add(1);
+        let end = now + Duration(u64::from(characters) * u64::from(self.character));
+        self.occupy(end);
+        self.update(|line| line.is_addressed = false);
+        end
+    }
+
     fn update<T>(&self, change: impl FnOnce(&mut LineState) -> T) -> T {
         self.line.lock(|cell| {
             let mut line = cell.get();
@@ -123,29 +159,17 @@ impl<M: RawMutex, C: Clock, D: OutputPin<Error = Infallible>> LineAccess for Hal
 
     async fn begin(&self, len: usize) -> TransmitGuard<'_, M, C, D> {
         loop {
-            let now = self.clock.now();
-            let (free_at, slots) = self.update(|line| {
-                line.random ^= line.random << 13;
-                line.random ^= line.random >> 17;
-                line.random ^= line.random << 5;
-                let further = line.random >> (u32::BITS - u32::from(line.range));
-                (line.free_at, if line.is_addressed { 1 } else { 2 + further })
-            });
-            let wait = Duration(u64::from(slots) * u64::from(self.slot));
-            self.clock.sleep_until(now.max(free_at) + wait).await;
+            let turn = self.draw_turn(self.clock.now());
+            self.clock.sleep_until(turn.begin).await;
             // Let the receiver read bytes that have arrived meanwhile.
             yield_now().await;
             // Not `lock`: several tasks that wait for one async mutex wake each other again and
             // again.
-            if self.update(|line| line.free_at) == free_at
+            if self.has_kept(turn)
                 && let Ok(mut transmitter) = self.transmitter.try_lock()
             {
                 let Ok(()) = transmitter.set_high();
-                // One more, because some writers report the last byte as sent when the chip has it.
-                let characters = u32::try_from(len).unwrap_or(u32::MAX).saturating_add(1);
-                let end = self.clock.now() + Duration(u64::from(characters) * u64::from(self.character));
-                self.occupy(end);
-                self.update(|line| line.is_addressed = false);
+                let end = self.begin_frame(self.clock.now(), len);
                 return TransmitGuard { access: self, transmitter, end };
             }
         }

@@ -3,6 +3,7 @@
 
 mod cobs;
 mod lines;
+pub(super) mod plain;
 
 use core::borrow::BorrowMut;
 use core::cell::Cell;
@@ -151,11 +152,7 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Serial<M, R, W, A> {
     fn count(&self, fault: Fault) {
         self.dropped.lock(|dropped| {
             let mut counts = dropped.get();
-            let count = match fault {
-                Fault::Damaged => &mut counts.damaged,
-                Fault::TooLong => &mut counts.too_long,
-            };
-            *count = count.wrapping_add(1);
+            fault.count(&mut counts);
             dropped.set(counts);
         });
     }
@@ -169,11 +166,8 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Transport for Serial<M, R, W
     // Cancel-safe: if a part of the frame was sent, the delimiter before the next frame ends it.
     async fn send(&self, _: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
         let sum = (self.crc)(0, frame).to_le_bytes();
-        let stuffed = Encoder::new(frame.iter().chain(&sum).copied());
-        let mut bytes = once(DELIMITER).chain(stuffed).chain(once(DELIMITER));
-        // The largest length of the encoded frame, as in `LINKS.md`, but 256 instead of 254: small
-        // chips have no division. This is enough for frames of up to 32 kB.
-        let guard = self.access.begin(frame.len() + 8 + frame.len() / 256).await;
+        let mut bytes = encode(frame, &sum);
+        let guard = self.access.begin(encoded_limit(frame.len())).await;
         let mut writer = self.output.lock().await;
         loop {
             // USB holds a full packet back until a shorter one follows. So if the frame has ended
@@ -214,20 +208,25 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Transport for Serial<M, R, W
                 InputEvent::Failed(error) => return Err(error.map_or(Error::Closed, Error::Read)),
             };
             let begun = core::mem::replace(&mut input.is_in_frame, byte != DELIMITER);
-            if let Some(ended) = frame.feed(byte, self.crc) {
-                let whole = !matches!(ended, Err(Fault::Damaged));
-                match ended {
-                    // An empty frame: two delimiters in a row.
-                    Err(_) if !begun => {}
-                    // The frame is for another node.
-                    _ if !self.access.accept(whole.then_some(&*frame.buffer)) => {}
-                    Ok(len) => return Ok(len),
-                    Err(fault) => self.count(fault),
-                }
-                frame.restart();
+            match frame.receive(byte, self.crc, begun, &self.access) {
+                Some(Ok(len)) => return Ok(len),
+                Some(Err(fault)) => self.count(fault),
+                None => {}
             }
         }
     }
+}
+
+/// Returns the bytes on the line for a frame and its checksum.
+fn encode<'f>(frame: &'f [u8], sum: &'f [u8; SUM]) -> impl Iterator<Item = u8> {
+    let stuffed = Encoder::new(frame.iter().chain(sum).copied());
+    once(DELIMITER).chain(stuffed).chain(once(DELIMITER))
+}
+
+/// Returns the largest length of an encoded frame, as in `LINKS.md`, but with 256 instead of 254:
+/// small chips have no division. This is enough for frames of up to 32 kB.
+const fn encoded_limit(len: usize) -> usize {
+    len + 8 + len / 256
 }
 
 /// The reader and the bytes that it has read.
@@ -282,6 +281,16 @@ enum Fault {
     TooLong,
 }
 
+impl Fault {
+    const fn count(self, counts: &mut DroppedFrames) {
+        let count = match self {
+            Self::Damaged => &mut counts.damaged,
+            Self::TooLong => &mut counts.too_long,
+        };
+        *count = count.wrapping_add(1);
+    }
+}
+
 /// The frame that is being received into the buffer `B`.
 struct Frame<B> {
     buffer: B,
@@ -305,6 +314,21 @@ impl<B: BorrowMut<[u8]>> Frame<B> {
 
     fn fail(&mut self, fault: Fault) {
         self.fault.get_or_insert(fault);
+    }
+
+    /// Does the same as [`feed`](Self::feed), but skips empty frames and those for other nodes.
+    /// `has_begun` says that the byte before was no delimiter.
+    fn receive(
+        &mut self,
+        byte: u8,
+        crc: Crc32c,
+        has_begun: bool,
+        access: &impl LineAccess,
+    ) -> Option<Result<usize, Fault>> {
+        let ended = self.feed(byte, crc)?;
+        self.restart();
+        let is_whole = !matches!(ended, Err(Fault::Damaged));
+        (has_begun && access.accept(is_whole.then_some(self.buffer.borrow()))).then_some(ended)
     }
 
     /// Handles a byte of the line. If it ends the frame, returns the frame's length or what is

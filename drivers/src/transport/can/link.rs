@@ -18,7 +18,7 @@ mod transmit;
 use quoring_core::{ClusterId, Config, Duration, Instant, NodeId, NodeSet};
 use quoring_ring::Checksum;
 
-use self::buffers::{CanBuffers, PeerBytes};
+use self::buffers::{CanParts, PeerBytes};
 use self::config::{CanConfig, NODES};
 use self::duplicate_id::IdWatch;
 use self::fault::CanFault;
@@ -97,10 +97,11 @@ struct NextHello {
 }
 
 impl<'b> CanLink<'b> {
-    pub(super) fn new<const FRAME: usize, const PEERS: usize>(
+    #[inline] // So that the sizes stay constants.
+    pub(super) fn new(
         node: &Config,
         config: CanConfig,
-        buffers: &'b mut CanBuffers<FRAME, PEERS>,
+        parts: CanParts<'b>,
         uses_priorities: bool,
     ) -> Result<Self, CanError> {
         if !config.is_valid() {
@@ -111,7 +112,7 @@ impl<'b> CanLink<'b> {
         if id.get() >= NODES {
             return Err(CanError::NodeId(id));
         }
-        let (peers, bytes, outgoing) = buffers.split();
+        let CanParts { peers, bytes, outgoing } = parts;
         let peers = peers.get_mut(..ids.len() as usize).ok_or(CanError::Peers)?;
         peers.iter_mut().zip(ids.iter()).for_each(|(peer, id)| peer.reset(id.get()));
         let share = BusShare::new(node, &config, ids.len(), bytes.longest() as u32)?;

@@ -56,6 +56,18 @@ pub trait CanPort {
     fn data_bit_rate(&self) -> Option<u32> {
         None
     }
+
+    /// Returns [`KEEPS_ORDER`](Self::KEEPS_ORDER). The C library knows it only at run time.
+    #[doc(hidden)]
+    fn keeps_order(&self) -> bool {
+        Self::KEEPS_ORDER
+    }
+
+    /// Returns [`WAKES`](Self::WAKES), for the same reason.
+    #[doc(hidden)]
+    fn wakes(&self) -> bool {
+        Self::WAKES
+    }
 }
 
 /// The error state of a CAN controller.

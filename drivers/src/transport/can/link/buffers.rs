@@ -2,6 +2,8 @@
 
 use core::fmt;
 
+use quoring_ring::Memory;
+
 use super::config::NODES;
 use super::peer::CanPeer;
 
@@ -22,6 +24,14 @@ pub struct CanBuffers<const FRAME: usize, const PEERS: usize> {
     outgoing: [[u8; FRAME]; 2],
 }
 
+/// The same memory without its sizes in the type.
+pub struct CanParts<'b> {
+    pub(super) peers: &'b mut [CanPeer],
+    pub(super) bytes: PeerBytes<'b>,
+    /// The buffer for the message that leaves.
+    pub(super) outgoing: &'b mut [u8],
+}
+
 /// The bytes of all peers: for each one the message that arrives, then its outbox.
 pub(crate) struct PeerBytes<'b> {
     bytes: &'b mut [u8],
@@ -40,10 +50,19 @@ impl<const FRAME: usize, const PEERS: usize> CanBuffers<FRAME, PEERS> {
         Self { peers: [const { CanPeer::new() }; PEERS], bytes: [[[0; FRAME]; 3]; PEERS], outgoing: [[0; FRAME]; 2] }
     }
 
-    /// Returns the peers, their bytes, and the buffer for the message that leaves.
-    pub(crate) fn split(&mut self) -> (&mut [CanPeer], PeerBytes<'_>, &mut [u8]) {
+    pub(crate) fn parts(&mut self) -> CanParts<'_> {
         let bytes = PeerBytes { bytes: self.bytes.as_flattened_mut().as_flattened_mut(), frame: FRAME };
-        (&mut self.peers, bytes, self.outgoing.as_flattened_mut())
+        CanParts { peers: &mut self.peers, bytes, outgoing: self.outgoing.as_flattened_mut() }
+    }
+}
+
+impl<'b> CanParts<'b> {
+    /// Takes all parts from `memory`. The sizes must be such as [`CanBuffers`] accepts.
+    pub fn take(frame: usize, peers: usize, memory: &mut impl Memory<'b>) -> Option<Self> {
+        let bytes = memory.take_bytes(3 * frame * peers);
+        let outgoing = memory.take_bytes(2 * frame);
+        let peers = memory.take(peers, CanPeer::new);
+        Some(Self { peers: peers?, bytes: PeerBytes { bytes: bytes?, frame }, outgoing: outgoing? })
     }
 }
 
@@ -89,5 +108,11 @@ impl<const FRAME: usize, const PEERS: usize> Default for CanBuffers<FRAME, PEERS
 impl<const FRAME: usize, const PEERS: usize> fmt::Debug for CanBuffers<FRAME, PEERS> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("CanBuffers")
+    }
+}
+
+impl fmt::Debug for CanParts<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CanParts")
     }
 }

@@ -67,7 +67,7 @@ impl<'b, P: CanPort> Pump<'b, P> {
                 return match next {
                     // A frame may have changed what there is to send.
                     _ if received > 0 => PumpResult::Yield,
-                    PumpResult::WaitUntil(end) if !P::WAKES => {
+                    PumpResult::WaitUntil(end) if !self.port.wakes() => {
                         PumpResult::WaitUntil(end.min(to.now + self.half_frame()))
                     }
                     PumpResult::WaitUntil(end) if self.link.status.bus.is_fault() => {

@@ -1,0 +1,72 @@
+//! `quoring_rs485.h`
+
+use quoring::parts::Memory;
+use quoring::plain::Sending;
+use quoring::transport::DroppedFrames;
+use quoring::transport::half_duplex::{self, HalfDuplex, HalfDuplexLink, NoPin, SerialPort};
+use quoring::{Config, Duration};
+
+use super::{Kind, LOWEST_BIT_RATE};
+use crate::arena::Arena;
+use crate::border::{Addition, Extensible, In, LineFunctions, UserData};
+use crate::code::{Code, require};
+use crate::config::{AddedLink, RawAdditions, RawClock};
+use crate::link::{AnyLink, LinkCode};
+use crate::settings::Settings;
+
+/// `quoring_rs485_t`, after its size.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct RawRs485 {
+    pub context: UserData,
+    pub baud: u32,
+    pub slot_us: u32,
+    pub functions: LineFunctions,
+}
+
+type LineLink = HalfDuplexLink<'static, RawRs485, RawClock>;
+
+pub fn add(config: Extensible, line: In<Addition<RawRs485>>) -> Result<(), Code> {
+    config.extend(Kind::Link, |additions| {
+        let line = line.get()?;
+        additions.link_code = Some(&LinkCode { create, tune: Some(tune), uses_key: false });
+        additions.link = AddedLink::Rs485(line);
+        Ok(())
+    })
+}
+
+fn tune(additions: &RawAdditions, config: &mut Config) -> Result<(), Code> {
+    let AddedLink::Rs485(line) = &additions.link else { return Err(Code::E_BUS) };
+    require(line.has_callbacks(), Code::E_CALLBACK)?;
+    require(line.baud >= LOWEST_BIT_RATE, Code::E_BUS)?;
+    half_duplex::tune(config, line.baud);
+    Ok(())
+}
+
+fn create(settings: &Settings, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+    let AddedLink::Rs485(line) = settings.raw.additions.link else { return Err(Code::E_BUS) };
+    let place = arena.reserve_one();
+    let buffer = arena.take_bytes(LineLink::buffer_size(settings.sizes.frame)).ok_or(Code::E_MEMORY)?;
+    let mut access = HalfDuplex::new(settings.config.id, line.baud, settings.raw.clock, NoPin);
+    if line.slot_us != 0 {
+        access = access.with_slot(Duration(line.slot_us.into()));
+    }
+    Ok(place.ok_or(Code::E_MEMORY)?.write(LineLink::new(line, access, buffer)))
+}
+
+impl SerialPort for RawRs485 {
+    fn try_read(&mut self) -> Option<u8> {
+        let mut byte = [0];
+        (self.read(&mut byte) == 1).then_some(byte[0])
+    }
+
+    fn try_write(&mut self, bytes: &[u8]) -> Sending {
+        self.write(bytes).into()
+    }
+}
+
+impl AnyLink for LineLink {
+    fn line_drops(&self) -> Option<DroppedFrames> {
+        Some(self.dropped())
+    }
+}

@@ -1,0 +1,45 @@
+//! The versions of `quoring_updates.h`.
+
+use super::Kind;
+use crate::border::{Addition, Extensible, Handle, In};
+use crate::code::{Code, require};
+
+/// `quoring_versions_t`, after its size.
+#[repr(C)]
+pub struct RawVersions {
+    pub known: u8,
+    pub hold: u8,
+}
+
+pub fn add(config: Extensible, versions: In<Addition<RawVersions>>) -> Result<(), Code> {
+    config.extend(Kind::Versions, |additions| {
+        require(cfg!(feature = "time"), Code::E_FEATURE)?;
+        let versions = versions.get()?;
+        additions.known_version = versions.known;
+        additions.held_version = versions.hold;
+        Ok(())
+    })
+}
+
+#[cfg(feature = "time")]
+pub fn command_version(node: Handle) -> Code {
+    let version = node.get().and_then(|node| node.enter(|node| Ok(node.command_version())));
+    version.map_or_else(|error| error, |version| Code(version.into()))
+}
+
+#[cfg(not(feature = "time"))]
+pub const fn command_version(_: Handle) -> Code {
+    Code::E_FEATURE
+}
+
+#[cfg(feature = "time")]
+pub const fn tune(additions: &crate::config::RawAdditions, config: &mut quoring::Config) {
+    /// `QUORING_HOLD_AT_0`
+    const HOLD_AT_0: u8 = 255;
+    config.command_version = additions.known_version;
+    match additions.held_version {
+        0 => {}
+        HOLD_AT_0 => config.hold_command_version(0),
+        version => config.hold_command_version(version),
+    }
+}

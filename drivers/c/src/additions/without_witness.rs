@@ -1,0 +1,38 @@
+//! `quoring_witness.h` in a library without the feature.
+
+pub use self::start as start_without_key;
+use crate::border::{Addition, Extensible, Given, Handle, In, Out};
+use crate::code::Code;
+use crate::config::RawConfig;
+use crate::functions::STOPPED;
+
+pub type WitnessHandle = Handle<()>;
+
+pub fn add(config: Extensible, _: In<Addition<u8>>) -> Result<(), Code> {
+    config.extend(super::Kind::Witness, |_| Err(Code::E_FEATURE))
+}
+
+pub const fn memory(_: In<RawConfig>) -> usize {
+    0
+}
+
+pub fn start(handle: Out<WitnessHandle>, _: Given, _: usize, _: In<RawConfig>) -> Result<(), Code> {
+    handle.publish(Handle::NONE)?;
+    Err(Code::E_FEATURE)
+}
+
+pub const fn poll(_: WitnessHandle) -> u64 {
+    STOPPED
+}
+
+pub const fn halt(_: WitnessHandle) -> Code {
+    Code::E_FEATURE
+}
+
+pub const fn waits_for(_: WitnessHandle, _: Out<u8>, _: usize) -> Code {
+    Code::E_FEATURE
+}
+
+pub const fn set_keys(_: WitnessHandle, _: In<u8>, _: In<u8>) -> Code {
+    Code::E_FEATURE
+}

@@ -1,0 +1,68 @@
+//! Reading a configuration of any version, and copying additions into it.
+
+use core::mem::{MaybeUninit, offset_of};
+
+use super::{In, check};
+use crate::additions::Kind;
+use crate::code::{Code, require};
+use crate::config::{RawAdditions, RawConfig};
+
+/// The size of `quoring_config_t` in version 0.1.1, which ends before the additions.
+const FIRST_SIZE: usize = offset_of!(RawConfig, additions);
+
+const _: () = assert!(FIRST_SIZE.is_multiple_of(align_of::<RawConfig>()), "it had no padding at its end");
+
+/// A pointer to a configuration that gets an addition, valid during the call.
+#[repr(transparent)]
+pub struct Extensible(pub(super) *mut RawConfig);
+
+/// A structure that begins with `quoring_option_t`. Any bits are valid for `T`.
+#[repr(C)]
+pub struct Addition<T> {
+    pub(super) size: usize,
+    pub(super) fields: T,
+}
+
+/// Returns the first field of a configuration or an addition.
+fn stated_size(structure: *const u8) -> Result<usize, Code> {
+    // SAFETY: these structures begin with their size in all versions.
+    check(structure).map(|()| unsafe { structure.cast::<usize>().read_unaligned() })
+}
+
+impl In<RawConfig> {
+    pub fn get(&self) -> Result<RawConfig, Code> {
+        let size = stated_size(self.0.cast())?;
+        require(size == FIRST_SIZE || size == size_of::<RawConfig>(), Code::E_VERSION)?;
+        let mut config = MaybeUninit::<RawConfig>::zeroed();
+        // SAFETY: the structure has this size. Its additions are zeros or come from `extend`, and
+        // any bits are valid for its other fields.
+        unsafe {
+            config.as_mut_ptr().cast::<u8>().copy_from_nonoverlapping(self.0.cast(), size);
+            Ok(config.assume_init())
+        }
+    }
+}
+
+impl<T> In<Addition<T>> {
+    pub fn get(&self) -> Result<T, Code> {
+        require(stated_size(self.0.cast())? == size_of::<Addition<T>>(), Code::E_VERSION)?;
+        // SAFETY: the structure has this size, and any bits are valid for its fields.
+        Ok(unsafe { self.0.read_unaligned() }.fields)
+    }
+}
+
+impl Extensible {
+    /// Adds something, and notes whether that has failed: the caller may ignore the result.
+    pub fn extend(&self, kind: Kind, add: impl FnOnce(&mut RawAdditions) -> Result<(), Code>) -> Result<(), Code> {
+        require(stated_size(self.0.cast())? == size_of::<RawConfig>(), Code::E_VERSION)?;
+        let place = self.0.wrapping_byte_add(FIRST_SIZE).cast::<RawAdditions>();
+        // SAFETY: the structure has additions. They are zeros, or come from here.
+        let mut additions = unsafe { place.read_unaligned() };
+        let result = add(&mut additions);
+        let bit = 1 << kind as u32;
+        additions.failed = if result.is_ok() { additions.failed & !bit } else { additions.failed | bit };
+        // SAFETY: this is the place that was read.
+        unsafe { place.write_unaligned(additions) };
+        result
+    }
+}

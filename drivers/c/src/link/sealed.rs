@@ -1,0 +1,105 @@
+//! Links with a key.
+
+use quoring::NodeId;
+use quoring::mutex::NoopRawMutex;
+use quoring::plain::{Link, Received, Sending};
+use quoring::transport::DroppedFrames;
+use quoring::transport::can::{CanStatus, SealedCan};
+use quoring::transport::sealed::{SealCounts, Sealed, SipMac};
+
+use super::AnyLink;
+use crate::additions::can::{self, Controller};
+use crate::arena::Arena;
+use crate::border::In;
+use crate::code::Code;
+use crate::devices::{self, BoardClock};
+use crate::settings::{MAX_NODES, Settings};
+
+const PEERS: usize = MAX_NODES - 1;
+
+pub type SealedLink<L = LinkBelow> = Sealed<NoopRawMutex, L, BoardClock, PEERS>;
+
+type SealedCanLink = SealedCan<'static, NoopRawMutex, Controller, BoardClock, PEERS>;
+
+/// A link without a key, which carries the sealed frames.
+pub struct LinkBelow(&'static mut dyn AnyLink);
+
+// Not inlined, so that the keys are not on the stack during the whole start.
+#[inline(never)]
+pub fn on_any(
+    below: &'static mut dyn AnyLink,
+    settings: &Settings,
+    arena: &mut Arena,
+) -> Result<&'static mut dyn AnyLink, Code> {
+    let place = arena.reserve_one::<SealedLink>().ok_or(Code::E_MEMORY)?;
+    let key = read_key(&settings.raw.key)?;
+    let sealed = Sealed::new(LinkBelow(below), devices::clock(settings)?, &settings.config, SipMac, key);
+    Ok(place.write(sealed.map_err(|_| Code::E_KEY)?))
+}
+
+pub fn on_can(settings: &Settings, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+    let place = arena.reserve_one::<SealedCanLink>();
+    let can = can::open(settings, arena)?;
+    let place = place.ok_or(Code::E_MEMORY)?;
+    let key = read_key(&settings.raw.key)?;
+    let sealed = SealedCan::new(can, devices::clock(settings)?, &settings.config, SipMac, key);
+    Ok(place.write(sealed.map_err(|_| Code::E_KEY)?))
+}
+
+fn read_key(key: &In<u8>) -> Result<[u8; 16], Code> {
+    key.bytes(16).ok().and_then(|bytes| bytes.try_into().ok()).ok_or(Code::E_KEY)
+}
+
+fn set_keys<L>(link: &SealedLink<L>, preferred: &In<u8>, other: &In<u8>) -> Result<(), Code> {
+    link.set_keys(read_key(preferred)?, read_key(other).ok()).map_err(|_| Code::E_KEY)
+}
+
+impl Link for LinkBelow {
+    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
+        self.0.try_send(peer, frame)
+    }
+
+    fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
+        self.0.try_receive(buffer)
+    }
+
+    fn pipelines(&self) -> bool {
+        self.0.pipelines()
+    }
+
+    fn take_unlisted_node(&mut self) -> Option<NodeId> {
+        self.0.take_unlisted_node()
+    }
+}
+
+impl AnyLink for SealedLink {
+    fn counts(&self) -> Option<SealCounts> {
+        Some(Sealed::counts(self))
+    }
+
+    fn set_keys(&self, preferred: &In<u8>, other: &In<u8>) -> Result<(), Code> {
+        set_keys(self, preferred, other)
+    }
+
+    fn can_status(&self) -> Option<CanStatus> {
+        self.link().0.can_status()
+    }
+
+    fn line_drops(&self) -> Option<DroppedFrames> {
+        self.link().0.line_drops()
+    }
+}
+
+impl AnyLink for SealedCanLink {
+    fn counts(&self) -> Option<SealCounts> {
+        Some(self.sealed().counts())
+    }
+
+    fn set_keys(&self, preferred: &In<u8>, other: &In<u8>) -> Result<(), Code> {
+        set_keys(self.sealed(), preferred, other)
+    }
+
+    fn can_status(&self) -> Option<CanStatus> {
+        Some(self.can().status())
+    }
+}
