@@ -1,0 +1,101 @@
+/* A test rig for your computer: it runs your `apply` and your control loop on virtual boards, in
+ * virtual time, with faults that follow from a seed. The manual is drivers/guide/c-testing.md.
+ *
+ * Compile the files rig*.c of this folder with your test. Use one rig at a time, from one thread.
+ */
+#ifndef QUORING_TEST_H
+#define QUORING_TEST_H
+
+#include "quoring.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct quoring_rig quoring_rig_t;
+
+enum { QUORING_OLD_FIRMWARE, QUORING_NEW_FIRMWARE }; /* all boards begin with the old one */
+
+/* Set it to zeros first. Only `size`, `nodes` and `boot` are required. No callback may wait. */
+typedef struct {
+    size_t size;         /* sizeof(quoring_rig_config_t) */
+    uint64_t seed;       /* the same seed gives the same run */
+    uint8_t nodes;       /* the number of boards, 1 to 8 */
+    bool has_witness;    /* the last board is the witness, and gets no callback but `boot`. Call
+                            quoring_add_witness() there, on all boards */
+    quoring_can_t can;   /* your settings without the callbacks; `bit_rate` 0 for datagrams */
+    uint32_t erase_us;   /* for which an erase blocks its board; 0 for 20 ms */
+    uint32_t cycle_us;   /* the longest time between two calls of `step`; 0 for 10 ms */
+    uint32_t operate_us; /* the mean time between two calls of `operate`; 0 for 200 ms */
+    void *context;       /* passed to the callbacks */
+
+    /* Runs at each power-on, and fills in `app` and your settings. `config` already has `size`,
+     * `id`, `nodes`, a clock and the sizes of a usual flash. Afterwards, the rig puts in its own
+     * clock, flash and link, so add no CAN here. Additions must outlive the call. */
+    void (*boot)(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config);
+    /* Runs after each quoring_start(), before the first poll. */
+    void (*started)(void *context, uint8_t id, quoring_t *node);
+    /* Runs one cycle of your control loop, after each poll. Returns until when this board drives
+     * the shared output, by its own clock; 0 for not at all. */
+    uint64_t (*step)(void *context, uint8_t id, quoring_t *node, uint64_t now_us);
+    /* Acts as the operator of the machine on some board: presses a button, or submits a command. */
+    void (*operate)(void *context, uint8_t id, quoring_t *node, uint32_t random);
+} quoring_rig_config_t;
+
+enum {
+    QUORING_FAULT_POWER = 1,     /* of one board or of all, also within a write or an erase */
+    QUORING_FAULT_PLUG = 2,      /* a board loses its link */
+    QUORING_FAULT_LOSS = 4,      /* frames get lost, or come twice */
+    QUORING_FAULT_BLANK = 8,     /* a blank board replaces one, while the cluster is healthy */
+    QUORING_FAULT_DRIFT = 16,    /* the clocks differ by up to `lease_drift_ppm` */
+    QUORING_FAULT_FIRMWARE = 32, /* boards get the new firmware, and go back until all have it */
+    QUORING_FAULT_ALL = 63
+};
+
+/* Returns a rig whose boards are switched on by the first run, which also reports wrong settings.
+ * The rig ends the program if memory runs out, or if a callback waits in a loop. */
+quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config);
+
+/* Frees the rig and its sentence, and gives the named variables their first values back. */
+void quoring_rig_free(quoring_rig_t *rig);
+
+/* Names a static or global variable of your firmware, before the first run. Each board gets its own
+ * copy, which each power-on resets to the present value. All boards share any other variable. */
+#define QUORING_RIG_VARIABLE(rig, variable) \
+    quoring_rig_variable(rig, (void *)&(variable), sizeof(variable))
+void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size);
+
+/* Runs for `us` with these QUORING_FAULT_... bits, and ends its earlier faults of other kinds.
+ * Returns NULL, or a sentence with the seed and the likely cause. A rig stops at its first failure,
+ * and returns that from then on. */
+const char *quoring_rig_run(quoring_rig_t *rig, uint64_t us, uint32_t faults);
+
+/* Ends all faults, also yours, and checks without `operate` that the cluster recovers. Then it
+ * restarts all boards, and checks that no old command switches the output on again. For that, it
+ * first waits up to 30 s for the output to go off. Returns the same as quoring_rig_run(). */
+const char *quoring_rig_finish(quoring_rig_t *rig);
+
+/* Returns the time of the board that runs now, for firmware that has its own function for that. */
+uint64_t quoring_rig_now_us(void);
+
+/* ---- For scenarios of your own, between two runs --------------------------------------------- */
+
+/* Returns the node of a board; NULL if it is off or the witness. The named variables are that
+ * board's until the next call of the rig. */
+quoring_t *quoring_rig_node(quoring_rig_t *rig, uint8_t id);
+
+/* Returns the id of the board that drives the output now, or QUORING_NO_NODE. */
+uint8_t quoring_rig_driver(const quoring_rig_t *rig);
+
+/* Switches a board off, or starts it anew with this firmware. */
+void quoring_rig_power(quoring_rig_t *rig, uint8_t id, bool is_on, uint8_t firmware);
+
+void quoring_rig_plug(quoring_rig_t *rig, uint8_t id, bool is_in);
+
+/* Puts a blank board in the place of this one, and switches it on. */
+void quoring_rig_replace(quoring_rig_t *rig, uint8_t id);
+
+#ifdef __cplusplus
+}
+#endif
+#endif
