@@ -6,7 +6,7 @@
 #ifndef QUORING_TEST_H
 #define QUORING_TEST_H
 
-#include "quoring.h"
+#include "quoring_can.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -20,9 +20,7 @@ enum { QUORING_OLD_FIRMWARE, QUORING_NEW_FIRMWARE }; /* all boards begin with th
 typedef struct {
     size_t size;         /* sizeof(quoring_rig_config_t) */
     uint64_t seed;       /* the same seed gives the same run */
-    uint8_t nodes;       /* the number of boards, 1 to 8 */
-    bool has_witness;    /* the last board is the witness, and gets no callback but `boot`. Call
-                            quoring_add_witness() there, on all boards */
+    uint8_t nodes;       /* the number of boards, 1 to 8, with the witness */
     quoring_can_t can;   /* your settings without the callbacks; `bit_rate` 0 for datagrams */
     uint32_t erase_us;   /* for which an erase blocks its board; 0 for 20 ms */
     uint32_t cycle_us;   /* the longest time between two calls of `step`; 0 for 10 ms */
@@ -31,7 +29,8 @@ typedef struct {
 
     /* Runs at each power-on, and fills in `app` and your settings. `config` already has `size`,
      * `id`, `nodes`, a clock and the sizes of a usual flash. Afterwards, the rig puts in its own
-     * clock, flash and link, so add no CAN here. Additions must outlive the call. */
+     * clock, flash and link. After quoring_add_witness(), it starts that board as the witness,
+     * which gets none of the other callbacks. */
     void (*boot)(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config);
     /* Runs after each quoring_start(), before the first poll. */
     void (*started)(void *context, uint8_t id, quoring_t *node);

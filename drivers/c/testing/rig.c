@@ -1,0 +1,173 @@
+/* The life of a rig, and the loop that moves its time from one event to the next. */
+#include "rig.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
+{
+    quoring_rig_t *rig = memset(qrig_resize(NULL, sizeof *rig), 0, sizeof *rig);
+    if (!config || config->size != sizeof *config || !config->boot) {
+        qrig_fail(rig, "the configuration of the rig needs `size` and `boot`.");
+        return rig;
+    }
+    if (config->nodes < 1 || config->nodes > MAX_BOARDS) {
+        qrig_fail(rig, "the rig needs 1 to 8 `nodes`.");
+        return rig;
+    }
+    rig->config = *config;
+    if (!config->erase_us) rig->config.erase_us = 20 * MS;
+    if (!config->cycle_us) rig->config.cycle_us = 10 * MS;
+    if (!config->operate_us) rig->config.operate_us = 200 * MS;
+    rig->random = config->seed;
+    EACH_BOARD(board, rig) {
+        board->rig = rig;
+        board->id = (uint8_t)(board - rig->boards);
+        board->chip_id = qrig_random(rig, UINT32_MAX);
+    }
+    return rig;
+}
+
+void quoring_rig_free(quoring_rig_t *rig)
+{
+    if (!rig) return;
+    EACH_BOARD(board, rig) {
+        qrig_power_off(board);
+        free(board->flash.bytes);
+    }
+    qrig_free_history(rig);
+    qrig_free_variables(rig);
+    free(rig);
+}
+
+const char *quoring_rig_run(quoring_rig_t *rig, uint64_t us, uint32_t faults)
+{
+    qrig_set_faults(rig, faults);
+    return qrig_advance(rig, us) ? NULL : rig->failure;
+}
+
+/* Calls `operate` if that is due, and returns when it is next. */
+static uint64_t run_operator(quoring_rig_t *rig)
+{
+    if (!rig->config.operate) return NEVER;
+    if (rig->next_operation <= rig->now) {
+        qrig_operate(&rig->boards[qrig_random(rig, rig->config.nodes)]);
+        rig->next_operation = rig->now + 1 + 2 * (uint64_t)qrig_random(rig, rig->config.operate_us);
+    }
+    return rig->next_operation;
+}
+
+bool qrig_advance(quoring_rig_t *rig, uint64_t us)
+{
+    uint64_t end = rig->now + earlier(us, NEVER - rig->now);
+    while (!rig->failure[0]) {
+        uint64_t next = run_operator(rig);
+        EACH_BOARD(board, rig) {
+            if (qrig_next_turn(board) <= rig->now) qrig_take_turn(board);
+        }
+        next = earlier(next, qrig_run_faults(rig));
+        next = earlier(next, qrig_run_bus(rig));
+        EACH_BOARD(board, rig) next = earlier(next, qrig_next_turn(board));
+        if (rig->now == end) break;
+        rig->now = earlier(later(next, rig->now + 1), end);
+    }
+    return !rig->failure[0];
+}
+
+/* ---- Scenarios ------------------------------------------------------------------------------- */
+
+static board_t *board_with(quoring_rig_t *rig, uint8_t id)
+{
+    if (id < rig->config.nodes) return &rig->boards[id];
+    qrig_fail(rig, "the test names board %u, which the rig does not have.", id);
+    return NULL;
+}
+
+quoring_t *quoring_rig_node(quoring_rig_t *rig, uint8_t id)
+{
+    board_t *board = board_with(rig, id);
+    if (!board) return NULL;
+    qrig_enter(board);
+    /* The caller may make a request. */
+    board->next_turn = rig->now;
+    return board->node;
+}
+
+void quoring_rig_power(quoring_rig_t *rig, uint8_t id, bool is_on, uint8_t firmware)
+{
+    board_t *board = board_with(rig, id);
+    if (!board) return;
+    if (firmware >= FIRMWARES) {
+        qrig_fail(rig, "`firmware` must be QUORING_OLD_FIRMWARE or QUORING_NEW_FIRMWARE.");
+        return;
+    }
+    qrig_power_off(board);
+    if (!is_on) return;
+    board->firmware = firmware;
+    qrig_power_on(board);
+}
+
+void quoring_rig_plug(quoring_rig_t *rig, uint8_t id, bool is_in)
+{
+    board_t *board = board_with(rig, id);
+    if (!board) return;
+    board->is_unplugged = !is_in;
+    board->plug_back = NEVER;
+}
+
+void quoring_rig_replace(quoring_rig_t *rig, uint8_t id)
+{
+    board_t *board = board_with(rig, id);
+    if (!board) return;
+    board->flash.size = 0;
+    board->chip_id = qrig_random(rig, UINT32_MAX);
+    qrig_power_on(board);
+}
+
+/* ---- Tools for all files --------------------------------------------------------------------- */
+
+void qrig_fail(quoring_rig_t *rig, const char *format, ...)
+{
+    if (rig->failure[0]) return;
+    int used = sprintf(rig->failure, "Seed %llu, at %lu ms: ", (unsigned long long)rig->config.seed,
+                       (unsigned long)(rig->now / MS));
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(rig->failure + used, sizeof rig->failure - (size_t)used, format, arguments);
+    va_end(arguments);
+}
+
+void qrig_exit(const char *sentence)
+{
+    fprintf(stderr, "%s\n", sentence);
+    exit(EXIT_FAILURE);
+}
+
+/* This is SplitMix64, so that neighbouring seeds give unrelated runs. */
+uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit)
+{
+    uint64_t mixed = rig->random += 0x9E3779B97F4A7C15u;
+    mixed = (mixed ^ mixed >> 30) * 0xBF58476D1CE4E5B9u;
+    mixed = (mixed ^ mixed >> 27) * 0x94D049BB133111EBu;
+    return (uint32_t)((mixed ^ mixed >> 31) % limit);
+}
+
+void *qrig_resize(void *memory, size_t size)
+{
+    memory = realloc(memory, size ? size : 1);
+    if (!memory) qrig_exit("The rig has no memory left: use more seeds and shorter runs.");
+    return memory;
+}
+
+void qrig_copy(bytes_t *to, const void *bytes, size_t size)
+{
+    if (!to->bytes || to->size != size) to->bytes = qrig_resize(to->bytes, size);
+    to->size = size;
+    if (size) memcpy(to->bytes, bytes, size);
+}
+
+uint64_t qrig_timeout(const quoring_rig_t *rig)
+{
+    uint32_t timeout = rig->boards[0].config.election_timeout_us;
+    return timeout ? timeout : SECOND;
+}

@@ -1,0 +1,179 @@
+/* What the files of the rig share. Tests include quoring_test.h instead.
+ * All times are those of the rig, unless their names say `clock`. */
+#ifndef QUORING_RIG_H
+#define QUORING_RIG_H
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "quoring_test.h"
+#include "quoring_witness.h"
+
+#define NEVER UINT64_MAX
+#define EACH_BOARD(board, rig) \
+    for (board_t *board = (rig)->boards; board < (rig)->boards + (rig)->config.nodes; board++)
+
+enum { MS = 1000, SECOND = 1000 * MS };
+enum { MAX_BOARDS = 8, FIRMWARES = 2, MAILBOXES = 3, INBOX_FRAMES = 64 };
+
+/* Bytes on the heap. */
+typedef struct {
+    uint8_t *bytes;
+    size_t size;
+} bytes_t;
+
+typedef struct {
+    uint64_t time; /* at which it arrives, or may leave its mailbox */
+    uint32_t can_id;
+    bytes_t data;
+} frame_t;
+
+typedef struct {
+    frame_t frames[INBOX_FRAMES];
+    unsigned count;
+} queue_t;
+
+typedef struct {
+    quoring_rig_t *rig;
+    uint8_t id;
+    uint8_t firmware;
+    uint32_t chip_id;
+    quoring_config_t config;
+    quoring_app_t app; /* as `boot` has set it; that of `config` has the rig's callbacks */
+    void (*on_deadline)(void *context, uint64_t time_us); /* as `boot` has set it, too */
+    void *memory; /* NULL while it is off */
+    quoring_t *node;
+    quoring_witness_t *witness;
+    bytes_t flash;
+    queue_t inbox, mailboxes;
+
+    uint64_t next_turn;
+    bool is_second_turn;
+    uint64_t erase_end;
+    uint64_t drive_end_clock;
+
+    uint64_t base_time, base_clock; /* a moment since which its clock has had this drift */
+    uint32_t drift_ppm;
+    uint32_t clock_reads; /* since the rig has entered it */
+
+    bool is_unplugged;
+    bool is_dying;          /* its power has failed within this turn */
+    unsigned writes_to_cut; /* its power fails in that write from now; 0 for none */
+    bool cuts_next_erase;
+    uint64_t power_back, plug_back;
+
+    bool is_applying;
+    bool has_restored;   /* with the callback `restore`, since its start */
+    uint64_t seen_index; /* at which it had `seen_state` */
+    bytes_t seen_state;
+} board_t;
+
+/* What the first board with some firmware had at an entry. */
+typedef struct {
+    bytes_t state, response; /* `bytes` is NULL if no board has shown them */
+    uint8_t board;
+    bool has_restored;
+} outcome_t;
+
+typedef struct {
+    bytes_t command;
+    outcome_t outcomes[FIRMWARES];
+} entry_t;
+
+typedef struct variable {
+    struct variable *next;
+    void *address;
+    bytes_t first, copies[MAX_BOARDS];
+} variable_t;
+
+struct quoring_rig {
+    quoring_rig_config_t config;
+    uint64_t now;
+    uint64_t random;
+    char failure[640];
+    board_t boards[MAX_BOARDS];
+    variable_t *variables;
+    uint64_t next_operation;
+    uint64_t last_drive; /* when a board last said that it drives */
+
+    board_t *sender; /* of the frame on the CAN bus, or NULL */
+    unsigned sent_mailbox;
+    uint64_t frame_end;
+
+    uint32_t faults;
+    uint64_t next_fault;
+    uint64_t loss_end;
+    unsigned checks_to_blank; /* that must find the cluster healthy; 0 if no blank board waits */
+
+    entry_t *history; /* by index */
+    size_t history_size;
+    uint64_t last_command; /* its index */
+    bytes_t saved;         /* space for the callback `save` */
+};
+
+static inline uint64_t earlier(uint64_t one, uint64_t other) { return one < other ? one : other; }
+static inline uint64_t later(uint64_t one, uint64_t other) { return one > other ? one : other; }
+
+/* rig.c */
+#if defined(__GNUC__)
+__attribute__((format(printf, 2, 3)))
+#endif
+void qrig_fail(quoring_rig_t *rig, const char *format, ...);
+void qrig_exit(const char *sentence);
+uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit);
+void *qrig_resize(void *memory, size_t size);
+void qrig_copy(bytes_t *to, const void *bytes, size_t size);
+uint64_t qrig_timeout(const quoring_rig_t *rig);
+/* Lets time pass, and returns whether the rig has not failed. */
+bool qrig_advance(quoring_rig_t *rig, uint64_t us);
+
+/* rig_board.c */
+quoring_status_t qrig_status(board_t *board);
+void qrig_power_on(board_t *board);
+void qrig_power_off(board_t *board);
+uint64_t qrig_next_turn(const board_t *board);
+void qrig_take_turn(board_t *board);
+void qrig_operate(board_t *board);
+
+/* rig_clock.c */
+uint64_t qrig_board_time(const board_t *board);
+uint64_t qrig_clock_at(const board_t *board, uint64_t time);
+uint64_t qrig_time_at(const board_t *board, uint64_t clock);
+uint64_t qrig_read_clock(void *board);
+void qrig_set_drift(board_t *board, uint32_t ppm);
+
+/* rig_variables.c */
+/* Puts the variables of a board in place. */
+void qrig_enter(board_t *board);
+board_t *qrig_entered(void);
+void qrig_reset_variables(quoring_rig_t *rig);
+void qrig_free_variables(quoring_rig_t *rig);
+void qrig_check_own_state(const board_t *board);
+
+/* rig_flash.c */
+void qrig_connect_flash(board_t *board);
+
+/* rig_link.c */
+int qrig_connect_link(board_t *board);
+void qrig_drop_frames(board_t *board);
+/* Does what is due on the CAN bus, and returns when its frame ends. */
+uint64_t qrig_run_bus(quoring_rig_t *rig);
+
+/* rig_history.c */
+void qrig_watch_app(board_t *board);
+void qrig_check_first_state(board_t *board);
+void qrig_check_state(board_t *board, const quoring_status_t *status);
+void qrig_free_history(quoring_rig_t *rig);
+
+/* rig_faults.c */
+void qrig_set_faults(quoring_rig_t *rig, uint32_t faults);
+void qrig_cut_power(board_t *board);
+/* Begins and ends the faults that are due, and returns when the next one is. */
+uint64_t qrig_run_faults(quoring_rig_t *rig);
+
+/* rig_recovery.c */
+board_t *qrig_leader(quoring_rig_t *rig);
+/* Returns a board that is off or unplugged, recovers, or follows no leader; NULL for none. */
+board_t *qrig_unhealthy_board(quoring_rig_t *rig);
+
+#endif

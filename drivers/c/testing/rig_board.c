@@ -1,0 +1,171 @@
+/* A board: its start, its turns, and its output. */
+#include "rig.h"
+
+enum { TURN_US = 20 };
+
+static bool is_witness(const board_t *board)
+{
+    return board->config.additions.witness_code && board->config.additions.witness_id == board->id;
+}
+
+quoring_status_t qrig_status(board_t *board)
+{
+    quoring_status_t status = {.leader = QUORING_NO_NODE};
+    board->clock_reads = 0;
+    if (board->node) quoring_status(board->node, &status);
+    return status;
+}
+
+void qrig_power_off(board_t *board)
+{
+    qrig_drop_frames(board);
+    free(board->memory);
+    board->memory = NULL;
+    board->node = NULL;
+    board->witness = NULL;
+    board->erase_end = 0;
+    board->drive_end_clock = 0;
+    board->is_dying = false;
+    board->writes_to_cut = 0;
+    board->cuts_next_erase = false;
+    board->power_back = NEVER;
+}
+
+static int configure(board_t *board)
+{
+    quoring_rig_t *rig = board->rig;
+    quoring_config_t *config = &board->config;
+    *config = (quoring_config_t){
+        .size = sizeof *config,
+        .cluster = 1,
+        .nodes = rig->config.nodes,
+        .id = board->id,
+        .now_us = qrig_read_clock,
+        .clock_context = board,
+        .flash = {.page_size = 2048, .word_size = 8, .log_pages = 8, .snapshot_pages = 1, .writes_in_order = true},
+    };
+    rig->config.boot(rig->config.context, board->id, board->firmware, config);
+    if (config->id != board->id) return QUORING_E_NODES;
+    config->now_us = qrig_read_clock;
+    config->clock_context = board;
+    config->chip_id = &board->chip_id;
+    config->chip_id_size = sizeof board->chip_id;
+    config->random = 1 + qrig_random(rig, UINT32_MAX);
+    /* With the default, a short test would never restore a snapshot. */
+    if (!config->snapshot_after) config->snapshot_after = 32 + qrig_random(rig, 64);
+    qrig_connect_flash(board);
+    return qrig_connect_link(board);
+}
+
+static int start_witness(board_t *board)
+{
+    size_t size = quoring_witness_memory(&board->config);
+    board->memory = qrig_resize(NULL, size);
+    return quoring_witness_start(&board->witness, board->memory, size, &board->config);
+}
+
+static int start_node(board_t *board)
+{
+    const quoring_rig_config_t *test = &board->rig->config;
+    qrig_watch_app(board);
+    size_t size = quoring_memory(&board->config);
+    board->memory = qrig_resize(NULL, size);
+    int result = quoring_start(&board->node, board->memory, size, &board->config);
+    if (result != QUORING_OK) return result;
+    qrig_check_own_state(board);
+    qrig_check_first_state(board);
+    if (test->started) test->started(test->context, board->id, board->node);
+    return QUORING_OK;
+}
+
+void qrig_power_on(board_t *board)
+{
+    qrig_power_off(board);
+    qrig_enter(board);
+    qrig_reset_variables(board->rig);
+    board->base_time = board->rig->now;
+    board->base_clock = 0;
+    board->next_turn = board->rig->now;
+    int result = configure(board);
+    if (result == QUORING_OK) result = is_witness(board) ? start_witness(board) : start_node(board);
+    if (result == QUORING_OK) return;
+    qrig_fail(board->rig, "board %u does not start: %s.", board->id, quoring_text(result));
+    qrig_power_off(board);
+}
+
+/* ---- The output ------------------------------------------------------------------------------ */
+
+static bool drives(const board_t *board) { return qrig_clock_at(board, board->rig->now) < board->drive_end_clock; }
+
+uint8_t quoring_rig_driver(const quoring_rig_t *rig)
+{
+    for (uint8_t id = 0; id < rig->config.nodes; id++) {
+        if (drives(&rig->boards[id])) return id;
+    }
+    return QUORING_NO_NODE;
+}
+
+static void drive_until(board_t *board, uint64_t end_clock)
+{
+    quoring_rig_t *rig = board->rig;
+    /* A board that is ahead of the rig extends its output in the turn after its erase. */
+    board->drive_end_clock = board->erase_end > rig->now ? earlier(end_clock, board->drive_end_clock) : end_clock;
+    if (!drives(board)) return;
+    rig->last_drive = rig->now;
+    EACH_BOARD(other, rig) {
+        if (other == board || !drives(other)) continue;
+        qrig_fail(rig, "boards %u and %u drive the output at once. Set `lease_drift_ppm`, and drive no longer than "
+                  "quoring_drive_end() says.", other->id, board->id);
+    }
+}
+
+/* ---- Turns ----------------------------------------------------------------------------------- */
+
+uint64_t qrig_next_turn(const board_t *board)
+{
+    if (!board->memory) return NEVER;
+    uint64_t arrival = board->inbox.count ? board->inbox.frames[0].time : NEVER;
+    return later(earlier(board->next_turn, arrival), board->erase_end);
+}
+
+/* Looks at a board after the library or the firmware has run, and returns whether it still runs. */
+static bool inspect(board_t *board)
+{
+    if (board->is_dying) {
+        qrig_cut_power(board);
+        return false;
+    }
+    quoring_status_t status = qrig_status(board);
+    int halt = board->witness ? quoring_witness_halt(board->witness) : (int)status.halt;
+    if (halt) qrig_fail(board->rig, "board %u has halted: %s.", board->id, quoring_text(halt));
+    if (!halt && board->node) qrig_check_state(board, &status);
+    return !halt;
+}
+
+void qrig_take_turn(board_t *board)
+{
+    quoring_rig_t *rig = board->rig;
+    qrig_enter(board);
+    uint64_t next_clock = board->witness ? quoring_witness_poll(board->witness) : quoring_poll(board->node);
+    if (!inspect(board)) return;
+    if (board->node && rig->config.step) {
+        uint64_t end_clock = rig->config.step(rig->config.context, board->id, board->node, qrig_read_clock(board));
+        if (!inspect(board)) return;
+        drive_until(board, end_clock);
+        /* The step may have made a request, so a second turn follows at once. */
+        board->is_second_turn = !board->is_second_turn;
+    }
+    next_clock = earlier(next_clock, qrig_read_clock(board) + rig->config.cycle_us);
+    if (board->is_second_turn || board->erase_end > rig->now) next_clock = 0;
+    board->next_turn = later(qrig_time_at(board, next_clock), rig->now + TURN_US);
+}
+
+void qrig_operate(board_t *board)
+{
+    quoring_rig_t *rig = board->rig;
+    if (!board->node) return;
+    qrig_enter(board);
+    rig->config.operate(rig->config.context, board->id, board->node, qrig_random(rig, UINT32_MAX));
+    board->next_turn = rig->now;
+    inspect(board);
+}
