@@ -46,6 +46,9 @@ set_target_properties(quoring::quoring PROPERTIES
   INTERFACE_INCLUDE_DIRECTORIES "${PROJECT_SOURCE_DIR}/include")
 add_dependencies(quoring::quoring quoring_cargo)
 
+set(quoring_SCOPE GLOBAL)
+include(ports/ports.cmake)
+
 if(CMAKE_SOURCE_DIR STREQUAL PROJECT_SOURCE_DIR AND NOT CMAKE_CROSSCOMPILING
     AND EXISTS "${PROJECT_SOURCE_DIR}/examples/relays/CMakeLists.txt")
   set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")

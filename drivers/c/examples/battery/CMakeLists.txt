@@ -1,0 +1,33 @@
+# The example `battery`: its tests on this computer, or with boards/arm.cmake its firmware.
+cmake_minimum_required(VERSION 3.16)
+project(battery C)
+
+# In your copy, keep only find_package().
+if(EXISTS "${PROJECT_SOURCE_DIR}/../../Cargo.toml")
+  add_subdirectory(../.. quoring)
+else()
+  find_package(quoring 0.1 REQUIRED HINTS "${PROJECT_SOURCE_DIR}/../..")
+endif()
+add_compile_options(-Wall -Wextra)
+
+function(add_firmware name main board port)
+  add_executable(${name} ${main} battery.c boards/startup.c boards/${board}.c)
+  target_link_libraries(${name} PRIVATE quoring::${port})
+  target_link_options(${name} PRIVATE "-L${PROJECT_SOURCE_DIR}/boards" -T${board}.ld)
+  set_target_properties(${name} PROPERTIES SUFFIX .elf)
+endfunction()
+
+if(CMAKE_CROSSCOMPILING)
+  add_firmware(stm32g0b1 node.c stm32g0b1 stm32g0)
+  add_firmware(stm32h743 node.c stm32h743 stm32h7)
+  add_firmware(stm32h743_pair node.c stm32h743 stm32h7)
+  add_firmware(stm32f407_witness witness.c stm32f407 stm32f4)
+  set_property(TARGET stm32h743 stm32h743_pair APPEND PROPERTY COMPILE_OPTIONS -mcpu=cortex-m7)
+  set_property(TARGET stm32h743_pair stm32f407_witness PROPERTY COMPILE_DEFINITIONS WITH_WITNESS)
+else()
+  foreach(name battery_test battery_pair_test)
+    add_executable(${name} test.c battery.c)
+    target_link_libraries(${name} PRIVATE quoring::rig)
+  endforeach()
+  target_compile_definitions(battery_pair_test PRIVATE WITH_WITNESS)
+endif()

@@ -1,0 +1,58 @@
+/* Pins and clocks, as far as they are the same on all boards. */
+#ifndef PINS_H
+#define PINS_H
+
+#include "board.h"
+
+#define REGISTER(address) (*(volatile uint32_t *)(address))
+
+/* All are on port A. The button and the two jumpers of the id connect their pins to ground. */
+enum { BUTTON = 0, CONTACTOR = 1, ID_1 = 4, ID_2 = 5, CAN_RX = 11, CAN_TX = 12 };
+enum { MODER = 0x00, PUPDR = 0x0C, IDR = 0x10, AFR = 0x20 };
+
+/* Sets bits, and waits until they have reached their register. */
+static inline void enable(uint32_t address, uint32_t bits)
+{
+    REGISTER(address) |= bits;
+    (void)REGISTER(address);
+}
+
+static inline void start_crystal(uint32_t rcc_cr)
+{
+    enable(rcc_cr, 1 << 16);
+    while (!(REGISTER(rcc_cr) & 1 << 17)) {}
+}
+
+static inline void set_mode(uint32_t port, uint32_t pin, uint32_t mode)
+{
+    REGISTER(port + MODER) = (REGISTER(port + MODER) & ~(3u << 2 * pin)) | mode << 2 * pin;
+}
+
+static inline void set_input(uint32_t port, uint32_t pin)
+{
+    REGISTER(port + PUPDR) |= 1u << 2 * pin;
+    set_mode(port, pin, 0);
+}
+
+static inline void set_function(uint32_t port, uint32_t pin, uint32_t function)
+{
+    REGISTER(port + AFR + pin / 8 * 4) |= function << pin % 8 * 4;
+    set_mode(port, pin, 2);
+}
+
+static inline void set_pins(uint32_t port, uint32_t timer_function, uint32_t can_function)
+{
+    set_input(port, BUTTON);
+    set_input(port, ID_1);
+    set_input(port, ID_2);
+    set_function(port, CONTACTOR, timer_function);
+    set_function(port, CAN_RX, can_function);
+    set_function(port, CAN_TX, can_function);
+}
+
+static inline bool is_grounded(uint32_t port, uint32_t pin) { return !(REGISTER(port + IDR) >> pin & 1); }
+
+/* Call it after the start of the crystal, during which the pull-ups have charged the pins. */
+static inline uint8_t read_id(uint32_t port) { return is_grounded(port, ID_1) + 2 * is_grounded(port, ID_2); }
+
+#endif

@@ -1,0 +1,49 @@
+/* The vector table, the code that runs before main(), and the end. */
+#include <string.h>
+
+#include "board.h"
+
+/* From sections.ld. */
+extern char data_begin[], data_end[], data_in_flash[], bss_begin[], bss_end[], stack_top[];
+
+int main(void);
+
+volatile int board_error;
+
+__attribute__((noinline)) void board_stop(int error)
+{
+    board_error = error;
+    quoring_stm32_drive_until(0);
+    for (;;) {}
+}
+
+void board_check(int result)
+{
+    if (result != QUORING_OK) board_stop(result);
+}
+
+static void on_fault(void) { board_stop(QUORING_E_HALTED); }
+
+static void on_nmi(void)
+{
+    if (quoring_stm32_nmi()) return;
+    on_fault();
+}
+
+void on_reset(void)
+{
+    memcpy(data_begin, data_in_flash, (size_t)(data_end - data_begin));
+    memset(bss_begin, 0, (size_t)(bss_end - bss_begin));
+    main();
+}
+
+/* On each of the chips, the interrupts of CAN are among the numbers 19 to 21. */
+__attribute__((section(".vectors"), used)) static const struct {
+    void *stack;
+    void (*exceptions[15])(void);
+    void (*interrupts[22])(void);
+} vectors = {
+    stack_top,
+    {on_reset, on_nmi, on_fault},
+    {[19] = quoring_stm32_can_interrupt, quoring_stm32_can_interrupt, quoring_stm32_can_interrupt},
+};

@@ -1,0 +1,8 @@
+/* The witness has two of the small sectors, which are erased soonest. */
+MEMORY {
+    VECTORS (r) : ORIGIN = 0x08000000, LENGTH = 16K
+    LOG (r)     : ORIGIN = 0x08004000, LENGTH = 32K
+    FLASH (rx)  : ORIGIN = 0x0800C000, LENGTH = 976K
+    RAM (rw)    : ORIGIN = 0x20000000, LENGTH = 128K
+}
+INCLUDE sections.ld

@@ -1,0 +1,18 @@
+/* A board with an STM32G0B1CB. */
+#include "pins.h"
+
+enum { RCC = 0x40021000, CFGR = RCC + 0x08, IOPENR = RCC + 0x34, APBENR1 = RCC + 0x3C, CCIPR2 = RCC + 0x58 };
+enum { GPIOA = 0x50000000 };
+
+uint8_t board_start(void)
+{
+    enable(IOPENR, 1);
+    set_pins(GPIOA, 2, 3);
+    start_crystal(RCC);
+    enable(CFGR, 1);              /* the crystal for the system */
+    enable(CCIPR2, 2 << 8);       /* and for FDCAN */
+    enable(APBENR1, 1 | 1 << 12); /* TIM2 and FDCAN */
+    return read_id(GPIOA);
+}
+
+bool board_is_pressed(void) { return is_grounded(GPIOA, BUTTON); }

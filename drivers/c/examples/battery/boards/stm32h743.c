@@ -1,0 +1,18 @@
+/* A board with an STM32H743ZI. */
+#include "pins.h"
+
+enum { RCC = 0x58024400, CFGR = RCC + 0x10, AHB4ENR = RCC + 0xE0, APB1LENR = RCC + 0xE8, APB1HENR = RCC + 0xEC };
+enum { GPIOA = 0x58020000 };
+
+uint8_t board_start(void)
+{
+    enable(AHB4ENR, 1);
+    set_pins(GPIOA, 1, 9);
+    start_crystal(RCC);
+    enable(CFGR, 2);          /* the crystal for the system; FDCAN has it by default */
+    enable(APB1LENR, 1);      /* TIM2 */
+    enable(APB1HENR, 1 << 8); /* FDCAN */
+    return read_id(GPIOA);
+}
+
+bool board_is_pressed(void) { return is_grounded(GPIOA, BUTTON); }

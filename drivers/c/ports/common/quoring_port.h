@@ -1,0 +1,38 @@
+/* What the sources of several ports share. Programs do not include it. */
+#ifndef QUORING_PORT_H
+#define QUORING_PORT_H
+
+#include "quoring_can.h"
+
+/* No port sleeps longer, so a short counter is read several times before it wraps. */
+#define QUORING_LONGEST_SLEEP_US 1000000u
+
+/* No port keeps an output on for longer without another call. */
+#define QUORING_LONGEST_DRIVE_US 60000000u
+
+/* Returns the time from `now_us` to `end_us`, but at least 0 and at most `longest_us`. */
+static inline uint32_t quoring_time_left(uint64_t now_us, uint64_t end_us, uint32_t longest_us)
+{
+    if (end_us <= now_us) return 0;
+    return end_us - now_us < longest_us ? (uint32_t)(end_us - now_us) : longest_us;
+}
+
+/* Divides pages between the log and the two snapshots. These keep the size that the program has
+ * set, or get one page each. Two pages in all are those of a witness. */
+static inline int quoring_divide_pages(quoring_flash_t *flash, uint32_t pages)
+{
+    if (pages > 2 && flash->snapshot_pages == 0) flash->snapshot_pages = 1;
+    uint32_t taken = 2u * flash->snapshot_pages;
+    if (pages < taken + 2 || pages > UINT16_MAX) return QUORING_E_LOG_SPACE;
+    flash->log_pages = (uint16_t)(pages - taken);
+    return QUORING_OK;
+}
+
+/* Returns whether a frame with this identifier and these flags belongs to the cluster. */
+static inline bool quoring_is_own_frame(const quoring_can_t *can, uint32_t id, uint8_t flags)
+{
+    bool has_same_format = ((flags ^ can->flags) & QUORING_CAN_EXTENDED) == 0;
+    return has_same_format && (id & QUORING_CAN_MASK) == can->first_id;
+}
+
+#endif

@@ -1,0 +1,82 @@
+/* The part of stm32_can.c for bxCAN. It takes the filter bank 0 and the FIFO 0. */
+
+enum { CAN = 0x40006400, TX_IRQ = 19, RX0_IRQ = 20, MAILBOXES = 3 };
+enum { MCR = 0x00, MSR = 0x04, TSR = 0x08, RF0R = 0x0C, IER = 0x14, ESR = 0x18, BTR = 0x1C };
+enum { TX_MAILBOX = 0x180, RX_MAILBOX = 0x1B0 };
+enum { FMR = 0x200, FM1R = 0x204, FS1R = 0x20C, FFA1R = 0x214, FA1R = 0x21C, F0R1 = 0x240, F0R2 = 0x244 };
+enum { MCR_INRQ = 1, MCR_TXFP = 1 << 2, MCR_RFLM = 1 << 3, MCR_ABOM = 1 << 6, MSR_INAK = 1, MSR_SLAK = 1 << 1 };
+enum { TSR_ALL_RQCP = 0x010101, TSR_TME0 = 1 << 26, RF0R_FMP = 3, RF0R_RFOM = 1 << 5 };
+enum { IER_TMEIE = 1, IER_FMPIE0 = 1 << 1, ESR_EPVF = 1 << 1, ESR_BOFF = 1 << 2 };
+enum { ID_TXRQ = 1, ID_RTR = 1 << 1, ID_IDE = 1 << 2 };
+
+/* Returns an identifier as mailboxes and filters hold it. */
+static uint32_t encode(uint32_t id, uint8_t flags) { return flags & QUORING_CAN_EXTENDED ? id << 3 | ID_IDE : id << 21; }
+
+static void put_lowest_bit(uint32_t address, uint32_t bit) { put(address, (get(address) & ~1u) | bit); }
+
+static void set_filter(void)
+{
+    put_lowest_bit(CAN + FMR, 1);
+    put_lowest_bit(CAN + FA1R, 0);
+    put_lowest_bit(CAN + FM1R, 0); /* with a mask */
+    put_lowest_bit(CAN + FS1R, 1); /* of 32 bits */
+    put_lowest_bit(CAN + FFA1R, 0);
+    put(CAN + F0R1, listener ? 0 : encode(bus.first_id, bus.flags));
+    put(CAN + F0R2, listener ? ID_RTR : encode(QUORING_CAN_MASK, bus.flags) | ID_IDE | ID_RTR);
+    put_lowest_bit(CAN + FA1R, 1);
+    put_lowest_bit(CAN + FMR, 0);
+}
+
+/* It does not wait for the end of the initialization, which needs an idle bus. */
+static bool start_controller(uint32_t clock_hz)
+{
+    /* Frames leave in order, a full FIFO drops the newest one, and bus-off ends by itself. */
+    const uint32_t mode = MCR_TXFP | MCR_RFLM | MCR_ABOM;
+    timing_t bit = find_timing(clock_hz, bus.bit_rate, 19, 8);
+    if (bit.prescaler == 0 || bit.prescaler > 1024 || (bus.flags & QUORING_CAN_FD)) return false;
+    put(CAN + MCR, mode | MCR_INRQ);
+    if (!reaches(CAN + MSR, MSR_INAK | MSR_SLAK, MSR_INAK)) return false;
+    put(CAN + BTR, (bit.after - 1) << 24 | (bit.after - 1) << 20 | (bit.before - 1) << 16 | (bit.prescaler - 1));
+    set_filter();
+    put(CAN + IER, IER_TMEIE | IER_FMPIE0);
+    put(CAN + MCR, mode);
+    put(NVIC_ISER, 1u << TX_IRQ | 1u << RX0_IRQ);
+    return true;
+}
+
+static void acknowledge_interrupt(void) { put(CAN + TSR, TSR_ALL_RQCP); }
+
+static bool take_frame(quoring_can_frame_t *frame, uint8_t *flags)
+{
+    /* The last frame shows until its mailbox is released. The interrupt comes again for the next. */
+    uint32_t status = get(CAN + RF0R);
+    if (!(status & RF0R_FMP) || (status & RF0R_RFOM)) return false;
+    uint32_t identifier = get(CAN + RX_MAILBOX);
+    uint8_t code = get(CAN + RX_MAILBOX + 4) & 15;
+    *flags = identifier & ID_IDE ? QUORING_CAN_EXTENDED : 0;
+    frame->id = identifier >> (identifier & ID_IDE ? 3 : 21);
+    frame->size = code < 8 ? code : 8;
+    get_data(CAN + RX_MAILBOX + 8, frame);
+    put(CAN + RF0R, RF0R_RFOM);
+    return true;
+}
+
+static bool give_frame(const quoring_can_frame_t *frame, uint8_t flags)
+{
+    for (uint32_t number = 0; number < MAILBOXES; number++) {
+        if (!(get(CAN + TSR) & (uint32_t)TSR_TME0 << number)) continue;
+        uint32_t mailbox = CAN + TX_MAILBOX + 16 * number;
+        put(mailbox + 4, frame->size);
+        put_data(mailbox + 8, frame, 8);
+        put(mailbox, encode(frame->id, flags) | ID_TXRQ);
+        return true;
+    }
+    return false;
+}
+
+static int bus_state(void *context)
+{
+    (void)context;
+    uint32_t status = get(CAN + ESR);
+    return status & ESR_BOFF ? QUORING_BUS_OFF : status & ESR_EPVF ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
+}

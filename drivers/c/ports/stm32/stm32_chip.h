@@ -1,0 +1,74 @@
+/* Addresses by family, and access to the processor. The names are those of ST's manuals. */
+#ifndef QUORING_STM32_CHIP_H
+#define QUORING_STM32_CHIP_H
+
+#include "../common/quoring_port.h"
+#include "quoring_stm32.h"
+
+#if defined(QUORING_STM32G0)
+enum { FLASH = 0x40022000, UID = 0x1FFF7590, TIM2_IRQ = 15 };
+#elif defined(QUORING_STM32G4) || defined(QUORING_STM32L4)
+enum { FLASH = 0x40022000, UID = 0x1FFF7590, TIM2_IRQ = 28 };
+#elif defined(QUORING_STM32F4)
+enum { FLASH = 0x40023C00, UID = 0x1FFF7A10, TIM2_IRQ = 28 };
+#elif defined(QUORING_STM32H7)
+enum { FLASH = 0x52002000, UID = 0x1FF1E800, TIM2_IRQ = 28 };
+#else
+#error "Define the family: QUORING_STM32G0, QUORING_STM32G4, QUORING_STM32L4, QUORING_STM32F4 or QUORING_STM32H7."
+#endif
+
+#define NVIC_ISER 0xE000E100u
+#define NVIC_ICPR 0xE000E280u
+
+#ifdef QUORING_STM32_MODEL
+#include QUORING_STM32_MODEL /* the tests replace the functions below */
+#else
+static inline uint32_t get(uint32_t address) { return *(volatile uint32_t *)address; }
+static inline void put(uint32_t address, uint32_t value) { *(volatile uint32_t *)address = value; }
+static inline void barrier(void) { __asm__ volatile("dsb\n isb" ::: "memory"); }
+static inline void wait_for_interrupt(void) { __asm__ volatile("dsb\n wfi" ::: "memory"); }
+static inline void restore_interrupts(uint32_t mask) { __asm__ volatile("msr primask, %0" ::"r"(mask) : "memory"); }
+
+static inline uint32_t mask_interrupts(void)
+{
+    uint32_t mask;
+    __asm__ volatile("mrs %0, primask\n cpsid i" : "=r"(mask)::"memory");
+    return mask;
+}
+
+#ifdef QUORING_STM32H7
+static inline void mask_faults(void) { __asm__ volatile("cpsid f" ::: "memory"); }
+static inline void unmask_faults(void) { __asm__ volatile("cpsie f" ::: "memory"); }
+#endif
+#endif
+
+/* The bits of FLASH_ACR for the cache that holds data from flash. The H7 has its cache elsewhere. */
+#if defined(QUORING_STM32G0)
+enum { CACHE_ENABLE = 1 << 9, CACHE_RESET = 1 << 11 };
+#elif defined(QUORING_STM32H7)
+enum { CACHE_ENABLE = 0, CACHE_RESET = 0 };
+#else
+enum { CACHE_ENABLE = 1 << 10, CACHE_RESET = 1 << 12 };
+#endif
+
+/* Switches that cache off, and returns the argument for resume_cache(). */
+static inline uint32_t suspend_cache(void)
+{
+    uint32_t control = get(FLASH);
+    put(FLASH, control & ~(uint32_t)CACHE_ENABLE);
+    return control & CACHE_ENABLE;
+}
+
+/* Empties the cache, and switches it on if it was on. */
+static inline void resume_cache(uint32_t enable)
+{
+    uint32_t control = get(FLASH);
+    put(FLASH, control | CACHE_RESET);
+    put(FLASH, control);
+    put(FLASH, control | enable);
+}
+
+/* Returns whether a torn word would be caught. */
+bool quoring_stm32_is_guarded(void);
+
+#endif

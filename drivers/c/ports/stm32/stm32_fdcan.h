@@ -1,0 +1,138 @@
+/* The part of stm32_can.c for FDCAN. The G0 and G4 have a fixed layout of its memory. The H7 gets
+ * the same one with a longer receive FIFO, in the first 3 KiB of the memory of its controllers. */
+
+enum { ELEMENT = 72, TX_FRAMES = 3, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0 };
+
+#ifdef QUORING_STM32H7
+enum { CAN = 0x4000A000, RAM = 0x4000AC00, CAN_IRQ = 19, RX_FRAMES = 32, TX_FIFO = RX_FIFO + RX_FRAMES * ELEMENT };
+enum { SIDFC = 0x84, XIDFC = 0x88, RXF0C = 0xA0, RXESC = 0xBC, TXESC = 0xC8 };
+enum { RXF0S = 0xA4, RXF0A = 0xA8, TXBAR = 0xD0, TXBTIE = 0xE0, IR_TC = 1 << 9, IR_BO = 1 << 25 };
+#else
+#ifdef QUORING_STM32G0
+enum { RAM = 0x4000B400 };
+#else
+enum { RAM = 0x4000A400 };
+#endif
+enum { CAN = 0x40006400, CAN_IRQ = 21, TX_FIFO = 0x278 };
+enum { RXF0S = 0x90, RXF0A = 0x94, TXBAR = 0xCC, TXBTIE = 0xDC, IR_TC = 1 << 7, IR_BO = 1 << 19 };
+#endif
+
+enum { DBTP = 0x0C, CCCR = 0x18, NBTP = 0x1C, PSR = 0x44, TDCR = 0x48, IR = 0x50, IE = 0x54, ILE = 0x5C };
+enum { GFC = 0x80, TXBC = 0xC0, TXFQS = 0xC4 };
+enum { CCCR_INIT = 1, CCCR_CCE = 1 << 1, CCCR_FDOE = 1 << 8, CCCR_BRSE = 1 << 9, DBTP_TDC = 1 << 23 };
+enum { PSR_EP = 1 << 5, PSR_BO = 1 << 7, IR_RF0N = 1, TXFQS_FULL = 1 << 21 };
+enum { GFC_REJECT_REMOTE = 0x03, GFC_REJECT_OTHERS = 0x28 };
+enum { ELEMENT_XTD = 1 << 30, ELEMENT_BRS = 1 << 20, ELEMENT_FDF = 1 << 21 };
+
+/* The bytes of a frame for each length code. */
+static const uint8_t sizes[16] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 12, 16, 20, 24, 32, 48, 64};
+
+static void lay_out_memory(void)
+{
+    const uint32_t by_mask = 2u << 30;
+    uint32_t filtering = GFC_REJECT_REMOTE | (listener ? 0 : GFC_REJECT_OTHERS);
+    /* The memory has error correction, so each word is written before the controller reads it. */
+    for (uint32_t at = 0; at < TX_FIFO + TX_FRAMES * ELEMENT; at += 4) put(RAM + at, 0);
+    if (bus.flags & QUORING_CAN_EXTENDED) {
+        const uint32_t to_fifo = 1u << 29;
+        put(RAM + EXTENDED_FILTER, to_fifo | bus.first_id);
+        put(RAM + EXTENDED_FILTER + 4, by_mask | QUORING_CAN_MASK);
+    } else {
+        const uint32_t to_fifo = 1u << 27;
+        put(RAM + STANDARD_FILTER, by_mask | to_fifo | bus.first_id << 16 | (QUORING_CAN_MASK & 0x7FF));
+    }
+#ifdef QUORING_STM32H7
+    put(CAN + GFC, filtering);
+    put(CAN + SIDFC, 1 << 16 | STANDARD_FILTER);
+    put(CAN + XIDFC, 1 << 16 | EXTENDED_FILTER);
+    put(CAN + RXF0C, RX_FRAMES << 16 | RX_FIFO);
+    put(CAN + TXBC, TX_FRAMES << 24 | TX_FIFO);
+    put(CAN + RXESC, 7); /* elements for 64 bytes */
+    put(CAN + TXESC, 7);
+#else
+    put(CAN + GFC, 1 << 24 | 1 << 16 | filtering); /* one filter of each kind */
+    put(CAN + TXBC, 0);                            /* a FIFO, not a queue by priority */
+#endif
+}
+
+static bool set_data_rate(uint32_t clock_hz)
+{
+    timing_t bit = find_timing(clock_hz, bus.data_bit_rate, 43, 4);
+    if (bit.prescaler == 0 || bit.prescaler > 32) return false;
+    /* Fast bits are shorter than the delay of the transceiver, which the controller can measure. */
+    uint32_t compensation = bit.prescaler <= 2 ? DBTP_TDC : 0;
+    put(CAN + TDCR, compensation ? bit.prescaler * (1 + bit.before) << 8 : 0);
+    uint32_t segments = (bit.before - 1) << 8 | (bit.after - 1) << 4 | (bit.after - 1);
+    put(CAN + DBTP, compensation | (bit.prescaler - 1) << 16 | segments);
+    return true;
+}
+
+static bool start_controller(uint32_t clock_hz)
+{
+    timing_t bit = find_timing(clock_hz, bus.bit_rate, 256, 8);
+    if (bit.prescaler == 0 || bit.prescaler > 512) return false;
+    put(CAN + CCCR, CCCR_INIT);
+    if (!reaches(CAN + CCCR, CCCR_INIT, CCCR_INIT)) return false;
+    put(CAN + CCCR, CCCR_INIT | CCCR_CCE);
+    put(CAN + NBTP, (bit.after - 1) << 25 | (bit.prescaler - 1) << 16 | (bit.before - 1) << 8 | (bit.after - 1));
+    uint32_t mode = bus.flags & QUORING_CAN_FD ? CCCR_FDOE : 0;
+    if (mode != 0 && bus.data_bit_rate > bus.bit_rate) {
+        if (!set_data_rate(clock_hz)) return false;
+        mode |= CCCR_BRSE;
+    }
+    put(CAN + CCCR, CCCR_INIT | CCCR_CCE | mode);
+    lay_out_memory();
+    put(CAN + TXBTIE, (1 << TX_FRAMES) - 1);
+    put(CAN + IE, IR_RF0N | IR_TC | IR_BO);
+    put(CAN + ILE, 1);
+    put(CAN + CCCR, mode);
+    put(NVIC_ISER, 1u << CAN_IRQ);
+    return reaches(CAN + CCCR, CCCR_INIT, 0);
+}
+
+static void acknowledge_interrupt(void)
+{
+    uint32_t causes = get(CAN + IR);
+    put(CAN + IR, causes);
+    /* The controller stops at bus-off, and recovers only when it is started again. */
+    if (causes & IR_BO) put(CAN + CCCR, get(CAN + CCCR) & ~(uint32_t)CCCR_INIT);
+}
+
+static bool take_frame(quoring_can_frame_t *frame, uint8_t *flags)
+{
+    uint32_t status = get(CAN + RXF0S);
+    if ((status & 0x7F) == 0) return false;
+    uint32_t index = status >> 8 & 0x3F;
+    uint32_t element = RAM + RX_FIFO + index * ELEMENT;
+    uint32_t identifier = get(element);
+    uint32_t format = get(element + 4);
+    *flags = (identifier & ELEMENT_XTD ? QUORING_CAN_EXTENDED : 0) | (format & ELEMENT_FDF ? QUORING_CAN_FD : 0);
+    frame->id = (identifier & 0x1FFFFFFF) >> (identifier & ELEMENT_XTD ? 0 : 18);
+    frame->size = sizes[format >> 16 & 15];
+    if (!(format & ELEMENT_FDF) && frame->size > 8) frame->size = 8;
+    get_data(element + 8, frame);
+    put(CAN + RXF0A, index);
+    return true;
+}
+
+static bool give_frame(const quoring_can_frame_t *frame, uint8_t flags)
+{
+    uint32_t status = get(CAN + TXFQS);
+    if (status & TXFQS_FULL) return false;
+    uint32_t index = status >> 16 & 0x1F;
+    uint32_t element = RAM + TX_FIFO + index * ELEMENT;
+    uint32_t code = 0;
+    while (sizes[code] < frame->size) code++;
+    put(element, flags & QUORING_CAN_EXTENDED ? ELEMENT_XTD | frame->id : frame->id << 18);
+    put(element + 4, code << 16 | (flags & QUORING_CAN_FD ? ELEMENT_FDF | ELEMENT_BRS : 0));
+    put_data(element + 8, frame, sizes[code]);
+    put(CAN + TXBAR, 1u << index);
+    return true;
+}
+
+static int bus_state(void *context)
+{
+    (void)context;
+    uint32_t status = get(CAN + PSR);
+    return status & PSR_BO ? QUORING_BUS_OFF : status & PSR_EP ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
+}

@@ -1,0 +1,143 @@
+/* Writes and erases the flash. The header for each kind of controller provides its registers and
+ * find_page(), which describes the page that begins at an offset, if there is one. */
+#include <string.h>
+
+#include "stm32_chip.h"
+
+enum { FLASH_MEMORY = 0x08000000, KIB = 1024 };
+
+typedef struct {
+    uint32_t size;       /* 0 if there is no such page */
+    uint32_t controller; /* the address of its registers */
+    uint32_t selection;  /* the bits of CR that name it for an erase */
+} page_t;
+
+#if defined(QUORING_STM32F4)
+#include "stm32_flash_f4.h"
+#elif defined(QUORING_STM32H7)
+#include "stm32_flash_h7.h"
+#else
+#include "stm32_flash_g0_g4_l4.h"
+#endif
+
+static uint32_t first_page; /* its offset in the flash of the chip */
+static uint32_t page_size;
+
+/* The write or erase that is under way. */
+static struct {
+    uint32_t controller; /* 0 if there is none */
+    uint32_t cache;
+    uint32_t offset;
+} operation;
+
+/* Returns the offset in the chip of the page that holds an offset of the node. */
+static uint32_t page_of(uint32_t offset)
+{
+    if (HAS_EQUAL_PAGES) return first_page + offset - offset % page_size;
+    uint32_t page = first_page;
+    for (; offset >= page_size; offset -= page_size) page += find_page(page).size;
+    return page;
+}
+
+static uint32_t address_of(uint32_t offset) { return FLASH_MEMORY + page_of(offset) + offset % page_size; }
+
+static bool is_busy(void) { return get(operation.controller + SR) & SR_BUSY; }
+
+static void begin(uint32_t controller, uint32_t control)
+{
+    operation.controller = controller;
+    while (is_busy()) {}
+    /* Keys for a controller that is unlocked would lock it until the next reset. */
+    if (get(controller + CR) & CR_LOCK) {
+        put(controller + KEYR, 0x45670123);
+        put(controller + KEYR, 0xCDEF89AB);
+    }
+    put(controller + CLEAR, SR_ERRORS); /* debuggers and boot loaders leave some */
+    operation.cache = suspend_cache();
+    put(controller + CR, control);
+    barrier();
+}
+
+/* Waits for the operation, if there is one, and returns its result. */
+static int finish(void)
+{
+    uint32_t controller = operation.controller;
+    if (!controller) return QUORING_OK;
+    barrier();
+    while (is_busy()) {}
+    uint32_t errors = get(controller + SR) & SR_ERRORS;
+    put(controller + CLEAR, errors);
+    put(controller + CR, CR_IDLE);
+    put(controller + CR, CR_IDLE | CR_LOCK);
+    resume_cache(operation.cache);
+    operation.controller = 0;
+    return errors ? QUORING_E_FLASH : QUORING_OK;
+}
+
+static int read_flash(void *context, uint32_t offset, void *bytes, size_t size)
+{
+    (void)context;
+    finish(); /* an erase that an earlier node has left */
+    for (uint32_t at = 0, part; at < size; at += part) {
+        part = page_size - (offset + at) % page_size;
+        if (part > size - at) part = (uint32_t)size - at;
+        int result = quoring_stm32_read(address_of(offset + at), (uint8_t *)bytes + at, part);
+        if (result != QUORING_OK) return result;
+    }
+    return QUORING_OK;
+}
+
+static int write_flash(void *context, uint32_t offset, const void *bytes, size_t size)
+{
+    (void)context;
+    finish();
+    for (uint32_t at = 0; at < size; at += WORD) {
+        uint32_t word[WORD / 4];
+        uint32_t address = address_of(offset + at);
+        memcpy(word, (const uint8_t *)bytes + at, WORD);
+        begin(find_page(page_of(offset + at)).controller, CR_WRITE);
+        for (uint32_t part = 0; part < WORD / 4; part++) {
+            put(address + 4 * part, word[part]);
+            barrier();
+        }
+        int result = finish();
+        if (result != QUORING_OK) return result;
+    }
+    return QUORING_OK;
+}
+
+/* The node goes on meanwhile, unless its code is in the same bank. */
+static int erase_flash(void *context, uint32_t offset)
+{
+    (void)context;
+    if (offset != operation.offset) finish();
+    if (!operation.controller) {
+        page_t page = find_page(page_of(offset));
+        operation.offset = offset;
+        begin(page.controller, CR_ERASE | page.selection);
+        put(page.controller + CR, CR_ERASE | page.selection | CR_START);
+        barrier();
+    }
+    return is_busy() ? QUORING_BUSY : finish();
+}
+
+int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size)
+{
+    uint32_t pages = 0;
+    first_page = address - FLASH_MEMORY;
+    page_size = size;
+    for (uint32_t at = 0; at < size; pages++) {
+        uint32_t found = find_page(first_page + at).size;
+        if (found == 0 || found > size - at) return QUORING_E_PAGE;
+        if (found < page_size) page_size = found;
+        at += found;
+    }
+    if (!quoring_stm32_is_guarded()) return QUORING_E_CALLBACK;
+    flash->page_size = page_size;
+    flash->word_size = WORD;
+    flash->writes_in_order = true;
+    flash->read = read_flash;
+    flash->write = write_flash;
+    flash->erase = erase_flash;
+    return quoring_divide_pages(flash, pages);
+}
