@@ -83,6 +83,8 @@ pub mod wire;
 mod witness;
 
 pub use base::capabilities::Capabilities;
+#[doc(hidden)]
+pub use base::division::divide;
 pub use base::late::Late;
 pub use base::members::Members;
 pub use base::node_set::NodeSet;

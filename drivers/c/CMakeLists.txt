@@ -3,11 +3,6 @@
 cmake_minimum_required(VERSION 3.16)
 project(quoring C)
 
-option(QUORING_KEY "Authenticated links" ON)
-option(QUORING_MEMBERS "Changes of the members" ON)
-option(QUORING_TIME "Time, deadlines and versions of commands" ON)
-option(QUORING_DIGESTS "The comparison of states" ON)
-option(QUORING_WITNESS "Clusters with a witness" ON)
 set(QUORING_TARGET "" CACHE STRING "The Rust target; empty to ask the C compiler")
 set(QUORING_CARGO_DIR "${PROJECT_BINARY_DIR}/cargo" CACHE PATH "The folder in which cargo builds")
 
@@ -18,6 +13,17 @@ if(target STREQUAL "one_file")
     "which compiles Quoring as one C file: see ${PROJECT_SOURCE_DIR}/packages/README.md.")
 endif()
 message(STATUS "Quoring: building for ${target}")
+
+# A small library has only the time by default, as in the packages.
+set(is_full ON)
+if(target MATCHES "-small$")
+  set(is_full OFF)
+endif()
+option(QUORING_KEY "Authenticated links" ${is_full})
+option(QUORING_MEMBERS "Changes of the members" ${is_full})
+option(QUORING_TIME "Time, deadlines and versions of commands" ON)
+option(QUORING_DIGESTS "The comparison of states" ${is_full})
+option(QUORING_WITNESS "Clusters with a witness" ${is_full})
 
 set(features "")
 foreach(feature key members time digests witness)

@@ -3,6 +3,8 @@
 #   cmake -DRUST_TARGET=thumbv7m-none-eabi -DFEATURES=default -DTARGET_DIR=/absolute/folder
 #         -DOUTPUT=/absolute/libquoring.a [-DAR=arm-none-eabi-ar] -P library.cmake
 #
+# With `-small` after a target for a chip, it takes about 5 % less flash: see below.
+#
 # The library is one object that exports only `quoring_*`. Cargo's own archive also exports the
 # panic handler and `memcpy`, which collide with other libraries.
 cmake_minimum_required(VERSION 3.16)
@@ -35,14 +37,28 @@ set(with_llvm "${CMAKE_COMMAND}" -E env "LD_LIBRARY_PATH=${output}/lib" "DYLD_LI
 run("${RUSTC}" --print host-tuple)
 set(tools "${rustlib}/${output}/bin")
 
-set(cargo "${CARGO}" build --release --locked --target "${RUST_TARGET}" --target-dir "${TARGET_DIR}"
-  --no-default-features "--features=${FEATURES}")
+string(REGEX REPLACE "-small$" "" processor "${RUST_TARGET}")
+set(build "${CARGO}" build --release --locked --target-dir "${TARGET_DIR}" --no-default-features "--features=${FEATURES}")
+set(cargo ${build} --target "${RUST_TARGET}")
+# The variable lets a stable compiler build `core` from its source.
+set(unstable "${CMAKE_COMMAND}" -E env RUSTC_BOOTSTRAP=1)
 file(GLOB core "${rustlib}/${RUST_TARGET}/lib/libcore-*.rlib")
-if(core)
+if(NOT processor STREQUAL RUST_TARGET)
+  if(NOT EXISTS "${rustlib}/src/rust/library/core")
+    message(FATAL_ERROR "${RUST_TARGET} needs the source of Rust. Run `rustup component add rust-src`.")
+  endif()
+  # Only a target of our own can do without frame pointers. Its `memcpy` is built for size, too.
+  run(${unstable} "${RUSTC}" -Zunstable-options --print target-spec-json --target "${processor}")
+  string(REPLACE [["frame-pointer": "always"]] [["frame-pointer": "may-omit"]] description "${output}")
+  set(target "${TARGET_DIR}/${RUST_TARGET}.json")
+  file(WRITE "${target}.new" "${description}")
+  configure_file("${target}.new" "${target}" COPYONLY)
+  run(${unstable} CARGO_UNSTABLE_JSON_TARGET_SPEC=true ${build} --target "${target}"
+    -Zbuild-std=core -Zbuild-std-features=optimize_for_size)
+elseif(core)
   run(${cargo})
 elseif(EXISTS "${rustlib}/src/rust/library/core")
-  # The variable lets a stable compiler build `core` from its source.
-  run("${CMAKE_COMMAND}" -E env RUSTC_BOOTSTRAP=1 ${cargo} -Zbuild-std=core)
+  run(${unstable} ${cargo} -Zbuild-std=core)
 else()
   message(FATAL_ERROR "Rust has no library for ${RUST_TARGET} here. Run `rustup target add ${RUST_TARGET}`.")
 endif()
@@ -71,7 +87,7 @@ if("${RUST_TARGET}" MATCHES "-none-")
   set(bare_metal --remove-section=.note.GNU-stack)
 endif()
 
-if("${RUST_TARGET}" STREQUAL "thumbv6m-none-eabi")
+if(processor STREQUAL "thumbv6m-none-eabi")
   # Larger cores take this library if they trap unaligned accesses. It passes no floats, but with
   # its attributes a linker would refuse it for a program with the hard float ABI.
   list(APPEND bare_metal --remove-section=.ARM.attributes)

@@ -26,7 +26,7 @@ pub struct Addition<T> {
 /// Returns the first field of a configuration or an addition.
 fn stated_size(structure: *const u8) -> Result<usize, Code> {
     // SAFETY: these structures begin with their size in all versions.
-    check(structure).map(|()| unsafe { structure.cast::<usize>().read_unaligned() })
+    check(structure).map(|()| unsafe { read(structure.cast()) })
 }
 
 impl In<RawConfig> {
@@ -37,7 +37,7 @@ impl In<RawConfig> {
         // SAFETY: the structure has this size. Its additions are zeros or come from `extend`, and
         // any bits are valid for its other fields.
         unsafe {
-            config.as_mut_ptr().cast::<u8>().copy_from_nonoverlapping(self.0.cast(), size);
+            copy(self.0.cast(), config.as_mut_ptr().cast(), size);
             Ok(config.assume_init())
         }
     }
@@ -47,7 +47,7 @@ impl<T> In<Addition<T>> {
     pub fn get(&self) -> Result<T, Code> {
         require(stated_size(self.0.cast())? == size_of::<Addition<T>>(), Code::E_VERSION)?;
         // SAFETY: the structure has this size, and any bits are valid for its fields.
-        Ok(unsafe { self.0.read_unaligned() }.fields)
+        Ok(unsafe { read(self.0) }.fields)
     }
 }
 
@@ -57,12 +57,29 @@ impl Extensible {
         require(stated_size(self.0.cast())? == size_of::<RawConfig>(), Code::E_VERSION)?;
         let place = self.0.wrapping_byte_add(FIRST_SIZE).cast::<RawAdditions>();
         // SAFETY: the structure has additions. They are zeros, or come from here.
-        let mut additions = unsafe { place.read_unaligned() };
+        let mut additions = unsafe { read(place) };
         let result = add(&mut additions);
         let bit = 1 << kind as u32;
         additions.failed = if result.is_ok() { additions.failed & !bit } else { additions.failed | bit };
         // SAFETY: this is the place that was read.
-        unsafe { place.write_unaligned(additions) };
+        unsafe { copy((&raw const additions).cast(), place.cast(), size_of::<RawAdditions>()) };
         result
     }
+}
+
+/// Does what [`core::ptr::read_unaligned`] does, under the same conditions.
+unsafe fn read<T>(from: *const T) -> T {
+    let mut value = MaybeUninit::<T>::uninit();
+    // SAFETY: the caller has a valid value there.
+    unsafe {
+        copy(from.cast(), value.as_mut_ptr().cast(), size_of::<T>());
+        value.assume_init()
+    }
+}
+
+/// Does what [`core::ptr::copy_nonoverlapping`] does, under the same conditions.
+#[inline(never)] // Otherwise a Cortex-M0 has three instructions for each byte of a structure.
+const unsafe fn copy(from: *const u8, to: *mut u8, size: usize) {
+    // SAFETY: the caller keeps those conditions.
+    unsafe { from.copy_to_nonoverlapping(to, size) };
 }

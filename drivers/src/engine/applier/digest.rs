@@ -1,6 +1,6 @@
 //! Comparison of the application's state on all nodes.
 
-use quoring_core::LogIndex;
+use quoring_core::{LogIndex, divide};
 use quoring_core::wire::StateDigest;
 use quoring_ring::Crc32c;
 
@@ -28,8 +28,8 @@ pub(super) struct Comparison {
     /// The number of entries between two digests; 0 for none.
     interval: u32,
     on_difference: OnDifference,
-    /// The number of complete intervals up to the last applied command.
-    intervals: u64,
+    /// The index at which the next interval begins.
+    next: u64,
     /// Whether the last command was the first one of an interval. That is the same command on all
     /// nodes.
     is_due: bool,
@@ -44,18 +44,20 @@ pub struct DigestWriter {
 
 impl Comparison {
     pub(super) const NONE: Self =
-        Self { interval: 0, on_difference: OnDifference::Report, intervals: 0, is_due: false };
+        Self { interval: 0, on_difference: OnDifference::Report, next: 0, is_due: false };
 
     /// Handles that a command was applied.
     pub(super) fn handle_command(&mut self, index: LogIndex) {
-        let before = self.intervals;
-        self.jump_to(index);
-        self.is_due = self.intervals != before;
+        self.is_due = self.interval > 0 && index.0 >= self.next;
+        if self.is_due {
+            self.jump_to(index);
+        }
     }
 
     /// Handles that a snapshot up to this entry was restored.
     pub(super) fn jump_to(&mut self, index: LogIndex) {
-        self.intervals = index.0.checked_div(self.interval.into()).unwrap_or_default();
+        let (_, passed) = divide(index.0, self.interval.into());
+        self.next = (index.0 - passed).saturating_add(self.interval.into());
     }
 }
 
@@ -76,7 +78,7 @@ impl DigestWriter {
 
 impl<'a> Applier<'a> {
     pub(crate) const fn compare_states(&mut self, interval: u32, on_difference: OnDifference) {
-        self.comparison = Comparison { interval, on_difference, ..Comparison::NONE };
+        self.comparison = Comparison { interval, on_difference, next: interval as u64, is_due: false };
     }
 
     /// Returns whether the state after the last command must be compared.
