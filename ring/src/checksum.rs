@@ -24,31 +24,37 @@ pub const DEFAULT_CRC32C: Crc32c = host_crc32c;
 pub const DEFAULT_CRC32C: Crc32c = software_crc32c;
 
 /// Computes CRC-32C with a table of 1 KiB, one word at a time. This takes half the instructions of
-/// one byte at a time.
+/// one byte at a time. With the feature `small-table`, the table has 64 bytes.
 #[must_use]
 pub fn software_crc32c(crc: u32, bytes: &[u8]) -> u32 {
     /// Returns the state after one more byte, which is XORed into the low byte of `state`.
     const fn step(state: u32) -> u32 {
-        (state >> 8) ^ TABLE[(state & 0xFF) as usize]
+        if TABLE_BITS == 8 { look_up(state) } else { look_up(look_up(state)) }
+    }
+    const fn look_up(state: u32) -> u32 {
+        (state >> TABLE_BITS) ^ TABLE[state as usize % (1 << TABLE_BITS)]
     }
     let (words, rest) = bytes.as_chunks();
     let state = words.iter().fold(!crc, |state, word| step(step(step(step(state ^ u32::from_le_bytes(*word))))));
     !rest.iter().fold(state, |state, byte| step(state ^ u32::from(*byte)))
 }
 
-/// The CRC of each byte value, for the reflected Castagnoli polynomial.
-static TABLE: [u32; 256] = {
-    let mut table = [0; 256];
-    let mut byte = 0;
-    while byte < table.len() {
-        let mut state = byte as u32;
+/// How many bits one look into the table handles.
+const TABLE_BITS: u32 = if cfg!(feature = "small-table") { 4 } else { 8 };
+
+/// The CRC of each value of so many bits, for the reflected Castagnoli polynomial.
+static TABLE: [u32; 1 << TABLE_BITS] = {
+    let mut table = [0; 1 << TABLE_BITS];
+    let mut value = 0;
+    while value < table.len() {
+        let mut state = value as u32;
         let mut bit = 0;
-        while bit < 8 {
+        while bit < TABLE_BITS {
             state = (state >> 1) ^ (0x82F6_3B78 * (state & 1));
             bit += 1;
         }
-        table[byte] = state;
-        byte += 1;
+        table[value] = state;
+        value += 1;
     }
     table
 };

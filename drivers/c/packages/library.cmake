@@ -3,7 +3,7 @@
 #   cmake -DRUST_TARGET=thumbv7m-none-eabi -DFEATURES=default -DTARGET_DIR=/absolute/folder
 #         -DOUTPUT=/absolute/libquoring.a [-DAR=arm-none-eabi-ar] -P library.cmake
 #
-# With `-small` after a target for a chip, it takes about 5 % less flash: see below.
+# With `-small` after a target for a chip, it takes about 6 % less flash: see below.
 #
 # The library is one object that exports only `quoring_*`. Cargo's own archive also exports the
 # panic handler and `memcpy`, which collide with other libraries.
@@ -38,8 +38,8 @@ run("${RUSTC}" --print host-tuple)
 set(tools "${rustlib}/${output}/bin")
 
 string(REGEX REPLACE "-small$" "" processor "${RUST_TARGET}")
-set(build "${CARGO}" build --release --locked --target-dir "${TARGET_DIR}" --no-default-features "--features=${FEATURES}")
-set(cargo ${build} --target "${RUST_TARGET}")
+set(options --release --locked --target-dir "${TARGET_DIR}" --no-default-features "--features=${FEATURES}")
+set(cargo "${CARGO}" build ${options} --target "${RUST_TARGET}")
 # The variable lets a stable compiler build `core` from its source.
 set(unstable "${CMAKE_COMMAND}" -E env RUSTC_BOOTSTRAP=1)
 file(GLOB core "${rustlib}/${RUST_TARGET}/lib/libcore-*.rlib")
@@ -53,8 +53,11 @@ if(NOT processor STREQUAL RUST_TARGET)
   set(target "${TARGET_DIR}/${RUST_TARGET}.json")
   file(WRITE "${target}.new" "${description}")
   configure_file("${target}.new" "${target}" COPYONLY)
-  run(${unstable} CARGO_UNSTABLE_JSON_TARGET_SPEC=true ${build} --target "${target}"
-    -Zbuild-std=core -Zbuild-std-features=optimize_for_size)
+  # These passes keep more values alive than a Cortex-M0 has registers, or add jumps.
+  set(passes "-disable-machine-cse -disable-constant-hoisting -disable-lsr -disable-block-placement")
+  run(${unstable} CARGO_UNSTABLE_JSON_TARGET_SPEC=true "${CARGO}" rustc ${options} --features=small
+    --target "${target}" -Zbuild-std=core -Zbuild-std-features=optimize_for_size
+    -- "-Cllvm-args=${passes} -split-spill-mode=size")
 elseif(core)
   run(${cargo})
 elseif(EXISTS "${rustlib}/src/rust/library/core")

@@ -6,6 +6,7 @@ use std::mem::zeroed;
 use std::rc::Rc;
 
 use super::super::*;
+use crate::config::{RawClock, RawLink};
 
 const PAGE: usize = 1024;
 

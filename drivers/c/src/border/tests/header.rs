@@ -1,15 +1,23 @@
-//! Compares `quoring.h` with the library: constants, structures and functions.
+//! Compares the headers with the library: constants, structures and functions.
 
 use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
 use crate::code::Code;
-use crate::config::{RawApp, RawConfig, RawFlash, RawLink};
+use crate::additions::can::{EXTENDED, FD, RawCan, RawCanFrame};
+use crate::additions::digests::{NO_DIGESTS, RawDigests};
+use crate::additions::rs485::RawRs485;
+use crate::additions::time::RawTime;
+use crate::additions::versions::RawVersions;
+use crate::application::RawEntry;
+use crate::border::Addition;
+use crate::counters::RawCounter;
+use crate::config::{RawAdditions, RawHooks, RawApp, RawConfig, RawFlash, RawLink};
 use crate::functions::VERSION;
-use crate::reports::{EVENT_TEXTS, NO_NODE, RawCounter, RawEvent, RawPeer, RawStatus};
+use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
 
-const HEADER: &str = include_str!("../../../include/quoring.h");
+const HEADERS: &str = concat!(include_str!("../../../include/quoring.h"),include_str!("../../../include/quoring_can.h"),include_str!("../../../include/quoring_rs485.h"),include_str!("../../../include/quoring_time.h"),include_str!("../../../include/quoring_updates.h"),include_str!("../../../include/quoring_witness.h"),);
 
 /// Adds conditions in C for the size of a structure, and for the offset of each field. A field that
 /// has another name in Rust is followed by that name.
@@ -40,7 +48,8 @@ fn conditions() -> Vec<String> {
     }
     layout!(all, RawConfig, quoring_config_t: size, cluster, first_voters, election_timeout_us, heartbeat_us,
         lease_drift_ppm, frame, sessions, key, nodes, id, requests, parallel, frames_in_flight, snapshot_after, chip_id,
-        chip_id_size, random, now_us = clock.now, clock_context = clock.context, flash, link, app);
+        chip_id_size, random, now_us = clock.now, clock_context = clock.context, flash, link, app,
+        additions);
     layout!(all, RawFlash, quoring_flash_t: context, page_size, word_size, log_pages, snapshot_pages, overwrites,
         erases_to_zero, writes_in_order, reads_back, read = functions.read, write = functions.write,
         erase = functions.erase, sync = functions.sync);
@@ -56,11 +65,38 @@ fn conditions() -> Vec<String> {
     all
 }
 
+fn conditions_of_additions() -> Vec<String> {
+    let mut all = vec![
+        format!("QUORING_CAN_EXTENDED == {EXTENDED}"),
+        format!("QUORING_CAN_FD == {FD}"),
+        format!("QUORING_CAN_MASK == {}", quoring::transport::can::CanConfig::MASK),
+        format!("QUORING_NO_DIGESTS == {NO_DIGESTS}"),
+    ];
+    layout!(all, RawAdditions, quoring_additions_t: link_code, link, time_code, deadline = timer.deadline,
+        on_deadline = timer.on_deadline, idle = hooks.idle, idle_context = hooks.context, witness_code, failed,
+        digest_interval, witness_id, known_version, held_version, halts_on_difference);
+    layout!(all, Addition<RawCan>, quoring_can_t: context = fields.context, first_id = fields.first_id,
+        bit_rate = fields.bit_rate, data_bit_rate = fields.data_bit_rate, flags = fields.flags, share = fields.share,
+        keeps_order = fields.keeps_order, is_polled = fields.is_polled, send = fields.functions.send,
+        receive = fields.functions.receive, state = fields.functions.state);
+    layout!(all, Addition<RawRs485>, quoring_rs485_t: context = fields.context, baud = fields.baud,
+        slot_us = fields.slot_us, read = fields.functions.read, write = fields.functions.write);
+    layout!(all, Addition<RawTime>, quoring_time_t: deadline = fields.functions.deadline,
+        on_deadline = fields.functions.on_deadline, without_local_deadline = fields.without_local_deadline);
+    layout!(all, Addition<RawVersions>, quoring_versions_t: known = fields.known, hold = fields.hold);
+    layout!(all, Addition<RawDigests>, quoring_digests_t: interval = fields.interval, halts = fields.halts);
+    layout!(all, Addition<RawHooks>, quoring_hooks_t: idle = fields.idle, context = fields.context);
+    layout!(all, Addition<u8>, quoring_witness_option_t: id = fields);
+    layout!(all, RawCanFrame, quoring_can_frame_t: id, size, data);
+    layout!(all, RawEntry, quoring_entry_t: index, time_us, version);
+    all
+}
+
 #[test]
 #[cfg_attr(miri, ignore = "runs a compiler")]
 fn the_header_compiles_as_c_and_cpp_and_has_the_same_numbers() {
-    let mut source = String::from("#include \"quoring_serial.h\"\n");
-    for (number, condition) in conditions().iter().enumerate() {
+    let mut source = format!("{HEADERS}#include \"quoring_serial.h\"\n");
+    for (number, condition) in conditions().iter().chain(&conditions_of_additions()).enumerate() {
         source += &format!("typedef char holds_{number}[{condition} ? 1 : -1];\n");
     }
     let path = std::env::temp_dir().join(format!("quoring-header-{}.c", std::process::id()));
@@ -86,8 +122,8 @@ fn names<'t>(text: &'t str, prefix: &str, suffix: &str) -> BTreeSet<&'t str> {
 fn the_library_has_all_functions_and_errors_of_the_header() {
     let exported = names(include_str!("../../border.rs"), "quoring_", " =");
     let exported: BTreeSet<_> = exported.iter().map(|name| name.trim_end_matches("_abi1")).collect();
-    assert_eq!(names(HEADER, "quoring_", "("), exported);
-    assert_eq!(names(HEADER, "QUORING_E_", " =").len() + ["OK", "BUSY"].len(), Code::ALL.len());
+    assert_eq!(names(HEADERS, "quoring_", "("), exported);
+    assert_eq!(names(HEADERS, "QUORING_E_", " =").len() + ["OK", "BUSY"].len(), Code::ALL.len());
 }
 
 #[test]

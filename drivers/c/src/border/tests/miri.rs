@@ -1,5 +1,7 @@
 //! Uses all `unsafe` code with one node, so that Miri can judge it.
 
+use quoring::RESPONSE_LIMIT;
+
 use super::super::*;
 use super::board::{Devices, config};
 
@@ -21,7 +23,9 @@ fn add_three(node: Handle, devices: &Devices) -> u8 {
 #[test]
 fn a_node_starts_twice_in_the_same_memory_and_keeps_its_state() {
     let devices = Devices::new(0x55);
-    let config = config(&devices);
+    let mut config = config(&devices);
+    let hooks = Addition { size: size_of::<Addition<RawHooks>>(), fields: RawHooks::NONE };
+    assert_eq!(quoring_add_hooks(Extensible(&raw mut config), In(&raw const hooks)), Code::OK);
     let size = quoring_memory(In(&raw const config));
     let mut memory = Box::<[u64]>::new_uninit_slice(size / 8);
     let (memory, mut node) = (memory.as_mut_ptr().cast(), Handle::NONE);
