@@ -4,8 +4,9 @@ use core::mem::MaybeUninit;
 
 use quoring::parts::Memory;
 
-/// The largest alignment of a piece in bytes.
-pub const ALIGN: usize = 8;
+/// The largest alignment of a piece in bytes. The tests with nodes in Rust bring the feature `std`,
+/// with which the pointers of the ring are aligned to cache lines.
+pub const ALIGN: usize = if cfg!(all(test, not(miri))) { 128 } else { 8 };
 
 /// Memory that is handed out once and never taken back.
 pub struct Arena {

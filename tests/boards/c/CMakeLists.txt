@@ -21,3 +21,10 @@ add_image(lockstep lockstep.c "${example}/relays.c" "${example}/emulated_flash.c
 add_image(count count.c)
 add_image(sizes sizes.c)
 add_image(least least.c)
+
+# The name of each of these images lists its macros.
+foreach(name CAN SEALED_CAN RS485 TIME VERSIONS DIGESTS WITNESS TEXTS CAN-TIME NO_NODE-WITNESS NO_NODE-WITNESS-CAN)
+  add_image(${name} additions.c)
+  string(REPLACE "-" ";" macros "${name}")
+  target_compile_definitions(${name} PRIVATE ${macros})
+endforeach()

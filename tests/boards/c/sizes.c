@@ -1,9 +1,11 @@
 /* Checks on a 32-bit core that the macros of quoring.h bound quoring_memory() for a grid of sizes.
  *
- * It prints the smallest value that each constant could have.
+ * It prints the smallest value that each constant could have, and what each link adds.
  */
 #include "console.h"
-#include "quoring.h"
+#include "quoring_can.h"
+#include "quoring_rs485.h"
+#include "quoring_witness.h"
 
 #define EACH(value, ...) \
     for (const int *value = (const int[]){__VA_ARGS__, 0}; *value != 0; value++)
@@ -76,7 +78,7 @@ static void measure(int nodes, int frame, int log_pages, int requests)
     }
 }
 
-/* All additions together. */
+/* A key, sessions and senders together. */
 static bool is_bounded(int nodes, int frame, int log_pages, int requests)
 {
     quoring_config_t largest = config;
@@ -87,6 +89,32 @@ static bool is_bounded(int nodes, int frame, int log_pages, int requests)
     return memory(config) <= bytes &&
            memory(largest) <= bytes + QUORING_KEY_BYTES + (64 - 8) * QUORING_SESSION_BYTES +
                                   (largest.parallel - 1) * QUORING_PARALLEL_BYTES;
+}
+
+static void check_link(const char *name, quoring_config_t linked, int declared)
+{
+    int added = memory(linked) - memory(config);
+    CHECK(added <= declared);
+    CHECK((int)quoring_witness_memory(&linked) <= QUORING_WITNESS_BYTES + declared);
+    if (config.nodes == 3 && config.frame == 256) print_value(name, (uint32_t)added);
+}
+
+static void check_links(int nodes, int frame)
+{
+    const quoring_can_t can = {.option.size = sizeof can};
+    const quoring_rs485_t line = {.option.size = sizeof line,
+                                  .baud = 115200,
+                                  .read = (size_t (*)(void *, void *, size_t))never_called,
+                                  .write = (int (*)(void *, const void *, size_t))never_called};
+    quoring_config_t linked = config;
+    CHECK(quoring_witness_memory(&config) <= QUORING_WITNESS_BYTES);
+    quoring_add_rs485(&linked, &line);
+    check_link("RS485", linked, QUORING_RS485_BYTES(frame));
+    quoring_add_can(&linked, &can);
+    check_link("CAN", linked, QUORING_CAN_BYTES(nodes, frame));
+    linked.key = (const uint8_t *)"0123456789abcdef";
+    quoring_add_sealed_can(&linked, &can);
+    check_link("SEALED_CAN", linked, QUORING_CAN_BYTES(nodes, frame) + QUORING_KEY_BYTES);
 }
 
 int main(void)
@@ -100,6 +128,7 @@ int main(void)
                     unbounded += !is_bounded(*nodes, *frame, *log_pages, *requests);
                 }
             }
+            check_links(*nodes, *frame);
         }
     }
     print_value("QUORING_BASE_BYTES", (uint32_t)base);

@@ -5,17 +5,33 @@ use crate::*;
 /// The address at which an image finds what [`load`] has put there.
 const LOADED: u32 = 0x2010_0000;
 
-/// The optional features of the library: authenticated links, and changes of the members.
+/// The optional features of the library.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Features {
-    Both,
-    Neither,
+    All,
+    /// Neither authenticated links nor changes of the members.
+    NoKeysOrMembers,
+    /// No time, digests or witness.
+    OnlyKeysAndMembers,
+    /// The small library for the Cortex-M0.
+    Small,
+}
+
+impl Features {
+    const fn options(self) -> &'static [&'static str] {
+        match self {
+            Self::All => &[],
+            Self::NoKeysOrMembers => &["-DQUORING_KEY=OFF", "-DQUORING_MEMBERS=OFF"],
+            Self::OnlyKeysAndMembers => &["-DQUORING_TIME=OFF", "-DQUORING_DIGESTS=OFF", "-DQUORING_WITNESS=OFF"],
+            Self::Small => &["-DQUORING_TARGET=thumbv6m-none-eabi-small"],
+        }
+    }
 }
 
 /// Builds an image for a test. Fails at once if a tool is missing.
 pub fn for_test(name: &str) -> Result<PathBuf> {
     setup::require(&[QEMU_ARM, "cmake", "arm-none-eabi-gcc"])?;
-    build(name, Features::Both)
+    build(name, Features::All)
 }
 
 /// Builds the image of this name, and returns its path.
@@ -25,17 +41,15 @@ pub fn build(name: &str, features: Features) -> Result<PathBuf> {
     let lock = File::create(folder.join("images.lock"))?;
     lock.lock()?;
 
-    let is_on = features == Features::Both;
-    // The packages for C have the same library with both features, so it is built once.
-    let cargo_folder = if is_on { setup::built("c") } else { folder.join("cargo") };
+    // The packages for C have the same libraries, so they are built once.
+    let is_packaged = matches!(features, Features::All | Features::Small);
+    let cargo_folder = if is_packaged { setup::built("c") } else { folder.join("cargo") };
     let options = [
         format!("-DCMAKE_TOOLCHAIN_FILE={}", setup::source("drivers/c/examples/relays/cortex-m3.cmake").display()),
         format!("-DQUORING_CARGO_DIR={}", cargo_folder.display()),
-        format!("-DQUORING_KEY={is_on}"),
-        format!("-DQUORING_MEMBERS={is_on}"),
     ];
     let source = setup::source("tests/boards/c");
-    setup::run(Command::new("cmake").arg("-S").arg(source).arg("-B").arg(&folder).args(options))?;
+    setup::run(Command::new("cmake").arg("-S").arg(source).arg("-B").arg(&folder).args(options).args(features.options()))?;
     setup::run(Command::new("cmake").arg("--build").arg(&folder).args(["--target", name]))?;
     Ok(folder.join(name).with_extension("elf"))
 }

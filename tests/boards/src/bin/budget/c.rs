@@ -10,7 +10,7 @@ const FOLLOWERS: [u8; 2] = [0x53, 0x54];
 const IDLE: u8 = 0x55;
 
 pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
-    let image = c::build("count", Features::Both)?;
+    let image = c::build("count", Features::All)?;
     let mut rows = Vec::new();
     for (with, key) in [("", [0, 0]), ("with a key: ", [0x0123_4567_89AB_CDEF, 0x0F1E_2D3C_4B5A_6978])] {
         let probe = Probe::new()?;
@@ -34,13 +34,17 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
             rows.push(row(&format!("deepest stack of {during}"), value(name)?));
         }
     }
-    let without = (extent == Extent::All).then_some(("without", Features::Neither));
-    for (with, features) in [("with", Features::Both)].into_iter().chain(without) {
+    let without = (extent == Extent::All).then_some(("without", Features::NoKeysOrMembers));
+    for (with, features) in [("with", Features::All)].into_iter().chain(without) {
         let flash = Image::open(&c::build("relays", features)?)?.sizes().flash();
         rows.push(Row::new(format!("`relays` {with} keys and changes of members: all flash"), flash));
         let least = Image::open(&c::build("least", features)?)?.sizes().flash();
         rows.push(Row::new(format!("five functions and `QUORING_NO_KEY`, library {with} both: all flash"), least));
     }
+    let probe = Probe::new()?;
+    c::measure(&c::build("count", Features::Small)?, &[c::load(&[0, 0]), vec![probe.option("")]].concat())?;
+    let counts = per_command(&probe.report()?, LEADER)?;
+    rows.push(Row::new("small library for the Cortex-M0: instructions per command, leader: median", median(&counts)));
     Ok(rows)
 }
 

@@ -10,11 +10,13 @@
 //! budget --functions   prints the instructions per entry and the code by function, and the
 //!                      longest steps
 //! budget small         measures only the node in 128 KiB; also with --check or --write
-//! budget c             measures a node in C, which has its own table; also with --check or --write
+//! budget c             measures a node in C and the sizes in its manual; also with --check or --write
 //! ```
 
 #[cfg(unix)]
 mod c;
+#[cfg(unix)]
+mod c_manual;
 #[cfg(unix)]
 mod ethernet;
 #[cfg(unix)]
@@ -58,7 +60,11 @@ fn main() -> Result<()> {
         ["small", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => {
             measure("budget small", small::rows, flag)
         }
-        ["c", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => measure("budget c", c::rows, flag),
+        ["c", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => {
+measure("budget c", c::rows, flag)?;
+println!();
+c_manual::measure(flag)
+}
         _ => bail!("usage: budget [--check | --write | --functions], or budget (c | small) [--check | --write]"),
     }
 }
@@ -73,8 +79,15 @@ enum Extent {
 }
 
 #[cfg(unix)]
+impl Extent {
+    fn of(flag: &[&str]) -> Self {
+        if flag == ["--check"] && !setup::is_long() { Self::Shared } else { Self::All }
+    }
+}
+
+#[cfg(unix)]
 fn measure(command: &str, rows: fn(Extent) -> Result<Vec<Row>>, flag: &[&str]) -> Result<()> {
-    let extent = if flag == ["--check"] && !setup::is_long() { Extent::Shared } else { Extent::All };
+    let extent = Extent::of(flag);
     let rows = rows(extent)?;
     quoring_results::publish(command, &table::cells(&rows))?;
     if flag == ["--check"] { table::check(&rows, &quoring_results::read(command)?, extent) } else { Ok(()) }

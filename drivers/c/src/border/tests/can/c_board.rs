@@ -104,7 +104,7 @@ fn configure(setup: Setup, devices: &Devices, driver: &Driver) -> RawConfig {
         cluster: CLUSTER.0,
         nodes: 3,
         id: driver.port.place as u8,
-        frame: 256,
+        frame: 128,
         snapshot_after: 0,
         random: 4711 + driver.port.place as u64,
         lease_drift_ppm: if setup.has_lease { DRIFT } else { 0 },
