@@ -138,6 +138,9 @@ pages! {
     /// How to test an application, a store, a transport or a clock.
     testing: "guide/testing.md"
 
+    /// How to test an application and a port in C.
+    c_testing: "guide/c-testing.md"
+
     /// Pages that show what a cluster did, and what a flash chip holds.
     ///
     // rustdoc copies no pictures, so `.ci/docs.py --write` turns them into text.

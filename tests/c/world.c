@@ -22,6 +22,12 @@ void expect(const char *file, int line, const char *call, int result, int expect
     fail(file, line, call);
 }
 
+void says(const char *file, int line, const char *sentence, const char *words)
+{
+    if (!sentence && words) fail(file, line, "nothing was reported");
+    if (sentence && (!words || !strstr(sentence, words))) fail(file, line, sentence);
+}
+
 uint32_t random_below(uint32_t limit)
 {
     world.random = world.random * 6364136223846793005u + 1442695040888963407u;

@@ -10,6 +10,8 @@
 
 #define CHECK(condition) ((condition) ? (void)0 : fail(__FILE__, __LINE__, #condition))
 #define EXPECT(call, result) expect(__FILE__, __LINE__, #call, (call), (result))
+/* Checks that a sentence has these words; with NULL, that there is none. */
+#define SAYS(sentence, words) says(__FILE__, __LINE__, (sentence), (words))
 /* Sets a field of the configuration on all boards. */
 #define CONFIGURE(field, value) \
     for (int each = 0; each < BOARDS; each++) world.boards[each].config.field = (value)
@@ -75,6 +77,7 @@ extern const uint8_t KEY[16];
 
 void fail(const char *file, int line, const char *text);
 void expect(const char *file, int line, const char *call, int result, int expected);
+void says(const char *file, int line, const char *sentence, const char *words);
 uint32_t random_below(uint32_t limit);
 
 /* Switches all boards off, and configures `nodes` of them with blank flash. */

@@ -32,9 +32,14 @@ def read_declarations() -> list[tuple[str, str, list[str]]]:
     header = "".join((CRATE / "include" / name).read_text() for name in names)
     symbols = dict(re.findall(r"^#define (quoring_\w+) (\w+_abi\d+)", header, re.MULTILINE))
     return [
-        (symbols.get(name, name), result, [part.strip() for part in parameters.split(",") if part != "void"])
-        for result, name, parameters in re.findall(r"^([a-z][\w ]* \*?)(quoring_\w+)\(([^)]*)\);", header, re.MULTILINE)
+        (symbols.get(name, name), result, split_parameters(parameters))
+        for result, name, parameters in re.findall(r"^([a-z][\w ]* \*?)(quoring_\w+)\(([^;]*)\);", header, re.MULTILINE)
     ]
+
+
+def split_parameters(parameters: str) -> list[str]:
+    """Splits at each comma that does not belong to the parameters of a callback."""
+    return [part.strip() for part in re.split(r",(?![^(]*\))", parameters) if part != "void"]
 
 
 def compile_module(target_dir: Path, features: str, symbols: list[str]) -> Module:
@@ -88,7 +93,8 @@ class Program:
         """Returns a function with the types of the header, which calls the translated one."""
         index = self.module.exports[symbol]
         require(len(parameters) == len(self.module.functions[index].parameters), f"{symbol} differs from the header")
-        names = [re.split(r"\W", parameter)[-1] for parameter in parameters]
+        # The name of a callback stands before its first closing parenthesis.
+        names = [re.split(r"\W", parameter.partition(")")[0])[-1] for parameter in parameters]
         arguments = [f"ADDRESS({name})" if "*" in part else name for part, name in zip(parameters, names)]
         call = f"{self.function(index)}({', '.join(arguments)})"
         value = f"POINTER({call})" if "*" in result else call

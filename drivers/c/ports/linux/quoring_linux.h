@@ -1,0 +1,64 @@
+/* A node on Linux: a clock, a file for the log, and UDP or SocketCAN.
+ *
+ * The functions that return a text return NULL, or a sentence about what has failed. `errno` then
+ * has the reason of the system. The structures belong to the port, and must live as long as the
+ * node. To end, close their `fd`. */
+#ifndef QUORING_LINUX_H
+#define QUORING_LINUX_H
+
+#include <netinet/in.h>
+
+#include "quoring_can.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Sets `now_us` and `random`. Call it before each start. */
+const char *quoring_linux_clock(quoring_config_t *config);
+
+/* Reads CLOCK_BOOTTIME, which runs on while the machine is suspended. It ignores `context`. */
+uint64_t quoring_linux_now_us(void *context);
+
+/* Waits until the result of quoring_poll(), a frame on the link's `fd`, or a signal. */
+void quoring_linux_wait(int fd, uint64_t next_us);
+
+typedef struct {
+    int fd;
+    bool has_lost_writes;
+} quoring_linux_file_t;
+
+/* Opens or creates the file of the log, locks it, and fills in `flash`. Set its `page_size`,
+ * `log_pages` and `snapshot_pages` first. Never restore a backup of this file. */
+const char *quoring_linux_file_open(quoring_linux_file_t *file, quoring_flash_t *flash,
+                                    const char *path);
+
+typedef struct {
+    int fd;
+    struct sockaddr_in addresses[8];
+} quoring_linux_udp_t;
+
+/* Fills in `config->link`. Set `id` and `nodes` first. `addresses` has one IPv4 address with a port
+ * for each node, such as "192.168.1.10:7000". Without a `key`, the node believes any sender. */
+const char *quoring_linux_udp_open(quoring_linux_udp_t *udp, quoring_config_t *config,
+                                   const char *const *addresses);
+
+typedef struct {
+    int fd;
+    char interface[16];
+    uint8_t flags;
+    int state;
+} quoring_linux_can_t;
+
+/* Opens an interface such as "can0", and fills in the callbacks of `can`. Set its `first_id` and
+ * `flags` first, and pass it to quoring_add_can() afterwards. */
+const char *quoring_linux_can_open(quoring_linux_can_t *port, quoring_can_t *can,
+                                   const char *interface);
+
+/* Does the same with a raw CAN socket that you have bound, and whose filters you have set. */
+void quoring_linux_can_use(quoring_linux_can_t *port, quoring_can_t *can, int fd);
+
+#ifdef __cplusplus
+}
+#endif
+#endif
