@@ -1,6 +1,6 @@
 //! Comparison of the application's state on all nodes.
 
-use quoring_core::LogIndex;
+use quoring_core::{LogIndex, divide};
 use quoring_core::wire::StateDigest;
 use quoring_ring::Crc32c;
 
@@ -15,7 +15,7 @@ pub enum OnDifference {
     #[default]
     Report,
     /// It halts with [`Halt::StateDiffers`]. Start it again with a blank medium: it then gets the
-    /// state of the others. If it leads, it hands over first.
+    /// state of the others. If it leads and has a successor, it hands over first.
     ///
     /// A node halts only while the others are a quorum without it, and a leader tells this to at
     /// most three nodes in its term.
@@ -28,8 +28,8 @@ pub(super) struct Comparison {
     /// The number of entries between two digests; 0 for none.
     interval: u32,
     on_difference: OnDifference,
-    /// The number of complete intervals up to the last applied command.
-    intervals: u64,
+    /// The index at which the next interval begins.
+    next: u64,
     /// Whether the last command was the first one of an interval. That is the same command on all
     /// nodes.
     is_due: bool,
@@ -44,18 +44,20 @@ pub struct DigestWriter {
 
 impl Comparison {
     pub(super) const NONE: Self =
-        Self { interval: 0, on_difference: OnDifference::Report, intervals: 0, is_due: false };
+        Self { interval: 0, on_difference: OnDifference::Report, next: 0, is_due: false };
 
     /// Handles that a command was applied.
     pub(super) fn handle_command(&mut self, index: LogIndex) {
-        let before = self.intervals;
-        self.jump_to(index);
-        self.is_due = self.intervals != before;
+        self.is_due = self.interval > 0 && index.0 >= self.next;
+        if self.is_due {
+            self.jump_to(index);
+        }
     }
 
     /// Handles that a snapshot up to this entry was restored.
     pub(super) fn jump_to(&mut self, index: LogIndex) {
-        self.intervals = index.0.checked_div(self.interval.into()).unwrap_or_default();
+        let (_, passed) = divide(index.0, self.interval.into());
+        self.next = (index.0 - passed).saturating_add(self.interval.into());
     }
 }
 
@@ -76,7 +78,7 @@ impl DigestWriter {
 
 impl<'a> Applier<'a> {
     pub(crate) const fn compare_states(&mut self, interval: u32, on_difference: OnDifference) {
-        self.comparison = Comparison { interval, on_difference, ..Comparison::NONE };
+        self.comparison = Comparison { interval, on_difference, next: interval as u64, is_due: false };
     }
 
     /// Returns whether the state after the last command must be compared.
@@ -96,18 +98,16 @@ impl<'a> Applier<'a> {
         self.comparison.is_due = false;
     }
 
-    /// Stops the node if its state differs from that of most others. A leader hands over first.
+    /// Stops the node if its state differs from that of most others, unless it can hand over first.
     pub(super) fn check_difference(&self, front: &mut impl FrontEnd<'a>) -> Result<(), Halt> {
         if self.comparison.on_difference == OnDifference::Report {
             return Ok(());
         }
         let Some(index) = front.with_core(|raft| raft.state_differs()) else { return Ok(()) };
-        if front.with_core(|raft| raft.leads()).is_none() {
-            return Err(front.halt(Halt::StateDiffers(index)));
-        }
         let now = front.now();
-        // If there is no successor, the next comparison tries again.
-        let _ = front.step_core(|raft| raft.transfer_at_once(now, None));
-        Ok(())
+        match front.step_core(|raft| raft.transfer_at_once(now, None)) {
+            Ok(_) => Ok(()),
+            Err(_) => Err(front.halt(Halt::StateDiffers(index))),
+        }
     }
 }

@@ -1,0 +1,65 @@
+//! The options of nodes and clients.
+
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
+
+use quoring::{Duration, NodeId};
+
+use super::addresses::Address;
+
+/// The options of a node.
+pub(crate) struct NodeOptions {
+    pub(crate) id: NodeId,
+    pub(crate) addresses: Vec<Address>,
+    pub(crate) folder: PathBuf,
+    /// The file with the key of the cluster.
+    pub(crate) key: PathBuf,
+    pub(crate) existing: bool,
+    pub(crate) timeout: Duration,
+    pub(crate) hold_generations: bool,
+    /// A file whose content no other machine has.
+    pub(crate) machine_id: Option<PathBuf>,
+}
+
+impl NodeOptions {
+    /// Returns where the key is if the user does not say it: beside the folder for the log.
+    pub(crate) fn usual_key(folder: &Path) -> PathBuf {
+        folder.with_file_name("cluster.key")
+    }
+
+    /// Returns the other nodes.
+    pub(crate) fn peers(&self) -> impl Iterator<Item = (NodeId, &Address)> {
+        (0..=u8::MAX).filter_map(NodeId::new).zip(&self.addresses).filter(|(peer, _)| *peer != self.id)
+    }
+}
+
+/// The options of a client.
+pub(crate) struct ClientOptions {
+    pub(crate) addresses: Vec<Address>,
+    /// The index of the node to connect to first.
+    pub(crate) first: usize,
+    /// The session to resume, and the number of its next command.
+    pub(crate) session: Option<(String, u32)>,
+    /// The command; `None` if commands come from standard input.
+    pub(crate) command: Option<String>,
+}
+
+pub(crate) fn parse_id(word: &str) -> Result<NodeId, String> {
+    word.trim().parse().ok().and_then(NodeId::new).ok_or_else(|| format!("{word} is not a node id: use 0 to 31"))
+}
+
+pub(crate) fn parse_timeout(word: &str) -> Result<Duration, String> {
+    let wrong = |_| format!("{word} is not a timeout: use milliseconds from 1 to {}, such as 1000", u32::MAX);
+    let milliseconds: NonZeroU32 = word.trim().parse().map_err(wrong)?;
+    Ok(Duration::from_millis(milliseconds.get().into()))
+}
+
+/// Joins the arguments that are no options to a command; `None` if there are none.
+pub(crate) fn parse_command(words: &[String]) -> Result<Option<String>, String> {
+    match words.first() {
+        Some(word) if word.contains(':') && !word.contains(char::is_whitespace) => {
+            Err(format!("{word} is not a command: if it belongs to --peers, put the list in quotes"))
+        }
+        first => Ok(first.map(|_| words.join(" "))),
+    }
+}

@@ -1,0 +1,230 @@
+//! The server for clients: one line of text for each request and each reply, over TCP. Every node
+//! serves clients.
+//!
+//! The guide describes the protocol, and how it may change: `drivers/guide/protocol.md` in the
+//! repository, or `quoring::guide::protocol`.
+
+use std::cell::Cell;
+use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use embassy_futures::select::{Either, select};
+use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
+use embassy_sync::semaphore::{FairSemaphore, Semaphore};
+use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use quoring::event_loop::{LoopClock, TcpStream};
+use quoring::{Clock, Duration, Lost, Members, MembersError, Node, ProposeError, Refused, Response, SessionId};
+
+use super::applier::map;
+use super::command::{MapCommand, check_key};
+use super::messages::one_line;
+use super::node::{CLIENTS, Host};
+use super::options::parse_id;
+use super::status;
+use super::stop::is_stopping;
+use super::text::MARK;
+
+/// The version of the protocol.
+const VERSION: u32 = 2;
+
+/// Size in bytes of the longest line.
+const LINE_LIMIT: u64 = 2048;
+
+/// How long a client waits on a node without a leader. Then it can try another node.
+const TIMEOUT: Duration = Duration::from_millis(2000);
+
+/// The places for commands that wait on this node, and a queue for up to 256 more. If these were
+/// told to retry at once, their clients would keep a busy node from its work.
+static PLACES: FairSemaphore<CriticalSectionRawMutex, 256> = FairSemaphore::new(CLIENTS);
+
+/// How long a command stays in that queue. Then the node refuses it if it is still full.
+const QUEUE_TIME: Duration = Duration::from_millis(100);
+
+/// The number of commands that have no reply yet.
+static COMMANDS: AtomicUsize = AtomicUsize::new(0);
+
+/// One of these. Its connection may be closed at any time.
+struct CountedCommand;
+
+impl CountedCommand {
+    fn new() -> Self {
+        COMMANDS.fetch_add(1, Ordering::Relaxed);
+        Self
+    }
+}
+
+impl Drop for CountedCommand {
+    fn drop(&mut self) {
+        COMMANDS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Service {
+    node: Node<'static, Host>,
+    clock: LoopClock,
+}
+
+/// A reply other than `ok`.
+enum Failure {
+    Refused(String),
+    Retry(String),
+    Lost(String),
+}
+
+impl Service {
+    pub(crate) const fn new(node: Node<'static, Host>, clock: LoopClock) -> Self {
+        Self { node, clock }
+    }
+
+    /// Returns the number of commands that have no reply yet.
+    pub(crate) fn commands() -> usize {
+        COMMANDS.load(Ordering::Relaxed)
+    }
+
+    /// Serves a client until it leaves, and notes the time of each request.
+    pub(super) async fn serve(&self, client: TcpStream, last_request: &Cell<Instant>) -> io::Result<()> {
+        let (mut client, mut line) = (BufReader::new(client), Vec::new());
+        while read_line(&mut client, &mut line).await? {
+            last_request.set(Instant::now());
+            let reply = if line.ends_with(b"\n") {
+                self.reply(&line).await
+            } else {
+                while read_line(&mut client, &mut line).await? && !line.ends_with(b"\n") {}
+                Err(refuse(format!("the line is longer than {LINE_LIMIT} bytes or has no end")))
+            };
+            let reply = match reply {
+                Ok(response) => format!("ok {response}\n"),
+                Err(Failure::Refused(reason)) => format!("refused {}\n", one_line(&reason)),
+                Err(Failure::Retry(reason)) => format!("retry {reason}\n"),
+                Err(Failure::Lost(reason)) => format!("lost {reason}\n"),
+            };
+            client.write_all(reply.as_bytes()).await?;
+        }
+        Ok(())
+    }
+
+    async fn reply(&self, line: &[u8]) -> Result<String, Failure> {
+        let line = str::from_utf8(line).map_err(|_| refuse("the line is not valid UTF-8"))?;
+        // Editors on Windows begin a file with a byte order mark.
+        let line = line.trim_start_matches(MARK).trim();
+        let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
+        match (word, rest.trim()) {
+            ("version", "") => Ok(VERSION.to_string()),
+            ("open", "") => Ok(self.with_timeout(self.node.session()).await?.id().to_string()),
+            ("status", "") => Ok(status::line(self.node)),
+            ("version" | "open" | "status", _) => Err(refuse(format!("usage: {word}"))),
+            ("in", _) if is_stopping() => Err(Failure::Retry("this node is stopping".into())),
+            ("in", request) => {
+                let (session, number, command) = parse_write(request).map_err(refuse)?;
+                let _place = select(PLACES.acquire(1), self.sleep(QUEUE_TIME)).await;
+                let _counted = CountedCommand::new();
+                let response = self.with_timeout(self.execute(session, number, command)).await;
+                Ok(String::from_utf8_lossy(&response?).into())
+            }
+            ("close", session) => {
+                self.node.resume_session(session.parse().map_err(|_| refuse("usage: close SESSION"))?, 1).release();
+                Ok("closed".into())
+            }
+            ("get", key) if key.is_empty() || key.contains(' ') => Err(refuse("usage: get KEY")),
+            ("get", key) => {
+                check_key(key).map_err(refuse)?;
+                self.with_timeout(self.node.read()).await?; // until the map is up to date
+                Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
+            }
+            // Only the leader can change the voters. The client asks all nodes for it.
+            ("members", ids) => {
+                let voters = ids.split(',').map(str::trim).map(parse_id).collect::<Result<_, _>>().map_err(refuse)?;
+                self.with_timeout(self.node.set_members(Members::voters(voters))).await?;
+                Ok(voters.to_string())
+            }
+            _ => {
+                MapCommand::parse(line).map_err(refuse)?;
+                Err(refuse(format!("{word} needs a session: use open, then in SESSION NUMBER {line}")))
+            }
+        }
+    }
+
+    /// Executes a command in a session. After a timeout it may still take effect. The client can
+    /// safely send it again, to any node.
+    async fn execute(&self, session: SessionId, number: u32, command: &str) -> Result<Response, ProposeError> {
+        let snapshot = self.node.status().snapshot;
+        match self.node.resume_session(session, number).propose(command.as_bytes()).await {
+            // Clients rely on it that an attempt which finds its session expired had no effect.
+            // But a snapshot from the leader may cover both the command and the expiry.
+            Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
+                Err(ProposeError::Lost(Lost::Superseded))
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Waits for an outcome for a limited time. If there is none, or the node cannot take the
+    /// request now, the reason says what the node waits for.
+    async fn with_timeout<T>(&self, call: impl Future<Output = Result<T, impl Into<Failure>>>) -> Result<T, Failure> {
+        let reason = match select(call, self.sleep(TIMEOUT)).await {
+            Either::First(outcome) => match outcome.map_err(Into::into) {
+                Err(Failure::Retry(reason)) => reason,
+                outcome => return outcome,
+            },
+            Either::Second(()) => "the request is not complete yet".into(),
+        };
+        let wait = status::wait(self.node).map(|wait| format!("; node {} {wait}", self.node.status().id));
+        Err(Failure::Retry(reason + &wait.unwrap_or_default()))
+    }
+
+    pub(super) async fn sleep(&self, duration: Duration) {
+        self.clock.sleep_until(self.clock.now() + duration).await;
+    }
+}
+
+/// Reads a line, or as much of it as the limit allows. Returns `false` at the end of the input.
+async fn read_line(client: &mut BufReader<TcpStream>, line: &mut Vec<u8>) -> io::Result<bool> {
+    line.clear();
+    Ok(client.take(LINE_LIMIT).read_until(b'\n', line).await? > 0)
+}
+
+/// Parses `SESSION NUMBER COMMAND`.
+fn parse_write(request: &str) -> Result<(SessionId, u32, &str), String> {
+    let mut words = request.splitn(3, ' ');
+    let session = words.next().and_then(|word| word.parse().ok());
+    let number = words.next().and_then(|word| word.parse().ok()).filter(|&number| number > 0);
+    let session = session.ok_or("usage: in SESSION NUMBER COMMAND; use open to get a session")?;
+    let number = number.ok_or("NUMBER must be 1 for the first command of a session, then 2, 3, ...")?;
+    let command = words.next().unwrap_or_default();
+    MapCommand::parse(command).map(|_| (session, number, command))
+}
+
+fn refuse(reason: impl ToString) -> Failure {
+    Failure::Refused(reason.to_string())
+}
+
+impl From<ProposeError> for Failure {
+    fn from(error: ProposeError) -> Self {
+        match error {
+            ProposeError::Refused(refused) => refused.into(),
+            ProposeError::Lost(lost @ (Lost::SessionExpired | Lost::Superseded)) => Self::Lost(lost.to_string()),
+            ProposeError::Lost(lost) => Self::Retry(lost.to_string()),
+        }
+    }
+}
+
+impl From<MembersError> for Failure {
+    fn from(error: MembersError) -> Self {
+        match error {
+            MembersError::Refused(refused) => refused.into(),
+            MembersError::UnknownNodes(_) | MembersError::NoVoters | MembersError::NoQuorum => refuse(error),
+            _ => Self::Retry(error.to_string()),
+        }
+    }
+}
+
+impl From<Refused> for Failure {
+    fn from(refused: Refused) -> Self {
+        match refused {
+            Refused::TooLarge { .. } | Refused::Rejected(_) => refuse(refused),
+            _ => Self::Retry(refused.to_string()),
+        }
+    }
+}
