@@ -42,6 +42,9 @@ pages! {
     /// How to use Quoring from C and C++.
     c: "guide/c.md"
 
+    /// How to get from the C library to a product on a board.
+    c_ports: "guide/c-ports.md"
+
     /// What differs between chips: flash, timeouts, links, ids and watchdogs.
     board: "guide/board.md" {
         /// Programs for boards that you can buy.

@@ -74,6 +74,7 @@ class Board {
     // The cache is never busy.
     mcu.peripherals[FLASH_CONTROL] = { readUint32: () => 0, writeUint32Atomic: () => {} };
     mcu.uart.forEach(completeUart);
+    for (const pio of mcu.pio) pio.run = () => this.stepPio(pio);
     mcu.gpio[BUTTON].setInputValue(true);
     STRAPS.forEach((pin, board) => pin && mcu.gpio[pin].setInputValue(board !== id));
     mcu.core.SP = 0x20042000;
@@ -93,6 +94,15 @@ class Board {
         clock.tick(core.executeInstruction() * CYCLE);
       }
     }
+  }
+
+  /** Runs one state machine at the rate of its divider. The emulator would use the host's time. */
+  stepPio(pio) {
+    const machine = pio.machines.find(({ enabled }) => enabled);
+    if (!machine) return;
+    machine.step();
+    pio.checkChangedPins();
+    this.after(machine.clockDivInt * CYCLE, () => this.stepPio(pio));
   }
 
   get lamp() {

@@ -8,20 +8,14 @@ busy host changes nothing. `QUORING_LONG=1` adds many commands, and a blank boar
 """
 
 import os
-import re
-import subprocess
 import sys
-import tempfile
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-RENODE = HERE.parents[2] / "target/renode"
+from monitor import BOOLEANS, HERE, Monitor, address_of, start_renode
 
 # The seconds in which the lamps must follow: a dozen of the longest election timeouts.
 PATIENCE = 60
-
-BOOLEANS = {"True": True, "False": False}
 
 
 @dataclass(frozen=True)
@@ -75,48 +69,6 @@ EXAMPLES = {
 }
 
 
-class Monitor:
-    """Renode, which takes commands through a pipe. It keeps its settings in `folder`."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        paths = {"CONDA_PREFIX": RENODE, "DOTNET_ROOT": RENODE / "lib/dotnet", "XDG_CONFIG_HOME": folder, "TMPDIR": folder}
-        self.process = subprocess.Popen(
-            [RENODE / "bin/renode", "--disable-gui", "--console", "--plain", "--hide-log"],
-            cwd=RENODE / "share/renode-cli",
-            env=os.environ | {name: str(path) for name, path in paths.items()},
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-        )
-
-    def ask(self, command: str) -> str:
-        """Runs a command, and returns the last line of its answer."""
-        assert self.process.stdin
-        assert self.process.stdout
-        print(command, 'echo "done"', sep="\n", file=self.process.stdin, flush=True)
-        lines = [""]
-        for line in map(str.strip, self.process.stdout):
-            if line == "done":
-                break
-            if line and not line.endswith((command, 'echo "done"')):
-                lines.append(line)
-        else:
-            sys.exit(f"Renode has ended at `{command}`:" + "\n".join(lines))
-        answer = "\n".join(lines)
-        assert "error" not in answer.lower(), f"`{command}` has failed:{answer}"
-        return lines[-1]
-
-    def run(self, seconds: float) -> None:
-        self.ask(f'emulation RunFor "{seconds}"')
-
-
-def panic_handler(program: Path) -> int:
-    symbols = subprocess.check_output(["arm-none-eabi-nm", program], text=True)
-    [address] = re.findall(r"^(\w+) . \w*rust_begin_unwind$", symbols, re.MULTILINE)
-    return int(address, 16)
-
-
 class Board:
     def __init__(self, monitor: Monitor, program: Path, number: int) -> None:
         self.monitor = monitor
@@ -129,7 +81,8 @@ class Board:
         self.ask(f"sysbus WriteDoubleWord {self.example.unique_id} {1000 + number}")
         self.ask(f"connector Connect sysbus.{self.example.port} link")
         # A program that has panicked spins, which would take long to emulate.
-        self.ask(f'cpu AddHook {panic_handler(program)} "self.IsHalted = True"')
+        panic_handler = address_of(program, r"\w*rust_begin_unwind")
+        self.ask(f'cpu AddHook {panic_handler} "self.IsHalted = True"')
         self.erase()
         self.switch_off()
 
@@ -137,9 +90,8 @@ class Board:
         return self.monitor.ask(f'mach set "board{self.number}"; {command}')
 
     def erase(self) -> None:
-        blank = self.monitor.folder / "blank"
-        blank.write_bytes(b"\xff" * len(self.example.log))
-        self.ask(f'sysbus LoadBinary "{blank}" {self.example.log.start}')
+        log = self.example.log
+        self.ask(f'sysbus LoadBinary "{self.monitor.blank(len(log))}" {log.start}')
 
     def switch_on(self, grounded_pins: int | None = None) -> None:
         """Starts the program. Unless other bits are given, the id pins show the board's number."""
@@ -179,11 +131,6 @@ class Cluster:
         self.monitor = monitor
         self.is_lit = False
         example = EXAMPLES[program.name]
-        monitor.ask("logLevel 3")
-        monitor.ask("emulation SetSeed 1")
-        monitor.ask("emulation SetGlobalSerialExecution true")
-        monitor.ask("emulation SetGlobalAdvanceImmediately true")
-        monitor.ask('emulation SetGlobalQuantum "0.002"')
         monitor.ask(f"emulation {example.create_link}")
         monitor.ask(f'include "{HERE / example.model}"')
         self.boards = [Board(monitor, program, number) for number in range(3)]
@@ -273,16 +220,11 @@ def main() -> None:
     if os.environ.get("QUORING_LONG") == "1":
         tests += [each_of_many_commands_takes_effect_once, a_blank_board_gets_the_state]
     tests.append(the_state_survives_a_power_cut_of_all_boards)
-    with tempfile.TemporaryDirectory() as folder:
-        monitor = Monitor(Path(folder))
-        try:
-            cluster = Cluster(monitor, program)
-            for test in tests:
-                test(cluster)
-                print(f"{program.name}: {test.__name__.replace('_', ' ')}", flush=True)
-        finally:
-            monitor.process.kill()
-            monitor.process.wait()
+    with start_renode() as monitor:
+        cluster = Cluster(monitor, program)
+        for test in tests:
+            test(cluster)
+            print(f"{program.name}: {test.__name__.replace('_', ' ')}", flush=True)
 
 
 if __name__ == "__main__":

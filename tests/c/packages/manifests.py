@@ -15,7 +15,8 @@ packages, scratch, version = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
 folders = list(packages.glob("*/*"))
 assert len(folders) == 6, folders
 for package in folders:
-    for name in ["quoring.h", "quoring_serial.h", "quoring.c", "LICENSE-MIT", "LICENSE-APACHE", "THIRD-PARTY"]:
+    extras = ["quoring_stm32.h", "quoring_test.h", "battery.c", "c-ports.md"]
+    for name in [*extras, "quoring.h", "quoring_serial.h", "quoring.c", "LICENSE-MIT", "LICENSE-APACHE", "THIRD-PARTY"]:
         assert list(package.rglob(name)), f"{package} has no {name}"
     assert (package / "README.md").read_text().count("\n## ") == 2, f"the README of {package} lacks a section"
 
@@ -32,6 +33,7 @@ build = YAML().load(module / "zephyr/module.yml")["build"]
 assert (module / build["cmake"] / "CMakeLists.txt").is_file()
 kconfig = kconfiglib.Kconfig(str(module / build["kconfig"]))
 assert kconfig.syms["QUORING"].assignable == (0, 2) and not kconfig.warnings
+assert not kconfiglib.Kconfig(str(packages / "esp-idf/quoring/Kconfig")).warnings
 
 # The real list of licences would be downloaded.
 licences = {"licenses": [{"licenseId": "MIT"}, {"licenseId": "Apache-2.0"}]}

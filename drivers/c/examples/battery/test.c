@@ -45,9 +45,6 @@ static quoring_rig_t *new_rig(quoring_rig_config_t config)
 {
     config.size = sizeof config;
     config.nodes = NODES;
-#ifdef WITH_WITNESS
-    config.has_witness = true;
-#endif
     config.can = battery_bus;
     config.cycle_us = CYCLE_US;
     config.boot = boot;

@@ -1,4 +1,4 @@
-# The file that `find_package(quoring)` reads. It defines the target `quoring::quoring`.
+# The file that `find_package(quoring)` reads. It defines `quoring::quoring` and the ports.
 if(TARGET quoring::quoring)
   return()
 endif()
@@ -28,6 +28,7 @@ else()
     "with add_subdirectory(drivers/c).")
   return()
 endif()
+include("${quoring_PREFIX}/ports/ports.cmake")
 if(NOT quoring_FIND_QUIETLY)
   message(STATUS "Quoring: using ${quoring_LIBRARY}")
 endif()

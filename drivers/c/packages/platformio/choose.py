@@ -1,4 +1,5 @@
 """Tells PlatformIO to link the library that fits the board, or else to compile `src/quoring.c`.
+It also adds the ports that the option `custom_quoring_ports` names.
 
 That file refuses a processor that it does not support, and says why. This script must not stop the
 build, because PlatformIO runs it also for environments that do not use Quoring.
@@ -26,9 +27,22 @@ preprocessed = subprocess.run(command, cwd=project, stdout=subprocess.PIPE, text
 chosen = re.search(r'quoring_target "(.+)"', preprocessed)
 folder = os.path.join(root, "lib", chosen[1] if chosen else "none")
 
+sources = ["-<*>"]
+for port in env.GetProjectOption("custom_quoring_ports", "").replace(",", " ").split():
+    if port.startswith("stm32"):
+        env.Append(CPPDEFINES=[f"QUORING_{port.upper()}"])
+        sources.append("+<ports/stm32/*.c>")
+    elif port == "freertos":
+        sources += ["+<ports/freertos/*.c>", "+<ports/common/*.c>"]
+    elif port in ("fram", "linux", "check_port"):
+        sources.append(f"+<ports/{port}/*.c>")
+    else:
+        print(f"Quoring has no port `{port}` for PlatformIO. Its README lists those for custom_quoring_ports.")
+
 if os.path.isdir(folder):
     env.Append(LIBPATH=[folder], LIBS=["quoring"])
-    env.Replace(SRC_FILTER=["-<*>"])
 else:
     # Also in a debug build, which would need much more flash and stack.
     env.Append(CCFLAGS=["-Os"])
+    sources.append("+<quoring.c>")
+env.Replace(SRC_FILTER=sources)

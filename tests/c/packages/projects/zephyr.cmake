@@ -2,8 +2,8 @@
 # each library as a whole archive.
 add_library(zephyr_interface INTERFACE)
 
-function(zephyr_include_directories folder)
-  target_include_directories(zephyr_interface INTERFACE "${folder}")
+function(zephyr_include_directories)
+  target_include_directories(zephyr_interface INTERFACE ${ARGN})
 endfunction()
 
 function(zephyr_library_import name path)
@@ -19,8 +19,8 @@ macro(zephyr_library_named name)
   set_property(GLOBAL APPEND PROPERTY ZEPHYR_LIBS ${name})
 endmacro()
 
-function(zephyr_library_sources source)
-  target_sources(${ZEPHYR_CURRENT_LIBRARY} PRIVATE "${source}")
+function(zephyr_library_sources)
+  target_sources(${ZEPHYR_CURRENT_LIBRARY} PRIVATE ${ARGN})
 endfunction()
 
 function(zephyr_library_compile_options option)

@@ -1,0 +1,48 @@
+/* The port for ESP-IDF 5. CONFIG_QUORING_PORT adds it, with quoring_task.h. The chapter "Ports for
+ * C" says on what it has run. */
+#ifndef QUORING_ESP_H
+#define QUORING_ESP_H
+
+#include "quoring_can.h"
+#include "quoring_task.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Sets clock, chip id, random number and flash in `config`, and does quoring_task_open(). The clock
+ * is esp_timer_get_time(), so do not use light sleep with a lease. The number is truly random only
+ * while the radio is on, or after bootloader_random_enable().
+ *
+ * Returns QUORING_E_FLASH unless the partition table has a line with this label and without the
+ * flag `encrypted`, such as:   quoring, data, undefined, , 40K */
+int quoring_esp_open(quoring_config_t *config, const char *partition_label);
+
+/* Makes a pin the output, and sets it low. It floats after a reset, so pull it down. */
+int quoring_esp_output(int pin);
+
+/* Keeps that pin high until this time, for a minute at most. An interrupt in RAM ends the output,
+ * also during an erase, but not while the program hangs with interrupts off. */
+void quoring_esp_drive_until(uint64_t end_us);
+
+/* Takes a frame of another device, within quoring_poll(). `flags` are those of quoring_can_t. */
+typedef void quoring_esp_listener_t(const quoring_can_frame_t *frame, uint8_t flags);
+
+/* Installs the driver `driver/twai.h` for the identifiers and the bit rate in `can`, and fills in
+ * the rest of it for quoring_add_can(). Without a `listener`, the controller drops the frames of
+ * other devices. Send your own with twai_transmit(). A second call keeps the driver as it is.
+ *
+ * Returns QUORING_E_BUS if the driver fails, for CAN FD, and for other rates than 50, 100, 125,
+ * 250, 500, 800 and 1000 kbit/s. */
+int quoring_esp_twai(quoring_can_t *can, int tx_pin, int rx_pin, quoring_esp_listener_t *listener);
+
+/* Makes ESP-NOW the link, and takes its callback for received frames. Start Wi-Fi first: as a
+ * station, without power saving, and on the same channel on all boards. All frames are broadcast,
+ * so a new board needs no address, and the cluster needs a `key`. `frame` is at most 240, which is
+ * also the default. Returns QUORING_E_BUS if ESP-NOW does not start. */
+int quoring_esp_now(quoring_config_t *config);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

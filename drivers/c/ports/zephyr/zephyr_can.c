@@ -1,0 +1,106 @@
+/* CAN. Zephyr promises no order among the frames in a controller, so it gets one at a time. */
+#include <string.h>
+#include <zephyr/drivers/can.h>
+#include <zephyr/kernel.h>
+
+#include "quoring_zephyr.h"
+
+#if DT_HAS_CHOSEN(zephyr_canbus)
+
+static const struct device *const controller = DEVICE_DT_GET(DT_CHOSEN(zephyr_canbus));
+static K_SEM_DEFINE(may_send, 1, 1);
+K_MSGQ_DEFINE(quoring_received, sizeof(struct can_frame), CONFIG_QUORING_CAN_FRAMES, 4);
+static uint8_t frame_flags;
+static int filter_id = -1;
+
+static void on_received(const struct device *device, struct can_frame *frame, void *context)
+{
+    ARG_UNUSED(device);
+    ARG_UNUSED(context);
+    if (frame->flags & CAN_FRAME_RTR) return;
+    k_msgq_put(&quoring_received, frame, K_NO_WAIT);
+    quoring_task_wake();
+}
+
+static void on_sent(const struct device *device, int error, void *context)
+{
+    ARG_UNUSED(device);
+    ARG_UNUSED(error);
+    ARG_UNUSED(context);
+    k_sem_give(&may_send);
+    quoring_task_wake();
+}
+
+static int send_frame(void *context, const quoring_can_frame_t *frame)
+{
+    ARG_UNUSED(context);
+    if (k_sem_take(&may_send, K_NO_WAIT) != 0) return QUORING_BUSY;
+    struct can_frame message = {.id = frame->id, .dlc = can_bytes_to_dlc(frame->size), .flags = frame_flags};
+    memcpy(message.data, frame->data, frame->size);
+    /* Without a callback, it would wait until another device acknowledges the frame. */
+    int error = can_send(controller, &message, K_NO_WAIT, on_sent, NULL);
+    if (error == 0) return QUORING_OK;
+    k_sem_give(&may_send);
+    return error == -EAGAIN ? QUORING_BUSY : QUORING_E_BUS;
+}
+
+static int receive_frame(void *context, quoring_can_frame_t *frame)
+{
+    ARG_UNUSED(context);
+    struct can_frame message;
+    if (k_msgq_get(&quoring_received, &message, K_NO_WAIT) != 0) return QUORING_BUSY;
+    size_t limit = message.flags & CAN_FRAME_FDF ? sizeof message.data : 8;
+    frame->id = message.id;
+    frame->size = (uint8_t)MIN(can_dlc_to_bytes(message.dlc), limit);
+    memcpy(frame->data, message.data, frame->size);
+    return QUORING_OK;
+}
+
+/* The drivers recover from bus-off, unless the program has chosen CAN_MODE_MANUAL_RECOVERY. */
+static int bus_state(void *context)
+{
+    ARG_UNUSED(context);
+    enum can_state state;
+    if (can_get_state(controller, &state, NULL) != 0 || state == CAN_STATE_STOPPED) return QUORING_BUS_FAILED;
+    if (state != CAN_STATE_BUS_OFF) return state == CAN_STATE_ERROR_PASSIVE ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
+    k_sem_give(&may_send); /* a driver may have dropped the frame without its callback */
+    return QUORING_BUS_OFF;
+}
+
+static int start_controller(const quoring_can_t *can)
+{
+    int error = can_set_bitrate(controller, can->bit_rate);
+    if (error == -EBUSY) return 0; /* it runs already */
+#ifdef CONFIG_CAN_FD_MODE
+    if (error == 0 && (frame_flags & CAN_FRAME_FDF)) error = can_set_mode(controller, CAN_MODE_FD);
+    if (error == 0 && (frame_flags & CAN_FRAME_BRS)) error = can_set_bitrate_data(controller, can->data_bit_rate);
+#endif
+    return error == 0 ? can_start(controller) : error;
+}
+
+int quoring_zephyr_can(quoring_can_t *can)
+{
+    bool is_extended = can->flags & QUORING_CAN_EXTENDED;
+    const struct can_filter filter = {
+        .id = can->first_id,
+        .mask = QUORING_CAN_MASK & (is_extended ? CAN_EXT_ID_MASK : CAN_STD_ID_MASK),
+        .flags = is_extended ? CAN_FILTER_IDE : 0,
+    };
+    frame_flags = is_extended ? CAN_FRAME_IDE : 0;
+    if (can->flags & QUORING_CAN_FD) {
+        if (CAN_MAX_DLEN < 64) return QUORING_E_BUS; /* it needs CONFIG_CAN_FD_MODE */
+        frame_flags |= CAN_FRAME_FDF | (can->data_bit_rate > can->bit_rate ? CAN_FRAME_BRS : 0);
+    }
+    if (!device_is_ready(controller)) return QUORING_E_BUS;
+    if (filter_id >= 0) can_remove_rx_filter(controller, filter_id);
+    filter_id = can_add_rx_filter(controller, on_received, NULL, &filter);
+    if (filter_id < 0 || start_controller(can) != 0) return QUORING_E_BUS;
+    can->option.size = sizeof *can;
+    can->keeps_order = true;
+    can->send = send_frame;
+    can->receive = receive_frame;
+    can->state = bus_state;
+    return QUORING_OK;
+}
+
+#endif

@@ -1,0 +1,61 @@
+/* A button on any board switches the lamps of all three. A lamp is the port's output, and the
+ * program never switches it off: it goes dark only if the one-shot timer works. */
+#include "pico/stdlib.h"
+
+#include "quoring_check_port.h"
+#include "quoring_pico.h"
+
+enum { NODES = 3, FRAME = 256, LOG_PAGES = 3, LOG_OFFSET = 1 << 20, SECTOR = 4096 };
+enum { STRAP_1 = 14, STRAP_2 = 15, BUTTON = 16, LAMP = 25 };
+enum { CYCLE_US = 20000, AFTERGLOW_US = 200000, SHORTEST_ERASE_US = 20000 };
+
+static QUORING_MEMORY(memory, NODES, FRAME, LOG_PAGES, 4);
+static bool is_lit;
+
+static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
+{
+    (void)context, (void)command, (void)size, (void)response;
+    is_lit = !is_lit;
+    return 0;
+}
+
+static bool is_grounded(unsigned pin)
+{
+    gpio_init(pin);
+    return !gpio_get(pin);
+}
+
+static void open_port(quoring_config_t *config)
+{
+    hard_assert(quoring_pico_open(config, 0, 5 * SECTOR) == QUORING_E_PAGE);
+    hard_assert(quoring_pico_open(config, PICO_FLASH_SIZE_BYTES - SECTOR, 5 * SECTOR) == QUORING_E_PAGE);
+    hard_assert(quoring_pico_open(config, LOG_OFFSET, (LOG_PAGES + 2) * SECTOR) == QUORING_OK);
+    uart_init(uart0, 115200);
+    uart_init(uart1, 115200);
+    hard_assert(quoring_pico_uart(config, uart0, (config->id + 1) % NODES) == QUORING_OK);
+    hard_assert(quoring_pico_uart(config, uart1, (config->id + 2) % NODES) == QUORING_OK);
+    hard_assert(quoring_pico_output(LAMP) == QUORING_OK);
+
+    char text[256];
+    int result = quoring_check_port(config, SHORTEST_ERASE_US, text, sizeof text);
+    hard_assert(result == QUORING_OK || result == QUORING_E_NOT_BLANK);
+}
+
+int main(void)
+{
+    quoring_config_t config = {.size = sizeof config, .cluster = 1, .nodes = NODES, .frame = FRAME};
+    config.id = is_grounded(STRAP_1) + 2 * is_grounded(STRAP_2);
+    config.app = (quoring_app_t){.apply = apply, .state = &is_lit, .state_size = sizeof is_lit};
+    open_port(&config);
+    quoring_t *node;
+    hard_assert(quoring_start(&node, memory, sizeof memory, &config) == QUORING_OK);
+    for (bool was_pressed = false;;) {
+        bool is_pressed = is_grounded(BUTTON);
+        if (is_pressed && !was_pressed) quoring_forget(node, quoring_submit(node, "x", 1));
+        was_pressed = is_pressed;
+        uint64_t next = quoring_poll(node);
+        uint64_t now = time_us_64();
+        if (is_lit) quoring_pico_drive_until(now + AFTERGLOW_US);
+        quoring_pico_sleep_until(MIN(next, now + CYCLE_US));
+    }
+}
