@@ -49,7 +49,9 @@ pub fn build(name: &str, features: Features) -> Result<PathBuf> {
         format!("-DQUORING_CARGO_DIR={}", cargo_folder.display()),
     ];
     let source = setup::source("tests/boards/c");
-    setup::run(Command::new("cmake").arg("-S").arg(source).arg("-B").arg(&folder).args(options).args(features.options()))?;
+    setup::run(
+        Command::new("cmake").arg("-S").arg(source).arg("-B").arg(&folder).args(options).args(features.options()),
+    )?;
     setup::run(Command::new("cmake").arg("--build").arg(&folder).args(["--target", name]))?;
     Ok(folder.join(name).with_extension("elf"))
 }

@@ -1,7 +1,7 @@
 //! Comparison of the application's state on all nodes.
 
-use quoring_core::{LogIndex, divide};
 use quoring_core::wire::StateDigest;
+use quoring_core::{LogIndex, divide};
 use quoring_ring::Crc32c;
 
 use super::Applier;
@@ -43,8 +43,7 @@ pub struct DigestWriter {
 }
 
 impl Comparison {
-    pub(super) const NONE: Self =
-        Self { interval: 0, on_difference: OnDifference::Report, next: 0, is_due: false };
+    pub(super) const NONE: Self = Self { interval: 0, on_difference: OnDifference::Report, next: 0, is_due: false };
 
     /// Handles that a command was applied.
     pub(super) fn handle_command(&mut self, index: LogIndex) {

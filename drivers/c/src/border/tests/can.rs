@@ -12,7 +12,7 @@ use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{Can, CanBuffers, CanConfig, SealedCan};
 use quoring::transport::sealed::SipMac;
 use quoring::{Config, NodeSet};
-use quoring_kit::{Boxed, CLUSTER, MIXED, Nodes, Random, Drive, clock, leak, ms, node_id, reset_time, sleep, until};
+use quoring_kit::{Boxed, CLUSTER, Drive, MIXED, Nodes, Random, clock, leak, ms, node_id, reset_time, sleep, until};
 
 use self::bus::{Bus, Controller, Port};
 use self::c_board::CBoard;

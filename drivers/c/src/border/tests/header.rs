@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
-use crate::code::Code;
 use crate::additions::can::{EXTENDED, FD, RawCan, RawCanFrame};
 use crate::additions::digests::{NO_DIGESTS, RawDigests};
 use crate::additions::rs485::RawRs485;
@@ -12,12 +11,20 @@ use crate::additions::time::RawTime;
 use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
 use crate::border::Addition;
+use crate::code::Code;
+use crate::config::{RawAdditions, RawApp, RawConfig, RawFlash, RawHooks, RawLink};
 use crate::counters::RawCounter;
-use crate::config::{RawAdditions, RawHooks, RawApp, RawConfig, RawFlash, RawLink};
 use crate::functions::VERSION;
 use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
 
-const HEADERS: &str = concat!(include_str!("../../../include/quoring.h"),include_str!("../../../include/quoring_can.h"),include_str!("../../../include/quoring_rs485.h"),include_str!("../../../include/quoring_time.h"),include_str!("../../../include/quoring_updates.h"),include_str!("../../../include/quoring_witness.h"),);
+const HEADERS: &str = concat!(
+    include_str!("../../../include/quoring.h"),
+    include_str!("../../../include/quoring_can.h"),
+    include_str!("../../../include/quoring_rs485.h"),
+    include_str!("../../../include/quoring_time.h"),
+    include_str!("../../../include/quoring_updates.h"),
+    include_str!("../../../include/quoring_witness.h"),
+);
 
 /// Adds conditions in C for the size of a structure, and for the offset of each field. A field that
 /// has another name in Rust is followed by that name.

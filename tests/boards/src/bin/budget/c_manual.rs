@@ -46,7 +46,10 @@ pub(crate) fn measure(flag: &[&str]) -> Result<()> {
         let stated = stated.with_context(|| format!("the manual has no row `{name}`"))?;
         for (cell, bytes) in stated.split('|').skip(2).zip(sizes) {
             let limit = (number(cell.trim()) * 1000.0) as u64 + STEP;
-            ensure!(flag != ["--check"] || !has_grown(bytes, limit), "the manual says {stated}: update it with `--write`");
+            ensure!(
+                flag != ["--check"] || !has_grown(bytes, limit),
+                "the manual says {stated}: update it with `--write`"
+            );
         }
         manual = manual.replace(stated, &measured);
     }

@@ -61,10 +61,10 @@ fn main() -> Result<()> {
             measure("budget small", small::rows, flag)
         }
         ["c", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => {
-measure("budget c", c::rows, flag)?;
-println!();
-c_manual::measure(flag)
-}
+            measure("budget c", c::rows, flag)?;
+            println!();
+            c_manual::measure(flag)
+        }
         _ => bail!("usage: budget [--check | --write | --functions], or budget (c | small) [--check | --write]"),
     }
 }

@@ -45,7 +45,9 @@ impl CBoard {
         let mut node = Handle::NONE;
         let task = if setup.has_witness && port.place == WITNESS {
             let mut witness = Handle::NONE;
-            border::quoring_witness_start(Out(&raw mut witness), memory, MEMORY, In(&raw const config)).check().unwrap();
+            border::quoring_witness_start(Out(&raw mut witness), memory, MEMORY, In(&raw const config))
+                .check()
+                .unwrap();
             executor().spawn(driver.run(move || border::quoring_witness_poll(witness)))
         } else {
             border::quoring_start_abi1(Out(&raw mut node), memory, MEMORY, In(&raw const config)).check().unwrap();
