@@ -95,12 +95,11 @@ static void check_pointers(const board_t *board, bytes_t state)
     }
 }
 
-static const char *likely_cause(const board_t *board, const outcome_t *first, uint8_t firmware, uint64_t index)
+static const char OTHER_FIRMWARE[] = " Or it is because their firmware differs: new fields must begin at 0, and `apply` "
+                                     "may change them or its rules only if quoring_entry() has the new version.";
+
+static const char *likely_cause(const board_t *board, const outcome_t *first, uint64_t index)
 {
-    if (firmware != board->firmware) {
-        return "Their firmware differs. New fields must begin at 0, and `apply` may change them or its rules only "
-               "if quoring_entry() has the new version.";
-    }
     if (index == 0) return "`boot` must reset the whole state, to the same bytes on all boards and without a pointer.";
     if (board->has_restored || first->has_restored) {
         return "One has restored a snapshot, so `save` or `restore` probably forgets a field.";
@@ -126,9 +125,9 @@ static void compare_state(board_t *board, uint64_t index)
         if (!first->state.bytes || (first != own && !board->app.state)) continue;
         size_t at = first_difference(first->state, state);
         if (at == NO_DIFFERENCE) continue;
-        qrig_fail(board->rig, "the states differ at entry %lu: byte %lu on board %u is not what board %u had. %s",
+        qrig_fail(board->rig, "the states differ at entry %lu: byte %lu on board %u is not what board %u had. %s%s",
                   (unsigned long)index, (unsigned long)at, board->id, first->board,
-                  likely_cause(board, first, firmware, index));
+                  likely_cause(board, first, index), first == own ? "" : OTHER_FIRMWARE);
     }
     board->seen_index = index;
     qrig_copy(&board->seen_state, state.bytes, state.size);
@@ -191,7 +190,7 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t res
         qrig_fail(rig, "`apply` must return the size of its response, at most QUORING_RESPONSE_LIMIT.");
     } else if (!agrees(&first->response, response, response_size)) {
         qrig_fail(rig, "the responses differ at entry %lu: that of board %u is not what board %u gave. %s",
-                  (unsigned long)index, board->id, first->board, likely_cause(board, first, board->firmware, index));
+                  (unsigned long)index, board->id, first->board, likely_cause(board, first, index));
     }
     return response_size;
 }
