@@ -33,6 +33,8 @@
 #pragma GCC diagnostic ignored "-Wunused-but-set-parameter"
 #pragma GCC diagnostic ignored "-Wunused-but-set-variable"
 #pragma GCC diagnostic ignored "-Wmaybe-uninitialized"
+/* Rust gives an empty slice a small number as its address, and never reads there. */
+#pragma GCC diagnostic ignored "-Warray-bounds"
 
 typedef uint8_t u8;
 typedef uint16_t u16;
