@@ -159,10 +159,14 @@ static void call(quoring_t *node)
     free(bytes);
 }
 
+#ifndef SEEDS
+#define SEEDS 6000
+#endif
+
 int main(void)
 {
     unsigned long started = 0;
-    for (world.seed = 0; world.seed < 6000; world.seed++) {
+    for (world.seed = 0; world.seed < SEEDS; world.seed++) {
         quoring_config_t config;
         quoring_t *node;
         uint8_t *state = calloc(100, 1);
@@ -186,6 +190,7 @@ int main(void)
         free(state);
     }
     printf("%lu configurations, %lu starts, %lu commands\n", (unsigned long)world.seed, started, applied);
-    CHECK(started > 4000 && applied > 10000);
+    CHECK(started > SEEDS * 2 / 3);
+    CHECK(applied > SEEDS * 5 / 3);
     return 0;
 }
