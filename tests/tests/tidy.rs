@@ -98,7 +98,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/guide/c.md", "down to # kB of flash", small_relays),
         (
             "drivers/guide/c.md",
-            "has # kB of flash",
+            "| a node | # |",
             kb("five functions and `QUORING_NO_KEY`, library with both: all flash"),
         ),
         ("drivers/guide/c.md", "or # kB with a key", kb("with a key: deepest stack of `quoring_start`")),

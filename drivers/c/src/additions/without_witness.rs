@@ -1,12 +1,11 @@
 //! `quoring_witness.h` in a library without the feature.
 
 pub use self::start as start_without_key;
-use crate::border::{Addition, Extensible, Given, Handle, In, Out};
+pub use crate::border::Handle as WitnessHandle;
+use crate::border::{Addition, Extensible, Given, In, Out};
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::functions::STOPPED;
-
-pub type WitnessHandle = Handle<()>;
 
 pub fn add(config: Extensible, _: In<Addition<u8>>) -> Result<(), Code> {
     config.extend(super::Kind::Witness, |_| Err(Code::E_FEATURE))
@@ -17,7 +16,7 @@ pub const fn memory(_: In<RawConfig>) -> usize {
 }
 
 pub fn start(handle: Out<WitnessHandle>, _: Given, _: usize, _: In<RawConfig>) -> Result<(), Code> {
-    handle.publish(Handle::NONE)?;
+    handle.publish(WitnessHandle::NONE)?;
     Err(Code::E_FEATURE)
 }
 

@@ -10,7 +10,8 @@
 //! budget --functions   prints the instructions per entry and the code by function, and the
 //!                      longest steps
 //! budget small         measures only the node in 128 KiB; also with --check or --write
-//! budget c             measures a node in C and the sizes in its manual; also with --check or --write
+//! budget c             measures a node in C and the sizes in its manual; also with
+//!                      --check or --write
 //! ```
 
 #[cfg(unix)]
