@@ -84,13 +84,14 @@ static void test_the_rules(void)
     quoring_rig_t *rig = new_rig((quoring_rig_config_t){.seed = 1});
     expect(rig, 10 * SECOND, OPEN, "a new cluster leaves the contactor open");
     press(rig, 0);
+    for (int ms = 0; ms < 1000 && quoring_rig_driver(rig) == QUORING_NO_NODE; ms++) check(quoring_rig_run(rig, 1000, 0));
     expect(rig, SECOND, CLOSED, "a button closes it");
     uint8_t first = quoring_rig_driver(rig);
     quoring_rig_power(rig, first, false, QUORING_OLD_FIRMWARE);
     expect(rig, 5 * SECOND, CLOSED, "another board closes it when the first one loses power");
     quoring_rig_power(rig, first, true, QUORING_OLD_FIRMWARE);
     expect(rig, HOLD_US - 7 * SECOND, CLOSED, "it stays closed until the timeout");
-    expect(rig, SECOND + SECOND / 10, OPEN, "it opens at the timeout");
+    expect(rig, SECOND, OPEN, "it opens at the timeout");
 
     press(rig, 1);
     expect(rig, SECOND, CLOSED, "the button of another board closes it, too");

@@ -1,0 +1,318 @@
+#include "bench.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "quoring_check_port.h"
+#include "quoring_task.h"
+
+enum { NODES = 3, CALLER_PRIORITY = -100, COMMANDS = 40, PATIENCE_US = 20 * SECOND };
+
+typedef struct {
+    quoring_t *node;
+    uint32_t sum;
+    queue_t received;
+    uint8_t flash[PAGES * PAGE];
+    QUORING_MEMORY_OF(memory, 32768);
+} board_t;
+
+bool is_output_on;
+
+static const port_t *port;
+static board_t boards[NODES]; /* the first one has the port */
+static quoring_config_t config;
+static queue_t bus = {.capacity = 1, .item_size = sizeof(packet_t)};
+static queue_t finished_callers = {.capacity = QUORING_TASK_CALLERS};
+static bool is_unplugged;
+static bool is_chip_broken;
+static bool must_restart;
+static int erases;
+
+/* ---- The flash chip --------------------------------------------------------------------------- */
+
+bool chip_read(size_t offset, void *bytes, size_t size)
+{
+    assert(offset + size <= PAGES * PAGE);
+    memcpy(bytes, boards->flash + offset, size);
+    return !is_chip_broken;
+}
+
+bool chip_write(size_t offset, const void *bytes, size_t size)
+{
+    if (is_chip_broken) return false;
+    for (size_t at = 0; at < size; at++) boards->flash[offset + at] &= ((const uint8_t *)bytes)[at];
+    return true;
+}
+
+bool chip_erase(size_t offset, size_t size)
+{
+    assert(offset % PAGE == 0);
+    assert(offset < PAGES * PAGE);
+    assert(size == PAGE);
+    memset(boards->flash + offset, 0xFF, size);
+    erases++;
+    return !is_chip_broken;
+}
+
+/* ---- The other nodes -------------------------------------------------------------------------- */
+
+static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
+{
+    ((board_t *)context)->sum++;
+    memcpy(response, command, size);
+    return size;
+}
+
+static quoring_config_t configure(uint8_t id)
+{
+    board_t *board = &boards[id];
+    quoring_app_t app = {.context = board, .apply = apply, .state = &board->sum, .state_size = sizeof board->sum};
+    board->sum = 0;
+    return (quoring_config_t){.size = sizeof config, .cluster = 1, .nodes = NODES, .id = id, .frame = 240, .app = app};
+}
+
+static uint64_t now_us(void *context) { return true_us; }
+
+static int read_ram(void *ram, uint32_t offset, void *bytes, size_t size)
+{
+    memcpy(bytes, (uint8_t *)ram + offset, size);
+    return 0;
+}
+
+static int write_ram(void *ram, uint32_t offset, const void *bytes, size_t size)
+{
+    memcpy((uint8_t *)ram + offset, bytes, size);
+    return 0;
+}
+
+static void pass_to_peers(const board_t *sender, const packet_t *packet)
+{
+    for (board_t *board = boards + 1; board < boards + NODES; board++) {
+        if (board != sender) queue_put(&board->received, packet);
+    }
+}
+
+static int send_packet(const board_t *sender, uint32_t id, const void *bytes, size_t size)
+{
+    packet_t packet = {.id = id, .size = size};
+    memcpy(packet.bytes, bytes, size);
+    if (!queue_put(&bus, &packet)) return QUORING_BUSY;
+    pass_to_peers(sender, &packet);
+    return QUORING_OK;
+}
+
+static int send_datagram(void *board, uint8_t to, const void *bytes, size_t size) { return send_packet(board, 0, bytes, size); }
+static int send_frame(void *board, const quoring_can_frame_t *frame) { return send_packet(board, frame->id, frame->data, frame->size); }
+
+static size_t receive_datagram(void *board, void *bytes, size_t size)
+{
+    packet_t packet;
+    if (!queue_take(&((board_t *)board)->received, &packet, 0)) return 0;
+    memcpy(bytes, packet.bytes, packet.size);
+    return packet.size;
+}
+
+static int receive_frame(void *board, quoring_can_frame_t *frame)
+{
+    packet_t packet;
+    if (!queue_take(&((board_t *)board)->received, &packet, 0)) return QUORING_BUSY;
+    *frame = (quoring_can_frame_t){.id = packet.id, .size = (uint8_t)packet.size};
+    memcpy(frame->data, packet.bytes, packet.size);
+    return QUORING_OK;
+}
+
+static void start_peer(uint8_t id)
+{
+    board_t *board = &boards[id];
+    quoring_config_t peer = configure(id);
+    const quoring_can_t can = {.option.size = sizeof can, .context = board, .first_id = FIRST_ID, .bit_rate = BIT_RATE,
+                               .keeps_order = true, .send = send_frame, .receive = receive_frame};
+    board->received = (queue_t){.capacity = 16, .item_size = sizeof(packet_t)};
+    peer.now_us = now_us;
+    peer.flash = (quoring_flash_t){.context = board->flash, .page_size = PAGE, .word_size = 4, .log_pages = PAGES - 2,
+                                   .snapshot_pages = 1, .overwrites = true, .read = read_ram, .write = write_ram};
+    peer.link = (quoring_link_t){.context = board, .send = send_datagram, .receive = receive_datagram};
+    if (port->has_can) assert(quoring_add_can(&peer, &can) == QUORING_OK);
+    assert(quoring_start(&board->node, board->memory, sizeof board->memory, &peer) == QUORING_OK);
+}
+
+bool bench_send(const packet_t *packet)
+{
+    if (!is_unplugged) pass_to_peers(boards, packet);
+    return !is_unplugged;
+}
+
+void bench_step(void)
+{
+    packet_t packet;
+    for (int id = 1; id < NODES; id++) quoring_poll(boards[id].node);
+    if (queue_take(&bus, &packet, 0) && !is_unplugged) port->deliver(&packet);
+}
+
+/* ---- The tests -------------------------------------------------------------------------------- */
+
+static int submit(uint32_t within_us) { return quoring_task_submit("x", 1, within_us, NULL, NULL); }
+
+static uint32_t locked_sum(void)
+{
+    assert(quoring_task_lock());
+    uint32_t sum = boards->sum;
+    assert(submit(SECOND) == QUORING_E_CONTEXT);
+    quoring_task_unlock();
+    return sum;
+}
+
+static void call_often(void *name)
+{
+    for (uint8_t number = 0; number < COMMANDS; number++) {
+        const uint8_t command[] = {*(uint8_t *)name, number};
+        uint8_t response[QUORING_RESPONSE_LIMIT];
+        size_t size;
+        assert(quoring_task_submit(command, sizeof command, PATIENCE_US, response, &size) == QUORING_OK);
+        assert(size == sizeof command);
+        assert(memcmp(response, command, size) == 0);
+    }
+    queue_put(&finished_callers, NULL);
+}
+
+static void each_task_gets_its_own_responses_while_pages_are_erased(void)
+{
+    static uint8_t names[QUORING_TASK_CALLERS] = {1, 2, 3, 4};
+    erases = 0;
+    for (int caller = 0; caller < QUORING_TASK_CALLERS; caller++) spawn(call_often, &names[caller], CALLER_PRIORITY + 1);
+    sleep_ticks(1);
+    assert(submit(SECOND) == QUORING_E_FULL);
+    for (int caller = 0; caller < QUORING_TASK_CALLERS; caller++) queue_take(&finished_callers, NULL, FOREVER);
+    assert(locked_sum() == QUORING_TASK_CALLERS * COMMANDS);
+    assert(erases > 0);
+}
+
+static void a_call_without_a_majority_ends_in_time_and_has_no_later_effect(void)
+{
+    uint32_t sum = locked_sum();
+    is_unplugged = true;
+    sleep_ticks(5 * SECOND / TICK_US);
+    for (int call = 0; call < 2 * QUORING_TASK_CALLERS; call++) {
+        uint64_t begin = true_us;
+        assert(submit(SECOND / 4) == QUORING_E_EXPIRED);
+        assert(true_us - begin <= SECOND / 4 + 2 * TICK_US);
+    }
+    is_unplugged = false;
+    assert(submit(PATIENCE_US) == QUORING_OK);
+    assert(locked_sum() == sum + 1);
+}
+
+static void a_second_start_ends_the_calls_of_the_first(void)
+{
+    must_restart = true;
+    assert(submit(PATIENCE_US) == QUORING_E_UNKNOWN);
+    sleep_ticks(SECOND / TICK_US);
+    assert(submit(PATIENCE_US) == QUORING_OK);
+}
+
+static void the_node_goes_on_after_bus_off(void)
+{
+    port->fail_bus();
+    assert(submit(PATIENCE_US) == QUORING_OK);
+}
+
+static void the_output_ends_in_time_whenever_an_erase_begins(void)
+{
+    for (uint32_t early_us = ERASE_US / 2; early_us < 3 * ERASE_US; early_us += TICK_US) {
+        port->drive_until(config.now_us(NULL) + SECOND / 4);
+        port->drive_until(config.now_us(NULL) + SECOND);
+        uint64_t end = true_us + SECOND;
+        compute(SECOND / 2);
+        assert(is_output_on);
+        compute(SECOND / 2 - early_us);
+        stall(early_us < ERASE_US ? early_us : ERASE_US);
+        while (true_us < end) compute(STEP_US);
+        assert(!is_output_on);
+    }
+    port->drive_until(UINT64_MAX);
+    assert(is_output_on);
+    port->drive_until(0);
+    assert(!is_output_on);
+}
+
+static void the_clock_runs_through_stalls_and_wraps(void)
+{
+    uint64_t offset = config.now_us(NULL) - true_us;
+    stall(SECOND);
+    sleep_ticks(70 * SECOND / TICK_US);
+    assert(config.now_us(NULL) - true_us == offset);
+}
+
+static void errors_of_the_flash_are_translated(void)
+{
+    const quoring_flash_t *flash = &config.flash;
+    uint64_t word = 0;
+    int result;
+    assert(quoring_task_lock());
+    is_chip_broken = true;
+    assert(flash->read(flash->context, 0, &word, sizeof word) == QUORING_E_FLASH);
+    assert(flash->write(flash->context, 0, &word, sizeof word) == QUORING_E_FLASH);
+    while ((result = flash->erase(flash->context, 0)) == QUORING_BUSY) sleep_ticks(1);
+    assert(result == QUORING_E_FLASH);
+}
+
+static void run_tests(void *context)
+{
+    each_task_gets_its_own_responses_while_pages_are_erased();
+    a_call_without_a_majority_ends_in_time_and_has_no_later_effect();
+    a_second_start_ends_the_calls_of_the_first();
+    if (port->has_can) the_node_goes_on_after_bus_off();
+    if (port->own_test) port->own_test();
+    the_output_ends_in_time_whenever_an_erase_begins();
+    the_clock_runs_through_stalls_and_wraps();
+    sleep_ticks(SECOND / TICK_US);
+    assert(boards[1].sum == locked_sum());
+    errors_of_the_flash_are_translated();
+    exit(0);
+}
+
+static void open_port(void)
+{
+    quoring_can_t can = {.first_id = FIRST_ID, .bit_rate = BIT_RATE};
+    config = configure(0);
+    port->open(&config, &can);
+    if (port->has_can) assert(quoring_add_can(&config, &can) == QUORING_OK);
+    assert(config.chip_id_size > 0);
+    assert(config.random != 0);
+    assert(submit(SECOND) == QUORING_E_TRY_AGAIN);
+}
+
+/* The check waits for the clock in a loop, which takes time on a real chip. */
+static uint64_t slow_now_us(void *context)
+{
+    compute(STEP_US);
+    return config.now_us(context);
+}
+
+static void check_port(void)
+{
+    char text[256];
+    quoring_config_t checked = config;
+    checked.now_us = slow_now_us;
+    int result = quoring_erase_and_check_port(&checked, ERASE_US / 2, text, sizeof text);
+    fputs(text, stderr);
+    assert(result == QUORING_OK);
+}
+
+void bench_run(const port_t *tested)
+{
+    port = tested;
+    for (uint8_t id = 1; id < NODES; id++) start_peer(id);
+    open_port();
+    assert(quoring_format(boards->memory, sizeof boards->memory, &config) == QUORING_OK);
+    check_port();
+    for (bool is_first = true;; is_first = false) {
+        assert(quoring_start(&boards->node, boards->memory, sizeof boards->memory, &config) == QUORING_OK);
+        if (is_first) spawn(run_tests, NULL, CALLER_PRIORITY);
+        while (!must_restart) quoring_task_sleep_until(boards->node, quoring_poll(boards->node));
+        must_restart = false;
+        open_port();
+    }
+}

@@ -1,0 +1,183 @@
+/* The flash of the model. What would harm a real chip ends the test. */
+#include <assert.h>
+#include <string.h>
+
+#include "stm32_test.h"
+
+#define BY_KIND(f4, h7, others) (FAMILY == F4 ? (f4) : FAMILY == H7 ? (h7) : (others))
+#define LOCK BY_KIND(1u << 31, 1u, 1u << 31)
+#define ECCD (1u << 31)
+
+enum { FLASH = BY_KIND(0x40023C00, 0x52002000, 0x40022000), WORD = BY_KIND(4, 32, 8) };
+enum { KEYR = BY_KIND(4, 4, 8), SR = BY_KIND(0x0C, 0x10, 0x10), CR = BY_KIND(0x10, 0x0C, 0x14) };
+enum { CLEAR = FAMILY == H7 ? 0x14 : SR, OPTIONS = BY_KIND(0x14, 0x1C, 0x20), ECCR = 0x18 };
+enum { PG = BY_KIND(1, 2, 1), ERASE = BY_KIND(2, 4, 2), START = BY_KIND(1 << 16, 1 << 7, 1 << 16) };
+enum { BUSY = FAMILY == G0 ? 1 << 18 : BY_KIND(1 << 16, 4, 1 << 16), WRPERR = BY_KIND(16, 1 << 17, 16) };
+enum { CACHE = FAMILY == G0 ? 1 << 9 : 1 << 10, DBECCERR = 1 << 26, ECCC = 1 << 30, LINE = 32 };
+
+bool is_protected;
+bool has_nmi_handler;
+
+static chip_t chip;
+static uint32_t words[512 * KIB];
+static bool is_written[512 * KIB];
+static struct {
+    uint32_t registers[0x200];
+    uint32_t busy_reads;
+    uint32_t torn;        /* the offset of a word; 0 for none */
+    uint32_t cached_line; /* its offset; 0 for none */
+    uint32_t cache[LINE / 4];
+    uint32_t processor_control;
+    uint32_t clocks;
+    bool is_nmi_pending;
+    bool are_faults_masked;
+} state;
+
+/* The caches are on, and a boot loader has left flags of errors. */
+void reset_chip(const chip_t *new_chip)
+{
+    chip = *new_chip;
+    memset(&state, 0, sizeof state);
+    memset(words, 0xFF, sizeof words);
+    memset(is_written, 0, sizeof is_written);
+    for (int bank = 0; bank <= 0x100; bank += 0x100) {
+        state.registers[bank + CR] = LOCK;
+        state.registers[bank + SR] = WRPERR;
+    }
+    state.registers[0] = CACHE;
+    state.registers[OPTIONS] = chip.options;
+    state.processor_control = 1 << 16;
+    has_nmi_handler = true;
+    is_protected = false;
+}
+
+void tear_word(uint32_t offset)
+{
+    state.torn = offset;
+    state.registers[ECCR] = ECCC;
+}
+
+void mask_faults(void) { state.are_faults_masked = true; }
+void unmask_faults(void) { state.are_faults_masked = false; }
+
+void barrier(void)
+{
+    bool is_taken = state.is_nmi_pending && has_nmi_handler;
+    state.is_nmi_pending = false;
+    if (is_taken) assert(quoring_stm32_nmi());
+}
+
+static uint32_t *controller_of(uint32_t offset) { return state.registers + (FAMILY == H7 && offset >= 1024 * KIB ? 0x100 : 0); }
+
+static void reject(uint32_t offset)
+{
+    if (FAMILY == H7) {
+        assert(state.are_faults_masked);
+        assert(state.processor_control & 1 << 8);
+        controller_of(offset)[SR] |= DBECCERR;
+        return;
+    }
+    bool is_in_bank_2 = chip.second_bank_kib && (offset >= chip.second_bank_kib * KIB) != chip.is_swapped;
+    uint32_t *flags = &state.registers[FAMILY == G0 && is_in_bank_2 ? ECCR + 4 : ECCR];
+    if (*flags) return;
+    *flags = ECCD;
+    state.is_nmi_pending = true;
+}
+
+static uint32_t read_memory(uint32_t offset)
+{
+    uint32_t line = offset - offset % LINE;
+    bool has_cache = state.registers[0] & CACHE;
+    if (has_cache && state.cached_line == line) return state.cache[offset % LINE / 4];
+    if (offset - offset % WORD == state.torn) reject(offset);
+    if (has_cache) {
+        state.cached_line = line;
+        memcpy(state.cache, &words[line / 4], LINE);
+    }
+    return words[offset / 4];
+}
+
+static bool begins_to_change(uint32_t offset, uint32_t size)
+{
+    assert(offset >= chip.log_from_kib * KIB);
+    assert(offset + size <= (chip.log_from_kib + chip.log_kib) * KIB);
+    assert(state.busy_reads == 0);
+    if (is_protected) controller_of(offset)[SR] |= WRPERR;
+    if ((offset + size) % WORD == 0) state.busy_reads = 3;
+    return !(controller_of(offset)[SR] & WRPERR);
+}
+
+static void write_memory(uint32_t offset, uint32_t value)
+{
+    assert((controller_of(offset)[CR] & (PG | ERASE | LOCK)) == PG);
+    if (!begins_to_change(offset, 4)) return;
+    assert(!is_written[offset / 4]);
+    is_written[offset / 4] = true;
+    words[offset / 4] = value;
+}
+
+static void erase(uint32_t bank, uint32_t control)
+{
+    static const uint32_t f4_sectors[] = {0, 16, 32, 48, 64, 128, 256, 384, 512, 640, 768, 896, 1024};
+    uint32_t kib = BY_KIND(0, 128, 2);
+    uint32_t from_kib = FAMILY == H7 ? (control >> 8 & 7) * kib : (control >> 3 & 255) * kib;
+    if (FAMILY == F4) {
+        from_kib = f4_sectors[control >> 3 & 15];
+        kib = f4_sectors[(control >> 3 & 15) + 1] - from_kib;
+    }
+    if (FAMILY != H7) bank = (control >> (FAMILY == G0 ? 13 : FAMILY == F4 ? 7 : 11) & 1) ^ chip.is_swapped;
+    uint32_t offset = (from_kib + bank * chip.second_bank_kib) * KIB;
+    if (!begins_to_change(offset, kib * KIB)) return;
+    memset(&words[offset / 4], 0xFF, kib * KIB);
+    memset(&is_written[offset / 4], 0, kib * KIB / 4);
+    if (state.torn - offset < kib * KIB) state.torn = 0;
+}
+
+static void write_controller(uint32_t bank, uint32_t at, uint32_t value)
+{
+    uint32_t *registers = state.registers + 0x100 * bank;
+    if (at == KEYR) {
+        assert(registers[CR] & LOCK);
+        if (registers[KEYR] == 0x45670123 && value == 0xCDEF89AB) registers[CR] &= ~LOCK;
+        registers[KEYR] = value;
+    } else if (at == CR) {
+        assert(!(registers[CR] & LOCK));
+        assert(state.busy_reads == 0);
+        if ((value & START) && (registers[CR] & ERASE)) erase(bank, value);
+        registers[CR] = value & ~(uint32_t)START;
+    } else if (at == 0) {
+        if ((value & CACHE << 2) && !(registers[0] & CACHE)) state.cached_line = 0;
+        registers[0] = value;
+    } else {
+        registers[at == CLEAR ? SR : at] &= ~value;
+    }
+}
+
+uint32_t get(uint32_t address)
+{
+    if (address - MEMORY < sizeof words) return read_memory(address - MEMORY);
+    if (is_can_address(address)) return can_get(address);
+    if (address - FLASH < 0x200) {
+        if (address % 0x100 != SR || state.busy_reads == 0) return state.registers[address - FLASH];
+        state.busy_reads--;
+        return BUSY;
+    }
+    if (address == BY_KIND(0x1FFF7A20u, 0x1FF1E880u, 0x1FFF75E0u)) return FAMILY == F4 ? chip.kib << 16 : 0xFFFF0000 | chip.kib;
+    if (address == (FAMILY == H7 ? 0x5C001000 : 0xE0042000)) return 0x10006000 | chip.device;
+    if (address == 0x40021060) return state.clocks;
+    if (address == 0x40010000) return (state.clocks & chip.is_swapped) << 8;
+    assert(address == 0xE000ED14);
+    return state.processor_control;
+}
+
+void put(uint32_t address, uint32_t value)
+{
+    if (address - MEMORY < sizeof words) write_memory(address - MEMORY, value);
+    else if (is_can_address(address)) can_put(address, value);
+    else if (address - FLASH < 0x200) write_controller((address - FLASH) / 0x100, address % 0x100, value);
+    else if (address == 0x40021060) state.clocks = value;
+    else if (address == 0xE000ED04) state.is_nmi_pending = value >> 31;
+    else if (address == 0xE000ED14) state.processor_control = value;
+    else if (address == 0xE000EF5C) state.cached_line = state.cached_line == value - MEMORY ? 0 : state.cached_line;
+    else assert(address == 0xE000E100);
+}

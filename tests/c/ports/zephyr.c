@@ -1,0 +1,308 @@
+/* A mock of Zephyr, with the port on it. The flash driver spins and needs aligned words, the counter
+ * has 24 bits, and the CAN controller sends its newest frame first. */
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <zephyr/drivers/can.h>
+#include <zephyr/drivers/counter.h>
+#include <zephyr/drivers/entropy.h>
+#include <zephyr/drivers/flash.h>
+#include <zephyr/drivers/gpio.h>
+#include <zephyr/drivers/hwinfo.h>
+#include <zephyr/shell/shell.h>
+#include <zephyr/storage/flash_map.h>
+
+#include "bench.h"
+#include "quoring_zephyr.h"
+
+const struct device quoring_clock = {true}, zephyr_canbus = {true}, zephyr_entropy = {true}, zephyr_user = {true};
+
+/* ---- Kernel and ids --------------------------------------------------------------------------- */
+
+int k_msgq_get(queue_t *queue, void *item, k_timeout_t timeout) { return queue_take(queue, item, timeout.ticks) ? 0 : -EAGAIN; }
+
+int k_msgq_put(queue_t *queue, const void *item, k_timeout_t timeout)
+{
+    assert(timeout.ticks == 0);
+    return queue_put(queue, item) ? 0 : -ENOMSG;
+}
+
+k_spinlock_key_t k_spin_lock(struct k_spinlock *lock)
+{
+    assert(!lock->is_held);
+    lock->is_held = true;
+    return masks++;
+}
+
+void k_spin_unlock(struct k_spinlock *lock, k_spinlock_key_t key)
+{
+    lock->is_held = false;
+    masks = key;
+}
+
+ssize_t hwinfo_get_device_id(uint8_t *bytes, size_t size)
+{
+    memset(bytes, 0x42, MIN(size, 12));
+    return (ssize_t)MIN(size, 12);
+}
+
+int entropy_get_entropy(const struct device *device, uint8_t *bytes, uint16_t size)
+{
+    static int calls;
+    memset(bytes, ++calls, size);
+    return 0;
+}
+
+/* ---- Flash, whose first pages are smaller ----------------------------------------------------- */
+
+enum { FIRST_FULL_PAGE = 4 * PAGE };
+static struct flash_area partition;
+static bool is_erasing;
+
+int flash_area_open(uint8_t id, const struct flash_area **area)
+{
+    *area = &partition;
+    return 0;
+}
+
+int flash_get_page_info_by_offs(const struct device *device, off_t offset, struct flash_pages_info *page)
+{
+    page->size = offset < FIRST_FULL_PAGE ? PAGE / 2 : PAGE;
+    page->start_offset = offset - offset % (off_t)page->size;
+    return 0;
+}
+
+int flash_area_read(const struct flash_area *area, off_t offset, void *bytes, size_t size)
+{
+    assert(!is_erasing);
+    return chip_read((size_t)offset, bytes, size) ? 0 : -EIO;
+}
+
+int flash_area_write(const struct flash_area *area, off_t offset, const void *bytes, size_t size)
+{
+    assert(!is_erasing);
+    assert(((size_t)offset | (uintptr_t)bytes | size) % flash_area_align(area) == 0);
+    return chip_write((size_t)offset, bytes, size) ? 0 : -EIO;
+}
+
+int flash_area_erase(const struct flash_area *area, off_t offset, size_t size)
+{
+    is_erasing = true;
+    compute(ERASE_US);
+    is_erasing = false;
+    return chip_erase((size_t)offset, size) ? 0 : -EIO;
+}
+
+/* ---- Counter and pin -------------------------------------------------------------------------- */
+
+static uint32_t top;
+static bool is_counting;
+static bool is_pin_output;
+static struct counter_alarm_cfg alarm;
+static uint64_t alarm_us; /* 0 if there is none */
+
+uint32_t counter_get_top_value(const struct device *device) { return top; }
+
+int counter_start(const struct device *device)
+{
+    if (is_counting) return -EALREADY;
+    is_counting = true;
+    return 0;
+}
+
+int counter_get_value(const struct device *device, uint32_t *value)
+{
+    *value = is_counting ? counter_us_to_ticks(device, true_us) & top : 0;
+    return 0;
+}
+
+int counter_set_channel_alarm(const struct device *device, uint8_t channel, const struct counter_alarm_cfg *settings)
+{
+    if (alarm_us) return -EBUSY;
+    if (settings->ticks > top) return -EINVAL;
+    alarm = *settings;
+    alarm_us = true_us + (uint64_t)alarm.ticks * SECOND / counter_get_frequency(device);
+    return 0;
+}
+
+int counter_cancel_channel_alarm(const struct device *device, uint8_t channel)
+{
+    alarm_us = 0;
+    return 0;
+}
+
+int gpio_pin_configure_dt(const struct gpio_dt_spec *pin, int flags)
+{
+    is_pin_output = flags == GPIO_OUTPUT_INACTIVE;
+    return 0;
+}
+
+int gpio_pin_set_dt(const struct gpio_dt_spec *pin, int level)
+{
+    is_output_on = is_pin_output && level;
+    return 0;
+}
+
+/* ---- CAN -------------------------------------------------------------------------------------- */
+
+enum { MAILBOXES = 3 };
+static enum can_state state = CAN_STATE_STOPPED;
+static struct can_filter filter;
+static can_rx_callback_t on_received;
+static can_tx_callback_t on_sent;
+static packet_t mailboxes[MAILBOXES];
+static int full_mailboxes;
+static bool fails_at_next_frame;
+static uint64_t recovery_us;
+
+uint8_t can_dlc_to_bytes(uint8_t code) { return code == 15 ? 64 : code; }
+
+int can_set_bitrate(const struct device *device, uint32_t bit_rate)
+{
+    assert(bit_rate == BIT_RATE);
+    return state == CAN_STATE_STOPPED ? 0 : -EBUSY;
+}
+
+int can_start(const struct device *device)
+{
+    if (state != CAN_STATE_STOPPED) return -EALREADY;
+    state = CAN_STATE_ERROR_ACTIVE;
+    return 0;
+}
+
+int can_get_state(const struct device *device, enum can_state *result, void *errors)
+{
+    *result = state;
+    return 0;
+}
+
+int can_add_rx_filter(const struct device *device, can_rx_callback_t callback, void *context, const struct can_filter *wanted)
+{
+    if (wanted->mask > CAN_STD_ID_MASK) return -EINVAL;
+    if (on_received) return -ENOSPC;
+    filter = *wanted;
+    on_received = callback;
+    return 0;
+}
+
+void can_remove_rx_filter(const struct device *device, int id) { on_received = NULL; }
+
+int can_send(const struct device *device, const struct can_frame *frame, k_timeout_t timeout, can_tx_callback_t callback, void *context)
+{
+    assert(timeout.ticks == 0);
+    assert(frame->flags == 0);
+    if (state != CAN_STATE_ERROR_ACTIVE) return -ENETUNREACH;
+    if (full_mailboxes == MAILBOXES) return -EAGAIN;
+    packet_t *packet = &mailboxes[full_mailboxes++];
+    *packet = (packet_t){.id = frame->id, .size = frame->dlc};
+    memcpy(packet->bytes, frame->data, packet->size);
+    on_sent = callback;
+    return 0;
+}
+
+/* A classic frame of 8 bytes may have the length code 15. A remote frame follows each frame. */
+static void deliver(const packet_t *packet)
+{
+    if (state != CAN_STATE_ERROR_ACTIVE || is_stalled || ((packet->id ^ filter.id) & filter.mask)) return;
+    struct can_frame frame = {.id = packet->id, .dlc = packet->size == 8 ? 15 : (uint8_t)packet->size};
+    memcpy(frame.data, packet->bytes, packet->size);
+    on_received(NULL, &frame, NULL);
+    on_received(NULL, &(struct can_frame){.id = packet->id, .dlc = 8, .flags = CAN_FRAME_RTR}, NULL);
+}
+
+static void run_controller(void)
+{
+    if (state == CAN_STATE_BUS_OFF && true_us > recovery_us) state = CAN_STATE_ERROR_ACTIVE;
+    if (full_mailboxes == 0) return;
+    if (fails_at_next_frame) {
+        fails_at_next_frame = false;
+        full_mailboxes = 0;
+        state = CAN_STATE_BUS_OFF;
+        recovery_us = true_us + SECOND;
+    } else if (bench_send(&mailboxes[full_mailboxes - 1])) {
+        full_mailboxes--;
+        on_sent(NULL, 0, NULL);
+    }
+}
+
+/* ---- The shell -------------------------------------------------------------------------------- */
+
+extern const struct shell_command *shell_quoring;
+static char screen[8192];
+
+void shell_print(const struct shell *shell, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(screen + strlen(screen), sizeof screen - strlen(screen), format, arguments);
+    va_end(arguments);
+}
+
+static bool shows(const char *name, const char *text)
+{
+    const struct shell_command *command = shell_quoring;
+    while (strcmp(command->name, name) != 0) command++;
+    screen[0] = 0;
+    command->run(NULL, 0, NULL);
+    return strstr(screen, text);
+}
+
+static void the_shell_shows_the_node(void)
+{
+    assert(shows("status", " leads"));
+    assert(shows("peers", " ms ago"));
+    assert(shows("counters", "can_"));
+}
+
+/* ---- The program ------------------------------------------------------------------------------ */
+
+void run_hardware(void)
+{
+    bench_step();
+    if (is_stalled) return;
+    if (alarm_us && true_us >= alarm_us) {
+        alarm_us = 0;
+        alarm.callback(NULL, 0, 0, NULL);
+    }
+    run_controller();
+}
+
+static int open_at(quoring_config_t *config, off_t offset, size_t size)
+{
+    partition = (struct flash_area){.fa_off = offset, .fa_size = size};
+    return quoring_zephyr_open(config);
+}
+
+static void open_port(quoring_config_t *config, quoring_can_t *can)
+{
+    top = 0xFFFF;
+    assert(quoring_zephyr_open(config) == QUORING_E_CLOCK_STOOD);
+    top = 0xFFFFFF;
+    assert(open_at(config, FIRST_FULL_PAGE - PAGE, PAGES * PAGE) == QUORING_E_PAGE);
+    assert(open_at(config, FIRST_FULL_PAGE + 8, PAGES * PAGE) == QUORING_E_PAGE);
+    assert(open_at(config, FIRST_FULL_PAGE, PAGES * PAGE - 8) == QUORING_E_PAGE);
+    assert(open_at(config, FIRST_FULL_PAGE, PAGE) == QUORING_E_LOG_SPACE);
+    assert(open_at(config, FIRST_FULL_PAGE, PAGES * PAGE) == QUORING_OK);
+    assert(quoring_zephyr_output() == QUORING_OK);
+    assert(quoring_zephyr_can(&(quoring_can_t){.flags = QUORING_CAN_FD}) == QUORING_E_BUS);
+    assert(quoring_zephyr_can(can) == QUORING_OK);
+    assert(shows("status", "no node runs"));
+}
+
+static void fail_bus(void) { fails_at_next_frame = true; }
+
+void quoring_main(void)
+{
+    bench_run(&(port_t){true, open_port, quoring_zephyr_drive_until, deliver, fail_bus, the_shell_shows_the_node});
+}
+
+static void enter(void *thread) { ((struct k_thread *)thread)->entry(NULL, NULL, NULL); }
+
+int main(void)
+{
+    extern struct k_thread quoring_thread, quoring_eraser;
+    spawn(enter, &quoring_thread, -quoring_thread.priority);
+    spawn(enter, &quoring_eraser, -quoring_eraser.priority);
+    run_threads();
+}
