@@ -45,7 +45,9 @@ impl CBoard {
         let mut node = Handle::NONE;
         let task = if setup.has_witness && port.place == WITNESS {
             let mut witness = Handle::NONE;
-            border::quoring_witness_start(Out(&raw mut witness), memory, MEMORY, In(&raw const config)).check().unwrap();
+            border::quoring_witness_start(Out(&raw mut witness), memory, MEMORY, In(&raw const config))
+                .check()
+                .unwrap();
             executor().spawn(driver.run(move || border::quoring_witness_poll(witness)))
         } else {
             border::quoring_start_abi1(Out(&raw mut node), memory, MEMORY, In(&raw const config)).check().unwrap();
@@ -104,7 +106,7 @@ fn configure(setup: Setup, devices: &Devices, driver: &Driver) -> RawConfig {
         cluster: CLUSTER.0,
         nodes: 3,
         id: driver.port.place as u8,
-        frame: 256,
+        frame: 128,
         snapshot_after: 0,
         random: 4711 + driver.port.place as u64,
         lease_drift_ppm: if setup.has_lease { DRIFT } else { 0 },
