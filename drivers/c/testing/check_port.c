@@ -117,6 +117,8 @@ static bool await(check_t *check, int (*attempt)(const check_t *), const char *c
         if (!read_clock(check)) return false;
         check->busy_us = check->now - begin;
         if (result != QUORING_BUSY) return succeeds(check, result, cause);
+        const quoring_additions_t *additions = &check->config->additions;
+        if (additions->idle) additions->idle(additions->idle_context); /* a lower task may erase */
     }
     return fail(check, QUORING_E_FLASH, "`erase` or `sync` stays busy: the error code of a HAL is often 1, which means "
                 "QUORING_BUSY, so return a negative number");

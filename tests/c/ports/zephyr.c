@@ -219,7 +219,7 @@ static void run_controller(void)
         fails_at_next_frame = false;
         full_mailboxes = 0;
         state = CAN_STATE_BUS_OFF;
-        recovery_us = true_us + SECOND;
+        recovery_us = true_us + STEP_US;
     } else if (bench_send(&mailboxes[full_mailboxes - 1])) {
         full_mailboxes--;
         on_sent(NULL, 0, NULL);

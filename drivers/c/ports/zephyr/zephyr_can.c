@@ -7,9 +7,13 @@
 
 #if DT_HAS_CHOSEN(zephyr_canbus)
 
+/* At bus-off, a driver may drop a frame without its callback. */
+enum { LOST_AFTER_US = 500000 };
+
 static const struct device *const controller = DEVICE_DT_GET(DT_CHOSEN(zephyr_canbus));
 static K_SEM_DEFINE(may_send, 1, 1);
 K_MSGQ_DEFINE(quoring_received, sizeof(struct can_frame), CONFIG_QUORING_CAN_FRAMES, 4);
+static uint64_t last_send_us;
 static uint8_t frame_flags;
 static int filter_id = -1;
 
@@ -34,7 +38,9 @@ static void on_sent(const struct device *device, int error, void *context)
 static int send_frame(void *context, const quoring_can_frame_t *frame)
 {
     ARG_UNUSED(context);
-    if (k_sem_take(&may_send, K_NO_WAIT) != 0) return QUORING_BUSY;
+    uint64_t now = quoring_zephyr_now_us();
+    if (k_sem_take(&may_send, K_NO_WAIT) != 0 && now - last_send_us < LOST_AFTER_US) return QUORING_BUSY;
+    last_send_us = now;
     struct can_frame message = {.id = frame->id, .dlc = can_bytes_to_dlc(frame->size), .flags = frame_flags};
     memcpy(message.data, frame->data, frame->size);
     /* Without a callback, it would wait until another device acknowledges the frame. */
@@ -62,9 +68,8 @@ static int bus_state(void *context)
     ARG_UNUSED(context);
     enum can_state state;
     if (can_get_state(controller, &state, NULL) != 0 || state == CAN_STATE_STOPPED) return QUORING_BUS_FAILED;
-    if (state != CAN_STATE_BUS_OFF) return state == CAN_STATE_ERROR_PASSIVE ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
-    k_sem_give(&may_send); /* a driver may have dropped the frame without its callback */
-    return QUORING_BUS_OFF;
+    if (state == CAN_STATE_BUS_OFF) return QUORING_BUS_OFF;
+    return state == CAN_STATE_ERROR_PASSIVE ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
 }
 
 static int start_controller(const quoring_can_t *can)
