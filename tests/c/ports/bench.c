@@ -30,7 +30,7 @@ static bool is_chip_broken;
 static bool must_restart;
 static int erases;
 
-/* ---- The flash chip --------------------------------------------------------------------------- */
+/* ---- The flash chip -------------------------------------------------------------------------- */
 
 bool chip_read(size_t offset, void *bytes, size_t size)
 {
@@ -56,7 +56,7 @@ bool chip_erase(size_t offset, size_t size)
     return !is_chip_broken;
 }
 
-/* ---- The other nodes -------------------------------------------------------------------------- */
+/* ---- The other nodes ------------------------------------------------------------------------- */
 
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
 {
@@ -151,7 +151,7 @@ void bench_step(void)
     if (queue_take(&bus, &packet, 0) && !is_unplugged) port->deliver(&packet);
 }
 
-/* ---- The tests -------------------------------------------------------------------------------- */
+/* ---- The tests ------------------------------------------------------------------------------- */
 
 static int submit(uint32_t within_us) { return quoring_task_submit("x", 1, within_us, NULL, NULL); }
 

@@ -1,4 +1,4 @@
-/* What surrounds the port of an RTOS: its flash chip, its output, two other nodes, and the tests. */
+/* What surrounds the port of an RTOS: its flash and output, two other nodes, and the tests. */
 #ifndef BENCH_H
 #define BENCH_H
 

@@ -23,7 +23,7 @@ static bool queue_packet(uint32_t id, const uint8_t *bytes, size_t size)
     return queue_put(&outgoing, &packet);
 }
 
-/* ---- Flash and ids ---------------------------------------------------------------------------- */
+/* ---- Flash and ids --------------------------------------------------------------------------- */
 
 const esp_partition_t *esp_partition_find_first(int type, int subtype, const char *label)
 {
@@ -60,7 +60,7 @@ void esp_fill_random(void *bytes, size_t size)
     memset(bytes, ++calls, size);
 }
 
-/* ---- Timer and pin ---------------------------------------------------------------------------- */
+/* ---- Timer and pin --------------------------------------------------------------------------- */
 
 extern char __start_iram[], __stop_iram[];
 static esp_timer_create_args_t timer;
@@ -106,7 +106,7 @@ esp_err_t gpio_set_level(gpio_num_t pin, uint32_t level)
     return ESP_OK;
 }
 
-/* ---- TWAI ------------------------------------------------------------------------------------- */
+/* ---- TWAI ------------------------------------------------------------------------------------ */
 
 static queue_t messages = {.item_size = sizeof(twai_message_t)};
 static queue_t alerts = {.capacity = 1};
@@ -177,7 +177,7 @@ static void fail_bus(void)
     alert(TWAI_ALERT_BUS_OFF);
 }
 
-/* ---- ESP-NOW ---------------------------------------------------------------------------------- */
+/* ---- ESP-NOW --------------------------------------------------------------------------------- */
 
 static queue_t datagrams = {.capacity = 4, .item_size = sizeof(packet_t)};
 static esp_now_recv_cb_t on_datagram;
@@ -217,7 +217,7 @@ static void run_wifi(void *context)
     }
 }
 
-/* ---- The program ------------------------------------------------------------------------------ */
+/* ---- The program ----------------------------------------------------------------------------- */
 
 static port_t port;
 

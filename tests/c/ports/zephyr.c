@@ -1,4 +1,4 @@
-/* A mock of Zephyr, with the port on it. The flash driver spins and needs aligned words, the counter
+/* A mock of Zephyr, with the port on it. The flash driver spins and needs alignment, the counter
  * has 24 bits, and the CAN controller sends its newest frame first. */
 #include <assert.h>
 #include <stdarg.h>
@@ -18,7 +18,7 @@
 
 const struct device quoring_clock = {true}, zephyr_canbus = {true}, zephyr_entropy = {true}, zephyr_user = {true};
 
-/* ---- Kernel and ids --------------------------------------------------------------------------- */
+/* ---- Kernel and ids -------------------------------------------------------------------------- */
 
 int k_msgq_get(queue_t *queue, void *item, k_timeout_t timeout) { return queue_take(queue, item, timeout.ticks) ? 0 : -EAGAIN; }
 
@@ -54,7 +54,7 @@ int entropy_get_entropy(const struct device *device, uint8_t *bytes, uint16_t si
     return 0;
 }
 
-/* ---- Flash, whose first pages are smaller ----------------------------------------------------- */
+/* ---- Flash, whose first pages are smaller ---------------------------------------------------- */
 
 enum { FIRST_FULL_PAGE = 4 * PAGE };
 static struct flash_area partition;
@@ -94,7 +94,7 @@ int flash_area_erase(const struct flash_area *area, off_t offset, size_t size)
     return chip_erase((size_t)offset, size) ? 0 : -EIO;
 }
 
-/* ---- Counter and pin -------------------------------------------------------------------------- */
+/* ---- Counter and pin ------------------------------------------------------------------------- */
 
 static uint32_t top;
 static bool is_counting;
@@ -144,7 +144,7 @@ int gpio_pin_set_dt(const struct gpio_dt_spec *pin, int level)
     return 0;
 }
 
-/* ---- CAN -------------------------------------------------------------------------------------- */
+/* ---- CAN ------------------------------------------------------------------------------------- */
 
 enum { MAILBOXES = 3 };
 static enum can_state state = CAN_STATE_STOPPED;
@@ -226,7 +226,7 @@ static void run_controller(void)
     }
 }
 
-/* ---- The shell -------------------------------------------------------------------------------- */
+/* ---- The shell ------------------------------------------------------------------------------- */
 
 extern const struct shell_command *shell_quoring;
 static char screen[8192];
@@ -255,7 +255,7 @@ static void the_shell_shows_the_node(void)
     assert(shows("counters", "can_"));
 }
 
-/* ---- The program ------------------------------------------------------------------------------ */
+/* ---- The program ----------------------------------------------------------------------------- */
 
 void run_hardware(void)
 {

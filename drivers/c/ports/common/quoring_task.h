@@ -16,7 +16,7 @@ extern "C" {
 
 #define QUORING_TASK_CALLERS 4 /* tasks that can wait in quoring_task_submit() at a time */
 
-/* ---- In the node's task, which may call all functions of the node ----------------------------- */
+/* ---- In the node's task, which may call all functions of the node ---------------------------- */
 
 /* Makes the caller the node's task, and lets lower tasks run while a start waits for the flash.
  * Set the clock in `config` first. Call it again before each later start. */
@@ -25,7 +25,7 @@ int quoring_task_open(quoring_config_t *config);
 /* Sleeps until this time or a wake, for a second at most. A witness passes NULL as `node`. */
 void quoring_task_sleep_until(quoring_t *node, uint64_t time_us);
 
-/* ---- In other tasks --------------------------------------------------------------------------- */
+/* ---- In other tasks -------------------------------------------------------------------------- */
 
 /* Does quoring_submit_within(), and waits for the result: for `within_us` and a tick, or until a
  * blocking erase is over. It then returns QUORING_E_EXPIRED if the command never takes effect, and
@@ -42,7 +42,7 @@ int quoring_task_submit(const void *command, size_t size, uint32_t within_us, vo
 quoring_t *quoring_task_lock(void);
 void quoring_task_unlock(void);
 
-/* ---- When a frame has arrived, or an input has changed ---------------------------------------- */
+/* ---- When a frame has arrived, or an input has changed --------------------------------------- */
 
 void quoring_task_wake(void);
 

@@ -14,7 +14,7 @@
 extern "C" {
 #endif
 
-/* ---- Clock, sleep and output, on TIM2 ------------------------------------------------------------
+/* ---- Clock, sleep and output, on TIM2 -----------------------------------------------------------
  * TIM2 needs no interrupt handler. It stands still in Stop and Standby, so do not use these modes.
  */
 
@@ -36,7 +36,7 @@ void quoring_stm32_wake(void);
  * output by itself, also if the program hangs. The pin floats after a reset, so pull it down. */
 void quoring_stm32_drive_until(uint64_t end_us);
 
-/* ---- Flash ------------------------------------------------------------------------------------ */
+/* ---- Flash ----------------------------------------------------------------------------------- */
 
 /* Fills `flash` for the pages from `address` on, which your linker script leaves free. If sectors
  * differ in size, as on the F4, it uses as much of each as the smallest one has. The F4 needs a
@@ -58,7 +58,7 @@ bool quoring_stm32_nmi(void);
  * It is for a `read` of your own. */
 int quoring_stm32_read(uint32_t address, void *bytes, size_t size);
 
-/* ---- CAN, on FDCAN1 of the G0, G4 and H7, or CAN1 of the L4 and F4 ---------------------------- */
+/* ---- CAN, on FDCAN1 of the G0, G4 and H7, or CAN1 of the L4 and F4 --------------------------- */
 
 /* Takes a frame of another device, in the interrupt. `flags` are those of quoring_can_t. */
 typedef void quoring_stm32_listener_t(const quoring_can_frame_t *frame, uint8_t flags);

@@ -48,7 +48,7 @@ static void acknowledge_interrupt(void) { put(CAN + TSR, TSR_ALL_RQCP); }
 
 static bool take_frame(quoring_can_frame_t *frame, uint8_t *flags)
 {
-    /* The last frame shows until its mailbox is released. The interrupt comes again for the next. */
+    /* The last frame shows until its mailbox is released. The next one interrupts again. */
     uint32_t status = get(CAN + RF0R);
     if (!(status & RF0R_FMP) || (status & RF0R_RFOM)) return false;
     uint32_t identifier = get(CAN + RX_MAILBOX);

@@ -7,7 +7,7 @@
  *             quoring,clock = &counter0;                // counts up, for 60 s or more, from 1 kHz
  *             zephyr,canbus = &can1;
  *         };
- *         zephyr,user { quoring-gpios = <&gpioa 1 GPIO_ACTIVE_HIGH>; };   // the output, on the chip
+ *         zephyr,user { quoring-gpios = <&gpioa 1 GPIO_ACTIVE_HIGH>; };  // the output, on the chip
  *     };
  *
  * The clock is a counter, because the kernel's time can fall behind while an erase stalls the chip.
