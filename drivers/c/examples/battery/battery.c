@@ -67,9 +67,11 @@ void battery_step(bool is_pressed, uint64_t now_us)
     }
     battery.was_pressed = is_pressed;
 
-    /* A board that has started after the press does not know the time left. Another one drives. */
+#ifdef WITH_WITNESS
+    /* A node that comes back would take the lead, but does not know how much time is left. */
     bool is_fit = battery.state.closed_until == 0 || quoring_local_deadline(node) != 0;
     quoring_fit_until(node, is_fit ? QUORING_NEVER : 0);
+#endif
 
     /* All boards hear the packs, and the holder of the lease records one change at a time. */
     if (battery.recording > 0 && quoring_result(node, battery.recording, NULL, NULL) == QUORING_BUSY) return;
