@@ -3,8 +3,6 @@
 cmake_minimum_required(VERSION 3.16)
 project(quoring C)
 
-option(QUORING_KEY "Authenticated links" ON)
-option(QUORING_MEMBERS "Changes of the members" ON)
 set(QUORING_TARGET "" CACHE STRING "The Rust target; empty to ask the C compiler")
 set(QUORING_CARGO_DIR "${PROJECT_BINARY_DIR}/cargo" CACHE PATH "The folder in which cargo builds")
 
@@ -16,13 +14,24 @@ if(target STREQUAL "one_file")
 endif()
 message(STATUS "Quoring: building for ${target}")
 
+# A small library has only the time by default, as in the packages.
+set(is_full ON)
+if(target MATCHES "-small$")
+  set(is_full OFF)
+endif()
+option(QUORING_KEY "Authenticated links" ${is_full})
+option(QUORING_MEMBERS "Changes of the members" ${is_full})
+option(QUORING_TIME "Time, deadlines and versions of commands" ON)
+option(QUORING_DIGESTS "The comparison of states" ${is_full})
+option(QUORING_WITNESS "Clusters with a witness" ${is_full})
+
 set(features "")
-if(QUORING_KEY)
-  list(APPEND features key)
-endif()
-if(QUORING_MEMBERS)
-  list(APPEND features members)
-endif()
+foreach(feature key members time digests witness)
+  string(TOUPPER "${feature}" option)
+  if(QUORING_${option})
+    list(APPEND features ${feature})
+  endif()
+endforeach()
 list(JOIN features "," features)
 
 # This runs in each build, because only cargo knows which sources there are. The copy keeps its
@@ -42,6 +51,9 @@ set_target_properties(quoring::quoring PROPERTIES
   IMPORTED_LOCATION "${library}"
   INTERFACE_INCLUDE_DIRECTORIES "${PROJECT_SOURCE_DIR}/include")
 add_dependencies(quoring::quoring quoring_cargo)
+
+set(quoring_SCOPE GLOBAL)
+include(ports/ports.cmake)
 
 if(CMAKE_SOURCE_DIR STREQUAL PROJECT_SOURCE_DIR AND NOT CMAKE_CROSSCOMPILING
     AND EXISTS "${PROJECT_SOURCE_DIR}/examples/relays/CMakeLists.txt")
