@@ -156,7 +156,7 @@ fn no_refusal_repeats_a_control_character() {
     let mut link = Link(machine.address.clone(), None);
     for request in ["members 0#ok", "put a#b", "put a b#c", "add a 1#2", "in 1-1 1 add a 1#2", "o#k"] {
         for character in ["\r", "\x1B", "\x0B", "\u{85}", "\u{2028}"] {
-            let reply = link.ask(&request.replace('#', character)).unwrap();
+            let reply = link.ask(request.replace('#', character)).unwrap();
             assert!(reply.starts_with("refused "), "{reply:?}");
             assert!(!reply.contains(character), "{reply:?}");
         }
