@@ -2,6 +2,7 @@
 
 use std::boxed::Box;
 use std::cell::{Cell, RefCell};
+use std::marker::PhantomData;
 use std::rc::Rc;
 use std::vec::Vec;
 use std::{array, fmt};
@@ -60,6 +61,8 @@ pub struct Cluster<const NODES: usize, A = ()> {
     /// The nodes whose links are cut.
     isolated: Rc<Cell<NodeSet>>,
     create: Box<dyn Fn() -> A>,
+    /// The released type has the auto traits of the application.
+    application: PhantomData<A>,
     configure: Box<dyn Fn(&mut Config)>,
     members: [Member<A>; NODES],
     /// The session of [`Cluster::propose`], and the number of its next command.
@@ -109,6 +112,7 @@ impl<const NODES: usize> Cluster<NODES> {
             isolated: Rc::default(),
             members: array::from_fn(member),
             create: Box::new(create),
+            application: PhantomData,
             configure: Box::new(configure),
             session: Cell::default(),
         };
