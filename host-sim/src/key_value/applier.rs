@@ -41,7 +41,8 @@ async fn restore_map(mut restore: Restore<'_, 'static, Host>) -> Result<(), Box<
         Err(RestoreError::Superseded) => return Ok(()), // the next step restores a newer one
         filled => filled?,
     }
-    let (restored, index) = (Map::restore(&bytes).ok_or("the snapshot is not a valid map")?, restore.index());
+    let restored = Map::restore(&bytes).ok_or("the snapshot is not a valid map")?;
+    let index = restore.index();
     let keys = restored.len();
     *map() = restored;
     restore.finish()?; // after the map is replaced, because waiting reads continue now
