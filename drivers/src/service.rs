@@ -109,8 +109,8 @@ impl<A: Application + Send> Service<A> {
     }
 
     /// Runs a job on one machine at a time: the one with the lease. When the lease ends, the future
-    /// of the job is dropped, and the next holder calls `job` anew. Its argument is higher each
-    /// time, so that a server can refuse what an earlier holder still sends.
+    /// of the job is dropped, and the next holder calls `job` anew. Its argument is higher for
+    /// each later holder, so that a server can refuse what an earlier holder still sends.
     ///
     /// Returns the result of the job if that ends.
     ///
