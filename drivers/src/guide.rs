@@ -29,23 +29,24 @@ macro_rules! listings {
     )*};
 }
 
+// Start
 pages! {
-    /// What a node is made of, and what its words mean.
-    concepts: "guide/concepts.md"
-
-    /// How to add a node to firmware or to a program.
-    integration: "guide/integration.md"
-
-    /// How to run a node without an executor.
-    main_loop: "guide/main-loop.md"
+    /// From one node to three on your computer, with a leader that loses power.
+    first_steps: "guide/first-steps.md"
 
     /// How to use Quoring from C and C++.
     c: "guide/c.md"
 
-    /// How to get from the C library to a product on a board.
-    c_ports: "guide/c-ports.md"
+    /// How a cluster works, and what its words mean.
+    concepts: "guide/concepts.md"
 
-    /// What differs between chips: flash, timeouts, links, ids and watchdogs.
+    /// Each known way to lose a command or to drive two outputs, and how to avoid it.
+    limits: "guide/limits.md"
+}
+
+// Build
+pages! {
+    /// How to set up a project for a chip: memory, ids, clock, output and watchdog.
     board: "guide/board.md" {
         /// Programs for boards that you can buy.
         ///
@@ -79,20 +80,14 @@ pages! {
         }
     }
 
-    /// How to run a node, its application and its clients on one thread of a host.
-    linux: "guide/linux.md"
+    /// How to run a node without an executor.
+    main_loop: "guide/main-loop.md"
 
-    /// How to share a state between programs on `tokio`, and to run a job on one of them.
-    tokio: "guide/tokio.md"
+    /// How to add a node to firmware with an executor.
+    integration: "guide/integration.md"
 
-    /// How to install, monitor and restart `quoring serve`.
-    serve: "guide/serve.md"
-
-    /// How to send commands and to read the state, and what is guaranteed.
-    clients: "guide/clients.md"
-
-    /// How the log stays small.
-    snapshots: "guide/snapshots.md"
+    /// How to get from the C library to a product on a board.
+    c_ports: "guide/c-ports.md"
 
     /// Where the log goes, and how long the flash lasts.
     flash: "guide/flash.md"
@@ -110,12 +105,6 @@ pages! {
 
     /// What authentication protects, and how to install and replace keys.
     security: "guide/security.md"
-
-    /// Which sizes and timeouts to choose.
-    tuning: "guide/tuning.md"
-
-    /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
-    members: "guide/members.md"
 
     /// Which node may drive an output now, and how soon another one takes over.
     control: "guide/control.md" {
@@ -135,14 +124,17 @@ pages! {
         }
     }
 
+    /// How to send commands and to read the state, and what is guaranteed.
+    clients: "guide/clients.md"
+
     /// Time stamps in entries, and timers of the application.
     time: "guide/time.md"
 
-    /// What to do when a board dies, a configuration is wrong, or new firmware comes.
-    operations: "guide/operations.md"
+    /// How the log stays small.
+    snapshots: "guide/snapshots.md"
 
-    /// Each known way to lose a command or to drive two outputs, and how to avoid it.
-    limits: "guide/limits.md"
+    /// Which sizes and timeouts to choose.
+    tuning: "guide/tuning.md"
 
     /// How to test an application, a store, a transport or a clock.
     testing: "guide/testing.md"
@@ -150,14 +142,41 @@ pages! {
     /// How to test an application and a port in C.
     c_testing: "guide/c-testing.md"
 
+    /// How to share a state between programs on `tokio`, and to run a job on one of them.
+    tokio: "guide/tokio.md"
+
+    /// How to run a node, its application and its clients on one thread of a host.
+    linux: "guide/linux.md"
+}
+
+// Operate
+pages! {
+    /// What to do when a board dies, a configuration is wrong, or new firmware comes.
+    operations: "guide/operations.md"
+
+    /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
+    members: "guide/members.md"
+
+    /// How to bring a running cluster to a new version of Quoring, and back.
+    updating: "guide/updating.md"
+
     /// Pages that show what a cluster did, and what a flash chip holds.
     ///
     // rustdoc copies no pictures, so `.ci/docs.py --write` turns them into text.
     #[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
     pictures: "guide/pictures.md"
 
-    /// How a program in another language uses the key-value store of `quoring serve`.
-    protocol: "guide/protocol.md"
+    /// How to install, monitor and restart `quoring serve`.
+    serve: "guide/serve.md"
+}
+
+// Reference
+pages! {
+    /// The crates and their features, and how to get them with and without a network.
+    packages: "guide/packages.md"
+
+    /// What stays the same in later versions.
+    stability: "guide/stability.md"
 
     /// Where the bytes on the wire and on flash are described.
     formats: "guide/formats.md" {
@@ -176,9 +195,6 @@ pages! {
         }
     }
 
-    /// How to get the crates and the command line, with and without a network.
-    packages: "guide/packages.md"
-
-    /// What stays the same in later versions.
-    stability: "guide/stability.md"
+    /// How a program in another language uses the key-value store of `quoring serve`.
+    protocol: "guide/protocol.md"
 }
