@@ -33,6 +33,9 @@ pub trait Clock {
     ///
     /// With `None`, the node concludes that only from exactly 1 or 2 ms, which is what a tick of a
     /// millisecond shows. [`Duration::ZERO`] switches the check off.
+    ///
+    /// With `None`, an erase that takes no time at all is accepted, because that is right for
+    /// imitations of flash. FRAM and files are never checked.
     fn shortest_erase(&self) -> Option<Duration> {
         None
     }

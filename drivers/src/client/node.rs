@@ -134,6 +134,10 @@ impl<'a, P: Platform> Node<'a, P> {
     /// With an [output lease](OutputLease), this node first leads and drives on until that has run
     /// out, for up to an election timeout. The successor then drives after a few round trips.
     ///
+    /// A peer that lags, or has been silent for half an election timeout, is then no successor. If
+    /// the successor fails while the lease runs out, this node chooses another one, unless `to`
+    /// names it. If either node lacks `Capabilities::HANDOVER`, this node hands over at once.
+    ///
     /// # Errors
     /// See [`TransferError`](crate::TransferError). If this node was the leader, it stays the
     /// leader.
@@ -144,6 +148,10 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Does the same as [`transfer`](Self::transfer), but gives up the output lease at once, for
     /// instance because the power is failing. Commands go on after a few round trips, but nobody
     /// drives the output for an election timeout.
+    ///
+    /// If this node cannot be sure that its successor waits that long, it first waits for the end
+    /// of its lease, and takes no commands meanwhile. That is the case while the election timeouts
+    /// differ, and in a cluster with a witness and more than two other voters.
     ///
     /// # Errors
     /// Those of [`transfer`](Self::transfer).
@@ -271,6 +279,14 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// The output lease never lasts beyond the deadline. After it, a leader hands over to a node
     /// that is fit. See [control](crate::guide::control).
+    ///
+    /// - A planned handover waits only until the deadline. If you shorten a deadline, it waits for
+    ///   the end that the output's timer may still have.
+    /// - An unfit node asks for votes three election timeouts later than the others. If only it has
+    ///   the newest entries, it wins after that delay, passes them on, and hands over.
+    /// - A leader that is being removed drives on until one of the new voters is fit.
+    /// - A fault of a shared actuator shows on whichever node drives. So a node hands over at most
+    ///   once in ten election timeouts, unless it was a fit leader for a timeout in between.
     pub fn set_fit_until(&self, deadline: Instant) {
         let now = self.shared.now();
         self.shared.step(|state| state.raft.set_fit_until(now, deadline));
@@ -281,6 +297,11 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// With an output lease, the default is ten seconds. `Duration(u64::MAX)` switches the check
     /// off, which is the default without a lease.
+    ///
+    /// Another node then drives within an election timeout, after a planned handover. If the
+    /// program has called neither this method nor `set_fit_until`, the leader steps down instead,
+    /// which takes as long as a failure. `waits_for` reports `Wait::Application` after `timeout` or
+    /// three election timeouts, whichever is shorter.
     pub fn set_application_timeout(&self, timeout: Duration) {
         self.shared.with(|state| state.raft.set_application_timeout(timeout));
     }

@@ -29,8 +29,8 @@ use crate::engine::Common;
 /// drive the output, write that time to the compare register of a timer that switches it off.
 /// An interrupt is not enough, because on many chips none runs while the flash is erased.
 ///
-/// Two nodes can hold the lease if a clock stands still, if their election timeouts differ, or
-/// after a wrong repair: see [known limits](crate::guide::limits).
+/// Two nodes can hold the lease if a clock stands still or drifts too much, or after a wrong
+/// repair: see [known limits](crate::guide::limits).
 #[derive(Clone, Copy, Debug)]
 pub struct OutputLease<'a> {
     ring: Reader<'a>,

@@ -1,5 +1,7 @@
 //! Fragmentation: a transport for links with small datagrams, such as radios. `LINKS.md` draws the
 //! bytes. It works on CAN too, but `transport::can` needs far fewer frames there.
+//!
+//! It makes no pauses. To leave a part of a bus to other devices, pause in the `send` of your link.
 
 mod assembly;
 

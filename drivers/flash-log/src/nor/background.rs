@@ -17,6 +17,14 @@ const POLL_INTERVAL: Duration = Duration(500);
 const ERASE_LIMIT: Duration = Duration::from_millis(10_000);
 
 /// A flash driver that can begin an erase without waiting for its end.
+///
+/// An erase that has not ended after 10 s stops the node. `Partition`, `Sectors` and `Guarded` pass
+/// this trait on. Two common drivers lack what it needs:
+///
+/// - For the second bank of an STM32, `embassy-stm32` has only an `async` erase. Await that in your
+///   own `Medium::erase`, or implement this trait on the registers.
+/// - `embassy-nrf` does not offer the partial erase of the nRF52. Implement this trait on the
+///   registers, with one slice in each `is_erase_done`.
 pub trait BackgroundErase: NorFlash {
     /// Begins to erase the page `from..to`. Only [`is_erase_done`](Self::is_erase_done) is called
     /// until that returns `true` or an error.

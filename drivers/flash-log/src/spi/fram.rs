@@ -41,7 +41,8 @@ impl<S: SpiDevice, const PAGE: u32, const LOG_PAGES: usize, const FRAME: usize> 
 /// MR25H. It needs no erases, and does not wear out in practice.
 ///
 /// The chip has no pages, so you choose `PAGE`. The log clears a page before it uses it again, and
-/// a smaller page makes that pause shorter. The driver keeps the first page for its checks.
+/// a smaller page makes that pause shorter: at 20 MHz, the bytes of 1 KiB take 0.4 ms. The driver
+/// keeps the first page for its checks.
 ///
 /// A new chip may hold anything: [format](PagedLog::format) it once. EEPROM, ReRAM and nvSRAM have
 /// the same commands, but do not store a byte at once. Do not use this driver for them.

@@ -84,6 +84,9 @@ impl CanConfig {
     ///
     /// The default is 25, or up to 90 if the timeouts need more.
     /// [The guide](crate::guide::can#the-share-of-the-bus) says how to choose.
+    ///
+    /// If a cluster with a lease needs 45 % or more for its timeouts, a node keeps only one message
+    /// with commands in flight to each peer, so that the renewal does not wait behind several.
     #[must_use]
     pub const fn with_share(self, percent: u8) -> Self {
         Self { share: Some(percent), ..self }

@@ -23,6 +23,10 @@ pub struct CanStatus {
     pub peers: NodeSet,
     /// Whether the node sends nothing, because it listens for another node with its id. It does so
     /// after its start, and while it hears one.
+    ///
+    /// Of two such nodes, the newcomer falls silent first. It halts if the peers go on exchanging
+    /// heartbeats with the other one. With authentication, such frames only delay a node, and the
+    /// peers decide which one halts.
     pub is_listening: bool,
     /// Frames of another device with this node's identifiers: two nodes have one id, or the
     /// identifiers are not free.

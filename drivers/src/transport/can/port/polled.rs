@@ -39,6 +39,8 @@ impl<D> PolledPort<D> {
     ///
     /// This is for controllers that change the order of frames with the same identifier, such as
     /// the MCP2515. Without it, they lose a message whenever the bus holds up its frames.
+    ///
+    /// With the crate `mcp25xx`, let `is_sending` return `txreq0()` of `read_status()`.
     #[must_use]
     pub const fn one_at_a_time(mut self, is_sending: fn(&mut D) -> bool) -> Self {
         self.is_sending = is_sending;
