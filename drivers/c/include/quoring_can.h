@@ -49,8 +49,8 @@ typedef struct {
     /* Copies the next data frame, and returns 0; QUORING_BUSY if there is none. It must not wait.
      * Leave out this node's own frames, and those with the other length of identifier. */
     int (*receive)(void *context, quoring_can_frame_t *frame);
-    /* Returns QUORING_BUS_..., in each poll. After bus-off, begin the recovery here, unless the
-     * controller does. It may be NULL. */
+    /* Returns QUORING_BUS_..., in each poll. After bus-off, restart the controller here, unless it
+     * does so itself. It may be NULL. */
     int (*state)(void *context);
 } quoring_can_t;
 

@@ -19,7 +19,7 @@ typedef struct {
     uint32_t slot_us; /* the longest time from `write` until another node has read the first byte;
                          0 for four characters and 200 us. The same on all nodes */
     /* Copies up to `size` received bytes, and returns their number. It must not wait. Poll as soon
-     * as a byte has arrived, not only at the end of a frame. */
+     * as a byte has arrived, not only at the end of a message. */
     size_t (*read)(void *context, void *bytes, size_t size);
     /* Begins to send at once with the transmitter on, and switches it off after the last stop bit.
      * It is called with the same bytes until it no longer returns QUORING_BUSY, and they stay in

@@ -41,7 +41,10 @@ typedef struct {
  * difference in quoring_waits_for(), and as QUORING_EVENT_STATE_DIFFERS.
  *
  * Nodes with `app.state` do so without this call. With `save`, they need it: one poll then reads
- * the whole state. */
+ * the whole state.
+ *
+ * Beside nodes in C, the digest of a node in Rust must leave out those zeros, too. A leader that
+ * does not compare states ignores the checksums of the others, and counts them as `damaged`. */
 int quoring_add_digests(quoring_config_t *config, const quoring_digests_t *digests);
 
 #ifdef __cplusplus

@@ -42,7 +42,7 @@ int quoring_task_submit(const void *command, size_t size, uint32_t within_us, vo
 quoring_t *quoring_task_lock(void);
 void quoring_task_unlock(void);
 
-/* ---- When a frame has arrived, or an input has changed --------------------------------------- */
+/* ---- When a message has arrived, or an input has changed ------------------------------------- */
 
 void quoring_task_wake(void);
 

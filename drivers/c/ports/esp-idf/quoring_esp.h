@@ -36,8 +36,8 @@ typedef void quoring_esp_listener_t(const quoring_can_frame_t *frame, uint8_t fl
  * 250, 500, 800 and 1000 kbit/s. */
 int quoring_esp_twai(quoring_can_t *can, int tx_pin, int rx_pin, quoring_esp_listener_t *listener);
 
-/* Makes ESP-NOW the link, and takes its callback for received frames. Start Wi-Fi first: as a
- * station, without power saving, and on the same channel on all boards. All frames are broadcast,
+/* Makes ESP-NOW the link, and takes its callback for received messages. Start Wi-Fi first: as a
+ * station, without power saving, and on the same channel on all boards. All messages are broadcast,
  * so a new board needs no address, and the cluster needs a `key`. `frame` is at most 240, which is
  * also the default. Returns QUORING_E_BUS if ESP-NOW does not start. */
 int quoring_esp_now(quoring_config_t *config);

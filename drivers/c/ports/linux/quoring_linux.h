@@ -20,7 +20,7 @@ const char *quoring_linux_clock(quoring_config_t *config);
 /* Reads CLOCK_BOOTTIME, which runs on while the machine is suspended. It ignores `context`. */
 uint64_t quoring_linux_now_us(void *context);
 
-/* Waits until the result of quoring_poll(), a frame on the link's `fd`, or a signal. */
+/* Waits until the result of quoring_poll(), data on the link's `fd`, or a signal. */
 void quoring_linux_wait(int fd, uint64_t next_us);
 
 typedef struct {
