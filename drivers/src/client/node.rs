@@ -298,8 +298,8 @@ impl<'a, P: Platform> Node<'a, P> {
     /// With an output lease, the default is ten seconds. `Duration(u64::MAX)` switches the check
     /// off, which is the default without a lease.
     ///
-    /// Another node then drives within an election timeout, after a planned handover. If the
-    /// program has called neither this method nor `set_fit_until`, the leader steps down instead,
+    /// After `timeout`, a leader hands over, and another node drives within an election timeout. If
+    /// you have called neither this method nor `set_fit_until`, the leader steps down instead,
     /// which takes as long as a failure. `waits_for` reports `Wait::Application` after `timeout` or
     /// three election timeouts, whichever is shorter.
     pub fn set_application_timeout(&self, timeout: Duration) {

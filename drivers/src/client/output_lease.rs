@@ -30,7 +30,7 @@ use crate::engine::Common;
 /// An interrupt is not enough, because on many chips none runs while the flash is erased.
 ///
 /// Two nodes can hold the lease if a clock stands still or drifts too much, or after a wrong
-/// repair: see [known limits](crate::guide::limits).
+/// repair. [Known limits](crate::guide::limits) lists all cases.
 #[derive(Clone, Copy, Debug)]
 pub struct OutputLease<'a> {
     ring: Reader<'a>,
