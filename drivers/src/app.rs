@@ -142,7 +142,8 @@ impl<'a, P: Platform> Committed<'a, P> {
 
     /// Returns whether another entry is committed already. An application with a store of its own
     /// can collect entries in one transaction, and end it when this returns `false`. The entry may
-    /// be one that is not a step, such as the first one of a new leader.
+    /// be one that is not a step, such as the first one of a new leader. The transaction may then
+    /// stay open until the next command. If it is lost, the log still has its commands.
     pub fn has_next(&self) -> bool {
         // An entry that was dropped without a response is completed only by the next step.
         let last = if matches!(self.current, Current::Apply) { self.applier.entry() } else { self.applier.applied() };

@@ -13,8 +13,9 @@ use crate::store::LogStore;
 
 /// A request to save a snapshot of the application's state after entry [`index`](Self::index).
 ///
-/// [`write`](Self::write) the state in any number of pieces, then call [`finish`](Self::finish). To
-/// decline, drop it. No entry is applied meanwhile, unless you [`detach`](Self::detach) it.
+/// [`write`](Self::write) the state in any number of pieces, then call [`finish`](Self::finish). No
+/// entry is applied meanwhile, unless you [`detach`](Self::detach) it. To decline, drop it. If you
+/// always decline, the log fills up, and new commands wait forever.
 ///
 /// Not cancel-safe: if a future of `detach`, `write` or `finish` is dropped before it is ready, the
 /// node may halt, because a write to the store is unfinished ([`LogStore`], rule 5).
@@ -75,7 +76,8 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
     /// for example by another task. It must contain the state after entry [`index`](Self::index)
     /// all the same: write a copy of the state that you made before the next step.
     ///
-    /// The node requests no other snapshot until this one is finished or dropped.
+    /// The node requests no other snapshot until this one is finished or dropped. Commands wait
+    /// while this call writes the sessions, and whenever a page of the snapshot is erased.
     ///
     /// # Errors
     /// See [`SaveError`].

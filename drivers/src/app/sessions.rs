@@ -11,7 +11,11 @@ impl<P: Platform> Committed<'_, P> {
     /// clients cannot take each other's sessions away.
     ///
     /// Call it on all nodes before the first step. Choose a time within which a client repeats a
-    /// command after its node has failed. [Clients](crate::guide::clients) has the limits.
+    /// command after its node has failed. [Clients](crate::guide::clients) has the steps.
+    ///
+    /// At most `CLIENTS` calls wait on a node, and further ones get `Refused::TooManyPending`. The
+    /// oldest sessions can still end early if there are fewer than four for each member, or if the
+    /// future of `Node::session` is dropped while its request is on the way.
     pub fn protect_sessions(&mut self, grace: Duration) {
         self.applier.protects_sessions = grace > Duration::ZERO;
         self.shared.with(|state| state.session_guard.grace = grace);

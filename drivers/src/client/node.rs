@@ -101,7 +101,7 @@ impl<'a, P: Platform> Node<'a, P> {
     }
 
     /// Opens a stream of commands to the current leader, from any node. Waits until the leader has
-    /// accepted it, and after failed streams also for a backoff time.
+    /// accepted it, and after failed streams also for a backoff time of up to an election timeout.
     ///
     /// # Errors
     /// See [`Refused`]. [`Refused::InUse`]: this node has an open stream already.

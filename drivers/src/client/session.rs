@@ -90,6 +90,9 @@ impl<'a, P: Platform> Session<'a, P> {
     /// `deadline` on this node's clock or never. That also holds if you drop the future. The guide
     /// has [the exact promise](crate::guide::clients#commands-that-expire).
     ///
+    /// On a follower, the command waits until the leader has accepted the node's other commands, so
+    /// a stream that never pauses lets it expire. It also takes 20 bytes more of `FORWARD`.
+    ///
     /// # Errors
     /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
     /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
