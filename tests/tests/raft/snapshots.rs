@@ -282,6 +282,27 @@ fn a_snapshot_is_requested_after_enough_entries_or_when_the_log_fills_up() {
     assert_eq!(wants(cluster, 1, lag), [false; 3], "a snapshot would free little before more entries are applied");
 }
 
+/// Lets the application of the leader decline a snapshot while the log is almost full. Returns
+/// after how many election timeouts it is asked again.
+fn pause_after_declining(cluster: &mut Cluster) -> u64 {
+    set_space(cluster, 1, 1000, 600);
+    cluster.call(1, |raft, now| raft.handle_snapshot_declined(now, raft.applied()));
+    let began = cluster.now;
+    while !cluster[1].raft().wants_snapshot() {
+        cluster.play("run 10");
+    }
+    (cluster.now - began).0 / cluster[1].raft().config().election_timeout.0
+}
+
+#[test]
+fn a_full_log_asks_for_a_declined_snapshot_soon_and_then_less_often() {
+    let cluster = &mut Cluster::scripted("cluster 1..3 snapshot-after 8; start; elect 1; run 200");
+    assert_eq!([(); 6].map(|()| pause_after_declining(cluster)), [1, 2, 4, 8, 16, 16]);
+    set_space(cluster, 1, 100_000, 100_000);
+    cluster.play("save 1; propose 1 x; settle");
+    assert_eq!(pause_after_declining(cluster), 1, "a snapshot was saved");
+}
+
 /// A newer snapshot would restart the transfer, so the leader waits with it until its log is almost
 /// full.
 #[test]

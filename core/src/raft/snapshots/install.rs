@@ -34,6 +34,9 @@ use crate::report::event::{Event, Role, count};
 use crate::report::output::{Chunk, ChunkBatch, ChunkResult, Handled, Transmit};
 use crate::wire::{CHUNK_HEADER, InstallSnapshot, Mark, Message, SnapshotResponse};
 
+/// The longest pause before another attempt at a snapshot is 16 election timeouts.
+const MAX_DOUBLINGS: u8 = 4;
+
 impl Raft<'_> {
     /// Returns the newest durable snapshot of this node.
     pub const fn snapshot(&self) -> Option<&Snapshot> {
@@ -140,11 +143,19 @@ impl Raft<'_> {
         self.state.snapshots.progress_at = now;
     }
 
-    /// Asks again for a snapshot, or for chunks of one, after 16 election timeouts with an almost
-    /// full log. Nothing else can free space.
+    /// Asks again for a snapshot, or for chunks of one, while the log is almost full. Nothing else
+    /// can free space.
+    ///
+    /// Clients wait meanwhile, so an application that declined is asked after one election timeout.
+    /// But each attempt can wear the flash, so the pause doubles. Chunks get the longest pause.
     pub(crate) fn retry_snapshot(&mut self) {
-        let timeout = self.config.election_timeout.times(16);
-        if self.state.store.fill() == Fill::AlmostFull && self.now - self.state.snapshots.progress_at >= timeout {
+        let snapshots = &self.state.snapshots;
+        let doublings = if snapshots.incoming.is_some() { MAX_DOUBLINGS } else { snapshots.doublings };
+        let pause = self.config.election_timeout.times(1 << doublings);
+        if self.state.store.fill() == Fill::AlmostFull && self.now - snapshots.progress_at >= pause {
+            if snapshots.declined_at > self.covered().index && doublings < MAX_DOUBLINGS {
+                self.state.snapshots.doublings += 1;
+            }
             self.state.snapshots.declined_at = LogIndex::ZERO;
             self.state.snapshots.incoming = None;
             self.request_snapshot();
@@ -156,6 +167,7 @@ impl Raft<'_> {
         if snapshot.last.index > self.covered().index {
             self.state.snapshots.newest = Some(*snapshot);
             self.state.snapshots.purgeable = snapshot.last.index;
+            self.state.snapshots.doublings = 0;
             self.report(Event::SnapshotSaved { last: snapshot.last.index });
         }
     }
