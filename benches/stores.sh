@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares `key_value` with etcd, and with the example store of openraft, on Linux. It takes about
-# three minutes, in which the machine should do nothing else. Logs are in FOLDER, or in /var/tmp.
+# five minutes, in which the machine should do nothing else. Logs are in FOLDER, or in /var/tmp.
 # usage: benches/stores.sh [--etcd PROGRAM] [--openraft PROGRAM] [--dir FOLDER] [--rounds N]
 #                          [--write]
 set -euo pipefail

@@ -153,8 +153,12 @@ fn a_full_map_refuses_values_and_can_be_saved_and_restored() {
     let (filled, client) = ([0, 1, 2, 3].map(fill).map(|writer| writer.join().unwrap()), cluster.client(0));
     assert_eq!(client.execute("delete 0.0"), "deleted");
     assert_eq!([client.execute("get 0.0"), client.execute("add 0.0 1")], ["not found", "1"]);
-    // More entries than there are between two snapshots.
-    let add = |client: Client| thread::spawn(move || (0..525).for_each(|_| drop(client.execute("add 0.0 1"))));
+    // These commands fill more than half of the log, so each node saves a snapshot.
+    let round = |client: &Client| {
+        client.execute("add 0.0 1");
+        (0..4).for_each(|_| assert_eq!(client.execute(&format!("put 1.1 {}", "v".repeat(512))), "replaced"));
+    };
+    let add = |client: Client| thread::spawn(move || (0..525).for_each(|_| round(&client)));
     [0; 8].map(|node| add(cluster.client(node))).into_iter().for_each(|adder| adder.join().unwrap());
     cluster.restart_all();
     for node in 0..3 {

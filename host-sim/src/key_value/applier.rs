@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::sync::{Mutex, MutexGuard};
 
+use quoring::event_loop::EventLoop;
 use quoring::{Committed, Restore, RestoreError, Save, SaveError, StateReader, Step};
 
 use super::command::MapCommand;
@@ -11,7 +12,10 @@ use super::map::Map;
 use super::node::Host;
 
 /// Executes the steps of the application until the node halts.
-pub(super) async fn apply(mut committed: Committed<'static, Host>) -> Result<Infallible, Box<dyn Error>> {
+pub(super) async fn apply(
+    event_loop: &EventLoop,
+    mut committed: Committed<'static, Host>,
+) -> Result<Infallible, Box<dyn Error>> {
     loop {
         match committed.next().await? {
             Step::Apply(entry) => {
@@ -22,15 +26,20 @@ pub(super) async fn apply(mut committed: Committed<'static, Host>) -> Result<Inf
                 entry.respond(response.as_bytes());
             }
             // After an error the node asks again, or the next step reports that it has halted.
-            Step::Save(save) => drop(save_map(save).await),
+            Step::Save(save) => {
+                if let Ok(save) = save.detach().await {
+                    let bytes = map().snapshot();
+                    event_loop.spawn(async { _ = save_map(save, bytes).await });
+                }
+            }
             Step::Restore(restore) => restore_map(restore).await?,
             Step::Timer(_) => {}
         }
     }
 }
 
-async fn save_map(mut save: Save<'_, 'static, Host>) -> Result<(), SaveError> {
-    let bytes = map().snapshot();
+/// Writes a copy of the map, while further commands are applied.
+async fn save_map(mut save: Save<'_, 'static, Host>, bytes: Vec<u8>) -> Result<(), SaveError> {
     save.write(&bytes).await?;
     save.finish().await
 }

@@ -88,12 +88,14 @@ impl Map {
 
     /// Returns the snapshot of the map.
     pub(crate) fn snapshot(&self) -> Vec<u8> {
-        let mut bytes = vec![VERSION];
+        let mut bytes = Vec::with_capacity(self.size);
+        bytes.push(VERSION);
         bytes.extend((self.pairs.len() as u32).to_le_bytes());
         for (key, value) in &self.pairs {
             bytes.push(key.len() as u8);
             bytes.extend((value.len() as u16).to_le_bytes());
-            bytes.extend(key.bytes().chain(value.bytes()));
+            bytes.extend(key.as_bytes());
+            bytes.extend(value.as_bytes());
         }
         bytes
     }

@@ -9,14 +9,13 @@ use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use futures_lite::future::block_on;
 use quoring::clock::OnBoard;
 use quoring::event_loop::{EventLoop, LoopClock};
-use quoring::store::file::{FileLog, FileSize};
+use quoring::store::file::FileLog;
 use quoring::transport::sealed::{Sealed, SipMac};
 use quoring::{Config, NodeSet, Platform, Resources};
 
 use super::applier::apply;
 use super::key::ClusterKey;
 use super::link::{FRAME, UdpLink};
-use super::map::Map;
 use super::names::PeerNames;
 use super::operator::Console;
 use super::options::NodeOptions;
@@ -48,12 +47,6 @@ const BATCH: usize = 16 * 1024;
 
 /// A log buffer of 64 KiB for up to 512 entries.
 type Memory = Resources<'static, Host, 8192, 512, PEERS, FRAME, CLIENTS, SESSIONS, BATCH, BATCH>;
-
-/// The size of a new log: 1 MiB, and two snapshots with the map and the sessions. The pages are
-/// large because each new one takes three more syncs.
-pub(crate) const SIZE: FileSize =
-    FileSize { page: PAGE, log_pages: 8, snapshot_pages: (Map::LIMIT as u32 / PAGE + 1) as u16 };
-const PAGE: u32 = 128 * 1024;
 
 /// Runs a node, and returns why it cannot go on. If an operator stops it, the process ends.
 pub(crate) fn run(options: NodeOptions) -> Box<dyn Error> {
@@ -114,8 +107,11 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
 
     // This thread does all the work: the node, its application, and a task for each client.
     let service = Service::new(node, event_loop.clock());
-    match event_loop.block_on(select3(runner.run(), apply(committed), listener::accept(&event_loop, clients, &service)))
-    {
+    match event_loop.block_on(select3(
+        runner.run(),
+        apply(&event_loop, committed),
+        listener::accept(&event_loop, clients, &service),
+    )) {
         Either3::First(halt) => Err(halt.into()),
         Either3::Second(result) => result,
     }

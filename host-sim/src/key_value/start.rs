@@ -16,8 +16,18 @@ use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, Recovery, Term};
 use super::addresses::{Address, check_route, check_zone};
 use super::key::ClusterKey;
 use super::link::FRAME;
-use super::node::{PEERS, SIZE};
+use super::map::Map;
+use super::node::PEERS;
 use super::options::NodeOptions;
+
+/// The size of a new log, with two snapshots of the map and the sessions. A new page and a snapshot
+/// each take further syncs, for which all clients wait. So both should be rare.
+const SIZE: FileSize = FileSize { page: PAGE, log_pages: 16, snapshot_pages: (Map::LIMIT as u32 / PAGE + 1) as u16 };
+const PAGE: u32 = 1 << 20;
+
+/// The sizes that older versions create. None of them opens a log with the size of a later one.
+const SIZE_0_1_0: FileSize = FileSize { page: 8 << 10, log_pages: 8, snapshot_pages: 130 };
+const SIZE_0_1_1: FileSize = FileSize { page: 128 << 10, log_pages: 8, snapshot_pages: 9 };
 
 /// Checks that this program has memory for a cluster with these addresses.
 pub(crate) fn check_size(addresses: &[Address]) -> Result<(), String> {
@@ -91,7 +101,9 @@ pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, String> {
 /// Opens the log, or creates it. Returns it with its size.
 pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(FileLog<FRAME>, FileSize), String> {
     let open = if options.existing { FileLog::open_existing } else { FileLog::open };
-    with_any_size(|size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
+    // This option keeps the way back to an older version open.
+    let new_size = if options.hold_generations { SIZE_0_1_1 } else { SIZE };
+    with_any_size(new_size, |size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
         Error::WrongOwner { owner, .. } => explain_owner(options, cluster, owner),
         Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space"),
         Error::Locked(_) => format!("{error}: stop that node, or give each node its own --dir"),
@@ -99,12 +111,11 @@ pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(Fil
     })
 }
 
-/// Opens a log with the size for new ones, or else with that of version 0.1.0.
-fn with_any_size<L>(open: impl Fn(FileSize) -> Result<L, Error>) -> Result<(L, FileSize), Error> {
-    const EARLIER: FileSize = FileSize { page: 8192, log_pages: 8, snapshot_pages: 130 };
-    match open(SIZE) {
-        Err(Error::WrongSize { found: EARLIER, .. }) => Ok((open(EARLIER)?, EARLIER)),
-        opened => Ok((opened?, SIZE)),
+/// Opens a log with the size for new ones, or else with any that this program has created.
+fn with_any_size<L>(new_size: FileSize, open: impl Fn(FileSize) -> Result<L, Error>) -> Result<(L, FileSize), Error> {
+    match open(new_size) {
+        Err(Error::WrongSize { found: found @ (SIZE | SIZE_0_1_0 | SIZE_0_1_1), .. }) => Ok((open(found)?, found)),
+        opened => Ok((opened?, new_size)),
     }
 }
 
@@ -136,7 +147,7 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
 
 /// Returns whether a log is readable, and has neither entries nor a snapshot nor a term.
 fn is_unused(folder: &Path, owner: Owner) -> bool {
-    let log = with_any_size(|size| FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, size));
+    let log = with_any_size(SIZE, |size| FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, size));
     let Ok((mut log, _)) = log else { return false };
     let mut recovery = Recovery::new(owner.cluster, DEFAULT_CRC32C);
     let found = block_on(log.recover(&mut recovery)).ok().and_then(|()| recovery.finish().ok());

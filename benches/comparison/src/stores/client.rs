@@ -15,6 +15,8 @@ pub(crate) struct Client {
     pub(crate) key: String,
     /// The session, in which `key_value` executes each write exactly once.
     session: String,
+    commands: u64,
+    /// The number of values that the key has had.
     writes: u64,
 }
 
@@ -29,7 +31,7 @@ impl Client {
                 _ => Connection::open(store, address).await?,
             };
             let session = if store == Store::KeyValue { connection.line("open").await? } else { String::new() };
-            clients.push(Self { connection, key: format!("key-{number:04}"), session, writes: 0 });
+            clients.push(Self { connection, key: format!("key-{number:04}"), session, commands: 0, writes: 0 });
         }
         Ok(clients)
     }
@@ -41,19 +43,32 @@ impl Client {
 
     pub(crate) async fn write(&mut self) -> Result<()> {
         self.writes += 1;
-        let (value, Self { connection, key, session, writes }) = (self.value(), self);
+        self.put(&self.key.clone(), &self.value(), self.writes == 1).await
+    }
+
+    /// Creates 30 more keys, which take 15.5 KiB with their values.
+    pub(crate) async fn fill(&mut self) -> Result<()> {
+        for number in 10..40 {
+            self.put(&format!("{}-large-{number}", self.key), &"v".repeat(510), true).await?;
+        }
+        Ok(())
+    }
+
+    async fn put(&mut self, key: &str, value: &str, is_new: bool) -> Result<()> {
+        self.commands += 1;
+        let Self { connection, session, commands, .. } = self;
         let is_done = match connection {
             Connection::Lines(_) => {
-                let reply = connection.line(&format!("in {session} {writes} put {key} {value}")).await?;
-                reply == if *writes == 1 { "created" } else { "replaced" }
+                let reply = connection.line(&format!("in {session} {commands} put {key} {value}")).await?;
+                reply == if is_new { "created" } else { "replaced" }
             }
-            Connection::Grpc(channel) => field(&channel.call("KV/Put", &[key, &value]).await?, &[1, 3]).is_some(),
+            Connection::Grpc(channel) => field(&channel.call("KV/Put", &[key, value]).await?, &[1, 3]).is_some(),
             Connection::Http(_) => {
                 let request = format!(r#"{{"Set":{{"key":"{key}","value":"{value}"}}}}"#);
                 connection.http("POST /write", &request).await?.starts_with(r#"{"Ok""#)
             }
         };
-        ensure!(is_done, "write {writes} to {key} has failed");
+        ensure!(is_done, "write {commands} to {key} has failed");
         Ok(())
     }
 }

@@ -20,9 +20,16 @@ impl Channel {
     pub(crate) async fn call(&self, method: &str, texts: &[&str]) -> Result<Vec<u8>> {
         let mut message = vec![0; 5];
         for (number, text) in (1..).zip(texts) {
-            message.extend([number << 3 | 2, text.len() as u8].iter().chain(text.as_bytes()));
+            message.push(number << 3 | 2);
+            // The length has seven bits in each byte.
+            match text.len() {
+                len @ ..0x80 => message.push(len as u8),
+                len => message.extend([len as u8 | 0x80, (len >> 7) as u8]),
+            }
+            message.extend(text.bytes());
         }
-        message[4] = u8::try_from(message.len() - 5)?;
+        let len = u32::try_from(message.len() - 5)?;
+        message[1..5].copy_from_slice(&len.to_be_bytes());
         let request = http::Request::post(format!("http://store/etcdserverpb.{method}"));
         let request = request.header("content-type", "application/grpc").header("te", "trailers").body(())?;
         let (response, mut stream) = self.0.clone().ready().await?.send_request(request, false)?;

@@ -19,13 +19,17 @@ use crate::servers::{Servers, Store};
 const USAGE: &str = "usage: stores --key-value PROGRAM [--etcd PROGRAM] [--openraft PROGRAM]
               [--dir FOLDER] [--rounds NUMBER] [--write]";
 const CLIENTS: usize = 64;
-const FIGURES: [&str; 8] = [
+type Figures = [f64; FIGURES.len()];
+const FIGURES: [&str; 11] = [
     "one client: latency, median, µs",
     "one client: latency, 99th percentile, µs",
     "one client: processor time per write, µs",
     "64 clients: writes per second",
     "64 clients: latency, 99th percentile, µs",
+    "64 clients: that divided by the mean, worst round",
     "64 clients: processor time per write, µs",
+    "64 clients, map of 1 MiB: writes per second",
+    "64 clients, map of 1 MiB: 99th percentile divided by the mean, worst round",
     "resident memory, MiB",
     "from the kill of the leader to a write, ms",
 ];
@@ -54,29 +58,32 @@ fn main() -> Result<()> {
         for at in (0..stores.len()).map(|at| (at + round) % stores.len()) {
             let run = async { timeout(Duration::from_secs(60), run(stores[at].0, &stores[at].1, &folder)).await? };
             let figures = runtime.block_on(run).with_context(|| titles[at].clone())?;
-            eprintln!("{}: {figures:.0?}", titles[at]);
+            eprintln!("{}: {figures:.1?}", titles[at]);
             runs[at].push(figures);
         }
     }
     let ratios = titles[1..].iter().map(|title| format!("÷ {title}"));
     let mut rows = vec![row("", titles.iter().cloned().chain(ratios))];
     for (at, name) in FIGURES.iter().enumerate() {
-        let medians = runs.iter().map(|runs| quantile(runs.iter().map(|run| run[at]), 0.5));
-        let ratio = |peer: &Vec<[f64; 8]>| quantile(runs[0].iter().zip(peer).map(|(a, b)| a[at] / b[at]), 0.5);
-        rows.push(row(name, medians.chain(runs[1..].iter().map(ratio)).map(figure)));
+        let share = if name.ends_with("worst round") { 1.0 } else { 0.5 };
+        let values = runs.iter().map(|runs| quantile(runs.iter().map(|run| run[at]), share));
+        let ratio = |peer: &Vec<Figures>| quantile(runs[0].iter().zip(peer).map(|(a, b)| a[at] / b[at]), 0.5);
+        rows.push(row(name, values.chain(runs[1..].iter().map(ratio)).map(figure)));
     }
     publish("stores", &rows)
 }
 
 /// Starts a new cluster, and returns its [`FIGURES`].
-async fn run(store: Store, program: &Path, folder: &Path) -> Result<[f64; 8]> {
+async fn run(store: Store, program: &Path, folder: &Path) -> Result<Figures> {
     let mut servers = Servers::start(store, program, folder).await?;
     let leader = servers.leader().await?;
     let mut clients = Client::connect_all(store, leader, CLIENTS).await?;
     load(&servers, &mut clients, 500).await?; // to warm up
-    let [median, slow_alone, time_alone, _] = load(&servers, &mut clients[..1], 1500).await?;
-    let [_, slow, time, rate] = load(&servers, &mut clients, 3000).await?;
+    let [median, slow_alone, time_alone, ..] = load(&servers, &mut clients[..1], 1500).await?;
+    let [_, slow, time, rate, tail] = load(&servers, &mut clients, 3000).await?;
     let resident = servers.resident_mebibytes()?;
+    try_join_all(clients.iter_mut().map(Client::fill)).await?;
+    let [.., full_rate, full_tail] = load(&servers, &mut clients, 6000).await?;
     ensure!(servers.leader().await? == leader, "the leader has changed under load");
 
     let killed = Instant::now();
@@ -89,12 +96,13 @@ async fn run(store: Store, program: &Path, folder: &Path) -> Result<[f64; 8]> {
     for client in &clients {
         ensure!(reader.has(&client.key, &client.value()).await?, "the last write to {} is lost", client.key);
     }
-    Ok([median, slow_alone, time_alone, rate, slow, time, resident, failover])
+    Ok([median, slow_alone, time_alone, rate, slow, tail, time, full_rate, full_tail, resident, failover])
 }
 
 /// Lets each client write again and again. Returns the median and the 99th percentile of the
-/// latency, the servers' processor time per write, and the writes per second.
-async fn load(servers: &Servers, clients: &mut [Client], millis: u64) -> Result<[f64; 4]> {
+/// latency, the servers' processor time per write, the writes per second, and that percentile
+/// divided by the mean.
+async fn load(servers: &Servers, clients: &mut [Client], millis: u64) -> Result<[f64; 5]> {
     let (start, used) = (Instant::now(), servers.processor_micros()?);
     let writes = clients.iter_mut().map(async |client| {
         let mut latencies = Vec::new();
@@ -108,11 +116,13 @@ async fn load(servers: &Servers, clients: &mut [Client], millis: u64) -> Result<
     let latencies = try_join_all(writes).await?.concat();
     let (count, seconds, used) =
         (latencies.len() as f64, start.elapsed().as_secs_f64(), servers.processor_micros()? - used);
-    Ok([quantile(latencies.clone(), 0.5), quantile(latencies, 0.99), used / count, count / seconds])
+    let slow = quantile(latencies.clone(), 0.99);
+    let mean = latencies.iter().sum::<f64>() / count;
+    Ok([quantile(latencies, 0.5), slow, used / count, count / seconds, slow / mean])
 }
 
 fn quantile(values: impl IntoIterator<Item = f64>, share: f64) -> f64 {
     let mut values = Vec::from_iter(values);
     values.sort_by(f64::total_cmp);
-    values[(values.len() as f64 * share) as usize]
+    values[((values.len() as f64 * share) as usize).min(values.len() - 1)]
 }
