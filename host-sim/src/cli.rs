@@ -2,6 +2,7 @@
 //! committed, or a log that a node would refuse; 2 for wrong usage or input.
 
 mod bound;
+mod demonstration;
 mod inspect;
 mod merge;
 mod recover;
@@ -9,6 +10,7 @@ mod replay;
 mod replicate;
 mod report;
 mod serve;
+mod story;
 mod sweep;
 pub mod wear;
 
@@ -23,6 +25,7 @@ use clap::{Args, CommandFactory, Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use self::bound::Bound;
+use self::demonstration::Demonstration;
 use self::inspect::Inspect;
 use self::merge::Merge;
 use self::recover::Recover;
@@ -30,7 +33,7 @@ use self::replay::Replay;
 use self::replicate::{Replicate, with_lines};
 use self::report::{run_json, run_text};
 use self::serve::{ClientCommand, ControlCommand, Serve};
-use self::sweep::{Sweep, run_demo};
+use self::sweep::Sweep;
 use self::wear::Wear;
 use crate::dump::ADDRESS_LIMIT;
 use crate::{FaultSet, FrontEnds, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run_with};
@@ -38,10 +41,12 @@ use crate::{FaultSet, FrontEnds, Options, Outcome, Outputs, RingSize, WitnessRun
 /// Runs clusters of real Quoring nodes on simulated hardware, with random faults, and checks that
 /// nothing goes wrong. Without a command, it shows a demonstration.
 #[derive(Debug, Parser)]
-#[command(name = "quoring", version)]
+#[command(name = "quoring", version, args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
     command: Option<CliCommand>,
+    #[command(flatten)]
+    demonstration: Demonstration,
 }
 
 #[derive(Debug, Subcommand)]
@@ -156,7 +161,8 @@ pub fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let result = cli.command.map_or_else(run_demo, |command| match command {
+    let demonstrate = || cli.demonstration.execute();
+    let result = cli.command.map_or_else(demonstrate, |command| match command {
         CliCommand::Replicate(command) => command.execute(),
         CliCommand::Sweep(command) => command.execute(),
         CliCommand::Replay(command) => command.execute(),

@@ -16,6 +16,7 @@ mod dead_ends;
 mod fitness;
 mod injection;
 mod membership;
+mod script;
 mod second_leader;
 
 pub(crate) use self::boards::{BoardFaults, FirmwarePlan, NEW};
@@ -24,6 +25,7 @@ use self::dead_ends::DeadEnds;
 use self::fitness::UnfitNodes;
 pub(crate) use self::injection::Injection;
 pub(crate) use self::membership::MembershipPlan;
+pub(crate) use self::script::Scene;
 pub(crate) use self::second_leader::LeaseAttacks;
 use crate::prng::Prng;
 use crate::world::{LinkProfile, Micros};
@@ -60,6 +62,8 @@ pub(crate) struct FaultPlan {
     pub(crate) dead_ends: DeadEnds,
     unfit_nodes: UnfitNodes,
     pub(crate) firmware: FirmwarePlan,
+    /// The scenes that are still to come, if the epochs are not random.
+    pub(crate) script: Option<std::slice::Iter<'static, Scene>>,
     prng: Prng,
 }
 
@@ -163,6 +167,7 @@ impl FaultPlan {
             dead_ends: DeadEnds::new(seed, set, nodes),
             unfit_nodes: UnfitNodes::new(seed, set, nodes),
             firmware: FirmwarePlan::new(seed, set, nodes),
+            script: None,
             prng,
         }
     }
@@ -201,6 +206,9 @@ impl FaultPlan {
 
     /// Draws the next epoch. A known leader is hit more often than other nodes.
     pub(crate) fn epoch(&mut self, leader: Option<usize>) -> Epoch {
+        if let Some(epoch) = self.scripted_epoch(leader.unwrap_or(0)) {
+            return epoch;
+        }
         let length = self.prng.octaves(50 * MILLISECOND, 2 * SECOND);
         let links = self.links();
         if self.set == FaultSet::Leader {

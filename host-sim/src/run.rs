@@ -11,6 +11,7 @@ use std::{fs, thread};
 use quoring_core::{Members, Status};
 
 use crate::client::HistoryWriter;
+use crate::faults::Scene;
 use crate::simulation::Simulation;
 use crate::world::Trace;
 use crate::{Checker, Counts, FrontEnds, Options, RunEvent, Violation};
@@ -46,17 +47,34 @@ pub fn run(options: &Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
 /// # Errors
 /// Those of [`run`].
 pub fn run_with(options: &Options, front_ends: FrontEnds, outputs: Outputs<'_>) -> io::Result<Outcome> {
+    run_script(options, front_ends, None, outputs)
+}
+
+/// Does the same as [`run_with`]. A script takes the place of the random epochs.
+pub(crate) fn run_script(
+    options: &Options,
+    front_ends: FrontEnds,
+    script: Option<&'static [Scene]>,
+    outputs: Outputs<'_>,
+) -> io::Result<Outcome> {
     thread::scope(|scope| {
-        let run =
-            thread::Builder::new().stack_size(STACK).spawn_scoped(scope, || simulate(options, front_ends, outputs))?;
+        let run = thread::Builder::new()
+            .stack_size(STACK)
+            .spawn_scoped(scope, || simulate(options, front_ends, script, outputs))?;
         run.join().unwrap_or_else(|panic| panic::resume_unwind(panic))
     })
 }
 
-fn simulate(options: &Options, front_ends: FrontEnds, outputs: Outputs<'_>) -> io::Result<Outcome> {
+fn simulate(
+    options: &Options,
+    front_ends: FrontEnds,
+    script: Option<&'static [Scene]>,
+    outputs: Outputs<'_>,
+) -> io::Result<Outcome> {
     let Outputs { trace, events, images, history, mut progress } = outputs;
     let mut simulation =
         Simulation::new(options.clone(), front_ends, Trace::new(trace, events)?, HistoryWriter::new(history));
+    simulation.plan.script = script.map(|scenes| scenes.iter());
     let result = catch_panic(|| simulation.run(&mut |done| progress.iter_mut().for_each(|progress| progress(done))));
     let mut outcome = simulation.finish();
     if let Some(folder) = images {

@@ -49,7 +49,7 @@ pub(crate) struct Simulation {
     slots: Vec<NodeSlot>,
     clients: Clients,
     operator: Operator,
-    plan: FaultPlan,
+    pub(crate) plan: FaultPlan,
     prng: Prng,
     phase: Phase,
     /// All nodes lose power after this many steps, for this long.

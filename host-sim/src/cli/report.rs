@@ -52,7 +52,7 @@ fn witness_text(result: &Value) -> String {
 }
 
 /// Says how often clients did something, and how often each fault took effect.
-fn counts_text(result: &Value) -> String {
+pub(super) fn counts_text(result: &Value) -> String {
     let list = |group: &str, names: &[&str]| {
         let items: Vec<_> = names.iter().map(|name| format!("{name} {}", result[group][name])).collect();
         format!("{group:<10}{}\n", items.chunks(6).map(|line| line.join(", ")).collect::<Vec<_>>().join("\n          "))

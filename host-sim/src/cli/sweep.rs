@@ -1,4 +1,4 @@
-//! `quoring sweep`: simulates many seeds on all cores. So does `quoring` without a command.
+//! `quoring sweep`: simulates many seeds on all cores.
 
 use std::ops::RangeInclusive;
 use std::sync::{Mutex, mpsc};
@@ -9,9 +9,9 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::merge::add;
-use super::report::{run_json, run_text, sweep_json, sweep_text};
-use super::{ClusterOptions, print, progress_bar, run_with_bar};
-use crate::{FrontEnds, Options, Outcome, Outputs, Workload, run_with};
+use super::report::{run_json, sweep_json, sweep_text};
+use super::{ClusterOptions, print, progress_bar};
+use crate::{Outcome, Outputs, run_with};
 
 type Seeds = RangeInclusive<u64>;
 
@@ -49,7 +49,7 @@ impl Sweep {
 }
 
 /// Simulates all seeds, and prints each failure at once. Returns the sum and the failed runs.
-fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> Result<(Value, Vec<Outcome>)> {
+pub(super) fn sweep(seeds: Seeds, cluster: ClusterOptions, jobs: usize) -> Result<(Value, Vec<Outcome>)> {
     let (bar, seeds) = (progress_bar((seeds.end() - seeds.start()).saturating_add(1), "seeds"), Mutex::new(seeds));
     let next = || seeds.lock().ok()?.next();
     let runs =
@@ -100,39 +100,8 @@ fn part_of(seeds: &Seeds, (number, count): (u64, u64)) -> Result<Seeds> {
     Ok(begin(number) as u64..=(begin(number + 1) - 1) as u64)
 }
 
-fn cores() -> usize {
+pub(super) fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
-}
-
-const TEXT: &[u8] = include_bytes!("../../data/field-guide.txt");
-const FILE: &str = "host-sim/data/field-guide.txt";
-/// A seed that draws nearly every kind of fault.
-const SEED: u64 = 45;
-const NODES: u8 = 5;
-/// The seeds of the second part.
-const SEEDS: Seeds = 1..=60;
-
-/// Shows the demonstration: replicates a text through all faults, then runs many other seeds.
-/// Returns whether everything is right.
-pub(crate) fn run_demo() -> Result<bool> {
-    let options = Options { file: Some(FILE.into()), ..Options::new(SEED, NODES.into(), Workload::lines(TEXT)) };
-    let text = format!("the {} lines of {FILE}", options.workload.entries());
-    print(format_args!("{NODES} simulated nodes replicate {text}, with all kinds of faults (seed {SEED}):"));
-    let outcome = run_with_bar(&options, FrontEnds::Seed, None)?;
-    print(run_text(&outcome, FrontEnds::Seed));
-    let identical = outcome.nodes.iter().all(|node| node.text == TEXT);
-    print(if identical {
-        "Every node has received exactly this text."
-    } else {
-        "ERROR: the text on some nodes differs from the file."
-    });
-
-    let Options { faults, ring, witness, .. } = options;
-    let cluster = ClusterOptions { nodes: NODES, entries: 2000, faults, ring, witness, front_ends: FrontEnds::Seed };
-    print(format_args!("\nNow other seeds with random commands: {}", command(&SEEDS, cluster)));
-    let (sum, failed) = sweep(SEEDS, cluster, cores())?;
-    print(sweep_text(&sum, &failed, cluster.front_ends));
-    Ok(identical && outcome.is_clean() && failed.is_empty())
 }
 
 #[cfg(test)]

@@ -125,6 +125,16 @@ impl Happening {
     pub(crate) fn output_lease(node: usize, micros: u64) -> Self {
         Self::Note { node: Some(node), name: "output lease".into(), text: format!("{micros} us left") }
     }
+
+    /// Returns the arguments of [`Self::output_lease`], if this is such a note.
+    pub(crate) fn as_output_lease(&self) -> Option<(usize, u64)> {
+        match self {
+            Self::Note { node, name, text } if name == "output lease" => {
+                node.zip(text.strip_suffix(" us left")?.parse().ok())
+            }
+            _ => None,
+        }
+    }
 }
 
 impl NodeState {

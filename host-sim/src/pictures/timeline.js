@@ -272,7 +272,7 @@ function drawCursor() {
     });
   });
   $("detail").textContent = event ? `${seconds(event.time, 6)}  ${event.text}`
-    : hidden ? `Zoom in to see ${hidden.toLocaleString("en")} more frames` : "";
+    : hidden ? `Zoom in to see ${hidden.toLocaleString("en")} more messages` : "";
 }
 
 /// Draws the whole run: who led, how much was committed, and the faults.
@@ -484,7 +484,7 @@ const sample = (style, text) => `<span><i style="${style}"></i>${text}</span>`;
 $("legend").innerHTML = ["applied", "committed", "flushed", "accepted"].map((name, layer) =>
   sample(`background: oklch(0.6 0.14 255 / ${0.75 - layer * 0.2})`, name)).join("")
   + sample("background: var(--fault); width: 9px; rotate: 45deg", "fault")
-  + sample("border-top: 1.5px solid var(--fault); height: 3px", "lost frame");
+  + sample("border-top: 1.5px solid var(--fault); height: 3px", "lost message");
 
 function start() {
   readColors();

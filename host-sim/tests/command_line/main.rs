@@ -1,6 +1,7 @@
 //! The program `quoring`, as its users run it.
 
 mod common;
+mod demonstration;
 mod dumps;
 mod generations;
 mod histories;
