@@ -20,6 +20,7 @@ use embassy_futures::select::{Either, select};
 use self::locked::Locked;
 pub use self::thread::ServicePlatform;
 use crate::clock::system::SystemClock;
+use crate::store::file::FileSize;
 use crate::{Application, Clock, ClusterId, Config, Duration, Lost, Node, NodeId, NodeSet, ProposeError};
 use crate::{Response, Session, Term};
 
@@ -36,6 +37,8 @@ pub struct ServiceConfig {
     pub addresses: Vec<SocketAddr>,
     /// The folder for the log of this node.
     pub folder: PathBuf,
+    /// The size of the log and of the largest state. An existing log opens only with its own size.
+    pub size: FileSize,
     /// The random secret that all nodes of the cluster have, and no other machine.
     pub key: [u8; 16],
     /// What tells this machine from others, so that a copy of the log does not start there. `None`
@@ -49,7 +52,14 @@ impl ServiceConfig {
         // The key keeps clusters apart. It can be replaced, so the id must not depend on it.
         let mut config = Config::new(id, ClusterId::derive(b"service"), NodeSet::first(addresses.len() as u32));
         config.lease_drift = Some(10_000);
-        Self { config, addresses: addresses.into(), folder: folder.into(), key, machine_id: None }
+        Self {
+            config,
+            addresses: addresses.into(),
+            folder: folder.into(),
+            size: FileSize::default(),
+            key,
+            machine_id: None,
+        }
     }
 }
 

@@ -18,10 +18,10 @@ use super::{Running, ServiceConfig};
 use crate::clock::OnBoard;
 use crate::clock::system::{SystemClock, machine_id};
 use crate::mutex::CriticalSectionRawMutex;
-use crate::store::file::{FileLog, FileSize};
+use crate::store::file::FileLog;
 use crate::transport::sealed::{Sealed, SipMac};
 use crate::transport::udp::UdpTransport;
-use crate::{Application, Committed, NodeId, Platform, Resources, Runner};
+use crate::{Application, Committed, NodeId, Platform, Resources, Runner, SaveError, UpdateError};
 
 /// The largest number of other nodes.
 const PEERS: usize = 6;
@@ -74,7 +74,7 @@ pub(super) async fn start<A: Application + Send + 'static>(
 }
 
 fn open<A>(settings: ServiceConfig, application: A) -> Result<Opened<A>, Box<dyn Error>> {
-    let ServiceConfig { config, addresses, folder, key, .. } = settings;
+    let ServiceConfig { config, addresses, folder, size, key, .. } = settings;
     if addresses.len() > PEERS + 1 {
         return Err(format!("a service has at most {} addresses", PEERS + 1).into());
     }
@@ -83,7 +83,7 @@ fn open<A>(settings: ServiceConfig, application: A) -> Result<Opened<A>, Box<dyn
     let udp = UdpTransport::bind(own, &nodes).map_err(|error| format!("cannot listen at {own}: {error}"))?;
     let clock = SystemClock::new();
     let transport = Sealed::new(udp, clock, &config, SipMac, key)?;
-    let store = FileLog::open(&folder, config.cluster, config.id, FileSize::default())?;
+    let store = FileLog::open(&folder, config.cluster, config.id, size)?;
     // With the thread, a slow disk does not hold up the heartbeats.
     let store = store.with_sync_thread(|| true)?.with_error_report(|error| DISK_ERROR.set(Some(error.to_string())));
     let on_machine = OnBoard::new(clock, &settings.machine_id.unwrap_or_else(|| machine_id(&folder)), 0);
@@ -98,8 +98,10 @@ fn open<A>(settings: ServiceConfig, application: A) -> Result<Opened<A>, Box<dyn
 async fn run<A: Application>((running, mut committed, runner): Opened<A>) -> String {
     let apply = async {
         loop {
-            if let Err(error) = committed.update(&mut Locked(&running.application)).await {
-                return error;
+            match committed.update(&mut Locked(&running.application)).await {
+                // Only further commands can make the state smaller. `waits_for` asks for them.
+                Ok(()) | Err(UpdateError::Save(SaveError::TooLarge(_))) => {}
+                Err(error) => return error,
             }
         }
     };

@@ -4,7 +4,8 @@ use std::future::pending;
 use std::net::SocketAddr;
 
 use quoring::service::{Service, ServiceConfig};
-use quoring::{ByteState, Lost, Response};
+use quoring::store::file::FileSize;
+use quoring::{Application, ByteState, Lost, Response, RestoreError, SaveError, StateReader, StateWriter, Wait};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::*;
@@ -93,6 +94,43 @@ async fn no_call_hangs_after_the_application_has_panicked() {
     assert_eq!(service.propose(b"add").await, Err(Lost::Halted.into()));
     assert!(service.read(|_| ()).await.is_err());
     assert!(service.run_exclusively(|_| pending::<()>()).await.is_err());
+}
+
+/// Collects all commands, until an empty one removes them.
+struct Backlog(Vec<u8>);
+
+impl Application for Backlog {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        match command {
+            [] => self.0.clear(),
+            _ => self.0.extend(command),
+        }
+        b"done".into()
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        snapshot.write(&self.0).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        self.0 = snapshot.read_rest().await?;
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn a_state_that_has_outgrown_its_snapshots_can_be_made_smaller() {
+    let [mut settings] = settings("backlog");
+    settings.size = FileSize { page: 8192, log_pages: 32, snapshot_pages: 1 };
+    settings.config.snapshot_after = 10;
+    let service = Service::start(settings, Backlog(Vec::new())).await.unwrap();
+    for (command, is_too_large) in [(&[1; 1000][..], true), (&[], false)] {
+        for _ in 0..30 {
+            service.propose(command).await.unwrap();
+        }
+        let wait = service.node().waits_for();
+        assert_eq!(wait == Some(Wait::SmallerState), is_too_large, "{wait:?}");
+    }
 }
 
 #[test]
