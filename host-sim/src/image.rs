@@ -35,6 +35,11 @@ use crate::dump::{Dump, DumpFormat, FILE_LIMIT, SIZE_ADVICE, describe_packed, re
 pub(crate) struct LogImage {
     /// A dump of a flash chip (raw, Intel HEX, S-records, UF2 or ELF; up to 256 MiB), the file of a
     /// log, or the folder that holds this file.
+    ///
+    /// The format is recognized by the contents. The lines of Intel HEX and S-records may be in any
+    /// order, in UTF-8 or UTF-16. Of UF2, the flash blocks of the family that has the log are read.
+    /// Of ELF, the loaded segments are read at their physical addresses, and so are allocated
+    /// sections outside them. A device or a pipe may give 64 MiB, and a log file may have 4 GiB.
     #[arg(value_name = "IMAGE")]
     pub(crate) path: PathBuf,
     /// The offset of the first page in the image, such as 16k or 0x4000; or its address, if the
@@ -44,10 +49,14 @@ pub(crate) struct LogImage {
     /// The size of a page, such as 4096 or 4KiB.
     #[arg(long, value_name = "BYTES", value_parser = crate::cli::page_size)]
     page: Option<u32>,
-    /// The offsets of all pages, as in 16k,32k,48k,64k,128k, if sectors have different sizes.
+    /// The offsets of all pages, as in 16k,32k,48k,64k,128k, if sectors have different sizes. That
+    /// includes the pages of the snapshots.
     #[arg(long, value_name = "OFFSETS", value_delimiter = ',', value_parser = crate::cli::address, requires = "page")]
     sectors: Vec<i64>,
     /// Take the bytes of the log that the file lacks to be erased. Some tools leave these out.
+    ///
+    /// Without this option, `inspect` does so only if the log has several gaps and the file has no
+    /// erased page, and `recover` never does.
     #[arg(long)]
     pub(crate) gaps_erased: bool,
     /// The size of a word, the unit of writing.
@@ -219,12 +228,18 @@ impl PlacedLog {
         bytes
     }
 
-    /// Whether blank bytes are zeros. The unit after the two headers of a page stays blank.
+    /// Whether blank bytes are zeros. Two units of a page are often blank: the one after the two
+    /// headers, unless it holds the promise of a lease, and the last one.
     fn has_blank_zeros(&self) -> bool {
-        let mark = 2 * i64::from(self.placement.header.word).max(64);
-        let in_use = self.placement.pages.iter().filter(|address| self.dump.read(**address, 3, 0) == b"QPL");
-        let marks: Vec<u8> = in_use.flat_map(|address| self.dump.read(address + mark, 16, 0xFF)).collect();
-        2 * marks.iter().filter(|byte| **byte == 0).count() > marks.len()
+        let Placement { header, pages, .. } = &self.placement;
+        let offsets = [2 * i64::from(header.word).max(64), i64::from(header.page) - 16];
+        let count = |pages: &[i64], blank: u8| {
+            let units = pages.iter().flat_map(|page| offsets.map(|offset| page + offset));
+            units.filter(|&unit| self.dump.read(unit, 16, 0xFF) == [blank; 16]).count()
+        };
+        // Other pages can hold anything, so they decide only a tie.
+        let in_use = Vec::from_iter(pages.iter().copied().filter(|&page| self.dump.read(page, 3, 0) == b"QPL"));
+        (count(&in_use, 0), count(pages, 0)) > (count(&in_use, 0xFF), count(pages, 0xFF))
     }
 }
 

@@ -316,6 +316,17 @@ fn a_folder_with_small_pages_is_read_and_continued_as_a_folder_or_as_its_file() 
     }
 }
 
+/// About half of these seeds use leases, whose promise fills a unit that is otherwise blank.
+#[test]
+fn the_flash_of_a_simulated_node_is_not_taken_for_fram() {
+    for seed in 1..=10 {
+        let run = format!("replay --seed {seed} --nodes 2 --entries 300 --faults none --images flash --trace");
+        let is_flash = quoring(run).text(0).contains("erased to");
+        let report = quoring("inspect flash/node-1.bin --json").json(0);
+        assert_eq!(report["medium"]["erased"].is_u64(), is_flash, "seed {seed}");
+    }
+}
+
 #[test]
 fn the_kind_of_memory_is_detected() {
     for (erased, ordered) in [(Some(0xFF), false), (Some(0x00), true), (None, true), (None, false)] {
