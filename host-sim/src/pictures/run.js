@@ -75,23 +75,25 @@ for (const [kind, ...parts] of data.events) readers[kind](...parts);
 const reigns = lanes.flatMap(({ spans }, node) => spans.filter(({ role }) => role === "leader")
   .map(span => ({ ...span, node }))).sort((a, b) => a.term - b.term || a.from - b.from);
 
-// The times without a leader, after the first one.
-const vacancies = [];
-for (const { from, to } of [...reigns].sort((a, b) => a.from - b.from)) {
-  const last = vacancies.at(-1);
-  if (last && from > last.from) last.to = from;
-  if (!last || to > last.from) vacancies.push({ from: to, to: end });
+/// Returns the times that no span covers, after the first span, and those that two cover.
+function coverage(spans) {
+  const sorted = [...spans].sort((a, b) => a.from - b.from);
+  const gaps = [], overlaps = [];
+  let until = sorted[0]?.from ?? end;
+  for (const { from, to } of sorted) {
+    if (from > until) gaps.push({ from: until, to: from });
+    if (from < until) overlaps.push({ from, to: Math.min(to, until) });
+    until = Math.max(until, to);
+  }
+  if (until < end) gaps.push({ from: until, to: end });
+  return { gaps, overlaps };
 }
 
-// The times in which nobody drives, after the first driver, and those in which two do.
-const gaps = [], overlaps = [];
-let drivenUntil = drives[0]?.from ?? end;
-for (const { from, to } of drives) {
-  if (from > drivenUntil) gaps.push({ from: drivenUntil, to: from });
-  if (from < drivenUntil) overlaps.push({ from, to: Math.min(to, drivenUntil) });
-  drivenUntil = Math.max(drivenUntil, to);
-}
-if (drivenUntil < end) gaps.push({ from: drivenUntil, to: end });
+// The times without a leader.
+const vacancies = coverage(reigns).gaps;
+
+// The times in which nobody drives, and those in which two do.
+const { gaps, overlaps } = coverage(drives);
 
 const pauses = waits.filter(({ from, to }) => to - from > Math.max(2e5, end / 50));
 const longest = spans => spans.reduce((most, { from, to }) => Math.max(most, to - from), 0);

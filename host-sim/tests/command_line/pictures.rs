@@ -108,6 +108,17 @@ fn the_script_of_a_timeline_finds_the_leaders_and_the_losses_of_power() {
     assert!(count(" leads term ") > 2 && count(" is off for ") >= count(" leads term ") - 1, "{story:?}");
 }
 
+/// A leader that is cut off still leads for a moment after its successor was elected.
+#[test]
+#[ignore = "needs Node.js"]
+fn no_node_leads_in_a_time_that_a_timeline_counts_as_without_a_leader() {
+    for seed in 1..=8 {
+        let (page, data) = page(&format!("replay --seed {seed} --nodes 3 --entries 100 --faults net --timeline"));
+        let led = "vacancies.filter(gap => reigns.some(reign => reign.from < gap.to && gap.from < reign.to))";
+        assert_eq!(evaluate(&page, &data, led), json!([]), "seed {seed}");
+    }
+}
+
 #[test]
 fn the_arrows_of_a_perfetto_trace_begin_and_end_and_the_roles_of_a_node_follow_each_other() {
     quoring("replay --seed 4 --nodes 3 --entries 100 --faults crash --perfetto run.json").text(0);
