@@ -14,6 +14,7 @@ use super::report::{counts_text, run_json, sweep_text};
 use super::sweep::{cores, sweep};
 use super::{ClusterOptions, print, story};
 use crate::faults::Scene;
+use crate::node::ELECTION_TIMEOUT;
 use crate::pictures::RunPicture;
 use crate::run::run_script;
 use crate::{FaultSet, FrontEnds, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload};
@@ -68,6 +69,8 @@ impl Demonstration {
         run["replay_command"] = picture.command.as_str().into();
         let commands = outcome.options.workload.entries();
         self.tell(&format!("{BOARDS} simulated boards receive {commands} commands. Only one may drive the output."));
+        let timeout = ELECTION_TIMEOUT.0 / 1_000;
+        self.tell(&format!("They elect a leader for that, and replace it after {timeout} ms of silence."));
         self.tell(&format!("\n{}\n{}", story::tell(BOARDS, &picture.events), verdict(&outcome)));
         self.tell_counters(&run);
 

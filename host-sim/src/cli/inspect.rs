@@ -18,6 +18,10 @@ pub(crate) struct Inspect {
     #[arg(long)]
     entries: bool,
     /// Print the result as a JSON object.
+    ///
+    /// Generations are in `state.generations` (by node id, without trailing zeros), `generations`
+    /// of a snapshot, `new_generation` of a record, `witness.generation` and
+    /// `witness.voted_generation`.
     #[arg(long)]
     json: bool,
     /// Write a web page that shows what each part of the flash holds.

@@ -16,6 +16,10 @@ pub(crate) struct Replay {
     /// Repeat what boards have recorded instead of a simulation. Each file is from one board: a
     /// dump of its RAM with a `RamRecorder`, or the output of a `DefmtRecorder`. A dump can be
     /// raw, Intel HEX, S-records, UF2 or ELF. A file has at most 256 MiB.
+    ///
+    /// Further limits keep a damaged recording from taking all memory. A device or a pipe may give
+    /// 64 MiB. The ring of the node may have 64 MiB and 4,194,304 entries, and a message 1 MiB. The
+    /// rings and messages of all starts in one file may have 4 GiB together.
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["trace", "images", "history"])]
     recording: Vec<PathBuf>,
     #[command(flatten)]

@@ -218,7 +218,7 @@ fn a_usage_error_says_what_is_wrong_and_shows_the_usage_of_the_command() {
         let ended = quoring(arguments).refused(&usage);
         assert_eq!((&*ended.output, ended.messages.matches("Usage:").count()), ("", 1), "{arguments}");
     }
-    quoring("frobnicate").refused("\n\nUsage: quoring [COMMAND]");
+    quoring("frobnicate").refused("\n\nUsage: quoring [OPTIONS]\n       quoring <COMMAND>");
     quoring("run --nodes 33").refused("error: invalid value '33' for '--nodes <N>'").refused("--help");
     quoring("replicate").refused("<FILE>");
 }
