@@ -99,7 +99,7 @@ codes! {
         c"another board wrote the log: if it is a copy, call quoring_format(); if it was moved, set no `chip_id`",
     E_OTHER_CONFIG = -44:
         c"the log was written with other `nodes`, voters or settings of the flash: use those, or call quoring_format()",
-    E_CORRUPT = -45: c"the log is damaged: call quoring_format() on this node, which then recovers from the others",
+    E_CORRUPT = -45: c"the log is damaged: restart once; if it stays so, call quoring_format() on this node only",
     E_WORN_OUT = -46: c"the flash is worn out: replace it or the board",
     E_PROTECTED = -70: c"a write or an erase had no effect: remove the write protection of the flash; the log is intact",
     E_ERASE_SIZE = -71: c"`erase` clears more or less than `page_size`: correct it, and call quoring_format()",
