@@ -83,8 +83,10 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let sealed_leader = first("with sealed links: instructions per entry, leader");
     let failover = first("from the kill of the leader to a write, ms") / 1000.0;
     let small = kb("all flash, on a Cortex-M0");
+    let small_ram = kb("statics") + kb("deepest stack of the start");
     vec![
         ("README.md", "main loop takes # kB", small),
+        ("README.md", "and # kB of RAM", small_ram),
         ("README.md", "in Rust takes # kB", flash),
         ("README.md", "in C with keys # kB", relays),
         ("README.md", "drivers included | # kB", flash),
@@ -108,7 +110,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/guide/control.md", "takes # instructions", first("`OutputLease::holds`")),
         ("drivers/guide/flash.md", "about # instructions", first("reading back")),
         ("drivers/guide/main-loop.md", "about # kB of flash", small),
-        ("drivers/guide/main-loop.md", "and # kB of RAM", kb("statics") + kb("deepest stack of the start")),
+        ("drivers/guide/main-loop.md", "and # kB of RAM", small_ram),
         ("drivers/guide/main-loop.md", "has # kB left", kb("left of 128 KiB, beside a log of 12 KiB")),
         ("drivers/guide/members.md", "feature takes about # kB of flash", members - flash),
         ("drivers/guide/members.md", "program takes about # kB of flash", witness),
