@@ -24,14 +24,26 @@ fn written(flash: &Flash, without: usize) -> Result<Vec<usize>> {
     Ok(written)
 }
 
+/// Returns the offset of the last batch on the first page whose checksum has been written.
+fn last_batch(flash: &Flash) -> Result<usize> {
+    let bytes = flash.read()?;
+    let end_of = |&batch: &usize| {
+        let units = u16::from_le_bytes([bytes[batch + 2], bytes[batch + 3]]);
+        let end = batch + 16 * (usize::from(units) + 1);
+        (end <= PAGE && bytes[end - 4..end] != [0xFF; 4]).then_some(end)
+    };
+    let batches = std::iter::successors(Some(HEADERS), end_of);
+    batches.filter(|batch| end_of(batch).is_some()).last().context("the page has no batch")
+}
+
 fn flip(flash: &Flash, bit: usize) -> Result<()> {
     let mut bytes = flash.read()?;
     bytes[bit / 8] ^= 1 << (bit % 8);
     flash.write(&bytes)
 }
 
-/// In the first round, the log is one page, and all of it is needed. Later, snapshots and newer
-/// pages replace parts of it. Scenario 37.
+/// In the first round, the log is one page, and all of it is needed. Only a bit of the last batch
+/// is corrected. Later, snapshots and newer pages replace parts of the log. Scenario 37.
 #[test]
 #[ignore = "needs QEMU"]
 fn a_flipped_bit_is_detected_or_harmless() -> Result<()> {
@@ -44,6 +56,7 @@ fn a_flipped_bit_is_detected_or_harmless() -> Result<()> {
         cluster.power_off(follower);
         let written = written(cluster.flash(follower), if round == 0 { HEADERS } else { 0 })?;
         let bit = *cluster.rng.choice(&written).context("the flash is empty")? + cluster.rng.usize(..8);
+        let must_refuse = round == 0 && bit / 8 < last_batch(cluster.flash(follower))?;
         flip(cluster.flash(follower), bit)?;
         if let Some(reason) = cluster.try_power_on(follower)? {
             // The damage is in the log, or in a snapshot that the log needs.
@@ -54,8 +67,23 @@ fn a_flipped_bit_is_detected_or_harmless() -> Result<()> {
             cluster.power_on(follower)?;
             cluster.run_until_ready()?;
         } else {
-            ensure!(round > 0, "the board did not detect the flip of bit {bit}");
+            ensure!(!must_refuse, "the board did not detect the flip of bit {bit}");
         }
     }
+    cluster.check_agreement()
+}
+
+#[test]
+#[ignore = "needs QEMU"]
+fn a_flipped_bit_in_the_last_batch_is_corrected() -> Result<()> {
+    let mut cluster = cluster(41)?;
+    cluster.run_until_acknowledged(20)?;
+    let follower = (cluster.leader()? + 1) % 3;
+    cluster.power_off(follower);
+    let flash = cluster.flash(follower);
+    let in_first_record = last_batch(flash)? + 14;
+    flip(flash, 8 * in_first_record)?;
+    cluster.power_on(follower)?;
+    cluster.run_until_acknowledged(20)?;
     cluster.check_agreement()
 }
