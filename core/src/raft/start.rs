@@ -187,6 +187,7 @@ impl State {
             timers: Timers::default(),
             random,
             snapshots: Snapshots::new(recovered),
+            pause_doublings: 0,
             read_rounds: ReadRounds::default(),
             following: Following::default(),
             leading: Leading::default(),

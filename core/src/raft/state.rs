@@ -65,6 +65,9 @@ pub struct State {
     /// The nodes that granted it without a seat.
     pub(crate) seatless_votes: NodeSet,
     pub(crate) envelope: Envelope,
+    /// How often the pause after a declined snapshot has doubled since the last one was saved. This
+    /// byte fills a gap here, whereas `Snapshots` would grow by eight.
+    pub(crate) pause_doublings: u8,
     /// The last entry that is durable in the log or in a snapshot.
     pub(crate) durable: LogIndex,
     /// The last entry that was removed from the log. Its term is 0 if it is unknown. A durable

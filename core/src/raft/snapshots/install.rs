@@ -150,11 +150,11 @@ impl Raft<'_> {
     /// But each attempt can wear the flash, so the pause doubles. Chunks get the longest pause.
     pub(crate) fn retry_snapshot(&mut self) {
         let snapshots = &self.state.snapshots;
-        let doublings = if snapshots.incoming.is_some() { MAX_DOUBLINGS } else { snapshots.doublings };
+        let doublings = if snapshots.incoming.is_some() { MAX_DOUBLINGS } else { self.state.pause_doublings };
         let pause = self.config.election_timeout.times(1 << doublings);
         if self.state.store.fill() == Fill::AlmostFull && self.now - snapshots.progress_at >= pause {
             if snapshots.declined_at > self.covered().index && doublings < MAX_DOUBLINGS {
-                self.state.snapshots.doublings += 1;
+                self.state.pause_doublings += 1;
             }
             self.state.snapshots.declined_at = LogIndex::ZERO;
             self.state.snapshots.incoming = None;
@@ -167,7 +167,7 @@ impl Raft<'_> {
         if snapshot.last.index > self.covered().index {
             self.state.snapshots.newest = Some(*snapshot);
             self.state.snapshots.purgeable = snapshot.last.index;
-            self.state.snapshots.doublings = 0;
+            self.state.pause_doublings = 0;
             self.report(Event::SnapshotSaved { last: snapshot.last.index });
         }
     }

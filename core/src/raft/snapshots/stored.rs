@@ -25,8 +25,6 @@ pub(crate) struct Snapshots {
     pub(crate) declined_at: LogIndex,
     /// When the application last declined, or a chunk of a snapshot last arrived.
     pub(super) progress_at: Instant,
-    /// How often the pause after a declined snapshot has doubled since the last one was saved.
-    pub(super) doublings: u8,
 }
 
 impl Snapshots {
