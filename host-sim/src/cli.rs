@@ -133,8 +133,8 @@ struct ClusterOptions {
     /// The faults to draw from: none, net, crash, leader or all.
     #[arg(long, value_name = "SET", default_value = "all")]
     faults: FaultSet,
-    /// The sizes of a node's ring buffer and frames: small, medium or wide. A small ring is often
-    /// full; wide frames take long lines.
+    /// The sizes of a node's ring buffer and messages: small, medium or wide. A small ring is often
+    /// full; wide messages take long lines.
     #[arg(long, value_name = "SIZE", default_value = "medium")]
     ring: RingSize,
     /// The seeds in which one node of a cluster of 3 or 5 is a witness, a voter without a log:

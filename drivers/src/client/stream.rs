@@ -24,8 +24,8 @@ use crate::{Clock, Platform};
 /// when the leader changes or refuses a command. The commands that took effect are then the first
 /// ones that were sent, without a gap. A closed stream stays closed: open another one.
 ///
-/// While the leader has Quoring 0.1.0 or 0.1.1, it can in rare cases append a command of a follower
-/// a second time: see [known limits](crate::guide::limits).
+/// While the leader or this node has Quoring 0.1.0 or 0.1.1, a command can in rare cases be
+/// appended a second time: see [updating](crate::guide::updating).
 pub struct Stream<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     number: u16,

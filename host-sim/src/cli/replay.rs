@@ -27,7 +27,7 @@ pub(crate) struct Replay {
     /// Print one line for each event.
     #[arg(long)]
     trace: bool,
-    /// Write a web page that shows the run: roles, terms, log positions, frames and faults.
+    /// Write a web page that shows the run: roles, terms, log positions, messages and faults.
     #[arg(long, value_name = "FILE")]
     timeline: Option<PathBuf>,
     /// Write the run as JSON for <https://ui.perfetto.dev>.

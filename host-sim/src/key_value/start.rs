@@ -106,6 +106,7 @@ pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(Fil
     with_any_size(new_size, |size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
         Error::WrongOwner { owner, .. } => explain_owner(options, cluster, owner),
         Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space"),
+        Error::Missing(_) if options.existing => format!("{error}; leave out --existing for that start"),
         Error::Locked(_) => format!("{error}: stop that node, or give each node its own --dir"),
         _ => error.to_string(),
     })
