@@ -4,6 +4,8 @@
 //! they are in force, and sometimes gives up half-way to ask for others. After the faults have
 //! ended, there is a last change, which must be complete before the run ends.
 
+use std::collections::BTreeMap;
+
 use quoring::{Members, NodeSet};
 
 use crate::Action;
@@ -21,6 +23,8 @@ pub(crate) struct Operator {
     /// The members that it has asked for since the last change succeeded. A leader may still aim at
     /// them after the operator has given up.
     asked: Vec<Members>,
+    /// The requests without a response, by their numbers. One can take effect after a later one.
+    unanswered: BTreeMap<u32, Members>,
     /// The node that is probably the leader.
     node: usize,
     /// The numbers of requests for members and for leadership transfers so far.
@@ -45,7 +49,18 @@ struct MembersRequest {
 impl Operator {
     pub(crate) fn new(seed: u64, plan: MembershipPlan) -> Self {
         let (is_done, prng) = (!plan.has_changes, Prng::new(seed, "operator"));
-        Self { plan, change: None, asked: Vec::new(), node: 0, requests: 0, transfers: 0, timer: 0, is_done, prng }
+        Self {
+            plan,
+            change: None,
+            asked: Vec::new(),
+            unanswered: BTreeMap::new(),
+            node: 0,
+            requests: 0,
+            transfers: 0,
+            timer: 0,
+            is_done,
+            prng,
+        }
     }
 
     /// Schedules the next change.
@@ -75,7 +90,7 @@ impl Operator {
 
     /// Returns the members that a leader may be aiming at.
     pub(crate) fn targets(&self) -> impl Iterator<Item = Members> {
-        self.asked.iter().copied()
+        self.asked.iter().chain(self.unanswered.values()).copied()
     }
 
     /// Handles a timer event: asks again, or for other members, unless the nodes `lost` are
@@ -95,9 +110,13 @@ impl Operator {
         self.ask(world);
     }
 
-    /// Handles the response to the newest request for members, and ignores all others.
+    /// Handles a response. Only that to the newest request for members decides what follows.
     pub(crate) fn receive(&mut self, world: &World, &Response { key, node, outcome }: &Response) {
-        let is_awaited = key.kind == RequestKind::Command && key.attempt == self.requests;
+        if key.kind != RequestKind::Command {
+            return;
+        }
+        self.unanswered.remove(&key.attempt);
+        let is_awaited = key.attempt == self.requests;
         let Some(change) = self.change.filter(|_| is_awaited) else { return };
         let prng = &mut self.prng;
         let pause;
@@ -133,6 +152,7 @@ impl Operator {
     fn ask(&mut self, world: &World) {
         let Some(MembersRequest { target, until, .. }) = self.change else { return };
         self.requests += 1;
+        self.unanswered.insert(self.requests, target);
         world.trace(Source::Operator, "request", format_args!("to {}: {target}", self.node));
         let key = RequestKey { client: OPERATOR, kind: RequestKind::Command, sequence: 0, attempt: self.requests };
         let body = RequestBody::SetMembers(target);
