@@ -16,7 +16,8 @@
 //! # Two nodes with one id
 //! While a session works, another node with the peer's id gets none: the response to its hello says
 //! that the id is taken. After 16 such responses it must stop. A node that has restarted gets
-//! fewer, because no frame of its earlier start arrives any more.
+//! fewer, because each needs a frame with a higher number. Few late frames of its earlier start
+//! have one.
 
 use quoring_core::{Duration, Instant, NodeId, Planted};
 
@@ -134,15 +135,15 @@ impl SealedPeer {
 
     /// Handles an authentic hello. If it begins a session, the caller derives its keys.
     pub(super) fn handle_hello(&mut self, context: &Context, hello: &Hello) -> HelloOutcome {
-        let (own, has_opened) = (self.number(context), self.has_opened);
+        let own = self.number(context);
         if hello.stage == SessionStage::Taken {
             return self.handle_refusal(context, hello);
         }
         if !self.listens(context, hello) && !context.has_fault(Planted::HelloAlwaysAnswered) {
-            // At most one response for each frame that has opened, also if the clock stands still.
-            if has_opened
-                && self.hello.is_none()
-                && let Some(session) = &self.session
+            // At most one response for each newest frame, also if the clock stands still.
+            if self.hello.is_none()
+                && let Some(session) = &mut self.session
+                && core::mem::take(&mut session.received.has_advanced)
             {
                 self.hello = Some(Hello { stage: SessionStage::Taken, ..hello.response(session.numbers.1) });
             }
@@ -304,11 +305,13 @@ pub(super) struct Window {
     highest: u32,
     /// Bit `i` is set if `highest - i` has arrived.
     bits: u64,
+    /// Whether `highest` has grown since this node last said that the id is taken.
+    has_advanced: bool,
 }
 
 impl Window {
     /// Nothing has arrived. The first frame has number 1.
-    pub(super) const EMPTY: Self = Self { highest: 0, bits: 1 };
+    pub(super) const EMPTY: Self = Self { highest: 0, bits: 1, has_advanced: false };
 
     /// Adds a number. Returns false if it has arrived before, or is too old to tell.
     fn insert(&mut self, number: u32) -> bool {
@@ -317,6 +320,7 @@ impl Window {
             // Most frames arrive in order.
             self.bits = if ahead == 1 { self.bits << 1 } else { self.bits.checked_shl(ahead).unwrap_or(0) } | 1;
             self.highest = number;
+            self.has_advanced = true;
             return true;
         }
         let bit = 1_u64.checked_shl(self.highest - number).unwrap_or(0);
@@ -333,6 +337,27 @@ mod tests {
     fn session(numbers: (u64, u64), sent: u32) -> SealedSession {
         let (seal_key, open_key) = (SessionKey([1; 16]), SessionKey([2; 16]));
         SealedSession { key: 1, numbers, seal_key, open_key, sent, received: Window::EMPTY, before: Window::EMPTY }
+    }
+
+    /// Lets a hello of a blank node follow each of these frames. Returns how many are refused.
+    fn refusals(frames: impl Iterator<Item = u32>) -> usize {
+        let mut peer = SealedPeer::new(None, 7);
+        let node = NodeId::default();
+        let context = Context { now: Instant(0), heartbeat: Duration(1), incarnation: 0, key: 1, planted: None };
+        let hello = Hello { key: 1, from: node, to: node, mine: 2, yours: 0, stage: SessionStage::Offered };
+        peer.begin(&context, &hello, session((1, 1), 0));
+        let is_refused = |&number: &u32| {
+            peer.accept(number);
+            peer.handle_hello(&context, &hello);
+            peer.hello.take().is_some_and(|response| response.stage == SessionStage::Taken)
+        };
+        frames.filter(is_refused).count()
+    }
+
+    #[test]
+    fn late_frames_of_a_replaced_board_do_not_show_that_it_still_runs() {
+        assert_eq!(refusals(1..=40), 40);
+        assert_eq!(refusals((1..=40).rev()), 1);
     }
 
     #[test]
