@@ -37,13 +37,13 @@ pub(crate) struct IdConflict {
 
 impl IdConflict {
     /// Records that the board in this slot sends a frame.
-    pub(crate) fn on_send(mut self, now: Micros, slot: usize, frame: &[u8]) -> Self {
+    pub(crate) fn on_send(mut self, now: Micros, slot: usize, frame: &[u8], ends_silence: bool) -> Self {
         let is_first = slot == self.node;
         // The other nodes count from 0 again when they hear a new number.
         if std::mem::replace(&mut self.instances[usize::from(!is_first)], frame[5]) != frame[5] {
             self.since = now;
         }
-        if is_first {
+        if is_first && ends_silence {
             self.longest_silence = self.longest_silence.max(now - self.last_frame);
             self.last_frame = now;
         }

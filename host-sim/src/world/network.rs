@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, NodeId, Term, Transport};
+use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, NodeId, Role, Term, Transport};
 use quoring_core::wire::{Envelope, InstallSnapshot, Message};
 
 use super::{CLUSTER, Micros, SimEvent, Source, World, decode_frame, uncounted, unsealed};
@@ -338,7 +338,10 @@ impl World {
             }
         }
         if let Some(conflict) = self.conflict.get().filter(|conflict| conflict.node == id) {
-            self.conflict.set(Some(conflict.on_send(self.now(), from, bytes)));
+            // On sealed links a peer hears only one of the two boards, and the leader decides.
+            let leads = |slot: usize| self.slots[slot].status.get().is_some_and(|status| status.role == Role::Leader);
+            let ends_silence = self.attacker.is_none() || leads(from) || leads(to);
+            self.conflict.set(Some(conflict.on_send(self.now(), from, bytes, ends_silence)));
         }
         self.trace_frame(from, &frame)
     }
