@@ -107,11 +107,8 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
 
     // This thread does all the work: the node, its application, and a task for each client.
     let service = Service::new(node, event_loop.clock());
-    match event_loop.block_on(select3(
-        runner.run(),
-        apply(&event_loop, committed),
-        listener::accept(&event_loop, clients, &service),
-    )) {
+    let accept = listener::accept(&event_loop, clients, &service);
+    match event_loop.block_on(select3(runner.run(), apply(&event_loop, committed), accept)) {
         Either3::First(halt) => Err(halt.into()),
         Either3::Second(result) => result,
     }
