@@ -199,6 +199,11 @@ impl Chip {
         self.last_batches.iter().any(|batch| batch.contains(&offset) && is_in_tail(batch))
     }
 
+    /// Whether several bits have flipped, or an interrupted write may have left a weak one besides.
+    pub(crate) const fn may_have_several_wrong_bits(&self) -> bool {
+        self.flipped_bits > 1 || self.last_batches.len() > 1
+    }
+
     pub(crate) fn spoil_last_word(&mut self) {
         if let Some(batch) = self.last_batches.last() {
             // A batch that lacks only its checksum would be kept.

@@ -132,9 +132,10 @@ impl Simulation {
         let corruption = world.checkers.borrow_mut().logs.each[node].on_bit_rot(&recovered);
         world.trace(node, "bit rot", format_args!("at {offset:#x}: {corruption:?}, {}", describe_recovery(&recovered)));
         let looks_torn = world.chips[node].borrow().looks_torn(offset);
-        let has_several_bits = world.chips[node].borrow().flipped_bits > 1;
+        let has_several_bits = world.chips[node].borrow().may_have_several_wrong_bits();
         match corruption {
-            // The batch may be lost, while the header of an unfinished page still has its vote.
+            // The batch may be lost, while the header of an unfinished page still has its vote,
+            // or at a later start, when a weak bit reads differently.
             Corruption::Harmless if looks_torn && has_several_bits => self.restart_blank(node, 1_000),
             Corruption::Harmless => return,
             Corruption::FellBack => {}
