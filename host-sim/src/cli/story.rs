@@ -1,4 +1,4 @@
-//! Tells the events of a run in sentences, for a reader who does not know Raft.
+//! The story of a run: its events as sentences that need no knowledge of Raft.
 
 use crate::world::Micros;
 use crate::{Happening, NodeRole, RunEvent};
