@@ -44,8 +44,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// entry of its leader. If dead records fill the pages, it could save no snapshot either, and
     /// only a merge would free space.
     pub(super) fn hinders_node(&self) -> bool {
-        let for_entry = if self.pages.droppable() == 0 { ELECTION + self.io.largest_record() } else { 0 };
-        self.has_less_free_than(ELECTION + for_entry)
+        self.has_less_free_than(2 * ELECTION + self.io.largest_record())
     }
 
     fn has_less_free_than(&self, bytes: u32) -> bool {
@@ -58,7 +57,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     pub(super) fn find_merge(&self, need: u32) -> Option<Run> {
         let format = &self.io.format;
         let head = self.pages.newest()?;
-        let (mut first, mut pair, mut least) = (self.pages.oldest()?, None, MAX_BATCH_BODY + 1);
+        // While a page can be begun, those that may be erased are used in turn, without a merge.
+        let mut first = if self.can_open() { self.pages.oldest_kept() } else { self.pages.oldest() }?;
+        let (mut pair, mut least) = (None, MAX_BATCH_BODY + 1);
         while let Some(second) = self.pages.next(first) {
             let size = self.pages.get(first).live + self.pages.get(second).live;
             let more = if second == head { need } else { 0 };

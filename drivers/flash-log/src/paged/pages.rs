@@ -303,6 +303,11 @@ impl<B: Buffers> Pages<B> {
         self.at(0)
     }
 
+    /// Returns the oldest page that must not be erased.
+    pub(super) fn oldest_kept(&self) -> Option<usize> {
+        self.at(self.droppable())
+    }
+
     /// Returns the live pages from the oldest to the newest.
     pub(super) fn in_order(&self) -> impl Iterator<Item = usize> {
         let mut end = None;

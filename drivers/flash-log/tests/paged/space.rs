@@ -151,17 +151,28 @@ fn a_full_log_stores_the_votes_of_a_thousand_elections() {
     }
 }
 
-/// A node takes an entry if 12 headers stay free. No snapshot covers the first one.
+/// A node takes an entry if 12 headers stay free. No snapshot covers the only one. In a loop of
+/// resets, the dead pages before it are not erased in advance (seed 91070350).
 #[test]
 fn votes_never_take_the_space_for_the_largest_entry() {
-    let flash = MockFlash::new(Geometry { page: 1024, pages: 10, ..NOR });
-    let mut log = PagedLog::<_, 8, 8, 256>::new(flash, owner(), Layout { log_pages: 8, snapshot_pages: 1 }).unwrap();
-    now(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C))).unwrap();
-    now(log.append(&entry(1, 1, b"a"))).unwrap();
-    for term in 2..1000 {
-        now(log.append(&vote(term, 0x82))).unwrap();
-        while now(log.maintain()).unwrap() {}
-        assert!(log.capacity().free >= 12 * 16 + log.record_limit() as u64, "term {term}");
+    for (ordered, restarts, first_entry) in [(true, false, 1), (true, true, 40), (false, true, 10)] {
+        let layout = Layout { log_pages: 8, snapshot_pages: 1 };
+        let open = |flash| {
+            let mut log = PagedLog::<_, 8, 8, 256>::new(flash, owner(), layout).unwrap();
+            now(log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C))).unwrap();
+            log
+        };
+        let mut log = open(MockFlash::new(Geometry { page: 1024, pages: 10, ordered, ..NOR }));
+        for term in 1..1000 {
+            let record = if term == first_entry { entry(term, 1, b"a") } else { vote(term, 0x82) };
+            now(log.append(&record)).unwrap();
+            if restarts {
+                log = open(log.into_medium());
+            }
+            while now(log.maintain()).unwrap() {}
+            let needed = 12 * 16 + log.record_limit() as u64;
+            assert!(log.capacity().free >= needed, "first entry {first_entry}, term {term}");
+        }
     }
 }
 
