@@ -320,13 +320,13 @@ impl Checkers {
 
     /// The node's log begins after entry `start`. Returns true if this has changed.
     pub(crate) fn on_purge(&mut self, node: usize, start: u64) -> bool {
-        self.on_doubtful_purge(node, start);
+        self.check_purge(node, start);
         std::mem::replace(&mut self.logs.each[node].start, start) != start
     }
 
     /// The store has dropped the entries up to `start`, but their erase may have failed. Then they
     /// are back after a restart, which is harmless: a snapshot covers them.
-    pub(crate) fn on_doubtful_purge(&mut self, node: usize, start: u64) {
+    pub(crate) fn check_purge(&mut self, node: usize, start: u64) {
         self.report.check(Checker::Snapshots, snapshot::check_purge(&self.logs[node], start));
     }
 

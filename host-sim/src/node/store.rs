@@ -301,7 +301,7 @@ impl World {
 
     fn record_purge(&self, node: usize, space: &Capacity) {
         if self.chips[node].borrow().has_failed {
-            self.observe(node, |checkers| checkers.on_doubtful_purge(node, space.start.0));
+            self.observe(node, |checkers| checkers.check_purge(node, space.start.0));
         } else if self.observe(node, |checkers| checkers.on_purge(node, space.start.0)) {
             self.trace(node, "purge", format_args!("up to entry {}", space.start));
         }

@@ -26,12 +26,6 @@ impl Simulation {
             return false;
         }
         let lost = self.lost_logs(NodeSet::EMPTY.with(id_of(node)));
-        let first_voters = self.operator.plan.first_voters;
-        let is_new = checkers.commit.last() == 0 && nodes.clone().any(|other| checkers.logs[other].term() > 0);
-        if is_new && first_voters.len() > 2 && !first_voters.difference(lost).is_quorum_of(first_voters) {
-            // Without generations, all wait for an entry that only a recovering node has got.
-            return false;
-        }
         // The newest configuration of the leader may not be durable anywhere yet.
         let newest = self.newest_leader().map(|leader| leader.members);
         let newer = nodes.filter_map(|node| checkers.newer_members(node)).chain(newest);

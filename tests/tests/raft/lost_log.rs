@@ -307,3 +307,33 @@ fn no_new_cluster_is_founded_with_a_second_board_however_long_the_first_one_is_s
     cluster.run(10_000);
     assert!(cluster.applied().0 >= 2);
 }
+
+/// Returns whether a frame has entries after the first `kept` ones.
+fn extends(frame: &InFlight, kept: u64) -> bool {
+    matches!(frame.decode().message, Message::Append(append) if append.bytes > 0 && append.prev.0 >= kept)
+}
+
+/// Returns a new cluster of four in which node 1 is recovering. The leader, node 0, has three
+/// entries, node 1 has two of them, and the others have `common`.
+fn with_recovering_node_ahead(has_generations: bool, common: u64) -> Cluster {
+    let mut cluster = Cluster::new(Settings { has_generations, ..Settings::of(4, 0) });
+    cluster.play("erase-disk; start");
+    while cluster.leader().is_none() {
+        cluster.run_losing(10, |frame| extends(frame, common) || frame.is("request-pre-vote") && frame.from != 0);
+    }
+    cluster.play("propose 0 300 bytes 2 times; replace 1");
+    cluster.run_losing(3000, |frame| extends(frame, if frame.to == 1 { 1 } else { common }));
+    assert_eq!([1, 2, 3].map(|id| cluster[id].status().last.0), [2, common, common]);
+    cluster
+}
+
+/// The leader loses its log, too. The next one needs the vote of a recovering node.
+#[test]
+fn four_voters_go_on_if_only_a_recovering_one_has_the_newest_entry() {
+    for (has_generations, common) in [(false, 0), (false, 1), (true, 0), (true, 1)] {
+        for restarted in ["0", "1", "2 3", "1 2 3"] {
+            let mut cluster = with_recovering_node_ahead(has_generations, common);
+            cluster.play(&format!("drop *; replace 0; restart {restarted}; run 40000; work"));
+        }
+    }
+}
