@@ -61,6 +61,8 @@ pub const TRANSFER_AT_ONCE: u8 = 7;
 pub const FIT_UNTIL: u8 = 8;
 /// The first byte of a part that contains the argument of [`Raft::set_application_timeout`].
 pub const APPLICATION_TIMEOUT: u8 = 9;
+/// The first byte of a part that contains the argument of [`Raft::restore_commit`].
+pub const STORED_COMMIT: u8 = 10;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -18,6 +18,8 @@ pub struct Disk {
     pub log: Log,
     /// The promise in the newest vote record that had one. Like the vote, it survives a purge.
     pub promise: quoring_core::Duration,
+    /// The same for the commit index. A reset record cancels it.
+    pub committed: LogIndex,
     /// The total and the free bytes that the disk reports. `None` means that it never fills.
     pub space: Option<(u64, u64)>,
     /// The newest snapshot.
@@ -77,8 +79,10 @@ impl Disk {
             assert!(term > hard.term || term == hard.term && is_kept, "a record changes the vote of a term");
             assert!(new.incarnation >= hard.incarnation, "the incarnation decreases: {new:?} after {hard:?}");
             self.hard.apply(&new);
-            if let Some(promise) = record.payload.first_chunk() {
+            if let Some((promise, rest)) = record.payload.split_first_chunk() {
                 self.promise.0 = u32::from_le_bytes(*promise).into();
+                self.committed.0 = rest.first_chunk().map_or(0, |index| u64::from_le_bytes(*index));
+                assert!(self.committed <= last.index.max(self.covered().index), "a commit index precedes its entries");
             }
         } else {
             self.hard.enter(term);
@@ -86,6 +90,7 @@ impl Disk {
         let index = self.log.insert(&record);
         if let Some(log) = self.reset_log(&record) {
             (self.log, self.newest) = (log, BTreeMap::new());
+            self.committed = LogIndex::ZERO;
         } else if let Some(index) = index {
             self.newest.split_off(&index);
             self.newest.insert(index, self.purged + self.records.len());

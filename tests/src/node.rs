@@ -105,6 +105,7 @@ impl<'m> Node<'m> {
         raft.restore_promise(now, self.disk.promise);
         if settings.has_generations && !settings.released.contains(config.id) {
             raft.use_generations(&self.disk.generations());
+            raft.restore_commit(self.disk.committed);
         }
         raft.handle_capacity(&self.disk.capacity());
         self.running = Some(Running {

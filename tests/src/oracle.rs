@@ -117,6 +117,8 @@ impl Oracle {
         before.inspect(|before| check_monotonic(before, &status));
         check(log.members().is_none_or(|newest| newest == status.members), "the members are not those of the log");
         let Status { committed, durable, snapshot, .. } = status;
+        // A leader may commit again what was committed before its restart.
+        let is_restored = committed == disk.committed && committed <= self.committed();
         let may_apply = committed.min(durable).max(snapshot);
         check(status.applied <= may_apply, "applied entries are not committed and durable (P5), nor restored (S4)");
         // The disk may hold a snapshot that contradicts the log and that the core does not know.
@@ -148,7 +150,10 @@ impl Oracle {
             let holding = status.members.electorate().difference(lacking.map(|each| crate::node(each.id)).collect());
             let is_own = self.term(log, last) == Some(status.term)
                 || self.term(log, next) == Some(status.term) && status.members.is_quorum(holding);
-            check(!commits || is_own, "an entry of an earlier term is committed by counting replicas (L5)");
+            check(
+                !commits || is_own || is_restored,
+                "an entry of an earlier term is committed by counting replicas (L5)",
+            );
             self.check_leader(id, status.term, log);
         }
     }

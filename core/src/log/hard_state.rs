@@ -7,8 +7,18 @@
 //!        | voted | voter | leases | candidate |      the flags of a vote record
 //!        +-------+-------+--------+-----------+
 //! ```
-//! `voted` distinguishes a vote for node 0 from no vote. When the promise of a node changes, the
-//! record has it as a payload of four bytes, in microseconds: see `raft/reads/promise.rs`.
+//! `voted` distinguishes a vote for node 0 from no vote.
+//!
+//! A record has a payload when one of two numbers changes: the promise of the node in microseconds
+//! (`raft/reads/promise.rs`), or its stored commit index (`raft/replication/stored_commit.rs`).
+//! Both are little-endian, and an index of 0 is left out.
+//!
+//! ```text
+//!   0         4                12
+//!   +---------+----------------+
+//!   | promise | commit index   |
+//!   +---------+----------------+
+//! ```
 
 use crate::base::types::{NodeId, Term};
 

@@ -30,6 +30,8 @@ pub struct Recovery {
     generations: LogGenerations,
     /// The promise in the newest vote record that has one, in microseconds.
     promise: u32,
+    /// The commit index in the newest vote record that has one, unless a reset record follows it.
+    committed: LogIndex,
     /// The newest entry with the capabilities of all members, unless it was replaced.
     #[cfg(feature = "versions")]
     capabilities: Option<(LogIndex, Capabilities)>,
@@ -126,6 +128,7 @@ impl Recovery {
             term_at_snapshot: None,
             generations: LogGenerations::default(),
             promise: 0,
+            committed: LogIndex::ZERO,
             #[cfg(feature = "versions")]
             capabilities: None,
         }
@@ -151,8 +154,8 @@ impl Recovery {
         self.state.hard.apply(hard);
     }
 
-    /// Adds the payload of the newest removed vote record that had one. It is the node's
-    /// [promise](Self::promise). Call it before [`record`](Self::record).
+    /// Adds the node's [promise](Self::promise): the first four bytes of the payload in the newest
+    /// removed vote record that had one. Call it before later vote records are added.
     pub const fn removed_promise(&mut self, payload: [u8; 4]) {
         self.promise = u32::from_le_bytes(payload);
     }
@@ -162,6 +165,21 @@ impl Recovery {
     /// [`Raft::restore_promise`](crate::Raft::restore_promise).
     pub const fn promise(&self) -> Duration {
         Duration(self.promise as u64)
+    }
+
+    /// Adds the node's [commit index](Self::committed): the eight bytes after the
+    /// [promise](Self::removed_promise), little-endian, if that record had them.
+    ///
+    /// A later reset record cancels the index. So do not pass it in after such a record, or if one
+    /// was removed.
+    pub const fn removed_commit(&mut self, index: LogIndex) {
+        self.committed = index;
+    }
+
+    /// Returns the commit index that the node has last written; 0 if the log has none. Pass it to
+    /// [`Raft::restore_commit`](crate::Raft::restore_commit).
+    pub const fn committed(&self) -> LogIndex {
+        self.committed
     }
 
     /// Adds the next record of the log.
@@ -175,8 +193,9 @@ impl Recovery {
                 // A vote record stores the incarnation in place of an index.
                 let Header { term, flags, index_low: incarnation, .. } = record.header;
                 self.state.hard.apply(&HardState::decode(Term(term), flags, incarnation));
-                if let Some(payload) = record.payload.first_chunk() {
-                    self.removed_promise(*payload);
+                if let Some((promise, rest)) = record.payload.split_first_chunk() {
+                    self.removed_promise(*promise);
+                    self.removed_commit(LogIndex(rest.first_chunk().map_or(0, |index| u64::from_le_bytes(*index))));
                 }
                 Ok(RecoveredRecord::Vote)
             }
@@ -297,6 +316,7 @@ impl Recovery {
         let index = record.reset_index().map(LogIndex).filter(|&index| index <= LogIndex::CEILING);
         let before = EntryId { term: Term(record.header.term), index: index.ok_or(RecoveryError::InvalidRecord)? };
         self.begin_after(before);
+        self.committed = LogIndex::ZERO;
         Ok(RecoveredRecord::Reset(before))
     }
 

@@ -8,6 +8,7 @@ pub(super) mod leading;
 mod no_op;
 pub(crate) mod progress;
 mod steady;
+pub(super) mod stored_commit;
 #[cfg(test)]
 mod tests;
 pub(super) mod transfer;

@@ -19,6 +19,7 @@ use super::rejoin::support::OwnSupport;
 use super::replication::following::Following;
 use super::replication::leading::Leading;
 use super::replication::progress::Progress;
+use super::replication::stored_commit::StoredCommit;
 use super::snapshots::stored::Snapshots;
 use super::state::State;
 #[cfg(feature = "time")]
@@ -184,6 +185,7 @@ impl State {
         Self {
             vote_lockout: Instant(0),
             store: *store,
+            stored_commit: StoredCommit::default(),
             timers: Timers::default(),
             random,
             snapshots: Snapshots::new(recovered),

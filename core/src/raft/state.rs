@@ -15,6 +15,7 @@ use super::rejoin::recovering::Recovering;
 use super::rejoin::support::OwnSupport;
 use super::replication::following::Following;
 use super::replication::leading::Leading;
+use super::replication::stored_commit::StoredCommit;
 use super::snapshots::stored::Snapshots;
 #[cfg(feature = "time")]
 use super::updates::cluster_clock::ClusterClock;
@@ -95,6 +96,7 @@ pub struct State {
     pub(crate) recovering: Recovering,
     pub(crate) generations: LogGenerations,
     pub(crate) fitness: Fitness,
+    pub(crate) stored_commit: StoredCommit,
     /// The terms of the log.
     pub(crate) terms: TermCache,
     /// The digests of the application's state.

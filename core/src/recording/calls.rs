@@ -4,7 +4,7 @@ use quoring_ring::Kind;
 
 use super::{
     APPLICATION_TIMEOUT, CLOCK_STOP, DIGEST, FIT_UNTIL, GENERATIONS, Input, PROMISE, RecordedRaft,
-    SNAPSHOT_GENERATIONS, TRANSFER_AT_ONCE, write,
+    SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -135,6 +135,13 @@ impl<'a> RecordedRaft<'a> {
             write(recorder, PROMISE, &promise);
         }
         self.raft.restore_promise(now, promise);
+    }
+
+    pub fn restore_commit(&mut self, index: LogIndex) {
+        if let Some(recorder) = self.recorder {
+            write(recorder, STORED_COMMIT, &index);
+        }
+        self.raft.restore_commit(index);
     }
 
     pub fn use_generations(&mut self, generations: &crate::LogGenerations) {

@@ -18,7 +18,6 @@ mod operation;
 mod page;
 mod pages;
 mod polled;
-mod promise;
 mod read_entry;
 mod read_positions;
 mod records;
@@ -27,6 +26,7 @@ mod refused;
 mod scan;
 mod snapshots;
 mod steps;
+mod vote_payload;
 mod wear;
 mod worn;
 mod writer;
@@ -52,6 +52,7 @@ use self::pages::Pages;
 use self::read_positions::ReadPositions;
 use self::snapshots::Snapshots;
 use self::steps::{Step, StepProgress};
+use self::vote_payload::VotePayload;
 pub use self::wear::WearEstimate;
 
 /// A log and two snapshots on a [`Medium`], in constant memory.
@@ -119,8 +120,8 @@ pub struct PagedLog<
     progress: StepProgress,
     last: EntryId,
     hard_state: HardState,
-    /// The payload of the newest vote record that has one; 0 for none.
-    promise: u32,
+    /// The payload of the newest vote record that has one.
+    vote_payload: VotePayload,
     /// The sequence number of the newest page.
     sequence: u32,
     salt: u32,
@@ -236,7 +237,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.refusals = 0;
         self.last = EntryId::ZERO;
         self.hard_state = HardState::BLANK;
-        self.promise = 0;
+        self.vote_payload = VotePayload::NONE;
         self.read_positions.forget();
     }
 

@@ -118,6 +118,7 @@ pub(crate) fn start<'a, S: LogStore>(
     #[cfg(feature = "versions")]
     let needed = log.needed_capabilities();
     let promise = log.promise();
+    let committed = log.committed();
     let generations = in_snapshot.map(|in_snapshot| log.generations(&in_snapshot));
     let recovered = finish_recovery(store, log)?;
     let halt = generations.is_none().then_some(Halt::Snapshot);
@@ -132,6 +133,7 @@ pub(crate) fn start<'a, S: LogStore>(
     let mut raft = Raft::start(memory.raft, &config, link.frame_limit, recovered, ring.writer, memory.peers, now)
         .map_err(StartError::Config)?;
     raft.restore_promise(now, promise);
+    raft.restore_commit(committed);
     raft.use_generations(&generations.unwrap_or_default());
     if let Some(board) = NonZeroU32::new(clock.board()) {
         // A copy of a log would vote and acknowledge in the name of its original.

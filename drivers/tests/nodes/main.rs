@@ -10,6 +10,7 @@ mod device_failures;
 mod digests;
 mod expiry;
 mod factory;
+mod full_follower;
 mod generations;
 mod in_process;
 mod on_flash;

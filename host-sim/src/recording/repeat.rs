@@ -5,11 +5,13 @@ use std::collections::HashMap;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use quoring_core::recording::{
-    CLOCK_STOP, DIGEST, GENERATIONS, INPUT, Input, PROMISE, SNAPSHOT_GENERATIONS, START, Start, Summary, TimedInput,
+    CLOCK_STOP, DIGEST, GENERATIONS, INPUT, Input, PROMISE, SNAPSHOT_GENERATIONS, START, STORED_COMMIT, Start, Summary,
+    TimedInput,
 };
 use quoring_core::wire::StateDigest;
 use quoring_core::{
-    EntryId, Generations, Instant, Late, LogGenerations, NodeId, Progress, Raft, Rejection, RequestId, Transmit,
+    EntryId, Generations, Instant, Late, LogGenerations, LogIndex, NodeId, Progress, Raft, Rejection, RequestId,
+    Transmit,
 };
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
@@ -110,6 +112,7 @@ pub(crate) enum RecordedItem<'i> {
     FitUntil(Instant, Instant),
     ApplicationTimeout(quoring_core::Duration),
     Promise(quoring_core::Duration),
+    StoredCommit(LogIndex),
     Generations(LogGenerations),
     SnapshotGenerations(EntryId, Generations),
 }
@@ -139,6 +142,9 @@ impl<'i> RecordedItem<'i> {
             }
             (&quoring_core::recording::APPLICATION_TIMEOUT, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(span, rest)| (0, Self::ApplicationTimeout(span), rest))
+            }
+            (&STORED_COMMIT, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(index, rest)| (0, Self::StoredCommit(index), rest))
             }
             (&GENERATIONS, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(log, rest)| (0, Self::Generations(log), rest))
@@ -233,6 +239,7 @@ impl Board {
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),
                 RecordedItem::ApplicationTimeout(timeout) => core.raft.set_application_timeout(timeout),
                 RecordedItem::Promise(promise) => core.raft.restore_promise(now, promise),
+                RecordedItem::StoredCommit(index) => core.raft.restore_commit(index),
                 RecordedItem::Generations(generations) => core.raft.use_generations(&generations),
                 RecordedItem::SnapshotGenerations(last, generations) => {
                     core.raft.handle_snapshot_generations(last, &generations)
@@ -249,6 +256,7 @@ impl Board {
                 item,
                 RecordedItem::Input(Progress { .. } | Request { .. } | Rejected(..))
                     | RecordedItem::Promise(_)
+                    | RecordedItem::StoredCommit(_)
                     | RecordedItem::Generations(_)
                     | RecordedItem::SnapshotGenerations(..)
             ) {

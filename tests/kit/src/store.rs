@@ -136,6 +136,11 @@ impl Store {
         *log.medium_mut() = MockFlash::from_image(log.medium().geometry(), image);
     }
 
+    /// Replaces the log and its medium while no node uses the store.
+    pub fn set_log(&self, log: Log) {
+        self.log.replace(log);
+    }
+
     /// Opens the medium with a new log, as the next program does. No node may use the store.
     pub fn reopen_with(&self, log: Log) {
         let old = self.log.replace(log);

@@ -96,8 +96,8 @@ fn a_follower_with_a_full_store_commits_its_entries_under_a_new_leader() {
 fn accepted_records_count_as_used_space() {
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("hold disk 1");
-    // Space for 12 votes and no-ops, and for four commands.
-    assert_eq!(replicate_to_full_store(&mut cluster, 12 * 16 + 4 * 32), [21, 5, 21]);
+    // Space for 12 votes and no-ops, for the commit index, and for four commands.
+    assert_eq!(replicate_to_full_store(&mut cluster, 12 * 16 + 32 + 4 * 32), [21, 5, 21]);
 }
 
 /// Replaced entries stay in the store, so the entry that replaces them needs new space.

@@ -29,6 +29,7 @@ mod scenarios;
 mod sealed_links;
 mod sealed_rig;
 mod snapshots;
+mod stored_commit;
 mod timeout_change;
 mod traffic;
 mod transfers;

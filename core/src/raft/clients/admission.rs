@@ -3,7 +3,7 @@
 use quoring_ring::{HEADER, Kind, Position, UNIT, Writer, record_size};
 
 use crate::base::request::RequestId;
-use crate::base::types::{LogIndex, NodeId};
+use crate::base::types::NodeId;
 use crate::log::capacity::Capacity;
 use crate::wire::APPEND_HEADER;
 
@@ -18,8 +18,8 @@ use crate::wire::APPEND_HEADER;
 /// Records that are in the ring but not durable yet count against this space.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct StoreSpace {
-    /// The capacity of an empty log.
-    pub(crate) capacity: u64,
+    /// The capacity of an empty log, at most `usize::MAX`.
+    pub(crate) capacity: usize,
     pub(crate) fill: Fill,
     /// The limit for no-op and configuration entries. Without them, no leader could make progress
     /// with a full log.
@@ -44,25 +44,35 @@ pub(crate) enum Fill {
 }
 
 impl StoreSpace {
-    #[inline(never)]
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn new(capacity: &Capacity, ring: usize, largest: usize) -> Self {
+        let bytes = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
+        Self::of_bytes(bytes(capacity.total), bytes(capacity.free), ring, largest)
+    }
+
+    #[inline(never)]
+    fn of_bytes(capacity: usize, free: usize, ring: usize, largest: usize) -> Self {
         const VOTES: usize = 4 * HEADER;
         const NO_OPS: usize = 8 * HEADER;
-        let bytes = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
-        let control = bytes(capacity.free).saturating_sub(VOTES);
+        let control = free.saturating_sub(VOTES);
         let commands = control.saturating_sub(NO_OPS);
-        let clients = commands.saturating_sub(bytes(capacity.total / 8).min(ring));
-        let fill = match capacity.free {
-            free if free < capacity.total / 4 || clients < largest => Fill::AlmostFull,
-            free if free < capacity.total / 2 => Fill::Half,
+        let clients = commands.saturating_sub((capacity / 8).min(ring));
+        let fill = match free {
+            free if free < capacity / 4 || clients < largest => Fill::AlmostFull,
+            free if free < capacity / 2 => Fill::Half,
             _ => Fill::Low,
         };
-        Self { capacity: capacity.total, fill, control, commands, clients, largest }
+        Self { capacity, fill, control, commands, clients, largest }
     }
 
     /// Returns whether the log can fill up.
     pub(crate) const fn is_limited(&self) -> bool {
-        self.capacity < Capacity::UNLIMITED.total
+        self.capacity < usize::MAX
+    }
+
+    /// Returns the bytes that records take, or that are reserved for votes.
+    pub(crate) fn used(&self) -> usize {
+        self.capacity.saturating_sub(self.control)
     }
 
     /// Returns the fill level.
@@ -73,8 +83,7 @@ impl StoreSpace {
     /// Returns whether entries of clients with this many bytes fit after half of the log was
     /// purged.
     pub(super) fn fits_half_full_log(&self, bytes: usize, ring: usize) -> bool {
-        let half = Capacity { total: self.capacity, free: self.capacity / 2, start: LogIndex::ZERO };
-        bytes <= Self::new(&half, ring, self.largest).clients
+        bytes <= Self::of_bytes(self.capacity, self.capacity / 2, ring, self.largest).clients
     }
 
     /// Returns the space for new proposals of clients, records that are not durable yet included.

@@ -26,6 +26,7 @@ impl Raft<'_> {
     /// Handles the capacity that the store reports after each write.
     pub fn handle_capacity(&mut self, capacity: &Capacity) {
         let ring = self.ring.capacity();
+        let before = self.state.store.control;
         self.state.store = StoreSpace::new(capacity, ring, self.state.store.largest);
         if self.state.store.clients < ring {
             // A write may take more of the store than the size of its records.
@@ -38,6 +39,7 @@ impl Raft<'_> {
         if self.state.store.fill() > Fill::Low {
             self.request_snapshot();
         }
+        self.count_growth(before.saturating_sub(self.state.store.control));
     }
 
     /// Returns how many bytes of entries from a leader the store can take now, but at least one

@@ -5,7 +5,8 @@
 //! one. Most restarts therefore write nothing.
 
 use super::hard::WriteState;
-use crate::base::types::Term;
+use crate::base::bytes::{put_u32, put_u64};
+use crate::base::types::{LogIndex, Term};
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
@@ -69,17 +70,28 @@ impl Raft<'_> {
 
     /// Appends the vote record, if there is space. Returns the progress of the write.
     fn append_hard_state(&mut self) -> WriteState {
+        let commit = self.state.hard.has_new_promise.then_some(self.state.stored_commit.index);
+        if self.append_vote(commit) { WriteState::Accepted(self.ring.accepted()) } else { WriteState::Pending }
+    }
+
+    /// Appends a vote record, and returns whether there was space. With `commit`, the record has a
+    /// payload: the promise, and this commit index.
+    pub(crate) fn append_vote(&mut self, commit: Option<LogIndex>) -> bool {
         let hard = &self.state.hard;
-        let promise = hard.promise().to_le_bytes();
-        let payload: &[u8] = if hard.has_new_promise { &promise } else { &[] };
-        match self.ring.append_vote_with(hard.term.0, hard.flags(), hard.incarnation, payload) {
-            Ok(_) => {
-                self.state.hard.has_new_promise = false;
-                self.state.changes.add(Changes::ACCEPTED);
-                WriteState::Accepted(self.ring.accepted())
-            }
-            Err(_) => WriteState::Pending,
+        let mut bytes = [0; 12];
+        put_u32::<0, 12>(&mut bytes, hard.promise());
+        put_u64::<4, 12>(&mut bytes, commit.unwrap_or_default().0);
+        let payload: &[u8] = match commit {
+            None => &[],
+            Some(LogIndex::ZERO) => &bytes[..4],
+            Some(_) => &bytes,
+        };
+        let is_appended = self.ring.append_vote_with(hard.term.0, hard.flags(), hard.incarnation, payload).is_ok();
+        if is_appended {
+            self.state.hard.has_new_promise = false;
+            self.state.changes.add(Changes::ACCEPTED);
         }
+        is_appended
     }
 
     /// Handles that the term and the vote are durable: frames that depend on them may leave.

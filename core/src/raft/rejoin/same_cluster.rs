@@ -122,6 +122,7 @@ impl Raft<'_> {
             None if self.ring.append_reset(0, 0).is_ok() => {
                 self.state.start = EntryId::ZERO;
                 self.state.durable = LogIndex::ZERO;
+                self.state.stored_commit.index = LogIndex::ZERO;
                 self.state.terms.reset(EntryId::ZERO);
                 self.state.generations = LogGenerations::default();
                 self.state.membership = Membership::after(LogIndex::ZERO, Members::voters(self.config.voters));

@@ -100,6 +100,7 @@ impl Raft<'_> {
         #[cfg(feature = "witness")]
         self.tick_witness();
         self.state.leading.count_tick();
+        self.commit_stored();
         self.confirm_no_op();
         self.tick_catch_up();
         self.tick_reservation();
@@ -189,7 +190,7 @@ impl Raft<'_> {
 
     /// Commits the entries up to `index`, and starts what has waited for that.
     #[cfg_attr(target_pointer_width = "64", inline(always))]
-    fn commit_as_leader(&mut self, index: LogIndex) {
+    pub(super) fn commit_as_leader(&mut self, index: LogIndex) {
         let was_changing = self.state.membership.index() > self.committed();
         self.commit(index);
         let (last, mut ahead) = (self.last(), NodeSet::EMPTY);

@@ -193,11 +193,11 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.erase_from = EraseFrom::at(self.io.format.page() / 2);
     }
 
-    /// Writes the promise and the header of an erased page. It does not become live yet.
+    /// Writes the mark and the header of an erased page. It does not become live yet.
     pub(super) fn begin_page(&mut self, number: usize, new: &NewPage) -> Result<(), M::Error> {
         // A header whose write fails may be valid, so its number is used up in any case.
         self.sequence = new.sequence;
-        self.write_promise(number)?;
+        self.write_vote_payload(number)?;
         let format = &self.io.format;
         let previous = new.previous.map_or(&Page::NONE, |previous| self.pages.get(previous));
         let header = PageHeader {

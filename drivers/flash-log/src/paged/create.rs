@@ -12,6 +12,7 @@ use super::pages::Pages;
 use super::read_positions::ReadPositions;
 use super::snapshots::Snapshots;
 use super::steps::StepProgress;
+use super::vote_payload::VotePayload;
 use super::{EraseFrom, Layout, LayoutError, Owner, PagedLog, Phase};
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize>
@@ -92,7 +93,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             salt: 0,
             last: EntryId::ZERO,
             hard_state: HardState::BLANK,
-            promise: 0,
+            vote_payload: VotePayload::NONE,
             read_positions: ReadPositions::NONE,
         })
     }

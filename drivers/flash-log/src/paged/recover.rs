@@ -14,6 +14,7 @@ use super::oldest::Search;
 use super::page::{Page, PageState};
 use super::records::{Checksums, RecordCursor};
 use super::scan::{PageScan, Scanned};
+use super::vote_payload::VotePayload;
 use super::writer::copy_bytes;
 use quoring_ports::{Geometry, Medium};
 
@@ -228,7 +229,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let mut next = self.pages.oldest();
         let mut end = 0;
         while let Some(number) = next {
-            self.read_promise(number)?;
+            self.read_vote_payload(number)?;
             end = self.scan(number)?;
             next = self.pages.next(number);
             self.check_order(number, next)?;
@@ -309,13 +310,12 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         cursor.enter_batch();
         while self.io.next_record(cursor)? {
             let needed = match cursor.header.kind {
-                Kind::Vote if cursor.header.len < 4 => 0,
-                Kind::Vote => 4,
+                Kind::Vote => cursor.header.len.min(VotePayload::SIZE).into(),
                 Kind::Reset => 8,
                 kind if kind.is_entry() => 0,
                 _ => return Err(self.io.corrupt_record(cursor)),
             };
-            let mut payload = [0; 8];
+            let mut payload = [0; VotePayload::SIZE as usize];
             let length = copy_bytes(&mut payload, self.io.readable(cursor.found_at + HEADER as u32, needed)?);
             self.track(cursor.scan.page(), &cursor.header, payload.get(..length).unwrap_or_default());
         }
@@ -331,7 +331,6 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             index => EntryId { term: Term::ZERO, index },
         };
         log.start(begin, &self.hard_state);
-        log.removed_promise(self.promise.to_le_bytes());
         let mut next = self.pages.oldest();
         while let Some(number) = next {
             let mut live = self.live_records(number, Checksums::Trust);
@@ -340,6 +339,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             }
             next = self.pages.next(number);
         }
+        // It comes last, because a live reset record would cancel a newer commit index.
+        self.vote_payload.replay(log);
         Ok(())
     }
 
@@ -365,15 +366,15 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Updates the page table for a durable record on page `number`: a vote, a reset record or an
-    /// entry. Only the first 8 bytes of the `payload` count.
+    /// entry. Only the first 12 bytes of the `payload` count.
     pub(super) fn track(&mut self, number: usize, header: &Header, payload: &[u8]) {
         let size = header.size() as u32;
         let term = Term(header.term);
         self.hard_state.enter(term);
         match header.kind {
             Kind::Vote => {
-                if let Some(promise) = payload.first_chunk() {
-                    self.promise = u32::from_le_bytes(*promise);
+                if !payload.is_empty() {
+                    self.vote_payload = VotePayload::decode(payload);
                 }
                 let found = HardState::decode(term, header.flags, header.index_low);
                 self.hard_state.incarnation = self.hard_state.incarnation.max(found.incarnation);
@@ -386,6 +387,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             Kind::Reset => {
                 let index = LogIndex(payload.first_chunk().map_or(0, |index| u64::from_le_bytes(*index)));
                 self.pages.update_live(Page::clear);
+                self.vote_payload.cancel_commit();
                 // The remembered read positions may be among the dead records.
                 self.read_positions.forget();
                 self.pages.update(number, |page| {

@@ -56,16 +56,66 @@ fn hard_state(log: &Log, index: u64) -> HardState {
     recovery.finish().unwrap().hard
 }
 
+/// A commit index with bits in both halves.
+const COMMIT: u64 = 0x0102_0304_0506;
+
+/// Returns a vote record with a promise and a commit index.
+fn vote_with(promise: u32, commit: u64) -> Vec<u8> {
+    let payload = [&promise.to_le_bytes()[..], &commit.to_le_bytes()].concat();
+    record(quoring_ring::Kind::Vote, 9, 0, 0x20, &payload[..if commit == 0 { 4 } else { 12 }])
+}
+
+/// Returns the promise and the commit index after a restart.
+fn payload(log: &Log) -> (u64, u64) {
+    let recovery = scan(&mut restarted(log.medium())).unwrap();
+    (recovery.promise().0, recovery.committed().0)
+}
+
+/// The entries after the reset may be those of a rescued cluster.
+#[test]
+fn a_reset_record_cancels_the_commit_index_before_it() {
+    let (voted, reset) = (vote_with(700, COMMIT), start(9, 0));
+    for (records, commit) in [([&voted, &reset], 0), ([&reset, &voted], COMMIT)] {
+        let (mut log, mut direct) = (fresh(NOR), Recovery::new(CLUSTER, DEFAULT_CRC32C));
+        for record in records {
+            append(&mut log, record);
+            direct.record(&quoring_ring::Record::parse(record).unwrap()).unwrap();
+        }
+        assert_eq!(direct.committed().0, commit);
+        for term in 10..100 {
+            assert_eq!(payload(&log), (700, commit), "term {term}");
+            append(&mut log, &vote(term, 0x82));
+        }
+    }
+}
+
+#[test]
+fn a_mark_has_the_documented_bytes_and_a_damaged_one_does_not_count() {
+    for commit in [0, COMMIT] {
+        let (mut log, voted) = (fresh(NOR), vote_with(700, commit));
+        append(&mut log, &voted);
+        (10..40).for_each(|term| append(&mut log, &vote(term, 0x82)));
+        let sum = DEFAULT_CRC32C(1, quoring_ring::Record::parse(&voted).unwrap().payload);
+        let expected = [&700_u32.to_le_bytes()[..], &sum.to_le_bytes(), &commit.to_le_bytes()].concat();
+        let mark = NOR.page + 128;
+        assert_eq!(log.medium().image()[mark as usize..][..16], expected);
+        for bit in 0..128 {
+            let mut log = log.clone();
+            log.medium_mut().flip_bit(mark + bit / 8, bit as u8 % 8);
+            assert_eq!(payload(&log), (700, commit), "bit {bit}");
+        }
+    }
+}
+
 /// Pages are purged while entries come, and merged when the log is full. Power fails at each step
 /// of the first pages.
 #[test]
-fn the_promise_survives_purges_merges_and_power_cuts() {
-    let promise = |log: &Log| scan(&mut restarted(log.medium())).unwrap().promise().0;
-    for word in [1, 8, 32] {
+fn the_payload_of_a_vote_survives_purges_merges_and_power_cuts() {
+    for (word, promise, commit) in [(1, 700, 0), (8, 700, COMMIT), (8, 0, COMMIT), (32, 700, 7)] {
+        let expected = (promise.into(), commit);
         let mut log = fresh(geometry(word, Some(0xFF)));
-        for length in [5000_u32, 700] {
-            append(&mut log, &record(quoring_ring::Kind::Vote, 9, 0, 0x20, &length.to_le_bytes()));
-        }
+        append(&mut log, &vote_with(5000, 3));
+        append(&mut log, &vote_with(promise, commit));
         let (mut index, worn) = (0, log.medium().wear()[0]);
         while log.medium().wear()[0] < worn + 2 {
             index += 1;
@@ -76,17 +126,18 @@ fn the_promise_survives_purges_merges_and_power_cuts() {
                 let mut log = before.clone();
                 log.medium_mut().cut_after(cut, Tear::Random);
                 let _ = now(log.append(&entry(9, index, &[1; 48])));
-                assert_eq!(promise(&log), 700, "word {word}, entry {index}, cut at {cut}");
+                assert_eq!(payload(&log), expected, "word {word}, entry {index}, cut at {cut}");
             }
         }
         let (mut log, mut merged) = (fresh(geometry(word, Some(0xFF))), 0);
         fill(&mut log, 9, 0);
-        append(&mut log, &record(quoring_ring::Kind::Vote, 9, 0, 0x20, &700_u32.to_le_bytes()));
+        append(&mut log, &vote_with(promise, commit));
         for term in 10..150 {
             append(&mut log, &vote(term, 0x82));
             merged = merged.max(merged_pages(&mut log).len());
             log = restarted(log.medium());
-            assert_eq!(scan(&mut log).unwrap().promise().0, 700, "word {word}, term {term}");
+            scan(&mut log).unwrap();
+            assert_eq!(payload(&log), expected, "word {word}, term {term}");
         }
         assert!(merged > 0);
     }

@@ -1,0 +1,90 @@
+//! The commit index in the log, which lets a follower with a full log free it after a restart.
+//!
+//! Raft keeps the commit index in RAM, so after a restart of all nodes, only the entries in a
+//! snapshot are known to be committed. The new leader commits the others together with its no-op
+//! (Raft paper, figure 8). A follower without space for all of them would never get that no-op, and
+//! could save no snapshot either.
+//!
+//! ```text
+//!                              stored commit index
+//!   leader     snapshot | 1 1 1 1 1 1 1 1 1 | 1 1 2
+//!   follower   snapshot | 1 1 1 1 1 full
+//! ```
+//!
+//! So a node writes its commit index to a vote record whenever its log has grown by a *step*. A
+//! follower then needs space only for one step, and for the entries that were not committed.
+//!
+//! # Why this is safe
+//! Only a leader uses the index. Its term is no earlier than that of the record, so it has the
+//! committed entries (leader completeness). If the record is lost, the node merely knows less, so
+//! nothing waits for it.
+//!
+//! After a rescue, the same index can stand for another entry. So the record names only entries
+//! that are durable on this node, and a reset of the log cancels it.
+
+use quoring_ring::HEADER;
+
+use crate::base::types::LogIndex;
+use crate::raft::Raft;
+
+/// The bytes of a step with a small ring. Shorter steps would add to the wear of the flash.
+const STEP: usize = 4096;
+
+/// The commit index that the log has.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct StoredCommit {
+    /// The index in the newest vote record that has one; 0 for none.
+    pub(crate) index: LogIndex,
+    /// The bytes by which the log has grown since. After a start, the whole log counts.
+    growth: usize,
+    /// Whether the driver restores the index at the start. If not, none is written.
+    is_used: bool,
+}
+
+impl Raft<'_> {
+    /// Passes in [`Recovery::committed`](crate::Recovery::committed), and lets the node write its
+    /// commit index from time to time. Call it directly after [`new`](Self::new).
+    ///
+    /// Without this call, a cluster can stop after a restart of all nodes if its majority needs a
+    /// follower with a full log.
+    pub fn restore_commit(&mut self, index: LogIndex) {
+        self.state.stored_commit = StoredCommit { index: index.min(self.last()), growth: 0, is_used: true };
+    }
+
+    /// Handles that the store has `bytes` less space.
+    pub(crate) fn count_growth(&mut self, bytes: usize) {
+        let growth = self.state.stored_commit.growth.saturating_add(bytes);
+        self.state.stored_commit.growth = growth.min(self.state.store.used());
+        if self.state.stored_commit.growth >= self.step() {
+            self.write_commit();
+        }
+    }
+
+    /// Returns the bytes of a step. A whole ring of entries may be uncommitted anyway, so only a
+    /// small log needs shorter steps than that.
+    fn step(&self) -> usize {
+        self.ring.capacity().max(STEP).min(self.state.store.capacity / 4)
+    }
+
+    /// Writes the commit index, if the store lacks it and has space for it.
+    #[cold]
+    fn write_commit(&mut self) {
+        let index = self.committed().min(self.state.durable);
+        let is_new = index > self.state.stored_commit.index && index > self.covered().index;
+        let is_wanted = self.state.stored_commit.is_used && is_new && self.fits_commands(2 * HEADER);
+        if is_wanted && self.append_vote(Some(index)) {
+            self.state.stored_commit.index = index;
+            self.state.stored_commit.growth = 0;
+        }
+    }
+
+    /// Lets a leader commit what it knew to be committed before its restart.
+    ///
+    /// A node does not do so at its start. If a command resets each node that applies it, a board
+    /// would then not even run by itself, for instance to receive corrected firmware.
+    pub(super) fn commit_stored(&mut self) {
+        if self.state.stored_commit.index > self.committed() {
+            self.commit_as_leader(self.state.stored_commit.index);
+        }
+    }
+}

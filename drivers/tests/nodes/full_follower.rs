@@ -1,0 +1,82 @@
+//! All boards restart, and the majority needs a follower that cannot hold the leader's log. See
+//! `core/src/raft/replication/stored_commit.rs`.
+
+use quoring::store::medium::Geometry;
+use quoring::store::mock::MockFlash;
+use quoring::store::paged::{Layout, Owner, PagedLog};
+
+use crate::*;
+
+/// The number of log pages and their bytes.
+type Pages = (u16, u32);
+
+/// Starts three nodes with logs on flash, of which node 1 has the `small` one. Node 0 leads.
+fn with_logs(large: Pages, small: Pages) -> (Nodes, [Member; 3]) {
+    let cluster = Setup::tuned(|config| config.snapshot_after = u32::MAX).start();
+    cluster.kill();
+    for (node, (log_pages, page)) in cluster.iter().zip([large, small, large]) {
+        let snapshot_pages = (64 * 1024 / page) as u16;
+        let pages = u32::from(log_pages + 2 * snapshot_pages);
+        let flash = MockFlash::new(Geometry { word: 4, page, pages, erased: Some(0xFF), ordered: true });
+        let owner = Owner { cluster: CLUSTER, node: node.id };
+        node.store.set_log(PagedLog::new(flash, owner, Layout { log_pages, snapshot_pages }).unwrap());
+    }
+    cluster.reboot();
+    (cluster, cluster.led_by_first())
+}
+
+/// Cuts the power, starts only these two nodes, and checks that they apply a new command.
+#[track_caller]
+fn assert_goes_on(cluster: Nodes, pair: [Member; 2]) {
+    let count = pair[0].application().count.get();
+    cluster.kill();
+    pair.iter().for_each(|node| node.reboot());
+    cluster.leader().commit(b"after the restart");
+    until(|| pair[0].application().state == pair[1].application().state);
+    assert!(pair[1].application().count.get() > count);
+}
+
+#[test]
+fn a_follower_with_a_smaller_log_catches_up_after_all_boards_restart() {
+    for small in [(8, 2048), (4, 4096), (3, 8192)] {
+        for missed in (300..2400).step_by(333) {
+            let (cluster, [leader, follower, _]) = with_logs((8, 32 * 1024), small);
+            cluster.commit(0..missed / 10);
+            follower.kill();
+            leader.commit_numbers(0..missed);
+            assert_goes_on(cluster, [leader, follower]);
+        }
+    }
+}
+
+/// The nodes free whole pages, and these begin at different entries.
+#[test]
+fn a_follower_with_an_equal_log_catches_up_with_a_full_one() {
+    for pages in [(3, 4096), (4, 4096), (8, 2048)] {
+        for before in (0..200).step_by(13) {
+            let (cluster, [leader, follower, _]) = with_logs(pages, pages);
+            follower.kill();
+            leader.commit_numbers(0..before);
+            follower.reboot();
+            cluster.commit(0..150);
+            cluster.fill_log();
+            assert_goes_on(cluster, [leader, follower]);
+        }
+    }
+}
+
+/// The leader's snapshot does not show that the change has ended, so it cannot rule out a third
+/// candidate.
+#[test]
+fn two_voters_go_on_with_a_full_log_after_a_change_of_voters() {
+    let (cluster, [leader, follower, _]) = with_logs((8, 32 * 1024), (8, 2048));
+    assert_eq!(leader.set_members(Members::voters(set(&[leader, follower]))).wait(), Ok(()));
+    follower.application().declines.set(true);
+    while leader.status().committed == leader.status().last {
+        drop(leader.try_propose(&[7; 40]));
+        sleep(ms(20));
+    }
+    (0..20).for_each(|_| drop(leader.try_propose(&[7; 40])));
+    sleep(ms(20));
+    assert_goes_on(cluster, [leader, follower]);
+}
