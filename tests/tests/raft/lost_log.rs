@@ -337,3 +337,26 @@ fn four_voters_go_on_if_only_a_recovering_one_has_the_newest_entry() {
         }
     }
 }
+
+/// Node 3 takes part in founding the cluster, but misses the end of that. The first entry reaches
+/// only the new board of node 1, which asks for a seat and so cannot lead.
+#[test]
+fn a_late_founder_does_not_wait_for_an_entry_of_a_board_without_a_seat() {
+    for has_generations in [false, true] {
+        let mut cluster = Cluster::new(Settings { has_generations, ..Settings::of(4, 0) });
+        let is_lost = |frame: &InFlight| {
+            let is_response = matches!(frame.decode().message, Message::RecoverResponse(_));
+            is_response && frame.to == 3 || extends(frame, 0) && frame.to != 1
+        };
+        cluster.play("erase-disk; start");
+        while (0..3).any(|id| !cluster[id].disk.hard_state().is_voter) {
+            cluster.run_losing(10, is_lost);
+        }
+        cluster.play("wait 5000; drop *; timeout 0; deliver request-pre-vote; deliver pre-vote-granted");
+        cluster.play("hold disk 0; deliver request-vote; deliver vote-granted; drop *; replace 1");
+        cluster.run_losing(3000, is_lost);
+        cluster.play("restart 0; release disk 0; drop *");
+        assert_eq!([0, 1, 2, 3].map(|id| cluster[id].status().last.0), [0, 1, 0, 0], "{cluster}");
+        cluster.play("run 40000; work");
+    }
+}

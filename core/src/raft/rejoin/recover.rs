@@ -148,7 +148,11 @@ impl Raft<'_> {
         let is_founding = last == LogIndex::ZERO && !self.has_heard_log();
         self.state.recovering.support.is_founder |=
             is_founding && nonce::founds_cluster(request.nonce, request.bootstrap_id);
-        let wants_seat = is_leader && has_unique_id && nonce::asks_for_seat(request.nonce);
+        let is_seatless = has_unique_id && nonce::asks_for_seat(request.nonce);
+        // A founder would wait for the entries of that board, which cannot lead. It asks for a seat
+        // instead, so that half of the voters can elect a leader.
+        self.state.recovering.support.is_founder &= !is_seatless;
+        let wants_seat = is_leader && is_seatless;
         let Some(peer) = self.peer(from).expected() else { return };
         if wants_seat && peer.nonce == request.nonce && peer.matched > LogIndex::ZERO {
             // Another board with this id has acknowledged entries, and is silent now.

@@ -22,7 +22,8 @@ pub(crate) struct PeerSupport {
     pub(super) lacking: NodeSet,
     /// The nodes whose logs have a generation.
     pub(super) using: NodeSet,
-    /// Whether this board has taken part in founding the cluster.
+    /// Whether this board has taken part in founding the cluster, and no other one has asked for
+    /// a seat since.
     pub(super) is_founder: bool,
 }
 
