@@ -229,7 +229,7 @@ impl PlacedLog {
     }
 
     /// Whether blank bytes are zeros. Two units of a page are often blank: the one after the two
-    /// headers, unless it holds the promise of a lease, and the last one.
+    /// headers, unless it holds the payload of a vote, and the last one.
     fn has_blank_zeros(&self) -> bool {
         let Placement { header, pages, .. } = &self.placement;
         let offsets = [2 * i64::from(header.word).max(64), i64::from(header.page) - 16];

@@ -25,6 +25,14 @@ fn with_logs(large: Pages, small: Pages) -> (Nodes, [Member; 3]) {
     (cluster, cluster.led_by_first())
 }
 
+/// Proposes a command this many times, each in a write of its own. The leader may refuse it.
+fn propose_slowly(leader: Member, command: &[u8], times: u64) {
+    for _ in 0..times {
+        drop(leader.try_propose(command));
+        sleep(ms(5));
+    }
+}
+
 /// Cuts the power, starts only these two nodes, and checks that they apply a new command.
 #[track_caller]
 fn assert_goes_on(cluster: Nodes, pair: [Member; 2]) {
@@ -65,6 +73,24 @@ fn a_follower_with_an_equal_log_catches_up_with_a_full_one() {
     }
 }
 
+/// The leader is cut off, and takes as many commands as its ring of 2 KiB allows.
+#[test]
+fn a_log_of_four_rings_has_space_for_the_entries_that_are_not_committed() {
+    for pages in [(3, 2816), (4, 2048), (8, 1024)] {
+        for command in [&[7; 8][..], &[7; 100], &[7; 190]] {
+            for committed in (0..60).step_by(3) {
+                let (cluster, [leader, follower, _]) = with_logs(pages, pages);
+                cluster.commit(0..committed * 7 % 50);
+                cluster.iter().for_each(|node| node.application().declines.set(true));
+                propose_slowly(leader, command, committed);
+                cluster.iter().filter(|node| **node != leader).for_each(|node| node.kill());
+                propose_slowly(leader, command, 50);
+                assert_goes_on(cluster, [leader, follower]);
+            }
+        }
+    }
+}
+
 /// The leader's snapshot does not show that the change has ended, so it cannot rule out a third
 /// candidate.
 #[test]
@@ -73,10 +99,8 @@ fn two_voters_go_on_with_a_full_log_after_a_change_of_voters() {
     assert_eq!(leader.set_members(Members::voters(set(&[leader, follower]))).wait(), Ok(()));
     follower.application().declines.set(true);
     while leader.status().committed == leader.status().last {
-        drop(leader.try_propose(&[7; 40]));
-        sleep(ms(20));
+        propose_slowly(leader, &[7; 40], 1);
     }
-    (0..20).for_each(|_| drop(leader.try_propose(&[7; 40])));
-    sleep(ms(20));
+    propose_slowly(leader, &[7; 40], 20);
     assert_goes_on(cluster, [leader, follower]);
 }
