@@ -37,7 +37,7 @@
 //! | paper 6 | membership changes with joint consensus | `members/change.rs` |
 //! | paper 7 | snapshots, InstallSnapshot | `snapshots/install.rs`, `snapshots/catch_up.rs` |
 //! | paper 8 | the no-op of a new leader, also with a full log | `replication/no_op.rs` |
-//! | | the commit index in the log, for followers with a full one | `replication/stored_commit.rs` |
+//! | | the stored commit index, for a follower with a full log | `replication/stored_commit.rs` |
 //! | thesis 3.10 | leadership transfer | `replication/transfer.rs` |
 //! | thesis 6.3 | client sessions: each command takes effect once | [`sessions`] |
 //! | thesis 6.4 | linearizable reads with a read index | `reads/read_index.rs` |

@@ -95,3 +95,14 @@ fn a_silent_cluster_is_asked_again_and_then_forgotten() {
     assert!(raft.at(NOW + timeout.times(11)).forget_silent_cluster());
     assert_eq!(raft.state.envelope.bootstrap_id, 1, "a voter stays");
 }
+
+/// An even bootstrap id is that of a rescued cluster, in which entry 1 may not be committed.
+#[test]
+fn a_node_that_empties_its_log_for_a_rescued_cluster_forgets_its_commit_index() {
+    let raft = follower(2);
+    raft.restore_commit(LogIndex(1));
+    raft.at(NOW).begin_recovery();
+    assert_eq!(raft.state.stored_commit.index, LogIndex(1));
+    assert!(raft.check_cluster(id(2), &voter(8, 5)));
+    assert_eq!((raft.last(), raft.state.stored_commit.index), (LogIndex::ZERO, LogIndex::ZERO));
+}
