@@ -14,6 +14,8 @@ pub(crate) struct RemovedBoard {
     generation: u8,
     /// The number of boards that had got the seat of its id until then.
     seats: u32,
+    /// The term in which the board has recovered, and so has spent its vote on itself.
+    recovered_in: Option<u32>,
 }
 
 impl RemovedBoard {
@@ -48,7 +50,8 @@ impl Checkers {
         let is_original = self.logs.lost_log(node).is_none_or(|lost| lost.generation > self.generation(node));
         let is_seated = vote.is_some() || self.logs[node].is_voter && is_original && !self.nodes[node].is_damaged;
         let (generation, seats) = (self.generation(node), self.seats(node));
-        is_seated.then(|| RemovedBoard { log: self.logs[node].clone(), vote, generation, seats })
+        let recovered_in = self.election.recovered_in.get(&node).copied();
+        is_seated.then(|| RemovedBoard { log: self.logs[node].clone(), vote, generation, seats, recovered_in })
     }
 
     /// Whether the cluster is safe if this board returns: it has lost its seat, or no other board
@@ -65,6 +68,10 @@ impl Checkers {
     pub(crate) fn on_board_returned(&mut self, node: usize, board: RemovedBoard) {
         let is_outdated = self.is_outdated(node, board.generation);
         self.on_medium_replaced(node, board.log);
+        match board.recovered_in {
+            Some(term) => self.election.recovered_in.insert(node, term),
+            None => self.election.recovered_in.remove(&node),
+        };
         if self.witness.is(node) {
             (self.witness.last, self.witness.generation) = (board.vote, board.generation);
         } else if !is_outdated {
