@@ -289,3 +289,17 @@ fn a_full_log_takes_the_entries_of_a_change() {
     assert_eq!(cluster.propose(0, &[7; 24]), Err(Refused::Busy));
     cluster.play("change-to 0 1 3; release application; work");
 }
+
+/// Only node 0 has the joint configuration, so it needs the vote of node 3. The next leader reaches
+/// only that learner, and fails for good (seed 93035802).
+#[test]
+fn a_learner_does_not_get_ahead_of_all_voters_that_run() {
+    let mut cluster = Cluster::with_leader(Settings::of(3, 1));
+    cluster.play("change-to 0 1 2 learners 3; run 3000; ask-for 3");
+    while !cluster[0].status().members.is_joint() {
+        cluster.step();
+    }
+    cluster.play("crash 0; drop *; wait 5000; elect 2 with 1");
+    assert!(cluster[2].is_leader());
+    cluster.play("run 900 losing 1; crash 2; drop *; start 0; run 20000; work");
+}

@@ -296,8 +296,15 @@ impl Raft<'_> {
     /// A joint configuration goes to the outgoing voters first, until a majority of them has it. So
     /// they know of a new voter that leads with it. Otherwise, one of them that recovers would not
     /// wait for the response of that leader, which still counts its old acknowledgements.
+    ///
+    /// Until an entry of this term is committed, a learner gets only committed entries. It could
+    /// otherwise have a later term than all voters that still run. It would then refuse its vote to
+    /// one whose log has made it a voter, and could not be elected either.
     pub(crate) fn last_for(&self, node: NodeId) -> LogIndex {
         let (members, index) = (self.members(), self.state.membership.index());
+        if CAN_CHANGE && self.committed() < self.state.leading.first_index() && !members.electorate().contains(node) {
+            return self.committed();
+        }
         if index <= self.committed() || members.decisive().contains(node) {
             return self.last();
         }

@@ -142,7 +142,9 @@ impl Raft<'_> {
         let last = self.last();
         let committed = self.committed();
         let header = frame.first_chunk_mut()?;
-        require(self.leads() == Some(batch.term) && self.state.membership.index() <= committed)?;
+        require(self.leads() == Some(batch.term))?;
+        // Otherwise not all peers may get the same entries: see `last_for`.
+        require(self.state.membership.index() <= committed && self.state.leading.first_index() <= committed)?;
         require(self.state.change.receivers().contains(to) && self.config.witness() != Some(to))?;
         #[cfg(feature = "digests")]
         require(!self.state.digests.unsent.contains(to))?;

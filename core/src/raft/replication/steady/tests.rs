@@ -154,3 +154,12 @@ fn a_leader_sends_and_shares_appends_by_the_general_rules() {
     let Some(Transmit::FromRing(batch)) = raft.poll_steady_append(0, &mut frame) else { panic!("it is not steady") };
     assert!(raft.share_append(&batch, id(2), &mut frame));
 }
+
+/// The next peer may be a learner, which gets only committed entries until then.
+#[test]
+fn no_append_is_shared_before_an_entry_of_the_term_is_committed() {
+    let (raft, mut frame) = (leader(), [0; FRAME]);
+    raft.state.leading.first_index = LogIndex(2);
+    let Some(Transmit::FromRing(batch)) = raft.poll_transmit(NOW, id(1), &mut frame) else { panic!("no entries") };
+    assert!(!raft.share_append(&batch, id(2), &mut frame));
+}
