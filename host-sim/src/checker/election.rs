@@ -18,6 +18,9 @@ pub(crate) struct ElectionChecker {
     leaders: BTreeMap<u32, usize>,
     /// The candidate that each voter has voted for in each term.
     votes: HashMap<(Voter, u32), usize>,
+    /// The elections whose candidate has lost its medium before it won: term and candidate. Voters
+    /// do not know that, and may still write their votes.
+    abandoned: HashSet<(u32, usize)>,
     /// The votes of boards without a seat: node, term and candidate. Such a board is another voter
     /// than the one before it.
     seatless: HashSet<(usize, u32, usize)>,
@@ -95,7 +98,9 @@ impl ElectionChecker {
     /// these votes do not count any more.
     pub(super) fn on_medium_replaced(&mut self, node: usize) {
         self.stored_seatless.remove(&node);
-        self.votes.retain(|(_, term), candidate| *candidate != node || self.leaders.get(term) == Some(&node));
+        let has_won = |term: &u32| self.leaders.get(term) == Some(&node);
+        let void = self.votes.extract_if(|(_, term), candidate| *candidate == node && !has_won(term));
+        self.abandoned.extend(void.map(|((_, term), candidate)| (term, candidate)));
     }
 
     /// A node sends a recovery request with this nonce.
@@ -126,7 +131,12 @@ impl ElectionChecker {
         let ((node, _), vote) = (voter, usize::from(flags & 31));
         let is_seatless = self.stored_seatless.get(&node) == Some(&(term, vote));
         if flags != 0 && !is_seatless && (vote != node || self.recovered_in.get(&node) != Some(&term)) {
-            let first = *self.votes.entry((voter, term)).or_insert(vote);
+            if vote == node {
+                // The node is a candidate of this term again.
+                self.abandoned.remove(&(term, node));
+            }
+            let earlier = self.votes.insert((voter, term), vote);
+            let first = earlier.filter(|&candidate| !self.abandoned.contains(&(term, candidate))).unwrap_or(vote);
             require!(first == vote, "voted for node {vote} in term {term}, although it had voted for node {first}")?;
         }
         Ok(())

@@ -105,6 +105,21 @@ fn a_node_votes_once_in_a_term_unless_the_candidate_has_lost_its_medium() {
     assert!(election.check_vote((2, 0), 7, 0x82).is_ok() && election.check_vote((2, 0), 7, 0x80).is_err());
 }
 
+/// Node 1 writes its vote again with each new incarnation (seed 94056775).
+#[test]
+fn a_vote_for_a_lost_candidate_counts_only_if_that_node_campaigns_again() {
+    for campaigns_again in [false, true] {
+        let mut election = ElectionChecker::default();
+        election.check_vote((0, 0), 8, 0x80).unwrap();
+        election.on_medium_replaced(0);
+        election.check_vote((1, 0), 8, 0x80).unwrap();
+        if campaigns_again {
+            election.check_vote((0, 0), 8, 0x80).unwrap();
+        }
+        assert_eq!(election.check_vote((1, 0), 8, 0x82).is_err(), campaigns_again);
+    }
+}
+
 #[test]
 fn only_the_votes_of_the_generations_in_the_leaders_log_count() {
     let mut election = ElectionChecker::default();
