@@ -6,9 +6,9 @@ use quoring_tests::{Cluster, Id, Random, Settings, THREE};
 
 use crate::capacity_limits::set_space;
 
-const TOTAL: u64 = 1 << 16;
+pub(crate) const TOTAL: u64 = 1 << 16;
 /// Space for four votes, and for one more vote and a no-op.
-const LEAST: u64 = 7 * 16;
+pub(crate) const LEAST: u64 = 7 * 16;
 
 /// Clusters, and the nodes of each that stay down.
 const CLUSTERS: [(Settings, &[Id]); 7] = [

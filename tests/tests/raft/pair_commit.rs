@@ -5,12 +5,11 @@ use quoring_tests::disk::Disk;
 use quoring_tests::{Cluster, Settings, THREE};
 
 use crate::capacity_limits::set_space;
-
-const TOTAL: u64 = 1 << 16;
+use crate::full_log::{LEAST, TOTAL};
 
 /// Leaves node 1 with space for votes and a no-op only.
 fn fill_log(cluster: &mut Cluster) {
-    set_space(cluster, 1, TOTAL, 7 * 16);
+    set_space(cluster, 1, TOTAL, LEAST);
 }
 
 /// After the restart, neither node knows that the first ten commands are committed.

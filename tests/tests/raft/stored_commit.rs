@@ -4,12 +4,10 @@ use quoring_core::LogIndex;
 use quoring_tests::{Cluster, Settings, THREE, ms};
 
 use crate::capacity_limits::set_space;
+use crate::full_log::{LEAST, TOTAL};
 
-const TOTAL: u64 = 1 << 16;
 /// The size of the ring.
 const STEP: u64 = 8192;
-/// Space for votes and a no-op only.
-const LEAST: u64 = 7 * 16;
 
 /// Lets node 0 report these free bytes. Returns the commit index that its disk then has.
 fn stored_with(cluster: &mut Cluster, free: u64) -> u64 {
