@@ -168,10 +168,7 @@ impl Recovery {
     }
 
     /// Adds the node's [commit index](Self::committed): the eight bytes after the
-    /// [promise](Self::removed_promise), little-endian, if that record had them.
-    ///
-    /// A later reset record cancels the index. So do not pass it in after such a record, or if one
-    /// was removed.
+    /// [promise](Self::removed_promise), little-endian, or 0 if that record lacked them.
     pub const fn removed_commit(&mut self, index: LogIndex) {
         self.committed = index;
     }

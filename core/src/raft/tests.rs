@@ -76,13 +76,17 @@ pub(super) fn append(prev: u64, records: &[u8]) -> Append<'static> {
 
 /// Returns a follower of node 1 that has acknowledged one entry of this term.
 pub(super) fn follower(term: u32) -> &'static mut Raft<'static> {
+    follower_with_flusher(term).0
+}
+
+pub(super) fn follower_with_flusher(term: u32) -> (&'static mut Raft<'static>, Flusher<'static>) {
     let ((raft, mut flusher), records) = (start(), records(0, &[term]));
     let frame = frame(raft, 1, &Message::Append(append(0, &records)), &records);
     assert!(raft.at(Instant(1)).handle_any(&frame).is_ok());
     flusher.publish(raft.ring.accepted());
     raft.handle_flushed(Instant(1));
     assert!(raft.poll_transmit(Instant(1), id(1), &mut [0; FRAME]).is_some());
-    raft
+    (raft, flusher)
 }
 
 /// Returns a leader whose peers have acknowledged entry 1. It has two more entries.

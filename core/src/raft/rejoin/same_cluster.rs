@@ -119,10 +119,9 @@ impl Raft<'_> {
         match self.snapshot().map(|snapshot| snapshot.bootstrap_id.get()) {
             Some(id) if id == bootstrap_id => {}
             // This fails if an entry was committed since the start.
-            None if self.ring.append_reset(0, 0).is_ok() => {
+            None if self.cancel_stored_commit() && self.ring.append_reset(0, 0).is_ok() => {
                 self.state.start = EntryId::ZERO;
                 self.state.durable = LogIndex::ZERO;
-                self.state.stored_commit.index = LogIndex::ZERO;
                 self.state.terms.reset(EntryId::ZERO);
                 self.state.generations = LogGenerations::default();
                 self.state.membership = Membership::after(LogIndex::ZERO, Members::voters(self.config.voters));

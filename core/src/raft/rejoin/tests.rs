@@ -2,10 +2,12 @@
 
 use std::vec::Vec;
 
+use quoring_ring::{Kind, Records};
+
 use super::recovering::Recovering;
-use crate::raft::tests::{NOW, follower, id, start, start_with};
+use crate::raft::tests::{NOW, follower, follower_with_flusher, id, start, start_with};
 use crate::wire::{Mark, Recover};
-use crate::{Duration, EntryId, LogIndex, Members, NodeSet, Raft, Recovered, Term};
+use crate::{Duration, EntryId, LogIndex, Members, NodeSet, Raft, Recovered, Recovery, Term};
 
 /// Returns node 1 of three with a blank medium.
 fn blank() -> &'static mut Raft<'static> {
@@ -96,13 +98,23 @@ fn a_silent_cluster_is_asked_again_and_then_forgotten() {
     assert_eq!(raft.state.envelope.bootstrap_id, 1, "a voter stays");
 }
 
-/// An even bootstrap id is that of a rescued cluster, in which entry 1 may not be committed.
+/// An even bootstrap id is that of a rescued cluster, in which entry 1 may not be committed. A
+/// store may keep the newest vote record with a payload for longer than the reset record.
 #[test]
-fn a_node_that_empties_its_log_for_a_rescued_cluster_forgets_its_commit_index() {
-    let raft = follower(2);
+fn a_node_cancels_its_commit_index_before_it_empties_its_log_for_a_rescued_cluster() {
+    let (raft, flusher) = follower_with_flusher(2);
     raft.restore_commit(LogIndex(1));
     raft.at(NOW).begin_recovery();
-    assert_eq!(raft.state.stored_commit.index, LogIndex(1));
     assert!(raft.check_cluster(id(2), &voter(8, 5)));
     assert_eq!((raft.last(), raft.state.stored_commit.index), (LogIndex::ZERO, LogIndex::ZERO));
+
+    let mut bytes = [0; 128];
+    let len = flusher.gather(&mut bytes).bytes;
+    let mut recovery = Recovery::new(raft.config.cluster, raft.config.crc);
+    recovery.removed_commit(LogIndex(1));
+    let records = Records::new(&bytes[..len]).map(Result::unwrap);
+    for record in records.take_while(|record| record.header.kind != Kind::Reset) {
+        recovery.record(&record).unwrap();
+    }
+    assert_eq!(recovery.committed(), LogIndex::ZERO);
 }

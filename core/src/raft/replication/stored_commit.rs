@@ -20,7 +20,7 @@
 //! nothing waits for it.
 //!
 //! After a rescue, the same index can stand for another entry. So the record names only entries
-//! that are durable on this node, and a reset of the log cancels it.
+//! that are durable on this node, and the node writes the index 0 before it empties its log.
 
 use quoring_ring::HEADER;
 
@@ -72,10 +72,25 @@ impl Raft<'_> {
         let index = self.committed().min(self.state.durable);
         let is_new = index > self.state.stored_commit.index && index > self.covered().index;
         let is_wanted = self.state.stored_commit.is_used && is_new && self.fits_commands(2 * HEADER);
-        if is_wanted && self.append_vote(Some(index)) {
+        if is_wanted {
+            self.store_commit(index);
+        }
+    }
+
+    /// Makes sure that the log has no commit index. Returns `false` if the ring has no space for
+    /// that record.
+    pub(crate) fn cancel_stored_commit(&mut self) -> bool {
+        self.state.stored_commit.index == LogIndex::ZERO || self.store_commit(LogIndex::ZERO)
+    }
+
+    /// Appends a vote record with this commit index, and returns whether there was space.
+    fn store_commit(&mut self, index: LogIndex) -> bool {
+        let is_appended = self.append_vote(Some(index));
+        if is_appended {
             self.state.stored_commit.index = index;
             self.state.stored_commit.growth = 0;
         }
+        is_appended
     }
 
     /// Lets a leader commit what it knew to be committed before its restart.

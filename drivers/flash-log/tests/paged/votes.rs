@@ -99,6 +99,8 @@ fn a_mark_has_the_documented_bytes_and_a_damaged_one_does_not_count() {
         let expected = [&700_u32.to_le_bytes()[..], &sum.to_le_bytes(), &commit.to_le_bytes()].concat();
         let mark = NOR.page + 128;
         assert_eq!(log.medium().image()[mark as usize..][..16], expected);
+        let hex: Vec<String> = expected.iter().map(|byte| format!("{byte:02x}")).collect();
+        assert!(include_str!("../../STORE.md").contains(&hex.join(" ")), "STORE.md lacks {hex:?}");
         for bit in 0..128 {
             let mut log = log.clone();
             log.medium_mut().flip_bit(mark + bit / 8, bit as u8 % 8);
