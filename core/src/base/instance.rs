@@ -7,9 +7,9 @@
 //!        | random | asked | 0 |      0 as a whole: no frame has arrived
 //!        +--------+-------+---+
 //! ```
-//! A node that does not know what it has lost begins with `asked` = 0. When all others have
-//! responded to its first recovery request, it takes another number, with 1. So they notice the
-//! loss of a log whatever the random numbers are: many boards have none, and all their starts look
+//! Each recovery begins with `asked` = 0. When all others have responded to the first request, or
+//! the recovery ends without that, the node takes another number, with 1. So they notice the loss
+//! of a log whatever the random numbers are: many boards have none, and all their starts look
 //! alike. Bit 0 is 1 in version 0.1.0, which does not know these rules.
 
 const ASKED: u8 = 0b10;

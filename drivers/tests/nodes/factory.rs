@@ -5,7 +5,7 @@ use quoring_core::wire::Message;
 use quoring_kit::{CLUSTER, Member, Nodes, Setup, ms, node_id, sleep, until};
 
 /// Stops a node, and gives it a medium as it comes from the factory.
-fn provision(node: Member) {
+pub(crate) fn provision(node: Member) {
     let voters = NodeSet::first(3);
     let crc = Config::new(node_id(0), CLUSTER, voters).crc;
     node.erase();

@@ -1,5 +1,6 @@
 //! Two running boards with one id, for instance because of a wrong switch.
 
+use crate::factory::provision;
 use crate::*;
 
 /// The board that starts later, with the id of another one.
@@ -32,10 +33,10 @@ impl Bus {
     }
 }
 
-/// Starts a blank spare board with the id of a follower or the leader, with random numbers or
-/// without. It must stop. Then a cable breaks, with one board of each id on both sides, and only
-/// one side may go on.
-fn start_spare<const T: usize>(link: fn(Boxed, usize, u64) -> Boxed) {
+/// Starts a spare board with the id of a follower or the leader, with random numbers or without. It
+/// must stop. Then a cable breaks, with one board of each id on both sides, and only one side may
+/// go on. `prepare` gives each board its first medium.
+fn start_spare<const T: usize>(prepare: fn(Member<T>), link: fn(Boxed, usize, u64) -> Boxed) {
     for (role, has_random_numbers) in [(1, true), (1, false), (0, true), (0, false)] {
         let bus = shared::<Bus>();
         let random = move || {
@@ -48,14 +49,15 @@ fn start_spare<const T: usize>(link: fn(Boxed, usize, u64) -> Boxed) {
             config.seed = random();
         });
         let cluster = setup.start();
+        cluster.each(prepare);
+        (0..SPARE).for_each(|board| cluster[board].reboot());
         let spare = cluster[SPARE];
-        spare.kill();
         cluster.leader().commit(b"before");
 
         let twin = cluster.roles()[role].number;
         bus.twin.set(Some(twin));
         spare.reboot();
-        let noticed = until(|| !spare.runs() || !spare.status().is_recovering);
+        let noticed = until(|| !spare.runs() || spare.events().contains(&Event::Recovered));
         assert!(spare.halted() == Some(Halt::DuplicateId) && noticed <= ms(20_000), "{:?}", spare.status());
         assert_eq!(cluster.each(Slot::runs), [true, true, true, false]);
 
@@ -69,6 +71,12 @@ fn start_spare<const T: usize>(link: fn(Boxed, usize, u64) -> Boxed) {
 
 #[test]
 fn a_second_board_with_one_id_stops_on_plain_and_sealed_links() {
-    start_spare::<0>(|plug, _, _| plug);
-    start_spare::<SEAL>(|plug, id, random| Boxed::new(seal(plug, id, SipMac, random)));
+    start_spare::<0>(|board| board.erase(), |plug, _, _| plug);
+    start_spare::<SEAL>(|board| board.erase(), |plug, id, random| Boxed::new(seal(plug, id, SipMac, random)));
+}
+
+/// Without random numbers, it starts with the same instance number as the running board.
+#[test]
+fn a_spare_from_the_factory_stops_if_it_has_the_id_of_a_running_board() {
+    start_spare::<0>(provision, |plug, _, _| plug);
 }

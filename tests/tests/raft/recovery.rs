@@ -14,6 +14,9 @@ use quoring_tests::*;
 
 use crate::elections::candidacy;
 
+/// Where a frame has the instance number of its sender.
+const INSTANCE_BYTE: usize = 5;
+
 const CONFIRM: Message<'_> =
     Message::ConfirmLeadership(ConfirmLeadership { round: 1, capabilities: Capabilities::ALL, promise: 0 });
 
@@ -368,12 +371,35 @@ fn a_blank_second_board_does_not_respond_in_the_name_of_the_first_one() {
     }
 }
 
+/// Node 3 is a learner. With a voter down, only the leader can end its recovery (seed 94098709).
+#[test]
+fn a_blank_board_stops_although_it_was_heard_before_a_recovered_one_with_its_id() {
+    const BLANK_INSTANCE: u8 = 0b100;
+    for settings in [Settings::of(3, 1), Settings::of(3, 1).without_generations()] {
+        for (id, repair) in [(1, "replace 1"), (3, "replace 3"), (3, "crash 2; replace 3")] {
+            let mut cluster = Cluster::with_leader(settings);
+            cluster.play("change-to 0 1 2 learners 3; run 3000");
+            cluster.play(repair);
+            let mut recovered_instance = 0;
+            cluster.run_losing(20_000, |frame| {
+                if frame.from == id {
+                    recovered_instance = frame.bytes[INSTANCE_BYTE];
+                }
+                false
+            });
+            assert!(!cluster[id].status().is_recovering, "{repair}");
+            let both = [(BLANK_INSTANCE, Message::Recover(BLANK)), (recovered_instance, CONFIRM)];
+            assert_eq!(Follower::new(&[]).stops(100, &both), Some(BLANK_INSTANCE), "{repair}");
+        }
+    }
+}
+
 #[test]
 fn a_node_halts_only_if_its_own_instance_is_told_to_stop() {
     for instance in 0..=u8::MAX {
         let mut follower = Follower::new(&[]);
         follower.append(1, Default::default(), 0, &[]);
-        let own = follower.sent()[0].bytes[5];
+        let own = follower.sent()[0].bytes[INSTANCE_BYTE];
         // The message counts in any term.
         follower.receive(1, 0, &Message::DuplicateId(instance));
         assert_eq!(follower.status().role == Role::Halted, instance == own);

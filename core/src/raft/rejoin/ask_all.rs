@@ -195,15 +195,20 @@ impl Raft<'_> {
         if self.needs_recovery_responses() && !self.asks_again() && !self.asks_for_seat() && self.has_all_responses() {
             let knows_entry = self.knows_entry();
             self.new_recovery_request(true);
-            if instance::is_unknown(self.state.envelope.instance) {
-                self.state.envelope.instance = instance::of_known(self.state.random.last());
-            }
+            self.take_known_instance();
             if knows_entry {
                 self.schedule_all(self.config.peers(), Pending::RECOVER);
             } else {
                 // The cluster seems to be new. Wait for a node with a log that was silent.
                 self.state.vote_lockout = self.now + self.config.election_timeout;
             }
+        }
+    }
+
+    /// Takes another instance number if the present one says that this node must still ask.
+    const fn take_known_instance(&mut self) {
+        if instance::is_unknown(self.state.envelope.instance) {
+            self.state.envelope.instance = instance::of_known(self.state.random.last());
         }
     }
 
@@ -274,6 +279,10 @@ impl Raft<'_> {
         let has_caught_up = is_confirmed || !durable.is_older_than(&target) || self.has_fault(Planted::RecoverBehind);
         if self.state.hard.is_voter || self.state.envelope.bootstrap_id == 0 || !has_caught_up {
             return;
+        }
+        if is_confirmed {
+            // A learner need not have asked twice. Its peers must not take it for a blank board.
+            self.take_known_instance();
         }
         self.end_recovery();
         // The others may wait for the bootstrap id.

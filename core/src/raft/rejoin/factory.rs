@@ -3,7 +3,7 @@
 //! Such a board may vote from its first start on. That is right for the first boards of a cluster.
 //! But a spare with the same records may replace a board that has voted and acknowledged entries.
 //! So a board that has not voted yet recovers like a blank one as soon as it sees that the cluster
-//! runs: it hears a leader, or a candidate with more than the first entry.
+//! runs: it hears a leader, or a candidate or follower with more than the first entry.
 //!
 //! A board that has voted must remember that in later terms. Otherwise a majority could take itself
 //! for spares, and never recover. So it skips incarnations with its first vote, as a blank board

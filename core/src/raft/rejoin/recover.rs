@@ -10,6 +10,7 @@ use quoring_ring::Expected;
 
 use super::recovering::Recovering;
 use super::support::PeerSupport;
+use crate::base::instance;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::nonce;
 use crate::base::types::{EntryId, LogIndex, NodeId, Term};
@@ -44,6 +45,8 @@ impl Raft<'_> {
     /// Starts the recovery of a voter, and writes that it no longer votes.
     pub(crate) fn stop_voting(&mut self) {
         self.begin_recovery();
+        // Without random numbers, a running board with this id has the present instance number.
+        self.state.envelope.instance = instance::of_unknown(self.state.random.last());
         self.write_hard_state();
     }
 

@@ -283,7 +283,8 @@ impl Raft<'_> {
         let committed = self.committed();
         let interval = self.config.heartbeat_interval;
         if response.matched > response.received || response.received > last {
-            // The peer claims entries that the leader does not have.
+            // The peer claims entries that this node lacks. Another board with this id may lead.
+            self.note_running_cluster();
             return self.count_invalid();
         }
         let signature = self.peer(from).map_or(0, |peer| signature(response.pipeline, peer.pipeline));
