@@ -31,7 +31,7 @@
 //! |---|---|
 //! | an application, with faults that you choose | [`Cluster`] |
 //! | an application, with thousands of random faults | `quoring_sim::check` |
-//! | a [`LogStore`](crate::LogStore) | [`check_store`] |
+//! | a [`LogStore`](crate::LogStore) | [`check_store`], [`check_vote_payload`] |
 //! | a [`Transport`](crate::Transport) | [`check_transport`] |
 //! | a [`Clock`](crate::Clock) | [`check_clock`], [`check_clock_over_time`] |
 //! | a clock on its board | [`check_runs_during`](crate::clock::check_runs_during) |
@@ -46,7 +46,7 @@ mod executor;
 mod flash;
 
 pub use check_clock::{check_clock, check_clock_over_time};
-pub use check_store::check_store;
+pub use check_store::{check_store, check_vote_payload};
 pub use check_transport::check_transport;
 pub use cluster::{Cluster, TestNode, TestPlatform};
 pub use executor::{Client, Executor, VirtualClock};

@@ -168,7 +168,8 @@ impl Recovery {
     }
 
     /// Adds the node's [commit index](Self::committed): the eight bytes after the
-    /// [promise](Self::removed_promise), little-endian, or 0 if that record lacked them.
+    /// [promise](Self::removed_promise), little-endian, or 0 if that record lacked them. Call it
+    /// before later vote records are added.
     pub const fn removed_commit(&mut self, index: LogIndex) {
         self.committed = index;
     }

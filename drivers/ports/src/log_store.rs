@@ -14,8 +14,8 @@ use crate::medium::Defect;
 /// three kinds in one order:
 ///
 /// - An *entry* with index `i` replaces everything that the log held from `i` on.
-/// - A *vote* has no index. It holds term, vote and incarnation.
-/// - A *reset* record invalidates everything before it. The log continues after the entry that it
+/// - A *vote* has no index. It holds term, vote and incarnation, and sometimes a payload.
+/// - A *reset* record invalidates all entries before it. The log continues after the entry that it
 ///   names.
 ///
 /// # Contract
@@ -36,6 +36,11 @@ use crate::medium::Defect;
 ///    even if that fails.
 /// 9. **Reserved space**: a vote or a reset record always fits, however many entries the store
 ///    holds.
+/// 10. **Payload of a vote**: the newest vote record that has a payload is never removed, not even
+///     by a reset. Or else `recover` passes its payload to [`Recovery::removed_promise`] and
+///     [`Recovery::removed_commit`], before any later vote record. If a store breaks this rule, two
+///     boards can drive the output after the election timeout was shortened, and a follower with a
+///     full log can stop the cluster.
 ///
 /// A store that never purges and holds no snapshots needs the first three methods only.
 // The futures need not be `Send`: each task runs where its executor is.

@@ -1,5 +1,7 @@
 //! The test of a log store. The rules are those of [`LogStore`].
 
+mod vote_payload;
+
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::num::NonZeroU32;
@@ -12,13 +14,14 @@ use embassy_futures::select::select;
 use quoring_core::{ClusterId, EntryId, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind};
 
+pub use self::vote_payload::check_vote_payload;
 use crate::store::{LogStore, ReadError};
 
 /// The largest record that the test writes, if the store takes it.
 const LARGEST: usize = 256;
 
 /// Tests a [`LogStore`]: entries, votes, truncation, snapshots, purging, a full log, and writes
-/// that are cancelled.
+/// that are cancelled. Call [`check_vote_payload`], too.
 ///
 /// `open` opens the store on the same medium each time, as a node does after a restart. The medium
 /// is blank at first. `cluster` is the id of the store's cluster, if it knows one.
@@ -155,18 +158,28 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
             };
             expected.term = expected.term.max(1);
             let payload: Vec<_> = (0..len).map(|at| (index as usize * 31 + at) as u8).collect();
-            let (term, len) = (expected.term, len as u16);
-            let mut header = Header { checksum: 0, term, index_low: index as u32, len, kind, flags: 0 };
-            let high = if kind == Kind::Vote { 0 } else { (index >> 32) as u32 };
-            header.checksum = Checksum::new(self.cluster.0, DEFAULT_CRC32C).of(&header, high, &payload);
-            let mut record = [&header.encode(), &payload[..]].concat();
-            record.resize(header.size(), 0);
+            let record = self.record(kind, self.expected.term, index, &payload);
             batch.extend_from_slice(&record);
             if kind != Kind::Vote {
-                expected.entries.insert(index, record);
+                self.expected.entries.insert(index, record);
             }
         }
         batch
+    }
+
+    /// Returns the bytes of a record.
+    fn record(&self, kind: Kind, term: u32, index: u64, payload: &[u8]) -> Vec<u8> {
+        let len = payload.len() as u16;
+        let mut header = Header { checksum: 0, term, index_low: index as u32, len, kind, flags: 0 };
+        let high = if kind.is_entry() { (index >> 32) as u32 } else { 0 };
+        header.checksum = Checksum::new(self.cluster.0, DEFAULT_CRC32C).of(&header, high, payload);
+        let mut record = [&header.encode(), payload].concat();
+        record.resize(header.size(), 0);
+        record
+    }
+
+    async fn maintain(store: &mut S) {
+        while store.needs_maintenance() && store.maintain().await.expect("the store can tidy up") {}
     }
 
     /// Begins a new term, whose first entry replaces the entries after `last`.
@@ -230,7 +243,7 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         let record = 16 + 48;
         while store.capacity().free >= record {
             self.append(store, &[(Kind::Command, 48)]).await;
-            while store.needs_maintenance() && store.maintain().await.expect("the store can tidy up") {}
+            Self::maintain(store).await;
         }
         let vote = self.batch(&[(Kind::Vote, 0)]);
         let written = store.append(&vote).await;

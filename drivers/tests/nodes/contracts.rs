@@ -9,7 +9,7 @@ use quoring::store::ReadError;
 use quoring::store::mock::{ChipKind, MockSpiChip};
 use quoring::store::nor::BackgroundLog;
 use quoring::store::spi::{Fram, FramLog, SpiFlash};
-use quoring::testing::{check_clock, check_clock_over_time, check_store, check_transport};
+use quoring::testing::{check_clock, check_clock_over_time, check_store, check_transport, check_vote_payload};
 use quoring_ring::Records;
 
 use crate::*;
@@ -24,14 +24,18 @@ fn assert_found(causes: &[&str], test: impl FnOnce()) {
 }
 
 /// A store that violates a rule. Rule 1: it acknowledges a batch without its last record. Rule 6:
-/// it reads the entry before.
+/// it reads the entry before. Rule 10: it forgets the promise.
 struct Wrong(Store, &'static str);
 
 impl LogStore for Wrong {
     type Error = <Store as LogStore>::Error;
 
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error> {
-        self.0.recover(log).await
+        self.0.recover(log).await?;
+        if self.1 == "rule 10" {
+            log.removed_promise([0; 4]);
+        }
+        Ok(())
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Self::Error> {
@@ -62,6 +66,8 @@ fn flash_that_erases_in_the_background_keeps_the_contract_of_a_store() {
     let start = now();
     check_store(CLUSTER, open).wait();
     assert!(now() > start, "the log sleeps during an erase");
+    open().format().wait().unwrap();
+    check_vote_payload(CLUSTER, open).wait();
 }
 
 #[test]
@@ -71,6 +77,14 @@ fn a_store_is_tested_against_its_contract() {
     for (store, rule) in [(first, "rule 1"), (second, "rule 6")] {
         assert_found(&[rule], || block_on(check_store(CLUSTER, || Wrong(store.clone(), rule))));
     }
+}
+
+#[test]
+fn a_store_is_tested_for_the_payload_of_a_vote() {
+    let [good, without_snapshots, wrong] = [(); 3].map(|()| Store::new(log(32 * 1024, 4096), clock(), 1));
+    block_on(check_vote_payload(CLUSTER, || good.clone()));
+    block_on(check_vote_payload(CLUSTER, || Wrong(without_snapshots.clone(), "no rule")));
+    assert_found(&["rule 10"], || block_on(check_vote_payload(CLUSTER, || Wrong(wrong.clone(), "rule 10"))));
 }
 
 #[test]
