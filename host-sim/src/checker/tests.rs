@@ -105,6 +105,21 @@ fn a_node_votes_once_in_a_term_unless_the_candidate_has_lost_its_medium() {
     assert!(election.check_vote((2, 0), 7, 0x82).is_ok() && election.check_vote((2, 0), 7, 0x80).is_err());
 }
 
+/// Node 1 votes for node 0. Its next board recovers in the same term, is removed, and returns after
+/// a third one has recovered (seed 93019910).
+#[test]
+fn the_vote_that_a_board_has_spent_in_its_recovery_does_not_count_when_it_returns() {
+    let mut checkers = Checkers::new(3, 0, 0, None);
+    checkers.election.check_vote((1, 0), 7, 0x80).unwrap();
+    checkers.logs.append_vote(1, 7, VOTER | 0x81, 0);
+    checkers.election.recovered_in.insert(1, 7);
+    let board = checkers.seated_board(1).unwrap();
+    checkers.election.recovered_in.insert(1, 8);
+    checkers.on_board_returned(1, board);
+    assert_eq!(checkers.election.check_vote((1, 0), 7, 0x81), Ok(()));
+    assert!(checkers.election.check_vote((1, 0), 7, 0x82).is_err());
+}
+
 /// Node 1 writes its vote again with each new incarnation (seed 94056775).
 #[test]
 fn a_vote_for_a_lost_candidate_counts_only_if_that_node_campaigns_again() {
