@@ -330,15 +330,14 @@ impl<M: RawMutex, T, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PE
             self.visit_peer(from, &mut |context, peer| peer.schedule_hello(context, self.own, from));
             return Err(|counts| &mut counts.no_session);
         };
-        if !is_new && !self.has_fault(Planted::NoWindow) {
-            return Err(|counts| &mut counts.replayed);
-        }
-        if !self.cipher.open(&key.0, message, tag) {
+        // The frames of a later session look like replayed ones, because their numbers begin at 1.
+        let is_replayed = !is_new && !self.has_fault(Planted::NoWindow);
+        if is_replayed || !self.cipher.open(&key.0, message, tag) {
             self.visit_peer(from, &mut |context, peer| {
                 peer.reject(key);
                 peer.handle_closed_frame(context, self.own, from);
             });
-            return Err(|counts| &mut counts.forged);
+            return Err(if is_replayed { |counts| &mut counts.replayed } else { |counts| &mut counts.forged });
         }
         if is_outdated {
             self.visit_peer(from, &mut |context, peer| peer.schedule_hello(context, self.own, from));

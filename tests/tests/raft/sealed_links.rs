@@ -177,6 +177,28 @@ fn a_restarted_node_is_heard_at_once() {
     }
 }
 
+/// Another board with the id of node 1 takes the session. Without a hello, the first one would not
+/// learn that it must stop (seed 96015160).
+#[test]
+fn a_node_notices_that_it_has_lost_its_session_however_long_that_was() {
+    for frames in [0, 30, 1000] {
+        let mut pair = Pair::connected();
+        assert!((0..frames).all(|_| pair.exchange(0)));
+        let other_board = pair.wire.start(1, SipMac, KEY).unwrap();
+        other_board.set_incarnation(9);
+        let first_board = std::mem::replace(&mut pair.nodes[1], other_board);
+        pair.pass(HEARTBEAT);
+        assert!(pair.connect().is_some());
+        pair.nodes[1] = first_board;
+        let hellos = [(); 4].map(|()| {
+            pair.pass(HEARTBEAT);
+            let (_, frame) = pair.frame(0);
+            pair.refuses([frame])
+        });
+        assert_eq!(hellos, [0, 0, 0, 1], "after {frames} frames");
+    }
+}
+
 /// Neither recorded hellos nor forged ones end a session. They cause at most one answer for each
 /// frame of the session, or in a heartbeat interval without one.
 #[test]
