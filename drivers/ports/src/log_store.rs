@@ -36,11 +36,11 @@ use crate::medium::Defect;
 ///    even if that fails.
 /// 9. **Reserved space**: a vote or a reset record always fits, however many entries the store
 ///    holds.
-/// 10. **Payload of a vote**: the newest vote record that has a payload is never removed, not even
-///     by a reset. Or else `recover` passes its payload to [`Recovery::removed_promise`] and
-///     [`Recovery::removed_commit`], before any later vote record. If a store breaks this rule, two
-///     boards can drive the output after the election timeout was shortened, and a follower with a
-///     full log can stop the cluster.
+/// 10. **Payload of a vote**: the payload of the newest vote that has one survives purges and
+///     resets. If the record itself is removed, `recover` passes the payload to
+///     [`Recovery::removed_promise`] and [`Recovery::removed_commit`], before any later vote. If a
+///     store breaks this rule, two boards can drive the output after the election timeout was
+///     shortened, and a follower with a full log can stop the cluster.
 ///
 /// A store that never purges and holds no snapshots needs the first three methods only.
 // The futures need not be `Send`: each task runs where its executor is.

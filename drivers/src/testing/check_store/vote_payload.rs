@@ -11,8 +11,8 @@ const MAX_ENTRIES: usize = 4096;
 
 /// Tests that a [`LogStore`] keeps the payload of a vote record while its log is purged and reset.
 ///
-/// Call it like [`check_store`](super::check_store), on another blank medium. That test accepts a
-/// store that breaks this rule.
+/// Call it like [`check_store`](super::check_store), on another blank medium. That function does
+/// not test this rule.
 ///
 /// # Panics
 /// The store breaks a rule. The message says which one.
