@@ -384,7 +384,9 @@ impl Simulation {
     fn heal(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         let faulting_span = self.plan.dead_ends.last_faulting_span(&world.hardware);
-        let deadline = now + faulting_span + HEALING_SPAN + self.options.workload.entries() * HEALING_SPAN_PER_ENTRY;
+        let entries = self.options.workload.entries();
+        let saving_span = world.hardware.saving_span(entries, self.plan.store_latency);
+        let deadline = now + faulting_span + saving_span + HEALING_SPAN + entries * HEALING_SPAN_PER_ENTRY;
         world.trace(Source::Simulator, "faults end", format_args!("everything must be done before {deadline} us"));
         self.phase = Phase::Healing(deadline);
         self.clear_faults();

@@ -3,9 +3,11 @@
 
 use std::fmt;
 
+use quoring::plain::PIECE;
 use quoring::store::medium::Geometry;
 use quoring::store::paged::Layout;
 
+use super::Micros;
 use crate::node::{MAX_JOURNAL, SESSIONS, STATE_SIZE};
 use crate::prng::Prng;
 use crate::{Options, Workload};
@@ -29,6 +31,8 @@ const MIN_FRAMES: u32 = 4;
 const SESSION_TABLE: usize = 3 + SESSIONS * (25 + quoring::RESPONSE_LIMIT);
 /// The largest number of pages in a log.
 pub(crate) const LOG_PAGES: u32 = 32;
+/// The fewest entries between two snapshots that a run is configured with.
+const MIN_SNAPSHOT_AFTER: u64 = 8;
 
 impl Hardware {
     /// Draws the hardware for nodes with frames of up to this many bytes.
@@ -50,7 +54,7 @@ impl Hardware {
         let journal = if prng.below(4) == 0 { 0 } else { prng.octaves(1, MAX_JOURNAL as u64) as usize };
         let entries = options.workload.entries();
         // If snapshots are long, saving one every few entries would take all the time.
-        let soonest = (journal as u64 / 16).max(entries / 64).max(8);
+        let soonest = (journal as u64 / 16).max(entries / 64).max(MIN_SNAPSHOT_AFTER);
         let snapshot_after = match prng.below(6) {
             0 => 1_000_000,
             _ => prng.octaves(soonest, soonest.max(entries / 4)) as u32,
@@ -61,6 +65,14 @@ impl Hardware {
         let geometry = Geometry { word, page, pages: log_pages + 2 * snapshot_pages, erased, ordered };
         let layout = Layout { log_pages: log_pages as u16, snapshot_pages: snapshot_pages as u16 };
         Self { geometry, layout, snapshot_after, journal }
+    }
+
+    /// Returns how long a node may spend on saving its journal during this many entries. A small
+    /// log needs its snapshots earlier than `snapshot_after`, so that number does not count.
+    pub(crate) const fn saving_span(&self, entries: u64, latency: Micros) -> Micros {
+        let pieces = (8 * self.journal).div_ceil(PIECE) as u64;
+        // Allow two operations of the chip for each piece, each of up to twice its latency.
+        entries / MIN_SNAPSHOT_AFTER * pieces * 4 * latency
     }
 }
 
@@ -99,6 +111,16 @@ impl fmt::Display for Hardware {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Seed 98029091 had such a state and chip, and saved for 0.9 s after every 16 entries.
+    #[test]
+    fn only_a_large_state_on_a_slow_chip_gets_much_time_for_its_snapshots() {
+        let hardware = Hardware::new(&Options::new(1, 3, Workload::Registers(300)), 256);
+        let span = |journal, latency| Hardware { journal, ..hardware }.saving_span(300, latency);
+        assert!(span(MAX_JOURNAL, 2000) > 300 / 16 * 900_000);
+        assert!(span(MAX_JOURNAL, 20) < 500_000 && span(8, 2000) < 500_000);
+        assert_eq!(span(0, 2000), 0);
+    }
 
     #[test]
     fn every_word_size_occurs_and_the_log_and_the_snapshots_grow_with_the_text() {
