@@ -40,7 +40,8 @@ use crate::medium::Defect;
 ///     resets. If the record itself is removed, `recover` passes the payload to
 ///     [`Recovery::removed_promise`] and [`Recovery::removed_commit`], before any later vote. If a
 ///     store breaks this rule, two boards can drive the output after the election timeout was
-///     shortened, and a follower with a full log can stop the cluster.
+///     shortened, and a follower with a full log can stop the cluster. Only the commit index may be
+///     forgotten at a reset.
 ///
 /// A store that never purges and holds no snapshots needs the first three methods only.
 // The futures need not be `Send`: each task runs where its executor is.

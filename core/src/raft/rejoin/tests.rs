@@ -101,10 +101,12 @@ fn a_silent_cluster_is_asked_again_and_then_forgotten() {
 /// An even bootstrap id is that of a rescued cluster, in which entry 1 may not be committed. A
 /// store may keep the newest vote record with a payload for longer than the reset record.
 #[test]
+#[cfg_attr(not(feature = "membership"), ignore = "a rescue needs changes of members")]
 fn a_node_cancels_its_commit_index_before_it_empties_its_log_for_a_rescued_cluster() {
     let (raft, flusher) = follower_with_flusher(2);
     raft.restore_commit(LogIndex(1));
     raft.at(NOW).begin_recovery();
+    assert_eq!(raft.state.stored_commit.index, LogIndex(1));
     assert!(raft.check_cluster(id(2), &voter(8, 5)));
     assert_eq!((raft.last(), raft.state.stored_commit.index), (LogIndex::ZERO, LogIndex::ZERO));
 
