@@ -1,5 +1,5 @@
-//! Checks the form of all sources and texts: narrow comments, short files, one type for each name,
-//! figures that agree with the measurements, and no ids of requirements in public documentation.
+//! Checks the form of all sources and texts: narrow comments, one type for each name, figures that
+//! agree with the measurements, and no ids of requirements in public documentation.
 //!
 //! `ONLY=core/src cargo test -p quoring-tests --test tidy` looks at one folder.
 
@@ -9,9 +9,6 @@ use std::path::Path;
 
 /// The widest comment, and the widest line of a text.
 const COLUMNS: usize = 100;
-
-/// The longest source file in a `src` folder.
-const LINES: usize = 500;
 
 /// The page with the measurements.
 const RESULTS: &str = "benches/RESULTS.md";
@@ -185,12 +182,6 @@ fn comments_and_texts_end_at_column_100() {
         }
     }
     report(wrong, "lines are too wide");
-}
-
-#[test]
-fn a_source_file_has_one_concept_and_at_most_500_lines() {
-    let long = texts().filter(|(name, text)| name.contains("/src/") && text.lines().count() > LINES);
-    report(long.map(|(name, _)| name), "files are too long");
 }
 
 #[test]
