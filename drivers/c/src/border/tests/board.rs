@@ -4,9 +4,11 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::mem::zeroed;
 use std::rc::Rc;
+use std::{ptr, slice};
 
-use super::super::*;
-use crate::config::{RawClock, RawLink};
+use crate::border::{AppFunctions, ClockFunction, FlashFunctions, LinkFunctions, UserData};
+use crate::code::Code;
+use crate::config::{RawClock, RawConfig, RawLink};
 
 const PAGE: usize = 1024;
 

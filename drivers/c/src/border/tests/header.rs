@@ -127,7 +127,7 @@ fn names<'t>(text: &'t str, prefix: &str, suffix: &str) -> BTreeSet<&'t str> {
 #[test]
 #[cfg_attr(miri, ignore = "slow, and without `unsafe`")]
 fn the_library_has_all_functions_and_errors_of_the_header() {
-    let exported = names(include_str!("../../border.rs"), "quoring_", " =");
+    let exported = names(include_str!("../../exports.rs"), "quoring_", " =");
     let exported: BTreeSet<_> = exported.iter().map(|name| name.trim_end_matches("_abi1")).collect();
     assert_eq!(names(HEADERS, "quoring_", "("), exported);
     assert_eq!(names(HEADERS, "QUORING_E_", " =").len() + ["OK", "BUSY"].len(), Code::ALL.len());

@@ -1,9 +1,18 @@
 //! Uses all `unsafe` code with one node, so that Miri can judge it.
 
+use std::mem::MaybeUninit;
+
 use quoring::RESPONSE_LIMIT;
 
-use super::super::*;
 use super::board::{Devices, config};
+use crate::border::{Addition, Extensible, Given, Handle, In, Out};
+use crate::code::Code;
+use crate::config::RawHooks;
+use crate::exports::{
+    quoring_add_hooks, quoring_format, quoring_memory, quoring_poll, quoring_result, quoring_start_abi1,
+    quoring_status, quoring_submit,
+};
+use crate::reports::RawStatus;
 
 /// Runs a command that adds 3, and returns its response.
 fn add_three(node: Handle, devices: &Devices) -> u8 {

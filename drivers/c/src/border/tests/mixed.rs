@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::pin::pin;
+use std::ptr;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
@@ -17,8 +18,13 @@ use quoring::{
     ByteState, Clock, ClusterId, Config, Instant, NodeId, NodeSet, Platform, Resources, Response, Role, Transport,
 };
 
-use super::super::*;
 use super::board::{Devices, config};
+use crate::border::{Given, Handle, In, Out};
+use crate::code::Code;
+use crate::config::RawConfig;
+use crate::exports::{
+    quoring_command_limit, quoring_memory, quoring_poll, quoring_start_abi1, quoring_submit, quoring_transfer,
+};
 
 const FRAME: usize = 128;
 

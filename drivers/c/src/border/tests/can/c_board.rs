@@ -16,9 +16,10 @@ use super::bus::{Port, standard};
 use super::{BIT_RATE, DATA_BIT_RATE, DRIFT, FIRST_ID, KEY, Setup, WITNESS};
 use crate::additions::can::{FD, RawCan, RawCanFrame};
 use crate::border::tests::board::{self, Devices};
-use crate::border::{self, Addition, CanFunctions, ClockFunction, Extensible, Given, Handle, In, Out, UserData};
+use crate::border::{Addition, CanFunctions, ClockFunction, Extensible, Given, Handle, In, Out, UserData};
 use crate::code::Code;
 use crate::config::RawConfig;
+use crate::exports;
 use crate::reports::RawStatus;
 
 const MEMORY: usize = 20_000;
@@ -45,13 +46,13 @@ impl CBoard {
         let mut node = Handle::NONE;
         let task = if setup.has_witness && port.place == WITNESS {
             let mut witness = Handle::NONE;
-            border::quoring_witness_start(Out(&raw mut witness), memory, MEMORY, In(&raw const config))
+            exports::quoring_witness_start(Out(&raw mut witness), memory, MEMORY, In(&raw const config))
                 .check()
                 .unwrap();
-            executor().spawn(driver.run(move || border::quoring_witness_poll(witness)))
+            executor().spawn(driver.run(move || exports::quoring_witness_poll(witness)))
         } else {
-            border::quoring_start_abi1(Out(&raw mut node), memory, MEMORY, In(&raw const config)).check().unwrap();
-            executor().spawn(driver.run(move || border::quoring_poll(node)))
+            exports::quoring_start_abi1(Out(&raw mut node), memory, MEMORY, In(&raw const config)).check().unwrap();
+            executor().spawn(driver.run(move || exports::quoring_poll(node)))
         };
         Self { node, devices, driver, task }
     }
@@ -66,7 +67,7 @@ impl CBoard {
 
     /// Hands over if this node leads.
     pub fn transfer(&self, to: usize) {
-        border::quoring_forget(self.node, border::quoring_transfer(self.node, to as u8).0);
+        exports::quoring_forget(self.node, exports::quoring_transfer(self.node, to as u8).0);
         self.driver.task.borrow().wake_by_ref();
     }
 
@@ -79,13 +80,13 @@ impl CBoard {
     }
 
     pub fn submit(&self, command: &[u8]) {
-        let request = border::quoring_submit(self.node, In(command.as_ptr()), command.len());
-        assert_eq!(border::quoring_forget(self.node, request.0), Code::OK);
+        let request = exports::quoring_submit(self.node, In(command.as_ptr()), command.len());
+        assert_eq!(exports::quoring_forget(self.node, request.0), Code::OK);
     }
 
     pub fn propose_in_term(&self, command: &[u8]) {
         let term = self.status().term;
-        assert_eq!(border::quoring_propose_in_term(self.node, term, In(command.as_ptr()), command.len()), Code::OK);
+        assert_eq!(exports::quoring_propose_in_term(self.node, term, In(command.as_ptr()), command.len()), Code::OK);
     }
 }
 
@@ -125,10 +126,10 @@ fn configure(setup: Setup, devices: &Devices, driver: &Driver) -> RawConfig {
         is_polled: 0,
         functions: CanFunctions { send: Some(send), receive: Some(receive), state: None },
     };
-    let add_can = if setup.has_key { border::quoring_add_sealed_can } else { border::quoring_add_can };
+    let add_can = if setup.has_key { exports::quoring_add_sealed_can } else { exports::quoring_add_can };
     add_can(Extensible(&raw mut config), addition(can));
     if setup.has_witness {
-        border::quoring_add_witness(Extensible(&raw mut config), addition(WITNESS as u8));
+        exports::quoring_add_witness(Extensible(&raw mut config), addition(WITNESS as u8));
     }
     config
 }
