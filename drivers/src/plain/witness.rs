@@ -7,8 +7,8 @@ use quoring_ports::{Clock, Link, Received, Sending};
 
 use super::block_on;
 use super::node::{BUSY_INTERVAL, MAX_ROUNDS, has_wrapped};
+use crate::engine::witness::{BUFFER, Reply, Voter, incarnation};
 use crate::store::medium::Medium;
-use crate::witness::voter::{BUFFER, Reply, Voter, incarnation};
 use crate::{WitnessError, WitnessEvent};
 
 /// The longest time between two polls, so that the program can feed its watchdog.

@@ -1,0 +1,222 @@
+//! Applications as types, which run unchanged on a board, in a test cluster and in the simulator.
+
+use quoring_core::Response;
+#[cfg(feature = "time")]
+use quoring_core::Timestamp;
+
+#[cfg(doc)]
+use crate::Committed;
+#[cfg(feature = "digests")]
+use crate::engine::applier::DigestWriter;
+use crate::engine::applier::{CommandContext, RestoreError, SaveError};
+
+/// A replicated state machine: the state of an application, and what a command does to it.
+///
+/// [`Committed::update`] keeps it up to date. [`testing::Cluster`](crate::guide::testing) and the
+/// simulator test the same type on a host.
+///
+/// The same commands must lead to the same state and to the same responses on every node. So do not
+/// read clocks, sensors or random numbers here: put such values into the commands. For deadlines,
+/// use the [time of the cluster](crate::guide::time).
+///
+/// ```
+/// use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
+///
+/// /// Sixteen valves. A command is the number of a valve and its new position.
+/// #[derive(Clone, Default)]
+/// struct Valves([u8; 16]);
+///
+/// impl Application for Valves {
+///     fn apply(&mut self, command: &[u8]) -> Response {
+///         match command {
+///             &[valve @ 0..16, position] => {
+///                 self.0[usize::from(valve)] = position;
+///                 b"done".into()
+///             }
+///             _ => b"no such valve".into(),
+///         }
+///     }
+///
+///     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+///         snapshot.write(&self.0).await
+///     }
+///
+///     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+///         snapshot.fill(&mut self.0).await
+///     }
+/// }
+/// ```
+#[allow(async_fn_in_trait)] // As for `LogStore`.
+pub trait Application {
+    /// Applies a command, and returns the response to its client.
+    fn apply(&mut self, command: &[u8]) -> Response;
+
+    /// Applies a command whose effect may depend on its index, time or version. A node calls this
+    /// for each command; by default, it calls [`apply`](Self::apply).
+    #[inline(always)]
+    fn apply_with_context(&mut self, command: &[u8], context: CommandContext) -> Response {
+        let _ = context;
+        self.apply(command)
+    }
+
+    /// Returns the earliest deadline in the state; by default, none. Snapshots must contain it.
+    #[cfg(feature = "time")]
+    fn next_deadline(&self) -> Option<Timestamp> {
+        None
+    }
+
+    /// Handles that the time of the cluster, `now`, has reached the
+    /// [`next_deadline`](Self::next_deadline). It must remove that deadline or move it to a later
+    /// time. All nodes call this before the same entry.
+    ///
+    /// **It is not called while the node has no majority.** To switch an output off in any case,
+    /// add a [`LocalTimer`](crate::LocalTimer).
+    #[cfg(feature = "time")]
+    fn handle_deadline(&mut self, now: Timestamp) {
+        let _ = now;
+    }
+
+    /// Writes the whole state into a snapshot, in any number of pieces.
+    ///
+    /// # Errors
+    /// Those of the writer.
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError>;
+
+    /// Replaces the whole state by that of a snapshot. Bytes that are left over are ignored.
+    ///
+    /// # Errors
+    /// Those of the reader. The state may then be half replaced: the next update restores again.
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError>;
+
+    /// Writes into `digest` what must be the same on all nodes: the whole state, unless you write
+    /// less. Only [`Committed::compare_states`] needs it.
+    ///
+    /// # Errors
+    /// Those of `save`.
+    #[cfg(feature = "digests")]
+    async fn digest(&self, digest: &mut DigestWriter) -> Result<(), SaveError> {
+        self.save(digest).await
+    }
+}
+
+/// An application whose state is a few bytes.
+///
+/// ```
+/// use quoring::{Application, ByteState, Response};
+///
+/// /// Applies a command to sixteen valves: the number of a valve and its new position.
+/// fn apply(valves: &mut [u8; 16], command: &[u8]) -> Response {
+///     match command {
+///         &[valve @ 0..16, position] => {
+///             valves[usize::from(valve)] = position;
+///             b"done".into()
+///         }
+///         _ => b"no such valve".into(),
+///     }
+/// }
+///
+/// let mut valves = ByteState::new([0; 16], apply);
+/// assert_eq!(*valves.apply(&[3, 1]), *b"done");
+/// assert_eq!(valves.bytes[3], 1);
+/// ```
+#[derive(Clone, Copy, Debug)]
+pub struct ByteState<const SIZE: usize> {
+    /// The state.
+    pub bytes: [u8; SIZE],
+    apply: fn(&mut [u8; SIZE], &[u8]) -> Response,
+}
+
+impl<const SIZE: usize> ByteState<SIZE> {
+    /// Creates the application from its initial state and the function that applies a command.
+    pub const fn new(bytes: [u8; SIZE], apply: fn(&mut [u8; SIZE], &[u8]) -> Response) -> Self {
+        Self { bytes, apply }
+    }
+}
+
+impl<const SIZE: usize> Application for ByteState<SIZE> {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        (self.apply)(&mut self.bytes, command)
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        snapshot.write(&self.bytes).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        snapshot.fill(&mut self.bytes).await
+    }
+}
+
+/// The destination of a saved state: a snapshot, or a `Vec` in tests.
+#[allow(async_fn_in_trait)] // As for `LogStore`.
+pub trait StateWriter {
+    /// Writes the next bytes of the state.
+    ///
+    /// # Errors
+    /// See [`SaveError`].
+    async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError>;
+}
+
+/// The source of a saved state: a snapshot, or a slice in tests.
+#[allow(async_fn_in_trait)] // As for `LogStore`.
+pub trait StateReader {
+    /// Copies the next bytes into `buffer` and returns their number; 0 at the end.
+    ///
+    /// # Errors
+    /// See [`RestoreError`].
+    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, RestoreError>;
+
+    /// Copies the next bytes into `buffer` until it is full.
+    ///
+    /// # Errors
+    /// [`RestoreError::TooShort`] if the state ends before. See [`RestoreError`] for others.
+    async fn fill(&mut self, mut buffer: &mut [u8]) -> Result<(), RestoreError> {
+        while !buffer.is_empty() {
+            let len = self.read(buffer).await?;
+            buffer = match buffer.get_mut(len..) {
+                Some(rest) if len > 0 => rest,
+                _ => return Err(RestoreError::TooShort),
+            };
+        }
+        Ok(())
+    }
+
+    /// Returns all bytes that are left.
+    ///
+    /// # Errors
+    /// See [`RestoreError`].
+    #[cfg(feature = "std")]
+    async fn read_rest(&mut self) -> Result<std::vec::Vec<u8>, RestoreError> {
+        let mut rest = std::vec::Vec::new();
+        let mut buffer = [0; 1024];
+        while let len @ 1.. = self.read(&mut buffer).await? {
+            rest.extend(buffer.iter().take(len));
+        }
+        Ok(rest)
+    }
+}
+
+#[cfg(feature = "std")]
+impl StateWriter for std::vec::Vec<u8> {
+    async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError> {
+        self.extend_from_slice(bytes);
+        Ok(())
+    }
+}
+
+impl StateReader for &[u8] {
+    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, RestoreError> {
+        let (bytes, rest) = self.split_at(buffer.len().min(self.len()));
+        buffer.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
+        *self = rest;
+        Ok(bytes.len())
+    }
+}
+
+#[cfg(feature = "digests")]
+impl StateWriter for DigestWriter {
+    async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError> {
+        self.add(bytes);
+        Ok(())
+    }
+}

@@ -1,0 +1,169 @@
+//! The handle for the application: committed entries to apply, and snapshots to save and restore.
+
+#[cfg(feature = "digests")]
+mod digest;
+mod entry;
+#[cfg(feature = "time")]
+mod local_timer;
+mod restore;
+mod save;
+#[cfg(feature = "session-guard")]
+mod sessions;
+#[cfg(feature = "time")]
+mod time;
+mod update;
+
+use core::fmt;
+
+use quoring_core::{Response, Snapshot, Timestamp};
+
+pub use self::entry::Entry;
+pub use self::restore::Restore;
+pub use self::save::Save;
+use crate::asynchronous::Platform;
+use crate::asynchronous::shared::Shared;
+use crate::engine::Halt;
+use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, committed};
+use crate::store::LogStore;
+
+/// The handle for the application. It yields the committed commands, and snapshots to save and to
+/// restore.
+///
+/// Each committed entry comes once, in the order of the log, and only when it is durable on this
+/// node.
+pub struct Committed<'a, P: Platform> {
+    shared: &'a Shared<'a, P>,
+    applier: Applier<'a>,
+    current: Current,
+}
+
+/// The step that the application is working on.
+#[derive(Clone, Copy, Debug)]
+enum Current {
+    None,
+    Apply,
+    Save,
+}
+
+/// A step that the application must perform.
+pub enum Step<'s, 'a, P: Platform> {
+    /// Apply this command.
+    Apply(Entry<'s, 'a, P>),
+    /// Save a snapshot of your current state, so that the log can be purged. Drop it to decline;
+    /// the node asks again later.
+    Save(Save<'s, 'a, P>),
+    /// Replace your state by this snapshot. This is the first step after a restart if the store
+    /// holds a snapshot. It also comes when this node was behind and the leader sent its snapshot.
+    Restore(Restore<'s, 'a, P>),
+    /// The time that you set with `Committed::set_timer` has come; this is the current time of the
+    /// cluster. All nodes get this step before the same entry. It never comes if you set no timer.
+    Timer(Timestamp),
+}
+
+/// The next step, before it borrows the handle of the application.
+enum NextStep {
+    /// The command is in the buffer.
+    Apply,
+    Save(Snapshot),
+    Restore(Restoring),
+    #[cfg(feature = "time")]
+    Timer(Timestamp),
+}
+
+impl<'a, P: Platform> Committed<'a, P> {
+    pub(crate) const fn new(shared: &'a Shared<'a, P>, applier: Applier<'a>) -> Self {
+        Self { shared, applier, current: Current::None }
+    }
+
+    /// Waits for the next step and returns it. After a restart, the first step restores the newest
+    /// snapshot. If there is none, it is the first entry of the log.
+    ///
+    /// Cancel-safe.
+    ///
+    /// # Errors
+    /// The node has stopped; see [`Halt`].
+    pub async fn next(&mut self) -> Result<Step<'_, 'a, P>, Halt> {
+        Ok(match self.find_step().await? {
+            NextStep::Apply => {
+                self.current = Current::Apply;
+                Step::Apply(Entry { committed: self })
+            }
+            NextStep::Save(snapshot) => Step::Save(Save::new(self, snapshot)),
+            NextStep::Restore(restoring) => Step::Restore(Restore::new(self, restoring)),
+            #[cfg(feature = "time")]
+            NextStep::Timer(now) => Step::Timer(now),
+        })
+    }
+
+    /// Ends the current step, and waits for the next one.
+    async fn find_step(&mut self) -> Result<NextStep, Halt> {
+        #[cfg(feature = "digests")]
+        self.applier.skip_digest();
+        match core::mem::replace(&mut self.current, Current::None) {
+            Current::None => {}
+            Current::Apply => self.finish(&Response::EMPTY),
+            Current::Save => self.applier.decline_snapshot(&mut self.shared),
+        }
+        loop {
+            let wake = &self.shared.wakers.committed;
+            let need = if self.applier.next_command(&mut self.shared)? {
+                // Commands that were copied together need no waker.
+                ApplierNeed::Apply
+            } else {
+                wake.until_next(|| self.applier.poll(&mut self.shared).transpose()).await?
+            };
+            match need {
+                ApplierNeed::Apply => return Ok(NextStep::Apply),
+                ApplierNeed::Entry(index) => {
+                    let read = self.shared.use_store(wake).await.read(index, self.applier.buffer).await;
+                    self.applier.handle_read(&mut self.shared, index, read)?;
+                }
+                ApplierNeed::Save(snapshot) => return Ok(NextStep::Save(snapshot)),
+                ApplierNeed::Restore(snapshot) => {
+                    let mut restoring = Restoring::new(snapshot);
+                    match self.restore_table(&mut restoring).await {
+                        Ok(()) => return Ok(NextStep::Restore(restoring)),
+                        Err(RestoreError::Halted(halt)) => return Err(halt),
+                        // A newer snapshot comes next.
+                        Err(_) => {}
+                    }
+                }
+                #[cfg(feature = "time")]
+                ApplierNeed::Timer(now) => return Ok(NextStep::Timer(now)),
+            }
+        }
+    }
+
+    /// Completes the entry, which the application has applied.
+    fn finish(&mut self, response: &Response) {
+        self.applier.finish(&mut self.shared, response);
+    }
+
+    /// Returns whether another entry is committed already. An application with a store of its own
+    /// can collect entries in one transaction, and end it when this returns `false`. The entry may
+    /// be one that is not a step, such as the first one of a new leader. The transaction may then
+    /// stay open until the next command. If it is lost, the log still has its commands.
+    pub fn has_next(&self) -> bool {
+        // An entry that was dropped without a response is completed only by the next step.
+        let last = if matches!(self.current, Current::Apply) { self.applier.entry() } else { self.applier.applied() };
+        let mut shared = self.shared;
+        committed(&mut shared, last.index) > last.index
+    }
+}
+
+impl<P: Platform> fmt::Debug for Committed<'_, P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Committed").field("applied", &self.applier.applied()).field("current", &self.current).finish()
+    }
+}
+
+impl<P: Platform> fmt::Debug for Step<'_, '_, P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Apply(entry) => entry.fmt(f),
+            Self::Save(save) => save.fmt(f),
+            Self::Restore(restore) => restore.fmt(f),
+            Self::Timer(now) => f.debug_tuple("Timer").field(now).finish(),
+        }
+    }
+}

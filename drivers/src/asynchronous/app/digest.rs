@@ -1,0 +1,44 @@
+//! Comparison of the application's state on all nodes.
+
+use super::Committed;
+use crate::application::Application;
+use crate::asynchronous::Platform;
+use crate::engine::applier::{DigestWriter, OnDifference, SaveError};
+
+impl<P: Platform> Committed<'_, P> {
+    /// Compares the state of the application on all nodes after every `interval` entries; 0 turns
+    /// this off again. Call it on all nodes with the same interval, before the first step.
+    ///
+    /// If a node differs, its application is not deterministic, or its memory was damaged. The
+    /// leader then reports [`Event::StateDiffers`](crate::Event::StateDiffers).
+    ///
+    /// [`update`](Self::update) computes the digests with [`Application::digest`]. If you handle
+    /// the steps yourself, see [`needs_digest`](Self::needs_digest).
+    ///
+    /// While firmware is updated, the digests of both versions must be the same.
+    pub const fn compare_states(&mut self, interval: u32, on_difference: OnDifference) {
+        self.applier.compare_states(interval, on_difference);
+    }
+
+    /// Returns whether to call [`report_digest`](Self::report_digest) now. Ask after each response
+    /// to a command, before the next step.
+    pub const fn needs_digest(&self) -> bool {
+        self.applier.needs_digest()
+    }
+
+    /// Reports a digest of the state, for instance a checksum. Nodes with the same state must
+    /// report the same digest.
+    pub fn report_digest(&mut self, value: u32) {
+        self.applier.report_digest(&mut self.shared, value);
+    }
+
+    /// Computes and reports a digest, if one is due.
+    pub(super) async fn compare_state(&mut self, application: &impl Application) -> Result<(), SaveError> {
+        if self.needs_digest() {
+            let mut digest = DigestWriter::new(self.shared.common.crc);
+            application.digest(&mut digest).await?;
+            self.report_digest(digest.value());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,44 @@
+//! Deadlines of the cluster on the node's own clock, which runs also without a majority.
+
+use quoring_core::{Instant, Timestamp};
+
+use super::Committed;
+use crate::asynchronous::Platform;
+use crate::asynchronous::client::Node;
+use crate::clock::Clock;
+use crate::engine::Halt;
+use crate::engine::applier::LocalTimer;
+
+impl LocalTimer {
+    /// Takes the current deadline of the output, and returns the time on the node's clock until
+    /// which the output may be on. Call it after each update or step.
+    ///
+    /// The result changes only with the deadline. It is 0 without a deadline, and for one that was
+    /// set before this node had caught up after its start.
+    #[must_use]
+    pub fn update<P: Platform>(&mut self, committed: &Committed<'_, P>, deadline: Option<Timestamp>) -> Instant {
+        committed.applier.update_local_timer(self, deadline)
+    }
+}
+
+impl<P: Platform> Node<'_, P> {
+    /// Finds out how old the commands are that this node applies, with one [`read`](Self::read) in
+    /// each heartbeat interval. Without it, a [`LocalTimer`] never lets its output on. Run it in a
+    /// task of its own. Returns when the node has stopped.
+    ///
+    /// Cancel-safe.
+    pub async fn run_local_timers(&self) -> Halt {
+        let clock = self.shared.clock;
+        let interval = self.shared.with(|state| state.raft.config().heartbeat_interval);
+        loop {
+            let start = self.shared.now();
+            if self.read().await.is_ok() {
+                self.shared.with(|state| state.up_to_date_at = Some(start));
+            }
+            if let Some(halt) = self.halted() {
+                return halt;
+            }
+            clock.sleep_until(start + interval).await;
+        }
+    }
+}

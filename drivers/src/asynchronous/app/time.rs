@@ -1,0 +1,40 @@
+//! The time of the cluster for the application, and its timer.
+
+use quoring_core::Timestamp;
+
+use super::{Committed, Entry};
+use crate::asynchronous::Platform;
+use crate::asynchronous::client::Node;
+use crate::engine::applier::{TimeError, check_time};
+
+impl<P: Platform> Committed<'_, P> {
+    /// Sets the time for [`Step::Timer`](super::Step::Timer); `None` for no timer. Call this after
+    /// each step with the earliest deadline in your state: then all nodes set the same timer, also
+    /// after a restart. Needs [`Config::time_stamps`](crate::Config::time_stamps).
+    ///
+    /// A time that has passed already is the next step. If the time does not run, the node reports
+    /// [`Event::TimerWithoutTime`](crate::Event::TimerWithoutTime).
+    pub fn set_timer(&mut self, at: Option<Timestamp>) {
+        self.applier.set_timer(&mut self.shared, at);
+    }
+}
+
+impl<P: Platform> Node<'_, P> {
+    /// Checks whether the time of the cluster runs, according to the entries that this node has
+    /// applied. [`watch`](Self::watch) tells when that changes.
+    ///
+    /// # Errors
+    /// See [`TimeError`].
+    pub fn check_time(&self) -> Result<(), TimeError> {
+        self.shared.with(|state| check_time(&state.raft))
+    }
+}
+
+impl<P: Platform> Entry<'_, '_, P> {
+    /// Returns the time at which the leader appended the entry, to about a millisecond. All nodes
+    /// see the same time, and it never goes back. It is 0 while the time does not run; in the
+    /// [`context`](Self::context), that is an error.
+    pub const fn time(&self) -> Timestamp {
+        self.committed.applier.time()
+    }
+}

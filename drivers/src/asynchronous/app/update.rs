@@ -1,0 +1,98 @@
+//! The loop that performs the steps for an [`Application`].
+
+use super::{Committed, NextStep, Restore, Save};
+use crate::application::{Application, StateReader, StateWriter};
+use crate::asynchronous::Platform;
+#[cfg(feature = "time")]
+use crate::engine::applier::fire_timer;
+use crate::engine::applier::{RestoreError, SaveError, UpdateError};
+
+impl<P: Platform> Committed<'_, P> {
+    /// Waits for the next step and performs it: applies the commands that are ready to
+    /// `application` and responds to each, handles its deadline, saves its state, or replaces it.
+    ///
+    /// ```
+    /// use quoring::{Application, Committed, Platform, UpdateError};
+    ///
+    /// async fn run<P: Platform, A: Application>(
+    ///     mut committed: Committed<'static, P>,
+    ///     mut application: A,
+    ///     drive_outputs: fn(&A),
+    /// ) -> UpdateError {
+    ///     loop {
+    ///         if let Err(error) = committed.update(&mut application).await {
+    ///             return error;
+    ///         }
+    ///         drive_outputs(&application);
+    ///     }
+    /// }
+    /// ```
+    ///
+    /// After a restart, the state passes through old values until the node has caught up. A reader
+    /// that waits for [`Node::read`](crate::Node::read) must look into the state that `apply`
+    /// changes, not into a copy that is made after this function.
+    ///
+    /// Not cancel-safe: see [`Save`].
+    ///
+    /// # Errors
+    /// See [`UpdateError`].
+    pub async fn update(&mut self, application: &mut impl Application) -> Result<(), UpdateError> {
+        #[cfg(feature = "time")]
+        self.applier.follow_deadline(&mut self.shared, application.next_deadline())?;
+        match self.find_step().await.map_err(UpdateError::Halted)? {
+            NextStep::Apply => loop {
+                let response = application.apply_with_context(self.applier.command(), self.applier.context());
+                self.finish(&response);
+                #[cfg(feature = "digests")]
+                self.compare_state(application).await.map_err(UpdateError::Save)?;
+                #[cfg(feature = "time")]
+                self.applier.follow_deadline(&mut self.shared, application.next_deadline())?;
+                // Commands that were copied together need no wait between them.
+                if !self.applier.next_command(&mut self.shared).map_err(UpdateError::Halted)? {
+                    return Ok(());
+                }
+            },
+            NextStep::Save(snapshot) => {
+                let mut save = Save::new(self, snapshot);
+                match application.save(&mut save).await {
+                    Ok(()) => save.finish().await,
+                    Err(error) => Err(error),
+                }
+                .or_else(SaveError::or_superseded)
+            }
+            NextStep::Restore(restoring) => {
+                let mut restore = Restore::new(self, restoring);
+                match application.restore(&mut restore).await {
+                    Ok(()) => restore.skip_and_finish().await,
+                    Err(error) => Err(error),
+                }
+                .or_else(RestoreError::or_superseded)
+            }
+            #[cfg(feature = "time")]
+            NextStep::Timer(now) => fire_timer(application.next_deadline(), now, || {
+                application.handle_deadline(now);
+                application.next_deadline()
+            }),
+        }
+    }
+}
+
+impl<P: Platform> Restore<'_, '_, P> {
+    /// Reads what the application left over, and finishes.
+    async fn skip_and_finish(mut self) -> Result<(), RestoreError> {
+        while self.read(&mut [0; 16]).await? > 0 {}
+        self.finish()
+    }
+}
+
+impl<P: Platform> StateWriter for Save<'_, '_, P> {
+    async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError> {
+        Save::write(self, bytes).await
+    }
+}
+
+impl<P: Platform> StateReader for Restore<'_, '_, P> {
+    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, RestoreError> {
+        Restore::read(self, buffer).await
+    }
+}

@@ -1,0 +1,26 @@
+//! The handles of clients: for commands, sessions, streams, linearizable reads, leadership
+//! transfer, changes of the members, and watching the node.
+
+#[cfg(feature = "versions")]
+pub(crate) mod firmware;
+mod members;
+mod node;
+mod proposal;
+mod propose;
+mod read;
+mod session;
+mod stream;
+mod transfer;
+mod waits;
+mod watch;
+
+pub use members::MembersChange;
+pub use node::Node;
+pub use proposal::Proposal;
+pub(crate) use proposal::Waiter;
+pub use read::ReadBarrier;
+pub use session::Session;
+pub use stream::{SendError, Sent, Stream, StreamWatch};
+pub use transfer::LeadershipTransfer;
+pub use waits::{WaitReport, WaitWatch};
+pub use watch::NodeWatch;

@@ -1,0 +1,33 @@
+//! The entry for which reads wait.
+
+use core::num::NonZeroU64;
+
+use quoring_core::LogIndex;
+
+/// The lowest index at which a waiting read can finish.
+#[derive(Debug, Default)]
+pub(crate) struct ReadTarget {
+    index: Option<NonZeroU64>,
+}
+
+impl ReadTarget {
+    pub(crate) fn lower_to(&mut self, target: LogIndex) {
+        // No read waits for index 0, which is always applied.
+        self.index = NonZeroU64::new(self.index.map_or(target.0, |lowest| lowest.get().min(target.0)));
+    }
+
+    /// Returns whether a read waits for an index.
+    pub(crate) const fn is_set(&self) -> bool {
+        self.index.is_some()
+    }
+
+    /// Returns whether the application has reached the target at `index`, and then clears the
+    /// target. The reads that must wait longer set it again.
+    pub(crate) fn take_reached(&mut self, index: LogIndex) -> bool {
+        let is_reached = self.index.is_some_and(|target| target.get() <= index.0);
+        if is_reached {
+            self.index = None;
+        }
+        is_reached
+    }
+}

@@ -1,0 +1,55 @@
+//! How the tasks wait. They say what they watch, and a [`Schedule`] gets them polled again.
+
+use core::future::poll_fn;
+use core::task::{Context, Poll};
+
+use embassy_sync::blocking_mutex::raw::RawMutex;
+
+use crate::asynchronous::Platform;
+use crate::asynchronous::shared::Shared;
+use crate::asynchronous::shared::wake::Sleeper;
+
+/// For how many rounds of the executor a commit index waits for the next entry, which would carry
+/// it. The application must run first, and then its client.
+pub(super) const COMMIT_ROUNDS: u8 = 3;
+
+pub(super) trait Schedule {
+    /// Returns `Ready` if the task has work. Otherwise it is polled again when it may have some.
+    fn poll<M: RawMutex>(task: &Sleeper<M>, cx: &mut Context<'_>, has_work: impl FnMut() -> bool) -> Poll<()>;
+
+    /// Lets the other tasks run until one of them has appended an entry, but only for a moment.
+    fn await_next_entry<P: Platform>(shared: &Shared<'_, P>) -> impl Future<Output = ()>;
+}
+
+/// Waits until the task has work.
+pub(super) fn until<S: Schedule>(
+    task: &Sleeper<impl RawMutex>,
+    mut has_work: impl FnMut() -> bool,
+) -> impl Future<Output = ()> {
+    poll_fn(move |cx| S::poll(task, cx, &mut has_work))
+}
+
+/// Each task is a future of its own, on any thread. It leaves its waker before it sleeps.
+pub(super) struct OwnWaker;
+
+impl Schedule for OwnWaker {
+    #[inline]
+    fn poll<M: RawMutex>(task: &Sleeper<M>, cx: &mut Context<'_>, mut has_work: impl FnMut() -> bool) -> Poll<()> {
+        task.wake.poll_until(cx, || has_work().then_some(()))
+    }
+
+    fn await_next_entry<P: Platform>(shared: &Shared<'_, P>) -> impl Future<Output = ()> {
+        let ring = &shared.common.ring;
+        let accepted = ring.accepted();
+        let mut rounds = 0;
+        poll_fn(move |cx| {
+            // Send a new entry at once: the log writer may block the thread next.
+            if rounds > 0 && (rounds == COMMIT_ROUNDS || ring.accepted() != accepted) {
+                return Poll::Ready(());
+            }
+            rounds += 1;
+            cx.waker().wake_by_ref();
+            Poll::Pending
+        })
+    }
+}
