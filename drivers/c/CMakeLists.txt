@@ -4,6 +4,7 @@ cmake_minimum_required(VERSION 3.16)
 project(quoring C)
 
 set(QUORING_TARGET "" CACHE STRING "The Rust target; empty to ask the C compiler")
+option(QUORING_SMALL "The small library of a chip" OFF)
 set(QUORING_CARGO_DIR "${PROJECT_BINARY_DIR}/cargo" CACHE PATH "The folder in which cargo builds")
 
 include(packages/cmake/processor.cmake)
@@ -14,12 +15,12 @@ if(target STREQUAL "one_file")
 endif()
 message(STATUS "Quoring: building for ${target}")
 
-# A small library has only the time by default, as in the packages.
+# A small library has only keys and the time by default, as in the packages.
 set(is_full ON)
 if(target MATCHES "-small$")
   set(is_full OFF)
 endif()
-option(QUORING_KEY "Authenticated links" ${is_full})
+option(QUORING_KEY "Authenticated links" ON)
 option(QUORING_MEMBERS "Changes of the members" ${is_full})
 option(QUORING_TIME "Time, deadlines and versions of commands" ON)
 option(QUORING_DIGESTS "The comparison of states" ${is_full})

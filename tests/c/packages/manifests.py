@@ -13,7 +13,7 @@ from ruamel.yaml import YAML
 packages, scratch, version = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
 
 folders = list(packages.glob("*/*"))
-assert len(folders) == 6, folders
+assert len(folders) == 7, folders
 for package in folders:
     extras = ["quoring_stm32.h", "quoring_test.h", "battery.c", "c-ports.md"]
     for name in [*extras, "quoring.h", "quoring_serial.h", "quoring.c", "LICENSE-MIT", "LICENSE-APACHE", "THIRD-PARTY"]:

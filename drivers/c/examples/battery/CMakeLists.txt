@@ -21,7 +21,7 @@ function(add_firmware name main board port)
 endfunction()
 
 # Only the small library fits into 128 KiB, and only the full one has the witness.
-if(QUORING_TARGET MATCHES "-small$")
+if(CMAKE_CROSSCOMPILING AND (QUORING_SMALL OR QUORING_TARGET MATCHES "-small$"))
   add_firmware(stm32g0b1 node.c stm32g0b1 stm32g0)
   add_firmware(stm32h743 node.c stm32h743 stm32h7)
 elseif(CMAKE_CROSSCOMPILING)

@@ -1,6 +1,7 @@
 # Finds out which library fits the compiler and its flags.
 
 # Sets `result` to QUORING_TARGET, or else to what `processor.h`, at the path `header`, chooses.
+# With QUORING_SMALL, that is the small library of a chip.
 function(quoring_choose_target result header)
   if(QUORING_TARGET)
     set(${result} "${QUORING_TARGET}" PARENT_SCOPE)
@@ -20,6 +21,9 @@ function(quoring_choose_target result header)
   get_directory_property(options COMPILE_OPTIONS)
   string(GENEX_STRIP "${options}" options)
   list(FILTER options INCLUDE REGEX "^-m")
+  if(QUORING_SMALL)
+    list(APPEND options -DQUORING_SMALL)
+  endif()
   set(command "${CMAKE_${language}_COMPILER}" ${flags} ${options} -E -P "${header}")
   execute_process(COMMAND ${command} OUTPUT_VARIABLE output ERROR_VARIABLE errors)
   list(JOIN command " " command)

@@ -1,8 +1,9 @@
 """Tells PlatformIO to link the library that fits the board, or else to compile `src/quoring.c`.
-It also adds the ports that the option `custom_quoring_ports` names.
+With `custom_quoring_small = yes`, that is the small library. The script also adds the ports that
+the option `custom_quoring_ports` names.
 
-That file refuses a processor that it does not support, and says why. This script must not stop the
-build, because PlatformIO runs it also for environments that do not use Quoring.
+`quoring.c` refuses a processor that it does not support, and says why. This script must not stop
+the build, because PlatformIO runs it also for environments that do not use Quoring.
 """
 
 import os
@@ -21,6 +22,8 @@ root = env.Dir(".").srcnode().abspath
 command = [str(word) for word in env.subst_list("$CC $CFLAGS $CCFLAGS")[0]]
 command[0] = env.WhereIs(command[0]) or command[0]
 command += ["-E", "-P", os.path.join(root, "processor.h")]
+if env.GetProjectOption("custom_quoring_small", "no").lower() in ("yes", "true", "on", "1"):
+    command.append("-DQUORING_SMALL")
 # Paths in the flags begin at the project.
 project = env.subst("$PROJECT_DIR")
 preprocessed = subprocess.run(command, cwd=project, stdout=subprocess.PIPE, text=True, check=False).stdout

@@ -32,6 +32,14 @@ elseif(CONFIG_RISCV_ISA_EXT_M AND CONFIG_RISCV_ISA_EXT_C
   endif()
 endif()
 
+if(CONFIG_QUORING_SMALL)
+  string(REGEX REPLACE "^thumbv[78].*" thumbv7m-none-eabi library "${library}")
+  string(REGEX REPLACE "^riscv32imac" riscv32imc library "${library}")
+  if(library MATCHES "-none-")
+    string(APPEND library -small)
+  endif()
+endif()
+
 if(library)
   zephyr_library_import(quoring "${root}/lib/${library}/libquoring.a")
 else()

@@ -2,6 +2,7 @@
  *
  * It prints a checksum of all frames and of the flash. That must be the same with each library and
  * with quoring.c, so a wrong translation shows even where the nodes would put up with it.
+ * The macro SMALL says that the library cannot change the members.
  */
 #include "board.h"
 #include "quoring.h"
@@ -236,7 +237,14 @@ static void change_leader_and_members(void)
     finish(old, quoring_transfer(old->node, id));
     run_for(3000000);
     uint32_t learner = 1u << (old - boards);
-    finish(&boards[id], quoring_set_members(boards[id].node, 7 & ~learner, learner));
+    quoring_request_t change = quoring_set_members(boards[id].node, 7 & ~learner, learner);
+#ifdef SMALL
+    run_for(1000000);
+    CHECK(quoring_result(boards[id].node, change, NULL, NULL) == QUORING_E_REFUSED);
+    learner = 0;
+#else
+    finish(&boards[id], change);
+#endif
     run_for(1000000);
     CHECK(quoring_status(old->node, &status) == QUORING_OK && status.leader == id && status.learners == learner);
     CHECK(quoring_peer(old->node, id, &peer) == QUORING_OK && peer.silence_us < 1000000);
@@ -252,10 +260,15 @@ static void continue_alone(board_t *board)
 {
     for (int id = 0; id < NODES; id++) boards[id].node = NULL;
     uint32_t voters = 1u << (board - boards);
-    CHECK(quoring_continue_after_loss(board->memory, sizeof board->memory, configure(board), voters, 77) == QUORING_OK);
+    int result = quoring_continue_after_loss(board->memory, sizeof board->memory, configure(board), voters, 77);
+#ifdef SMALL
+    CHECK(result == QUORING_E_REFUSED);
+#else
+    CHECK(result == QUORING_OK);
     start(board);
     submit(10);
     CHECK(board->state.commands == commands);
+#endif
 }
 
 int main(void)
