@@ -16,11 +16,9 @@ mod front_end;
 mod log_writer;
 pub(crate) mod memory;
 mod node;
-mod operation;
 mod receiver;
 mod replicator;
 mod requests;
-mod sender;
 mod state_machine;
 mod status;
 mod store;
@@ -36,7 +34,8 @@ pub use quoring_ports::{Link, PolledStore, Received, Sending, SnapshotPiece, Wri
 pub use self::clock::Uptime;
 pub use self::memory::PlainResources;
 pub use self::node::PlainNode;
-pub use self::requests::{Request, RequestError};
+pub use self::requests::Request;
 pub use self::state_machine::{PIECE, PlainEntry, SnapshotContext, StateMachine, StateRefused};
 #[cfg(feature = "witness")]
 pub use self::witness::PlainWitness;
+pub use crate::engine::clients::RequestError;

@@ -18,7 +18,7 @@ use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::mutex::Mutex as StoreMutex;
-use quoring_core::{Changes, Instant, Lost, NodeId, NodeSet};
+use quoring_core::{Changes, Instant, NodeId, NodeSet};
 
 use self::effects::{Effects, SpaceWaiters};
 use self::read_target::ReadTarget;
@@ -30,6 +30,7 @@ use self::waiter_table::{WaiterTable, WakeSet};
 use self::wake::{Doorbell, Sleeper, TaskWaker, Wake};
 use crate::asynchronous::Platform;
 use crate::asynchronous::platform::Devices;
+use crate::engine::clients::Interruption;
 use crate::engine::{Common, Core, FrontEnd, Halt};
 
 /// The deadline of a ticker that has none.
@@ -207,7 +208,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     pub(crate) fn halt(&self, halt: Halt) -> Halt {
         let (halt, waiters) = self.step(|state| {
             state.raft.halt();
-            let waiters = state.waiter_table.space_waiters().union(state.waiter_table.fail_all(Lost::Halted));
+            let waiters = state.waiter_table.space_waiters().union(state.waiter_table.interrupt(&Interruption::Halted));
             let halt = *state.halt.get_or_insert(halt);
             // Before `step` wakes the tasks that then ask for the reason.
             self.halted.store(true, Ordering::Relaxed);

@@ -9,8 +9,7 @@ use quoring_ring::{ALIGN, BorrowedStorage, HEADER, Memory, Storage};
 
 use super::PIECE;
 use super::replicator::PeerFrame;
-use super::requests::RequestSlot;
-use super::sender::Sender;
+use super::requests::{RequestSlot, Sender};
 use crate::engine::start;
 
 /// All memory of a plain node, except for its store and its link. Its initial image is all zero, so

@@ -24,7 +24,7 @@ use crate::clock::Clock;
 use crate::engine::Halt;
 use crate::engine::OutputLease;
 use crate::engine::Watermarks;
-use crate::engine::clients::{ProposeError, SessionId, Transfer, propose_in_term};
+use crate::engine::clients::{Awaited, ProposeError, SessionId, Transfer, propose_in_term};
 
 /// The handle for clients of a running node. It is `Copy`: give one to every task that needs it.
 pub struct Node<'a, P: Platform> {
@@ -71,7 +71,7 @@ impl<'a, P: Platform> Node<'a, P> {
         let (slot, entry) = self.shared.step(|state| {
             let slot = state.free_slot()?;
             let entry = append(state, now)?;
-            state.waiter_table.wait_for_entry(slot, entry);
+            state.waiter_table.wait_for(slot, Awaited::Entry(entry));
             Ok::<_, Refused>((slot, entry))
         })?;
         Ok(Proposal { waiter: Waiter { shared: self.shared, slot }, entry })

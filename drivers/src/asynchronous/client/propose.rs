@@ -8,7 +8,7 @@ use quoring_core::{Instant, Refused, Response};
 use super::proposal::Waiter;
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::{Shared, State};
-use crate::engine::clients::ProposeError;
+use crate::engine::clients::{Awaited, ProposeError};
 
 /// The future of [`Node::propose`](super::Node::propose). That of an `async fn` would be twice as
 /// large, and could not be moved once it was polled.
@@ -81,7 +81,7 @@ impl State<'_> {
         let slot = slot.map_or_else(|| self.free_slot(), Ok)?;
         let appended = self.raft.propose(now, command);
         match appended {
-            Ok(entry) => self.waiter_table.wait_for_entry(slot, entry),
+            Ok(entry) => self.waiter_table.wait_for(slot, Awaited::Entry(entry)),
             Err(Refused::Busy) => self.waiter_table.wait_for_space(slot),
             Err(refused) => return Err(refused),
         }

@@ -2,12 +2,13 @@
 //! 6.3).
 
 use core::fmt;
-use core::future::poll_fn;
-use core::task::{Context, Poll, ready};
+use core::pin::Pin;
+use core::task::{Context, Poll};
 
 use embassy_futures::select::{Either, select};
-use quoring_core::{Instant, Lost, Refused, RequestId, Response};
+use quoring_core::{Instant, Refused, Response};
 use quoring_ports::Clock;
+use quoring_ring::Expected;
 
 use crate::Platform;
 use crate::asynchronous::client::Waiter;
@@ -15,7 +16,7 @@ use crate::asynchronous::client::read::ReadBarrier;
 #[cfg(feature = "session-guard")]
 use crate::asynchronous::shared::session_guard::OpenTurn;
 use crate::asynchronous::shared::{Shared, State};
-use crate::engine::clients::{Expiry, ProposeError, SessionId, Submission};
+use crate::engine::clients::{ClientSession, Expiry, ProposeError, SessionId, SessionStep};
 
 /// A session of a client with the cluster. The cluster remembers the number of the last command
 /// and its response, so a command that is sent again does not take effect again.
@@ -24,40 +25,40 @@ use crate::engine::clients::{Expiry, ProposeError, SessionId, Submission};
 /// new one needs space, the session that was used the longest time ago expires.
 pub struct Session<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
-    id: SessionId,
-    next: u32,
-    /// Whether the next command may have been sent before, because the session was resumed.
-    may_repeat: bool,
+    session: ClientSession,
 }
 
 impl<'a, P: Platform> Session<'a, P> {
     pub(crate) async fn open(shared: &'a Shared<'a, P>) -> Result<Self, ProposeError> {
-        let session_limit = shared.sessions;
-        if session_limit == 0 {
+        if shared.sessions == 0 {
             return Err(Refused::Unsupported.into());
         }
-        ReadBarrier::recovered(shared).await?;
-        #[cfg(feature = "session-guard")]
-        let _turn = OpenTurn::take(shared).await?;
-        let request = shared.step(|state| Submission::opening(&mut state.raft, session_limit));
-        let response = submit(shared, request, &[]).await?;
-        Ok(Self { shared, id: SessionId::of(request.client, &response), next: 1, may_repeat: false })
+        let mut opened = Self { shared, session: ClientSession::CLOSED };
+        loop {
+            ReadBarrier::recovered(shared).await?;
+            #[cfg(feature = "session-guard")]
+            let _turn = OpenTurn::take(shared).await?;
+            if shared.step(|state| opened.session.begin_opening(&mut state.raft, shared.sessions)) {
+                PendingRequest::new(&mut opened, &[])?.await?;
+                return Ok(opened);
+            }
+        }
     }
 
     pub(crate) const fn resume(shared: &'a Shared<'a, P>, id: SessionId, next: u32) -> Self {
-        Self { shared, id, next, may_repeat: true }
+        Self { shared, session: ClientSession::resume(id, next) }
     }
 
     /// Returns the id of the session. Store it together with
     /// [`next_sequence`](Self::next_sequence) to [resume](crate::Node::resume_session) the session
     /// on another node or after a restart.
     pub const fn id(&self) -> SessionId {
-        self.id
+        self.session.id()
     }
 
     /// Returns the number of the next command.
     pub const fn next_sequence(&self) -> u32 {
-        self.next
+        self.session.next_sequence()
     }
 
     /// Tells this node that the client has all its responses, so that a new session need not wait
@@ -66,7 +67,7 @@ impl<'a, P: Platform> Session<'a, P> {
     #[cfg(feature = "session-guard")]
     pub fn release(self) {
         let waiters = self.shared.with(|state| {
-            state.session_guard.release(self.id.client);
+            state.session_guard.release(self.id().client);
             state.waiter_list.wake_all()
         });
         waiters.wake();
@@ -82,11 +83,11 @@ impl<'a, P: Platform> Session<'a, P> {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose(&mut self, command: &[u8]) -> Result<Response, ProposeError> {
-        let request = self.next_request()?;
-        submit(self.shared, request, command).await
+        self.session.begin_command(None)?;
+        PendingRequest::new(self, command)?.await
     }
 
-    /// Does the same as [`propose`](Self::propose), but a leader accepts the command before the
+    /// Sends a command as [`propose`](Self::propose) does, but a leader accepts it before the
     /// `deadline` on this node's clock or never. That also holds if you drop the future. The guide
     /// has [the exact promise](crate::guide::clients#commands-that-expire).
     ///
@@ -97,20 +98,17 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
     /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
     pub async fn propose_before(&mut self, command: &[u8], deadline: Instant) -> Result<Response, ProposeError> {
-        let expired = self.withdrawal(Refused::Expired);
-        let request = self.next_request()?;
-        let mut expiry = Expiry::new(deadline);
-        let mut awaited = AwaitedRequest::new(self.shared, expiry.next_submission(request))?;
-        let mut outcome = poll_fn(|cx| awaited.poll_expiring(cx, command, request, &mut expiry));
+        self.session.begin_command(Some(Expiry::new(deadline)))?;
+        let clock = self.shared.clock;
+        let mut request = PendingRequest::new(self, command)?;
         // The timer only makes sure that there is a poll at the deadline.
-        let outcome = match select(&mut outcome, self.shared.clock.sleep_until(deadline)).await {
+        match select(&mut request, clock.sleep_until(deadline)).await {
             Either::First(outcome) => outcome,
-            Either::Second(()) => outcome.await,
-        };
-        if outcome == Err(Refused::Expired.into()) { Err(expired) } else { outcome }
+            Either::Second(()) => request.await,
+        }
     }
 
-    /// Does the same as [`propose`](Self::propose), but takes the command back when `cancel` ends,
+    /// Sends a command as [`propose`](Self::propose) does, but takes it back when `cancel` ends,
     /// if it has not left this node. Otherwise it waits for the outcome. Dropping the future does
     /// not withdraw a command that has left.
     ///
@@ -118,117 +116,77 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Canceled`]: the command will never take effect. For the others, see
     /// [`ProposeError`].
     pub async fn propose_unless(&mut self, command: &[u8], cancel: impl Future) -> Result<Response, ProposeError> {
-        let canceled = self.withdrawal(Refused::Canceled);
-        let mut awaited = AwaitedRequest::new(self.shared, Submission::new(self.next_request()?))?;
-        match select(cancel, poll_fn(|cx| awaited.poll_repeating(cx, command))).await {
-            Either::First(_) if awaited.submission.has_left() => {
-                poll_fn(|cx| awaited.poll_repeating(cx, command)).await
-            }
-            Either::First(_) => Err(canceled),
-            Either::Second(outcome) => outcome,
+        self.session.begin_command(None)?;
+        let mut request = PendingRequest::new(self, command)?;
+        if let Either::Second(outcome) = select(cancel, &mut request).await {
+            return outcome;
+        }
+        match request.session.withdraw(Refused::Canceled) {
+            Some(error) => Err(error),
+            None => request.await,
         }
     }
-
-    /// Returns the error for the case that the next command expires or is taken back. A repeated
-    /// one has an unknown outcome, because the earlier call can still take effect.
-    fn withdrawal(&self, reason: Refused) -> ProposeError {
-        if self.may_repeat { Lost::LeadershipLost.into() } else { reason.into() }
-    }
-
-    fn next_request(&mut self) -> Result<RequestId, Lost> {
-        self.may_repeat = false;
-        let sequence = self.next;
-        // Also if this command fails or is dropped: it may have been stored under its number.
-        self.next = sequence.checked_add(1).ok_or(Lost::SessionExpired)?;
-        Ok(self.id.request(sequence))
-    }
 }
 
-/// Submits the request until it is applied, and returns the response.
-async fn submit<'a, P: Platform>(
-    shared: &'a Shared<'a, P>,
-    request: RequestId,
-    command: &[u8],
-) -> Result<Response, ProposeError> {
-    let mut awaited = AwaitedRequest::new(shared, Submission::new(request))?;
-    poll_fn(|cx| awaited.poll_repeating(cx, command)).await
-}
-
-/// A request, and the slot in which its client waits.
-struct AwaitedRequest<'a, P: Platform> {
+/// The request that a session has begun, and the slot in which its client waits.
+struct PendingRequest<'r, 'a, P: Platform> {
     waiter: Waiter<'a, P>,
-    submission: Submission,
-    /// How many snapshots had been restored at the last attempt.
+    session: &'r mut ClientSession,
+    command: &'r [u8],
+    /// How many snapshots had been restored at the last poll.
     restores: u32,
 }
 
-impl<'a, P: Platform> AwaitedRequest<'a, P> {
-    fn new(shared: &'a Shared<'a, P>, submission: Submission) -> Result<Self, Refused> {
+impl<'r, 'a, P: Platform> PendingRequest<'r, 'a, P> {
+    fn new(Session { shared, session }: &'r mut Session<'a, P>, command: &'r [u8]) -> Result<Self, Refused> {
         let slot = shared.with(|state| {
             if state.raft.is_halted() {
                 return Err(Refused::Halted);
             }
             let slot = state.waiter_table.free_slot().ok_or(Refused::TooManyPending)?;
-            state.waiter_table.wait_for_request(slot, submission.key());
+            state.wait_for_session(slot, session);
             Ok(slot)
         })?;
-        Ok(Self { waiter: Waiter { shared, slot }, submission, restores: 0 })
+        Ok(Self { waiter: Waiter { shared, slot }, session, command, restores: 0 })
     }
+}
 
-    /// Submits the command again whenever an attempt is lost.
-    fn poll_repeating(&mut self, cx: &Context<'_>, command: &[u8]) -> Poll<Result<Response, ProposeError>> {
-        self.poll(cx, |submission, state, now| submission.poll(&mut state.raft, now, command))
-    }
+impl<P: Platform> Future for PendingRequest<'_, '_, P> {
+    type Output = Result<Response, ProposeError>;
 
-    /// Lets `expiry` decide what is submitted for the `request`.
-    fn poll_expiring(
-        &mut self,
-        cx: &Context<'_>,
-        command: &[u8],
-        request: RequestId,
-        expiry: &mut Expiry,
-    ) -> Poll<Result<Response, ProposeError>> {
-        let slot = self.waiter.slot;
-        loop {
-            let outcome = ready!(self.poll(cx, |submission, state, now| {
-                expiry.poll(submission, &mut state.raft, now, command)?;
-                state.waiter_table.wait_for_request(slot, submission.key());
-                Ok(())
-            }));
-            if outcome != Err(ProposeError::Lost(Lost::NotStored)) {
-                return Poll::Ready(outcome);
-            }
-            self.submission = expiry.next_submission(request);
-            self.waiter.shared.with(|state| state.waiter_table.wait_for_request(slot, self.submission.key()));
-        }
-    }
-
-    /// Returns the outcome, or calls `advance` under the node's lock.
-    fn poll(
-        &mut self,
-        cx: &Context<'_>,
-        advance: impl FnOnce(&mut Submission, &mut State<'a>, Instant) -> Result<(), ProposeError>,
-    ) -> Poll<Result<Response, ProposeError>> {
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Self { waiter, session, command, restores } = self.get_mut();
         // Before the check: a change in between must wake this task.
-        self.waiter.register(cx);
-        let shared = self.waiter.shared;
-        let now = shared.now();
-        shared.step(|state| {
-            if let Some(outcome) = state.waiter_table.outcome(self.waiter.slot) {
+        waiter.register(cx);
+        let now = waiter.shared.now();
+        waiter.shared.step(|state| {
+            if let Some(outcome) = state.waiter_table.outcome(waiter.slot)
+                && session.handle_outcome(outcome.as_ref().map_err(|lost| *lost)) != SessionStep::Unsent
+            {
                 return Poll::Ready(outcome.map_err(ProposeError::Lost));
             }
-            if core::mem::replace(&mut self.restores, state.restores) != state.restores {
-                self.submission.discard_attempt();
+            if core::mem::replace(restores, state.restores) != state.restores {
+                session.handle_restored();
             }
-            advance(&mut self.submission, state, now)?;
-            state.session_awaits_space |= self.submission.awaits_space();
+            session.poll(&mut state.raft, now, command)?;
+            state.wait_for_session(waiter.slot, session);
             Poll::Pending
         })
     }
 }
 
+impl State<'_> {
+    /// Makes the client in `slot` wait for the request that its session has on its way.
+    fn wait_for_session(&mut self, slot: usize, session: &ClientSession) {
+        if let Some(awaited) = session.awaited().expected() {
+            self.waiter_table.wait_for(slot, awaited);
+        }
+        self.session_awaits_space |= session.awaits_space();
+    }
+}
+
 impl<P: Platform> fmt::Debug for Session<'_, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Session").field("id", &self.id).field("next", &self.next).finish()
+        f.debug_struct("Session").field("id", &self.id()).field("next", &self.next_sequence()).finish()
     }
 }

@@ -1,11 +1,12 @@
 //! The clients that a step of the core affects. They are found under the node's lock, and woken
 //! after it.
 
-use quoring_core::{Changes, CloseReason, LogIndex, Lost};
+use quoring_core::{Changes, CloseReason, LogIndex};
 
 use super::State;
 use crate::asynchronous::shared::waiter_list::DeferredWake;
 use crate::asynchronous::shared::waiter_table::WakeSet;
+use crate::engine::clients::{ClientSession, Interruption, Operation};
 
 /// The clients and tasks that a step of the core affects, other than replicators, log writer and
 /// application.
@@ -26,13 +27,7 @@ impl State<'_> {
     /// affect none.
     #[cfg_attr(target_pointer_width = "64", inline)]
     pub(super) fn take_changes(&mut self, effects: &mut Option<Effects>) -> Changes {
-        const AFFECTING: u16 = Changes::DEADLINE
-            | Changes::RESIGNED
-            | Changes::LEADER
-            | Changes::CLIENTS
-            | Changes::FORWARDER
-            | Changes::STATUS
-            | Changes::EVENT;
+        const AFFECTING: u16 = ClientSession::WAKES_ON | Operation::WAKES_ON | Changes::DEADLINE | Changes::EVENT;
         let changes = self.raft.take_changes();
         if changes.has(AFFECTING) {
             self.find_affected(changes, effects);
@@ -47,17 +42,16 @@ impl State<'_> {
         let deadline = self.raft.poll_timeout();
         effects.is_deadline_earlier = deadline.is_some_and(|deadline| deadline < self.ticker_deadline);
         if changes.has(Changes::RESIGNED) {
-            // A new leader may or may not commit the entries of this one. Their clients are told at
-            // once, because this node may not learn the outcome for a long time.
-            let lost = self.waiter_table.fail_all(Lost::LeadershipLost);
-            effects.table = self.waiter_table.space_waiters().union(lost);
+            effects.table = self.waiter_table.interrupt(&Interruption::Resigned);
         }
-        if changes.has(Changes::CLIENTS) {
+        if changes.has(ClientSession::WAKES_ON) {
+            // A command that waits for space, and a stream, go the same way as that of a session.
+            let waiters = self.waiter_table.session_waiters().union(self.waiter_table.space_waiters());
+            effects.table = effects.table.union(waiters);
+            effects.wakes_stream = self.has_stream();
+        }
+        if changes.has(Operation::WAKES_ON) {
             effects.list = self.waiter_list.wake_all();
-            // A request may have had to wait for this round of messages.
-            let waiters = self.take_space_waiters();
-            effects.table = effects.table.union(waiters.table);
-            effects.wakes_stream = waiters.stream;
         }
         if changes.has(Changes::STATUS | Changes::EVENT) {
             self.status_changes = self.status_changes.wrapping_add(changes.has(Changes::STATUS).into());
@@ -65,8 +59,7 @@ impl State<'_> {
         }
         if changes.has(Changes::LEADER | Changes::FORWARDER) {
             let (finished, closed_stream) = self.update_stream(changes.has(Changes::LEADER));
-            effects.table = effects.table.union(finished).union(self.waiter_table.session_waiters());
-            effects.wakes_stream = true;
+            effects.table = effects.table.union(finished);
             effects.closed_stream = closed_stream;
         }
     }

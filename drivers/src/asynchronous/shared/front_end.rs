@@ -7,7 +7,7 @@ use quoring_core::{Changes, CloseReason, EntryId, Instant, LogIndex, Lost, Respo
 use super::Shared;
 use super::effects::SpaceWaiters;
 use super::waiter_list::DeferredWake;
-use crate::engine::clients::RequestKey;
+use crate::engine::clients::{Interruption, RequestKey};
 use crate::engine::{Common, Core, FrontEnd, Halt, Outlook};
 use crate::{Clock, Platform};
 
@@ -110,7 +110,7 @@ impl<'a, P: Platform> FrontEnd<'a> for &Shared<'a, P> {
     fn handle_restored(&mut self, index: LogIndex, sessions: &SessionTable<'_>) {
         let (waiters, reads, uncounted) = self.step(|state| {
             state.raft.handle_applied();
-            let finished = state.waiter_table.complete_restored(index, sessions);
+            let finished = state.waiter_table.interrupt(&Interruption::Restored(index, sessions));
             // The other requests of sessions are submitted again.
             state.restores = state.restores.wrapping_add(1);
             let finished = finished.union(state.waiter_table.session_waiters());

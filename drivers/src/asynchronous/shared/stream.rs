@@ -11,9 +11,9 @@ use quoring_core::{
 use quoring_ring::Kind;
 
 use self::status::{read_status, status_word};
-use crate::asynchronous::shared::waiter_table::{WaiterState, WakeSet};
+use crate::asynchronous::shared::waiter_table::WakeSet;
 use crate::asynchronous::shared::{Shared, State};
-use crate::engine::clients::{RequestKey, open_forwarder};
+use crate::engine::clients::{Awaited, RequestKey, open_forwarder};
 use crate::{Clock, Platform};
 
 /// How the commands of a stream get to the leader.
@@ -155,7 +155,7 @@ impl State<'_> {
         let first = self.push(now, route, client, next, commands)?;
         for (slot, sequence) in slots.into_iter().zip((0..).map(|more| first.wrapping_add(more))) {
             let request = RequestId { client, sequence, session: 0 };
-            self.waiter_table.wait_for_request(slot, RequestKey { kind: Kind::Stream, request });
+            self.waiter_table.wait_for(slot, Awaited::Request(RequestKey { kind: Kind::Stream, request }));
         }
         Ok(slots)
     }
@@ -219,11 +219,8 @@ impl State<'_> {
     pub(crate) fn update_stream(&mut self, leader_lost: bool) -> (WakeSet, Option<(u16, CloseReason)>) {
         let forwarder = self.raft.forwarder();
         let lost = if self.raft.is_halted() { Lost::Halted } else { Lost::LeadershipLost };
-        let finished = self.waiter_table.end_waits(|slot| match slot {
-            WaiterState::AwaitingRequest(RequestKey {
-                kind: Kind::Stream,
-                request: RequestId { client, sequence, .. },
-            }) => {
+        let finished = self.waiter_table.end_waits(|awaited| match awaited {
+            Awaited::Request(RequestKey { kind: Kind::Stream, request: RequestId { client, sequence, .. } }) => {
                 match forwarder.command_status(*client, *sequence) {
                     Some(CommandStatus::NotStored | CommandStatus::Refused(_)) => Some(Err(Lost::NotStored)),
                     Some(CommandStatus::Unknown(lost)) => Some(Err(lost)),

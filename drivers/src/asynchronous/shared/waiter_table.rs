@@ -4,11 +4,10 @@
 #[cfg(test)]
 mod tests;
 
-use quoring_core::sessions::SessionTable;
-use quoring_core::{EntryId, LogIndex, Lost, Response};
+use quoring_core::{EntryId, Lost, Response};
 use quoring_ring::{Expected, Kind};
 
-use crate::engine::clients::RequestKey;
+use crate::engine::clients::{Awaited, Interruption, RequestKey};
 
 /// What one client waits for. The initial image is all zero.
 #[derive(Clone, Copy)]
@@ -18,14 +17,12 @@ pub(crate) enum WaiterState {
     Free = 0,
     /// The command waits for space in the log.
     AwaitingSpace = 1,
-    /// The command is in the log of this leader, as this entry.
-    AwaitingEntry(EntryId) = 2,
+    /// The command is on its way.
+    Awaiting(Awaited) = 2,
     /// The application has applied the command.
     Applied(Response) = 3,
     /// The outcome will not be known on this node.
     Lost(Lost) = 4,
-    /// The command was sent in a session or a stream. The index of its entry is not known.
-    AwaitingRequest(RequestKey) = 5,
 }
 
 impl WaiterState {
@@ -52,20 +49,11 @@ impl WaiterState {
         request: Option<&RequestKey>,
         outcome: Result<&Response, Lost>,
     ) -> bool {
-        let is_awaited = match self {
-            Self::AwaitingEntry(other) => *other == entry,
-            Self::AwaitingRequest(other) => request.is_some_and(|request| request.matches(other)),
-            _ => false,
-        };
+        let is_awaited = matches!(self, Self::Awaiting(awaited) if awaited.is_entry(entry, request));
         if is_awaited {
             self.finish(outcome);
         }
         is_awaited
-    }
-
-    /// Returns whether the client waits for the outcome of a command in a log.
-    const fn awaits_outcome(&self) -> bool {
-        matches!(self, Self::AwaitingEntry(_) | Self::AwaitingRequest(_))
     }
 }
 
@@ -118,8 +106,7 @@ impl<'a> WaiterTable<'a> {
     /// Returns the clients that wait for a request of a session. They must check whether to submit
     /// it again.
     pub(crate) fn session_waiters(&self) -> WakeSet {
-        let is_session =
-            |slot: &WaiterState| matches!(slot, WaiterState::AwaitingRequest(key) if key.kind == Kind::Session);
+        let is_session = |slot: &WaiterState| matches!(slot, WaiterState::Awaiting(Awaited::Request(key)) if key.kind == Kind::Session);
         let waiters = self.slots.iter().enumerate().filter(|(_, slot)| is_session(slot));
         WakeSet(waiters.fold(0, |set, (bit, _)| set | 1 << bit))
     }
@@ -129,14 +116,9 @@ impl<'a> WaiterTable<'a> {
         self.put(slot, WaiterState::AwaitingSpace);
     }
 
-    /// Makes the client in `slot` wait until `entry` is applied.
-    pub(crate) fn wait_for_entry(&mut self, slot: usize, entry: EntryId) {
-        self.put(slot, WaiterState::AwaitingEntry(entry));
-    }
-
-    /// Makes the client in `slot` wait until the request is applied, in whichever entry.
-    pub(crate) fn wait_for_request(&mut self, slot: usize, key: RequestKey) {
-        self.put(slot, WaiterState::AwaitingRequest(key));
+    /// Makes the client in `slot` wait for the outcome of its command.
+    pub(crate) fn wait_for(&mut self, slot: usize, awaited: Awaited) {
+        self.put(slot, WaiterState::Awaiting(awaited));
     }
 
     /// Returns the outcome for the client in `slot`, if there is one.
@@ -144,10 +126,7 @@ impl<'a> WaiterTable<'a> {
         match *self.slots.get(slot).expected()? {
             WaiterState::Applied(response) => Some(Ok(response)),
             WaiterState::Lost(lost) => Some(Err(lost)),
-            WaiterState::Free
-            | WaiterState::AwaitingSpace
-            | WaiterState::AwaitingEntry(_)
-            | WaiterState::AwaitingRequest(_) => None,
+            WaiterState::Free | WaiterState::AwaitingSpace | WaiterState::Awaiting(_) => None,
         }
     }
 
@@ -192,36 +171,18 @@ impl<'a> WaiterTable<'a> {
         finished
     }
 
-    /// Completes what can be completed after a snapshot with these `sessions` has replaced the
-    /// entries up to `index`. The application does not see these entries, so they have no response
-    /// here, except for the newest one of each session, which is in the snapshot.
-    pub(crate) fn complete_restored(&mut self, index: LogIndex, sessions: &SessionTable<'_>) -> WakeSet {
-        self.end_waits(|slot| match slot {
-            WaiterState::AwaitingEntry(entry) if entry.index <= index => Some(Err(Lost::Superseded)),
-            WaiterState::AwaitingRequest(RequestKey { kind: Kind::Session, request }) => {
-                sessions.outcome(index, request)
-            }
-            // A snapshot does not tell which requests of a stream it covers.
-            WaiterState::AwaitingRequest(_) => Some(Err(Lost::Superseded)),
-            _ => None,
-        })
-    }
-
-    /// Ends the waits of all clients with `lost`. [`Lost::LeadershipLost`] ends only the waits for
-    /// an entry, because a new leader may still append a request.
-    pub(crate) fn fail_all(&mut self, lost: Lost) -> WakeSet {
-        let entries_only = lost == Lost::LeadershipLost;
-        self.end_waits(|slot| (!entries_only || matches!(slot, WaiterState::AwaitingEntry(_))).then_some(Err(lost)))
+    /// Ends the waits that have an outcome after the interruption, and returns their clients.
+    pub(crate) fn interrupt(&mut self, interruption: &Interruption<'_>) -> WakeSet {
+        self.end_waits(|awaited| awaited.outcome_after(interruption))
     }
 
     /// Ends the waits for which `outcome_of` has an outcome, and returns their clients.
-    pub(crate) fn end_waits(&mut self, outcome_of: impl Fn(&WaiterState) -> Option<Result<Response, Lost>>) -> WakeSet {
+    pub(crate) fn end_waits(&mut self, outcome_of: impl Fn(&Awaited) -> Option<Result<Response, Lost>>) -> WakeSet {
         self.complete(|slot| {
-            let outcome = outcome_of(slot);
-            if let Some(outcome) = &outcome {
-                slot.finish(outcome.as_ref().map_err(|lost| *lost));
-            }
-            outcome.is_some()
+            let WaiterState::Awaiting(awaited) = slot else { return false };
+            let Some(outcome) = outcome_of(awaited) else { return false };
+            slot.finish(outcome.as_ref().map_err(|lost| *lost));
+            true
         })
     }
 
@@ -243,7 +204,7 @@ impl<'a> WaiterTable<'a> {
         let bit = WakeSet(1 << (slot % 64));
         let Some(slot) = self.slots.get_mut(slot).expected() else { return };
         self.used.set(bit, !matches!(state, WaiterState::Free));
-        self.awaiting_outcome.set(bit, state.awaits_outcome());
+        self.awaiting_outcome.set(bit, matches!(state, WaiterState::Awaiting(_)));
         let awaits_space = |state: &WaiterState| u8::from(matches!(state, WaiterState::AwaitingSpace));
         self.awaiting_space = self.awaiting_space + awaits_space(&state) - awaits_space(slot);
         *slot = state;

@@ -12,7 +12,7 @@
 //! # How
 //! An expired command never enters a log, so appliers, replays and snapshots have nothing to
 //! decide. The client uses *inquiries*: entries without an effect, whose outcome is that of the
-//! command, or [`Lost::NotStored`] if it has not been applied.
+//! command, or [`NotStored`](quoring_core::Lost::NotStored) if it has not been applied.
 //!
 //! ```text
 //!   New --> Probing --(1)--> Ready --(2)--> Sent --(3)--> Inquiring
@@ -27,9 +27,11 @@
 //!
 //! At the deadline, the command expires in any state before `Sent`.
 
-use quoring_core::{Inquiry, Instant, Lost, Refused, RequestId};
+use quoring_core::{Inquiry, Instant, Refused};
 
-use super::{ProposeError, Submission};
+use super::ProposeError;
+use super::error::lost;
+use super::submission::Submission;
 use crate::engine::Core;
 
 /// How far a command with a deadline is.
@@ -39,7 +41,11 @@ pub(crate) struct Expiry {
     phase: ExpiryPhase,
     /// The form of the last inquiry.
     inquiry: Inquiry,
+    /// Only the constructor names this function, so only a program with deadlines links it.
+    advance: AdvanceExpiry,
 }
+
+type AdvanceExpiry = fn(&mut Expiry, &mut Submission, &mut Core<'_>, Instant, &[u8]) -> Result<(), ProposeError>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ExpiryPhase {
@@ -52,36 +58,39 @@ enum ExpiryPhase {
 
 impl Expiry {
     pub(crate) const fn new(deadline: Instant) -> Self {
-        Self { deadline, phase: ExpiryPhase::New, inquiry: Inquiry::Odd }
+        Self { deadline, phase: ExpiryPhase::New, inquiry: Inquiry::Odd, advance: Self::advance }
     }
 
-    /// Returns what to submit for the command's `request`: at first, and after each
-    /// [`Lost::NotStored`].
-    pub(crate) fn next_submission(&mut self, request: RequestId) -> Submission {
-        if self.is_new() {
-            self.phase = ExpiryPhase::Probing;
-            return Submission::new(self.inquiry.about(request));
-        }
-        self.phase = ExpiryPhase::Ready;
-        Submission::new(request)
-    }
-
-    /// Takes the submission as far as it can go, and may replace it by one with another key. Also
-    /// call it at the deadline.
-    pub(crate) fn poll(
+    /// Takes the submission as far as it can go, and may replace it by an inquiry. Also call it at
+    /// the deadline.
+    pub(super) fn poll(
         &mut self,
         submission: &mut Submission,
         raft: &mut Core<'_>,
         now: Instant,
         command: &[u8],
     ) -> Result<(), ProposeError> {
-        if self.has_expired(now) {
+        (self.advance)(self, submission, raft, now, command)
+    }
+
+    fn advance(
+        &mut self,
+        submission: &mut Submission,
+        raft: &mut Core<'_>,
+        now: Instant,
+        command: &[u8],
+    ) -> Result<(), ProposeError> {
+        if now >= self.deadline && !self.has_left() {
             return Err(Refused::Expired.into());
+        }
+        if self.phase == ExpiryPhase::New {
+            self.phase = ExpiryPhase::Probing;
+            self.inquire(submission);
         }
         if self.phase == ExpiryPhase::Sent && (!submission.is_submitted(raft, command)? || now >= self.deadline) {
             self.phase = ExpiryPhase::Inquiring;
             self.inquiry = self.inquiry.next();
-            *submission = Submission::new(self.inquiry.about(submission.key().request));
+            self.inquire(submission);
         }
         match self.phase {
             ExpiryPhase::New | ExpiryPhase::Sent => {}
@@ -92,29 +101,28 @@ impl Expiry {
                     self.phase = ExpiryPhase::Sent;
                 }
             }
-            ExpiryPhase::Inquiring => submission.submit(raft, now, &[]).map_err(|refused| match refused {
-                Refused::Halted => Lost::Halted,
-                _ => Lost::LeadershipLost,
-            })?,
+            ExpiryPhase::Inquiring => submission.submit(raft, now, &[]).map_err(lost)?,
         }
         Ok(())
     }
 
-    pub(crate) fn is_new(&self) -> bool {
-        self.phase == ExpiryPhase::New
+    /// Replaces the submission of the command by an inquiry about it.
+    fn inquire(&self, submission: &mut Submission) {
+        *submission = Submission::new(self.inquiry.about(submission.key().request));
+    }
+
+    /// Notes that an inquiry was applied without the command, which is to be submitted next.
+    pub(super) const fn handle_not_stored(&mut self) {
+        self.phase = ExpiryPhase::Ready;
     }
 
     /// Returns whether the client no longer watches for the command's own entry.
-    pub(crate) fn is_inquiring(&self) -> bool {
+    pub(super) fn is_inquiring(&self) -> bool {
         self.phase == ExpiryPhase::Inquiring
     }
 
     /// Returns whether the command may be in a log or in a frame.
-    pub(crate) const fn has_left(&self) -> bool {
+    pub(super) const fn has_left(&self) -> bool {
         matches!(self.phase, ExpiryPhase::Sent | ExpiryPhase::Inquiring)
-    }
-
-    pub(crate) fn has_expired(&self, now: Instant) -> bool {
-        now >= self.deadline && !self.has_left()
     }
 }

@@ -1,7 +1,7 @@
 //! Which client gets which outcome, and when.
 
-use quoring_core::sessions::Session;
-use quoring_core::{ClientId, RequestId, Term};
+use quoring_core::sessions::{Session, SessionTable};
+use quoring_core::{ClientId, LogIndex, RequestId, Term};
 
 use super::*;
 
@@ -32,10 +32,10 @@ fn response(text: &str) -> Response {
 fn a_request_is_completed_by_any_entry_that_contains_it() {
     let mut slots = [WaiterState::Free; 4];
     let mut table = WaiterTable::new(&mut slots);
-    table.wait_for_entry(0, entry(1, 5));
-    table.wait_for_request(1, session(1));
-    table.wait_for_request(2, stream(1));
-    table.wait_for_request(3, session(2));
+    table.wait_for(0, Awaited::Entry(entry(1, 5)));
+    table.wait_for(1, Awaited::Request(session(1)));
+    table.wait_for(2, Awaited::Request(stream(1)));
+    table.wait_for(3, Awaited::Request(session(2)));
     let completions = [
         (entry(2, 5), None, Ok(response("of another term")), 0),
         (entry(1, 6), Some(of_session(CLIENT, 1, 4)), Err(Lost::SessionExpired), 0),
@@ -58,12 +58,12 @@ fn a_request_is_completed_by_any_entry_that_contains_it() {
 fn a_request_survives_loss_of_leadership_but_not_a_halt() {
     let mut slots = [WaiterState::Free; 3];
     let mut table = WaiterTable::new(&mut slots);
-    table.wait_for_entry(0, entry(1, 5));
-    table.wait_for_request(1, session(1));
-    table.wait_for_request(2, stream(1));
-    assert_eq!(table.fail_all(Lost::LeadershipLost).0, 0b001);
+    table.wait_for(0, Awaited::Entry(entry(1, 5)));
+    table.wait_for(1, Awaited::Request(session(1)));
+    table.wait_for(2, Awaited::Request(stream(1)));
+    assert_eq!(table.interrupt(&Interruption::Resigned).0, 0b001);
     assert_eq!((table.outcome(1), table.outcome(2)), (None, None));
-    assert_eq!(table.fail_all(Lost::Halted).0, 0b110);
+    assert_eq!(table.interrupt(&Interruption::Halted).0, 0b110);
     let lost = [Lost::LeadershipLost, Lost::Halted, Lost::Halted];
     (0..3).for_each(|slot| assert_eq!(table.outcome(slot), Some(Err(lost[slot]))));
 }
@@ -79,8 +79,8 @@ fn a_restored_snapshot_completes_the_waits_for_what_it_covers() {
     let mut slots = [WaiterState::Free; 14];
     let mut table = WaiterTable::new(&mut slots);
     let (superseded, expired) = (Some(Err(Lost::Superseded)), Some(Err(Lost::SessionExpired)));
-    table.wait_for_entry(0, entry(1, 20));
-    table.wait_for_entry(1, entry(1, 21));
+    table.wait_for(0, Awaited::Entry(entry(1, 20)));
+    table.wait_for(1, Awaited::Entry(entry(1, 21)));
     table.wait_for_space(2);
     table.release(3);
     let requests = [
@@ -94,8 +94,8 @@ fn a_restored_snapshot_completes_the_waits_for_what_it_covers() {
         (of_session(CLIENT, 1, 20), expired), // opened by the last entry that the snapshot covers
         (of_session(CLIENT, 1, 21), None),
     ];
-    (5..).zip(requests).for_each(|(slot, (request, _))| table.wait_for_request(slot, request));
-    let woken = table.complete_restored(LogIndex(20), &sessions);
+    (5..).zip(requests).for_each(|(slot, (request, _))| table.wait_for(slot, Awaited::Request(request)));
+    let woken = table.interrupt(&Interruption::Restored(LogIndex(20), &sessions));
     let expected = [superseded, None, None, None, None].into_iter().chain(requests.map(|(_, outcome)| outcome));
     for (slot, outcome) in expected.enumerate() {
         assert_eq!((table.outcome(slot), woken.0 >> slot & 1 == 1), (outcome, outcome.is_some()), "slot {slot}");

@@ -1,20 +1,21 @@
-//! The requests that are not commands: reads, and changes of the leader and of the members.
+//! The requests that are not commands, as one type with one kind of error: reads, and changes of
+//! the leader and of the members.
 
-use quoring_core::{Instant, Lost, Members, MembersError, Refused, TransferError, Wait};
+use quoring_core::{Changes, Instant, Members, MembersError, Refused, TransferError, Wait};
 
-use super::requests::{RequestError, is_final};
+use super::error::lost;
+use super::{ChangeOfMembers, Read, RequestError, Transfer, is_final};
 use crate::engine::Core;
-use crate::engine::clients::{ChangeOfMembers, Read, Transfer};
 
 /// A request with the function that advances it. Only its constructor names that function, so a
 /// program links the kinds of requests that it makes.
-pub(super) enum Operation {
+pub(crate) enum Operation {
     Read(Read, Advance<Read>),
     Transfer(Transfer, Advance<Transfer>),
     Members(WatchedChange, Advance<WatchedChange>),
 }
 
-pub(super) struct WatchedChange {
+pub(crate) struct WatchedChange {
     change: ChangeOfMembers,
     /// Whether it waits for a new voter that is silent. Only a later change can end that.
     is_stuck: bool,
@@ -22,7 +23,7 @@ pub(super) struct WatchedChange {
 
 type Advance<T> = fn(&mut T, &mut Core<'_>, Instant) -> Progress;
 
-pub(super) enum Progress {
+pub(crate) enum Progress {
     Pending,
     /// It was refused, and shall be polled again after a pause.
     TryAgain,
@@ -30,19 +31,22 @@ pub(super) enum Progress {
 }
 
 impl Operation {
-    pub(super) const fn read() -> Self {
+    /// The changes after which a read, a transfer or a change of the members may get further.
+    pub(crate) const WAKES_ON: u16 = Changes::CLIENTS;
+
+    pub(crate) const fn read() -> Self {
         Self::Read(Read::Begin, advance_read)
     }
 
-    pub(super) const fn transfer(transfer: Transfer) -> Self {
+    pub(crate) const fn transfer(transfer: Transfer) -> Self {
         Self::Transfer(transfer, advance_transfer)
     }
 
-    pub(super) const fn set_members(members: Members) -> Self {
+    pub(crate) const fn set_members(members: Members) -> Self {
         Self::Members(WatchedChange { change: ChangeOfMembers::new(members), is_stuck: false }, advance_members)
     }
 
-    pub(super) fn poll(&mut self, raft: &mut Core<'_>, now: Instant) -> Progress {
+    pub(crate) fn poll(&mut self, raft: &mut Core<'_>, now: Instant) -> Progress {
         match self {
             Self::Read(read, advance) => advance(read, raft, now),
             Self::Transfer(transfer, advance) => advance(transfer, raft, now),
@@ -51,7 +55,7 @@ impl Operation {
     }
 
     /// Returns whether it waits for earlier changes, and later ones wait for it.
-    pub(super) const fn is_in_line(&self) -> bool {
+    pub(crate) const fn is_in_line(&self) -> bool {
         match self {
             Self::Read(..) => false,
             Self::Transfer(transfer, _) => !transfer.is_at_once(),
@@ -59,13 +63,15 @@ impl Operation {
         }
     }
 
-    /// Returns whether other nodes may complete it without this one.
-    pub(super) const fn may_take_effect(&self) -> bool {
-        match self {
+    /// Returns the error for the case that this node gives it up. Other nodes may complete a change
+    /// that has begun.
+    pub(crate) const fn error_for(&self, reason: Refused) -> RequestError {
+        let has_begun = match self {
             Self::Read(..) => false,
             Self::Transfer(transfer, _) => transfer.has_begun(),
             Self::Members(watched, _) => watched.change.has_begun(),
-        }
+        };
+        if has_begun { RequestError::Lost(lost(reason)) } else { RequestError::Refused(reason) }
     }
 }
 
@@ -100,8 +106,8 @@ fn advance_members(watched: &mut WatchedChange, raft: &mut Core<'_>, now: Instan
             Progress::Pending
         }
         // The next leader may complete a change that this one has begun.
-        Some(Err(MembersError::Refused(_))) if change.has_begun() && raft.leads().is_none() => {
-            Progress::Done(Err(RequestError::Lost(Lost::LeadershipLost)))
+        Some(Err(MembersError::Refused(refused))) if change.has_begun() && raft.leads().is_none() => {
+            Progress::Done(Err(RequestError::Lost(lost(refused))))
         }
         Some(Err(MembersError::Refused(refused))) if !change.has_begun() => refusal(raft, refused),
         Some(result) => Progress::Done(result.map_err(RequestError::Members)),
